@@ -4,7 +4,7 @@
  */
 #include <stdlib.h>
 
-#include "backend/iggy/v0_11/offsets_table.h"
+#include "backend/iggy/groups/offsets_table.h"
 #include "base/le.h"
 #include "base/mem.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "backend/iggy/topic_facts.h"
+#include "backend/iggy/topics/topic_facts.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/utf8.h"

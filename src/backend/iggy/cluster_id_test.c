@@ -1,6 +1,6 @@
-#include "backend/iggy/bridge_rig_test.h"
 #include "backend/iggy/cluster_id.h"
-#include "backend/iggy/fake_log_test.h"
+#include "backend/iggy/testing/bridge_rig_test.h"
+#include "backend/iggy/testing/fake_log_test.h"
 #include "base/clock.h"
 #include "iggy/errors.h"
 #include "testing/test.h"

@@ -1,14 +1,13 @@
 /*
  * What the files of this folder share. Each event loop has its own connections and caches, which only that loop uses. From top to bottom:
  *
- *   iggy_backend.c start.c cluster_id.c         start, stop, and the table of the functions below
- *   topics.c topic_changes.c usage.c check.c    calls about topics and about the server
- *   append.c send.c producers.c                 Produce
- *   read.c fetch.c watch.c long_waits.c prefetch.c offsets.c    Fetch and ListOffsets
- *   group_offsets.c external_offsets.c          committed offsets
- *   v0_11/                                      what only Iggy 0.11 and 0.12.0 need
- *   topic_metadata.c listing.c feed.c           what a loop knows about topics
- *   connections.c waiters.c                     loops, connections and requests
+ *   iggy_backend.c start.c cluster_id.c check.c   start, stop, health, and the table of the functions below
+ *   produce/                                      Produce
+ *   fetch/                                        Fetch and ListOffsets
+ *   groups/                                       committed offsets
+ *   topics/                                       calls about topics, and their metadata on each loop
+ *   connections.c                                 loops and requests
+ *   testing/                                      a fake server for the unit tests
  */
 #ifndef BACKEND_IGGY_IGGY_IMPL_H
 #define BACKEND_IGGY_IGGY_IMPL_H
@@ -98,7 +97,7 @@ struct bridge_loop {
     struct listings *listings;                 /* listing.h: lists of all topics */
     struct feed *feed;                         /* feed.h: whether topics have changed */
     struct external_offsets *external_offsets; /* external_offsets.h */
-    struct offsets_topic *offsets_topic;       /* v0_11/offsets_topic.h */
+    struct offsets_topic *offsets_topic;       /* groups/offsets_topic.h */
     struct link long_waits[LONG_WAIT_BUCKETS]; /* long_waits.c, by topic id */
     struct link watches;                       /* watch.c: those that wait by metadata */
     _Atomic int32_t watches_count;             /* read by other loops */

@@ -1,6 +1,6 @@
 /* Logins that an Iggy server checks (access/iggy_access.h), and what its users may do. */
 #include "access/iggy_access.h"
-#include "backend/iggy/fake_server_test.h"
+#include "backend/iggy/testing/fake_server_test.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
 

@@ -1,6 +1,6 @@
 /* What the user of a call may not do with a topic is not done. A source that the test controls says what that is. */
 #include "access/access.h"
-#include "backend/iggy/reader_test.h"
+#include "backend/iggy/fetch/reader_test.h"
 #include "base/clock.h"
 #include "testing/test.h"
 

@@ -7,7 +7,7 @@
 #include <xxhash.h>
 
 #include "backend/iggy/cluster_id.h"
-#include "backend/iggy/producer_ids.h"
+#include "backend/iggy/produce/producer_ids.h"
 #include "base/clock.h"
 #include "base/le.h"
 #include "base/mem.h"

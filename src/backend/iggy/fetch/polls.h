@@ -1,0 +1,47 @@
+/* PollMessages requests: a page of messages of one partition. Everything runs on the loop of the request. */
+#ifndef BACKEND_IGGY_POLLS_H
+#define BACKEND_IGGY_POLLS_H
+
+#include "backend/iggy/topics/topic_metadata.h"
+#include "iggy/batch.h"
+
+#define POLL_CONSUMER      "iggy-gateway-kafka" /* the consumer that polls name; it stores no offsets */
+#define POLL_SAFE_MESSAGES 16                   /* this many messages always fit into one response */
+
+struct message_page {
+    struct bytes messages; /* Iggy batches, in the frame of the response */
+    uint32_t count;
+    uint64_t last_offset; /* of the partition, not of the page; 0 also if the partition is empty */
+};
+
+/* in  body.strategy, body.count, request.deadline_ms */
+struct poll_request {
+    struct iggy_request request;
+    struct iggy_poll_messages_req body;
+};
+
+/* Sends the request, also if it was used before. client NULL: it ends with ST_UNAVAILABLE. metadata: borrowed until done. */
+void poll_start(struct poll_request *p, struct bridge_loop *l, struct iggy_client *client,
+                const struct topic_metadata *metadata, uint32_t partition, op_fn *done);
+
+/*
+ * A response that is too large breaks the connection. If that may have happened, this function reduces body.count and returns true:
+ * start the request again.
+ */
+bool poll_reduce(struct poll_request *p);
+
+/* The response, as bridge_status. page_out is valid until the request is released. */
+enum status poll_result(const struct poll_request *p, struct message_page *page_out) MUST_USE;
+
+/* Iterates over the messages of a page. in: left; all else zero. */
+struct page_iter {
+    struct bytes left; /* batches */
+    struct iggy_batch batch;
+    struct iggy_messages_iter messages;
+};
+/* ST_NOT_FOUND: there are no more. Any other error: the header of a batch is malformed. After a malformed message, the next batch follows. offset_out: of the message. */
+enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out) MUST_USE;
+
+/* The number of messages to poll for about this many bytes. */
+uint32_t poll_count(const struct partition_metadata *partition, int64_t bytes, uint32_t count_max);
+#endif

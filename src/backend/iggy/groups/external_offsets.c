@@ -1,0 +1,376 @@
+#include "backend/iggy/groups/external_offsets.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "base/mem.h"
+#include "iggy/errors.h"
+#include "net/loop.h"
+
+#define CONNECTIONS \
+    4 /* D12-21: for changes, and as many for reads; shared out between the loops, at least one for each */
+#define QUEUE_FLIGHT_MAX  64 /* offsets in flight from one queue */
+#define CLIENT_FLIGHT_MAX 128
+#define DECODED_BYTES_MAX 4096
+
+struct offset_connection {
+    struct bridge_loop *loop;
+    bool reads;
+    struct iggy_client *client; /* NULL until it is used */
+    struct closing closing;
+    struct link queue;  /* external_offset */
+    struct link flight; /* offset_request */
+    int32_t flight_count;
+};
+
+struct external_offsets {
+    struct bridge_loop *loop;
+    int32_t count;
+    struct offset_connection changes[CONNECTIONS], reads[CONNECTIONS];
+    struct link creating; /* offset_request.creating_link: they create a group */
+};
+
+/* An offset in flight. */
+struct offset_request {
+    struct link link;
+    struct offset_connection *connection;
+    struct external_offset *part;
+    struct topic_lookup lookup;
+    struct topic_metadata *metadata; /* a counted reference */
+    bool refreshed;                  /* the metadata are newer than the call */
+    bool group_created;
+    struct link creating_link;
+    struct link waiting; /* offset_request.waiting_link: they wait for the group that this request creates */
+    struct link waiting_link;
+    char group_text[IGGY_NAME_BYTES_MAX];
+    struct str group;
+    union {
+        struct iggy_store_consumer_offset_req store;
+        struct iggy_delete_consumer_offset_req remove;
+        struct iggy_get_consumer_offset_req get;
+        struct iggy_create_group_req create;
+    } body;
+    struct iggy_request request;
+};
+
+static void connection_run(struct offset_connection *connection);
+static void request_on_metadata(struct op *op);
+static void request_on_answer(struct op *op);
+
+struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]) {
+    const int32_t prefix = (int32_t)sizeof EXTERNAL_GROUP_PREFIX - 1;
+    if (group.len < 1 || group.len > IGGY_NAME_BYTES_MAX - prefix)
+        return (struct str){out, 0};
+    memcpy(out, EXTERNAL_GROUP_PREFIX, (size_t)prefix);
+    memcpy(out + prefix, group.ptr, (size_t)group.len);
+    return (struct str){out, prefix + group.len};
+}
+
+bool external_offsets_supported(const struct bridge_loop *l) {
+    uint32_t now =
+        l->connections[CONNECTION_CONTROL] ? iggy_client_version(l->connections[CONNECTION_CONTROL]) : 0;
+    return !atomic_load(&l->bridge->offsets_in_topic) && (now ? now : l->bridge->version) >= IGGY_0_12_0;
+}
+
+/* ---- calls ---- */
+
+static void call_advance(struct external_offsets_call *call) {
+    if (--call->left > 0)
+        return;
+    timer_clear(loop_timers(call->loop->loop), &call->timer);
+    op_complete(&call->op, ST_OK);
+}
+
+/* D12-20 */
+static void call_on_deadline(struct timer *t) {
+    struct external_offsets_call *call = container_of(t, struct external_offsets_call, timer);
+    call->left++;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        struct external_offset *part = &call->parts[i];
+        if (!link_in_list(&part->link))
+            continue;
+        list_remove(&part->link);
+        part->status = ST_UNAVAILABLE;
+        call->left--;
+    }
+    call_advance(call);
+}
+
+void external_offsets_start(struct bridge_loop *l, struct external_offsets_call *call, op_fn *done) {
+    struct external_offsets *all = l->external_offsets;
+    struct offset_connection *connections = call->reads ? all->reads : all->changes;
+    uint64_t group_hash = XXH3_64bits(call->group.ptr, call->group.len > 0 ? (size_t)call->group.len : 0);
+    enum status st = timer_set(loop_timers(l->loop), &call->timer, call_on_deadline, call->deadline_ms);
+    op_init(&call->op, l->loop, done);
+    op_start(&call->op, NULL);
+    call->loop = l;
+    call->left = 1;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        struct external_offset *part = &call->parts[i];
+        part->call = call;
+        part->link = (struct link){0};
+        part->status = part->status ? part->status : st;
+        if (part->status)
+            continue;
+        uint64_t place = part->topic.len < 0 ? XXH3_64bits(part->id.b, sizeof part->id.b)
+                                             : XXH3_64bits(part->topic.ptr, (size_t)part->topic.len);
+        place += (uint32_t)part->partition;
+        part->key = XXH3_64bits_withSeed(&place, sizeof place, group_hash);
+        list_push_tail(&connections[place % (uint64_t)all->count].queue, &part->link);
+        call->left++;
+    }
+    for (int32_t i = 0; i < all->count; i++)
+        connection_run(&connections[i]);
+    call_advance(call);
+}
+
+/* ---- connections ---- */
+
+static struct iggy_client *connection_client(struct offset_connection *connection) {
+    if (!connection->client)
+        connection->client =
+            bridge_client_new(connection->loop, CLIENT_FLIGHT_MAX, connection->loop->bridge->answers);
+    return connection->client;
+}
+
+struct iggy_client *external_offsets_reader(struct bridge_loop *l) {
+    return connection_client(&l->external_offsets->reads[0]);
+}
+
+struct iggy_client *external_offsets_writer(struct bridge_loop *l) {
+    return connection_client(&l->external_offsets->changes[0]);
+}
+
+static void request_look_up(struct offset_request *r, int64_t newer_than_ms) {
+    const struct external_offsets_call *call = r->part->call;
+    metadata_unref(r->metadata);
+    r->metadata = NULL;
+    r->lookup = (struct topic_lookup){.name = r->part->topic,
+                                      .id = r->part->id,
+                                      .newer_than_ms = newer_than_ms,
+                                      .deadline_ms = call->deadline_ms,
+                                      .use = {call->user, call->reads ? ACTION_DESCRIBE_TOPIC : ACTION_POLL}};
+    topic_look_up(call->loop, &r->lookup, request_on_metadata);
+}
+
+/* Whether a change of the same offset is in flight. The next one waits for it. */
+static bool connection_has(const struct offset_connection *connection, uint64_t key) {
+    for (struct link *l = connection->flight.next; l != &connection->flight; l = l->next)
+        if (container_of(l, struct offset_request, link)->part->key == key)
+            return true;
+    return false;
+}
+
+static void connection_run(struct offset_connection *connection) {
+    while (connection->flight_count < QUEUE_FLIGHT_MAX && !list_empty(&connection->queue)) {
+        struct external_offset *part = container_of(connection->queue.next, struct external_offset, link);
+        if (!connection->reads && connection_has(connection, part->key))
+            return;
+        list_remove(&part->link);
+        struct offset_request *r = mem_take_zeroed(1, sizeof *r);
+        if (!r) {
+            part->status = ST_NO_MEMORY;
+            call_advance(part->call);
+            continue;
+        }
+        r->connection = connection;
+        r->part = part;
+        r->group = external_group_name(part->call->group, r->group_text);
+        list_init(&r->waiting);
+        list_push_tail(&connection->flight, &r->link);
+        connection->flight_count++;
+        request_look_up(r, 0);
+    }
+}
+
+/* ---- one offset ---- */
+
+static void request_end(struct offset_request *r, enum status st) {
+    struct offset_connection *connection = r->connection;
+    struct external_offset *part = r->part;
+    if (connection->reads && (st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_NO_GROUP)) {
+        part->offset = -1;
+        st = ST_OK;
+    }
+    part->status = st;
+    list_remove(&r->link);
+    connection->flight_count--;
+    metadata_unref(r->metadata);
+    iggy_request_release(&r->request);
+    mem_free(r);
+    call_advance(part->call);
+    connection_run(connection);
+}
+
+static void request_send(struct offset_request *r, op_fn *done, uint32_t code, const void *body) {
+    iggy_request_release(&r->request);
+    r->request = (struct iggy_request){.deadline_ms = r->part->call->deadline_ms};
+    if (done == request_on_answer)
+        r->request.context = r->metadata->partitions[r->part->partition].context;
+    bridge_call(r->connection->loop, connection_client(r->connection), &r->request, code, body, done);
+}
+
+static void request_start(struct offset_request *r) {
+    const struct external_offset *part = r->part;
+    const struct iggy_get_consumer_offset_req get = {
+        .consumer = {.kind = IGGY_EXTERNAL_GROUP, .id = iggy_by_name(r->group)},
+        .stream = iggy_by_name(r->metadata->stream),
+        .topic = iggy_by_name(r->metadata->topic),
+        .partition = {.present = true, .id = (uint32_t)part->partition}};
+    if (r->connection->reads) {
+        r->body.get = get;
+        request_send(r, request_on_answer, IGGY_CMD_get_consumer_offset, &r->body);
+    } else if (part->offset < 0) {
+        r->body.remove = (struct iggy_delete_consumer_offset_req){get.consumer, get.stream, get.topic,
+                                                                  get.partition, IGGY_ACK_QUORUM};
+        request_send(r, request_on_answer, IGGY_CMD_delete_consumer_offset, &r->body);
+    } else {
+        r->body.store = (struct iggy_store_consumer_offset_req){
+            get.consumer, get.stream, get.topic, get.partition, (uint64_t)part->offset, IGGY_ACK_QUORUM};
+        request_send(r, request_on_answer, IGGY_CMD_store_consumer_offset, &r->body);
+    }
+}
+
+/* The metadata may be outdated: reads them again. Returns false if that was done before. */
+static bool request_refresh(struct offset_request *r) {
+    if (r->refreshed)
+        return false;
+    r->refreshed = true;
+    request_look_up(r, loop_now_ms(r->connection->loop->loop));
+    return true;
+}
+
+static void request_on_metadata(struct op *op) {
+    struct offset_request *r = container_of(op, struct offset_request, lookup.op);
+    int32_t partition = r->part->partition;
+    r->metadata = r->lookup.metadata;
+    if (op->status)
+        request_end(r, op->status);
+    else if (partition >= 0 && (uint32_t)partition < r->metadata->partitions_count)
+        request_start(r);
+    else if (partition < 0 || !request_refresh(r))
+        request_end(r, ST_NOT_FOUND);
+}
+
+static enum status request_take_offset(struct offset_request *r) {
+    struct iggy_get_consumer_offset_res res;
+    struct arena a;
+    arena_init(&a, NULL, 0, DECODED_BYTES_MAX);
+    enum status st = iggy_request_decode(&r->request, &a, &res);
+    arena_release(&a);
+    if (!st && res.found && res.stored_offset > INT64_MAX)
+        st = ST_REFUSED;
+    if (!st)
+        r->part->offset = res.found ? (int64_t)res.stored_offset : -1;
+    return st;
+}
+
+/* ---- groups that do not exist yet (D12-2) ---- */
+
+static void request_on_created(struct op *op) {
+    struct offset_request *r = container_of(op, struct offset_request, request.op);
+    enum status st = bridge_status(&r->request, IGGY_CALL_ADMIN);
+    struct link ready;
+    list_init(&ready);
+    list_move_all(&ready, &r->waiting);
+    list_remove(&r->creating_link);
+    list_push_tail(&ready, &r->waiting_link);
+    for (struct link *l; (l = list_pop_head(&ready));) {
+        r = container_of(l, struct offset_request, waiting_link);
+        r->group_created = true;
+        if (st && st != ST_EXISTS) /* another client may have created the group at the same time */
+            request_end(r, st);
+        else
+            request_start(r);
+    }
+}
+
+static void request_create_group(struct offset_request *r) {
+    struct external_offsets *all = r->connection->loop->external_offsets;
+    for (struct link *l = all->creating.next; l != &all->creating; l = l->next) {
+        struct offset_request *other = container_of(l, struct offset_request, creating_link);
+        if (str_equal(other->group, r->group) && str_equal(other->metadata->name, r->metadata->name)) {
+            list_push_tail(&other->waiting, &r->waiting_link);
+            return;
+        }
+    }
+    list_push_tail(&all->creating, &r->creating_link);
+    r->body.create = (struct iggy_create_group_req){iggy_by_name(r->metadata->stream),
+                                                    iggy_by_name(r->metadata->topic), r->group};
+    request_send(r, request_on_created, IGGY_CMD_create_group, &r->body);
+}
+
+/* ---- answers ---- */
+
+/* The server does not know external groups, or its version cannot express them (D12-9). */
+static bool request_is_unsupported(const struct iggy_request *r) {
+    if (r->op.status == ST_OK)
+        return r->code == IGGY_ERR_INVALID_COMMAND;
+    return (r->op.status == ST_INVALID || r->op.status == ST_UNSUPPORTED) && r->version < IGGY_0_12_0;
+}
+
+static void request_on_answer(struct op *op) {
+    struct offset_request *r = container_of(op, struct offset_request, request.op);
+    bool reads = r->connection->reads, stores = !reads && r->part->offset >= 0;
+    uint32_t code = op->status == ST_OK ? r->request.code : 0;
+    if (request_is_unsupported(&r->request)) {
+        atomic_store(&r->connection->loop->bridge->offsets_in_topic, true);
+        request_end(r, ST_UNAVAILABLE); /* the client tries again, and then the topic of offsets is used */
+        return;
+    }
+    enum status st = bridge_status(&r->request, IGGY_CALL_OFFSETS);
+    if (reads && code == IGGY_ERR_REQUEST_ALREADY_APPLIED)
+        st = ST_REFUSED; /* this answer has no offset */
+    if ((st == ST_NOT_FOUND || iggy_error_retry(code) == IGGY_RETRY_NEW_ROUTE) && request_refresh(r))
+        return;
+    if (st == ST_NO_GROUP && stores && !r->group_created) {
+        request_create_group(r);
+        return;
+    }
+    if (st == ST_NO_GROUP && !reads)
+        st = stores ? ST_UNAVAILABLE : ST_OK; /* D12-3 */
+    request_end(r, reads && !st ? request_take_offset(r) : st);
+}
+
+/* ---- all connections of a loop ---- */
+
+static void connection_init(struct offset_connection *connection, struct bridge_loop *l, bool reads) {
+    connection->loop = l;
+    connection->reads = reads;
+    list_init(&connection->queue);
+    list_init(&connection->flight);
+}
+
+enum status external_offsets_new(struct bridge_loop *l, struct external_offsets **out) {
+    struct external_offsets *all = mem_take_zeroed(1, sizeof *all);
+    if (!all)
+        return ST_NO_MEMORY;
+    all->loop = l;
+    all->count = CONNECTIONS / l->bridge->settings.loops_count;
+    all->count = all->count > 0 ? all->count : 1;
+    list_init(&all->creating);
+    for (int32_t i = 0; i < all->count; i++) {
+        connection_init(&all->changes[i], l, false);
+        connection_init(&all->reads[i], l, true);
+    }
+    *out = all;
+    return ST_OK;
+}
+
+static void connection_close(struct offset_connection *connection) {
+    struct iggy_client *client = connection->client;
+    connection->client = NULL;
+    if (client)
+        bridge_client_close(connection->loop, client, &connection->closing);
+}
+
+void external_offsets_stop(struct external_offsets *all) {
+    for (int32_t i = 0; i < all->count; i++) {
+        connection_close(&all->changes[i]);
+        connection_close(&all->reads[i]);
+    }
+}
+
+void external_offsets_free(struct external_offsets *all) {
+    mem_free(all);
+}

@@ -1,0 +1,63 @@
+/*
+ * Offsets of external groups (consumer kind 3, from 0.12 on): store, delete and get them, many at the same time (D12-21).
+ *
+ *   external_offsets_start: each offset -> queue of its connection -> topic_look_up -> store, delete or get -> done
+ *                                                                                  | no such group: create_group, and store again
+ *
+ * These calls have connections of their own, so they wait neither for produced records nor for polls. A partition always uses the same
+ * connection, with one change in flight for each group. So changes stay in order, also when a request is repeated. Everything runs on the loop.
+ */
+#ifndef BACKEND_IGGY_EXTERNAL_OFFSETS_H
+#define BACKEND_IGGY_EXTERNAL_OFFSETS_H
+
+#include "backend/backend.h"
+#include "backend/iggy/topics/topic_metadata.h"
+
+#define EXTERNAL_GROUP_PREFIX "kafka.cg." /* D12-1: before the name of the Kafka group */
+
+/* The name of the Iggy group for a Kafka group, in out. len 0: it would be too long. */
+struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]);
+
+struct external_offsets_call;
+
+/* One offset. Small, because a call may have tens of thousands. */
+struct external_offset {
+    struct backend_part;
+    int64_t offset; /* in: store it; negative: delete it. out, of a read: -1: no offset, group or topic */
+
+    struct external_offsets_call *call; /* the rest is external_offsets.c's */
+    uint64_t key;
+    struct link link;
+};
+
+/*
+ * in   user, group, reads, deadline_ms, parts
+ * out  op.status   ST_OK: each part has its own status
+ * Parts that have not been sent at the deadline end with ST_UNAVAILABLE.
+ */
+struct external_offsets_call {
+    struct op op;
+    const struct access_user *user; /* NULL: everything is allowed */
+    struct str group;
+    bool reads;
+    int64_t deadline_ms;
+    struct external_offset *parts;
+    int32_t parts_count;
+
+    struct bridge_loop *loop; /* the rest is external_offsets.c's */
+    struct timer timer;
+    int32_t left; /* parts that are not done, and one more while they are queued */
+};
+void external_offsets_start(struct bridge_loop *l, struct external_offsets_call *call, op_fn *done);
+
+/* Whether the server has external groups, as far as is known (D12-9). */
+bool external_offsets_supported(const struct bridge_loop *l);
+
+/* Connections for related requests. NULL: no memory, or the loop is stopping. */
+struct iggy_client *external_offsets_reader(struct bridge_loop *l);
+struct iggy_client *external_offsets_writer(struct bridge_loop *l);
+
+enum status external_offsets_new(struct bridge_loop *l, struct external_offsets **out) MUST_USE;
+void external_offsets_stop(struct external_offsets *all); /* closes the connections, which ends all calls */
+void external_offsets_free(struct external_offsets *all); /* takes NULL */
+#endif

@@ -1,0 +1,137 @@
+/*
+ *   group_scan_start -> listing_get -> for each topic: get_group, or get_groups page by page -> [delete_group] -> call_next ..
+ */
+#include "backend/iggy/groups/group_scan.h"
+
+#include "backend/iggy/groups/external_offsets.h"
+#include "base/mem.h"
+#include "net/loop.h"
+
+#define ANSWER_BYTES_MAX ((size_t)64 << 20) /* a decoded page of groups */
+
+static void call_on_answer(struct op *op);
+
+static void call_request(struct scan_call *c, struct iggy_client *client, uint32_t command,
+                         const void *body) {
+    c->request = (struct iggy_request){.deadline_ms = c->scan->deadline_ms};
+    bridge_call(c->scan->loop, client, &c->request, command, body, call_on_answer);
+}
+
+static void call_ask(struct scan_call *c) {
+    struct group_scan *s = c->scan;
+    struct iggy_client *client = external_offsets_reader(s->loop);
+    struct iggy_place place;
+    topic_map_find(s->loop->bridge->settings.topic_map, s->listing->topics[c->topic].name, &place);
+    c->deleting = false;
+    if (s->group.len < 0) {
+        c->groups = (struct iggy_get_groups_req){iggy_by_name(place.stream), iggy_by_name(place.topic),
+                                                 .page = list_page(&c->cursor)};
+        call_request(c, client, IGGY_CMD_get_groups, &c->groups);
+    } else {
+        c->group = (struct iggy_group_req){iggy_by_name(place.stream), iggy_by_name(place.topic),
+                                           iggy_by_name(s->iggy_group)};
+        call_request(c, client, IGGY_CMD_get_group, &c->group);
+    }
+}
+
+/* The next topic. After an error there is none. */
+static void call_next(struct scan_call *c) {
+    struct group_scan *s = c->scan;
+    if (!s->status && s->next < s->listing->topics_count) {
+        c->topic = s->next++;
+        c->cursor.len = 0;
+        call_ask(c);
+    } else if (--s->running == 0) {
+        op_complete(&s->op, s->status);
+    }
+}
+
+static void scan_on_listing(struct op *op) {
+    struct group_scan *s = container_of(op, struct group_scan, lookup.op);
+    s->listing = s->lookup.listing;
+    s->status = op->status;
+    if (s->listing) {
+        s->has_group = mem_take_zeroed((size_t)s->listing->topics_count + 1, sizeof *s->has_group);
+        s->status = s->has_group ? ST_OK : ST_NO_MEMORY;
+    }
+    s->running = SCAN_CALLS_MAX;
+    for (int i = 0; i < SCAN_CALLS_MAX; i++) {
+        s->calls[i].scan = s;
+        call_next(&s->calls[i]);
+    }
+}
+
+void group_scan_start(struct bridge_loop *l, struct group_scan *s, op_fn *done) {
+    op_init(&s->op, l->loop, done);
+    op_start(&s->op, NULL);
+    s->loop = l;
+    if (s->group.len >= 0)
+        s->iggy_group = external_group_name(s->group, s->iggy_group_text);
+    s->lookup = (struct listing_lookup){.newer_than_ms = loop_now_ms(l->loop), .deadline_ms = s->deadline_ms};
+    listing_get(l, &s->lookup, scan_on_listing);
+}
+
+/* ---- answers ---- */
+
+static int compare_name(const void *key, const void *row) {
+    return str_compare(*(const struct str *)key, *(const struct str *)row);
+}
+
+enum status group_scan_add_name(struct group_scan *s, struct str name) {
+    if (sorted_find(&s->names, compare_name, &name))
+        return ST_OK;
+    struct str *row = sorted_reserve(&s->names, 1) ? NULL : arena_take(s->arena, sizeof *row);
+    if (!row)
+        return ST_NO_MEMORY;
+    *row = arena_text(s->arena, name);
+    if (row->len < 0)
+        return ST_NO_MEMORY;
+    sorted_put(&s->names, sorted_place(&s->names, compare_name, row), row);
+    return ST_OK;
+}
+
+/* Adds the names of the Kafka groups in a page. */
+static enum status groups_read(struct scan_call *c, struct arena *a, bool *more_out) {
+    const int32_t prefix = (int32_t)sizeof EXTERNAL_GROUP_PREFIX - 1;
+    struct iggy_get_groups_res res;
+    enum status st = iggy_request_decode(&c->request, a, &res);
+    for (uint32_t i = 0; !st && i < res.groups_count; i++) {
+        struct str name = res.groups[i].name;
+        if (name.len > prefix && memcmp(name.ptr, EXTERNAL_GROUP_PREFIX, (size_t)prefix) == 0)
+            st = group_scan_add_name(c->scan, (struct str){name.ptr + prefix, name.len - prefix});
+    }
+    return st ? st : list_advance(&c->cursor, res.next, more_out);
+}
+
+static enum status group_read(struct scan_call *c, struct arena *a) {
+    struct iggy_get_group_res res;
+    enum status st = iggy_request_decode(&c->request, a, &res);
+    if (!st && res.found) {
+        c->scan->has_group[c->topic] = true;
+        c->scan->topics_found++;
+    }
+    return st;
+}
+
+static void call_on_answer(struct op *op) {
+    struct scan_call *c = container_of(op, struct scan_call, request.op);
+    struct group_scan *s = c->scan;
+    struct arena a;
+    bool more = false;
+    enum status st = bridge_status(&c->request, c->deleting ? IGGY_CALL_ADMIN : IGGY_CALL_READ);
+    arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
+    if (!st && !c->deleting)
+        st = s->group.len < 0 ? groups_read(c, &a, &more) : group_read(c, &a);
+    arena_release(&a);
+    iggy_request_release(&c->request);
+    if (st && st != ST_NOT_FOUND && st != ST_NO_GROUP && !s->status)
+        s->status = st;
+    if (!st && s->delete_group && !c->deleting && s->has_group[c->topic]) {
+        c->deleting = true;
+        call_request(c, external_offsets_writer(s->loop), IGGY_CMD_delete_group, &c->group);
+    } else if (!st && more) {
+        call_ask(c);
+    } else {
+        call_next(c);
+    }
+}

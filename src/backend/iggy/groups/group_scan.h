@@ -1,0 +1,57 @@
+/* Finds out which topics have a consumer group, or which Kafka groups the topics have. Asks the server about many topics at the same time. On a loop. */
+#ifndef BACKEND_IGGY_GROUP_SCAN_H
+#define BACKEND_IGGY_GROUP_SCAN_H
+
+#include "backend/iggy/topics/listing.h"
+#include "base/sorted.h"
+
+#define SCAN_CALLS_MAX 32
+
+/* The topics are shared between these calls: each asks about one topic after the other. */
+struct scan_call {
+    struct group_scan *scan;
+    int32_t topic; /* in the listing */
+    bool deleting;
+    struct list_cursor cursor;
+    struct iggy_get_groups_req groups;
+    struct iggy_group_req group;
+    struct iggy_request request;
+};
+
+/*
+ * in   group          a Kafka group; len -1: find all groups
+ *      delete_group   delete it from each topic that has it
+ *      arena          for names
+ *      deadline_ms    monotonic
+ * out  op.status      ST_OK: all topics were asked; topics that were deleted meanwhile have no groups. ST_UNAVAILABLE, ST_TIMED_OUT, ST_DENIED ...
+ *      listing        the topics; a counted reference, also with errors, or NULL
+ *      has_group      for each topic of the listing. The caller frees it with mem_free
+ *      topics_found   how many have the group
+ *      names          of all groups: struct str, sorted. The caller calls sorted_release
+ */
+struct group_scan {
+    struct op op;
+    struct str group;
+    bool delete_group;
+    struct arena *arena;
+    int64_t deadline_ms;
+    struct listing *listing;
+    bool *has_group;
+    int32_t topics_found;
+    struct sorted names;
+
+    /* private */
+    struct bridge_loop *loop;
+    struct listing_lookup lookup;
+    char iggy_group_text[IGGY_NAME_BYTES_MAX];
+    struct str iggy_group;
+    int32_t next, running;
+    enum status status;
+    struct scan_call calls[SCAN_CALLS_MAX];
+};
+/* s is zeroed except for its input. */
+void group_scan_start(struct bridge_loop *l, struct group_scan *s, op_fn *done);
+
+/* Adds a copy of the name to s->names, unless it is there. ST_NO_MEMORY. */
+enum status group_scan_add_name(struct group_scan *s, struct str name) MUST_USE;
+#endif

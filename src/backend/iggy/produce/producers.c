@@ -1,0 +1,204 @@
+#include "backend/iggy/produce/producers.h"
+
+#include "base/logging.h"
+#include "base/mem.h"
+#include "net/loop.h"
+
+#define SWEEP_MS          30000 /* G-3 */
+#define FREE_SENDS_MAX    16
+#define BUILDER_BYTES_MAX ((size_t)4 << 20) /* memory that a free send may keep */
+
+static struct link *bucket_of(struct producers *ps, int64_t id) {
+    return &ps->ids[(uint64_t)id % PRODUCER_BUCKETS];
+}
+
+static void producer_init(struct producer *p, struct bridge_loop *l, int64_t id) {
+    p->loop = l;
+    p->id = id;
+    list_init(&p->calls);
+    list_init(&p->waiting);
+    list_init(&p->sends);
+}
+
+/* Other threads read the metric. */
+static void count_add(struct producers *ps, int change) {
+    ps->count += change;
+    counter_add(&ps->loop->metrics.produce_sessions, change);
+}
+
+/* ---- closing ---- */
+
+static void client_on_closed(struct closing *c) {
+    struct producer *p = container_of(c, struct producer, closing);
+    /* The shared producer stays, and connects again when it is used. If a conversion still runs, producers_free frees the producer. */
+    if (p->id == PRODUCER_NONE || !list_empty(&p->sends))
+        return;
+    list_remove(&p->use_link);
+    mem_free(p);
+}
+
+static void client_close(struct producer *p) {
+    struct iggy_client *client = p->client;
+    p->client = NULL;
+    p->closing.closed = client_on_closed;
+    bridge_client_close(p->loop, client, &p->closing);
+}
+
+static void producer_close(struct producers *ps, struct producer *p) {
+    list_remove(&p->id_link);
+    list_remove(&p->use_link);
+    list_push_tail(&ps->closing, &p->use_link);
+    count_add(ps, -1);
+    client_close(p);
+}
+
+static bool producer_is_unused(const struct producer *p, int64_t since_ms) {
+    return list_empty(&p->calls) && p->used_ms <= since_ms;
+}
+
+static void sweep_on_time(struct timer *t);
+
+/* Without memory for the timer, the next use of a producer tries again. */
+static void sweep_start(struct producers *ps, int64_t now) {
+    if (timer_set(loop_timers(ps->loop->loop), &ps->sweep, sweep_on_time, now + SWEEP_MS))
+        log_line_limited(LOG_WARN, "iggy", "no memory for a timer: unused connections stay open for now");
+}
+
+static void sweep_on_time(struct timer *t) {
+    struct producers *ps = container_of(t, struct producers, sweep);
+    struct bridge_loop *l = ps->loop;
+    int64_t now = loop_now_ms(l->loop), since = now - l->bridge->settings.produce_session_idle_ms;
+    for (struct link *i = ps->used.next, *next; i != &ps->used; i = next) {
+        struct producer *p = container_of(i, struct producer, use_link);
+        next = i->next;
+        if (producer_is_unused(p, since))
+            producer_close(ps, p);
+    }
+    if (ps->shared.client && producer_is_unused(&ps->shared, since) && !ps->shared.closing.op.pending)
+        client_close(&ps->shared);
+    if (ps->count > 0 || ps->shared.client)
+        sweep_start(ps, now);
+}
+
+/* ---- the connection for an id ---- */
+
+/* A new connection, if there is room or an unused one can be closed (G-2). NULL: use the shared one. */
+static struct producer *producer_add(struct producers *ps, int64_t id, int64_t now) {
+    /* Batches that the producer has in flight on the shared connection must not be overtaken. */
+    for (const struct link *i = ps->shared.calls.next; i != &ps->shared.calls; i = i->next)
+        if (container_of(i, struct producer_call, link)->producer_id == id)
+            return NULL;
+    for (struct link *i = ps->used.next; ps->count >= ps->count_max && i != &ps->used;) {
+        struct producer *unused = container_of(i, struct producer, use_link);
+        i = i->next;
+        if (producer_is_unused(unused, now - PRODUCER_UNUSED_MS))
+            producer_close(ps, unused);
+    }
+    struct producer *p = ps->count < ps->count_max ? mem_take_zeroed(1, sizeof *p) : NULL;
+    if (!p)
+        return NULL;
+    producer_init(p, ps->loop, id);
+    p->client = bridge_client_new(ps->loop, ps->sends_max, ps->loop->bridge->answers);
+    if (!p->client) {
+        mem_free(p);
+        return NULL;
+    }
+    list_push_tail(bucket_of(ps, id), &p->id_link);
+    list_push_tail(&ps->used, &p->use_link);
+    count_add(ps, 1);
+    return p;
+}
+
+struct producer *producer_take(struct bridge_loop *l, int64_t id) {
+    struct producers *ps = l->producers;
+    int64_t now = loop_now_ms(l->loop);
+    struct producer *p = NULL;
+    struct link *bucket = bucket_of(ps, id);
+    for (struct link *i = bucket->next; !p && i != bucket; i = i->next)
+        if (container_of(i, struct producer, id_link)->id == id)
+            p = container_of(i, struct producer, id_link);
+    if (!p && id != PRODUCER_NONE)
+        p = producer_add(ps, id, now);
+    if (p) {
+        list_remove(&p->use_link);
+        list_push_tail(&ps->used, &p->use_link);
+    } else {
+        p = &ps->shared;
+    }
+    if (!p->client)
+        p->client = bridge_client_new(l, ps->sends_max, l->bridge->answers);
+    if (!p->client)
+        return NULL;
+    p->used_ms = now;
+    if (ps->sweep.place == 0)
+        sweep_start(ps, now);
+    return p;
+}
+
+/* ---- free sends ---- */
+
+struct producer_send *producers_take_send(struct producers *ps) {
+    struct link *l = list_pop_head(&ps->free_sends);
+    if (!l)
+        return mem_take_zeroed(1, sizeof(struct producer_send));
+    ps->free_sends_count--;
+    return container_of(l, struct producer_send, link);
+}
+
+static void send_free(struct producer_send *s) {
+    iggy_batch_builder_release(&s->builder);
+    mem_free(s);
+}
+
+void producers_return_send(struct producers *ps, struct producer_send *s) {
+    if (ps->free_sends_count == FREE_SENDS_MAX || s->builder.room > BUILDER_BYTES_MAX) {
+        send_free(s);
+        return;
+    }
+    *s = (struct producer_send){.builder = s->builder};
+    list_push_tail(&ps->free_sends, &s->link);
+    ps->free_sends_count++;
+}
+
+/* ---- the producers of a loop ---- */
+
+enum status producers_new(struct bridge_loop *l, struct producers **out) {
+    const struct iggy_backend_settings *s = &l->bridge->settings;
+    struct producers *ps = mem_take_zeroed(1, sizeof *ps);
+    if (!ps)
+        return ST_NO_MEMORY;
+    int32_t number = (int32_t)(l - l->bridge->per_loop);
+    ps->loop = l;
+    ps->count_max = s->produce_sessions / s->loops_count + (number < s->produce_sessions % s->loops_count);
+    ps->sends_max = SENDS_MAX / s->loops_count > SENDS_MIN ? SENDS_MAX / s->loops_count : SENDS_MIN;
+    for (int i = 0; i < PRODUCER_BUCKETS; i++)
+        list_init(&ps->ids[i]);
+    list_init(&ps->used);
+    list_init(&ps->closing);
+    list_init(&ps->free_sends);
+    producer_init(&ps->shared, l, PRODUCER_NONE);
+    *out = ps;
+    return ST_OK;
+}
+
+void producers_stop(struct producers *ps) {
+    timer_clear(loop_timers(ps->loop->loop), &ps->sweep);
+    while (!list_empty(&ps->used)) {
+        struct producer *p = container_of(ps->used.next, struct producer, use_link);
+        producer_close(ps, p);
+        producer_run(p);
+    }
+    if (ps->shared.client)
+        client_close(&ps->shared);
+    producer_run(&ps->shared);
+}
+
+void producers_free(struct producers *ps) {
+    if (!ps)
+        return;
+    for (struct link *l; (l = list_pop_head(&ps->closing));)
+        mem_free(container_of(l, struct producer, use_link));
+    for (struct link *l; (l = list_pop_head(&ps->free_sends));)
+        send_free(container_of(l, struct producer_send, link));
+    mem_free(ps);
+}

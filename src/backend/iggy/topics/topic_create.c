@@ -1,0 +1,107 @@
+/*
+ *   create_topic -> created: done
+ *                -> no such stream: create_stream, then create_topic again
+ *                -> the server refuses the replication factor, and ACCEPT_ANY_REPLICATION is on: create_topic without it
+ *                -> the server repeats an earlier answer, without a topic (59): look up the topic's id
+ */
+#include "backend/iggy/topics/topic_create.h"
+
+#include "base/logging.h"
+#include "net/loop.h"
+
+#define ANSWER_BYTES_MAX ((size_t)16 << 20)
+
+static void create_on_topic(struct op *op);
+
+static void create_end(struct topic_create *c, enum status st) {
+    iggy_request_release(&c->request);
+    metadata_invalidate(c->loop->bridge, c->name);
+    if (!st)
+        log_line(LOG_INFO, "iggy", "topic created", LSTR("topic", c->name),
+                 LINT("partitions", c->plan.partitions_count));
+    op_complete(&c->op, st);
+}
+
+static void create_request(struct topic_create *c) {
+    int32_t len = topic_options_write(c->loop->bridge, &c->plan, c->options);
+    c->topic = (struct iggy_create_topic_req){.stream = iggy_by_name(c->place.stream),
+                                              .partitions_count = (uint32_t)c->plan.partitions_count,
+                                              .name = c->place.topic,
+                                              .options = {c->options, len}};
+    bridge_control_call(c->loop, &c->request, c->deadline_ms, IGGY_CMD_create_topic, &c->topic,
+                        create_on_topic);
+}
+
+void topic_create_start(struct bridge_loop *l, struct topic_create *c, op_fn *done) {
+    op_init(&c->op, l->loop, done);
+    op_start(&c->op, NULL);
+    c->loop = l;
+    if (c->plan.replicas_count > 1 && l->bridge->version < IGGY_0_12_0 &&
+        !l->bridge->settings.accept_any_replication) {
+        op_complete(&c->op, ST_BAD_REPLICAS);
+        return;
+    }
+    topic_map_find(l->bridge->settings.topic_map, c->name, &c->place);
+    create_request(c);
+}
+
+/* Another client may have created the stream at the same time (D6-11). */
+static void create_on_stream(struct op *op) {
+    struct topic_create *c = container_of(op, struct topic_create, request.op);
+    enum status st = bridge_status(&c->request, IGGY_CALL_ADMIN);
+    if (st && st != ST_EXISTS)
+        create_end(c, st);
+    else
+        create_request(c);
+}
+
+static void create_set_facts(struct topic_create *c, const struct topic_facts *facts) {
+    c->id = facts->id;
+    c->replicas_count = facts->replicas_count;
+}
+
+static void create_on_metadata(struct op *op) {
+    struct topic_create *c = container_of(op, struct topic_create, lookup.op);
+    if (!op->status)
+        create_set_facts(c, &c->lookup.metadata->facts);
+    metadata_unref(c->lookup.metadata);
+    create_end(c, op->status);
+}
+
+/* Returns false if the answer has no topic. */
+static bool create_read(struct topic_create *c) {
+    struct iggy_create_topic_res res;
+    struct topic_facts facts;
+    struct arena a;
+    if (c->request.code != 0)
+        return false;
+    arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
+    bool good = iggy_request_decode(&c->request, &a, &res) == ST_OK;
+    if (good) {
+        topic_facts_of(c->loop->bridge, c->request.version, c->place.stream, &res.topic, &facts);
+        create_set_facts(c, &facts);
+    }
+    arena_release(&a);
+    return good;
+}
+
+static void create_on_topic(struct op *op) {
+    struct topic_create *c = container_of(op, struct topic_create, request.op);
+    enum status st = bridge_status(&c->request, IGGY_CALL_ADMIN);
+    if (st == ST_NOT_FOUND && !c->stream_created) {
+        c->stream_created = true;
+        c->stream = (struct iggy_create_stream_req){.name = c->place.stream};
+        bridge_control_call(c->loop, &c->request, c->deadline_ms, IGGY_CMD_create_stream, &c->stream,
+                            create_on_stream);
+    } else if (st == ST_BAD_REPLICAS && c->plan.replicas_count > 0 &&
+               c->loop->bridge->settings.accept_any_replication) {
+        c->plan.replicas_count = 0;
+        create_request(c);
+    } else if (st || create_read(c)) {
+        create_end(c, st);
+    } else {
+        c->lookup = (struct topic_lookup){
+            .name = c->name, .newer_than_ms = loop_now_ms(c->loop->loop), .deadline_ms = c->deadline_ms};
+        topic_look_up(c->loop, &c->lookup, create_on_metadata);
+    }
+}

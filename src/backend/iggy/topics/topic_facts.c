@@ -1,0 +1,273 @@
+#include "backend/iggy/topics/topic_facts.h"
+
+#include <stdlib.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "base/le.h"
+#include "iggy/tlv.h"
+
+#define US_PER_MS 1000
+
+/* Iggy's rules for segment_size. A topic has at least one segment. */
+#define SEGMENT_BYTES_MIN  ((uint64_t)1 << 20)
+#define SEGMENT_BYTES_MAX  ((uint64_t)1 << 30)
+#define SEGMENT_BYTES_STEP ((uint64_t)512)
+
+static struct uuid derive_id(const struct uuid *cluster, struct str stream, const struct iggy_topic *t) {
+    uint8_t in[sizeof cluster->b + 4 + 8 + IGGY_NAME_BYTES_MAX];
+    uint8_t *at = in + sizeof cluster->b;
+    struct uuid id;
+    memcpy(in, cluster->b, sizeof cluster->b);
+    le_set32(at, t->id);
+    le_set64(at + 4, t->created_at_us);
+    memcpy(at + 12, stream.ptr, (size_t)stream.len);
+    XXH128_canonicalFromHash((XXH128_canonical_t *)(void *)id.b,
+                             XXH3_128bits(in, (size_t)(at + 12 - in) + (size_t)stream.len));
+    if (uuid_is_zero(&id))
+        id.b[0] = 1; /* zero means "no id" */
+    return id;
+}
+
+/* The value that a client has set, otherwise the one that the server uses. False: neither is known. */
+static bool option_find(const struct iggy_topic *t, struct str key, struct tlv_entry *out, bool *is_set_out) {
+    *is_set_out = tlv_check(t->options) == ST_OK && tlv_find(t->options, key, out);
+    return *is_set_out || (tlv_check(t->derived) == ST_OK && tlv_find(t->derived, key, out));
+}
+
+static uint64_t option_uint(const struct iggy_topic *t, struct str key, bool *is_set_out) {
+    struct tlv_entry e;
+    uint64_t value = 0;
+    return option_find(t, key, &e, is_set_out) && tlv_uint(&e, &value) ? value : 0;
+}
+
+static bool option_is(const struct iggy_topic *t, struct str key, struct str value) {
+    struct tlv_entry e;
+    bool ignored;
+    return option_find(t, key, &e, &ignored) &&
+           str_equal((struct str){(const char *)e.value.ptr, e.value.len}, value);
+}
+
+void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
+                    struct topic_facts *out) {
+    *out = (struct topic_facts){.id = derive_id(&b->cluster, stream, t),
+                                .stream = topic_map_stream_number(b->settings.topic_map, stream),
+                                .topic_id = t->id,
+                                .partitions_count = t->partitions_count,
+                                .created_us = t->created_at_us};
+    bool ignored;
+    out->message_expiry_us = option_uint(t, STR("message_expiry"), &out->expiry_is_set);
+    out->max_topic_size = option_uint(t, STR("max_topic_size"), &out->size_is_set);
+    out->segment_size = option_uint(t, STR("segment_size"), &ignored);
+    out->persisted = option_is(t, STR("durability"), STR("persisted"));
+    uint64_t replicas = option_uint(t, STR("replication_factor"), &ignored);
+    out->replicas_count = replicas >= 1 && replicas <= BACKEND_REPLICAS_MAX ? (int32_t)replicas : 1;
+    out->expiry_is_set &= out->message_expiry_us != 0;
+    out->size_is_set &= out->max_topic_size != 0;
+    if (version < IGGY_0_12_0) {
+        out->message_expiry_us = t->message_expiry_us;
+        out->max_topic_size = t->max_topic_size;
+    }
+}
+
+/* ---- permissions ---- */
+
+enum status facts_may(struct topic_use use, const struct topic_facts *f) {
+    return access_may(use.user, use.action, f->stream, f->topic_id);
+}
+
+enum status name_may(const struct bridge *b, struct topic_use use, struct str name) {
+    const struct topic_map *map = b->settings.topic_map;
+    struct iggy_place place;
+    if (!use.user)
+        return ST_OK;
+    topic_map_find(map, name, &place);
+    return access_may(use.user, use.action, topic_map_stream_number(map, place.stream), ACCESS_NO_TOPIC);
+}
+
+/* ---- Kafka's settings ---- */
+
+#define SETTINGS_MAX 4
+
+static enum status setting_add(struct backend_topic *to, bool is_set, struct arena *a, struct str key,
+                               uint64_t value) {
+    struct backend_setting *s =
+        is_set ? &to->settings[to->settings_count++] : &to->defaults[to->defaults_count++];
+    s->key = key;
+    s->value = value == IGGY_NEVER ? STR("-1") : arena_printf(a, "%llu", (unsigned long long)value);
+    return s->value.len < 0 ? ST_NO_MEMORY : ST_OK;
+}
+
+static bool is_unlimited(const struct topic_facts *f) {
+    return f->expiry_is_set && f->message_expiry_us == IGGY_NEVER && f->size_is_set &&
+           f->max_topic_size == IGGY_NEVER;
+}
+
+enum status topic_facts_settings(const struct topic_facts *f, bool accept_compact, struct arena *a,
+                                 struct backend_topic *out) {
+    uint64_t us = f->message_expiry_us, size = f->max_topic_size;
+    enum status st = ST_OK;
+    out->settings = arena_take_array(a, struct backend_setting, SETTINGS_MAX);
+    out->defaults = arena_take_array(a, struct backend_setting, SETTINGS_MAX);
+    out->settings_count = out->defaults_count = 0;
+    if (!out->settings || !out->defaults)
+        return ST_NO_MEMORY;
+    if (size != IGGY_NEVER && f->partitions_count > 0)
+        size /= f->partitions_count;
+    if (f->max_topic_size != 0)
+        st = setting_add(out, f->size_is_set, a, STR("retention.bytes"), size);
+    if (!st && us != IGGY_NEVER && us % US_PER_MS != 0)
+        out->settings[out->settings_count++] = (struct backend_setting){STR("retention.ms"), STR_NULL};
+    else if (!st && us != 0)
+        st = setting_add(out, f->expiry_is_set, a, STR("retention.ms"),
+                         us == IGGY_NEVER ? us : us / US_PER_MS);
+    if (!st && f->persisted)
+        st = setting_add(out, true, a, STR("flush.messages"), 1);
+    if (!st && accept_compact && is_unlimited(f))
+        out->settings[out->settings_count++] =
+            (struct backend_setting){STR("cleanup.policy"), STR("compact")};
+    return st;
+}
+
+/* ---- Iggy's options ---- */
+
+/* The number in a text that kafka/configs/configs.c has checked. False: the text is null. */
+static bool text_number(struct str value, int64_t *out) {
+    char text[24];
+    if (value.len < 1 || value.len >= (int32_t)sizeof text)
+        return false;
+    memcpy(text, value.ptr, (size_t)value.len);
+    text[value.len] = '\0';
+    *out = strtoll(text, NULL, 10);
+    return true;
+}
+
+/* len -1: it is not set. */
+static struct str setting_find(const struct topic_plan *plan, struct str key) {
+    for (int32_t i = 0; i < plan->settings_count; i++)
+        if (str_equal(plan->settings[i].key, key))
+            return plan->settings[i].value;
+    return STR_NULL;
+}
+
+static uint8_t *option_write(uint8_t *at, struct str key, uint8_t kind, const void *value, int32_t len) {
+    const struct tlv_entry e = {.key_kind = TLV_STRING,
+                                .value_kind = kind,
+                                .key = {(const uint8_t *)key.ptr, key.len},
+                                .value = {value, len}};
+    return tlv_write(at, &e);
+}
+
+/* kind: TLV_U64 or TLV_U32 */
+static uint8_t *option_write_uint(uint8_t *at, struct str key, uint8_t kind, uint64_t value) {
+    uint8_t number[sizeof value];
+    le_set64(number, value);
+    return option_write(at, key, kind, number, kind == TLV_U32 ? 4 : 8);
+}
+
+/* retention.ms -1 is unlimited. Iggy has no expiry of 0, so that becomes the shortest one. */
+static uint64_t expiry_us(int64_t ms) {
+    return ms < 0 ? IGGY_NEVER : (uint64_t)(ms > 0 ? ms : 1) * US_PER_MS;
+}
+
+/* max_topic_size for retention.bytes; below 0: unlimited. */
+static uint64_t topic_size(int64_t retention_bytes, uint32_t partitions_count) {
+    int64_t count = partitions_count > 0 ? (int64_t)partitions_count : 1;
+    return retention_bytes < 0 || retention_bytes > INT64_MAX / count ? IGGY_NEVER
+                                                                      : (uint64_t)(retention_bytes * count);
+}
+
+/* Without "delete", Kafka would only compact the topic, so Iggy must keep all messages. */
+static bool policy_deletes(struct str policy) {
+    return policy.len < 0 || str_list_has(policy, STR("delete"));
+}
+
+static uint8_t *options_write_unlimited(uint8_t *at) {
+    at = option_write_uint(at, STR("message_expiry"), TLV_U64, IGGY_NEVER);
+    return option_write_uint(at, STR("max_topic_size"), TLV_U64, IGGY_NEVER);
+}
+
+static uint8_t *options_write_size(uint8_t *at, int64_t retention_bytes, int32_t partitions_count) {
+    uint64_t size = topic_size(retention_bytes, (uint32_t)partitions_count);
+    if (size != IGGY_NEVER && (uint64_t)retention_bytes < SEGMENT_BYTES_MAX) {
+        uint64_t segment = (uint64_t)retention_bytes / SEGMENT_BYTES_STEP * SEGMENT_BYTES_STEP;
+        segment = segment < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : segment;
+        size = size < segment ? segment : size;
+        at = option_write_uint(at, STR("segment_size"), TLV_U64, segment);
+    }
+    return option_write_uint(at, STR("max_topic_size"), TLV_U64, size);
+}
+
+int32_t topic_options_write(const struct bridge *b, const struct topic_plan *plan,
+                            uint8_t out[TOPIC_OPTIONS_BYTES_MAX]) {
+    int64_t ms = b->settings.retention_ms, bytes = b->settings.retention_bytes;
+    int64_t flush_messages = 0, flush_ms = -1;
+    uint8_t *at = out;
+    bool limits_time = text_number(setting_find(plan, STR("retention.ms")), &ms) || ms >= 0;
+    bool limits_size = text_number(setting_find(plan, STR("retention.bytes")), &bytes) || bytes >= 0;
+    (void)text_number(setting_find(plan, STR("flush.messages")), &flush_messages);
+    (void)text_number(setting_find(plan, STR("flush.ms")), &flush_ms);
+    if (!policy_deletes(setting_find(plan, STR("cleanup.policy")))) {
+        at = options_write_unlimited(at);
+    } else {
+        if (limits_time)
+            at = option_write_uint(at, STR("message_expiry"), TLV_U64, expiry_us(ms));
+        if (limits_size)
+            at = options_write_size(at, bytes, plan->partitions_count);
+    }
+    if (b->settings.persist_topics || flush_messages == 1 || flush_ms == 0)
+        at = option_write(at, STR("durability"), TLV_STRING, "persisted", 9);
+    if (plan->replicas_count > 0 && b->version >= IGGY_0_12_0)
+        at = option_write_uint(at, STR("replication_factor"), TLV_U32, (uint64_t)plan->replicas_count);
+    if (plan->save_at_once)
+        at = option_write_uint(at, STR("messages_required_to_save"), TLV_U32, 1);
+    return (int32_t)(at - out);
+}
+
+/* ---- updates ---- */
+
+static void update_set(struct topic_update *out, struct str key, uint64_t value) {
+    uint8_t *end = option_write_uint(out->options + out->options_len, key, TLV_U64, value);
+    out->options_len = (int32_t)(end - out->options);
+}
+
+/* Before 0.12, the value 0 stands for the default. */
+static void update_reset(struct topic_update *out, uint32_t version, struct str key) {
+    if (version < IGGY_0_12_0)
+        update_set(out, key, 0);
+    else
+        out->reset[out->reset_count++] = (struct iggy_reset_option){key};
+}
+
+enum status topic_update_write(const struct topic_facts *f, uint32_t version,
+                               const struct topic_changes *changes, struct topic_update *out) {
+    bool deletes = !changes->accept_compact || !is_unlimited(f);
+    *out = (struct topic_update){.options_len = 0};
+    for (int32_t i = 0; i < changes->count; i++)
+        if (str_equal(changes->changes[i].key, STR("cleanup.policy")))
+            deletes = policy_deletes(changes->changes[i].value);
+    if (!deletes) {
+        if (!is_unlimited(f))
+            out->options_len = (int32_t)(options_write_unlimited(out->options) - out->options);
+        return ST_OK;
+    }
+    for (int32_t i = 0; i < changes->count; i++) {
+        const struct backend_change *change = &changes->changes[i];
+        bool expiry = str_equal(change->key, STR("retention.ms"));
+        int64_t number;
+        if (!expiry && !str_equal(change->key, STR("retention.bytes")))
+            continue;
+        struct str key = expiry ? STR("message_expiry") : STR("max_topic_size");
+        if (!text_number(change->value, &number)) {
+            if (expiry ? f->expiry_is_set : f->size_is_set)
+                update_reset(out, version, key);
+            continue;
+        }
+        uint64_t value = expiry ? expiry_us(number) : topic_size(number, f->partitions_count);
+        if (!expiry && (value == 0 || value < f->segment_size))
+            return ST_INVALID;
+        update_set(out, key, value);
+    }
+    return ST_OK;
+}

@@ -1,0 +1,188 @@
+/*
+ * Finds topics.
+ *
+ *   iggy_topics_op -> topic_look_up for each part, and listing_get if all topics are wanted
+ *                  -> create_missing: iggy_create_op (D4-5) -> topic_look_up for each new topic -> done
+ */
+#include "backend/iggy/topics/listing.h"
+#include "backend/iggy/topics/topic_metadata.h"
+#include "net/loop.h"
+
+/* After this time a lookup of a known topic is answered from the cache. */
+#define KNOWN_TOPIC_WAIT_MS 2000
+
+struct topics_part {
+    struct topics_job *job;
+    struct backend_topics_part *part;
+    struct backend_create_part *created; /* NULL: the topic was not missing */
+    struct topic_lookup lookup;
+};
+
+/* In the call's arena. */
+struct topics_job {
+    struct bridge_loop *loop;
+    struct backend_topics *call;
+    struct listing_lookup listing;
+    struct backend_create create;
+    int32_t lookups_left; /* and one while they are begun */
+    struct topics_part parts[];
+};
+
+static bool create_missing(struct topics_job *job);
+
+static enum status topic_fill(struct topics_job *job, struct str name, const struct topic_facts *facts,
+                              struct backend_topic *out) {
+    *out = (struct backend_topic){.name = arena_text(job->call->arena, name),
+                                  .id = facts->id,
+                                  .partitions_count = (int32_t)facts->partitions_count,
+                                  .replicas_count = facts->replicas_count,
+                                  .stream_id = facts->stream,
+                                  .topic_id = facts->topic_id};
+    if (out->name.len < 0)
+        return ST_NO_MEMORY;
+    return job->call->with_settings ? topic_facts_settings(facts, job->loop->bridge->settings.accept_compact,
+                                                           job->call->arena, out)
+                                    : ST_OK;
+}
+
+static void topics_end_one(struct topics_job *job) {
+    if (--job->lookups_left == 0 && !create_missing(job))
+        op_complete(&job->call->op, ST_OK);
+}
+
+/* While the server is unreachable, a known topic counts as existing: after an error, clients would give up its partitions. */
+static void topics_on_part(struct op *op) {
+    struct topics_part *p = container_of(op, struct topics_part, lookup.op);
+    enum status st = op->status;
+    const struct topic_metadata *metadata = p->lookup.metadata;
+    if (st == ST_UNAVAILABLE || st == ST_TIMED_OUT)
+        metadata = metadata_cached(p->job->loop, p->part->topic, &p->part->id);
+    if (metadata)
+        st = facts_may(topic_use_of(p->job->call), &metadata->facts);
+    if (metadata && !st)
+        st = topic_fill(p->job, metadata->name, &metadata->facts, &p->part->found);
+    p->part->status = st;
+    metadata_unref(p->lookup.metadata);
+    topics_end_one(p->job);
+}
+
+static enum status list_fill(struct topics_job *job, const struct listing *list) {
+    struct backend_topics *call = job->call;
+    enum status st = ST_OK;
+    call->topics_count = 0;
+    call->topics = arena_take_array(call->arena, struct backend_topic, list->topics_count);
+    if (!call->topics)
+        return ST_NO_MEMORY;
+    for (int32_t i = 0; !st && i < list->topics_count; i++) {
+        const struct listed_topic *topic = &list->topics[i];
+        st = facts_may(topic_use_of(call), &topic->facts);
+        if (!st)
+            st = topic_fill(job, topic->name, &topic->facts, &call->topics[call->topics_count++]);
+        else if (st == ST_DENIED)
+            st = ST_OK;
+    }
+    return st;
+}
+
+static void topics_on_listing(struct op *op) {
+    struct topics_job *job = container_of(op, struct topics_job, listing.op);
+    job->call->status = op->status ? op->status : list_fill(job, job->listing.listing);
+    if (job->call->status)
+        job->call->topics_count = 0;
+    listing_unref(job->listing.listing);
+    topics_end_one(job);
+}
+
+static void part_look_up(struct topics_part *p, int64_t newer_than_ms) {
+    struct bridge_loop *l = p->job->loop;
+    int64_t deadline_ms = p->job->call->deadline_ms;
+    int64_t soon_ms = loop_now_ms(l->loop) + KNOWN_TOPIC_WAIT_MS;
+    if (soon_ms < deadline_ms && metadata_cached(l, p->part->topic, &p->part->id))
+        deadline_ms = soon_ms;
+    p->lookup = (struct topic_lookup){.name = p->part->topic,
+                                      .id = p->part->id,
+                                      .newer_than_ms = newer_than_ms,
+                                      .deadline_ms = deadline_ms,
+                                      .any_counts = true,
+                                      .use = topic_use_of(p->job->call)};
+    p->job->lookups_left++;
+    topic_look_up(l, &p->lookup, topics_on_part);
+}
+
+void iggy_topics_op(struct backend *b, struct backend_topics *call) {
+    struct bridge_loop *l = bridge_here(bridge_of(b));
+    int64_t newer_than_ms = loop_now_ms(l->loop) - METADATA_FRESH_MS;
+    struct topics_job *job =
+        arena_take(call->arena, sizeof *job + (size_t)call->parts_count * sizeof *job->parts);
+    op_start(&call->op, NULL);
+    call->status = job ? ST_OK : ST_NO_MEMORY;
+    if (!job) {
+        PARTS_FAIL(call, ST_NO_MEMORY);
+        op_complete(&call->op, ST_OK);
+        return;
+    }
+    job->loop = l;
+    job->call = call;
+    job->lookups_left = 1;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        job->parts[i] = (struct topics_part){.job = job, .part = &call->parts[i]};
+        if (!call->parts[i].status)
+            part_look_up(&job->parts[i], newer_than_ms);
+    }
+    if (call->all) {
+        job->lookups_left++;
+        job->listing =
+            (struct listing_lookup){.newer_than_ms = newer_than_ms, .deadline_ms = call->deadline_ms};
+        listing_get(l, &job->listing, topics_on_listing);
+    }
+    topics_end_one(job);
+}
+
+/* ---- topics that are missing ---- */
+
+static void topics_on_created(struct op *op) {
+    struct topics_job *job = container_of(op, struct topics_job, create.op);
+    job->lookups_left = 1;
+    for (int32_t i = 0; i < job->call->parts_count; i++) {
+        struct topics_part *p = &job->parts[i];
+        if (!p->created)
+            continue;
+        p->part->status = p->created->status;
+        if (!p->created->status || p->created->status == ST_EXISTS)
+            part_look_up(p, loop_now_ms(job->loop->loop));
+    }
+    topics_end_one(job);
+}
+
+/* Returns false if there is nothing to create. */
+static bool create_missing(struct topics_job *job) {
+    struct backend_topics *call = job->call;
+    struct backend_create *create = &job->create;
+    if (create->parts || call->create_max <= 0)
+        return false;
+    for (int32_t i = 0; i < call->parts_count && call->create_max > 0; i++) {
+        struct backend_topics_part *part = &call->parts[i];
+        if (part->status != ST_NOT_FOUND || part->must_exist || part->topic.len < 0)
+            continue;
+        enum status may =
+            name_may(job->loop->bridge, (struct topic_use){call->user, ACTION_CREATE_TOPIC}, part->topic);
+        if (may) {
+            part->status = may;
+            continue;
+        }
+        if (!create->parts)
+            create->parts = arena_take_array(call->arena, struct backend_create_part, call->parts_count);
+        if (!create->parts)
+            return false;
+        call->create_max--;
+        job->parts[i].created = &create->parts[create->parts_count++];
+        *job->parts[i].created =
+            (struct backend_create_part){.topic = part->topic, .partitions_count = call->partitions_default};
+    }
+    if (create->parts_count == 0)
+        return false;
+    create->deadline_ms = call->deadline_ms;
+    op_init(&create->op, job->loop->loop, topics_on_created);
+    iggy_create_op(&job->loop->bridge->base, create);
+    return true;
+}

@@ -1,0 +1,163 @@
+/*
+ * The sizes of topics, as the Iggy server reports them, and the metrics of the bridge.
+ *
+ *   iggy_usage_op -> [all topics: listing_get] -> usage_look_up, several at a time -> usage_on_metadata -> usage_look_up ..
+ */
+#include "backend/iggy/topics/listing.h"
+#include "backend/iggy/topics/topic_metadata.h"
+#include "net/loop.h"
+
+#define LOOKUPS_MAX 16 /* at a time, so that other requests do not wait for all of them */
+
+struct usage_lookup {
+    struct usage_job *job;
+    struct backend_topic_usage *topic; /* gets the answer */
+    struct topic_lookup lookup;
+};
+
+/* In the call's arena. */
+struct usage_job {
+    struct bridge_loop *loop;
+    struct backend_usage *call;
+    struct listing_lookup listing;
+    int32_t next;     /* topic to look up */
+    int32_t running;  /* lookups that have not ended */
+    int64_t began_ms; /* monotonic: sizes are not older */
+    struct usage_lookup lookups[LOOKUPS_MAX];
+};
+
+static void usage_on_metadata(struct op *op);
+
+/* The next topic, or the end of the call. usage_on_metadata has removed the names of topics that do not exist. */
+static void usage_look_up(struct usage_lookup *lookup) {
+    struct usage_job *job = lookup->job;
+    struct backend_usage *call = job->call;
+    if (!call->status && job->next < call->topics_count) {
+        lookup->topic = &call->topics[job->next++];
+        lookup->lookup = (struct topic_lookup){.name = lookup->topic->name,
+                                               .newer_than_ms = job->began_ms,
+                                               .deadline_ms = call->deadline_ms,
+                                               .use = {call->user, ACTION_DESCRIBE_TOPIC}};
+        topic_look_up(job->loop, &lookup->lookup, usage_on_metadata);
+        return;
+    }
+    if (--job->running > 0)
+        return;
+    int32_t count = 0;
+    for (int32_t i = 0; i < call->topics_count && !call->status; i++)
+        if (call->topics[i].name.len >= 0)
+            call->topics[count++] = call->topics[i];
+    call->topics_count = count;
+    listing_unref(job->listing.listing);
+    op_complete(&call->op, ST_OK);
+}
+
+static enum status usage_fill(struct arena *a, const struct topic_metadata *metadata,
+                              struct backend_topic_usage *out) {
+    *out = (struct backend_topic_usage){
+        .name = arena_text(a, metadata->name),
+        .partitions_count = metadata->partitions_count,
+        .partitions = arena_take_array(a, struct backend_partition_usage, metadata->partitions_count)};
+    if (out->name.len < 0 || !out->partitions)
+        return ST_NO_MEMORY;
+    for (int64_t i = 0; i < out->partitions_count; i++) {
+        const struct partition_metadata *p = &metadata->partitions[i];
+        out->partitions[i] =
+            (struct backend_partition_usage){metadata_start(p), metadata_end(p), (int64_t)p->size_bytes};
+        out->size_bytes += out->partitions[i].size_bytes;
+    }
+    return ST_OK;
+}
+
+static void usage_on_metadata(struct op *op) {
+    struct usage_lookup *lookup = container_of(op, struct usage_lookup, lookup.op);
+    struct backend_usage *call = lookup->job->call;
+    struct topic_metadata *metadata = lookup->lookup.metadata;
+    enum status st = metadata ? usage_fill(call->arena, metadata, lookup->topic) : op->status;
+    if (st == ST_NOT_FOUND || st == ST_DENIED)
+        lookup->topic->name = STR_NULL;
+    else if (st)
+        call->status = st;
+    metadata_unref(metadata);
+    usage_look_up(lookup);
+}
+
+static void usage_begin(struct usage_job *job) {
+    struct backend_usage *call = job->call;
+    const struct listing *list = job->listing.listing;
+    int32_t count = !call->all ? call->names_count : list ? list->topics_count : 0;
+    call->topics = arena_take_array(call->arena, struct backend_topic_usage, count);
+    if (call->topics)
+        call->topics_count = count;
+    else
+        call->status = ST_NO_MEMORY;
+    for (int32_t i = 0; i < call->topics_count; i++)
+        call->topics[i].name = call->all ? list->topics[i].name : call->names[i];
+    job->running = LOOKUPS_MAX;
+    for (int32_t i = 0; i < LOOKUPS_MAX; i++) {
+        job->lookups[i].job = job;
+        usage_look_up(&job->lookups[i]);
+    }
+}
+
+static void usage_on_listing(struct op *op) {
+    struct usage_job *job = container_of(op, struct usage_job, listing.op);
+    job->call->status = op->status;
+    usage_begin(job);
+}
+
+void iggy_usage_op(struct backend *b, struct backend_usage *call) {
+    struct bridge_loop *l = bridge_here(bridge_of(b));
+    const struct iggy_backend_settings *s = &l->bridge->settings;
+    struct usage_job *job = arena_take(call->arena, sizeof *job);
+    op_start(&call->op, NULL);
+    call->topics_count = 0;
+    call->place = arena_printf(call->arena, "iggy://%s:%d", s->host, s->port);
+    call->status = job && call->place.len >= 0 ? ST_OK : ST_NO_MEMORY;
+    if (call->status) {
+        op_complete(&call->op, ST_OK);
+        return;
+    }
+    *job = (struct usage_job){.loop = l, .call = call, .began_ms = loop_now_ms(l->loop)};
+    if (!call->all) {
+        usage_begin(job);
+        return;
+    }
+    job->listing = (struct listing_lookup){.newer_than_ms = job->began_ms, .deadline_ms = call->deadline_ms};
+    listing_get(l, &job->listing, usage_on_listing);
+}
+
+/* ---- metrics ---- */
+
+static void write_durations(const struct bridge *b, FILE *to) {
+    metric_begin(to, GATEWAY "iggy_request_duration_seconds", METRIC_HISTOGRAM,
+                 "Time from a request to the answer of the Iggy server. Some polls wait for messages.");
+    for (int command = 0; command < IGGY_COMMANDS_COUNT; command++) {
+        struct histogram_sum sum = {0};
+        for (int i = 0; i < b->settings.loops_count; i++)
+            histogram_sum_add(&sum, &b->per_loop[i].metrics.clients.requests[command]);
+        histogram_write(to, GATEWAY "iggy_request_duration_seconds", &sum,
+                        (struct metric_label){
+                            "command", str_of(iggy_command_at((enum iggy_command_place)command)->name)});
+    }
+}
+
+void iggy_write_metrics(const struct backend *backend, FILE *to) {
+    const struct bridge *b = container_of(backend, const struct bridge, base);
+    int64_t reconnects = 0, sessions = 0, in_doubt = 0;
+    for (int i = 0; i < b->settings.loops_count; i++) {
+        const struct bridge_metrics *m = &b->per_loop[i].metrics;
+        reconnects += counter_get(&m->clients.reconnects);
+        sessions += counter_get(&m->produce_sessions);
+        in_doubt += counter_get(&m->sends_in_doubt);
+    }
+    write_durations(b, to);
+    metric_single(to, GATEWAY "iggy_reconnects_total", METRIC_COUNTER,
+                  "Lost connections to the Iggy server that were made again.", reconnects);
+    metric_single(to, GATEWAY "produce_sessions", METRIC_GAUGE,
+                  "Producers that have their own connection to the Iggy server.", sessions);
+    metric_single(
+        to, GATEWAY "produce_sends_in_doubt_total", METRIC_COUNTER,
+        "Sends of records whose result is unknown, because the connection was lost or the time was up.",
+        in_doubt);
+}
