@@ -12,6 +12,13 @@
 #define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
 #define COUNT_OF(array)                 (sizeof(array) / sizeof((array)[0]))
 
+/*
+ * As assert, but also in a release. It is for invariants that protect stored data: ending the process is
+ * better than writing wrong bytes. The condition is evaluated once. Any thread.
+ */
+#define ASSERT_ALWAYS(condition) ((condition) ? (void)0 : assertion_failed(__FILE__, __LINE__, #condition))
+__attribute__((noreturn, cold)) void assertion_failed(const char *file, int line, const char *condition);
+
 /* The result of a call inside this program. Kafka's error codes are in wire/kerr.def. */
 enum status {
 #define STATUS(name, text) ST_##name,
