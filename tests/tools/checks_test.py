@@ -103,6 +103,11 @@ class Checks(unittest.TestCase):
         self.plant("src/net/x.h", "/* */\n" * 801)
         self.fails("check_size", "src/net/x.h:801")
 
+    def test_size_lets_the_file_of_a_test_be_long(self):
+        for path in ("src/net/x_test.c", "src/net/x_test.h", "src/testing/x.c"):
+            self.plant(path, "/* */\n" * 801)
+        self.passes("check_size")
+
     def test_words_refuses_each_banned_call(self):
         for call in ("strcpy", "strcat", "sprintf", "vsprintf", "atoi", "atol", "rand", "time", "gettimeofday", "malloc", "calloc", "realloc", "free", "strdup"):
             with self.subTest(call):
