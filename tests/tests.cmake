@@ -64,6 +64,7 @@ foreach(check layers names size words headers format rules)
   suite(check.${check} QUICK TIMEOUT 60 COMMAND tools/check_${check})
 endforeach()
 suite(check.tools QUICK TIMEOUT 60 COMMAND python3 -m unittest discover -s tests/tools -p "*_test.py")
+suite(check.lint TIMEOUT 900 NEEDS setup.peers COMMAND tools/check_lint)
 suite(check.cppcheck TIMEOUT 300 COMMAND tools/check_cppcheck)
 
 # ---- other builds ----

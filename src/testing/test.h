@@ -24,8 +24,13 @@ void test_add(const char *name, CMUnitTestFunction run);
     }                                                                \
     static void test_##name(void **state __attribute__((unused)))
 
-#define CHECK(cond)        assert_true(cond)
-#define CHECK_EQ(a, b)     assert_int_equal((a), (b))
+#ifdef __clang_analyzer__ /* cmocka's header does not declare that a failed check ends the test */
+#define CHECK(cond)    ((cond) ? (void)0 : __builtin_abort())
+#define CHECK_EQ(a, b) CHECK((uintmax_t)(a) == (uintmax_t)(b))
+#else
+#define CHECK(cond)    assert_true(cond)
+#define CHECK_EQ(a, b) assert_int_equal((a), (b))
+#endif
 #define CHECK_TEXT(a, b)   assert_string_equal((a), (b))
 #define CHECK_MEM(a, b, n) assert_memory_equal((a), (b), (n))
 
