@@ -27,9 +27,14 @@ def preload(tmp_path_factory):
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: runs only with -m long, as ./test --long does it")
+    config.addinivalue_line("markers", "apache: needs IGGY_SERVER; runs only with -m apache, as ./test --apache does it")
+
+
+def on_request(item):
+    return item.get_closest_marker("long") or item.get_closest_marker("apache")
 
 
 def pytest_collection_modifyitems(config, items):
     if not config.option.markexpr:
-        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
-        items[:] = [item for item in items if not item.get_closest_marker("long")]
+        config.hook.pytest_deselected(items=[item for item in items if on_request(item)])
+        items[:] = [item for item in items if not on_request(item)]

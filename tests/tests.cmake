@@ -1,6 +1,6 @@
 # What ctest runs beside the unit tests (CMakeLists.txt makes those): checks, other builds, fuzzing, and real clients on the whole server.
 #
-# Labels choose what a command runs. quick: ./test --quick and ./test; full: ./test; long: ./test --long.
+# Labels choose what a command runs. quick: ./test --quick and ./test; full: ./test; long: ./test --long; apache: ./test --apache.
 # A test that needs another build or installed clients names them as fixtures, so ./test REGEX brings them along.
 # Nothing here may skip: what cannot run has failed.
 
@@ -20,10 +20,10 @@ if(NOT KGW_SUITES)
   return()
 endif()
 
-# suite(NAME [QUICK | LONG] [ALONE] TIMEOUT seconds [NEEDS fixture...] COMMAND ...)
+# suite(NAME [QUICK | LONG | APACHE] [ALONE] TIMEOUT seconds [NEEDS fixture...] COMMAND ...)
 # ALONE: no other test runs at the same time, because this one keeps both cores busy.
 function(suite name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "QUICK;LONG;ALONE" "TIMEOUT" "NEEDS;COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "QUICK;LONG;APACHE;ALONE" "TIMEOUT" "NEEDS;COMMAND")
   list(POP_FRONT arg_COMMAND program)
   if(program MATCHES "/")
     cmake_path(ABSOLUTE_PATH program BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
@@ -31,6 +31,8 @@ function(suite name)
   add_test(NAME ${name} COMMAND ${program} ${arg_COMMAND} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   if(arg_LONG)
     set(labels long)
+  elseif(arg_APACHE)
+    set(labels apache)
   elseif(arg_QUICK)
     set(labels "full;quick")
   else()
@@ -201,6 +203,23 @@ endforeach()
 pytest(asan bridge.start "bridge/test_bridge_start.py bridge/test_monitoring.py bridge/test_other_nodes.py bridge/test_idle.py" TIMEOUT 300 NEEDS setup.python)
 foreach(build release asan)
   on_build(${build} long.bridge LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env FAULTS_SECONDS=30 tests/pytest bridge)
+endforeach()
+pytest(release long.bridge-released "bridge/test_released.py -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
+
+# ./test --apache only. Fault scenarios wait most of the time, so each is a suite, and several run at once.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/apache/test_scenarios.py)
+file(STRINGS tests/apache/test_scenarios.py scenarios REGEX "^def test_")
+list(TRANSFORM scenarios REPLACE "^def test_([a-z_]+).*" "\\1")
+foreach(scenario ${scenarios})
+  string(REPLACE _ - name ${scenario})
+  pytest(release apache.faults.${name} "apache/test_scenarios.py::test_${scenario} -m apache -s" APACHE TIMEOUT 600 NEEDS setup.peers)
+endforeach()
+pytest(release apache.main-job "apache/test_main_job.py -m apache" APACHE TIMEOUT 900 NEEDS setup.peers)
+pytest(release apache.storage "apache/test_storage.py -m apache" APACHE TIMEOUT 900 NEEDS setup.peers)
+pytest(asan apache.bridge "bridge -m apache" APACHE TIMEOUT 2400 NEEDS setup.peers)
+foreach(kind apache apache-cluster)
+  string(REPLACE apache apache.clients name ${kind})
+  on_build(release ${name} APACHE ALONE TIMEOUT 1200 NEEDS setup.peers COMMAND tests/clients/matrix/compare --on bridge-${kind})
 endforeach()
 
 # ./test --long only. tests/long/README.md has the variables that set the length of each test.

@@ -1,6 +1,8 @@
 """ACLs of Kafka in front of an Iggy server: users see what they may do, and change nothing."""
 
+import pytest
 from bridge import Bridge
+from kinds import APACHE
 from permissions import Root, log_in
 from server import ROOT_PASSWORD, ROOT_USER
 
@@ -11,8 +13,9 @@ def described(conn):
     return {(entry["name"], one["principal"], one["op"]) for entry in answer["resources"] for one in entry["acls"]}
 
 
-def test_users_see_their_own_acls():
-    with Bridge("any", SASL_ENABLED="true") as both:
+@pytest.mark.parametrize("kind", ["any", *APACHE])
+def test_users_see_their_own_acls(kind):
+    with Bridge(kind, SASL_ENABLED="true") as both:
         root = log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD)
         Root(both.server.iggy_address).create_all(root)
         assert described(log_in(both.bootstrap, "send")) == {("t-send", "User:send", 4)}

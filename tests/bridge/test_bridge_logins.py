@@ -4,6 +4,7 @@ import re
 import pytest
 from bridge import GENERATIONS, Bridge, gateway
 from confluent_kafka.admin import AdminClient
+from kinds import ALL, APACHE
 from kwire import CLOSED, Conn, batch, fetch, mktopic, perr, produce
 from permissions import PASSWORD, ROWS, USERS, Root, error
 from permissions import log_in as user_logs_in
@@ -22,7 +23,7 @@ def warnings(server):
     return [line for line in server.log().splitlines() if " warn " in line or " error " in line]
 
 
-@pytest.mark.parametrize("generation", GENERATIONS)
+@pytest.mark.parametrize("generation", ALL)
 def test_the_iggy_server_checks_the_password(generation):
     with Bridge(generation, SASL_ENABLED="true") as both:
         conn, answer = log_in(both.bootstrap)
@@ -37,10 +38,10 @@ def test_the_iggy_server_checks_the_password(generation):
         assert "a-wrong-password" not in both.gateway.log() and ROOT_PASSWORD not in both.gateway.log()
 
 
-@pytest.fixture(scope="module", name="clients")
-def start_clients():
+@pytest.fixture(scope="module", name="clients", params=["any", *APACHE])
+def start_clients(request):
     """A connection for each of USERS. Broker 1, as the table has it."""
-    with Bridge("any", SASL_ENABLED="true", NODE_ID=1) as both:
+    with Bridge(request.param, SASL_ENABLED="true", NODE_ID=1) as both:
         Root(both.server.iggy_address).create_all(log_in(both.bootstrap)[0])
         yield {user: user_logs_in(both.bootstrap, user) for user in USERS}
 
@@ -52,8 +53,9 @@ def test_each_user_gets_what_the_table_says(clients, row):
     assert tuple(read(clients[user].rq(api, version, body(f"t-{user}"))) for user in USERS) == expected
 
 
-def test_a_permission_that_is_taken_away_ends_for_connected_clients():
-    with Bridge("any", SASL_ENABLED="true") as both:
+@pytest.mark.parametrize("kind", ["any", *APACHE])
+def test_a_permission_that_is_taken_away_ends_for_connected_clients(kind):
+    with Bridge(kind, SASL_ENABLED="true") as both:
         admin, _ = log_in(both.bootstrap)
         assert [mktopic(admin, topic) for topic in ("orders", "secret")] == [0, 0]
         root = Root(both.server.iggy_address)
@@ -67,8 +69,9 @@ def test_a_permission_that_is_taken_away_ends_for_connected_clients():
         wait_until(lambda: reader.rq("Metadata", 9, {"topics": []}) == CLOSED)
 
 
-def test_a_client_gets_in_when_the_iggy_server_is_back():
-    with Bridge(GENERATIONS[-1], SASL_ENABLED="true") as both:
+@pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])
+def test_a_client_gets_in_when_the_iggy_server_is_back(kind):
+    with Bridge(kind, SASL_ENABLED="true") as both:
         sasl = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": ROOT_USER, "sasl.password": ROOT_PASSWORD}
         both.server.kill()
         assert log_in(both.bootstrap)[1] == CLOSED  # not a refusal, after which clients give up

@@ -7,8 +7,9 @@ import subprocess
 import time
 
 import pytest
-from bridge import GENERATIONS, gateway
+from bridge import gateway, iggy_server
 from fast_clock import fast_clock
+from kinds import ALL
 from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready
 
 SECONDS = 60  # for everything that takes a moment
@@ -16,9 +17,9 @@ SPEED = 20
 SECRET = "not-the-password-77"
 
 
-@pytest.fixture(scope="module", params=GENERATIONS)
-def server(request):
-    with Server(iggy=True, IGGY_LISTEN_VERSIONS=request.param) as running:
+@pytest.fixture(scope="module", params=ALL)
+def server(request, tmp_path_factory):
+    with iggy_server(request.param, tmp_path_factory.mktemp("server")) as running:
         yield running
 
 

@@ -9,9 +9,10 @@ import time
 
 import clients
 import pytest
-from bridge import GENERATIONS, Bridge
+from bridge import Bridge
 from driver import ClientError
 from faults import Faults
+from kinds import ONE_NODE, protocol_of
 from load import DEADLINE, Acks, Reader, create, ends_of, judge
 from records import Record
 from test_faults import PLANS, SECONDS, SEED
@@ -47,7 +48,7 @@ def write(library, driver, topic, acks, end):
     return [], good, refused
 
 
-@pytest.mark.parametrize("generation", GENERATIONS)
+@pytest.mark.parametrize("generation", ONE_NODE)
 def test_other_libraries_lose_nothing_acknowledged(generation, tmp_path):
     with Bridge(generation, between=lambda address: Faults(address, SEED)) as bridge, concurrent.futures.ThreadPoolExecutor(len(LIBRARIES)) as pool:
         create(bridge.bootstrap, "t", PARTITIONS)
@@ -71,5 +72,5 @@ def test_other_libraries_lose_nothing_acknowledged(generation, tmp_path):
         reader.stopping = True
         reader.join(10)
         complaints += [f"the consumer gets no further than {one}" for one in missing] + reader.complaints
-        complaints += judge(reader.records, acks, set(LIBRARIES) if generation != "0.11" else set())
+        complaints += judge(reader.records, acks, set(LIBRARIES) if protocol_of(generation) != "0.11" else set())
         assert not complaints, f"FAULTS_SEED={SEED}: " + "; ".join(dict.fromkeys(complaints))

@@ -9,8 +9,9 @@ import tempfile
 import time
 
 import pytest
-from bridge import GENERATIONS, Bridge
+from bridge import Bridge
 from faults import Faults, Plan
+from kinds import ONE_NODE, protocol_of
 from load import DEADLINE, GRACE, Acks, Asker, Reader, Writer, create, ends_of, judge
 
 SEED = int(os.environ.get("FAULTS_SEED", "1"))
@@ -28,7 +29,7 @@ PLANS = {
 }
 
 
-@pytest.fixture(params=GENERATIONS)
+@pytest.fixture(params=ONE_NODE)
 def generation(request):
     return request.param
 
@@ -96,7 +97,7 @@ def run(generation, plan, during=None, **settings):
             time.sleep(SECONDS)
             assert bridge.proxy.hit.wait(DEADLINE), "no fault happened"
         bridge.proxy.calm()
-        complaints = load.end() + load.judge(once=generation != "0.11")
+        complaints = load.end() + load.judge(once=protocol_of(generation) != "0.11")
         slow = {api: round(seconds, 2) for api, seconds in load.asker.slowest.items()}
         codes = {f"{api} {code}": count for (api, code), count in sorted(load.asker.codes.items())}
         print(f"{load.acks.count()} acknowledged; faults {dict(bridge.proxy.counts)}; codes {codes}; slowest {slow}")
@@ -121,4 +122,4 @@ def test_a_server_that_restarts_loses_nothing_acknowledged(generation, how):
             time.sleep(rng.choice((0.0, 0.3, 1.5)))
             bridge.server.start()
 
-    run(generation, Plan(), restarts)
+    run(generation, Plan(), restarts, TOPIC_DURABILITY="persisted" if generation == "apache" else "replicated")

@@ -3,7 +3,8 @@
 import time
 
 import pytest
-from bridge import GENERATIONS, Bridge, gateway
+from bridge import Bridge, gateway
+from kinds import ALL, protocol_of
 from kwire import Conn, batch, batches, perr
 from server import ROOT_PASSWORD, ROOT_USER
 from sdk import Client
@@ -14,10 +15,10 @@ LONG_WAIT_MS = 60000  # of a Fetch that must be answered earlier: within CALL, w
 TOPIC = "waiting"
 
 
-@pytest.fixture(params=GENERATIONS)
+@pytest.fixture(params=ALL)
 def bridge(request):
-    with Bridge(request.param, AUTO_CREATE_TOPICS="false") as both:
-        both.generation = request.param
+    with Bridge(request.param, AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
+        both.generation = protocol_of(request.param)
         yield both
 
 

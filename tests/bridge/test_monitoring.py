@@ -2,13 +2,15 @@
 import pytest
 from bridge import GENERATIONS, Bridge
 from confluent_kafka import Producer
+from kinds import APACHE
 from kwire import Conn, batch, mktopic, perr, produce
 from metrics import log_dir, metrics
 from server import ROOT_PASSWORD, ROOT_USER, page, ready, wait_until
 
 
-def test_a_gateway_without_its_server_is_not_ready():
-    with Bridge(GENERATIONS[-1], HTTP_ADDR="127.0.0.1:0") as both:
+@pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])
+def test_a_gateway_without_its_server_is_not_ready(kind):
+    with Bridge(kind, HTTP_ADDR="127.0.0.1:0") as both:
         address = both.gateway.http_address
         wait_until(lambda: ready(address) == (200, "ready"))  # on a busy machine the login may take longer than a health check
         both.server.kill()
@@ -19,8 +21,9 @@ def test_a_gateway_without_its_server_is_not_ready():
         wait_until(lambda: ready(address) == (200, "ready"))
 
 
-def test_metrics_of_a_gateway():
-    with Bridge(GENERATIONS[-1], HTTP_ADDR="127.0.0.1:0") as both:
+@pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])
+def test_metrics_of_a_gateway(kind):
+    with Bridge(kind, HTTP_ADDR="127.0.0.1:0") as both:
         conn = Conn(both.bootstrap)
         mktopic(conn, "letters")
         produce(conn, [("letters", 0, batch([(b"k", b"v")]))])

@@ -2,13 +2,17 @@
 
 import confluent_kafka
 import pytest
-from bridge import GENERATIONS, Bridge
+from apache import Apache
+from bridge import Bridge
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
+from kinds import ALL
+from permissions import Root
+from wire import ident, topic_header
 
 SECONDS = 60
 
 
-@pytest.fixture(scope="module", params=GENERATIONS)
+@pytest.fixture(scope="module", params=ALL)
 def bridge(request):
     with Bridge(request.param, TOPIC_RETENTION_MS=3600000, TOPIC_RETENTION_BYTES=5000000000, TOPIC_DURABILITY="replicated") as running:
         yield running
@@ -37,7 +41,11 @@ def test_a_topic_that_was_created_automatically_has_the_settings_of_the_gateway(
     assert producer.flush(SECONDS) == 0
     expected = {"retention.ms": "3600000", "retention.bytes": "5000000000"}
     assert settings(bridge.bootstrap, "automatic") == expected
-    assert expected.items() <= settings(bridge.server.bootstrap, "automatic").items()  # on the Iggy server itself
+    if isinstance(bridge.server, Apache):
+        found, _ = topic_header(Root(bridge.server.iggy_address).client.read(300, ident("kafka") + ident("automatic")))
+        assert (found["expiry"], found["max"]) == (3_600_000_000, 5_000_000_000)
+    else:
+        assert expected.items() <= settings(bridge.server.bootstrap, "automatic").items()  # on the Iggy server itself
 
 
 def test_the_client_decides_about_retention_and_durability(bridge):
@@ -47,14 +55,14 @@ def test_the_client_decides_about_retention_and_durability(bridge):
 
 def test_the_iggy_server_decides_about_the_replication_factor(bridge):
     with pytest.raises(confluent_kafka.KafkaException) as refused:
-        create(bridge, NewTopic("three", 1, 3))
+        create(bridge, NewTopic("four", 1, 4))
     assert refused.value.args[0].code() == confluent_kafka.KafkaError.INVALID_REPLICATION_FACTOR
     create(bridge, NewTopic("default", 1, -1))
     partition = admin(bridge.bootstrap).list_topics("default", SECONDS).topics["default"].partitions[0]
     assert partition.replicas == partition.isrs == [partition.leader]
 
 
-def test_any_replication_factor_can_be_accepted(bridge):
+def test_any_replication_factor_can_be_accepted():
     with Bridge("0.12", ACCEPT_ANY_REPLICATION="true") as accepting:
         create(accepting, NewTopic("three", 1, 3))
         assert len(admin(accepting.bootstrap).list_topics("three", SECONDS).topics["three"].partitions[0].replicas) == 1

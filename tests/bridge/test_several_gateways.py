@@ -3,9 +3,10 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bridge import GENERATIONS, Bridge, gateway
+from bridge import Bridge, gateway, iggy_server
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
+from kinds import ALL
 from kwire import Conn
 from server import ROOT_PASSWORD, ROOT_USER, Server
 
@@ -26,9 +27,9 @@ def cluster_id(bootstrap):
     return AdminClient({"bootstrap.servers": bootstrap, "log_level": 0}).list_topics(timeout=SECONDS).cluster_id
 
 
-@pytest.mark.parametrize("generation", GENERATIONS)
-def test_gateways_that_start_at_once_show_the_same_cluster_id(generation):
-    with Server(iggy=True, IGGY_LISTEN_VERSIONS=generation) as server:
+@pytest.mark.parametrize("generation", ALL)
+def test_gateways_that_start_at_once_show_the_same_cluster_id(generation, tmp_path):
+    with iggy_server(generation, tmp_path) as server:
         gateways = [gateway(server.iggy_address, IGGY_USERNAME=ROOT_USER, IGGY_PASSWORD=ROOT_PASSWORD) for _ in range(3)]
         with ThreadPoolExecutor() as pool:
             list(pool.map(Server.start, gateways))

@@ -21,7 +21,8 @@ class Foreign:
 
 @pytest.fixture(scope="session")
 def server():
-    if address := os.environ.get("IGGY_SERVER"):
+    address = os.environ.get("IGGY_SERVER")
+    if address and "/" not in address:  # a path is for ./test --apache
         yield Foreign(address)
         return
     with Server(iggy=True, HTTP_ADDR="127.0.0.1:0") as ours:

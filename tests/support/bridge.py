@@ -5,6 +5,7 @@ import os
 import shutil
 import tempfile
 
+from apache import APACHE_NODES, Apache
 from faults import Faults
 from server import ROOT_PASSWORD, ROOT_USER, Server
 
@@ -22,7 +23,7 @@ class Bridge:
         if generation in PINNED:
             between = functools.partial(Faults, version=PINNED[generation])
             generation = "0.12"
-        self.server = Server(self._folder("server"), iggy=True, IGGY_LISTEN_VERSIONS=generation, **(server_settings or {}))
+        self.server = iggy_server(generation, self._folder("server"), **(server_settings or {}))
         self.between, self.proxy = between, None
         self.settings = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD} | settings
         self.gateway = None
@@ -59,6 +60,13 @@ class Bridge:
             self.server.__exit__(*error)
         if self.temporary:
             shutil.rmtree(self.folder, ignore_errors=True)
+
+
+def iggy_server(kind, folder, **settings):
+    """Our listener for one generation, or Apache's server for one of APACHE_NODES."""
+    if kind in APACHE_NODES:
+        return Apache(folder, APACHE_NODES[kind], **settings)
+    return Server(str(folder), iggy=True, IGGY_LISTEN_VERSIONS=kind, **settings)
 
 
 def gateway(address, folder=None, **settings):

@@ -23,7 +23,8 @@ class Server:
     """Our binary. Settings are given without their prefix: Server(IDLE_TIMEOUT_SECS=1). iggy: it serves Iggy clients as well, and its first
     start makes the root user above. Restart keeps ports and data."""
 
-    def __init__(self, folder=None, data=None, iggy=False, **settings):
+    def __init__(self, folder=None, data=None, iggy=False, program=None, **settings):
+        self.program = program  # None: BINARY
         self.folder = folder or tempfile.mkdtemp(prefix="gateway-")
         self.temporary = folder is None
         self.data = data or os.path.join(self.folder, "data")
@@ -66,7 +67,7 @@ class Server:
             environment["IGGY_KAFKA_IGGY_LISTEN_ADDR"] = self.iggy_address
         self.log_start = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen([*wrapper, BINARY], env=environment, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+            self.process = subprocess.Popen([*wrapper, self.program or BINARY], env=environment, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         return self
 
     def start(self, wrapper=(), seconds=120):

@@ -1,0 +1,13 @@
+"""The kinds of Bridge that the tests of this folder run on, as parameters for pytest."""
+
+import pytest
+from apache import APACHE_NODES
+from bridge import GENERATIONS
+
+APACHE = [pytest.param(kind, marks=pytest.mark.apache) for kind in APACHE_NODES]
+ALL = [*GENERATIONS, *APACHE]
+ONE_NODE = [*GENERATIONS, APACHE[0]]  # for a proxy: a cluster would tell the gateway its real addresses
+
+
+def protocol_of(kind):
+    return "0.11" if kind in APACHE_NODES else kind

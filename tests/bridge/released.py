@@ -1,0 +1,125 @@
+"""The last release of the gateway: its program, a sample of what it stores in Iggy, and a recording of that.
+
+Run as a program, this file makes the recording anew (README.md).
+"""
+
+import json
+import os
+import subprocess
+import tarfile
+import tempfile
+from pathlib import Path
+
+from asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
+from bridge import GENERATIONS, Bridge
+from kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
+from permissions import error
+
+RELEASE = "9b780aa"
+ROOT = Path(__file__).resolve().parents[2]
+RECORDING = ROOT / "tests" / "golden" / "released-bridge"
+NO_EXPIRY = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1}  # a recording gets old
+
+FIRST_MS = 1_700_000_000_000
+TOPICS = {"orders": 3, "limited.topic": 1, "recreated": 1}
+LIMITS = {"retention.ms": str(100 * 365 * 86_400_000), "retention.bytes": str(8 << 30)}
+RECORDS = [  # each form of MAPPING.md
+    (None, b"plain", []),
+    (b"key", None, [(b"a", b"1")]),
+    (b"key", b"", [(b"a", b"1"), (b"b", b"2")]),
+    (b"", b"an empty key", []),
+    (b"k" * 256, b"a long key", []),
+    (b"key", b"headers", [(b"b", None), (b"a", b""), (b"a", b"again")]),
+]
+COMMITS = {
+    "readers": {("orders", 0): 4, ("orders", 1): 0, ("recreated", 0): 1},
+    "Größe / 1": {("orders", 0): 6},
+    "g" * 200: {("orders", 1): 1000},
+    "deleted": {},
+}
+
+
+def program():
+    """RELEASED_BIN, or else a build of the release from the history of this repository."""
+    if given := os.environ.get("RELEASED_BIN"):
+        return given
+
+    folder = ROOT / "build" / RELEASE
+    folder.mkdir(parents=True, exist_ok=True)
+    sources = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+    subprocess.run(["tar", "x"], cwd=folder, input=sources, check=True)
+    subprocess.run(["tools/build", "release", "iggy-gateway-kafka"], cwd=folder, check=True)
+    return str(folder / "build" / "release" / "iggy-gateway-kafka")
+
+
+def _store_records(conn):
+    for topic, partitions in TOPICS.items():
+        assert mktopic(conn, topic, partitions, LIMITS if topic == "limited.topic" else None) == 0
+
+    hours = [number * 3_600_000 for number in range(len(RECORDS))]  # too far apart for one Iggy batch
+    assert perr(produce(conn, [("orders", 0, batch(RECORDS, ts=FIRST_MS, deltas=hours))]))["err"] == 0
+    producer = conn.rq("InitProducerId", 1, {})["pid"]
+    write(conn, "orders", [b"one", b"two"], 1, ts=FIRST_MS, pid=producer, epoch=0, seq=0, codec="gzip")
+
+    write(conn, "recreated", [b"old"] * 3)
+    commit(conn, "Größe / 1", "recreated", 3)
+    assert error(conn.rq("DeleteTopics", 3, {"names": ["recreated"]})) == 0
+    assert mktopic(conn, "recreated") == 0
+    write(conn, "recreated", [b"new"], ts=FIRST_MS)
+
+
+def store(bootstrap):
+    """Writes the sample, with a topic, a group and a commit that are deleted again."""
+    conn = Conn(bootstrap, timeout=60)
+    _store_records(conn)
+
+    for group, places in COMMITS.items():
+        for (topic, partition), offset in places.items():
+            commit(conn, group, topic, offset + 1, partition)  # the last commit counts, not the largest
+            commit(conn, group, topic, offset, partition)
+
+    commit(conn, "deleted", "orders", 1)
+    assert error(conn.rq("DeleteGroups", 2, {"groups": ["deleted"]})) == 0
+    commit(conn, "readers", "orders", 0, 2)
+    third = [{"name": "orders", "parts": [{"p": 2}]}]
+    assert error(conn.rq("OffsetDelete", 0, {"group": "readers", "topics": third})) == 0
+
+    assert [(one.key, one.val, one.hdrs) for one in fetch_all(conn, "orders")] == RECORDS
+    assert {group: commits(conn, group) for group in COMMITS} == COMMITS
+
+
+def observe(bootstrap):
+    """What Kafka clients see of the sample, as {what: text}."""
+    conn = Conn(bootstrap, timeout=60)
+    seen = {"cluster id": cluster_id(conn)}
+    seen |= {name: setting(conn, "limited.topic", name) for name in LIMITS}
+
+    for topic, partitions in TOPICS.items():
+        seen[f"id of {topic}"] = topic_id(conn, topic)
+        for partition in range(partitions):
+            place = f"{topic}-{partition}"
+            seen[f"range of {place}"] = [offset_at(conn, topic, end, partition) for end in (EARLIEST, LATEST)]
+            for one in fetch_all(conn, topic, partition, t=60):
+                seen[f"record {one.off} of {place}"] = one.ts, one.key, one.val, one.hdrs
+
+    seen["groups"] = sorted(one["group"] for one in conn.rq("ListGroups", 4, {})["groups"])
+    seen |= {f"commits of {group}": sorted(commits(conn, group).items()) for group in COMMITS}
+    return {what: str(value) for what, value in seen.items()}
+
+
+def record():
+    released = program()
+    RECORDING.mkdir(exist_ok=True)
+    for generation in GENERATIONS:
+        with tempfile.TemporaryDirectory() as folder:
+            with Bridge(generation, folder, server_settings={"program": released}, program=released) as bridge:
+                store(bridge.bootstrap)
+                seen = observe(bridge.bootstrap)
+
+            (RECORDING / f"{generation}.json").write_text(json.dumps(seen, indent=1) + "\n", encoding="ascii")
+            with tarfile.open(RECORDING / f"{generation}.tar.gz", "w:gz") as archive:
+                archive.add(bridge.server.data, "server/data")
+
+
+if __name__ == "__main__":
+    record()

@@ -1,0 +1,96 @@
+"""What the last release stored in Iggy is read unchanged, and that release works in front of our listener."""
+
+import json
+import os
+import subprocess
+import tarfile
+
+import pytest
+import released
+from asks import commit, commits, write
+from bridge import GENERATIONS, PINNED, Bridge, gateway
+from kinds import APACHE
+from kwire import Conn, fetch_all
+from released import COMMITS, NO_EXPIRY, RECORDING, RECORDS, observe, store
+from sdk import Client
+from server import ROOT_PASSWORD, ROOT_USER
+
+LISTENERS = [pytest.param(kind, marks=pytest.mark.long) for kind in (*GENERATIONS, *PINNED)]
+
+
+@pytest.fixture(scope="module")
+def program():
+    return released.program()
+
+
+def go_on(bootstrap):
+    """A record and a commit follow those of the sample."""
+    conn = Conn(bootstrap, timeout=60)
+    assert write(conn, "orders", [b"later"]) == len(RECORDS)
+    assert [one.val for one in fetch_all(conn, "orders", off=len(RECORDS))] == [b"later"]
+    commit(conn, "readers", "orders", 7)
+    assert commits(conn, "readers") == COMMITS["readers"] | {("orders", 0): 7}
+
+
+def replace(one, program):
+    """Starts a gateway again, with another program. None: the current one."""
+    assert one.stop() == 0
+    one.program = program
+    one.start()
+
+
+@pytest.mark.parametrize("generation", GENERATIONS)
+def test_the_recording_is_read_as_the_release_read_it(generation, tmp_path):
+    with tarfile.open(RECORDING / f"{generation}.tar.gz") as archive:
+        archive.extractall(tmp_path)
+
+    with Bridge(generation, str(tmp_path), server_settings=NO_EXPIRY) as bridge:
+        assert observe(bridge.bootstrap) == json.loads((RECORDING / f"{generation}.json").read_bytes())
+        go_on(bridge.bootstrap)
+
+
+@pytest.mark.parametrize("kind", [*LISTENERS, *APACHE])
+def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
+    with Bridge(kind, str(tmp_path), program=program) as bridge:
+        store(bridge.bootstrap)
+        before = observe(bridge.bootstrap)
+        replace(bridge.gateway, None)
+        assert observe(bridge.bootstrap) == before
+
+        go_on(bridge.bootstrap)
+        after = observe(bridge.bootstrap)
+        replace(bridge.gateway, program)
+        assert observe(bridge.bootstrap) == after
+
+
+@pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.long), *APACHE])
+def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
+    """Its user may not create the stream for the id. Later it gets a user who may."""
+    with Bridge(kind, IGGY_STREAM="other") as bridge:
+        address = bridge.server.iggy_address
+        iggy = Client("python-0.11", address)
+        iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
+        iggy.create_stream(name="shop")
+        rights = {"global": {"read_streams": True, "manage_topics": True}}
+        iggy.create_user(name="limited", password=ROOT_PASSWORD, permissions=rights)
+        iggy.close()
+
+        settings = {"IGGY_STREAM": "shop", "IGGY_USERNAME": "limited", "IGGY_PASSWORD": ROOT_PASSWORD}
+        with gateway(address, program=program, **settings) as one:
+            store(one.bootstrap)
+            before = observe(one.bootstrap)
+            replace(one, None)
+            assert observe(one.bootstrap) == before
+
+            one.settings["IGGY_USERNAME"] = ROOT_USER
+            replace(one, None)
+            assert observe(one.bootstrap) == before
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("generation", GENERATIONS)
+def test_the_release_serves_stock_clients_in_front_of_our_listener(program, generation, tmp_path):
+    with Bridge(generation, program=program, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge:
+        command = [released.ROOT / "tests/clients/matrix/run", bridge.bootstrap]
+        libraries = "^(java-4.4|librdkafka-current|franz-go)$"
+        subprocess.run([*command, libraries], env=os.environ | {"LOGS": str(tmp_path)}, check=True)

@@ -1,0 +1,148 @@
+"""Apache Iggy's own server, as one node or as a cluster on 127.0.0.1. IGGY_SERVER names its program."""
+
+import os
+import signal
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+from server import ROOT_PASSWORD, ROOT_USER
+
+APACHE_NODES = {"apache": 1, "apache-cluster": 3}  # the kinds of Bridge that have this server
+SECONDS = 90  # for a node to start or to end
+
+CONFIG = """\
+http.enabled = false
+quic.enabled = false
+websocket.enabled = false
+telemetry.enabled = false
+tcp.address = "{address}"
+system.path = "data-{node}"
+system.logging.file_enabled = false
+system.sharding = {{ cpu_allocation = {shards}, pin_cores = false }}
+data_maintenance.messages.interval = "{cleaner}"
+cluster.enabled = {clustered}
+"""
+MEMBER = """
+[[cluster.nodes]]
+name = "node-{node}"
+ip = "127.0.0.1"
+replica_id = {node}
+ports = {{ tcp = {port}, tcp_replica = {replica_port} }}
+"""
+
+
+def program():
+    path = Path(os.environ.get("IGGY_SERVER", ""))
+    if not (path.is_file() and os.access(path, os.X_OK)):
+        raise RuntimeError("IGGY_SERVER must be the absolute path of Apache Iggy's program iggy-server")
+    return path.resolve()
+
+
+def reserve_port():
+    """A socket that is bound and does not listen. A node can listen on its port, but the system gives the
+    port to nobody else, also while the node is down."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return holder
+
+
+class Apache:
+    """Nodes are numbered from 0, and node 0 is the first leader. Without a number, a method acts on all
+    nodes, so this class can take the place of a Server. cleaner: how often retention is applied."""
+
+    def __init__(self, folder, nodes=1, cleaner="1 m"):
+        self.program, self.folder, self.nodes, self.cleaner = program(), Path(folder), range(nodes), cleaner
+        self.processes = {}
+        self.away = set(self.nodes)  # not started, or ended or paused by the test
+
+        self.holders = [reserve_port() for _ in range(2 * nodes)]
+        ports = [holder.getsockname()[1] for holder in self.holders]
+        self.ports, self.replica_ports = ports[:nodes], ports[nodes:]
+        self.addresses = [f"127.0.0.1:{port}" for port in self.ports]
+        self.iggy_address = self.addresses[0]
+
+    def _config(self, node):
+        own = CONFIG.format(
+            address=self.addresses[node],
+            node=node,
+            shards=int(os.environ.get("SHARDS", "1")),
+            cleaner=self.cleaner,
+            clustered="true" if len(self.nodes) > 1 else "false",
+        )
+        return own + "".join(
+            MEMBER.format(node=other, port=self.ports[other], replica_port=self.replica_ports[other])
+            for other in self.nodes
+        )
+
+    def _spawn(self, node):
+        config = self.folder / f"node-{node}.toml"
+        config.write_text(self._config(node), encoding="utf-8")
+
+        # The server reads every variable IGGY_*, so it inherits none.
+        environment = {
+            "IGGY_CONFIG_PATH": str(config),
+            "IGGY_ROOT_USERNAME": ROOT_USER,
+            "IGGY_ROOT_PASSWORD": ROOT_PASSWORD,
+            "NO_COLOR": "1",
+        }
+        with (self.folder / f"node-{node}.log").open("ab") as log:
+            command = [self.program, f"--replica-id={node}"]
+            return subprocess.Popen(command, stdout=log, stderr=log, cwd=self.folder, env=environment)
+
+    def _listens(self, node):
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", self.ports[node])) == 0
+
+    def log(self, node=0):
+        return (self.folder / f"node-{node}.log").read_text(encoding="utf-8", errors="replace")
+
+    def start(self, *nodes):
+        """Returns when the nodes listen. If one does not start, all nodes are ended."""
+        for node in sorted(nodes or self.nodes, reverse=True):  # a node dials those with higher numbers
+            self.processes[node] = self._spawn(node)
+            deadline = time.monotonic() + SECONDS
+            while not self._listens(node):
+                if self.processes[node].poll() is not None or time.monotonic() > deadline:
+                    self.kill()
+                    raise RuntimeError(f"node {node} does not start: {self.log(node)[-2000:]}")
+                time.sleep(0.02)
+            self.away.discard(node)
+        return self
+
+    def _signal(self, nodes, number):
+        nodes = nodes or list(self.processes)
+        self.away = self.away - set(nodes) if number == signal.SIGCONT else self.away | set(nodes)
+        for node in nodes:
+            self.processes[node].send_signal(number)
+        return [self.processes[node] for node in nodes]
+
+    def kill(self, *nodes):
+        for process in self._signal(nodes, signal.SIGKILL):
+            process.wait()
+
+    def stop(self, *nodes):
+        for process in self._signal(nodes, signal.SIGTERM):
+            process.wait(SECONDS)
+
+    def pause(self, *nodes):
+        for process in self._signal(nodes, signal.SIGSTOP):
+            os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+
+    def resume(self, *nodes):
+        self._signal(nodes, signal.SIGCONT)
+
+    def running(self):
+        return [node for node in self.nodes if node not in self.away]
+
+    def __enter__(self):
+        return self if self.processes else self.start()
+
+    def __exit__(self, *_):
+        ended = [node for node in self.running() if self.processes[node].poll() is not None]
+        self.kill()
+        for holder in self.holders:
+            holder.close()
+        assert not ended, f"node {ended[0]} ended by itself: {self.log(ended[0])[-2000:]}"

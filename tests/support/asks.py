@@ -1,0 +1,43 @@
+"""Single Kafka requests on a kwire connection, for tests that care only about their results."""
+
+from kwire import batch, list_offset, perr, produce
+
+EARLIEST, LATEST = -2, -1
+TOPIC_RESOURCE = 2
+
+
+def write(conn, topic, values, partition=0, **batch_fields):
+    """One batch; its offset."""
+    records = batch([(None, value) for value in values], **batch_fields)
+    answer = perr(produce(conn, [(topic, partition, records)], timeout=30000))
+    assert answer["err"] == 0, answer
+    return answer["base"]
+
+
+def offset_at(conn, topic, time_ms, partition=0):
+    answer = list_offset(conn, topic, partition, time_ms)
+    assert answer["err"] == 0, answer
+    return answer["off"]
+
+
+def commit(conn, group, topic, offset, partition=0):
+    topics = [{"name": topic, "parts": [{"p": partition, "off": offset}]}]
+    answer = perr(conn.rq("OffsetCommit", 8, {"group": group, "topics": topics}))
+    assert answer["err"] == 0, answer
+
+
+def commits(conn, group):
+    """{(topic, partition): offset}"""
+    answer = conn.rq("OffsetFetch", 7, {"group": group, "topics": None})
+    assert answer["err"] == 0, answer
+    return {(topic["name"], one["p"]): one["off"] for topic in answer["topics"] for one in topic["parts"]}
+
+
+def setting(conn, topic, name):
+    (answer,) = conn.rq("DescribeConfigs", 2, {"res": [{"type": TOPIC_RESOURCE, "name": topic}]})["res"]
+    assert answer["err"] == 0, answer
+    return next(one["value"] for one in answer["configs"] if one["name"] == name)
+
+
+def cluster_id(conn):
+    return conn.rq("Metadata", 12, {"topics": []})["cluster"]
