@@ -42,8 +42,7 @@ struct known_user {
 
 struct iggy_access {
     struct iggy_access_settings settings;
-    struct budget *budget;    /* owned; for responses */
-    _Atomic uint32_t version; /* of the protocol; the next login tries it first */
+    struct budget *budget; /* owned; for responses */
 
     pthread_rwlock_t lock; /* protects the next five; held for short computations only */
     struct sorted users;   /* struct known_user, by name; owned */
@@ -164,15 +163,10 @@ static enum status user_read(struct blocking *server, const char *name, int64_t 
 }
 
 static struct iggy_client_settings client_settings(const struct iggy_access *a) {
-    return (struct iggy_client_settings){.host = a->settings.host,
-                                         .port = a->settings.port,
+    return (struct iggy_client_settings){.cluster = a->settings.cluster,
                                          .username = a->settings.username,
                                          .password = a->settings.password,
-                                         .version_newest = IGGY_NEWEST,
                                          .in_flight_max = 1,
-                                         .connect_ms = LOGIN_MS,
-                                         .tls = a->settings.tls,
-                                         .tls_name = a->settings.tls_name,
                                          .budget = a->budget};
 }
 
@@ -200,23 +194,17 @@ static enum status server_ask(struct iggy_access *a, const char *name, const cha
     struct blocking server;
     client.username = name;
     client.password = password;
-    client.version_newest = atomic_load(&a->version);
     client.quiet = true;
     enum status st = blocking_open(&server, &client);
-    if (!st) {
+    if (!st)
         st = blocking_connect(&server, deadline_ms);
-        /* An updated server may speak another version, so after a failure the newest one is tried again. */
-        atomic_store(&a->version, st ? IGGY_NEWEST : server.version);
-    }
     if (st == ST_LOGIN_REFUSED && !is_about_credentials(server.refusal))
         st = ST_UNAVAILABLE;
-    if (!st) {
+    if (!st)
         st = user_read(&server, name, deadline_ms, out);
-        (void)ask(&server, IGGY_CMD_logout, NULL, clock_ms() + CALL_MS); /* ends the session */
-    }
     if (st && st != ST_LOGIN_REFUSED)
         log_line_limited(LOG_WARN, "iggy", "the Iggy server did not check a login", LTEXT("user", name),
-                         LTEXT("host", a->settings.host), LINT("port", a->settings.port),
+                         LTEXT("address", iggy_cluster_addresses(a->settings.cluster)),
                          LTEXT("reason", server.failed[0] ? server.failed : status_text(st)));
     blocking_close(&server);
     return st;
@@ -466,7 +454,6 @@ enum status iggy_access_new(const struct iggy_access_settings *settings, struct 
     if (!a)
         return ST_NO_MEMORY;
     a->settings = *settings;
-    atomic_init(&a->version, IGGY_NEWEST);
     pthread_rwlock_init(&a->lock, NULL);
     sem_init(&a->stop, 0, 0);
     enum status st = budget_new((int64_t)ANSWER_BYTES_MAX, &a->budget);

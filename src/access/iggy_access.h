@@ -8,17 +8,14 @@
 #define ACCESS_IGGY_ACCESS_H
 
 #include "access/access.h"
-#include "iggy_client/iggy_client.h"
+#include "iggy_client/cluster.h"
 #include "mapping/topic_map.h"
 
 struct iggy_access;
 
 /* Texts are borrowed, too. */
 struct iggy_access_settings {
-    const char *host;
-    int port;
-    struct tls *tls;                   /* borrowed; NULL: plain */
-    const char *tls_name;              /* NULL: host */
+    struct iggy_cluster *cluster;      /* borrowed */
     const char *username, *password;   /* of the gateway's own user; NULL: it has none */
     const struct topic_map *topic_map; /* borrowed; its streams have the topics. NULL: there are no topics */
 };

@@ -42,7 +42,7 @@ enum config_variable {
 #define CONFIG_C_TYPE_ADDRESS        const char *
 #define CONFIG_C_TYPE_ADDRESS_OR_OFF const char *
 #define CONFIG_C_TYPE_HOST           const char *
-#define CONFIG_C_TYPE_HOST_AND_PORT  const char *
+#define CONFIG_C_TYPE_NODES          const char *
 #define CONFIG_C_TYPE_FILE           const char *
 #define CONFIG_C_TYPE_FSYNC          struct value_fsync
 

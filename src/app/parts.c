@@ -154,20 +154,21 @@ static enum status bridge_failed(enum status st, const char *reason) {
 /* The address of the Iggy server, its TLS context, and the topic map. */
 static enum status build_bridge_parts(struct parts *p) {
     const struct config *c = p->config;
-    const struct address iggy = address_parse(c->iggy_addr);
-    snprintf(p->iggy_host, sizeof p->iggy_host, "%.*s", (int)iggy.host.len, iggy.host.ptr);
-    p->iggy_port = iggy.port;
     char reason[TOPIC_MAP_REASON_BYTES] = "";
     enum status st = ST_OK;
     if (c->backend == BACKEND_IGGY)
         st = topic_map_load(c->topic_map_path, c->iggy_stream, &p->topic_map, reason);
     if (!st && c->backend != BACKEND_EMBEDDED && c->iggy_tls_enabled)
         st = tls_client_new(c->iggy_tls_ca_file, &p->iggy_tls, reason);
-    return st ? bridge_failed(st, reason) : ST_OK;
-}
+    if (st)
+        return bridge_failed(st, reason);
 
-static const char *iggy_tls_name(const struct config *c) {
-    return c->iggy_tls_domain && c->iggy_tls_domain[0] ? c->iggy_tls_domain : NULL;
+    const struct iggy_cluster_settings cluster = {
+        .addresses = c->iggy_addr,
+        .tls = p->iggy_tls,
+        .tls_name = c->iggy_tls_domain && c->iggy_tls_domain[0] ? c->iggy_tls_domain : NULL};
+    st = c->backend == BACKEND_EMBEDDED ? ST_OK : iggy_cluster_new(&cluster, &p->iggy_cluster);
+    return st ? build_failed(st, "can't use the address of Iggy", "address", c->iggy_addr) : ST_OK;
 }
 
 /* Called after each failed attempt to reach the Iggy server. False: a signal ends the start. */
@@ -186,12 +187,9 @@ static enum status build_bridge(struct parts *p) {
     const struct config *c = p->config;
     char reason[512] = "";
     const struct iggy_backend_settings settings = {
-        .host = p->iggy_host,
-        .port = p->iggy_port,
+        .cluster = p->iggy_cluster,
         .username = c->iggy_username,
         .password = c->iggy_password,
-        .tls = p->iggy_tls,
-        .tls_name = iggy_tls_name(c),
         .topic_map = &p->topic_map,
         .send_bytes_max = c->iggy_max_message_size,
         .batch_bytes_max = batch_bytes_max(c),
@@ -395,10 +393,7 @@ static enum status build_access(struct parts *p) {
     const struct config *c = p->config;
     bool is_bridge = c->backend == BACKEND_IGGY;
     const struct iggy_access_settings iggy = {
-        .host = p->iggy_host,
-        .port = p->iggy_port,
-        .tls = p->iggy_tls,
-        .tls_name = iggy_tls_name(c),
+        .cluster = p->iggy_cluster,
         .username = is_bridge ? c->iggy_username : NULL,
         .password = c->iggy_password,
         .topic_map = is_bridge ? &p->topic_map : NULL,
@@ -449,6 +444,7 @@ void parts_release(struct parts *p) {
     else
         stub_backend_free(p->backend);
     topic_map_release(&p->topic_map);
+    iggy_cluster_free(p->iggy_cluster);
     tls_free(p->iggy_tls);
     listen_tls_release(&p->listen_tls);
     budget_free(p->budget);

@@ -23,9 +23,8 @@ struct parts {
         large_loop; /* the last one, for large requests and the group coordinator; NULL without the embedded log */
     struct budget *budget;
     struct listen_tls listen_tls;
-    char iggy_host[256]; /* of IGGY_ADDR */
-    int iggy_port;
-    struct tls *iggy_tls; /* to the Iggy server; NULL: plain */
+    struct iggy_cluster *iggy_cluster; /* of IGGY_ADDR; NULL with the embedded log */
+    struct tls *iggy_tls;              /* to the Iggy server; NULL: plain */
     struct topic_map topic_map;
     struct backend *backend;
     struct principals *principals; /* NULL: certificates of clients name no users */

@@ -8,6 +8,7 @@
 
 #include "backend/embedded/embedded.h"
 #include "base/address.h"
+#include "iggy_client/cluster.h"
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 #define BLANKS       " \t\r\n"
@@ -173,6 +174,17 @@ static bool parse_host_and_port(const struct value_type *type, char *text, void 
     return a.port >= 0 && (a.family != AF_UNSPEC || is_host_name(a.host));
 }
 
+static bool parse_nodes(const struct value_type *type, char *text, void *field) {
+    const char *list = text, *unused;
+    int count = 0;
+    *(const char **)field = text;
+
+    for (char one[ADDRESS_TEXT_BYTES]; address_list_next(&list, one); count++)
+        if (!parse_host_and_port(type, one, &unused))
+            return false;
+    return count <= IGGY_NODES_MAX;
+}
+
 /* ---- by kind ---- */
 
 static const struct {
@@ -196,6 +208,9 @@ static const struct {
                     "must be a host name or an IP address that clients can reach, without a port"},
     [VALUE_HOST_AND_PORT] = {parse_host_and_port, "HOST:PORT",
                              "must be a host and a port, such as iggy.example.com:8090"},
+    [VALUE_NODES] = {parse_nodes, "HOST:PORT,...",
+                     "must be a host and a port, such as iggy.example.com:8090, or up to 32 of them, "
+                     "separated by commas"},
     [VALUE_FILE] = {parse_file, "FILE", NULL},
     [VALUE_FSYNC] = {parse_fsync, "acks|always|interval:MS|never",
                      "must be acks, always, never or interval:MS with 1 to 2147483647 milliseconds"},

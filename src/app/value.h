@@ -17,6 +17,7 @@ enum value_kind {
     VALUE_ADDRESS_OR_OFF, /* the same, or "off" */
     VALUE_HOST,           /* host name or IP; surrounding blanks are removed */
     VALUE_HOST_AND_PORT,  /* "host:port" */
+    VALUE_NODES,          /* up to 32 of them, separated by commas */
     VALUE_FILE,           /* path of a readable file */
     VALUE_FSYNC,          /* struct value_fsync */
 };

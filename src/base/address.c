@@ -40,6 +40,20 @@ struct address address_parse(const char *text) {
     return a;
 }
 
+bool address_list_next(const char **list, char out[ADDRESS_TEXT_BYTES]) {
+    if (!*list)
+        return false;
+
+    const char *entry = *list + strspn(*list, " ");
+    size_t len = strcspn(entry, ",");
+    *list = entry[len] ? entry + len + 1 : NULL;
+
+    while (len > 0 && entry[len - 1] == ' ')
+        len--;
+    snprintf(out, ADDRESS_TEXT_BYTES, "%.*s", len < ADDRESS_TEXT_BYTES ? (int)len : 0, entry);
+    return true;
+}
+
 void address_print(struct str host, int port, char *out, size_t out_bytes) {
     bool is_ipv6 = memchr(host.ptr, ':', (size_t)host.len) != NULL;
     snprintf(out, out_bytes, is_ipv6 ? "[%.*s]:%d" : "%.*s:%d", (int)host.len, host.ptr, port);

@@ -1,8 +1,7 @@
 /* Each call posts a step to the loop, and waits until the operation that the step has started is done. */
 #include "iggy_client/blocking.h"
 
-#include <stdio.h>
-
+#include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
 #define LOOP_INDEX 99 /* for its thread's name */
@@ -38,31 +37,6 @@ enum status blocking_open(struct blocking *b, const struct iggy_client_settings 
     return b->status;
 }
 
-/* ---- connect ---- */
-
-static void on_connected(struct op *op) {
-    struct blocking *b = container_of(op, struct blocking, wait.op);
-    b->status = op->status == ST_UNAVAILABLE && iggy_client_distrusts(b->client) ? ST_INVALID : op->status;
-    b->version = iggy_client_version(b->client);
-    b->session = iggy_client_session(b->client);
-    b->cluster = iggy_client_cluster(b->client);
-    b->refusal = iggy_client_refusal(b->client);
-    snprintf(b->failed, sizeof b->failed, "%s", iggy_client_failed(b->client));
-    sem_post(&b->ended);
-}
-
-static void step_connect(struct op *op) {
-    struct blocking *b = container_of(op, struct blocking, step);
-    op_init(&b->wait.op, b->loop, on_connected);
-    iggy_client_connect(b->client, &b->wait);
-}
-
-enum status blocking_connect(struct blocking *b, int64_t deadline_ms) {
-    b->wait = (struct iggy_wait){.deadline_ms = deadline_ms};
-    run_step(b, step_connect);
-    return b->status;
-}
-
 /* ---- requests ---- */
 
 static void on_answer(struct op *op) {
@@ -77,22 +51,45 @@ static void step_call(struct op *op) {
 
 void blocking_call(struct blocking *b, uint32_t code, const void *in, int64_t deadline_ms) {
     iggy_request_release(&b->request);
-    b->request = (struct iggy_request){.deadline_ms = deadline_ms};
+    b->request = (struct iggy_request){.deadline_ms = deadline_ms, .is_patient = true};
     b->code = code;
     b->in = in;
     run_step(b, step_call);
 }
 
+/* ---- connect ---- */
+
+static void step_copy_login(struct op *op) {
+    struct blocking *b = container_of(op, struct blocking, step);
+    const struct iggy_client *c = b->client;
+    enum status st = b->request.op.status;
+
+    b->status = st == ST_UNAVAILABLE && c->distrusts ? ST_INVALID : st;
+    b->version = b->request.version;
+    b->session = b->request.session;
+    b->user_id = c->identity.user_id;
+    b->cluster = c->identity.cluster;
+    b->refusal = c->refusal;
+    memcpy(b->failed, c->failure, sizeof b->failed);
+    sem_post(&b->ended);
+}
+
+enum status blocking_connect(struct blocking *b, int64_t deadline_ms) {
+    blocking_call(b, IGGY_LOG_IN, NULL, deadline_ms);
+    run_step(b, step_copy_login);
+    return b->status;
+}
+
 /* ---- close ---- */
 
 static void on_closed(struct op *op) {
-    sem_post(&container_of(op, struct blocking, wait.op)->ended);
+    sem_post(&container_of(op, struct blocking, closed)->ended);
 }
 
 static void step_close(struct op *op) {
     struct blocking *b = container_of(op, struct blocking, step);
-    op_init(&b->wait.op, b->loop, on_closed);
-    iggy_client_close(b->client, &b->wait.op);
+    op_init(&b->closed, b->loop, on_closed);
+    iggy_client_close(b->client, &b->closed);
 }
 
 void blocking_close(struct blocking *b) {

@@ -1,6 +1,6 @@
 /*
- * A connection to the Iggy server for a thread that may block and is no event loop: each call returns when it is over. The connection has an
- * event loop of its own.
+ * A session with Iggy for a thread that may block and is no event loop: each call returns when it is over. The
+ * session has an event loop of its own, and is routed like all others (request.h).
  */
 #ifndef IGGY_CLIENT_BLOCKING_H
 #define IGGY_CLIENT_BLOCKING_H
@@ -13,7 +13,7 @@ struct blocking {
     struct loop *loop;          /* owned, as the client */
     struct iggy_client *client; /* used on its loop only */
     struct iggy_client_settings settings;
-    struct iggy_wait wait;
+    struct op closed;
     struct iggy_request request; /* the last one, until the next */
     uint32_t code;
     const void *in;
@@ -24,19 +24,20 @@ struct blocking {
     /* After blocking_connect. */
     uint32_t version;
     uint64_t session;
+    uint32_t user_id;
     struct iggy_u128 cluster;
-    char failed[192]; /* why there is no connection; "": there is one */
-    uint32_t refusal; /* with ST_LOGIN_REFUSED: iggy_client_refusal */
+    char failed[IGGY_FAILURE_BYTES]; /* why there is no connection; "": there is one */
+    uint32_t refusal; /* with ST_LOGIN_REFUSED: Iggy's code; 0: the name or password cannot be sent */
 };
 
 /* settings: loop is filled in; texts are borrowed. Call blocking_close also after a failure. ST_NO_MEMORY */
 enum status blocking_open(struct blocking *b, const struct iggy_client_settings *settings) MUST_USE;
 
-/* Statuses as iggy_client_connect, and ST_INVALID: the server's certificate is not good. deadline_ms: monotonic, as below. */
+/* Statuses as of a request, and ST_INVALID: the server's certificate is not good. deadline_ms: monotonic, as below. */
 enum status blocking_connect(struct blocking *b, int64_t deadline_ms) MUST_USE;
 
 /* One request; in: as iggy_client_call. It connects if need be. Afterwards b->request has the answer, or the reason why there is none. */
 void blocking_call(struct blocking *b, uint32_t code, const void *in, int64_t deadline_ms);
 
-void blocking_close(struct blocking *b);
+void blocking_close(struct blocking *b); /* logs out */
 #endif

@@ -1,95 +1,135 @@
-/* A client's parts, for iggy_client.c (connection, session, time) and request.c (calls). All on the client's loop. */
+/*
+ * What the files of this folder share. From top to bottom:
+ *
+ *   router.c blocking.c   the sessions of a loop; one session for a thread that may block
+ *   watcher.c             checks each node of a cluster
+ *   iggy_client.c         a session
+ *   request.c targets.c   carry out the steps of routing/; the partition that a request is for
+ *   connection.c          one socket of a session
+ *   cluster.c routing/    the decisions, shared by all threads
+ */
 #ifndef IGGY_CLIENT_CLIENT_IMPL_H
 #define IGGY_CLIENT_CLIENT_IMPL_H
 
-#include "iggy_client/iggy_client.h"
-#include "iggy_client/nodes.h"
-#include "net/connect.h"
-#include "net/timer.h"
+#include <pthread.h>
 
-enum client_phase {
-    CLIENT_IDLE,       /* until the next call */
-    CLIENT_PAUSED,     /* until again_ms */
-    CLIENT_CONNECTING, /* attempt is under way */
-    CLIENT_ONLINE,     /* there is a conn; see session.phase */
+#include "iggy_client/iggy_client.h"
+#include "net/connect.h"
+
+#define CLIENT_WRITE_BUCKETS 64
+
+struct iggy_cluster {
+    struct tls *tls;
+    const char *tls_name;
+    pthread_mutex_t lock; /* protects the next three */
+    struct routing routing;
+    char failure[IGGY_FAILURE_BYTES];
+    int32_t unusable_count; /* nodes of the last list */
+    char addresses[];
 };
 
-struct iggy_client {
-    struct loop *loop;
+/* From the attempt to connect until the socket is closed. */
+struct iggy_connection {
+    struct iggy_client *client;
+    struct routing_attempt attempt;
     struct connector *connector;
+    struct connect connect;
+    struct conn *conn; /* NULL: not yet, or no longer */
     struct iggy_session session;
-    struct iggy_session_config config;
-    struct iggy_client_metrics *metrics;
-    char *host, *username, *password, *tls_name; /* owned */
-    int port;
-    int64_t connect_ms;
-    char leader[256]; /* if not "": the node of the cluster to connect to instead of host */
-    int leader_port;
-    struct iggy_nodes *nodes; /* borrowed; NULL: host alone */
-    int32_t next_node;        /* of nodes, in this attempt */
-    bool tried_host;          /* in this attempt */
-
-    enum client_phase phase;
-    struct connect attempt;
-    struct conn *conn;
-    bool leaving;    /* conn is being closed */
-    bool was_ready;  /* on this connection */
-    bool was_of_use; /* a request was answered on this connection */
-    bool goes_on;    /* connect again at once */
-    bool tried_bind; /* this connection tried to continue the last session */
-    uint32_t tried_version;
-    uint64_t attempts;   /* begun: one is all connections until the session is ready */
-    int32_t connections; /* in this attempt */
-    int64_t again_ms;    /* no attempt before */
-    int64_t pause_ms;    /* after the next failure */
-    int64_t ready_ms;
-    int64_t refused_ms; /* until then the login counts as refused; 0: it doesn't */
-    uint32_t refusal;   /* why */
-    bool quiet;
-    char failed[192];
-    bool distrusts; /* the last attempt: the server's certificate is not good */
-
-    struct op pump;       /* hook at the end of the loop's iteration */
-    struct timer timer;   /* always set, so that setting it can't fail */
-    struct link requests; /* struct iggy_request by link, in the order of the calls */
-    struct link waits;    /* struct iggy_wait by link */
-    int32_t in_flight, without_version;
-    uint32_t version;
-    struct iggy_u128 cluster;
-
-    struct op *closed; /* the caller's; NULL: the client isn't being closed */
+    struct link waiting; /* iggy_request.waiting_link: they continue when it is ready or closed */
+    bool was_ready;
+    bool leaving;       /* it is being closed */
+    int64_t close_ms;   /* the deadline of its logout */
+    struct op pump;     /* hook at the end of the loop's iteration */
+    struct timer timer; /* always set, so that setting it cannot fail */
     struct op gone;
 };
 
-/* Let the client look at everything at the end of this iteration; connect if it is idle. */
-void client_wake(struct iggy_client *c);
+struct iggy_client {
+    struct iggy_client_settings settings;
+    struct iggy_session_config config;
+    struct iggy_identity identity; /* of the last login */
+    struct iggy_numbers numbers;
+    uint32_t next_version; /* that a server has asked for; 0: the cluster's */
 
-/* Whether a login was refused so recently that it isn't tried again. */
-bool client_is_refused(const struct iggy_client *c);
+    struct iggy_connection *connections[ROUTING_NODES_MAX]; /* owned; by node */
+    int32_t connections_count;
+    uint64_t ready, ever_ready; /* a bit for each node */
 
-/* Close the connection, if there is one: it ends in on_closed. */
-void client_drop(struct iggy_client *c);
+    struct link requests;
+    struct link writes[CLIENT_WRITE_BUCKETS]; /* by routing.key, in the order of the calls */
+    int32_t requests_count;
 
-/* Post the last step when the client is being closed and nothing of it is left. */
+    int64_t refused_ms; /* until then the login counts as refused */
+    uint32_t refusal;   /* its code; 0: the name or password has a length that cannot be sent */
+    bool distrusts;     /* the last attempt has failed because of the server's certificate */
+    char failure[IGGY_FAILURE_BYTES];
+
+    struct op *closed; /* the caller's; NULL: the client is not being closed */
+    struct op gone;
+};
+
+/* ---- cluster.c ---- */
+
+static inline struct routing *cluster_lock(struct iggy_cluster *c) {
+    pthread_mutex_lock(&c->lock);
+    return &c->routing;
+}
+
+static inline void cluster_unlock(struct iggy_cluster *c) {
+    pthread_mutex_unlock(&c->lock);
+}
+
+struct iggy_address cluster_address(struct iggy_cluster *c, int32_t node);
+
+/* The response of a node to GetClusterMetadata. False: it is empty or malformed. */
+bool cluster_take_nodes(struct iggy_cluster *c, int32_t node, uint32_t version, struct bytes payload,
+                        int64_t now_ms);
+
+/* ---- iggy_client.c ---- */
+
+/*
+ * The connection to a node, which is begun if necessary. While the session logs in elsewhere, it is the
+ * connection of that login. NULL: no connection may be begun now, or no memory.
+ */
+struct iggy_connection *client_connection(struct iggy_client *c, int32_t node);
+
+/* Posts the last step when the client is being closed and nothing of it is left. */
 void client_check_gone(struct iggy_client *c);
 
-/* request.c */
+/* ---- connection.c ---- */
 
-/* Hand all requests that waited for a version to the session. */
-void requests_queue(struct iggy_client *c);
+/* Begins a connection, and enters it in c->connections. ST_NO_MEMORY. */
+enum status connection_start(struct iggy_client *c, const struct routing_attempt *attempt,
+                             uint32_t version) MUST_USE;
 
-/* End with ST_TIMED_OUT what waits for a version and is late. Gives when the next one is. */
-int64_t requests_expire(struct iggy_client *c, int64_t now_ms);
+bool connection_is_ready(const struct iggy_connection *k);
 
-/* The session's event. f: goes to the request if its answer is in it; then it is NULL. */
+/* Lets the connection handle what is due, at the end of this iteration. */
+void connection_wake(struct iggy_connection *k);
+
+/* Both end with the connection freed, never inside the call. A logout needs one that is ready. */
+void connection_drop(struct iggy_connection *k);
+void connection_log_out(struct iggy_connection *k);
+
+/* ---- request.c ---- */
+
+/* Takes the next step of a request that no connection has. */
+void request_continue(struct iggy_request *r);
+
+/* The session's events. f: goes to the request if its response is in it; then it is NULL. */
 void request_on_answer(const struct iggy_event *e, struct frame **f);
-void request_on_failed(const struct iggy_event *e, int64_t now_ms);
+void request_on_failed(const struct iggy_event *e);
+void request_on_written(struct op *op); /* of iggy_request.write */
 
-/* End with st what has not been sent, if it was there before the running attempt, or all. A write that may have landed earlier:
- * in the first case it stays, in the second its end says so. */
-void requests_end_queued(struct iggy_client *c, enum status st, bool all);
-void requests_cancel_all(struct iggy_client *c);
+/* ---- targets.c ---- */
 
-/* Write what the session puts out. ST_NO_MEMORY, ST_INVALID: the connection is of no use any more. */
-enum status requests_send(struct iggy_client *c, int64_t now_ms) MUST_USE;
+/* The partition of a request, or the first one of a FetchMessages. False: it names none. */
+bool target_of(uint32_t code, const void *in, struct iggy_get_partition_route_req *out) MUST_USE;
+
+/* For routing_call.key. */
+uint64_t target_key(const struct iggy_get_partition_route_req *target);
+
+/* Fills in r->routing from the request. ST_INVALID: it lacks its partition, or a context in its body. */
+enum status target_describe(struct iggy_request *r) MUST_USE;
 #endif

@@ -1,18 +1,69 @@
 /*
- * [waits for the protocol version] -> in the session -> over -> done
+ *   [a write waits for earlier ones] -> request_continue -> [pause, or connection] -> request_send
+ *                                             ^-- request_on_answer, request_on_failed <--+--> over -> done
  *
- * A request is over when its outcome is known. done runs when its frame was written as well, because the frame borrows memory of the request.
+ * A request that needs a route sends the question itself, in place of its own command. It is over when its
+ * outcome is known. No step follows before its frame was written, because the frame borrows its memory.
  */
 #include "base/clock.h"
-#include "base/mem.h"
+#include "base/logging.h"
 #include "iggy/codec.h"
+#include "iggy/errors.h"
 #include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
 #define BODY_BYTES_MAX ((size_t)IGGY_FRAME_BYTES_MAX - IGGY_HEADER_BYTES)
+#define POLL_MS_MAX    100 /* between two questions whether a connection may be begun */
 
-static struct iggy_request *request_of(struct link *l) {
-    return container_of(l, struct iggy_request, link);
+static void request_on_timer(struct timer *t);
+
+static int64_t now_of(const struct iggy_request *r) {
+    return loop_now_ms(r->op.loop);
+}
+
+static struct iggy_cluster *cluster_of(const struct iggy_request *r) {
+    return r->client->settings.cluster;
+}
+
+static void request_set_timer(struct iggy_request *r, int64_t due_ms) {
+    enum status st = timer_set(loop_timers(r->op.loop), &r->timer, request_on_timer, due_ms);
+    assert(!st); /* only a timer that is not set needs memory */
+    (void)st;
+}
+
+static void request_wait(struct iggy_request *r, int64_t until_ms) {
+    request_set_timer(r, until_ms < r->deadline_ms ? until_ms : r->deadline_ms);
+}
+
+/* --- the order of writes --- */
+
+static struct link *writes_of(const struct iggy_request *r) {
+    return &r->client->writes[r->routing.key % CLIENT_WRITE_BUCKETS];
+}
+
+/* The oldest write of the session to the same partition, or to the metadata; NULL: none. */
+static struct iggy_request *first_write(const struct iggy_request *r) {
+    const struct link *writes = writes_of(r);
+    for (struct link *l = writes->next; l != writes; l = l->next) {
+        struct iggy_request *other = container_of(l, struct iggy_request, order_link);
+        if (other->routing.key == r->routing.key)
+            return other;
+    }
+    return NULL;
+}
+
+/* The next write begins from its timer, so that a long row of failures does not grow the stack. */
+static void order_leave(struct iggy_request *r) {
+    if (!link_in_list(&r->order_link))
+        return;
+    list_remove(&r->order_link);
+
+    struct iggy_request *next = r->is_behind ? NULL : first_write(r);
+    if (next) {
+        assert(next->is_behind && !next->over);
+        next->is_behind = false;
+        request_wait(next, now_of(r));
+    }
 }
 
 /* --- the end --- */
@@ -21,207 +72,304 @@ static void request_finish(struct iggy_request *r) {
     struct iggy_client *c = r->client;
     list_remove(&r->link);
     wbuf_release(&r->call.body);
-    c->in_flight--;
+    c->requests_count--;
     op_complete(&r->op, r->outcome);
     client_check_gone(c);
 }
 
 static void request_end(struct iggy_request *r, enum status st) {
-    assert(!r->over);
+    assert(!r->over && !r->connection);
     r->over = true;
     r->outcome = st;
-    if (r->waits_for_version)
-        r->client->without_version--;
-    r->waits_for_version = false;
+    r->may_have_landed |= r->routing.in_doubt;
+    if (st)
+        r->code = 0;
+
+    timer_clear(loop_timers(r->op.loop), &r->timer);
+    list_remove(&r->waiting_link);
+    order_leave(r);
     if (!r->write.op.pending)
         request_finish(r);
 }
 
-/* Takes the call back from the session, so that it gets no event. */
-static void request_take_back(struct iggy_request *r) {
-    if (r->waits_for_version)
+/* Ends a request whose present try was not executed. An earlier one may have been. */
+static void request_fail(struct iggy_request *r, enum status st) {
+    request_end(r, r->routing.in_doubt ? ST_TIMED_OUT : st);
+}
+
+static void log_given_up(const struct iggy_request *r) {
+    struct iggy_get_partition_route_req target;
+    const struct iggy_address node = cluster_address(cluster_of(r), r->routing.node);
+    if (r->client->settings.quiet)
         return;
-    r->may_have_landed = r->call.may_have_landed;
-    iggy_session_cancel(&r->client->session, &r->call);
+
+    if (r->code != 0)
+        log_line_limited(LOG_WARN, "iggy", "Iggy keeps refusing a request", LTEXT("host", node.host),
+                         LINT("port", node.port), LTEXT("command", r->call.command->name),
+                         LTEXT("error", iggy_error_name(r->code)));
+    if (iggy_cluster_nodes_count(cluster_of(r)) > 1 && target_of(r->wanted, r->in, &target))
+        log_line_limited(LOG_WARN, "iggy", "a partition has no primary that answers",
+                         LSTR("stream", target.stream.name), LSTR("topic", target.topic.name),
+                         LINT("partition", target.partition_id));
+}
+
+/* Ends with the last refusal, or with st if there was none. */
+static void request_give_up(struct iggy_request *r, enum status st) {
+    log_given_up(r);
+    request_fail(r, r->code != 0 ? ST_OK : st);
 }
 
 static void request_on_cancel(struct op *op) {
     struct iggy_request *r = container_of(op, struct iggy_request, op);
     if (r->over)
         return;
-    request_take_back(r);
-    request_end(r, ST_CANCELED);
-    client_wake(r->client);
-}
 
-void request_on_answer(const struct iggy_event *e, struct frame **f) {
-    struct iggy_request *r = container_of(e->call, struct iggy_request, call);
-    r->code = e->code;
-    r->header = e->header;
-    r->may_have_landed = e->may_have_landed;
-    if (r->client->metrics)
-        histogram_add(&r->client->metrics->requests[iggy_command_place(r->command)],
-                      clock_us() - r->began_us);
-    if (e->code == 0) {
-        r->payload = e->outcome.payload;
-        r->frame = *f;
-        *f = NULL;
+    if (r->connection) {
+        r->may_have_landed = r->action == ROUTING_SEND && r->call.was_sent;
+        iggy_session_cancel(&r->connection->session, &r->call);
+        connection_wake(r->connection);
+        r->connection = NULL;
     }
-    request_end(r, ST_OK);
+    request_end(r, ST_CANCELED);
 }
 
-void request_on_failed(const struct iggy_event *e, int64_t now_ms) {
-    struct iggy_request *r = container_of(e->call, struct iggy_request, call);
-    r->may_have_landed = e->may_have_landed;
-    request_end(r, r->may_have_landed || r->deadline_ms <= now_ms ? ST_TIMED_OUT : ST_UNAVAILABLE);
-}
-
-/* --- the beginning --- */
+/* --- a step --- */
 
 static enum status request_encode(struct iggy_request *r) {
-    r->version = r->client->session.version;
-    r->command = iggy_command_by_code(r->wanted, r->version);
-    if (!r->command)
+    struct iggy_get_partition_route_req target;
+    uint32_t code = r->wanted;
+    const void *in = r->in;
+    if (r->action == ROUTING_ASK_NODES) {
+        code = IGGY_CMD_get_cluster_metadata;
+        in = NULL;
+    } else if (r->action == ROUTING_ASK_ROUTE && target_of(code, in, &target)) {
+        code = IGGY_CMD_get_partition_route;
+        in = &target;
+    }
+
+    const struct iggy_command *command = iggy_command_by_code(code, r->version);
+    if (!command)
         return ST_UNSUPPORTED;
-    r->call = (struct iggy_call){
-        .command = r->command, .context = r->context, .deadline_ms = r->deadline_ms, .once = r->once};
+    if (r->action == ROUTING_SEND || !r->command)
+        r->command = command;
+
+    wbuf_release(&r->call.body);
+    r->call = (struct iggy_call){.command = command, .context = r->context, .deadline_ms = r->deadline_ms};
     wbuf_init(&r->call.body, BODY_BYTES_MAX);
-    return r->in ? iggy_encode(r->command->request(), r->version, r->in, &r->call.body) : ST_OK;
+    return in ? iggy_encode(command->request(), r->version, in, &r->call.body) : ST_OK;
 }
 
-static void request_queue(struct iggy_request *r) {
-    enum status st = request_encode(r);
-    if (st) {
-        request_end(r, st);
+static void request_send(struct iggy_request *r, struct iggy_connection *k, const struct routing_step *step) {
+    const struct iggy_identity *identity = &k->session.identity;
+    bool repeats = step->action == ROUTING_SEND && r->routing.in_doubt;
+    bool is_other_session = repeats && memcmp(&r->sent_by, &identity->client, sizeof r->sent_by) != 0;
+    bool is_other_version = r->in && r->version != 0 && r->version != k->session.version;
+    if (is_other_session || is_other_version) { /* a body is built for one version */
+        request_fail(r, ST_UNAVAILABLE);
         return;
     }
-    if (r->waits_for_version)
-        r->client->without_version--;
-    r->waits_for_version = false;
-    iggy_session_call(&r->client->session, &r->call);
+
+    r->version = k->session.version;
+    r->session = identity->session;
+    r->action = step->action;
+    if (step->action == ROUTING_SEND && !r->routing.has_context && !repeats)
+        r->context = step->context;
+
+    enum status st = r->wanted == IGGY_LOG_IN ? ST_OK : request_encode(r);
+    if (st || r->wanted == IGGY_LOG_IN) {
+        request_fail(r, st);
+        return;
+    }
+
+    r->call.number = repeats ? r->sent_number : 0;
+    r->connection = k;
+    request_set_timer(r, INT64_MAX); /* the session has the deadline now */
+    iggy_session_call(&k->session, &r->call);
+    connection_wake(k);
+}
+
+static void request_go(struct iggy_request *r, const struct routing_step *step) {
+    struct iggy_connection *k = client_connection(r->client, r->routing.node);
+    if (!k) {
+        /* The connection that holds this one back may belong to any thread. */
+        int64_t pause_ms = 2 + (now_of(r) - r->routing.began_ms) / 4;
+        request_wait(r, now_of(r) + (pause_ms < POLL_MS_MAX ? pause_ms : POLL_MS_MAX));
+    } else if (connection_is_ready(k)) {
+        request_send(r, k, step);
+    } else {
+        list_push_tail(&k->waiting, &r->waiting_link);
+        request_wait(r, now_of(r) + ROUTING_MOVE_MS); /* then the route may be another one */
+    }
+}
+
+void request_continue(struct iggy_request *r) {
+    int64_t now_ms = now_of(r);
+    assert(!r->over && !r->connection);
+    list_remove(&r->waiting_link);
+
+    if (now_ms >= r->deadline_ms) {
+        request_give_up(r, ST_TIMED_OUT);
+        return;
+    }
+    if (now_ms < r->client->refused_ms && r->client->ready == 0) {
+        request_fail(r, ST_LOGIN_REFUSED);
+        return;
+    }
+    if (r->is_behind || r->write.op.pending) {
+        request_wait(r, r->deadline_ms);
+        return;
+    }
+
+    const struct routing_step step =
+        routing_next(cluster_lock(cluster_of(r)), &r->routing, r->client->ready, now_ms);
+    cluster_unlock(cluster_of(r));
+
+    if (step.action == ROUTING_FAIL) {
+        request_give_up(r, ST_UNAVAILABLE);
+    } else if (step.action == ROUTING_WAIT) {
+        request_wait(r, step.until_ms);
+    } else if (step.action == ROUTING_SEND && r->wanted == IGGY_LOCATE) {
+        r->code = 0;
+        request_end(r, ST_OK);
+    } else {
+        request_go(r, &step);
+    }
+}
+
+static void request_on_timer(struct timer *t) {
+    struct iggy_request *r = container_of(t, struct iggy_request, timer);
+    request_set_timer(r, INT64_MAX);
+    request_continue(r);
 }
 
 void iggy_client_call(struct iggy_client *c, struct iggy_request *r, uint32_t code, const void *in) {
+    assert(!r->over && r->op.loop == c->settings.loop);
     op_start(&r->op, request_on_cancel);
     r->client = c;
     r->began_us = clock_us();
     r->wanted = code;
     r->in = in;
-    r->attempt = c->attempts;
-    r->waits_for_version = true;
-    c->without_version++;
-    c->in_flight++;
+    c->requests_count++;
     list_push_tail(&c->requests, &r->link);
-    if (c->closed)
-        request_end(r, ST_CANCELED);
-    else if (client_is_refused(c))
-        request_end(r, ST_LOGIN_REFUSED);
-    else if (c->version != 0)
-        request_queue(r);
-    client_wake(c);
-}
 
-void requests_queue(struct iggy_client *c) {
-    for (struct link *l = c->requests.next, *next; l != &c->requests && c->without_version > 0; l = next) {
-        next = l->next;
-        if (request_of(l)->waits_for_version)
-            request_queue(request_of(l));
+    enum status st = c->closed ? ST_CANCELED : target_describe(r);
+    if (!st)
+        st = timer_set(loop_timers(r->op.loop), &r->timer, request_on_timer, INT64_MAX);
+    if (st) {
+        request_end(r, st);
+        return;
     }
-}
 
-/* --- time, and ends of many --- */
+    const struct routing *routing = cluster_lock(cluster_of(r));
+    r->version = routing->version;
+    routing_begin(routing, &r->routing, now_of(r));
+    cluster_unlock(cluster_of(r));
 
-int64_t requests_expire(struct iggy_client *c, int64_t now_ms) {
-    int64_t next_ms = INT64_MAX;
-    for (struct link *l = c->requests.next, *next; l != &c->requests && c->without_version > 0; l = next) {
-        next = l->next;
-        struct iggy_request *r = request_of(l);
-        if (!r->waits_for_version)
-            continue;
-        if (r->deadline_ms <= now_ms)
-            request_end(r, ST_TIMED_OUT);
-        else if (r->deadline_ms < next_ms)
-            next_ms = r->deadline_ms;
+    if (r->routing.writes) {
+        r->is_behind = first_write(r) != NULL;
+        list_push_tail(writes_of(r), &r->order_link);
     }
-    return next_ms;
+    request_continue(r);
 }
 
-static bool may_have_written(const struct iggy_request *r) {
-    return !r->waits_for_version && r->call.may_have_landed &&
-           (r->call.once || iggy_command_plane(r->command) != IGGY_PLANE_READ);
-}
+/* --- results --- */
 
-void requests_end_queued(struct iggy_client *c, enum status st, bool all) {
-    for (struct link *l = c->requests.next, *next; l != &c->requests; l = next) {
-        next = l->next;
-        struct iggy_request *r = request_of(l);
-        bool waits = r->waits_for_version || r->call.state == IGGY_CALL_QUEUED;
-        bool written = may_have_written(r);
-        if (r->over || !waits || (!all && (written || r->attempt >= c->attempts)))
-            continue;
-        request_take_back(r);
-        r->may_have_landed = written;
-        request_end(r, written ? ST_TIMED_OUT : st);
-    }
-}
-
-void requests_cancel_all(struct iggy_client *c) {
-    for (struct link *l = c->requests.next, *next; l != &c->requests; l = next) {
-        next = l->next;
-        request_on_cancel(&request_of(l)->op);
-    }
-}
-
-/* --- out --- */
-
-static void request_on_written(struct op *op) {
+void request_on_written(struct op *op) {
     struct iggy_request *r = container_of(op, struct iggy_request, write.op);
     if (r->over)
         request_finish(r);
+    else if (!r->connection)
+        request_continue(r);
 }
 
-/* copy: the frame is copied, otherwise borrowed. */
-static enum status frame_write(struct iggy_client *c, const struct iggy_call *call, struct conn_write *w,
-                               op_fn *done, bool copy) {
-    enum status (*add)(struct wbuf *, const void *, size_t) = copy ? wbuf_put : wbuf_borrow;
-    op_init(&w->op, c->loop, done);
-    wbuf_init(&w->out, IGGY_FRAME_BYTES_MAX);
-    enum status st = add(&w->out, call->head, IGGY_HEADER_BYTES);
-    for (int32_t i = 0; !st && i < call->body.pieces_count; i++)
-        st = add(&w->out, call->body.pieces[i].iov_base, call->body.pieces[i].iov_len);
-    if (st)
-        wbuf_release(&w->out);
+/* Takes the request of an event back from its connection. */
+static struct iggy_request *request_of_event(const struct iggy_event *e) {
+    struct iggy_request *r = container_of(e->call, struct iggy_request, call);
+    if (r->action == ROUTING_SEND && r->call.was_sent) {
+        r->sent_by = r->connection->session.identity.client;
+        r->sent_number = r->call.number;
+    }
+    r->connection = NULL;
+    return r;
+}
+
+/* The result of a question for the route or the nodes; zeroed: none. Returns whether the request continues. */
+static bool request_take_route(struct iggy_request *r, const struct iggy_outcome *o) {
+    struct iggy_get_partition_route_res res;
+    struct arena none = {0};
+    bool has_payload = o->code == 0 && o->payload.len > 0, continues = true;
+    if (has_payload && r->action == ROUTING_ASK_NODES &&
+        cluster_take_nodes(cluster_of(r), r->routing.node, r->version, o->payload, now_of(r)))
+        return true;
+
+    bool has_route = has_payload && r->action == ROUTING_ASK_ROUTE &&
+                     !iggy_decode(r->call.command->answer(), r->version, o->payload, &none, &res);
+    struct routing *routing = cluster_lock(cluster_of(r));
+    if (has_route)
+        routing_on_route(routing, r->routing.key, &res, now_of(r));
     else
-        conn_write(c->conn, w);
-    return st;
+        continues = routing_on_ask_failed(routing, &r->routing, o->code, now_of(r));
+    cluster_unlock(cluster_of(r));
+
+    if (!continues)
+        r->code = o->code;
+    return continues;
 }
 
-static enum status request_send(struct iggy_request *r) {
-    if (r->write.op.pending)
-        return ST_INVALID; /* the server has answered a request before it can have read it */
-    return frame_write(r->client, &r->call, &r->write, request_on_written, false);
+static bool request_take_answer(struct iggy_request *r, const struct iggy_event *e) {
+    /* A change of metadata that was executed has its error in the body, not in the status. */
+    bool committed = e->header.is_final || (r->routing.target == ROUTING_TO_LEADER && e->header.status == 0);
+    r->code = e->outcome.code;
+    r->header = e->header;
+
+    bool continues =
+        routing_on_answer(cluster_lock(cluster_of(r)), &r->routing, r->code, committed, now_of(r));
+    cluster_unlock(cluster_of(r));
+    return continues;
 }
 
-static void own_on_written(struct op *op) {
-    mem_free(container_of(op, struct conn_write, op));
+void request_on_answer(const struct iggy_event *e, struct frame **f) {
+    struct iggy_request *r = request_of_event(e);
+    struct iggy_client_metrics *metrics = r->client->settings.metrics;
+    bool is_own = r->action == ROUTING_SEND;
+    bool continues = is_own ? request_take_answer(r, e) : request_take_route(r, &e->outcome);
+    if (metrics && (!continues || !is_own))
+        histogram_add(&metrics->requests[iggy_command_place(r->call.command)], clock_us() - r->began_us);
+
+    enum iggy_retry retry = iggy_error_retry(r->code);
+    if (continues) {
+        request_continue(r);
+    } else if (r->code == 0) {
+        r->payload = e->outcome.payload;
+        r->frame = *f;
+        *f = NULL;
+        r->may_have_landed = true;
+        request_end(r, ST_OK);
+    } else if (retry == IGGY_RETRY_LATER && !r->routing.is_fetch) {
+        request_give_up(r, ST_OK);
+    } else if (retry == IGGY_RETRY_NO || iggy_error_retry_is_safe(r->code)) {
+        request_fail(r, ST_OK);
+    } else { /* the code itself says that it may have been executed */
+        r->may_have_landed = true;
+        request_end(r, ST_OK);
+    }
 }
 
-static enum status own_send(struct iggy_client *c, const struct iggy_call *call) {
-    struct conn_write *w = mem_take_zeroed(1, sizeof *w);
-    enum status st = w ? frame_write(c, call, w, own_on_written, true) : ST_NO_MEMORY;
-    if (st)
-        mem_free(w);
-    return st;
-}
+void request_on_failed(const struct iggy_event *e) {
+    struct iggy_request *r = request_of_event(e);
+    bool continues = true;
+    if (r->call.was_sent && r->action != ROUTING_SEND) {
+        continues = request_take_route(r, &e->outcome);
+    } else if (r->call.was_sent) {
+        r->code = 0;
+        continues = routing_on_loss(cluster_lock(cluster_of(r)), &r->routing, now_of(r));
+        cluster_unlock(cluster_of(r));
+    }
 
-enum status requests_send(struct iggy_client *c, int64_t now_ms) {
-    struct iggy_session *s = &c->session;
-    enum status st = ST_OK;
-    for (struct iggy_call *call; !st && (call = iggy_session_output(s, now_ms));)
-        st = call == &s->own || call == &s->cancel
-                 ? own_send(c, call)
-                 : request_send(container_of(call, struct iggy_request, call));
-    return st;
+    if (continues)
+        request_continue(r);
+    else
+        request_end(r, ST_TIMED_OUT);
 }
 
 /* --- answers --- */

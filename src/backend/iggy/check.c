@@ -1,4 +1,4 @@
-/* Whether the Iggy server answers: a ping on a connection that has no other use. */
+/* Whether the Iggy server answers: a ping, and for a cluster also its quorum. */
 #include <stdio.h>
 
 #include "backend/iggy/iggy_impl.h"
@@ -13,13 +13,17 @@ struct server_check {
 static void check_on_pong(struct op *op) {
     struct server_check *k = container_of(op, struct server_check, request.op);
     struct backend_check *call = k->call;
-    const struct iggy_backend_settings *s = &k->loop->bridge->settings;
-    const struct iggy_client *client = k->loop->connections[CONNECTION_HEALTH];
-    const char *why = op->status == ST_TIMED_OUT ? "no answer" : client ? iggy_client_failed(client) : "";
-    if (op->status) {
+    struct iggy_cluster *cluster = k->loop->bridge->settings.cluster;
+    char why[IGGY_FAILURE_BYTES] = "no answer";
+    if (op->status != ST_TIMED_OUT)
+        iggy_cluster_failure(cluster, why);
+
+    if (!iggy_cluster_has_quorum(cluster, call->problem, sizeof call->problem)) {
+        call->summary = "the Iggy cluster has no quorum";
+    } else if (op->status) {
         call->summary = "the Iggy server is not reachable";
-        snprintf(call->problem, sizeof call->problem, "the Iggy server at %s:%d is not reachable: %s",
-                 s->host, s->port, why[0] ? why : status_text(op->status));
+        snprintf(call->problem, sizeof call->problem, "the Iggy server at %s is not reachable: %s",
+                 iggy_cluster_addresses(cluster), why[0] ? why : status_text(op->status));
     }
     iggy_request_release(&k->request);
     mem_free(k);
@@ -39,5 +43,5 @@ void iggy_check_op(struct backend *b, struct backend_check *call) {
         return;
     }
     *k = (struct server_check){.call = call, .loop = l, .request.deadline_ms = call->deadline_ms};
-    bridge_call(l, bridge_connection(l, CONNECTION_HEALTH), &k->request, IGGY_CMD_ping, NULL, check_on_pong);
+    bridge_call(l, &k->request, IGGY_CMD_ping, NULL, check_on_pong);
 }

@@ -23,7 +23,6 @@ static const char *id_of_start(void (*prepare)(void)) {
 TEST(the_first_gateway_stores_the_cluster_id_and_the_next_one_reads_it) {
     char id[CLUSTER_ID_BYTES_MAX + 1], next_id[CLUSTER_ID_BYTES_MAX + 1];
     struct blocking next;
-    struct iggy_client_settings settings;
     snprintf(id, sizeof id, "%s", id_of_start(NULL));
     CHECK_EQ(strlen(id), 22);
     fake_lock(&rig.server);
@@ -33,7 +32,11 @@ TEST(the_first_gateway_stores_the_cluster_id_and_the_next_one_reads_it) {
     CHECK_EQ(rig.server.sends_count, 1);
     fake_unlock(&rig.server);
     int64_t deadline_ms = clock_ms() + RIG_WAIT_MS;
-    bridge_client_settings(rig.bridge, NULL, &settings);
+    struct iggy_client_settings settings = {.cluster = rig.settings.cluster,
+                                            .username = "iggy",
+                                            .password = "secret",
+                                            .in_flight_max = 1,
+                                            .budget = rig.budget};
     CHECK_EQ(blocking_open(&next, &settings), ST_OK);
     CHECK_EQ(blocking_connect(&next, deadline_ms), ST_OK);
     CHECK_EQ(cluster_id_find(rig.bridge, &next, deadline_ms, next_id), ST_OK);

@@ -56,24 +56,36 @@ static const struct backend_ops iggy_ops = {
 
 /* ---- loops ---- */
 
+static void loop_on_router_stopped(struct op *op) {
+    sem_post(&container_of(op, struct bridge_loop, router_stopped)->bridge->closed);
+}
+
 static void loop_on_stop(struct op *op) {
     struct bridge_loop *l = container_of(op, struct bridge_loop, stop_op);
     l->stopping = true;
     producer_ids_stop(&l->bridge->producer_ids, l);
     producers_stop(l->producers);
-    external_offsets_stop(l->external_offsets);
     prefetcher_stop(l->prefetcher);
-    bridge_connections_close(l);
+    op_init(&l->router_stopped, l->loop, loop_on_router_stopped);
+    iggy_router_stop(l->router, &l->router_stopped);
 }
 
 static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct loop *loop) {
     l->bridge = b;
     l->loop = loop;
-    l->open_count = 1;
     list_init(&l->watches);
     for (size_t i = 0; i < LONG_WAIT_BUCKETS; i++)
         list_init(&l->long_waits[i]);
-    enum status st = metadata_cache_new(l, &l->metadata);
+    const struct iggy_router_settings router = {.loop = loop,
+                                                .cluster = b->settings.cluster,
+                                                .username = b->settings.username,
+                                                .password = b->settings.password,
+                                                .records = b->settings.budget,
+                                                .answers = b->answers,
+                                                .metrics = &l->metrics.clients};
+    enum status st = iggy_router_new(&router, &l->router);
+    if (!st)
+        st = metadata_cache_new(l, &l->metadata);
     if (!st)
         st = external_offsets_new(l, &l->external_offsets);
     if (!st)
@@ -98,16 +110,14 @@ static bool copy_text(const char **text) {
 static enum status settings_copy(struct bridge *b, const struct iggy_backend_settings *settings) {
     struct iggy_backend_settings *s = &b->settings;
     *s = *settings;
-    bool copied = copy_text(&s->host);
-    copied &= copy_text(&s->username);
+    bool copied = copy_text(&s->username);
     copied &= copy_text(&s->password);
-    copied &= copy_text(&s->tls_name) || !settings->tls_name;
     copied &= copy_text(&s->cluster_id) || !settings->cluster_id;
     return copied ? ST_OK : ST_NO_MEMORY;
 }
 
 static void settings_release(struct iggy_backend_settings *s) {
-    const char *texts[] = {s->host, s->username, s->password, s->tls_name, s->cluster_id};
+    const char *texts[] = {s->username, s->password, s->cluster_id};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         mem_free((void *)(uintptr_t)texts[i]);
 }
@@ -138,12 +148,13 @@ enum status iggy_backend_new(const struct iggy_backend_settings *settings, struc
         goto fail;
     b->base.ops = &iggy_ops;
     sem_init(&b->closed, 0, 0);
-    iggy_nodes_init(&b->nodes);
     st = settings_copy(b, settings);
     if (!st)
         st = bridge_build(b);
     if (!st)
         st = bridge_connect(b, reason_out);
+    if (!st)
+        st = iggy_router_watch(b->per_loop[0].router);
     if (st)
         goto fail;
     *out = &b->base;
@@ -194,13 +205,13 @@ void iggy_backend_free(struct backend *backend) {
         metadata_cache_free(l->metadata);
         listings_free(l->listings);
         feed_free(l->feed);
+        iggy_router_free(l->router);
     }
     mem_free(b->per_loop);
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);
     sem_destroy(&b->closed);
-    iggy_nodes_release(&b->nodes);
     settings_release(&b->settings);
     mem_free(b);
 }

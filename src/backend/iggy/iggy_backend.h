@@ -9,7 +9,7 @@
 #include "mapping/topic_map.h"
 #include "net/budget.h"
 
-struct tls;
+struct iggy_cluster;
 
 /* The longest message_expiry of an Iggy topic, apart from "never". The caller refuses topics with a longer retention.ms. */
 #define IGGY_RETENTION_MS_MAX ((int64_t)UINT32_MAX * 1000)
@@ -17,11 +17,8 @@ struct tls;
 #define IGGY_START_PAUSE_MS 1000
 
 struct iggy_backend_settings {
-    const char *host;
-    int port;
+    struct iggy_cluster *cluster; /* borrowed */
     const char *username, *password;
-    struct tls *tls;                    /* borrowed; NULL: no TLS */
-    const char *tls_name;               /* NULL: host */
     const struct topic_map *topic_map;  /* borrowed; sealed */
     int64_t send_bytes_max;             /* of one send: the server's message_bus.max_message_size */
     int64_t batch_bytes_max, slots_max; /* D1-40 */

@@ -660,7 +660,7 @@ TEST(a_health_check_says_why_the_server_is_not_reachable) {
     turn = (struct turn){.check = {.deadline_ms = clock_ms() + 100}};
     turn_run(&rig, &turn, start_check);
     snprintf(expected, sizeof expected, "the Iggy server at 127.0.0.1:%d is not reachable: no answer",
-             rig.settings.port);
+             rig.server.port);
     CHECK_TEXT(turn.check.problem, expected);
     rig_close(&rig);
 }

@@ -16,27 +16,14 @@
 #include <stdatomic.h>
 
 #include "backend/iggy/iggy_backend.h"
-#include "iggy_client/iggy_client.h"
-#include "iggy_client/nodes.h"
+#include "iggy_client/router.h"
 #include "mapping/error_map.h"
 #include "net/timer.h"
 #include "net/work.h"
 
 #define CALL_MS           ((int64_t)15000) /* one request to the server, including the time to connect (F-1) */
 #define METADATA_FRESH_MS ((int64_t)100)   /* cached metadata may be this old (D2-50) */
-#define CALLS_FLIGHT_MAX  128              /* requests in flight on a control connection */
-#define READS_FLIGHT_MAX  64 /* the same for a reader; 0.12 allows this many deferred requests */
-#define POLLERS_MAX       4  /* readers for polls that the server answers at once (G-10) */
-#define READERS_MAX       16 /* including those for requests that wait for messages */
 #define LONG_WAIT_BUCKETS 64
-
-/* The connections of a loop. Each is made when it is first used. Producers and committed offsets have more of their own. */
-enum {
-    CONNECTION_CONTROL, /* lookups and changes of topics */
-    CONNECTION_HEALTH,  /* pings of health checks. A ping without an answer closes its connection */
-    CONNECTION_READERS, /* the first of READERS_MAX */
-    CONNECTIONS_COUNT = CONNECTION_READERS + READERS_MAX
-};
 
 struct prefetcher;
 struct bridge_loop;
@@ -47,20 +34,11 @@ struct offsets_topic;
 struct producers;
 struct metadata_cache;
 
-/* A connection that is being closed. */
-struct closing {
-    struct op op;
-    struct bridge_loop *loop;
-    void (*closed)(struct closing *c); /* runs after the client was freed; may be NULL */
-};
-
 /* producer_ids.h */
 struct producer_ids {
     _Atomic uint64_t next;                  /* the next id; 0: there is no session */
     _Atomic(struct bridge_loop *) renewing; /* the loop that logs in; NULL: none does */
-    struct iggy_client *client;             /* of that loop, as the rest */
-    struct iggy_wait wait;
-    struct closing closing;
+    struct iggy_request login;              /* of that loop; it owns its writer */
 };
 
 struct bridge {
@@ -68,7 +46,6 @@ struct bridge {
     struct iggy_backend_settings settings; /* texts owned */
     struct uuid cluster;                   /* what topic ids are derived from */
     uint32_t version;                      /* at the start */
-    struct iggy_nodes nodes;
     struct producer_ids producer_ids;
     _Atomic bool offsets_in_topic; /* it says that it has no external groups (D12-9) */
     _Atomic bool offsets_topic_logged;
@@ -89,8 +66,7 @@ struct bridge_loop {
     struct bridge *bridge;
     struct loop *loop;
     struct bridge_metrics metrics; /* summed by usage.c */
-    struct iggy_client *connections[CONNECTIONS_COUNT];
-    struct closing closing[CONNECTIONS_COUNT];
+    struct iggy_router *router;
     struct producers *producers;               /* producers.h: the connections that send (G.1) */
     struct metadata_cache *metadata;           /* topic_metadata.h */
     struct prefetcher *prefetcher;             /* prefetch.h: the next pages of consumers */
@@ -102,8 +78,7 @@ struct bridge_loop {
     struct link watches;                       /* watch.c: those that wait by metadata */
     _Atomic int32_t watches_count;             /* read by other loops */
     bool stopping;                             /* no connection is made any more */
-    int32_t open_count;                        /* connections, and one until the loop stops */
-    struct op stop_op;
+    struct op stop_op, router_stopped;
 };
 
 static inline struct bridge *bridge_of(struct backend *b) {
@@ -118,32 +93,10 @@ struct bridge_loop *bridge_here(struct bridge *b); /* the current loop's */
 typedef void bridge_loop_fn(struct bridge_loop *l, struct str name, int32_t partition);
 void bridge_run_on(struct bridge_loop *l, bridge_loop_fn *fn, struct str name, int32_t partition);
 
-/* CONNECTION_... NULL: no memory, or the loop is stopping; also below. */
-struct iggy_client *bridge_connection(struct bridge_loop *l, uint32_t number);
+/* iggy_router_call, after r was zeroed and its deadline_ms and options were set. */
+void bridge_call(struct bridge_loop *l, struct iggy_request *r, uint32_t code, const void *body, op_fn *done);
 
-/* number: less than READERS_MAX */
-static inline struct iggy_client *bridge_reader(struct bridge_loop *l, uint32_t number) {
-    return bridge_connection(l, CONNECTION_READERS + number);
-}
-/* The reader for polls of this topic. */
-static inline struct iggy_client *bridge_poller(struct bridge_loop *l, uint32_t topic_id) {
-    return bridge_reader(l, topic_id % POLLERS_MAX);
-}
-
-/* A connection that its user closes with bridge_client_close. */
-struct iggy_client *bridge_client_new(struct bridge_loop *l, int32_t in_flight_max, struct budget *answers);
-/* c->closed is set before. c stays where it is until c->closed has run. */
-void bridge_client_close(struct bridge_loop *l, struct iggy_client *client, struct closing *c);
-void bridge_connections_close(struct bridge_loop *l); /* when the loop stops */
-
-/* The settings of every connection, for one request in flight. Texts belong to b. */
-void bridge_client_settings(struct bridge *b, struct loop *loop, struct iggy_client_settings *out);
-
-/* iggy_client_call, after r's deadline_ms and options were set. client NULL: the request ends with ST_UNAVAILABLE. */
-void bridge_call(struct bridge_loop *l, struct iggy_client *client, struct iggy_request *r, uint32_t code,
-                 const void *body, op_fn *done);
-
-/* The same on the control connection. r is zeroed or has ended; its answer is released. */
+/* The same without options. r is zeroed or has ended; its answer is released. */
 void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t deadline_ms, uint32_t code,
                          const void *body, op_fn *done);
 

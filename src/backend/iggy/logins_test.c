@@ -7,6 +7,7 @@
 #define ALWAYS 1000000
 
 static struct fake_server server;
+static struct iggy_cluster *cluster;
 static struct topic_map map;
 static struct iggy_access *logins;
 static const struct access_user alice = {.name = "alice"}, bob = {.name = "bob"};
@@ -28,16 +29,15 @@ static void open_logins(uint32_t version, const char *username) {
     map = (struct topic_map){0};
     CHECK_EQ(topic_map_set(&map, STR_NULL, STR("default_stream"), STR("kafka")), ST_OK);
     CHECK_EQ(topic_map_seal(&map), ST_OK);
-    const struct iggy_access_settings settings = {.host = "127.0.0.1",
-                                                  .port = server.port,
-                                                  .username = username,
-                                                  .password = "secret",
-                                                  .topic_map = username ? &map : NULL};
+    cluster = fake_cluster(&server);
+    const struct iggy_access_settings settings = {
+        .cluster = cluster, .username = username, .password = "secret", .topic_map = username ? &map : NULL};
     CHECK_EQ(iggy_access_new(&settings, &logins), ST_OK);
 }
 
 static void close_logins(void) {
     iggy_access_free(logins);
+    iggy_cluster_free(cluster);
     fake_stop(&server);
     topic_map_release(&map);
 }

@@ -28,7 +28,7 @@ struct start {
 /* Writes the reason, as one sentence. Returns st. */
 static enum status start_fail(const struct start *s, enum status st, const char *what, const char *why) {
     const struct iggy_backend_settings *settings = &s->bridge->settings;
-    snprintf(s->reason, REASON_BYTES, "%s %s:%d: %s", what, settings->host, settings->port,
+    snprintf(s->reason, REASON_BYTES, "%s %s: %s", what, iggy_cluster_addresses(settings->cluster),
              why[0] ? why : status_text(st));
     return st;
 }
@@ -138,8 +138,11 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
                       .deadline_ms = clock_ms() + settings->start_ms,
                       .stream = settings->topic_map->default_stream,
                       .reason = reason_out};
-    struct iggy_client_settings client;
-    bridge_client_settings(b, NULL, &client);
+    const struct iggy_client_settings client = {.cluster = settings->cluster,
+                                                .username = settings->username,
+                                                .password = settings->password,
+                                                .in_flight_max = 1,
+                                                .budget = settings->budget};
     enum status st = blocking_open(&s.server, &client);
     for (bool again = !st; again;) {
         st = log_in(&s);

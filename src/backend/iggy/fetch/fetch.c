@@ -147,7 +147,6 @@ static void fetch_on_answer(struct op *op) {
 
 static void fetch_request(struct read_topic *t) {
     struct bridge_loop *l = t->reading->loop;
-    struct iggy_client *client = bridge_poller(l, t->metadata->facts.topic_id);
     const struct fetch_terms terms = {.min_count = 1, .bytes_max = fetch_bytes_max(t->reading)};
     enum status st = fetch_prepare(t, &terms);
     if (st || t->fetch.partitions_count == 0) {
@@ -159,7 +158,7 @@ static void fetch_request(struct read_topic *t) {
     t->request = (struct iggy_request){.deadline_ms = loop_now_ms(l->loop) + CALL_MS};
     if (t->reading->call->deadline_ms < t->request.deadline_ms)
         t->request.deadline_ms = t->reading->call->deadline_ms;
-    bridge_call(l, client, &t->request, IGGY_CMD_fetch_messages, &t->fetch, fetch_on_answer);
+    bridge_call(l, &t->request, IGGY_CMD_fetch_messages, &t->fetch, fetch_on_answer);
 }
 
 static void fetch_on_prefetched(struct op *op) {

@@ -8,7 +8,6 @@
 #include "net/loop.h"
 
 #define UNUSED_MS_MAX ((int64_t)2000)
-#define RESERVED      4 /* requests of a connection that stay free, to cancel others */
 
 struct long_wait {
     struct link link; /* in its bucket */
@@ -84,20 +83,9 @@ void long_wait_find(struct read_topic *t) {
     }
 }
 
-/* The first connection for waiting requests that has room, or a new one. NULL: all are full. */
-static struct iggy_client *client_with_room(struct bridge_loop *l) {
-    for (uint32_t i = POLLERS_MAX; i < READERS_MAX; i++) {
-        struct iggy_client *client = bridge_reader(l, i);
-        if (!client || iggy_client_in_flight(client) + RESERVED <= READS_FLIGHT_MAX)
-            return client;
-    }
-    return NULL;
-}
-
 void long_wait_begin(struct read_topic *t) {
     struct bridge_loop *l = t->reading->loop;
-    struct iggy_client *client = client_with_room(l);
-    struct long_wait *s = client ? mem_take_zeroed(1, sizeof *s) : NULL;
+    struct long_wait *s = iggy_router_may_wait(l->router) ? mem_take_zeroed(1, sizeof *s) : NULL;
     if (!s)
         return;
     s->loop = l;
@@ -110,7 +98,7 @@ void long_wait_begin(struct read_topic *t) {
     t->fetch.partitions = NULL;
     t->wait = s;
     list_push_tail(bucket_of(l, &s->metadata->facts.id), &s->link);
-    bridge_call(l, client, &s->request, IGGY_CMD_fetch_messages, &s->fetch, long_wait_on_answer);
+    bridge_call(l, &s->request, IGGY_CMD_fetch_messages, &s->fetch, long_wait_on_answer);
 }
 
 bool long_wait_is_answered(const struct read_topic *t) {

@@ -94,8 +94,7 @@ static void search_poll(struct offset_search *s, uint8_t strategy, uint64_t valu
     struct bridge_loop *l = s->all->loop;
     s->poll.body.strategy = (struct iggy_polling){strategy, value};
     s->poll.request.deadline_ms = s->all->call->deadline_ms;
-    poll_start(&s->poll, l, bridge_poller(l, s->metadata->facts.topic_id), s->metadata,
-               (uint32_t)s->call->partition, search_on_page);
+    poll_start(&s->poll, l, s->metadata, (uint32_t)s->call->partition, search_on_page);
 }
 
 static void search_start(struct offset_search *s) {

@@ -17,8 +17,7 @@ static void part_poll(struct read_part *p) {
     p->poll.request.deadline_ms =
         deadline_ms < t->reading->call->deadline_ms ? deadline_ms : t->reading->call->deadline_ms;
     t->polls++;
-    poll_start(&p->poll, l, bridge_poller(l, t->metadata->facts.topic_id), t->metadata,
-               (uint32_t)p->call->partition, part_on_page);
+    poll_start(&p->poll, l, t->metadata, (uint32_t)p->call->partition, part_on_page);
 }
 
 static void poll_ended(struct read_topic *t) {
@@ -55,7 +54,7 @@ static void part_on_prefetched(struct op *op) {
 
 void topic_poll(struct read_topic *t) {
     int64_t left = t->reading->call->bytes_max;
-    if (!bridge_poller(t->reading->loop, t->metadata->facts.topic_id)) /* the gateway stops */
+    if (t->reading->loop->stopping) /* the gateway stops */
         read_topic_fail(t, ST_UNAVAILABLE);
     t->has_messages = false;
     t->polls = 1;

@@ -5,18 +5,19 @@
 #define COUNT_DIVISOR     16
 #define DECODED_BYTES_MAX 4096
 
-void poll_start(struct poll_request *p, struct bridge_loop *l, struct iggy_client *client,
-                const struct topic_metadata *metadata, uint32_t partition, op_fn *done) {
+void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
+                uint32_t partition, op_fn *done) {
     int64_t deadline_ms = p->request.deadline_ms;
     iggy_request_release(&p->request);
     p->request = (struct iggy_request){.context = metadata->partitions[partition].context,
                                        .deadline_ms = deadline_ms,
+                                       .for_offsets = p->request.for_offsets,
                                        .once = p->body.count > POLL_SAFE_MESSAGES};
     p->body.consumer = (struct iggy_consumer){.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(POLL_CONSUMER))};
     p->body.stream = iggy_by_name(metadata->stream);
     p->body.topic = iggy_by_name(metadata->topic);
     p->body.partition = (struct iggy_maybe_partition){.present = true, .id = partition};
-    bridge_call(l, client, &p->request, IGGY_CMD_poll_messages, &p->body, done);
+    bridge_call(l, &p->request, IGGY_CMD_poll_messages, &p->body, done);
 }
 
 bool poll_reduce(struct poll_request *p) {

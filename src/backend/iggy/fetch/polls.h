@@ -14,15 +14,15 @@ struct message_page {
     uint64_t last_offset; /* of the partition, not of the page; 0 also if the partition is empty */
 };
 
-/* in  body.strategy, body.count, request.deadline_ms */
+/* in  body.strategy, body.count, request.deadline_ms, request.for_offsets */
 struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
 };
 
-/* Sends the request, also if it was used before. client NULL: it ends with ST_UNAVAILABLE. metadata: borrowed until done. */
-void poll_start(struct poll_request *p, struct bridge_loop *l, struct iggy_client *client,
-                const struct topic_metadata *metadata, uint32_t partition, op_fn *done);
+/* Sends the request, also if it was used before. metadata: borrowed until done. */
+void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
+                uint32_t partition, op_fn *done);
 
 /*
  * A response that is too large breaks the connection. If that may have happened, this function reduces body.count and returns true:

@@ -20,7 +20,7 @@
 
 /* Prefetch only while this much of the memory for answers is free, and while less than half of a connection's requests are in use. */
 #define FREE_BYTES_MIN ((int64_t)128 << 20)
-#define IN_FLIGHT_MAX  (READS_FLIGHT_MAX / 2)
+#define IN_FLIGHT_MAX  32
 
 /* The framing of a Kafka record is at least this much smaller than the header of an Iggy message. */
 #define FRAMING_SAVED_BYTES (IGGY_MESSAGE_HEADER_BYTES - 32)
@@ -144,13 +144,13 @@ static int64_t prefetch_end(const struct prefetch *f) {
 /* Requests the pages after f, as far as the limits allow. */
 static void prefetch_extend(const struct prefetch *f) {
     struct prefetcher *prefetcher = f->prefetcher;
-    const struct iggy_client *client = bridge_poller(prefetcher->loop, f->metadata->facts.topic_id);
     for (int64_t next; (next = prefetch_end(f)) >= 0;) {
         int32_t pages;
         struct prefetch *after = prefetch_find(prefetcher, f->metadata, f->partition, next, &pages);
         if (!after) {
-            bool allowed = !prefetcher->stopping && pages < PAGES_PER_PARTITION_MAX && client &&
-                           iggy_client_is_ready(client) && iggy_client_in_flight(client) < IN_FLIGHT_MAX &&
+            bool allowed = !prefetcher->stopping && pages < PAGES_PER_PARTITION_MAX &&
+                           iggy_router_reads_count(prefetcher->loop->router, f->metadata->stream,
+                                                   f->metadata->topic) < IN_FLIGHT_MAX &&
                            budget_free_bytes(prefetcher->loop->bridge->settings.budget) >= FREE_BYTES_MIN;
             after = allowed ? prefetch_add(f, next) : NULL;
             if (!after)
@@ -227,17 +227,16 @@ static void prefetch_on_answer(struct op *op) {
 
 static void prefetch_request(struct prefetch *f) {
     struct bridge_loop *l = f->prefetcher->loop;
-    struct iggy_client *client = bridge_poller(l, f->metadata->facts.topic_id);
     struct iggy_request *r = &f->poll.request;
     f->progress = IN_FLIGHT;
     r->deadline_ms = loop_now_ms(l->loop) + CALL_MS;
     if (metadata_fetches(f->metadata)) {
         fetch_one(f->metadata, f->partition, f->offset, f->bytes_max, &f->fetch, &f->fetch_partition);
         r->once = true; /* after a lost connection, the consumer's own read asks again */
-        bridge_call(l, client, r, IGGY_CMD_fetch_messages, &f->fetch, prefetch_on_answer);
+        bridge_call(l, r, IGGY_CMD_fetch_messages, &f->fetch, prefetch_on_answer);
     } else {
         f->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)f->offset};
-        poll_start(&f->poll, l, client, f->metadata, f->partition, prefetch_on_answer);
+        poll_start(&f->poll, l, f->metadata, f->partition, prefetch_on_answer);
     }
 }
 

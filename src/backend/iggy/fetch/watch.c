@@ -15,8 +15,7 @@
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define FETCH_TOPICS_MAX  4  /* in a watch with a FetchMessages for each topic */
-#define FETCH_FREE_MIN    16 /* requests that a connection can still send while others wait */
+#define FETCH_TOPICS_MAX  4 /* in a watch with a FetchMessages for each topic */
 #define FETCH_WAIT_MS_MAX ((int64_t)60000)
 #define FETCH_BYTES_MIN   ((int64_t)256 * 1024) /* of an answer */
 #define ANSWER_LATE_MS    ((int64_t)50) /* the server's answer may arrive this long after the deadline */
@@ -174,8 +173,7 @@ static bool topic_wait(struct watch *w, struct read_topic *t) {
         return true;
     if (w->reading->topics_count > FETCH_TOPICS_MAX)
         return false;
-    struct iggy_client *client = bridge_poller(w->loop, t->metadata->facts.topic_id);
-    if (!client || iggy_client_in_flight(client) + FETCH_FREE_MIN > READS_FLIGHT_MAX)
+    if (!iggy_router_may_wait(w->loop->router))
         return false;
     int64_t wait_ms = w->call->deadline_ms - loop_now_ms(w->loop->loop);
     int64_t bytes_min = w->call->bytes_min, bytes_max = fetch_bytes_max(t->reading);
@@ -195,7 +193,7 @@ static bool topic_wait(struct watch *w, struct read_topic *t) {
     iggy_request_release(&t->request);
     t->request = (struct iggy_request){.deadline_ms = w->call->deadline_ms + CALL_MS};
     w->fetches++;
-    bridge_call(w->loop, client, &t->request, IGGY_CMD_fetch_messages, &t->fetch, watch_on_fetch);
+    bridge_call(w->loop, &t->request, IGGY_CMD_fetch_messages, &t->fetch, watch_on_fetch);
     return true;
 }
 

@@ -10,14 +10,11 @@
 #define CONNECTIONS \
     4 /* D12-21: for changes, and as many for reads; shared out between the loops, at least one for each */
 #define QUEUE_FLIGHT_MAX  64 /* offsets in flight from one queue */
-#define CLIENT_FLIGHT_MAX 128
 #define DECODED_BYTES_MAX 4096
 
 struct offset_connection {
     struct bridge_loop *loop;
     bool reads;
-    struct iggy_client *client; /* NULL until it is used */
-    struct closing closing;
     struct link queue;  /* external_offset */
     struct link flight; /* offset_request */
     int32_t flight_count;
@@ -67,9 +64,8 @@ struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]) 
 }
 
 bool external_offsets_supported(const struct bridge_loop *l) {
-    uint32_t now =
-        l->connections[CONNECTION_CONTROL] ? iggy_client_version(l->connections[CONNECTION_CONTROL]) : 0;
-    return !atomic_load(&l->bridge->offsets_in_topic) && (now ? now : l->bridge->version) >= IGGY_0_12_0;
+    return !atomic_load(&l->bridge->offsets_in_topic) &&
+           iggy_cluster_version(l->bridge->settings.cluster) >= IGGY_0_12_0;
 }
 
 /* ---- calls ---- */
@@ -125,21 +121,6 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
 }
 
 /* ---- connections ---- */
-
-static struct iggy_client *connection_client(struct offset_connection *connection) {
-    if (!connection->client)
-        connection->client =
-            bridge_client_new(connection->loop, CLIENT_FLIGHT_MAX, connection->loop->bridge->answers);
-    return connection->client;
-}
-
-struct iggy_client *external_offsets_reader(struct bridge_loop *l) {
-    return connection_client(&l->external_offsets->reads[0]);
-}
-
-struct iggy_client *external_offsets_writer(struct bridge_loop *l) {
-    return connection_client(&l->external_offsets->changes[0]);
-}
 
 static void request_look_up(struct offset_request *r, int64_t newer_than_ms) {
     const struct external_offsets_call *call = r->part->call;
@@ -207,7 +188,7 @@ static void request_send(struct offset_request *r, op_fn *done, uint32_t code, c
     r->request = (struct iggy_request){.deadline_ms = r->part->call->deadline_ms};
     if (done == request_on_answer)
         r->request.context = r->metadata->partitions[r->part->partition].context;
-    bridge_call(r->connection->loop, connection_client(r->connection), &r->request, code, body, done);
+    bridge_call(r->connection->loop, &r->request, code, body, done);
 }
 
 static void request_start(struct offset_request *r) {
@@ -355,20 +336,6 @@ enum status external_offsets_new(struct bridge_loop *l, struct external_offsets 
     }
     *out = all;
     return ST_OK;
-}
-
-static void connection_close(struct offset_connection *connection) {
-    struct iggy_client *client = connection->client;
-    connection->client = NULL;
-    if (client)
-        bridge_client_close(connection->loop, client, &connection->closing);
-}
-
-void external_offsets_stop(struct external_offsets *all) {
-    for (int32_t i = 0; i < all->count; i++) {
-        connection_close(&all->changes[i]);
-        connection_close(&all->reads[i]);
-    }
 }
 
 void external_offsets_free(struct external_offsets *all) {

@@ -53,11 +53,6 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
 /* Whether the server has external groups, as far as is known (D12-9). */
 bool external_offsets_supported(const struct bridge_loop *l);
 
-/* Connections for related requests. NULL: no memory, or the loop is stopping. */
-struct iggy_client *external_offsets_reader(struct bridge_loop *l);
-struct iggy_client *external_offsets_writer(struct bridge_loop *l);
-
 enum status external_offsets_new(struct bridge_loop *l, struct external_offsets **out) MUST_USE;
-void external_offsets_stop(struct external_offsets *all); /* closes the connections, which ends all calls */
 void external_offsets_free(struct external_offsets *all); /* takes NULL */
 #endif

@@ -3,7 +3,7 @@
  *   iggy_committed_op -> [all offsets: group_scan] -> external_offsets -> [some are missing: offsets_topic_read] -> done
  *   iggy_groups_op    -> group_scan -> offsets_topic_read -> [delete: offsets_topic_append] -> done
  *
- * Without external groups, the topic of offsets alone serves these calls (v0_11/offsets_topic.h).
+ * Without external groups, the topic of offsets alone serves these calls (offsets_topic.h).
  */
 #include "backend/iggy/groups/group_offsets.h"
 

@@ -11,26 +11,24 @@
 
 static void call_on_answer(struct op *op);
 
-static void call_request(struct scan_call *c, struct iggy_client *client, uint32_t command,
-                         const void *body) {
+static void call_request(struct scan_call *c, uint32_t command, const void *body) {
     c->request = (struct iggy_request){.deadline_ms = c->scan->deadline_ms};
-    bridge_call(c->scan->loop, client, &c->request, command, body, call_on_answer);
+    bridge_call(c->scan->loop, &c->request, command, body, call_on_answer);
 }
 
 static void call_ask(struct scan_call *c) {
     struct group_scan *s = c->scan;
-    struct iggy_client *client = external_offsets_reader(s->loop);
     struct iggy_place place;
     topic_map_find(s->loop->bridge->settings.topic_map, s->listing->topics[c->topic].name, &place);
     c->deleting = false;
     if (s->group.len < 0) {
         c->groups = (struct iggy_get_groups_req){iggy_by_name(place.stream), iggy_by_name(place.topic),
                                                  .page = list_page(&c->cursor)};
-        call_request(c, client, IGGY_CMD_get_groups, &c->groups);
+        call_request(c, IGGY_CMD_get_groups, &c->groups);
     } else {
         c->group = (struct iggy_group_req){iggy_by_name(place.stream), iggy_by_name(place.topic),
                                            iggy_by_name(s->iggy_group)};
-        call_request(c, client, IGGY_CMD_get_group, &c->group);
+        call_request(c, IGGY_CMD_get_group, &c->group);
     }
 }
 
@@ -128,7 +126,7 @@ static void call_on_answer(struct op *op) {
         s->status = st;
     if (!st && s->delete_group && !c->deleting && s->has_group[c->topic]) {
         c->deleting = true;
-        call_request(c, external_offsets_writer(s->loop), IGGY_CMD_delete_group, &c->group);
+        call_request(c, IGGY_CMD_delete_group, &c->group);
     } else if (!st && more) {
         call_ask(c);
     } else {

@@ -111,7 +111,8 @@ static void read_poll(struct offsets_topic *topic) {
     topic->poll.body.strategy =
         (struct iggy_polling){topic->next > 0 ? IGGY_FROM_OFFSET : IGGY_FROM_FIRST, topic->next};
     topic->poll.request.deadline_ms = loop_now_ms(l->loop) + CALL_MS;
-    poll_start(&topic->poll, l, external_offsets_reader(l), topic->metadata, 0, read_on_page);
+    topic->poll.request.for_offsets = true;
+    poll_start(&topic->poll, l, topic->metadata, 0, read_on_page);
 }
 
 static void read_on_metadata(struct op *op) {
@@ -273,8 +274,9 @@ static void append_send(struct offsets_topic_append *a) {
                                                .topic = iggy_by_name(a->metadata->topic),
                                                .partitioning = {.kind = IGGY_PARTITION_ID},
                                                .messages_count = 1};
+    a->request.for_offsets = true;
     a->request.context = a->metadata->partitions[0].context;
-    bridge_call(l, external_offsets_writer(l), &a->request, IGGY_CMD_send_messages, &a->body, append_on_sent);
+    bridge_call(l, &a->request, IGGY_CMD_send_messages, &a->body, append_on_sent);
 }
 
 static void append_on_metadata(struct op *op) {

@@ -12,35 +12,30 @@ void producer_ids_use(struct producer_ids *ids, uint64_t session) {
         atomic_store(&ids->next, session << INDEX_BITS);
 }
 
-static void renew_on_gone(struct closing *c) {
-    atomic_store(&container_of(c, struct producer_ids, closing)->renewing, NULL);
-}
-
 static void renew_on_connected(struct op *op) {
-    struct producer_ids *ids = container_of(op, struct producer_ids, wait.op);
+    struct producer_ids *ids = container_of(op, struct producer_ids, login.op);
     if (op->status == ST_OK)
-        producer_ids_use(ids, iggy_client_session(ids->client));
-    ids->closing.closed = renew_on_gone;
-    bridge_client_close(atomic_load(&ids->renewing), ids->client, &ids->closing);
+        producer_ids_use(ids, ids->login.session);
+    iggy_writer_close(ids->login.writer);
+    atomic_store(&ids->renewing, NULL);
 }
 
 static void producer_ids_renew(struct producer_ids *ids, struct bridge_loop *l) {
     struct bridge_loop *none = NULL;
     if (!atomic_compare_exchange_strong(&ids->renewing, &none, l))
         return;
-    ids->client = bridge_client_new(l, 1, l->bridge->answers);
-    if (!ids->client) {
+    ids->login = (struct iggy_request){.deadline_ms = loop_now_ms(l->loop) + CALL_MS,
+                                       .writer = iggy_writer_new(l->router)};
+    if (!ids->login.writer) {
         atomic_store(&ids->renewing, NULL);
         return;
     }
-    ids->wait = (struct iggy_wait){.deadline_ms = loop_now_ms(l->loop) + CALL_MS};
-    op_init(&ids->wait.op, l->loop, renew_on_connected);
-    iggy_client_connect(ids->client, &ids->wait);
+    bridge_call(l, &ids->login, IGGY_LOG_IN, NULL, renew_on_connected);
 }
 
 void producer_ids_stop(struct producer_ids *ids, struct bridge_loop *l) {
     if (atomic_load(&ids->renewing) == l)
-        op_cancel(&ids->wait.op);
+        op_cancel(&ids->login.op);
 }
 
 enum status iggy_producer_id_op(struct backend *b, int64_t *out) {

@@ -28,20 +28,14 @@ static void count_add(struct producers *ps, int change) {
 
 /* ---- closing ---- */
 
-static void client_on_closed(struct closing *c) {
-    struct producer *p = container_of(c, struct producer, closing);
+static void client_close(struct producer *p) {
+    iggy_writer_close(p->client);
+    p->client = NULL;
     /* The shared producer stays, and connects again when it is used. If a conversion still runs, producers_free frees the producer. */
-    if (p->id == PRODUCER_NONE || !list_empty(&p->sends))
+    if (p->id == PRODUCER_NONE || p->loop->stopping)
         return;
     list_remove(&p->use_link);
     mem_free(p);
-}
-
-static void client_close(struct producer *p) {
-    struct iggy_client *client = p->client;
-    p->client = NULL;
-    p->closing.closed = client_on_closed;
-    bridge_client_close(p->loop, client, &p->closing);
 }
 
 static void producer_close(struct producers *ps, struct producer *p) {
@@ -74,7 +68,7 @@ static void sweep_on_time(struct timer *t) {
         if (producer_is_unused(p, since))
             producer_close(ps, p);
     }
-    if (ps->shared.client && producer_is_unused(&ps->shared, since) && !ps->shared.closing.op.pending)
+    if (ps->shared.client && producer_is_unused(&ps->shared, since))
         client_close(&ps->shared);
     if (ps->count > 0 || ps->shared.client)
         sweep_start(ps, now);
@@ -98,7 +92,7 @@ static struct producer *producer_add(struct producers *ps, int64_t id, int64_t n
     if (!p)
         return NULL;
     producer_init(p, ps->loop, id);
-    p->client = bridge_client_new(ps->loop, ps->sends_max, ps->loop->bridge->answers);
+    p->client = iggy_writer_new(ps->loop->router);
     if (!p->client) {
         mem_free(p);
         return NULL;
@@ -126,7 +120,7 @@ struct producer *producer_take(struct bridge_loop *l, int64_t id) {
         p = &ps->shared;
     }
     if (!p->client)
-        p->client = bridge_client_new(l, ps->sends_max, l->bridge->answers);
+        p->client = iggy_writer_new(l->router);
     if (!p->client)
         return NULL;
     p->used_ms = now;

@@ -23,7 +23,7 @@
 /* One connection, and what goes through it. */
 struct producer {
     struct bridge_loop *loop;
-    struct iggy_client *client; /* NULL: closed */
+    struct iggy_writer *client; /* NULL: closed */
     int64_t id;                 /* PRODUCER_NONE: shared */
     struct link id_link;        /* in producers->ids */
     struct link use_link;       /* in producers->used, or closing */
@@ -35,7 +35,6 @@ struct producer {
     struct producer_send *preparing; /* the last of sends, or NULL */
     bool draining;                   /* nothing more is sent until everything in flight is answered */
     bool running;                    /* producer_run is on the stack */
-    struct closing closing;
 };
 
 /* Of a loop. */
@@ -89,7 +88,6 @@ struct producer_send {
     struct producer *producer;
     struct producer_part *part;
     enum send_phase phase;
-    struct iggy_wait wait;
     struct topic_lookup lookup;
     struct topic_metadata *metadata; /* a counted reference */
     struct budget_wait memory;

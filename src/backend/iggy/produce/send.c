@@ -60,25 +60,12 @@ static void send_look_up(struct producer_send *s, int64_t newer_than_ms) {
     topic_look_up(s->producer->loop, &s->lookup, send_on_metadata);
 }
 
-static void send_on_connected(struct op *op) {
-    struct producer_send *s = container_of(op, struct producer_send, wait.op);
-    if (op->status)
-        send_end(s, op->status == ST_CANCELED ? ST_UNAVAILABLE : op->status);
-    else
-        send_look_up(s, 0);
-}
-
 void send_start(struct producer_send *s) {
-    struct iggy_client *client = s->producer->client;
     s->phase = SEND_PREPARING;
     if (s->part->call->over_budget) {
         send_end(s, ST_OVER_BUDGET);
     } else if (now_of(s) >= deadline_of(s)) {
         send_end(s, ST_TIMED_OUT);
-    } else if (iggy_client_version(client) == 0) { /* the form of a batch depends on it */
-        s->wait.deadline_ms = deadline_of(s);
-        op_init(&s->wait.op, s->producer->loop->loop, send_on_connected);
-        iggy_client_connect(client, &s->wait);
     } else {
         send_look_up(s, 0);
     }
@@ -211,7 +198,7 @@ static void send_on_converted(struct op *op) {
 static void send_convert(struct producer_send *s) {
     struct producer *p = s->producer;
     s->phase = SEND_CONVERTING;
-    s->with_producer = p->client && iggy_client_version(p->client) >= IGGY_0_12_0;
+    s->with_producer = iggy_cluster_version(p->loop->bridge->settings.cluster) >= IGGY_0_12_0;
     s->part->call->converting = true;
     p->preparing = NULL;
     if (!s->pooled) {
@@ -252,11 +239,12 @@ static void send_request(struct producer_send *s) {
     s->body.target.partitioning =
         (struct iggy_partitioning){.kind = IGGY_PARTITION_ID, .partition_id = partition};
     s->body.batch = s->batch;
-    s->request = (struct iggy_request){.deadline_ms = deadline_of(s),
+    s->request = (struct iggy_request){.writer = p->client,
+                                       .deadline_ms = deadline_of(s),
                                        .context = s->metadata->partitions[partition].context};
     s->phase = SEND_SENT;
     p->sent_count++;
-    bridge_call(p->loop, p->client, &s->request, IGGY_CMD_send_messages, &s->body, send_on_answer);
+    bridge_call(p->loop, &s->request, IGGY_CMD_send_messages, &s->body, send_on_answer);
 }
 
 /* The offset of the first record (D1-21); -1: the answer does not contain it. */

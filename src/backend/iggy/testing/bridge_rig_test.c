@@ -26,8 +26,7 @@ void rig_prepare(struct bridge_rig *rig, struct rig_options o) {
         arena_init(&rig->arenas[i], NULL, 0, ARENA_MAX);
     }
     rig->settings = (struct iggy_backend_settings){
-        .host = "127.0.0.1",
-        .port = rig->server.port,
+        .cluster = fake_cluster(&rig->server),
         .username = "iggy",
         .password = "secret",
         .topic_map = &rig->map,
@@ -78,6 +77,7 @@ void rig_close(struct bridge_rig *rig) {
         loop_free(rig->loops[i]);
         arena_release(&rig->arenas[i]);
     }
+    iggy_cluster_free(rig->settings.cluster);
     fake_stop(&rig->server);
     budget_free(rig->budget);
     topic_map_release(&rig->map);

@@ -205,6 +205,13 @@ static void on_bind(struct fake_call *c) {
     fake_answer(c, in->session == SESSION + c->f->era ? 0 : IGGY_ERR_STALE_CLIENT, NULL);
 }
 
+static void on_route(struct fake_call *c) {
+    const struct iggy_get_partition_route_req *in = fake_decoded(c);
+    const struct fake_topic *t = fake_topic_of(c->f, in->stream.name, in->topic.name);
+    const struct iggy_get_partition_route_res res = {.incarnation = t ? t->incarnation : 0};
+    fake_answer(c, t ? 0 : IGGY_ERR_TOPIC_NAME_NOT_FOUND, &res);
+}
+
 static void on_cluster(struct fake_call *c) {
     struct iggy_node node = {.name = STR("n"), .ip = STR("127.0.0.1"), .tcp_port = (uint16_t)c->f->port};
     struct iggy_get_cluster_metadata_res res = {.name = STR("c"), .nodes = &node, .nodes_count = 1};
@@ -490,6 +497,7 @@ static const struct {
     {IGGY_CMD_login_password, on_login},
     {IGGY_CMD_bind_session, on_bind},
     {IGGY_CMD_get_cluster_metadata, on_cluster},
+    {IGGY_CMD_get_partition_route, on_route},
     {IGGY_CMD_get_stream, on_get_stream},
     {IGGY_CMD_get_streams, on_get_streams},
     {IGGY_CMD_get_user, on_get_user},
@@ -682,6 +690,14 @@ void fake_start(struct fake_server *f, uint32_t version) {
     f->port = ntohs(at.sin_port);
     CHECK_EQ(pipe(f->wake), 0);
     CHECK_EQ(pthread_create(&f->thread, NULL, fake_main, f), 0);
+}
+
+struct iggy_cluster *fake_cluster(const struct fake_server *f) {
+    char address[32];
+    struct iggy_cluster *cluster;
+    snprintf(address, sizeof address, "127.0.0.1:%d", f->port);
+    CHECK_EQ(iggy_cluster_new(&(struct iggy_cluster_settings){.addresses = address}, &cluster), ST_OK);
+    return cluster;
 }
 
 void fake_stop(struct fake_server *f) {

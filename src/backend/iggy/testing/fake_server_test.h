@@ -11,6 +11,7 @@
 #include "base/arena.h"
 #include "iggy/batch.h"
 #include "iggy/commands.h"
+#include "iggy_client/cluster.h"
 
 #define FAKE_CONNS_MAX      64
 #define FAKE_TOPICS_MAX     64
@@ -156,6 +157,7 @@ struct fake_server {
 };
 
 void fake_start(struct fake_server *f, uint32_t version);
+struct iggy_cluster *fake_cluster(const struct fake_server *f); /* a new one, with its address */
 void fake_stop(struct fake_server *f);
 void fake_lock(struct fake_server *f);
 void fake_unlock(struct fake_server *f);

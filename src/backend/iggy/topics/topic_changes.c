@@ -138,9 +138,8 @@ static void create_on_validated(struct op *op) {
     struct change *c = container_of(op, struct change, lookup.op);
     struct bridge *b = c->loop->bridge;
     int32_t replicas_count = ((struct backend_create_part *)c->part)->replicas_count;
-    struct iggy_address last;
     bool allowed = replicas_count <= 1 || b->settings.accept_any_replication ||
-                   iggy_nodes_get(&b->nodes, replicas_count - 1, &last);
+                   replicas_count <= iggy_cluster_nodes_count(b->settings.cluster);
     change_end_part(c, op->status == ST_OK                     ? ST_EXISTS
                        : op->status == ST_NOT_FOUND && allowed ? ST_OK
                        : op->status == ST_NOT_FOUND            ? ST_BAD_REPLICAS

@@ -112,7 +112,7 @@ void iggy_usage_op(struct backend *b, struct backend_usage *call) {
     struct usage_job *job = arena_take(call->arena, sizeof *job);
     op_start(&call->op, NULL);
     call->topics_count = 0;
-    call->place = arena_printf(call->arena, "iggy://%s:%d", s->host, s->port);
+    call->place = arena_printf(call->arena, "iggy://%s", iggy_cluster_addresses(s->cluster));
     call->status = job && call->place.len >= 0 ? ST_OK : ST_NO_MEMORY;
     if (call->status) {
         op_complete(&call->op, ST_OK);

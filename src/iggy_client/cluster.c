@@ -1,0 +1,119 @@
+#include <stdio.h>
+
+#include "base/address.h"
+#include "base/clock.h"
+#include "base/logging.h"
+#include "base/mem.h"
+#include "base/random.h"
+#include "iggy/codec.h"
+#include "iggy_client/client_impl.h"
+
+#define NODES_BYTES_MAX ((size_t)64 * 1024) /* of a decoded list */
+
+/* Returns their number; 0: the text is not valid. */
+static int32_t seeds_parse(const char *text, struct iggy_address out[IGGY_NODES_MAX]) {
+    int32_t count = 0;
+    for (char one[ADDRESS_TEXT_BYTES]; address_list_next(&text, one); count++) {
+        const struct address a = address_parse(one);
+        if (count == IGGY_NODES_MAX || a.port < 0 || a.host.len < 1 || a.host.len > IGGY_HOST_BYTES_MAX)
+            return 0;
+
+        out[count] = (struct iggy_address){.port = (uint16_t)a.port};
+        memcpy(out[count].host, a.host.ptr, (size_t)a.host.len);
+    }
+    return count;
+}
+
+enum status iggy_cluster_new(const struct iggy_cluster_settings *settings, struct iggy_cluster **out) {
+    struct iggy_address seeds[IGGY_NODES_MAX];
+    int32_t count = seeds_parse(settings->addresses, seeds);
+    if (count == 0)
+        return ST_INVALID;
+
+    size_t text_bytes = strlen(settings->addresses) + 1;
+    struct iggy_cluster *c = mem_take_zeroed(1, sizeof *c + text_bytes);
+    if (!c)
+        return ST_NO_MEMORY;
+
+    uint64_t random;
+    random_fill(&random, sizeof random);
+    routing_init(&c->routing, seeds, count, random);
+    pthread_mutex_init(&c->lock, NULL);
+    memcpy(c->addresses, settings->addresses, text_bytes);
+    c->tls = settings->tls;
+    c->tls_name = settings->tls_name;
+    *out = c;
+    return ST_OK;
+}
+
+void iggy_cluster_free(struct iggy_cluster *c) {
+    if (!c)
+        return;
+    routing_release(&c->routing);
+    pthread_mutex_destroy(&c->lock);
+    mem_free(c);
+}
+
+const char *iggy_cluster_addresses(const struct iggy_cluster *c) {
+    return c->addresses;
+}
+
+uint32_t iggy_cluster_version(struct iggy_cluster *c) {
+    uint32_t version = cluster_lock(c)->version;
+    cluster_unlock(c);
+    return version;
+}
+
+int32_t iggy_cluster_nodes_count(struct iggy_cluster *c) {
+    int32_t count = cluster_lock(c)->members_count;
+    cluster_unlock(c);
+    return count > 0 ? count : 1;
+}
+
+bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) {
+    int64_t now_ms = clock_ms();
+    const struct routing *r = cluster_lock(c);
+    bool has_quorum = routing_has_quorum(r, now_ms);
+    int32_t answering = routing_members_answering(r, now_ms), count = r->members_count;
+    cluster_unlock(c);
+
+    if (!has_quorum)
+        snprintf(why_out, why_bytes, "the Iggy cluster has no quorum: %d of %d nodes answer%s", answering,
+                 count, answering * 2 > count ? ", but they have no common leader" : "");
+    return has_quorum;
+}
+
+void iggy_cluster_failure(struct iggy_cluster *c, char out[IGGY_FAILURE_BYTES]) {
+    (void)cluster_lock(c);
+    memcpy(out, c->failure, IGGY_FAILURE_BYTES);
+    cluster_unlock(c);
+}
+
+struct iggy_address cluster_address(struct iggy_cluster *c, int32_t node) {
+    const struct iggy_address address = cluster_lock(c)->nodes[node].address;
+    cluster_unlock(c);
+    return address;
+}
+
+bool cluster_take_nodes(struct iggy_cluster *c, int32_t node, uint32_t version, struct bytes payload,
+                        int64_t now_ms) {
+    struct iggy_get_cluster_metadata_res res;
+    struct arena a;
+    int32_t unusable = 0;
+    arena_init(&a, NULL, 0, NODES_BYTES_MAX);
+
+    bool is_valid = payload.len > 0 &&
+                    iggy_decode(iggy_get_cluster_metadata_res_schema(), version, payload, &a, &res) == ST_OK;
+    if (is_valid) {
+        int32_t count = routing_on_nodes(cluster_lock(c), node, &res, now_ms);
+        unusable = count == c->unusable_count ? 0 : count;
+        c->unusable_count = count;
+        cluster_unlock(c);
+    }
+    arena_release(&a);
+
+    if (unusable > 0)
+        log_line_limited(LOG_WARN, "iggy", "the Iggy cluster lists nodes without a usable TCP address",
+                         LINT("nodes", unusable));
+    return is_valid;
+}

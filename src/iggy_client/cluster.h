@@ -1,0 +1,42 @@
+/*
+ * What this process has learned about an Iggy server or cluster: its nodes, routes and pauses
+ * (routing/routing.h). All clients share one. Any thread; its lock is never held during I/O.
+ */
+#ifndef IGGY_CLIENT_CLUSTER_H
+#define IGGY_CLIENT_CLUSTER_H
+
+#include "base/base.h"
+
+#define IGGY_NODES_MAX 32 /* of a cluster, and addresses in the settings */
+
+struct iggy_cluster;
+struct tls;
+
+struct iggy_cluster_settings {
+    const char *addresses; /* copied; 1 to 32 times "host:port", separated by commas */
+    struct tls *tls;       /* borrowed; NULL: without TLS */
+    const char *tls_name;  /* borrowed; NULL: the host of each node */
+};
+
+/* Connects to nothing. ST_INVALID: the addresses. ST_NO_MEMORY. */
+enum status iggy_cluster_new(const struct iggy_cluster_settings *settings,
+                             struct iggy_cluster **out) MUST_USE;
+void iggy_cluster_free(struct iggy_cluster *c); /* after all its clients; takes NULL */
+
+/* The addresses of the settings, for messages. Valid as long as c. */
+const char *iggy_cluster_addresses(const struct iggy_cluster *c);
+
+/* The protocol version of the newest connection, on which layouts depend; 0: there was none. */
+uint32_t iggy_cluster_version(struct iggy_cluster *c);
+
+/* Including nodes that are down; 1 for a single server. */
+int32_t iggy_cluster_nodes_count(struct iggy_cluster *c);
+
+/* False: the nodes have had no common leader for longer than an election takes; why_out says so in English. */
+bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) MUST_USE;
+
+#define IGGY_FAILURE_BYTES 192
+
+/* Why the last connection has failed, in English; "": a later one has succeeded. */
+void iggy_cluster_failure(struct iggy_cluster *c, char out[IGGY_FAILURE_BYTES]);
+#endif

@@ -1,0 +1,93 @@
+/* One request to Iggy, from its call to its response, through all retries. Use it only on its loop. */
+#ifndef IGGY_CLIENT_REQUEST_H
+#define IGGY_CLIENT_REQUEST_H
+
+#include "base/arena.h"
+#include "base/histogram.h"
+#include "iggy/session.h"
+#include "iggy_client/cluster.h"
+#include "iggy_client/routing/routing.h"
+#include "net/conn.h"
+#include "net/timer.h"
+
+struct iggy_client;
+struct iggy_connection;
+struct iggy_writer;
+
+/* Shared by all clients of a loop. Zeroed memory is valid. */
+struct iggy_client_metrics {
+    struct counter reconnects;
+    struct histogram requests[IGGY_COMMANDS_COUNT]; /* from the call to the response; by place */
+};
+
+/* Two codes that are no commands of Iggy. They end with ST_OK and without a payload. */
+enum {
+    IGGY_LOG_IN = 0x10000, /* no body: waits until the session is logged in */
+    IGGY_LOCATE,           /* body iggy_get_partition_route_req: waits until the partition has a primary */
+};
+
+/*
+ * Embedded in the caller's struct. Zero it, set the first group of fields, start it (router.h), and release
+ * it after op is done. The body and all that it refers to are borrowed until then.
+ *
+ * Refusals that may pass are repeated, at the right node. The writes of one session to one partition are sent
+ * one at a time, in the order of the calls, and so are its changes of metadata. A write that may have been
+ * executed is repeated only where the server recognizes it. A write that fails does not stop later ones.
+ *
+ * op.status  ST_OK             there is a response: see code. It can be the last of many refusals
+ *            ST_UNAVAILABLE    no connection or no primary, or the protocol version has changed; not executed
+ *            ST_TIMED_OUT      the deadline has passed, or the outcome is unknown; see may_have_landed
+ *            ST_LOGIN_REFUSED  not executed
+ *            ST_CANCELED       by op_cancel, or because the session was closed; see may_have_landed
+ *            ST_UNSUPPORTED    the protocol version has no such command
+ *            ST_INVALID, ST_TOO_BIG, ST_NO_MEMORY  it could not be encoded
+ */
+struct iggy_request {
+    struct op op;        /* op_init'ed by the caller */
+    int64_t deadline_ms; /* monotonic */
+
+    /*
+     * 0.12: the partition as GetTopic has shown it. If it was created again, code is HISTORY_UNAVAILABLE.
+     * Zeroed: the request gets the context of the present partition. FetchMessages has contexts in its body.
+     */
+    struct iggy_partition_context context;
+    bool once;                  /* do not send it again after a loss, although it only reads */
+    bool is_patient;            /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
+    bool for_offsets;           /* a send or poll of committed offsets: it does not wait behind records */
+    struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
+
+    uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */
+    bool may_have_landed;   /* the server may have executed it */
+    struct bytes payload;   /* of the response, in frame: valid until iggy_request_release */
+    struct iggy_reply_header header;
+    const struct iggy_command *command;
+    uint64_t session;    /* the number of the session, unique for each login */
+    struct frame *frame; /* owned */
+
+    struct iggy_client *client; /* from here on the client's own */
+    uint32_t wanted;            /* the command's code */
+    const void *in;             /* NULL: no body */
+    int64_t began_us;           /* clock_us */
+    struct routing_call routing;
+    struct link link;                   /* in client->requests */
+    struct link order_link;             /* of a write, in client->writes */
+    bool is_behind;                     /* an earlier write has not ended */
+    struct link waiting_link;           /* in connection->waiting */
+    struct timer timer;                 /* always set, so that setting it cannot fail */
+    struct iggy_connection *connection; /* that has `call`, or NULL */
+    enum routing_action action;         /* of `call` */
+    struct iggy_call call;
+    struct conn_write write;  /* of `call`, which it borrows: the next step follows it */
+    struct iggy_u128 sent_by; /* the client id of the last try, */
+    uint64_t sent_number;     /* and its number */
+    bool over;                /* outcome is final */
+    enum status outcome;
+};
+
+/* Decodes the payload of a successful request. Texts and bytes point into the frame. As iggy_decode. */
+enum status iggy_request_decode(const struct iggy_request *r, struct arena *a, void *out) MUST_USE;
+
+/* Passes the frame to the caller, so that payload stays valid after the release. NULL: there is none. */
+struct frame *iggy_request_take_frame(struct iggy_request *r) MUST_USE;
+void iggy_request_release(struct iggy_request *r); /* also zeroed or released */
+#endif

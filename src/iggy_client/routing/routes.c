@@ -1,0 +1,145 @@
+/* The table of routes. A route is good, or stale until a node names a primary that answers. */
+#include "base/mem.h"
+#include "iggy_client/routing/routing_impl.h"
+
+#define HASH_NONFATAL_OOM          1
+#define uthash_malloc(size)        mem_take(size)
+#define uthash_free(ptr, size)     mem_free(ptr)
+#define HASH_FUNCTION(key, len, h) ((h) = (unsigned)*(const uint64_t *)(key)) /* keys are hashes */
+#include <uthash.h>
+
+#define PAUSE_MS_FIRST 10
+#define PAUSE_MS_MAX   500
+#define CALM_MS        2000 /* without a failure; the next one begins a new row */
+
+/* A view that no node has named for this long is of a cluster that was set up again. */
+#define VIEW_MS 30000
+
+struct route_entry {
+    uint64_t key;
+    struct route route;
+    UT_hash_handle hh;
+};
+
+static void remove_oldest(struct routing *r) {
+    struct route_entry *e = r->routes;
+    assert(e && !e->hh.prev);
+    HASH_DEL(r->routes, e);
+    mem_free(e);
+}
+
+void routing_release(struct routing *r) {
+    while (r->routes)
+        remove_oldest(r);
+}
+
+struct route *routing_route(struct routing *r, uint64_t key) {
+    struct route_entry *e;
+    HASH_FIND(hh, r->routes, &key, sizeof key, e);
+    if (e)
+        return &e->route;
+
+    if (HASH_COUNT(r->routes) == ROUTING_ROUTES_MAX)
+        remove_oldest(r);
+    e = mem_take_zeroed(1, sizeof *e);
+    if (!e)
+        return NULL;
+
+    e->key = key;
+    e->route.primary = ROUTING_NO_NODE;
+    HASH_ADD(hh, r->routes, key, sizeof e->key, e);
+    if (e->hh.tbl)
+        return &e->route;
+    mem_free(e);
+    return NULL;
+}
+
+bool route_is_good(const struct routing *r, const struct route *route) {
+    if (route->is_stale || route->primary == ROUTING_NO_NODE)
+        return false;
+    return r->nodes[route->primary].is_member && routing_may_use(r, route->primary);
+}
+
+static bool route_is_failing(const struct route *route, int64_t now_ms) {
+    return route->failures > 0 && now_ms - route->failed_ms < CALM_MS;
+}
+
+bool route_is_given_up(const struct route *route, int64_t now_ms) {
+    return route_is_failing(route, now_ms) && now_ms >= route->give_up_ms;
+}
+
+void route_fail(struct routing *r, struct route *route, int64_t now_ms) {
+    route->is_stale = true;
+    if (now_ms < route->pause.until_ms)
+        return; /* another request has met the same failure */
+
+    if (!route_is_failing(route, now_ms)) {
+        route->failures = 0;
+        route->pause.count = 0;
+        route->give_up_ms = now_ms + ROUTING_MOVE_MS;
+    }
+    route->failures += route->failures < INT32_MAX;
+    route->failed_ms = now_ms;
+    route->turn++;
+
+    const struct routing_node *n = route->primary == ROUTING_NO_NODE ? NULL : &r->nodes[route->primary];
+    if (n && n->is_down && n->down_ms + ROUTING_DOWN_MS < route->give_up_ms)
+        route->give_up_ms = n->down_ms + ROUTING_DOWN_MS;
+
+    /* Each node is tried once without a pause. */
+    if (route->failures > r->members_count)
+        routing_pause_grow(r, &route->pause, PAUSE_MS_FIRST, PAUSE_MS_MAX, now_ms);
+}
+
+void route_take(struct routing *r, struct route *route, int32_t primary, int64_t now_ms) {
+    route->primary = primary;
+    route->is_stale = false;
+    if (r->members_count > 0 && !route_is_good(r, route))
+        route_fail(r, route, now_ms);
+}
+
+static int32_t node_of_replica(const struct routing *r, uint8_t replica) {
+    for (int32_t i = 0; i < r->nodes_count; i++)
+        if (r->nodes[i].is_member && r->nodes[i].replica == replica)
+            return i;
+    return ROUTING_NO_NODE;
+}
+
+void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_partition_route_res *res,
+                      int64_t now_ms) {
+    struct route *route = routing_route(r, key);
+    if (!route)
+        return;
+
+    bool is_same = res->incarnation == route->context.incarnation;
+    bool is_older = is_same && res->view < route->view;
+    if (is_older && route->doubted_ms == 0)
+        route->doubted_ms = now_ms;
+    if (res->incarnation == 0 || (is_older && now_ms - route->doubted_ms < VIEW_MS)) {
+        if (!route_is_good(r, route))
+            route_fail(r, route, now_ms);
+        return;
+    }
+
+    if (!is_same || res->view > route->view)
+        route->failures = 0;
+    route->view = res->view;
+    route->doubted_ms = 0;
+    route->context =
+        (struct iggy_partition_context){.incarnation = res->incarnation, .metadata_op = res->metadata_op};
+    route_take(r, route, node_of_replica(r, res->primary_replica), now_ms);
+}
+
+void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t now_ms) {
+    struct route *route = r->members_count > 0 ? routing_route(r, key) : NULL;
+    if (route && route->primary == node)
+        route_fail(r, route, now_ms);
+}
+
+int32_t routing_primary(struct routing *r, uint64_t key) {
+    if (r->members_count == 0 || r->version < IGGY_0_12_0)
+        return 0;
+
+    const struct route *route = routing_route(r, key);
+    return route && route_is_good(r, route) ? route->primary : ROUTING_NO_NODE;
+}

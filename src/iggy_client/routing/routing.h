@@ -1,0 +1,203 @@
+/*
+ * Where each request to an Iggy server or cluster goes, and when. This is a state machine without I/O, locks
+ * or a clock: the caller reports what has happened, and asks for the next step. Times are monotonic, in ms.
+ *
+ *   nodes.c   which nodes exist and answer, and when a connection or a login may be tried
+ *   routes.c  the primary of each partition, and the leader of the metadata
+ *   calls.c   the steps of one request: routing_begin -> routing_next -> routing_on_answer or routing_on_loss
+ *
+ * From protocol 0.12 on, a node names the primary (GetPartitionRoute). With 0.11 only a write shows it: a
+ * refused write goes to the next node, and reads follow the last write that was accepted.
+ */
+#ifndef IGGY_CLIENT_ROUTING_ROUTING_H
+#define IGGY_CLIENT_ROUTING_ROUTING_H
+
+#include "iggy/message.h"
+#include "iggy_client/cluster.h"
+
+#define IGGY_HOST_BYTES_MAX 255
+
+#define ROUTING_NODES_MAX  (2 * IGGY_NODES_MAX)
+#define ROUTING_ROUTES_MAX 200000 /* at this limit, the oldest route is removed */
+#define ROUTING_NO_NODE    (-1)
+
+/* Requests wait this long for a primary that moves, and for one whose node is down. Then they fail at once. */
+#define ROUTING_MOVE_MS 2000
+#define ROUTING_DOWN_MS 250
+
+#define ROUTING_WATCH_MS 1000 /* between two checks of a node by the watcher */
+
+/* Where a node serves clients. */
+struct iggy_address {
+    char host[IGGY_HOST_BYTES_MAX + 1];
+    uint16_t port;
+};
+
+/* A pause that doubles with each failure. Zeroed: there was none. */
+struct routing_pause {
+    int64_t until_ms;
+    int32_t count;
+};
+
+struct routing_node {
+    struct iggy_address address;
+    bool is_seed;   /* the settings name it */
+    bool is_member; /* the cluster lists it */
+    uint8_t replica;
+
+    bool is_down;
+    int64_t down_ms;            /* since when */
+    struct routing_pause pause; /* before the next connection */
+    uint64_t failed_attempt;    /* the last one */
+    uint32_t epoch;             /* connections that were made in an earlier one must be closed */
+
+    int32_t vote; /* the leader that this node has named at vote_ms */
+    int64_t vote_ms;
+};
+
+/* The way to a partition, or to the metadata. */
+struct route {
+    int32_t primary; /* a node. With 0.11 it has accepted a write */
+    bool is_stale;
+    uint32_t turn; /* selects the next node to ask or to try */
+    uint32_t view;
+    int64_t doubted_ms; /* since then, nodes have named only lower views; 0: they have not */
+    struct iggy_partition_context context;
+
+    int32_t failures; /* in a row; the next three fields are about them */
+    int64_t failed_ms, give_up_ms;
+    struct routing_pause pause;
+};
+
+struct route_entry;
+
+struct routing {
+    struct routing_node nodes[ROUTING_NODES_MAX]; /* a node's number is its index */
+    int32_t nodes_count;
+    int32_t members_count; /* 0: the server is alone, or was never reached */
+    int32_t last_node;     /* of the last new connection */
+    uint32_t version;      /* of the protocol; 0: no node was reached yet */
+    bool is_watched;       /* a watcher reconnects to members that are down, so requests need not */
+    int64_t agreed_ms;     /* when a majority of the members has last named one leader */
+
+    uint64_t attempts; /* connections that were begun */
+    bool logins_work;  /* false: one login at a time */
+    uint64_t probe;    /* the attempt of that login */
+    int64_t probe_until_ms;
+    struct routing_pause login_pause;
+
+    struct route leader;
+    struct route_entry *routes; /* owned; a hash table */
+    uint64_t random;
+};
+
+/* seeds: 1 to IGGY_NODES_MAX; copied. random: any value; it varies the pauses. */
+void routing_init(struct routing *r, const struct iggy_address *seeds, int32_t seeds_count, uint64_t random);
+void routing_release(struct routing *r);
+
+/* ---- connections ---- */
+
+/* One new connection. */
+struct routing_attempt {
+    int32_t node;
+    bool logs_in;    /* false: it continues a session, which costs the server no password hash */
+    uint64_t number; /* out */
+    uint32_t epoch;  /* out */
+};
+
+enum routing_result {
+    ROUTING_CONNECTED,
+    ROUTING_UNREACHABLE,
+    ROUTING_BUSY,      /* the node takes no login now, for example during an election */
+    ROUTING_UNDECIDED, /* no fault of the node: a wrong password, another version, or a close by us */
+};
+
+/* False: not now, ask again soon. After true, report the result with routing_on_attempt. */
+bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t now_ms) MUST_USE;
+void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum routing_result result,
+                        int64_t now_ms);
+
+/* A connection that has worked was lost. An election may follow, so logins go one at a time. */
+void routing_on_disconnect(struct routing *r);
+
+/* The node has not answered the watcher. It is down, and has a new epoch. */
+void routing_on_silence(struct routing *r, int32_t node, int64_t now_ms);
+
+/* The node has answered GetClusterMetadata. Returns how many nodes of the list have no usable address. */
+int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_cluster_metadata_res *res,
+                         int64_t now_ms);
+
+/* False: no majority of a watched cluster has named one leader for longer than an election takes. */
+bool routing_has_quorum(const struct routing *r, int64_t now_ms);
+/* The members that have answered the watcher lately. */
+int32_t routing_members_answering(const struct routing *r, int64_t now_ms);
+
+/* ---- requests ---- */
+
+enum routing_target {
+    ROUTING_TO_ANY,     /* reads of metadata; the leader is preferred */
+    ROUTING_TO_LEADER,  /* changes of metadata */
+    ROUTING_TO_PRIMARY, /* of the partition `key` */
+    ROUTING_TO_NODE,    /* the watcher's, to `node`; never repeated */
+};
+
+/* One request. Zero it, set the first group of fields, and call routing_begin. */
+struct routing_call {
+    enum routing_target target;
+    uint64_t key; /* names the partition; not 0 */
+    int32_t node; /* then that of the last step */
+    bool writes;
+    bool once;        /* a read that is not repeated after a loss */
+    bool has_context; /* the caller has chosen the incarnation of the partition */
+    bool is_fetch;    /* of several partitions, which the caller groups again after a refusal */
+    bool is_patient;  /* it waits for a primary until its deadline */
+
+    bool in_doubt; /* a try may have been executed. Repeat it only with its number, in its session */
+    bool asks_nodes;
+    uint64_t attempts; /* at its beginning */
+    int64_t began_ms;
+    struct routing_pause pause;
+};
+
+enum routing_action {
+    ROUTING_SEND,      /* to call->node */
+    ROUTING_ASK_ROUTE, /* GetPartitionRoute to call->node; then routing_on_route or routing_on_ask_failed */
+    ROUTING_ASK_NODES, /* GetClusterMetadata; then routing_on_nodes or routing_on_ask_failed */
+    ROUTING_WAIT,
+    ROUTING_FAIL,
+};
+
+struct routing_step {
+    enum routing_action action;
+    int64_t until_ms;                      /* of ROUTING_WAIT */
+    struct iggy_partition_context context; /* of ROUTING_SEND, for a call without one */
+};
+
+void routing_begin(const struct routing *r, struct routing_call *c, int64_t now_ms);
+
+/* connected: a bit for each node to which the call's session has a connection that is ready. */
+struct routing_step routing_next(struct routing *r, struct routing_call *c, uint64_t connected,
+                                 int64_t now_ms);
+
+/*
+ * These three return whether the call continues with routing_next.
+ * code       Iggy's error code, or 0
+ * committed  the response is the result of the execution, so it also decides about earlier tries
+ */
+bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code, bool committed,
+                       int64_t now_ms) MUST_USE;
+/* The call was sent, and its connection has ended. */
+bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms) MUST_USE;
+/* code 0: no usable response. */
+bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) MUST_USE;
+
+/* A route of a lower view than the known one counts as a failure. */
+void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_partition_route_res *res,
+                      int64_t now_ms);
+
+/* The node has refused this partition of a FetchMessages. */
+void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t now_ms);
+
+/* Equal for partitions whose reads go to one node now. ROUTING_NO_NODE: the route must be found first. */
+int32_t routing_primary(struct routing *r, uint64_t key);
+#endif

@@ -1,0 +1,168 @@
+/* watcher_on_timer, for each member: IGGY_LOG_IN -> node_on_login -> GetClusterMetadata -> node_on_answer */
+#include "iggy_client/watcher.h"
+
+#include "base/logging.h"
+#include "base/mem.h"
+#include "iggy_client/client_impl.h"
+#include "net/loop.h"
+
+#define LOGIN_MS 30000 /* then the next round begins again, if the node is still a member */
+
+/*
+ * A node that is silent for this long loses its connections. With 0.11 the writes on them may then be stored
+ * twice, so it gets as long as the other nodes give it before they begin an election.
+ */
+#define SILENT_MS      3000
+#define SILENT_0_11_MS 5000
+
+struct watched_node {
+    struct iggy_watcher *watcher;
+    int32_t number;
+    struct iggy_client *client;
+    struct iggy_request request;
+    struct op closed;
+    bool was_down; /* as the log has said last */
+};
+
+struct iggy_watcher {
+    struct iggy_client_settings settings;
+    struct watched_node *nodes[ROUTING_NODES_MAX]; /* owned */
+    struct op start;
+    struct timer timer;
+    struct op *stopped; /* the caller's; NULL: the watcher runs */
+    int32_t open_count; /* sessions, and one until it stops */
+};
+
+static void node_call(struct watched_node *n, uint32_t code, int64_t within_ms, op_fn *done) {
+    struct loop *loop = n->watcher->settings.loop;
+    n->request = (struct iggy_request){.deadline_ms = loop_now_ms(loop) + within_ms,
+                                       .routing = {.target = ROUTING_TO_NODE, .node = n->number}};
+    op_init(&n->request.op, loop, done);
+    iggy_client_call(n->client, &n->request, code, NULL);
+}
+
+static void node_on_answer(struct op *op) {
+    struct watched_node *n = container_of(op, struct watched_node, request.op);
+    struct iggy_cluster *cluster = n->watcher->settings.cluster;
+    int64_t now_ms = loop_now_ms(op->loop);
+    int64_t late_ms = now_ms - n->request.deadline_ms;
+
+    if (op->status == ST_OK) {
+        cluster_take_nodes(cluster, n->number, n->request.version, n->request.payload, now_ms);
+    } else if (late_ms >= 0 && late_ms < ROUTING_WATCH_MS) { /* later: this process itself has stood still */
+        routing_on_silence(cluster_lock(cluster), n->number, now_ms);
+        cluster_unlock(cluster);
+    }
+    iggy_request_release(&n->request);
+}
+
+static void node_on_login(struct op *op) {
+    struct watched_node *n = container_of(op, struct watched_node, request.op);
+    if (op->status == ST_OK && !n->watcher->stopped)
+        node_call(n, IGGY_CMD_get_cluster_metadata,
+                  n->request.version >= IGGY_0_12_0 ? SILENT_MS : SILENT_0_11_MS, node_on_answer);
+}
+
+/* NULL: no memory. */
+static struct watched_node *watcher_node(struct iggy_watcher *w, int32_t number) {
+    if (w->nodes[number])
+        return w->nodes[number];
+
+    struct watched_node *n = mem_take_zeroed(1, sizeof *n);
+    if (!n || iggy_client_new(&w->settings, &n->client)) {
+        mem_free(n);
+        return NULL;
+    }
+
+    n->watcher = w;
+    n->number = number;
+    w->nodes[number] = n;
+    w->open_count++;
+    return n;
+}
+
+static void watcher_check(struct iggy_watcher *w, int32_t number) {
+    const struct routing_node node = cluster_lock(w->settings.cluster)->nodes[number];
+    cluster_unlock(w->settings.cluster);
+    struct watched_node *n = node.is_member ? watcher_node(w, number) : NULL;
+    if (!n)
+        return;
+
+    if (node.is_down && !n->was_down)
+        log_line(LOG_WARN, "iggy", "a node of the Iggy cluster is down", LTEXT("host", node.address.host),
+                 LINT("port", node.address.port),
+                 LTEXT("reason", n->client->failure[0] ? n->client->failure : "no connection"));
+    else if (!node.is_down && n->was_down)
+        log_line(LOG_INFO, "iggy", "a node of the Iggy cluster answers again",
+                 LTEXT("host", node.address.host), LINT("port", node.address.port));
+    n->was_down = node.is_down;
+
+    if (!n->request.op.pending)
+        node_call(n, IGGY_LOG_IN, LOGIN_MS, node_on_login);
+}
+
+static void watcher_on_timer(struct timer *t) {
+    struct iggy_watcher *w = container_of(t, struct iggy_watcher, timer);
+    struct loop *loop = w->settings.loop;
+    enum status st = timer_set(loop_timers(loop), t, watcher_on_timer, loop_now_ms(loop) + ROUTING_WATCH_MS);
+
+    struct routing *routing = cluster_lock(w->settings.cluster);
+    int32_t count = routing->nodes_count;
+    if (!routing->is_watched)
+        routing->agreed_ms = loop_now_ms(loop);
+    routing->is_watched = st == ST_OK;
+    cluster_unlock(w->settings.cluster);
+
+    for (int32_t i = 0; i < count; i++)
+        watcher_check(w, i);
+}
+
+static void watcher_on_start(struct op *op) {
+    struct iggy_watcher *w = container_of(op, struct iggy_watcher, start);
+    if (!w->stopped)
+        watcher_on_timer(&w->timer);
+}
+
+enum status iggy_watcher_new(const struct iggy_client_settings *settings, struct iggy_watcher **out) {
+    struct iggy_watcher *w = mem_take_zeroed(1, sizeof *w);
+    if (!w)
+        return ST_NO_MEMORY;
+
+    w->settings = *settings;
+    w->settings.quiet = true;
+    w->open_count = 1;
+    op_init(&w->start, settings->loop, watcher_on_start);
+    loop_post(&w->start);
+    *out = w;
+    return ST_OK;
+}
+
+static void watcher_closed_one(struct iggy_watcher *w) {
+    if (--w->open_count == 0)
+        op_complete(w->stopped, ST_OK);
+}
+
+static void node_on_closed(struct op *op) {
+    watcher_closed_one(container_of(op, struct watched_node, closed)->watcher);
+}
+
+void iggy_watcher_stop(struct iggy_watcher *w, struct op *done) {
+    op_start(done, NULL);
+    w->stopped = done;
+    timer_clear(loop_timers(w->settings.loop), &w->timer);
+
+    for (int32_t i = 0; i < ROUTING_NODES_MAX; i++) {
+        struct watched_node *n = w->nodes[i];
+        if (!n)
+            continue;
+        op_init(&n->closed, w->settings.loop, node_on_closed);
+        iggy_client_close(n->client, &n->closed);
+    }
+    watcher_closed_one(w);
+}
+
+void iggy_watcher_free(struct iggy_watcher *w) {
+    for (int32_t i = 0; w && i < ROUTING_NODES_MAX; i++)
+        mem_free(w->nodes[i]);
+    mem_free(w);
+}
