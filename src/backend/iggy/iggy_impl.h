@@ -108,8 +108,12 @@ enum status bridge_status(const struct iggy_request *r, enum iggy_call_kind call
 
 /* ---- watch.c ---- */
 
-/* Records were appended through this gateway: wake the clients that wait for them, on every loop (D2-41). On a loop. */
-void bridge_appended(struct bridge *b, struct str name, int32_t partition);
+/*
+ * Records were appended through this gateway: wake the clients that wait for them, on every loop (D2-41).
+ * Call it on a loop, before they are acknowledged. end: the offset after the last one; -1: unknown.
+ */
+struct topic_metadata;
+void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition, int64_t end);
 
 /* ---- the functions of the backend (backend/backend.h) ---- */
 

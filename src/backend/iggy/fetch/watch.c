@@ -340,10 +340,12 @@ static void loop_appended(struct bridge_loop *l, struct str name, int32_t partit
     }
 }
 
-void bridge_appended(struct bridge *b, struct str name, int32_t partition) {
+void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
+                     int64_t end) {
+    (void)end;
     for (int i = 0; i < b->settings.loops_count; i++)
         if (atomic_load(&b->per_loop[i].watches_count) > 0)
-            bridge_run_on(&b->per_loop[i], loop_appended, name, partition);
+            bridge_run_on(&b->per_loop[i], loop_appended, metadata->name, partition);
 }
 
 /* ---- the beginning ---- */

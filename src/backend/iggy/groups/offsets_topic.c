@@ -255,7 +255,7 @@ static void append_on_sent(struct op *op) {
     struct offsets_topic_append *a = container_of(op, struct offsets_topic_append, request.op);
     enum status st = bridge_status(&a->request, IGGY_CALL_SEND);
     if (!st) {
-        bridge_appended(a->topic->loop->bridge, STR(OFFSETS_TOPIC), 0);
+        bridge_appended(a->topic->loop->bridge, a->metadata, 0, -1);
     } else if (st == ST_NOT_FOUND || iggy_error_retry(a->request.code) == IGGY_RETRY_NEW_ROUTE) {
         metadata_invalidate(a->topic->loop->bridge, STR(OFFSETS_TOPIC));
         st = ST_UNAVAILABLE;

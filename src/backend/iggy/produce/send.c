@@ -280,8 +280,9 @@ static void send_finish(struct producer_send *s, enum status st) {
     if ((!checked || send_is_out_of_order(s)) && send_has_gap(s))
         st = ST_TIMED_OUT;
     if (!st) {
-        s->part->part->base_offset = base_offset_of(&s->request);
-        bridge_appended(b, s->metadata->name, s->part->part->partition);
+        int64_t base = s->part->part->base_offset = base_offset_of(&s->request);
+        bridge_appended(b, s->metadata, s->part->part->partition,
+                        base < 0 ? -1 : base + s->body.target.messages_count);
     } else if (st == ST_NOT_FOUND || iggy_error_retry(s->request.code) == IGGY_RETRY_NEW_ROUTE) {
         route_invalidate(s);
     }
