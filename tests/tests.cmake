@@ -206,6 +206,9 @@ foreach(build release asan)
 endforeach()
 pytest(release long.bridge-released "bridge/test_released.py -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
 
+# The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
+pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)
+
 # ./test --apache only. Fault scenarios wait most of the time, so each is a suite, and several run at once.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/apache/test_scenarios.py)
 file(STRINGS tests/apache/test_scenarios.py scenarios REGEX "^def test_")

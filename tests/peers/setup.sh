@@ -1,7 +1,7 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust suites, and bench_sdk, which "all"
+# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin suites, and bench_sdk, which "all"
 # leaves out because only bench/run needs it. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
 # groups test and clients.
@@ -9,7 +9,7 @@
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node iggy_rust rust go kafka java iggy_python c bench librdkafka nodejs python" # the longest ones start first
+ALL="suites node iggy_rust standin rust go kafka java iggy_python c bench librdkafka nodejs python" # the longest ones start first
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -117,6 +117,8 @@ do_iggy_rust() { # not optimized: that takes a third of the time to compile, and
     cargo_build iggy/rust dev iggy-rust && install "$H/cargo/debug/iggy-judge" "$H/bin/iggy-judge"
 }
 
+do_standin() { cargo_build standin dev standin && install "$H/cargo/debug/iggy-standin" "$H/bin/iggy-standin"; }
+
 do_iggy_python() { # the SDK of both protocol generations, each in a venv of its own
     local version
     for version in 0.11 0.12; do
@@ -152,6 +154,7 @@ do_suites() { # what ../clients/suites runs: librdkafka's own tests, and those o
 needs() { # PART: the parts that must be there first
     case $1 in
         java) echo kafka ;;
+        standin) echo iggy_rust ;;
         nodejs | go | iggy_python) echo python ;;
         librdkafka) echo nodejs ;;
         node | rust | c | bench) echo librdkafka ;;
@@ -174,6 +177,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         suites) echo clients/matrix/js-confluent clients/matrix/go/go.mod clients/matrix/go/go.sum ;;
         iggy_python) echo peers/iggy ;;
         iggy_rust) echo iggy/rust ;;
+        standin) echo standin/Cargo.toml standin/Cargo.lock.in standin/src ;;
     esac
 }
 

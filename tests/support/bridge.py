@@ -8,20 +8,26 @@ import tempfile
 from apache import APACHE_NODES, Apache
 from faults import Faults
 from server import ROOT_PASSWORD, ROOT_USER, Server
+from standin import Standin
 
 GENERATIONS = ("0.11", "0.12")  # 0.12: the newest version
 PINNED = {"0.12.2": 0x3002, "0.12.3": 0x3003}  # servers that take one version alone, as Iggy's do: the stable release and the edge builds
+STANDINS = {"cluster": 3, "node": 1}  # the stand-in for Iggy 0.10, with so many nodes
 
 
 class Bridge:
     """`server` holds the records and lets in Iggy clients of one generation, or of one of PINNED, only; `gateway` serves Kafka clients from it.
-    between is made with the server's address and has an `address` of its own (faults.py), or is None. Settings are the gateway's."""
+    between is made with the server's address and has an `address` of its own (faults.py), or is None. Settings are the gateway's.
+    With one of STANDINS, `cluster` is the stand-in between the two, and an invalid request fails the test."""
 
     def __init__(self, generation, folder=None, between=None, server_settings=None, **settings):
         self.temporary = folder is None
         self.folder = folder or tempfile.mkdtemp(prefix="bridge-")
         if generation in PINNED:
             between = functools.partial(Faults, version=PINNED[generation])
+            generation = "0.12"
+        elif generation in STANDINS:
+            between = functools.partial(Standin, nodes=STANDINS[generation])
             generation = "0.12"
         self.server = iggy_server(generation, self._folder("server"), **(server_settings or {}))
         self.between, self.proxy = between, None
@@ -37,6 +43,10 @@ class Bridge:
     def bootstrap(self):
         return self.gateway.bootstrap
 
+    @property
+    def cluster(self):
+        return self.proxy
+
     def start(self):
         self.server.start()
         try:
@@ -44,6 +54,8 @@ class Bridge:
             self.gateway = gateway(self.proxy.address if self.proxy else self.server.iggy_address, self._folder("gateway"), **self.settings).start()
         except BaseException:
             self.server.kill()
+            if self.proxy:
+                self.proxy.close()
             raise
         return self
 
@@ -55,9 +67,11 @@ class Bridge:
         try:
             self.gateway.__exit__(*error)
         finally:
-            if self.proxy:
-                self.proxy.close()
-            self.server.__exit__(*error)
+            try:
+                if self.proxy:
+                    self.proxy.close()
+            finally:
+                self.server.__exit__(*error)
         if self.temporary:
             shutil.rmtree(self.folder, ignore_errors=True)
 

@@ -1,0 +1,135 @@
+//! Faults and counters: one JSON object for each line of the standard input, and one line as its result.
+//! tests/support/standin.py describes the commands. A wrong command ends the program.
+
+use std::time::{Duration, Instant};
+
+use iggy_binary_protocol::WireIdentifier;
+use iggy_binary_protocol::responses::topics::PartitionResponse;
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt, BufReader, stdin};
+
+use crate::cluster::Health;
+use crate::partition::{end_of, key_of};
+use crate::world::{Fault, World};
+use crate::{node, sessions};
+
+struct Command(Value);
+
+impl Command {
+    fn text(&self, name: &str) -> &str {
+        self.0[name].as_str().expect(name)
+    }
+
+    fn number(&self, name: &str) -> u64 {
+        self.0[name].as_u64().expect(name)
+    }
+
+    fn flag(&self, name: &str) -> bool {
+        self.0[name].as_bool().expect(name)
+    }
+
+    fn place(&self) -> usize {
+        self.number("node") as usize
+    }
+
+    async fn partition(&self, world: &World) -> PartitionResponse {
+        let name = |field| WireIdentifier::named(self.text(field)).expect("a name");
+        let mut topic = world.root.topic(&name("stream"), &name("topic")).await.expect("the topic exists");
+        topic.partitions.swap_remove(self.number("partition") as usize)
+    }
+
+    fn fault(&self) -> Fault {
+        match self.0["what"].as_str() {
+            Some("lost") => Fault::Lost,
+            Some("unknown") => Fault::Unknown,
+            _ => Fault::Refuse(self.number("what") as u32),
+        }
+    }
+}
+
+fn counters(world: &World) -> Value {
+    let counters = world.counters.borrow();
+    json!({
+        "requests": counters.requests,
+        "refusals": counters.refusals,
+        "logins": counters.logins,
+        "logouts": counters.logouts,
+        "replays": counters.replays,
+        "overlaps": counters.overlaps,
+        "invalid": counters.invalid,
+        "uncommitted": counters.uncommitted,
+        "sessions": world.sessions.borrow().len(),
+        "deferred": world.cluster.borrow().nodes.iter().map(|node| node.deferred).sum::<usize>(),
+    })
+}
+
+async fn set_health(world: &'static World, place: usize, health: Health, replaced: bool) {
+    if health == Health::Stopped {
+        node::stop_listening(world, place).await;
+    } else {
+        node::listen(world, place);
+    }
+
+    let mut cluster = world.cluster.borrow_mut();
+    let node = &mut cluster.nodes[place];
+    node.cuts += u64::from(health == Health::Stopped);
+    (node.health, node.replaced) = (health, replaced);
+    cluster.fail_over();
+}
+
+fn change_cluster(world: &World, command: &Command) {
+    let mut cluster = world.cluster.borrow_mut();
+    match command.text("do") {
+        "set_leader" => cluster.leader = command.place(),
+        "move_all" => cluster.move_all(1),
+        "election" => cluster.electing = command.flag("on"),
+        "lag" => cluster.nodes[command.place()].late_since = command.flag("on").then(Instant::now),
+        "cut" => cluster.nodes.iter_mut().for_each(|node| node.cuts += 1),
+        "forget_producers" => cluster.groups.values_mut().for_each(|group| group.producers.clear()),
+        other => panic!("no command {other}"),
+    }
+    cluster.fail_over();
+}
+
+async fn execute(world: &'static World, command: &Command) -> Value {
+    match command.text("do") {
+        "counters" => return counters(world),
+        "ports" => return world.cluster.borrow().nodes.iter().map(|node| node.port).collect(),
+        "leader" => return world.cluster.borrow().leader.into(),
+        "primary" => {
+            let key = key_of(&command.partition(world).await);
+            return world.cluster.borrow_mut().primary(key).into();
+        }
+        "move" => {
+            let key = key_of(&command.partition(world).await);
+            world.cluster.borrow_mut().move_to(key, command.place());
+        }
+        "gap" => {
+            let partition = command.partition(world).await;
+            let mut cluster = world.cluster.borrow_mut();
+            cluster.group(key_of(&partition)).gaps.add(end_of(&partition), command.number("size"));
+        }
+        "fault" => {
+            let fault = (command.fault(), command.number("count"));
+            world.faults.borrow_mut().insert(command.text("kind").to_owned(), fault);
+        }
+        "start" => set_health(world, command.place(), Health::Up, false).await,
+        "stop" => set_health(world, command.place(), Health::Stopped, command.flag("failover")).await,
+        "hang" => set_health(world, command.place(), Health::Hung, command.flag("failover")).await,
+        "hold_commits" => world.commits.held.set(command.flag("on")),
+        "lease" => world.lease.set(Duration::from_millis(command.number("ms"))),
+        "end_sessions" => sessions::end(world, |_| true),
+        _ => change_cluster(world, command),
+    }
+    world.changed.notify_waiters();
+    Value::Null
+}
+
+/// Returns at the end of the input, so the program never outlives its test.
+pub async fn serve(world: &'static World) {
+    let mut lines = BufReader::new(stdin()).lines();
+    while let Ok(Some(line)) = lines.next_line().await {
+        let command = Command(serde_json::from_str(&line).expect("a line of JSON"));
+        println!("{}", execute(world, &command).await);
+    }
+}

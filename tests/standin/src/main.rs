@@ -1,0 +1,66 @@
+//! A stand-in for a cluster of Apache Iggy 0.10, in front of our Iggy listener. See ../README.md.
+//!
+//!     node -> decode -> dispatch -> sessions | metadata | writes | polls | fetch -> upstream -> the listener
+//!
+//! One thread runs all tasks. No task holds a borrow of a `RefCell` while it waits.
+
+mod allot;
+mod cluster;
+mod commits;
+mod control;
+mod decode;
+mod dispatch;
+mod fetch;
+mod frame;
+mod gaps;
+mod lane;
+mod metadata;
+mod node;
+mod partition;
+mod polls;
+mod sessions;
+mod upstream;
+mod waits;
+mod world;
+mod writes;
+
+use std::time::Duration;
+use std::{env, panic, process};
+
+use tokio::task::{LocalSet, spawn_local};
+
+use crate::upstream::Root;
+use crate::world::World;
+
+async fn run(root: Root, nodes_count: usize, commit: Duration) {
+    let reserved: Vec<_> = (0..nodes_count).map(|_| node::bind(0)).collect();
+    let ports = reserved.iter().map(|socket| socket.local_addr().expect("a bound socket").port());
+    let world: &World = Box::leak(Box::new(World::new(root, ports, commit)));
+
+    world.root.link().await.expect("the listener accepts the login");
+    for place in 0..nodes_count {
+        node::listen(world, place);
+    }
+    spawn_local(sessions::expire(world));
+    control::serve(world).await;
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() {
+    // A panic must fail the test. Otherwise it would look like a lost reply, which clients survive.
+    panic::set_hook(Box::new(|info| {
+        eprintln!("iggy-standin: {info}");
+        process::exit(1);
+    }));
+
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    if let [address, user, password, nodes, commit_us] = arguments.as_slice()
+        && let (Ok(nodes @ 1..=32), Ok(commit_us)) = (nodes.parse(), commit_us.parse())
+    {
+        let root = Root::new(address, user, password);
+        LocalSet::new().run_until(run(root, nodes, Duration::from_micros(commit_us))).await;
+        return;
+    }
+    eprintln!("usage: iggy-standin LISTENER ROOT_USER ROOT_PASSWORD NODES COMMIT_US");
+    process::exit(2);
+}

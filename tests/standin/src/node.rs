@@ -1,0 +1,127 @@
+//! The sockets of a node. Each request runs in a task of its own, which outlives the connection.
+
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
+use std::io;
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::{TcpSocket, TcpStream};
+use tokio::sync::{Mutex, Notify, OwnedMutexGuard, mpsc};
+use tokio::task::spawn_local;
+
+use crate::cluster::Health;
+use crate::dispatch;
+use crate::frame::Frame;
+use crate::sessions::Session;
+use crate::world::World;
+
+/// The server's setting `message_bus.max_message_size`.
+const FRAME_BYTES_MAX: usize = 64 << 20;
+
+pub struct Connection {
+    pub place: usize,
+    pub session: RefCell<Weak<Session>>,
+    /// The numbers of the deferred requests that have not been cancelled.
+    pub deferred: RefCell<HashSet<u64>>,
+    pub cancelled: Notify,
+    /// `None` closes the connection.
+    pub out: mpsc::UnboundedSender<Option<Frame>>,
+    turns: RefCell<HashMap<Vec<u8>, Arc<Mutex<()>>>>,
+}
+
+impl Connection {
+    /// Requests of a connection about the same subject run one after the other (core/server/src/dispatch:
+    /// `Admission::MetadataLane`, `progress_key`).
+    pub async fn turn(&self, subject: &[u8]) -> OwnedMutexGuard<()> {
+        let queue = self.turns.borrow_mut().entry(subject.to_vec()).or_default().clone();
+        queue.lock_owned().await
+    }
+}
+
+/// A socket that is bound but does not listen reserves the port of a stopped node.
+pub fn bind(port: u16) -> TcpSocket {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).expect("SO_REUSEADDR");
+    socket.bind(([127, 0, 0, 1], port).into()).expect("a free port");
+    socket
+}
+
+/// Does nothing if the node already listens.
+pub fn listen(world: &'static World, place: usize) {
+    let node = &mut world.cluster.borrow_mut().nodes[place];
+    node.acceptor.get_or_insert_with(|| {
+        let listener = bind(node.port).listen(1024).expect("a reserved port");
+        spawn_local(async move {
+            loop {
+                let (socket, _) = listener.accept().await.expect("a connection");
+                let cuts = world.cluster.borrow().nodes[place].cuts;
+                spawn_local(serve(world, place, cuts, socket));
+            }
+        })
+    });
+}
+
+pub async fn stop_listening(world: &World, place: usize) {
+    let acceptor = world.cluster.borrow_mut().nodes[place].acceptor.take();
+    if let Some(acceptor) = acceptor {
+        acceptor.abort();
+        let _ = acceptor.await;
+    }
+}
+
+async fn running(world: &World, place: usize) {
+    world.until(|| world.cluster.borrow().nodes[place].health == Health::Up).await;
+}
+
+async fn read(world: &'static World, connection: &Rc<Connection>, mut socket: OwnedReadHalf) {
+    loop {
+        match Frame::read(&mut socket, FRAME_BYTES_MAX).await {
+            Ok(frame) => {
+                running(world, connection.place).await;
+                spawn_local(dispatch::serve(world, connection.clone(), frame));
+            }
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                return world.count_invalid(error.to_string());
+            }
+            Err(_) => return,
+        }
+    }
+}
+
+async fn write(
+    world: &World,
+    place: usize,
+    mut frames: mpsc::UnboundedReceiver<Option<Frame>>,
+    mut socket: OwnedWriteHalf,
+) {
+    while let Some(Some(frame)) = frames.recv().await {
+        running(world, place).await;
+        if frame.write(&mut socket).await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn serve(world: &'static World, place: usize, cuts: u64, socket: TcpStream) {
+    let _ = socket.set_nodelay(true);
+    let (reader, writer) = socket.into_split();
+    let (out, frames) = mpsc::unbounded_channel();
+    let connection = Rc::new(Connection {
+        place,
+        session: RefCell::default(),
+        deferred: RefCell::default(),
+        cancelled: Notify::new(),
+        out,
+        turns: RefCell::default(),
+    });
+
+    tokio::select! {
+        biased;
+        () = world.until(|| world.cluster.borrow().nodes[place].cuts != cuts) => {}
+        () = write(world, place, frames, writer) => {}
+        () = read(world, &connection, reader) => {}
+    }
+    connection.cancelled.notify_waiters();
+}

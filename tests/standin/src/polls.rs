@@ -1,0 +1,128 @@
+//! Reads of one partition.
+
+use bytes::Bytes;
+use iggy_binary_protocol::codes::POLL_MESSAGES_DEFERRED_CODE;
+use iggy_binary_protocol::requests::consumer_offsets::GetConsumerOffsetRequest;
+use iggy_binary_protocol::requests::messages::{
+    DeferredPollMessagesRequest, MIN_DEFERRED_POLL_REPLY_MARGIN_US, PollMessagesRequest,
+};
+use iggy_binary_protocol::responses::consumer_offsets::get_consumer_offset::ConsumerOffsetResponse;
+use iggy_binary_protocol::responses::messages::poll_messages::{
+    POLL_RESPONSE_HEADER_SIZE, PollMessagesResponseHeader, PolledBatchesIterator,
+};
+use iggy_binary_protocol::{KIND_EXTERNAL_GROUP, RequestHeader, WireEncode, WirePollingStrategy};
+
+use crate::cluster::Key;
+use crate::dispatch::Call;
+use crate::frame::{Outcome, Reply};
+use crate::gaps::Gaps;
+use crate::partition::fence;
+use crate::waits::{READ_BYTES_MAX, Wait};
+
+/// The result of a poll, with shown offsets.
+pub struct Polled {
+    pub head: PollMessagesResponseHeader,
+    pub batches: Bytes,
+}
+
+impl Polled {
+    fn new(reply: &Reply, gaps: &Gaps) -> Self {
+        let mut head: PollMessagesResponseHeader = reply.decode();
+        head.current_offset = gaps.shown(head.current_offset);
+        Self { head, batches: gaps.shown_batches(reply.body.slice(POLL_RESPONSE_HEADER_SIZE..)) }
+    }
+
+    pub fn last_offset(&self) -> Option<u64> {
+        PolledBatchesIterator::new(&self.batches).last().map(|message| message.expect("a message").offset)
+    }
+
+    pub fn clear(&mut self) {
+        self.head.messages_count = 0;
+        self.batches.clear();
+    }
+
+    fn to_bytes(&self) -> Bytes {
+        [&self.head.to_le_bytes()[..], &self.batches].concat().into()
+    }
+}
+
+/// Reads without a wait. A first message that is larger than `max_bytes` comes alone.
+pub async fn read(
+    call: &Call<'_>,
+    key: Key,
+    mut poll: PollMessagesRequest,
+    max_bytes: u32,
+) -> Outcome<Polled> {
+    let from = (poll.strategy.kind == WirePollingStrategy::offset(0).kind).then_some(poll.strategy.value);
+    if let Some(from) = from {
+        poll.strategy.value = call.gaps(key).stored(from);
+    }
+
+    let request_timeout_us = MIN_DEFERRED_POLL_REPLY_MARGIN_US;
+    let request =
+        DeferredPollMessagesRequest { poll, wait_us: 0, min_count: 1, max_bytes, request_timeout_us };
+    let reserved = POLL_MESSAGES_DEFERRED_CODE.to_le_bytes();
+    let header = RequestHeader { reserved, partition_incarnation: key.0, ..*call.header };
+    let reply = call.session.link.forward(&header, request.to_bytes()).await?;
+
+    // The listener lowers an offset to the end, and then returns messages that arrive during the read.
+    let mut polled = Polled::new(&reply, &call.gaps(key));
+    if PolledBatchesIterator::new(&polled.batches)
+        .flatten()
+        .next()
+        .is_some_and(|first| Some(first.offset) < from)
+    {
+        polled.clear();
+    }
+    Ok(polled)
+}
+
+pub async fn poll(call: &Call<'_>, request: PollMessagesRequest) -> Outcome {
+    let key = call.enter(&request.stream_id, &request.topic_id, request.partition_id).await?;
+    if request.count == 0 {
+        return call.forward().await;
+    }
+    call.reply(read(call, key, request, u32::MAX).await?.to_bytes())
+}
+
+pub async fn deferred_poll(call: &Call<'_>, request: DeferredPollMessagesRequest) -> Outcome {
+    let poll = request.poll;
+    let key = call.enter(&poll.stream_id, &poll.topic_id, poll.partition_id).await?;
+    let max_bytes = request.max_bytes.min(READ_BYTES_MAX);
+    let mut wait = Wait::begin(call, vec![key], request.wait_us)?;
+
+    loop {
+        let look = PollMessagesRequest { auto_commit: false, ..poll.clone() };
+        let mut polled = read(call, key, look, max_bytes).await?;
+        let is_full = polled.last_offset().is_some_and(|last| last < polled.head.current_offset);
+        let is_owner = polled.head.partition_id == key.1;
+
+        if polled.head.messages_count >= request.min_count || is_full || !is_owner || wait.is_over() {
+            if poll.auto_commit {
+                polled = read(call, key, poll, max_bytes).await?;
+            }
+            return call.reply(polled.to_bytes());
+        }
+        wait.pause().await?;
+        call.check_primary(key)?;
+    }
+}
+
+pub async fn get_offset(call: &Call<'_>, request: &GetConsumerOffsetRequest) -> Outcome {
+    let _turn = call.offset_turn(&request.consumer).await;
+    let key = call.enter(&request.stream_id, &request.topic_id, request.partition_id).await?;
+    let reply = call.forward().await?;
+
+    // The listener does not check the incarnation of this request.
+    fence(&call.world.root.topic(&request.stream_id, &request.topic_id).await?, key)?;
+    if reply.body.is_empty() {
+        return Ok(reply);
+    }
+
+    let mut found: ConsumerOffsetResponse = reply.decode();
+    found.current_offset = call.gaps(key).shown(found.current_offset);
+    if request.consumer.kind != KIND_EXTERNAL_GROUP {
+        found.stored_offset = call.gaps(key).shown(found.stored_offset);
+    }
+    call.reply(found.to_bytes())
+}

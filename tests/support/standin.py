@@ -1,0 +1,130 @@
+"""Drives tests/standin: a stand-in for a cluster of Apache Iggy 0.10 in front of our Iggy listener."""
+
+import collections
+import dataclasses
+import json
+import os
+import subprocess
+import threading
+
+from server import ROOT_PASSWORD, ROOT_USER
+
+HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
+PROGRAM = os.environ.get("IGGY_STANDIN_BIN", f"{HOME}/bin/iggy-standin")
+
+
+@dataclasses.dataclass
+class Counters:
+    requests: collections.Counter  # by the command's name in Apache's crate, such as "message.send"
+    refusals: collections.Counter  # by Iggy's error code, also in the sections of a fetch
+    logins: int  # sessions that began; requests["user.login_register"] counts the attempts
+    logouts: int
+    replays: int  # repeated writes that got their first reply
+    overlaps: int  # writes that were refused because the session had an uncommitted one
+    invalid: list  # why requests were invalid
+    uncommitted: int  # writes, now
+    sessions: int  # now
+    deferred: int  # polls and fetches, now
+
+
+class Standin:
+    """Listens on `addresses` at once. A node is its place in that list. At first node 0 is the leader, and
+    node (p + 1) % nodes is the primary of partition p. Any thread may call the methods."""
+
+    def __init__(self, upstream, nodes=3, commit_us=1000, user=ROOT_USER, password=ROOT_PASSWORD):
+        command = [PROGRAM, upstream, user, password, str(nodes), str(commit_us)]
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.lock = threading.Lock()
+        self.addresses = [f"127.0.0.1:{port}" for port in self._do("ports")]
+        self.address = self.addresses[0]
+
+    def _do(self, command, **arguments):
+        with self.lock:
+            print(json.dumps({"do": command, **arguments}), file=self.process.stdin, flush=True)
+            line = self.process.stdout.readline()
+        assert line, f"the stand-in ended with {self.process.wait()}"
+        return json.loads(line)
+
+    def counters(self):
+        found = self._do("counters")
+        found["requests"] = collections.Counter(found["requests"])
+        found["refusals"] = collections.Counter({int(code): n for code, n in found["refusals"].items()})
+        return Counters(**found)
+
+    def leader(self):
+        return self._do("leader")
+
+    def set_leader(self, node):
+        self._do("set_leader", node=node)
+
+    def primary(self, topic, partition, stream="kafka"):
+        return self._do("primary", stream=stream, topic=topic, partition=partition)
+
+    def move(self, topic, partition, node, stream="kafka"):
+        self._do("move", stream=stream, topic=topic, partition=partition, node=node)
+
+    def move_all(self):
+        """Every partition that a request has named gets the next node as its primary."""
+        self._do("move_all")
+
+    def stop(self, node, failover=True):
+        """Closes the node's connections and its port. failover: other nodes take over its roles, if they
+        are a quorum. A second call can add the failover."""
+        self._do("stop", node=node, failover=failover)
+
+    def hang(self, node, failover=True):
+        """The node accepts connections and sends nothing. After start() it executes what has arrived."""
+        self._do("hang", node=node, failover=failover)
+
+    def start(self, node):
+        self._do("start", node=node)
+
+    def election(self, on=True):
+        """There is no leader. Logins, changes and requests to partitions get 58."""
+        self._do("election", on=on)
+
+    def lag(self, node, on=True):
+        """The node's routes and counters stay as they are, except where it is the primary."""
+        self._do("lag", node=node, on=on)
+
+    def cut(self):
+        """Closes all connections. The sessions continue."""
+        self._do("cut")
+
+    def end_sessions(self):
+        self._do("end_sessions")
+
+    def lease(self, ms):
+        """A session ends after this time without a request, instead of 36 s."""
+        self._do("lease", ms=ms)
+
+    def gap(self, topic, partition, size, stream="kafka"):
+        """The partition skips `size` offsets before its next message. No send may be running."""
+        self._do("gap", stream=stream, topic=topic, partition=partition, size=size)
+
+    def forget_producers(self):
+        self._do("forget_producers")
+
+    def fault(self, kind, what, count=1):
+        """Hits the next `count` requests with the name `kind`. what: an error code, which they get without
+        being executed; "unknown": executed, and answered with 57; "lost": executed, and the connection
+        closes."""
+        self._do("fault", kind=kind, what=what, count=count)
+
+    def hold_commits(self, on=True):
+        """Writes to partitions are admitted, and stay uncommitted."""
+        self._do("hold_commits", on=on)
+
+    def close(self, invalid=0):
+        """Fails unless exactly so many requests were invalid. A second call does nothing."""
+        if self.process.stdin.closed:
+            return
+        with self.process:
+            found = self.counters().invalid
+        assert len(found) == invalid, f"invalid requests: {collections.Counter(found)}"
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
