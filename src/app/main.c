@@ -6,6 +6,7 @@
 #include "app/monitor.h"
 #include "app/parts.h"
 #include "app/server.h"
+#include "base/crash.h"
 #include "base/logging.h"
 
 #define EXIT_SETTINGS 2
@@ -53,6 +54,7 @@ int main(int argc, char **argv) {
     static struct config config;
     char *none[] = {"iggy-gateway-kafka", NULL};
     int code = 0;
+    crash_setup();
     enum status st = config_load(argc > 0 ? argv : none, environ, &config, &report);
     if (st) {
         code = refuse(st, &report);

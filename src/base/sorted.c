@@ -32,14 +32,14 @@ void *sorted_find(const struct sorted *s, compare_fn *compare, const void *key) 
 }
 
 void sorted_put(struct sorted *s, size_t place, void *row) {
-    assert(s->count < s->room && place <= s->count);
+    ASSERT_ALWAYS(s->count < s->room && place <= s->count);
     memmove(s->rows + place + 1, s->rows + place, (s->count - place) * sizeof *s->rows);
     s->rows[place] = row;
     s->count++;
 }
 
 void sorted_take(struct sorted *s, size_t place, size_t count) {
-    assert(place <= s->count && count <= s->count - place);
+    ASSERT_ALWAYS(place <= s->count && count <= s->count - place);
     s->count -= count;
     if (count > 0)
         memmove(s->rows + place, s->rows + place + count, (s->count - place) * sizeof *s->rows);
@@ -47,7 +47,7 @@ void sorted_take(struct sorted *s, size_t place, size_t count) {
 
 void sorted_merge(struct sorted *s, compare_fn *compare, sorted_key_fn *key_of, void *const *rows,
                   size_t count) {
-    assert(s->room - s->count >= count);
+    ASSERT_ALWAYS(s->room - s->count >= count);
     size_t old = s->count;
     s->count += count;
     for (size_t to = s->count; count > 0;) {

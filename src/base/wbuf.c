@@ -91,7 +91,7 @@ enum status wbuf_put_be(struct wbuf *w, uint64_t value, unsigned width) {
 }
 
 uint8_t *wbuf_reserve(struct wbuf *w, size_t len) {
-    assert(len <= RESERVE_MAX);
+    ASSERT_ALWAYS(len <= RESERVE_MAX);
     if (len > w->bytes_max - w->bytes)
         return NULL;
     if ((size_t)(w->end - w->at) < len && wbuf_add_chunk(w))

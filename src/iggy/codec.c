@@ -393,7 +393,7 @@ static enum status encode_field(struct iggy_encoder *e, const struct iggy_field 
     case IK_UNTIL_END:
         return encode_list(e, f, msg);
     case IK_ZEROS:
-        assert(f->zeros <= sizeof zeros);
+        ASSERT_ALWAYS(f->zeros <= sizeof zeros);
         return put(e, zeros, f->zeros);
     }
     return ST_INVALID;

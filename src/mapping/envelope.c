@@ -102,6 +102,5 @@ enum status envelope_read(struct bytes payload, struct envelope *out) {
 void envelope_header_next(struct bytes *at, struct record_header *out) {
     *out = (struct record_header){{"", 0}, BYTES_NULL};
     bool read = header_read(at, out);
-    assert(read);
-    (void)read;
+    ASSERT_ALWAYS(read);
 }

@@ -182,8 +182,7 @@ static enum status record_write(const struct record *r, const struct message_pla
     if (st)
         return st;
     uint8_t *end = p->enveloped ? enveloped_write(at, r, p) : native_write(at, r, p);
-    assert(end - at == (ptrdiff_t)p->payload_bytes + p->headers_bytes);
-    (void)end;
+    ASSERT_ALWAYS(end - at == (ptrdiff_t)p->payload_bytes + p->headers_bytes);
     return ST_OK;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/crash.h"
 #include "base/mem.h"
 #include "net/loop_impl.h"
 #include "net/timer.h"
@@ -163,6 +164,7 @@ static void *loop_main(void *arg) {
     char name[32]; /* Linux uses the first 15 bytes */
     snprintf(name, sizeof name, "loop-%d", loop->index);
     pthread_setname_np(pthread_self(), name);
+    crash_setup_thread();
     current = loop;
     uv_run(&loop->uv, UV_RUN_DEFAULT);
 

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "base/crash.h"
 #include "base/mem.h"
 
 #define ADMIN_THREADS    4 /* so that the deletion of a large topic does not delay all other changes */
@@ -55,6 +56,7 @@ static void wake_all(void) {
 
 static void *work_main(void *arg) {
     struct kind *kind = arg;
+    crash_setup_thread();
     pthread_mutex_lock(&pool.lock);
     for (struct work *w; (w = work_next(kind));) {
         work_fn *run = w->run;

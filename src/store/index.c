@@ -25,7 +25,7 @@ enum status index_reserve(struct index *x, int32_t count) {
 }
 
 void index_add(struct index *x, const struct index_entry *e) {
-    assert(x->count < x->room);
+    ASSERT_ALWAYS(x->count < x->room);
     x->entries[x->count++] = *e;
 }
 

@@ -368,7 +368,7 @@ static const struct {
 };
 
 enum status codec_inflate(enum codec codec, struct bytes in, size_t bytes_max, struct scratch *out) {
-    assert(codec > CODEC_NONE && codec < COUNT_OF(codecs));
+    ASSERT_ALWAYS(codec > CODEC_NONE && codec < COUNT_OF(codecs));
     out->len = 0;
     if (in.len <= 0)
         return ST_BAD_RECORD;
@@ -377,7 +377,7 @@ enum status codec_inflate(enum codec codec, struct bytes in, size_t bytes_max, s
 }
 
 enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out) {
-    assert(codec > CODEC_NONE && codec < COUNT_OF(codecs));
+    ASSERT_ALWAYS(codec > CODEC_NONE && codec < COUNT_OF(codecs));
     struct contexts *c = contexts_get();
     return c ? codecs[codec].deflate(c, in, out) : ST_NO_MEMORY;
 }
