@@ -8,6 +8,7 @@
  */
 #include "app/config.h"
 
+#include <fnmatch.h>
 #include <stdarg.h>
 
 #include "app/config_impl.h"
@@ -142,27 +143,39 @@ static void take_options(struct loading *l, char **argv) {
 
 /* ---- environment ---- */
 
-/* Kubernetes sets such variables in every container if a service is named iggy-kafka. */
-static bool is_service_link(const char *name) {
-    name += strlen(CONFIG_PREFIX);
-    return strncmp(name, "SERVICE_", 8) == 0 || strcmp(name, "PORT") == 0 || strncmp(name, "PORT_", 5) == 0;
+/*
+ * Kubernetes sets such variables in every container for each Service named iggy-kafka or iggy-kafka-*. For a
+ * name that ends in _PORT the value decides, so that IGGY_KAFKA_PORT=9092 is still reported as a mistake.
+ */
+static bool is_service_link(const char *entry, size_t len) {
+    static const struct {
+        const char *name, *value;
+    } patterns[] = {
+        {"*_SERVICE_HOST", "*"},     {"*_SERVICE_PORT", "*"},     {"*_SERVICE_PORT_*", "*"},
+        {"*_PORT", "tcp://*"},       {"*_PORT", "udp://*"},       {"*_PORT", "sctp://*"},
+        {"*_PORT_[0-9]*_TCP*", "*"}, {"*_PORT_[0-9]*_UDP*", "*"}, {"*_PORT_[0-9]*_SCTP*", "*"},
+    };
+    char name[256]; /* the names of a Service and of its port have at most 63 bytes each */
+    snprintf(name, sizeof name, "%.*s", (int)len, entry);
+
+    for (size_t i = 0; i < COUNT_OF(patterns); i++)
+        if (fnmatch(patterns[i].name, name, 0) == 0 && fnmatch(patterns[i].value, entry + len + 1, 0) == 0)
+            return true;
+    return false;
 }
 
 /* The value is not shown, because it could be a password under a mistyped name (A-30). */
 static void report_unknown_variable(struct loading *l, const char *entry, size_t len) {
-    char what[600], near[CONFIG_NAME_BYTES];
+    char what[600];
     snprintf(what, sizeof what, "%.*s is not a known variable", (int)len, entry);
-    if (is_service_link(entry) && !variable_nearest(entry, len, FROM_ENVIRONMENT, near))
-        report_add(l->report, "%s; it looks like a Kubernetes service link: set enableServiceLinks: false",
-                   what);
-    else
-        report_unknown(l, what, entry, len, FROM_ENVIRONMENT);
+    report_unknown(l, what, entry, len, FROM_ENVIRONMENT);
 }
 
 static void take_environment(struct loading *l, char **environment) {
     for (char **entry = environment; *entry; entry++) {
         size_t len = strcspn(*entry, "=");
-        if (strncmp(*entry, CONFIG_PREFIX, strlen(CONFIG_PREFIX)) != 0 || (*entry)[len] != '=')
+        if (strncmp(*entry, CONFIG_PREFIX, strlen(CONFIG_PREFIX)) != 0 || (*entry)[len] != '=' ||
+            is_service_link(*entry, len))
             continue;
         int v = variable_find(*entry, len, FROM_ENVIRONMENT);
         if (v < 0)
@@ -292,8 +305,10 @@ enum status config_load(char **argv, char **environment, struct config *out, str
     parse_values(&l);
     if (l.status)
         return l.status;
-    if (report->count == 0)
+    if (report->count == 0) {
         config_apply_rules(out, report);
+        apache_check_brokers(out, environment, report);
+    }
     return report->count == 0 ? ST_OK : ST_INVALID;
 }
 

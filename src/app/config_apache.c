@@ -1,4 +1,6 @@
 /* Variables of Apache's own Kafka gateway with other names. They are accepted in the environment, so that its users can keep theirs. */
+#include <inttypes.h>
+
 #include "app/config_impl.h"
 
 #define NOT_OURS (-1)
@@ -16,8 +18,7 @@ static const struct apache_variable {
     {"FETCH_SLOTS", NOT_OURS, NULL, "IGGY_KAFKA_MEMORY_BUDGET limits Fetch requests"},
     {"IDEMPOTENT_PRODUCERS", NOT_OURS, NULL, "idempotent producers always work"},
     {"COORDINATOR_LOG", NOT_OURS, "false", "each gateway is a Kafka cluster with consumer groups of its own"},
-    {"BROKERS", NOT_OURS, "",
-     "each gateway is a Kafka cluster of its own, and its clients must name no other"},
+    {"BROKERS", NOT_OURS, NULL, "this gateway is the only broker, and clients get its advertised address"},
 };
 
 /* The value of IGGY_KAFKA_<name>, or NULL. */
@@ -52,6 +53,29 @@ int apache_variable_find(char *const *environment, const char *entry, size_t len
         return a->same_as;
     }
     return APACHE_UNKNOWN;
+}
+
+/* An entry is ID@HOST:PORT. With several listeners, a node has one ID@PROTOCOL://HOST:PORT for each. */
+void apache_check_brokers(const struct config *c, char *const *environment, struct config_report *report) {
+    const char *brokers = environment_value(environment, "BROKERS");
+    if (!brokers)
+        return;
+
+    char own[24];
+    int own_len = snprintf(own, sizeof own, "%" PRId64 "@", c->node_id);
+
+    struct str rest = str_of(brokers), entry;
+    while (str_next_part(&rest, ',', &entry)) {
+        entry = str_trimmed(entry);
+        if (entry.len == 0 || (entry.len > own_len && memcmp(entry.ptr, own, (size_t)own_len) == 0))
+            continue;
+
+        report_add(report,
+                   "IGGY_KAFKA_BROKERS=\"%.100s\" may list only this node, as %sHOST:PORT: each gateway is a "
+                   "Kafka cluster of its own, and its clients must name no other",
+                   brokers, own);
+        return;
+    }
 }
 
 void config_notes(char *const *environment, struct config_report *report) {

@@ -37,11 +37,17 @@ enum { APACHE_UNKNOWN = -1, APACHE_TAKEN = -2 };
 int apache_variable_find(char *const *environment, const char *entry, size_t len,
                          struct config_report *report);
 
+/* config_apache.c: BROKERS may list only this node. c->node_id must be settled. */
+void apache_check_brokers(const struct config *c, char *const *environment, struct config_report *report);
+
 /* config_rules.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
 void config_settle_backend(struct config *c, struct config_report *report);
 
 /* config_listeners.c: fills in c->kafka, and checks it. With LISTENERS, c->sasl_enabled is true if any of them has logins. */
 void config_settle_listeners(struct config *c, struct config_report *report);
+
+/* config_listeners.c: adds a warning for each variable that the variable LISTENERS replaces. */
+void config_warn_of_short_form(const struct config *c, struct config_report *report);
 
 /* config_rules.c: whether the feature that uses this setting is on. The backend must be settled. */
 bool config_has_effect(const struct config *c, int v);

@@ -136,12 +136,26 @@ static bool has_text(const struct config *c, enum config_variable v) {
     return c->texts[v] && c->texts[v][0];
 }
 
-/* A setting of the short form is an error, unless LISTENERS comes from a stronger source and so replaces it. */
+/* The image sets these two variables, and a container that sets LISTENERS cannot remove them. */
+static bool is_replaced_variable(const struct config *c, enum config_variable v) {
+    return (v == CONFIG_BIND_ADDR || v == CONFIG_ADVERTISED_HOST) && c->sources[v] == FROM_ENVIRONMENT &&
+           has_text(c, CONFIG_LISTENERS) && c->sources[CONFIG_LISTENERS] == FROM_ENVIRONMENT;
+}
+
+void config_warn_of_short_form(const struct config *c, struct config_report *report) {
+    for (enum config_variable v = 0; v < CONFIG_COUNT; v++)
+        if (is_replaced_variable(c, v))
+            report_add(report, CONFIG_PREFIX "%s has no effect beside IGGY_KAFKA_LISTENERS",
+                       config_variables[v].name);
+}
+
+/* Any other setting of the short form is an error, unless LISTENERS comes from a stronger source. */
 static void check_short_form(const struct config *c, struct config_report *report) {
     static const enum config_variable others[] = {CONFIG_BIND_ADDR, CONFIG_ADVERTISED_HOST,
                                                   CONFIG_ADVERTISED_PORT, CONFIG_SASL_ENABLED};
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        if (c->sources[others[i]] != FROM_DEFAULT && c->sources[others[i]] >= c->sources[CONFIG_LISTENERS])
+        if (c->sources[others[i]] != FROM_DEFAULT && c->sources[others[i]] >= c->sources[CONFIG_LISTENERS] &&
+            !is_replaced_variable(c, others[i]))
             report_add(report,
                        "IGGY_KAFKA_LISTENERS and " CONFIG_PREFIX "%s cannot be set together: with "
                        "IGGY_KAFKA_LISTENERS, %s",

@@ -153,10 +153,7 @@ TEST(both_forms_of_listeners_together_are_refused) { /* A-42 */
         char *entry;
         const char *line;
     } rows[] = {
-        {"IGGY_KAFKA_BIND_ADDR=127.0.0.1:9093", "IGGY_KAFKA_LISTENERS and IGGY_KAFKA_BIND_ADDR cannot be set "
-                                                "together: with IGGY_KAFKA_LISTENERS, the "
-                                                "addresses stand there"},
-        {"IGGY_KAFKA_ADVERTISED_HOST=a", "IGGY_KAFKA_LISTENERS and IGGY_KAFKA_ADVERTISED_HOST cannot be set "
+        {"IGGY_KAFKA_ADVERTISED_PORT=1", "IGGY_KAFKA_LISTENERS and IGGY_KAFKA_ADVERTISED_PORT cannot be set "
                                          "together: with IGGY_KAFKA_LISTENERS, "
                                          "IGGY_KAFKA_ADVERTISED_LISTENERS has the addresses"},
         {"IGGY_KAFKA_SASL_ENABLED=false", "IGGY_KAFKA_LISTENERS and IGGY_KAFKA_SASL_ENABLED cannot be set "
@@ -171,4 +168,22 @@ TEST(both_forms_of_listeners_together_are_refused) { /* A-42 */
         CHECK_EQ(load(option, environment),
                  ST_OK); /* an option replaces the environment, as that of the image */
     }
+}
+
+TEST(the_variable_listeners_replaces_the_variables_of_the_image_with_a_warning) { /* */
+    char *environment[] = {"IGGY_KAFKA_BIND_ADDR=0.0.0.0:9093", "IGGY_KAFKA_ADVERTISED_HOST=localhost",
+                           "IGGY_KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092", NULL};
+    CHECK_EQ(load(NULL, environment), ST_OK);
+    CHECK_EQ(config.kafka_count, 1);
+    CHECK_TEXT(config.kafka[0].address, "127.0.0.1:9092");
+    CHECK(!config.kafka[0].advertised_host);
+
+    config_warnings(&config, &report);
+    CHECK(reported("IGGY_KAFKA_BIND_ADDR has no effect beside IGGY_KAFKA_LISTENERS"));
+    CHECK(reported("IGGY_KAFKA_ADVERTISED_HOST has no effect beside IGGY_KAFKA_LISTENERS"));
+
+    char *option[] = {"--bind-addr=127.0.0.1:9094", NULL};
+    CHECK_EQ(load(option, environment), ST_INVALID);
+    CHECK(reported("IGGY_KAFKA_LISTENERS and IGGY_KAFKA_BIND_ADDR cannot be set together: with "
+                   "IGGY_KAFKA_LISTENERS, the addresses stand there"));
 }

@@ -29,6 +29,8 @@ void config_settle_backend(struct config *c, struct config_report *report) {
 }
 
 static void settle_auto(struct config *c) {
+    if (!is_set(c, CONFIG_NODE_ID))
+        c->node_id = c->instance_id + 1;
     if (c->threads == 0)
         c->threads = machine_cores("/sys/fs/cgroup");
     if (c->memory_budget == 0) {
@@ -216,6 +218,7 @@ void config_warnings(const struct config *c, struct config_report *report) {
         has_mighty_certificates |=
             l->has_tls && !l->has_logins && c->tls_client_ca_file && !c->tls_principal_mapping_rules;
     }
+    config_warn_of_short_form(c, report);
     if (c->tls_cert_file && !has_tls)
         report_add(report,
                    "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with "

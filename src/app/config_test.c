@@ -331,9 +331,6 @@ TEST(an_unknown_name_is_an_error_that_suggests_the_nearest) { /* A-30 */
     CHECK_EQ(load_environment("IGGY_KAFKA_QWERTZ=x"), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_QWERTZ is not a known variable; see --help"));
     CHECK_EQ(load_environment("IGGY_KAFKA_=x"), ST_INVALID);
-    CHECK_EQ(load_environment("IGGY_KAFKA_SERVICE_HOST=10.0.0.1"), ST_INVALID);
-    CHECK(reported("IGGY_KAFKA_SERVICE_HOST is not a known variable; "
-                   "it looks like a Kubernetes service link: set enableServiceLinks: false"));
     CHECK_EQ(load_option("--bind-adr=x"), ST_INVALID);
     CHECK(reported("unknown option --bind-adr; did you mean --bind-addr?"));
     CHECK_EQ(load_option("--bind_addr=x"), ST_INVALID);
@@ -382,6 +379,64 @@ TEST(a_variable_of_apaches_gateway_that_asks_for_more_is_refused_with_the_way_ou
     CHECK(reported("IGGY_KAFKA_COORDINATOR_LOG=\"true\": each gateway is a Kafka cluster with consumer "
                    "groups of its own"));
     CHECK_EQ(load_option("--fetch-slots=4"), ST_INVALID);
+}
+
+TEST(the_node_id_may_be_zero_and_follows_the_instance_id_only_when_unset) { /* D4-1 */
+    char *zero[] = {"IGGY_KAFKA_INSTANCE_ID=6", "IGGY_KAFKA_NODE_ID=0", NULL};
+    CHECK_EQ(load(NULL, zero), ST_OK);
+    CHECK_EQ(config.node_id, 0);
+
+    CHECK_EQ(load_environment("IGGY_KAFKA_INSTANCE_ID=6"), ST_OK);
+    CHECK_EQ(config.node_id, 7);
+
+    CHECK_EQ(load_environment("IGGY_KAFKA_NODE_ID=-1"), ST_INVALID);
+}
+
+TEST(brokers_may_list_only_this_node) { /* A-30 */
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS="), ST_OK);
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@a:9093"), ST_OK);
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@PLAINTEXT://a:9093, 1@SSL://[::1]:9094"), ST_OK);
+
+    char *option[] = {"--node-id=0", NULL}, *zero[] = {"IGGY_KAFKA_BROKERS=0@a:9093", NULL};
+    CHECK_EQ(load(option, zero), ST_OK);
+    CHECK_EQ(load(NULL, zero), ST_INVALID);
+
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=11@a:9093"), ST_INVALID);
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=a:9093"), ST_INVALID);
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@"), ST_INVALID);
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@a:1,2@b:1"), ST_INVALID);
+    CHECK(reported("IGGY_KAFKA_BROKERS=\"1@a:1,2@b:1\" may list only this node, as 1@HOST:PORT: each gateway "
+                   "is a Kafka cluster of its own, and its clients must name no other"));
+}
+
+TEST(the_service_variables_of_kubernetes_are_ignored) { /* A-30 */
+    static const char *const services[] = {"", "GATEWAY_", "GATEWAY_0_", "ADVERTISED_"};
+    static const char *const links[] = {
+        "SERVICE_HOST=10.0.0.1",
+        "SERVICE_PORT=9093",
+        "SERVICE_PORT_KAFKA_TLS=9094",
+        "PORT=tcp://10.0.0.1:9093",
+        "PORT=udp://[fd00::1]:53",
+        "PORT=sctp://10.0.0.1:1",
+        "PORT_9093_TCP=tcp://10.0.0.1:9093",
+        "PORT_9093_TCP_PROTO=tcp",
+        "PORT_53_UDP_PORT=53",
+        "PORT_1_SCTP_ADDR=10.0.0.1",
+    };
+
+    for (size_t s = 0; s < COUNT_OF(services); s++) {
+        for (size_t i = 0; i < COUNT_OF(links); i++) {
+            char entry[100];
+            snprintf(entry, sizeof entry, "IGGY_KAFKA_%s%s", services[s], links[i]);
+            CHECK_EQ(load_environment(entry), ST_OK);
+        }
+    }
+}
+
+TEST(a_mistyped_variable_is_not_taken_for_one_of_kubernetes) { /* A-30 */
+    CHECK_EQ(load_environment("IGGY_KAFKA_PORT=9092"), ST_INVALID);
+    CHECK_EQ(load_environment("IGGY_KAFKA_ADVERTIZED_PORT=9092"), ST_INVALID);
+    CHECK_EQ(load_environment("IGGY_KAFKA_ROOT_PASWORD=a_SERVICE_HOST"), ST_INVALID);
 }
 
 TEST(other_programs_variables_do_not_matter) {

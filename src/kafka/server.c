@@ -131,7 +131,7 @@ enum status kafka_new(const struct kafka_settings *settings, struct kafka **out,
         return ST_NO_MEMORY;
     k->settings = *settings;
     k->memory_bytes = budget_free_bytes(settings->budget);
-    k->node_id = settings->node_id ? settings->node_id : settings->instance_id + 1;
+    k->node_id = settings->node_id;
     for (int i = 0; i < BACKEND_REPLICAS_MAX; i++)
         k->replicas[i] = k->node_id;
     char *cluster_id = mem_text(str_of(settings->cluster_id));

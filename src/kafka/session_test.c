@@ -152,6 +152,7 @@ static void rig_open(struct rig *rig, int32_t in_flight_max, bool controller) {
         {.name = "other", .bind_address = "127.0.0.1:0", .advertised_host = "other", .advertised_port = 77},
     };
     const struct kafka_settings settings = {
+        .node_id = 1,
         .listeners = listeners,
         .listeners_count = COUNT_OF(listeners),
         .connections_max = 10,

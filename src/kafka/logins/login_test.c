@@ -80,6 +80,7 @@ static void rig_open_with(struct rig *rig, struct rig_options options) {
     const struct kafka_listener_settings listener = {
         .name = "kafka", .bind_address = "127.0.0.1:0", .has_logins = options.logins};
     const struct kafka_settings settings = {
+        .node_id = 1,
         .listeners = &listener,
         .listeners_count = 1,
         .connections_max = 10,
