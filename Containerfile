@@ -9,11 +9,12 @@ COPY CMakeLists.txt CMakePresets.json ./
 COPY cmake cmake
 COPY src src
 COPY bench bench
-RUN tools/build release iggy-gateway-kafka && strip build/release/iggy-gateway-kafka
+# The names of functions stay, for the backtrace after a crash.
+RUN tools/build release iggy-gateway-kafka && strip --strip-debug build/release/iggy-gateway-kafka
 
 FROM docker.io/library/debian:bookworm-slim
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends \
+    && apt-get install -y --no-install-recommends ca-certificates \
         libargon2-1 libdeflate0 liblz4-1 libmicrohttpd12 libre2-9 libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system gateway \

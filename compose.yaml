@@ -30,13 +30,18 @@ services:
       IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9094
       IGGY_KAFKA_IGGY_ADDR: iggy:8091
       IGGY_KAFKA_IGGY_PASSWORD: iggy
+      # Otherwise a single Iggy server acknowledges records that are only in its memory.
+      IGGY_KAFKA_TOPIC_DURABILITY: persisted
+    depends_on:
+      iggy:
+        condition: service_healthy
     ports:
       - 127.0.0.1:9094:9094
     stop_grace_period: 40s
 
   iggy:
     profiles: [iggy]
-    image: docker.io/apache/iggy:edge
+    image: docker.io/apache/iggy:0.10.0
     environment:
       IGGY_TCP_ADDRESS: 0.0.0.0:8091
       IGGY_NODE_ADVERTISED_ADDRESS: localhost
@@ -46,6 +51,12 @@ services:
       - 127.0.0.1:8091:8091
     volumes:
       - iggy:/app/local_data
+    # The image has Iggy's command line program. Its ping needs no login.
+    healthcheck:
+      test: [CMD, /usr/local/bin/iggy, --tcp-server-address, "127.0.0.1:8091", ping]
+      interval: 5s
+      timeout: 5s
+      start_period: 5m
     # The Iggy server uses io_uring and locks memory.
     cap_add: [SYS_NICE]
     security_opt: [seccomp:unconfined]

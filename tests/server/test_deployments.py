@@ -1,0 +1,67 @@
+"""The server in the environments that others give it: the image, compose.yaml, Kubernetes, Apache's gateway."""
+
+import re
+
+import pytest
+from confluent_kafka import Consumer, Producer
+from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
+from gateway import ROOT, run
+from server import Server
+
+CONTAINERFILE = (ROOT / "Containerfile").read_text()
+IMAGE = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\S+)", CONTAINERFILE))
+SERVICES = dict(re.findall(r"^  (\w+):\n((?:    .*\n)+)", (ROOT / "compose.yaml").read_text(), re.M))
+
+
+def settings_of(service):
+    return dict(re.findall(r'IGGY_KAFKA_(\w+): "?([^"\n]+)', SERVICES[service]))
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_clients_work_with_node_zero_in_a_pod_with_the_variables_of_apaches_gateway(protocol):
+    image = {name: IMAGE[name] for name in ("BIND_ADDR", "ADVERTISED_HOST")}
+    pod = {"GATEWAY_SERVICE_HOST": "127.0.0.1", "GATEWAY_PORT": "tcp://127.0.0.1:9093"}
+    with Server(NODE_ID=0, BROKERS="0@localhost:9093", LISTENERS="PLAINTEXT://127.0.0.1:0",
+                GROUP_INITIAL_REBALANCE_DELAY_MS=0, **image, **pod) as server:
+        client = {"bootstrap.servers": server.bootstrap}
+        admin = AdminClient(client)
+        admin.create_topics([NewTopic("zero", 1, replica_assignment=[[0]])])["zero"].result(60)
+
+        cluster = admin.list_topics(timeout=60)
+        partition = cluster.topics["zero"].partitions[0]
+        assert (list(cluster.brokers), cluster.controller_id, partition.leader, partition.isrs) == ([0], 0, 0, [0])
+        broker = ConfigResource("broker", "0")
+        assert admin.describe_configs([broker])[broker].result(60)["node.id"].value == "0"
+
+        producer = Producer(client | {"enable.idempotence": True})
+        producer.produce("zero", b"record")
+        assert producer.flush(60) == 0
+
+        consumer = Consumer(client | {"group.id": "g", "group.protocol": protocol, "auto.offset.reset": "earliest"})
+        consumer.subscribe(["zero"])
+        record = consumer.poll(60)
+        assert record.value() == b"record"
+        assert consumer.commit(record, asynchronous=False)[0].offset == 1
+        consumer.close()
+
+
+@pytest.mark.parametrize("service", ["kafka", "gateway"])
+def test_the_settings_of_compose_are_valid_and_have_an_effect(service):
+    settings = settings_of(service)
+    result = run("--check-config", **IMAGE | settings)
+    assert settings and result.returncode == 0, result.stderr
+    assert not set(re.findall(r"IGGY_KAFKA_(\w+) has no effect", result.stderr)) & set(settings)
+
+
+def test_the_gateway_of_compose_waits_for_a_released_iggy_that_stores_on_disk():
+    iggy, settings = SERVICES["iggy"], settings_of("gateway")
+    assert re.search(r"image: \S+/iggy:\d+\.\d+\.\d+\n", iggy)
+    assert settings["TOPIC_DURABILITY"] == "persisted"
+
+    port = settings["IGGY_ADDR"].removeprefix("iggy:")
+    assert f"IGGY_TCP_ADDRESS: 0.0.0.0:{port}\n" in iggy and f'"127.0.0.1:{port}", ping]' in iggy
+    assert re.search(r"depends_on:\s+iggy:\s+condition: service_healthy", SERVICES["gateway"])
+
+
+def test_the_image_installs_the_roots_that_tls_to_iggy_trusts_by_default():
+    assert "ca-certificates" in CONTAINERFILE.rpartition("\nFROM ")[2].split()
