@@ -65,7 +65,9 @@ endfunction()
 foreach(check layers names size words headers format rules)
   suite(check.${check} QUICK TIMEOUT 60 COMMAND tools/check_${check})
 endforeach()
-suite(check.tools QUICK TIMEOUT 60 COMMAND python3 -m unittest discover -s tests/tools -p "*_test.py")
+suite(check.tools QUICK TIMEOUT 180 NEEDS setup.python COMMAND tests/pytest tools --ignore=tools/test_lint.py)
+suite(check.tools-lint TIMEOUT 900 NEEDS setup.peers COMMAND tests/pytest tools/test_lint.py)
+suite(check.suites TIMEOUT 600 NEEDS build.release setup.peers COMMAND tools/check_suites)
 suite(check.lint TIMEOUT 900 NEEDS setup.peers COMMAND tools/check_lint)
 suite(check.cppcheck TIMEOUT 300 COMMAND tools/check_cppcheck)
 
@@ -92,7 +94,7 @@ foreach(unit ${threaded})
   suite(tsan.${unit} TIMEOUT 900 NEEDS build.tsan COMMAND env TSAN_OPTIONS=halt_on_error=1 build/tsan/${unit}_tests ${filter})
 endforeach()
 
-# ---- fuzzing: ./test replays the corpus, ./test --long searches for an hour ----
+# ---- fuzzing: ./test replays the corpus, ./test --long searches with each target ----
 
 foreach(name ${fuzz_targets})
   string(REPLACE fuzz_ "" short ${name})
@@ -128,7 +130,7 @@ endfunction()
 
 # pytest(BUILD NAME PATHS ...): the pytest files or folders PATHS (below tests/, separated by spaces) on one build
 function(pytest build name paths)
-  separate_arguments(paths)
+  separate_arguments(paths UNIX_COMMAND "${paths}")
   on_build(${build} ${name} ${ARGN} COMMAND tests/pytest ${paths})
 endfunction()
 
@@ -146,6 +148,8 @@ pytest(tsan server.many ${hostile}/test_iggy_many.py TIMEOUT 600 NEEDS setup.pyt
 pytest(release server.limits "${hostile}/test_slow.py ${hostile}/test_iggy_slow.py ${hostile}/test_iggy_large.py" TIMEOUT 600 NEEDS setup.python)
 pytest(release server.offsets_expire server/test_offsets_expire.py QUICK TIMEOUT 300 NEEDS setup.python)
 pytest(release server.durability server/durability TIMEOUT 600 NEEDS setup.python)
+on_build(release server.power-cuts TIMEOUT 600 NEEDS setup.python COMMAND env POWER_SECONDS=10 tests/pytest long/test_power_cuts.py)
+pytest(release long.server-marked "server -m long" LONG ALONE TIMEOUT 1800 NEEDS setup.python)
 foreach(build release asan tsan)
   pytest(${build} long.server "${sanitizable}" LONG TIMEOUT 3600 NEEDS setup.python)
 endforeach()
@@ -155,10 +159,9 @@ endforeach()
 
 # Kafka clients.
 pytest(release documents clients/test_documents.py TIMEOUT 600 NEEDS setup.peers)
-# test_restart.py starts some 60 clients at once. On a slow machine their sessions end while they wait for a core, so it is in --long until it needs
+# test_restart.py starts some 60 clients at once. On a slow machine their sessions end while they wait for a core, so it is marked long until it needs
 # fewer. clients.embedded has groups of every client too, without a restart.
-pytest(release clients.groups "clients/groups --ignore=clients/groups/test_restart.py" ALONE TIMEOUT 900 NEEDS setup.peers)
-pytest(release long.groups-restart clients/groups/test_restart.py LONG ALONE TIMEOUT 1800 NEEDS setup.peers)
+pytest(release clients.groups clients/groups ALONE TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.tls "clients/tls --ignore=clients/tls/test_bridge.py" TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.tls-bridge clients/tls/test_bridge.py TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.acls clients/test_acls.py TIMEOUT 600 NEEDS setup.peers)
@@ -200,7 +203,7 @@ endforeach()
 foreach(version 0.11 0.12)
   pytest(asan bridge-${version} "bridge -k ${version}" TIMEOUT 900 NEEDS setup.peers)
 endforeach()
-pytest(asan bridge.start "bridge/test_bridge_start.py bridge/test_monitoring.py bridge/test_other_nodes.py bridge/test_idle.py" TIMEOUT 300 NEEDS setup.python)
+pytest(asan bridge.rest "bridge -k 'not 0.11 and not 0.12'" TIMEOUT 900 NEEDS setup.peers)
 foreach(build release asan)
   on_build(${build} long.bridge LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env FAULTS_SECONDS=30 tests/pytest bridge)
 endforeach()

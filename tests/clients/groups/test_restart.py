@@ -47,11 +47,8 @@ def outcomes(request, tmp_path_factory):
     return groups.outcomes
 
 
-# kafka-clients 3.9 and 4.4 do the same in classic groups. The mixed groups have members of both.
-SAME = {"java-3.9.eager", "java-3.9.cooperative", "java-3.9.static"}
-
-
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.long] if name in SAME else []) for name in plans()])
+@pytest.mark.long
+@pytest.mark.parametrize("name", plans())
 def test_nothing_is_skipped_and_everybody_goes_on_at_the_commits(name, outcomes):
     if outcomes[name]:
         pytest.fail(outcomes[name])
