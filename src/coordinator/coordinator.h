@@ -3,7 +3,7 @@
  * consumer protocol (KIP-848).
  *
  * A state machine without I/O, threads or a clock. Time is monotonic milliseconds and an argument; an earlier time than the last one counts
- * as the last one. All calls come from one event loop.
+ * as the last one. Calls must not overlap; kafka/groups/groups.c holds a lock for that.
  *
  * Each request is a struct that the caller embeds, zeroes and fills in up to the empty line; the fields behind that line are the response.
  * call.done runs exactly once, usually before the function returns. JoinGroup and SyncGroup may wait; then `done` runs in a later call or in

@@ -4,7 +4,7 @@
 
 #include "kafka/request.h"
 
-#define ADMIN_PARTITIONS_MAX         1000  /* of a topic */
+#define ADMIN_PARTITIONS_MAX         1000  /* of a topic (D6-5) */
 #define ADMIN_REQUEST_PARTITIONS_MAX 10000 /* that one request may create, as in Kafka */
 
 #define ADMIN_TOO_MANY_PARTITIONS STR("A topic may have at most 1000 partitions.")

@@ -50,7 +50,7 @@ int16_t kerr_of_append(enum status st) {
 
 int16_t kerr_of_read(enum status st) {
     if (st == ST_TIMED_OUT || st == ST_CANCELED)
-        return KERR_NOT_LEADER_OR_FOLLOWER; /* D.2: 7 folds to 6 */
+        return KERR_NOT_LEADER_OR_FOLLOWER; /* a Java consumer does not retry REQUEST_TIMED_OUT */
     if (st == ST_BAD_NAME)
         return KERR_UNKNOWN_TOPIC_OR_PARTITION; /* D2-20 */
     return kerr_of(st);

@@ -1,4 +1,4 @@
-/* The Kafka listener, for app/. Spec A.1-A.2, B. */
+/* The Kafka listener, for app/. BEHAVIOUR.md has its rules in chapters A and B. */
 #ifndef KAFKA_KAFKA_H
 #define KAFKA_KAFKA_H
 

@@ -67,7 +67,7 @@ TEST(a_name_that_collides_with_an_existing_one_is_17) { /* K6-1 */
     call_close(&c);
 }
 
-TEST(partition_counts_and_factors_have_their_limits) { /* D6-5, X-5, K6-2 */
+TEST(partition_counts_and_factors_have_their_limits) { /* D6-5, K6-2 */
     struct call c;
     call_open(&c, &call_managing);
     struct create_topics_req_topic topics[] = {topic_of("a", 1000, 1), topic_of("b", 1001, 1),

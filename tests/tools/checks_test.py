@@ -138,6 +138,22 @@ class Checks(unittest.TestCase):
         self.assertNotIn("KIP", self.outcome("check_rules")[1])
         self.assertNotIn("-32", self.outcome("check_rules")[1])
 
+    def test_rules_refuses_references_that_lead_nowhere(self):
+        for reference in ("Spec " "A." "1", "spec " "B", "X-" "5", "D." "2"):
+            for path in ("src/net/x.h", "docs/X.md"):
+                with self.subTest(reference):
+                    self.plant(path, f"/* ({reference}) */\n")
+                    self.fails("check_rules", f"{path}:1: ", reference)
+                    self.plant(path, "/* P-256, X.509, [A-Z0-9], RFC 3720, appendix B.4 */\n")
+        self.passes("check_rules")
+
+    def test_rules_refuses_a_limit_whose_constant_does_not_exist(self):
+        self.plant("docs/internals/LIMITS.md", "| threads | 64 | `THREADS_MAX` |\n")
+        self.plant("src/net/x.c", "#define LOGIN_THREADS_MAX 64\n")
+        self.fails("check_rules", "LIMITS.md:1: src/ has no THREADS_MAX")
+        self.plant("src/net/x.c", "#define THREADS_MAX 64\n")
+        self.passes("check_rules")
+
     def test_rules_refuses_an_api_that_is_not_listed_as_it_is_served(self):
         self.plant("src/kafka/api.def", "API( 1, fetch, 4, 18, 4, x)\nAPI(75, describe_all, 0, 0, 0, x)\n")
         self.plant("docs/internals/BEHAVIOUR.md", CLEAN["docs/internals/BEHAVIOUR.md"] + "\n| 1 | Fetch | 4–17 | 12 |\n| 75 | DescribeAll | 0 | 0 |\n")

@@ -67,7 +67,7 @@ struct bridge_loop {
     struct loop *loop;
     struct bridge_metrics metrics; /* summed by usage.c */
     struct iggy_router *router;
-    struct producers *producers;               /* producers.h: the connections that send (G.1) */
+    struct producers *producers;               /* producers.h: the connections that send (G-1) */
     struct metadata_cache *metadata;           /* topic_metadata.h */
     struct prefetcher *prefetcher;             /* prefetch.h: the next pages of consumers */
     struct listings *listings;                 /* listing.h: lists of all topics */

@@ -1,5 +1,5 @@
 /*
- * The connections that send records (G.1). Each producer id has a connection of its own, so that its batches reach a partition in order.
+ * The connections that send records (G-1). Each producer id has a connection of its own, so that its batches reach a partition in order.
  * Producers without an id share one, as do those for whom no connection is left. A connection has many sends in flight.
  *
  *   producer_part: waiting -> producer_send: preparing (version, topic metadata, memory) -> converting -> ready -> sent -> answered
