@@ -185,12 +185,13 @@ endforeach()
 # backend, and clients.groups tries it on the bridge too.
 suite(clients.kafka LONG TIMEOUT 1200 NEEDS setup.peers COMMAND tests/clients/matrix/compare --on kafka)
 suite(clients.embedded TIMEOUT 1200 NEEDS build.release setup.peers COMMAND tests/clients/matrix/compare)
-foreach(version 0.11 0.12)
+foreach(version 0.11 cluster)
   suite(clients.bridge-${version} TIMEOUT 1200 NEEDS build.release setup.peers COMMAND tests/clients/matrix/compare --on bridge-${version})
   suite(long.clients.bridge-${version} LONG TIMEOUT 1200 NEEDS build.release setup.peers
     COMMAND tests/clients/matrix/compare --on bridge-${version} --all)
 endforeach()
 
+suite(long.clients.bridge-0.12 LONG TIMEOUT 1200 NEEDS build.release setup.peers COMMAND tests/clients/matrix/compare --on bridge-0.12 --all)
 suite(long.clients.bridge-0.12.2 LONG TIMEOUT 1200 NEEDS build.release setup.peers COMMAND tests/clients/matrix/compare --on bridge-0.12.2)
 
 # Iggy clients, alone and beside Kafka clients. ./test runs them on the address sanitizer's build; the unit tests and server.many cover races.
@@ -211,6 +212,12 @@ pytest(release long.bridge-released "bridge/test_released.py -m long" LONG TIMEO
 
 # The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
 pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)
+foreach(name gateway outages load)
+  pytest(asan standin.${name} standin/test_${name}.py TIMEOUT 900 NEEDS setup.peers)
+endforeach()
+foreach(build release tsan)
+  pytest(${build} long.standin "standin -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
+endforeach()
 
 # ./test --apache only. Fault scenarios wait most of the time, so each is a suite, and several run at once.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/apache/test_scenarios.py)

@@ -1,4 +1,4 @@
-"""Where a suite of client programs runs: on the embedded log, on the bridge in front of it, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
+"""Where a suite of client programs runs: on the embedded log, on the bridge in front of tests/standin, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
 
 import contextlib
 import os
@@ -46,5 +46,5 @@ def place(name, folder, **settings):
             sasl = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.jaas.config": login}
             yield Place(name, f"127.0.0.1:{port}", server, {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
     else:
-        with Bridge("0.12", str(folder), **settings) as bridge:
+        with Bridge("cluster", str(folder), **settings) as bridge:
             yield Place(name, bridge.bootstrap, bridge.gateway)

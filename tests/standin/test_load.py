@@ -1,0 +1,125 @@
+"""Stock clients write backlogs and read them in a group, while the cluster has one mishap after the other."""
+
+import contextlib
+import os
+import random
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import clients
+import mishaps
+import pytest
+from records import Record
+from report import eventually
+from rig import RETRIED, RETRIED_BY_GROUPS, Requests
+
+PARTITIONS = range(6)
+BACKLOG = 300  # records of 10 kB, with the keys 0, 1, 2, ...
+SEED = int(os.environ.get("SEED", "1"))
+
+
+def with_defaults(driver):
+    driver.ask("backlog", "t", BACKLOG)
+
+
+def idempotently(driver):
+    driver.produce("t", [Record(key % 6, b"%d" % key, bytes(10_000)) for key in range(BACKLOG)], idempotent=True)
+
+
+# By default librdkafka is not idempotent. Only the gateway's session protects it against duplicates.
+WRITERS = {
+    "java": ("java-4.4", with_defaults, [*mishaps.QUICK, mishaps.sessions_end]),
+    "franz-go": ("franz-go", with_defaults, [*mishaps.QUICK, mishaps.sessions_end, mishaps.node_hangs]),
+    "librdkafka": ("librdkafka-current", with_defaults, mishaps.QUICK),
+    "librdkafka-idempotent": ("librdkafka-current", idempotently, [mishaps.node_stops, mishaps.sessions_end]),
+}
+
+
+class Readers:
+    """A member of a group, and a watcher of ends and commits. Each runs in a thread until `done` is set."""
+
+    def __init__(self):
+        self.keys = [[] for _ in PARTITIONS]
+        self.acknowledged = dict.fromkeys(PARTITIONS, -1)  # commits
+        self.done = threading.Event()
+
+    def consume(self, driver):
+        driver.join("g", "t")
+        while not self.done.is_set():
+            _, records = driver.poll(100, 50)
+            for record in records:
+                assert record.offset == len(self.keys[record.partition]), "a record was skipped or repeated"
+                self.keys[record.partition].append(int(record.key))
+            if records:
+                self.acknowledged |= driver.commit()
+
+    def watch(self, requests):
+        highest = {}
+
+        def check(what, least, found, retried):
+            assert found["err"] in retried | {0}, what
+            if not found["err"]:
+                assert found["off"] >= max(least, highest.get(what, -1)), f"{what} went back"
+                highest[what] = found["off"]
+
+        while not self.done.wait(0.02):
+            for p in PARTITIONS:
+                check(f"end {p}", len(self.keys[p]), requests.offset(p), RETRIED)
+                check(f"commit {p}", self.acknowledged[p], requests.committed("g", p), RETRIED_BY_GROUPS)
+        assert len(highest) == 2 * len(PARTITIONS)
+
+
+@pytest.fixture
+def run(cluster, rig, tmp_path, monkeypatch):
+    """run(client, write, plan): one backlog without faults, then one for each (mishap, node) of the plan."""
+    monkeypatch.setenv("SESSION_MS", "120000")  # a rebalance would repeat records
+
+    def one(client, write, plan):
+        readers = Readers()
+        with ThreadPoolExecutor(3) as pool, contextlib.ExitStack() as stack:
+            writer, member = (clients.start(client, rig.bootstrap, str(tmp_path)) for _ in range(2))
+            for end in (writer.kill, member.kill, readers.done.set):
+                stack.callback(end)
+            threads = [pool.submit(readers.consume, member), pool.submit(readers.watch, Requests(rig.bootstrap))]
+
+            def has_committed(backlogs):
+                for thread in threads:
+                    if thread.done():
+                        thread.result()
+                return sum(readers.acknowledged.values()) >= backlogs * BACKLOG
+
+            write(writer)
+            eventually("the first backlog", lambda: has_committed(1))
+            first = [list(keys) for keys in readers.keys]
+            for count, (mishap, node) in enumerate(plan, 2):
+                print(mishap.__name__, node)
+                with mishaps.during_a_send(cluster, mishap, node, lambda: pool.submit(write, writer)) as sending:
+                    sending.result()
+                    eventually(f"the backlog after {mishap.__name__}", lambda count=count: has_committed(count))
+
+            readers.done.set()
+            for thread in threads:
+                thread.result()
+
+        # A key always has the same partition, so every backlog must look like the first.
+        assert sorted(key for keys in first for key in keys) == list(range(BACKLOG))
+        assert readers.keys == [sorted(keys) * (1 + len(plan)) for keys in first]
+        for partition, keys in enumerate(readers.keys):
+            assert rig.offset(partition)["off"] == rig.committed("g", partition)["off"] == len(keys)
+
+    return one
+
+
+@pytest.mark.parametrize("name", WRITERS)
+def test_every_record_is_stored_and_read_once_and_in_order(cluster, run, name):
+    client, write, kinds = WRITERS[name]
+    run(client, write, [(mishap, turn % 3) for turn, mishap in enumerate(kinds)])
+    assert cluster.counters().overlaps == 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", WRITERS)
+def test_the_same_holds_for_many_random_mishaps(run, name):
+    client, write, kinds = WRITERS[name]
+    chance = random.Random(f"{SEED} {name}")
+    run(client, write, [(chance.choice(kinds + mishaps.QUICK), chance.randrange(3)) for _ in range(100)])
