@@ -58,8 +58,8 @@ class JavaTools:
         again = self.topics("--create", "--topic", self.topic, fails=True)
         expect("already exists" in again, True, again[-200:])
         self.topics("--create", "--topic", self.topic, "--if-not-exists")
-        factor = self.topics("--create", "--topic", self.topic + "-f", "--replication-factor", "3", fails=True)
-        self.report.saw("topics-create", again="already-exists", factor3=re.findall(r"errors\.(\w+)", factor)[-1])
+        factor = self.topics("--create", "--topic", self.topic + "-f", "--replication-factor", "4", fails=True)
+        self.report.saw("topics-create", again="already-exists", factor4=re.findall(r"errors\.(\w+)", factor)[-1])
 
     def topics_list(self):
         listed = self.topics("--list").split()

@@ -181,7 +181,7 @@ class Scenarios:
         facts = {
             "again": error_of(self.driver.create, topic, 3),
             "zero": error_of(self.driver.create, topic + "-z", 0),
-            "factor3": error_of(self.driver.create, topic + "-f", 1, 3),
+            "factor4": error_of(self.driver.create, topic + "-f", 1, 4),
             "badname": error_of(self.driver.create, "not a name", 1),
         }
         for fact, error in facts.items():
