@@ -27,6 +27,7 @@ struct access;
 struct access_user {
     struct access *access; /* that accepted the login */
     uint32_t id;           /* of an Iggy user; or ACCESS_ANONYMOUS, which has no permissions */
+    uint64_t created_us;   /* of a user of an Iggy server, which gives the id of a deleted user to the next */
     char name[ACCESS_NAME_BYTES];
 };
 

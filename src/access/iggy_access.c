@@ -33,8 +33,8 @@
 
 /* Only used_ms changes in place. A change of the user replaces the struct. */
 struct known_user {
-    char name[ACCESS_NAME_BYTES];
     uint32_t id;
+    uint64_t created_us;
     bool active;                     /* false: deleted or deactivated */
     struct permissions *permissions; /* owned; NULL: none */
     _Atomic int64_t used_ms;         /* monotonic: the last login or request */
@@ -45,7 +45,7 @@ struct iggy_access {
     struct budget *budget; /* owned; for responses */
 
     pthread_rwlock_t lock; /* protects the next five; held for short computations only */
-    struct sorted users;   /* struct known_user, by name; owned */
+    struct sorted users;   /* struct known_user, by id; owned */
     uint32_t *stream_ids;  /* owned; index: topic_map_stream_number; or NO_STREAM. NULL: not known */
     uint32_t streams_count;
     bool refreshes;       /* false: users are only read when they log in */
@@ -60,8 +60,9 @@ struct iggy_access {
 
 /* ---- known users ---- */
 
-static int user_by_name(const void *name, const void *row) {
-    return strcmp(name, ((const struct known_user *)row)->name);
+static int user_by_id(const void *id, const void *row) {
+    uint32_t a = *(const uint32_t *)id, b = ((const struct known_user *)row)->id;
+    return (a > b) - (a < b);
 }
 
 static void user_free(struct known_user *user) {
@@ -86,8 +87,8 @@ static void users_expire(struct iggy_access *a, int64_t unused_since_ms) {
 static enum status user_put(struct iggy_access *a, struct known_user *user) {
     enum status st = ST_OK;
     pthread_rwlock_wrlock(&a->lock);
-    struct known_user *old = sorted_find(&a->users, user_by_name, user->name);
-    size_t place = sorted_place(&a->users, user_by_name, user->name);
+    struct known_user *old = sorted_find(&a->users, user_by_id, &user->id);
+    size_t place = sorted_place(&a->users, user_by_id, &user->id);
     if (old) {
         a->users.rows[place] = user;
     } else {
@@ -95,23 +96,21 @@ static enum status user_put(struct iggy_access *a, struct known_user *user) {
             users_expire(a, clock_ms() - KEEP_MS);
         st = a->users.count == USERS_KNOWN_MAX ? ST_UNAVAILABLE : sorted_reserve(&a->users, 1);
         if (!st)
-            sorted_put(&a->users, sorted_place(&a->users, user_by_name, user->name), user);
+            sorted_put(&a->users, sorted_place(&a->users, user_by_id, &user->id), user);
     }
     pthread_rwlock_unlock(&a->lock);
     user_free(st ? user : old);
     return st;
 }
 
-/* Replaces `name` by the next user name. False: there is none. */
-static bool users_next(struct iggy_access *a, char name[ACCESS_NAME_BYTES], int64_t *used_ms_out) {
+/* Raises *id to the first id of a known user from there on. False: there is none. */
+static bool users_next(struct iggy_access *a, uint32_t *id, int64_t *used_ms_out) {
     pthread_rwlock_rdlock(&a->lock);
-    size_t place = sorted_place(&a->users, user_by_name, name);
-    if (place < a->users.count && user_by_name(name, a->users.rows[place]) == 0)
-        place++;
+    size_t place = sorted_place(&a->users, user_by_id, id);
     bool found = place < a->users.count;
     if (found) {
         const struct known_user *user = a->users.rows[place];
-        memcpy(name, user->name, ACCESS_NAME_BYTES);
+        *id = user->id;
         *used_ms_out = atomic_load(&user->used_ms);
     }
     pthread_rwlock_unlock(&a->lock);
@@ -127,9 +126,9 @@ static enum status ask(struct blocking *server, uint32_t command, const void *in
 }
 
 /* A user who does not exist is returned as an inactive one. Statuses as ask; ST_NO_MEMORY. */
-static enum status user_read(struct blocking *server, const char *name, int64_t deadline_ms,
+static enum status user_read(struct blocking *server, uint32_t id, int64_t deadline_ms,
                              struct known_user **out) {
-    const struct iggy_user_req in = {iggy_by_name(str_of(name))};
+    const struct iggy_user_req in = {iggy_by_id(id)};
     struct iggy_get_user_res res;
     struct arena a;
     enum status st = ask(server, IGGY_CMD_get_user, &in, deadline_ms);
@@ -138,19 +137,19 @@ static enum status user_read(struct blocking *server, const char *name, int64_t 
     struct known_user *user = mem_take_zeroed(1, sizeof *user);
     if (!user)
         return ST_NO_MEMORY;
-    snprintf(user->name, sizeof user->name, "%s", name);
+    user->id = id;
     atomic_store(&user->used_ms, clock_ms());
     arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
     st = iggy_request_decode(&server->request, &a, &res);
     if (!st && res.found) {
-        user->id = res.details.user.id;
+        user->created_us = res.details.user.created_at_us;
         user->active = res.details.user.status == IGGY_USER_ACTIVE;
         if (res.details.has_permissions)
             st = permissions_new(&res.details.permissions, &user->permissions);
         if (st == ST_TOO_BIG) {
             log_line_limited(LOG_WARN, "iggy",
                              "a user has permissions for too many topics: none of them holds",
-                             LTEXT("user", name));
+                             LSTR("user", res.details.user.username));
             st = ST_OK;
         }
     }
@@ -186,7 +185,7 @@ static bool is_about_credentials(uint32_t refusal) {
     return false;
 }
 
-/* Logs in as the user, and reads the permissions. */
+/* Logs in, and reads the session's user. With external authentication that user can have another name. */
 static enum status server_ask(struct iggy_access *a, const char *name, const char *password,
                               struct known_user **out) {
     int64_t deadline_ms = clock_ms() + LOGIN_MS;
@@ -201,7 +200,7 @@ static enum status server_ask(struct iggy_access *a, const char *name, const cha
     if (st == ST_LOGIN_REFUSED && !is_about_credentials(server.refusal))
         st = ST_UNAVAILABLE;
     if (!st)
-        st = user_read(&server, name, deadline_ms, out);
+        st = user_read(&server, server.user_id, deadline_ms, out);
     if (st && st != ST_LOGIN_REFUSED)
         log_line_limited(LOG_WARN, "iggy", "the Iggy server did not check a login", LTEXT("user", name),
                          LTEXT("address", iggy_cluster_addresses(a->settings.cluster)),
@@ -232,6 +231,7 @@ static enum status user_check(void *ctx, struct access_login *l) {
     if (st)
         return st;
     l->user.id = user->id;
+    l->user.created_us = user->created_us;
     return user_put(a, user);
 }
 
@@ -259,10 +259,11 @@ static enum status user_may(void *ctx, const struct access_user *who, enum user_
     enum status st = ST_UNAVAILABLE;
     int64_t now_ms = clock_ms();
     pthread_rwlock_rdlock(&a->lock);
-    struct known_user *user = sorted_find(&a->users, user_by_name, who->name);
+    struct known_user *user = sorted_find(&a->users, user_by_id, &who->id);
     if (user && (!a->refreshes || now_ms - a->refreshed_ms < TRUST_MS)) {
         atomic_store(&user->used_ms, now_ms);
-        st = user_allows(a, user, action, stream, topic_id) ? ST_OK : ST_DENIED;
+        bool is_same = user->created_us == who->created_us;
+        st = is_same && user_allows(a, user, action, stream, topic_id) ? ST_OK : ST_DENIED;
     }
     pthread_rwlock_unlock(&a->lock);
     return st;
@@ -272,8 +273,8 @@ static enum status user_may(void *ctx, const struct access_user *who, enum user_
 static bool user_is_active(void *ctx, const struct access_user *who) {
     struct iggy_access *a = ctx;
     pthread_rwlock_rdlock(&a->lock);
-    const struct known_user *user = sorted_find(&a->users, user_by_name, who->name);
-    bool active = user && user->active;
+    const struct known_user *user = sorted_find(&a->users, user_by_id, &who->id);
+    bool active = user && user->active && user->created_us == who->created_us;
     pthread_rwlock_unlock(&a->lock);
     return active;
 }
@@ -298,11 +299,9 @@ static enum status user_find(void *ctx, const struct iggy_identifier *id, struct
     struct iggy_access *a = ctx;
     enum status st = ST_NOT_FOUND;
     pthread_rwlock_rdlock(&a->lock);
-    for (size_t i = 0; i < a->users.count && st == ST_NOT_FOUND; i++) {
-        const struct known_user *user = a->users.rows[i];
-        if (user->active && user->id == id->id)
-            st = user_show(a, user, arena, out);
-    }
+    const struct known_user *user = sorted_find(&a->users, user_by_id, &id->id);
+    if (user && user->active)
+        st = user_show(a, user, arena, out);
     pthread_rwlock_unlock(&a->lock);
     return st;
 }
@@ -356,16 +355,17 @@ static enum status streams_read(struct iggy_access *a) {
 }
 
 static enum status users_read(struct iggy_access *a) {
-    char name[ACCESS_NAME_BYTES] = "";
     int64_t used_ms;
     enum status st = ST_OK;
-    while (!st && users_next(a, name, &used_ms)) {
+    for (uint32_t id = 0; !st && users_next(a, &id, &used_ms); id++) {
         struct known_user *user;
-        st = user_read(&a->server, name, clock_ms() + CALL_MS, &user);
+        st = user_read(&a->server, id, clock_ms() + CALL_MS, &user);
         if (st)
             break;
         atomic_store(&user->used_ms, used_ms);
         st = user_put(a, user);
+        if (id == UINT32_MAX)
+            break;
     }
     return st;
 }
@@ -386,7 +386,9 @@ static enum status rights_check(struct iggy_access *a) {
         log_line(LOG_WARN, "iggy", "the gateway's own Iggy user lacks a permission",
                  LTEXT("user", a->settings.username), LTEXT("permission", "read_streams"),
                  LTEXT("effect", "permissions for one stream or topic do not hold for Kafka clients"));
-    enum status st = user_read(&a->server, a->settings.username, clock_ms() + CALL_MS, &own);
+    enum status st = blocking_connect(&a->server, clock_ms() + CALL_MS);
+    if (!st)
+        st = user_read(&a->server, a->server.user_id, clock_ms() + CALL_MS, &own);
     if (st)
         return st;
     for (size_t i = 0; i < COUNT_OF(needed); i++)

@@ -10,7 +10,7 @@ static struct fake_server server;
 static struct iggy_cluster *cluster;
 static struct topic_map map;
 static struct iggy_access *logins;
-static const struct access_user alice = {.name = "alice"}, bob = {.name = "bob"};
+static const struct access_user alice = {.id = 2, .name = "alice"}, bob = {.id = 3, .name = "bob"};
 
 static void add_user(int place, const char *name, struct iggy_permissions permissions) {
     fake_lock(&server);
@@ -118,7 +118,7 @@ TEST(changed_permissions_hold_without_another_login) {
     CHECK_EQ(may(&alice, ACTION_SEND, 1), ST_OK);
     CHECK(iggy_access.is_active(logins, &alice));
 
-    add_user(1, "somebody else", (struct iggy_permissions){.send_messages = true});
+    add_user(1, "", (struct iggy_permissions){.send_messages = true});
     expect_refresh();
     CHECK_EQ(may(&alice, ACTION_SEND, 1), ST_DENIED);
     CHECK(!iggy_access.is_active(logins, &alice));
@@ -136,5 +136,34 @@ TEST(a_gateway_that_may_not_read_users_knows_them_from_their_logins) {
     fake_refuse(&server, IGGY_CMD_get_user, 0, 0);
     CHECK_EQ(log_in("alice", "secret"), ST_OK);
     CHECK_EQ(may(&alice, ACTION_SEND, 1), ST_DENIED);
+    close_logins();
+}
+
+TEST(a_login_gets_the_permissions_of_the_user_of_its_session) {
+    struct access_login login = {.name = STR("typed"), .password = STR("secret")};
+    open_logins(IGGY_NEWEST, "gateway");
+    add_user(1, "alice", (struct iggy_permissions){.poll_messages = true});
+    fake_lock(&server);
+    server.users[1].alias = "typed";
+    fake_unlock(&server);
+
+    CHECK_EQ(iggy_access.check(logins, &login), ST_OK);
+    expect_refresh();
+    CHECK_EQ(may(&login.user, ACTION_POLL, 1), ST_OK);
+    CHECK_EQ(may(&login.user, ACTION_SEND, 1), ST_DENIED);
+    close_logins();
+}
+
+TEST(a_connection_of_a_deleted_user_gets_nothing_from_a_new_one_with_that_name_and_id) {
+    open_logins(IGGY_NEWEST, "gateway");
+    add_user(1, "alice", (struct iggy_permissions){.poll_messages = true});
+    CHECK_EQ(log_in("alice", "secret"), ST_OK);
+
+    fake_lock(&server);
+    server.users[1].created_us++;
+    fake_unlock(&server);
+    expect_refresh();
+    CHECK_EQ(may(&alice, ACTION_POLL, 1), ST_DENIED);
+    CHECK(!iggy_access.is_active(logins, &alice));
     close_logins();
 }

@@ -197,6 +197,11 @@ static void on_login(struct fake_call *c) {
     }
     struct iggy_login_res res = {
         .session = SESSION + c->f->era, .protocol = c->f->version, .server_version = STR("fake")};
+    for (uint32_t i = 0; i < FAKE_USERS_MAX; i++) {
+        const struct fake_user *user = &c->f->users[i];
+        if (str_equal(login.password.username, text(user->alias ? user->alias : user->name)))
+            res.user_id = i + 1;
+    }
     fake_answer(c, 0, &res);
 }
 
@@ -268,11 +273,12 @@ static void on_get_user(struct fake_call *c) {
     struct iggy_get_user_res res = {.found = false};
     for (uint32_t i = 0; i < FAKE_USERS_MAX; i++) {
         const struct fake_user *user = &c->f->users[i];
-        if (!user->name[0] || !str_equal(text(user->name), in->user.name))
+        if (!user->name[0] || in->user.id != i + 1)
             continue;
         res.found = true;
         res.details = (struct iggy_user_details){
             .user = {.id = i + 1,
+                     .created_at_us = user->created_us,
                      .status = user->inactive ? IGGY_USER_INACTIVE : IGGY_USER_ACTIVE,
                      .username = text(user->name)},
             .has_permissions = true,

@@ -72,7 +72,9 @@ struct fake_group {
 };
 
 struct fake_user {
-    char name[64]; /* "": free. The number is the place, from 1 on */
+    char name[64];     /* "": free. The number is the place, from 1 on */
+    const char *alias; /* a login with this name gets this user, as by external authentication; or NULL */
+    uint64_t created_us;
     bool inactive;
     struct iggy_permissions permissions; /* lists are the test's */
 };
