@@ -203,8 +203,10 @@ TEST(a_value_that_is_not_allowed_is_named_with_what_is) { /* A-31 */
         MUST("MAX_CONCURRENT_AUTHENTICATIONS", "0", "a whole number from 1 to 2147483647"),
         MUST("PRODUCE_SESSIONS", "-1", "a whole number from 0 to 2147483647"),
         MUST("PRODUCE_SESSION_IDLE_SECS", "0", "a whole number from 1 to 2147483647"),
-        MUST("IGGY_ADDR", "iggy", "a host and a port, such as iggy.example.com:8090"),
-        MUST("IGGY_ADDR", ":8090", "a host and a port, such as iggy.example.com:8090"),
+        MUST("IGGY_ADDR", "iggy",
+             "a host and a port, such as iggy.example.com:8090, or up to 32 of them, separated by commas"),
+        MUST("IGGY_ADDR", "a:1,:8090",
+             "a host and a port, such as iggy.example.com:8090, or up to 32 of them, separated by commas"),
         MUST("IGGY_STREAM", "", "1 to 255 bytes long"),
         MUST("IGGY_USERNAME", "", "1 to 255 bytes long"),
         MUST("TOPIC_MAP_PATH", "/no/such.toml", "a readable file (No such file or directory)"),
@@ -265,6 +267,7 @@ TEST(good_values_of_each_kind_are_taken) {
     CHECK_EQ(config.max_connections, 5);
     CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=iggy.example.com:8090"), ST_OK);
     CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=[::1]:8090"), ST_OK);
+    CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=a:1, [::1]:8090,b:2"), ST_OK);
     CHECK_EQ(load_environment("IGGY_KAFKA_FSYNC=interval:250"), ST_OK);
     CHECK_EQ(config.fsync.policy, FSYNC_INTERVAL);
     CHECK_EQ(config.fsync.interval_ms, 250);

@@ -9,7 +9,6 @@ static const struct iggy_session_config config = {
     .password = {"secret", 6},
     .sdk_name = {"test", 4},
     .sdk_version = {"1", 1},
-    .version_newest = IGGY_NEWEST,
     .in_flight_max = 4,
     .reply_ms = 30000,
     .heartbeat_ms = 5000,
@@ -17,8 +16,7 @@ static const struct iggy_session_config config = {
 
 void bench_init(struct bench *b, uint32_t version) {
     memset(b, 0, sizeof *b);
-    iggy_session_init(&b->s, &config);
-    b->s.version = version;
+    iggy_session_init(&b->s, &config, version, &b->numbers);
     b->now_ms = 1000;
 }
 
@@ -29,7 +27,7 @@ void bench_release(struct bench *b) {
 void connect_to(struct bench *b, uint8_t random) {
     uint8_t bytes[IGGY_SESSION_RANDOM_BYTES];
     memset(bytes, random, sizeof bytes);
-    CHECK_EQ(iggy_session_connected(&b->s, STR("10.0.0.1"), 8090, bytes, b->now_ms), ST_OK);
+    CHECK_EQ(iggy_session_connected(&b->s, bytes, b->now_ms), ST_OK);
 }
 
 bool sends(struct bench *b) {
@@ -50,12 +48,12 @@ bool takes(struct bench *b, struct iggy_header *h, struct wbuf *body) {
     if (body)
         wbuf_flatten(body, b->in + IGGY_HEADER_BYTES);
     struct rbuf in = {b->in, b->in + h->frame.size};
-    return iggy_session_next(&b->s, &in, b->now_ms, &b->event);
+    return iggy_session_next(&b->s, &in, &b->event);
 }
 
 bool event_due(struct bench *b) {
     struct rbuf in = {b->in, b->in};
-    return iggy_session_next(&b->s, &in, b->now_ms, &b->event);
+    return iggy_session_next(&b->s, &in, &b->event);
 }
 
 bool answer_to(struct bench *b, const struct iggy_header *request, uint32_t code, const void *msg) {
@@ -69,7 +67,7 @@ bool answer_to(struct bench *b, const struct iggy_header *request, uint32_t code
         CHECK_EQ(iggy_reply_begin(c->operation, code, &body), ST_OK);
     else
         h.reply.status = code;
-    h.reply.commit = 77;
+    h.reply.commit = c->operation == IGGY_OP_REGISTER ? 5 : 77;
     if (code == 0 && msg)
         CHECK_EQ(iggy_encode(c->answer(), b->s.version, msg, &body), ST_OK);
     bool event = takes(b, &h, &body);
@@ -93,7 +91,7 @@ void login_answered(struct bench *b) {
     CHECK_EQ(b->out.request.session, 42);
 }
 
-struct iggy_node node_of(const char *ip, uint8_t role) {
+static struct iggy_node node_of(const char *ip, uint8_t role) {
     return (struct iggy_node){.name = STR("n"), .ip = str_of(ip), .tcp_port = 8090, .role = role};
 }
 
@@ -120,5 +118,5 @@ void call(struct bench *b, struct iggy_call *c, uint32_t code, int64_t deadline_
 }
 
 void drop(struct bench *b) {
-    iggy_session_disconnected(&b->s, b->now_ms);
+    iggy_session_disconnected(&b->s);
 }

@@ -9,6 +9,7 @@
 /* A session, and what the last frame out and the last event were. */
 struct bench {
     struct iggy_session s;
+    struct iggy_numbers numbers;
     struct iggy_header out;
     struct iggy_event event;
     int64_t now_ms;
@@ -27,7 +28,6 @@ bool event_due(struct bench *b);
 bool answer_to(struct bench *b, const struct iggy_header *request, uint32_t code, const void *msg);
 bool evicts(struct bench *b, uint8_t reason, uint32_t least, uint32_t most);
 void login_answered(struct bench *b);
-struct iggy_node node_of(const char *ip, uint8_t role);
 void log_in(struct bench *b);
 void ready(struct bench *b, uint32_t version);
 void call(struct bench *b, struct iggy_call *c, uint32_t code, int64_t deadline_ms);

@@ -157,7 +157,7 @@ static void call_begin(int i, uint32_t random) {
     sends[i] = (struct iggy_send_messages_req){
         .target = {.stream = iggy_by_id(1),
                    .topic = iggy_by_id(1),
-                   .partitioning = {.kind = IGGY_PARTITION_ID, .partition_id = 0}},
+                   .partitioning = {.kind = IGGY_PARTITION_ID, .partition_id = (uint32_t)i % 4}},
         .batch = {bodies[i], BODY},
     };
     int64_t patience_ms = random % 10 == 1 ? 2 : LONG_MS;

@@ -6,13 +6,13 @@
 #include "base/mem.h"
 #include "iggy/codec.h"
 #include "iggy/errors.h"
-#include "iggy_client/nodes.h"
+#include "iggy_client/client_impl.h"
 #include "iggy_client/peer_test.h"
 #include "net/budget.h"
 #include "net/loop.h"
 #include "testing/test.h"
 
-static struct peer peer, other;
+static struct peer peer;
 static struct rig rig;
 
 static void start(uint32_t version, struct rig_options options) {
@@ -22,6 +22,7 @@ static void start(uint32_t version, struct rig_options options) {
 }
 
 static void stop(void) {
+    peer_hang_up(&peer); /* or the client waits for the response to its logout */
     rig_stop(&rig);
     peer_close(&peer);
 }
@@ -49,11 +50,11 @@ struct facts {
 static struct facts facts;
 static void look(void *arg) {
     (void)arg;
-    facts.ready = iggy_client_is_ready(rig.client);
-    facts.version = iggy_client_version(rig.client);
-    facts.cluster = iggy_client_cluster(rig.client);
-    facts.in_flight = iggy_client_in_flight(rig.client);
-    snprintf(facts.failed, sizeof facts.failed, "%s", iggy_client_failed(rig.client));
+    facts.ready = rig.client->ready != 0;
+    facts.version = iggy_cluster_version(rig.cluster);
+    facts.cluster = rig.client->identity.cluster;
+    facts.in_flight = rig.client->requests_count;
+    snprintf(facts.failed, sizeof facts.failed, "%s", rig.client->failure);
 }
 
 /* --- answers --- */
@@ -108,7 +109,7 @@ TEST(calls_leave_in_their_order_and_answers_find_them_in_any) {
     struct iggy_request_header taken[CALLS];
     start_ready(IGGY_0_12_2, (struct rig_options){0});
     for (int i = 0; i < CALLS; i++)
-        rig_call(&rig, &calls[i], i % 2 ? IGGY_CMD_send_messages : IGGY_CMD_get_streams, NULL, LONG_MS);
+        rig_call(&rig, &calls[i], i == 3 ? IGGY_CMD_send_messages : IGGY_CMD_get_streams, NULL, LONG_MS);
     for (int i = 0; i < CALLS; i++) {
         peer_expect(&peer, calls[i].code);
         taken[i] = peer.h;
@@ -153,6 +154,7 @@ TEST(a_call_that_is_answered_before_it_has_left_ends_when_it_has) {
     enum { BODY = 900 * 1024, COUNT = 16 };
     static uint8_t bytes[BODY];
     struct rig_call calls[COUNT];
+    struct iggy_send_messages_req sends[COUNT];
     struct iggy_request_header first;
     memset(bytes, 7, sizeof bytes);
     struct iggy_send_messages_req send = {
@@ -162,8 +164,11 @@ TEST(a_call_that_is_answered_before_it_has_left_ends_when_it_has) {
         .batch = {bytes, BODY},
     };
     start_ready(IGGY_0_11, (struct rig_options){.in_flight_max = COUNT});
-    for (int i = 0; i < COUNT; i++)
-        rig_call(&rig, &calls[i], IGGY_CMD_send_messages, &send, LONG_MS);
+    for (int i = 0; i < COUNT; i++) {
+        sends[i] = send;
+        sends[i].target.partitioning.partition_id = (uint32_t)i;
+        rig_call(&rig, &calls[i], IGGY_CMD_send_messages, &sends[i], LONG_MS);
+    }
     peer_expect(&peer, IGGY_CMD_send_messages);
     first = peer.h;
     for (int i = 1; i < COUNT; i++) { /* numbers follow each other */
@@ -255,9 +260,8 @@ TEST(a_loss_sends_reads_again_and_ends_writes_as_perhaps_done) {
     CHECK(write.r.may_have_landed);
     rig_call(&rig, &later, IGGY_CMD_send_messages, NULL, LONG_MS);
     peer_log_in(&peer, IGGY_0_11);
-    static const uint32_t again[] = {IGGY_CMD_get_streams, IGGY_CMD_poll_messages, IGGY_CMD_send_messages};
-    for (size_t i = 0; i < COUNT_OF(again); i++) {
-        peer_expect(&peer, again[i]);
+    for (int i = 0; i < 3; i++) {
+        peer_take(&peer);
         peer_answer(&peer, IGGY_ERR_STREAM_ID_NOT_FOUND, NULL);
     }
     CHECK_EQ(rig_wait(&read), ST_OK);
@@ -297,10 +301,10 @@ TEST(a_session_that_the_server_has_forgotten_is_followed_by_a_login_at_once) {
     peer_expect(&peer, IGGY_CMD_bind_session);
     rig_call(&rig, &queued, IGGY_CMD_get_streams, NULL, LONG_MS);
     peer_answer(&peer, IGGY_ERR_UNAUTHENTICATED, NULL);
-    CHECK_EQ(rig_wait(&write), ST_TIMED_OUT);
-    CHECK(write.r.may_have_landed);
     peer_expect_end(&peer);
     peer_log_in(&peer, IGGY_0_12_2);
+    CHECK_EQ(rig_wait(&write), ST_TIMED_OUT);
+    CHECK(write.r.may_have_landed);
     peer_expect(&peer, IGGY_CMD_get_streams);
     peer_answer(&peer, 0, NULL);
     CHECK_EQ(rig_wait(&queued), ST_OK);
@@ -351,8 +355,11 @@ TEST(a_name_is_looked_up) {
     struct rig_call call;
     rig_call(&rig, &call, IGGY_CMD_ping, NULL, LONG_MS);
     peer_log_in(&peer, IGGY_NEWEST);
+    peer_expect(&peer, IGGY_CMD_ping);
+    peer_answer(&peer, 0, NULL);
+    CHECK_EQ(rig_wait(&call), ST_OK);
+    rig_release(&call);
     stop();
-    CHECK_EQ(rig_wait(&call), ST_CANCELED);
 }
 
 /* The first attempt has begun before the call: only the second one may end it. */
@@ -370,14 +377,6 @@ TEST(a_connection_that_closes_before_the_login_is_a_failed_attempt) {
     peer_answer(&peer, 0, NULL);
     CHECK_EQ(rig_wait(&second), ST_OK);
     rig_release(&second);
-    stop();
-}
-
-TEST(a_connection_that_nobody_waits_for_comes_back_after_a_loss) {
-    start_ready(IGGY_0_11, (struct rig_options){0});
-    peer_hang_up(&peer);
-    peer_log_in(&peer, IGGY_0_11);
-    CHECK_EQ(rig_connect(&rig, LONG_MS), ST_OK);
     stop();
 }
 
@@ -448,9 +447,9 @@ TEST(a_version_that_changes_ends_what_was_encoded_for_the_other) {
     struct rig_call call, next;
     start_ready(IGGY_0_12_2, (struct rig_options){0});
     peer_hang_up(&peer);
+    rig_call(&rig, &call, IGGY_CMD_poll_messages, NULL, LONG_MS);
     peer_accept(&peer);
     peer_expect(&peer, IGGY_CMD_bind_session);
-    rig_call(&rig, &call, IGGY_CMD_get_streams, NULL, LONG_MS);
     peer_answer(&peer, IGGY_ERR_UNAUTHENTICATED, NULL);
     peer_expect_end(&peer);
     peer_accept(&peer);
@@ -466,86 +465,6 @@ TEST(a_version_that_changes_ends_what_was_encoded_for_the_other) {
     CHECK_EQ(rig_wait(&next), ST_OK);
     rig_release(&next);
     stop();
-}
-
-/* Answers the client's question for the nodes of the cluster. */
-static void answer_with_cluster(struct peer *asked, const struct peer *leader, const struct peer *follower) {
-    struct iggy_node nodes[] = {
-        {.name = STR("a"), .ip = STR("127.0.0.1"), .tcp_port = (uint16_t)leader->port, .role = 0},
-        {.name = STR("b"), .ip = STR("127.0.0.1"), .tcp_port = (uint16_t)follower->port, .role = 1}};
-    struct iggy_get_cluster_metadata_res cluster = {.name = STR("c"), .nodes = nodes, .nodes_count = 2};
-    peer_expect(asked, IGGY_CMD_get_cluster_metadata);
-    peer_answer(asked, 0, &cluster);
-}
-
-TEST(a_client_goes_to_the_leader) {
-    struct rig_call call;
-    peer_open(&other);
-    start(IGGY_0_12_2, (struct rig_options){0});
-    rig_call(&rig, &call, IGGY_CMD_get_streams, NULL, LONG_MS);
-    peer_accept(&peer);
-    peer_expect(&peer, IGGY_CMD_login_password);
-    struct iggy_login_res res = {.session = 1, .protocol = peer.version, .server_version = STR("1")};
-    peer_answer(&peer, 0, &res);
-    answer_with_cluster(&peer, &other, &peer);
-    peer_expect_end(&peer);
-    peer_log_in(&other, IGGY_0_12_2);
-    peer_expect(&other, IGGY_CMD_get_streams);
-    peer_answer(&other, 0, NULL);
-    CHECK_EQ(rig_wait(&call), ST_OK);
-    rig_release(&call);
-    stop();
-    peer_close(&other);
-}
-
-TEST(a_client_goes_on_with_another_node_when_its_own_stops) {
-    struct iggy_login_res res = {.session = 1, .protocol = IGGY_0_12_2, .server_version = STR("1")};
-    struct iggy_nodes nodes;
-    struct rig_call call;
-    iggy_nodes_init(&nodes);
-    peer_open(&other);
-    other.version = IGGY_0_12_2;
-    start(IGGY_0_12_2, (struct rig_options){.nodes = &nodes});
-    rig_call(&rig, &call, IGGY_CMD_get_streams, NULL, LONG_MS);
-    peer_accept(&peer);
-    peer_expect(&peer, IGGY_CMD_login_password);
-    peer_answer(&peer, 0, &res);
-    answer_with_cluster(&peer, &peer, &other);
-    peer_expect(&peer, IGGY_CMD_get_streams);
-    peer_close(&peer); /* a read is sent again */
-    peer_accept(&other);
-    peer_expect(&other, IGGY_CMD_bind_session);
-    peer_answer(&other, 0, NULL);
-    peer_expect(&other, IGGY_CMD_get_streams);
-    peer_answer(&other, 0, NULL);
-    CHECK_EQ(rig_wait(&call), ST_OK);
-    rig_release(&call);
-    stop();
-    peer_close(&other);
-    iggy_nodes_release(&nodes);
-}
-
-TEST(a_new_client_finds_another_node_while_its_own_is_down) {
-    struct iggy_address list[2] = {{.host = "127.0.0.1"}, {.host = "127.0.0.1"}};
-    struct iggy_nodes nodes;
-    struct rig_call call;
-    iggy_nodes_init(&nodes);
-    peer_open(&other);
-    peer_open(&peer);
-    peer_close(&peer); /* a port where nobody listens */
-    list[0].port = (uint16_t)peer.port;
-    list[1].port = (uint16_t)other.port;
-    iggy_nodes_set(&nodes, list, 2);
-    rig_start(&rig, peer.port, (struct rig_options){.nodes = &nodes, .version_newest = IGGY_0_12_2});
-    rig_call(&rig, &call, IGGY_CMD_get_streams, NULL, LONG_MS);
-    peer_log_in(&other, IGGY_0_12_2);
-    peer_expect(&other, IGGY_CMD_get_streams);
-    peer_answer(&other, 0, NULL);
-    CHECK_EQ(rig_wait(&call), ST_OK);
-    rig_release(&call);
-    rig_stop(&rig);
-    peer_close(&other);
-    iggy_nodes_release(&nodes);
 }
 
 /* --- cancelling, closing --- */
@@ -616,6 +535,7 @@ TEST(closing_ends_what_is_queued_and_what_is_sent) {
     CHECK(sent.r.may_have_landed);
     CHECK_EQ(rig_wait(&queued), ST_CANCELED);
     CHECK(!queued.r.may_have_landed);
+    peer_expect(&peer, IGGY_CMD_logout);
     peer_expect_end(&peer);
     stop();
 }

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/le.h"
 #include "iggy/codec.h"
+#include "iggy_client/client_impl.h"
 #include "net/budget.h"
 #include "net/loop.h"
 #include "testing/test.h"
@@ -241,19 +242,22 @@ void rig_start(struct rig *g, int port, struct rig_options o) {
     CHECK_EQ(loop_new(0, &g->loop), ST_OK);
     CHECK_EQ(loop_start(g->loop), ST_OK);
     CHECK_EQ(budget_new(INT64_C(1) << 30, &g->budget), ST_OK);
+
+    char addresses[128];
+    int len = snprintf(addresses, sizeof addresses, "%s:%d", o.host ? o.host : "127.0.0.1", port);
+    if (o.other_port)
+        snprintf(addresses + len, sizeof addresses - (size_t)len, ", 127.0.0.1:%d", o.other_port);
+    CHECK_EQ(iggy_cluster_new(&(struct iggy_cluster_settings){addresses, o.tls, NULL}, &g->cluster), ST_OK);
+    g->cluster->routing.version = o.version_newest;
+
     struct rig_new n = {.rig = g,
                         .settings = {
                             .loop = g->loop,
-                            .host = o.host ? o.host : "127.0.0.1",
-                            .port = port,
+                            .cluster = g->cluster,
                             .username = "iggy",
                             .password = o.password ? o.password : "secret",
-                            .version_newest = o.version_newest ? o.version_newest : IGGY_NEWEST,
                             .in_flight_max = o.in_flight_max ? o.in_flight_max : 16,
-                            .connect_ms = LONG_MS,
-                            .tls = o.tls,
                             .budget = g->budget,
-                            .nodes = o.nodes,
                         }};
     rig_run(g, rig_make_client, &n);
     CHECK_EQ(n.status, ST_OK);
@@ -280,6 +284,7 @@ void rig_stop(struct rig *g) {
         rig_close(g);
     loop_stop(g->loop);
     loop_free(g->loop);
+    iggy_cluster_free(g->cluster);
     CHECK_EQ(budget_free_bytes(g->budget), INT64_C(1) << 30);
     budget_free(g->budget);
 }
@@ -301,8 +306,30 @@ static void rig_begin_call(void *arg) {
     iggy_client_call(call->rig->client, &call->r, call->code, call->in);
 }
 
+static const void *body_of(uint32_t code) {
+#define FIRST_TOPIC .stream = {.kind = IGGY_BY_ID}, .topic = {.kind = IGGY_BY_ID, .id = 1 }
+#define CONSUMER    .consumer = {IGGY_CONSUMER, {.kind = IGGY_BY_ID}}
+    static struct iggy_fetch_partition partition = {.strategy.kind = IGGY_FROM_OFFSET, .incarnation = 1};
+    static const struct iggy_send_messages_req send = {
+        .target = {FIRST_TOPIC, .partitioning.kind = IGGY_PARTITION_ID}};
+    static const struct iggy_poll_messages_req poll = {CONSUMER, FIRST_TOPIC, .partition.present = true,
+                                                       .strategy.kind = IGGY_FROM_OFFSET};
+    static const struct iggy_fetch_messages_req fetch = {CONSUMER, FIRST_TOPIC, .partitions = &partition,
+                                                         .partitions_count = 1};
+
+    if (code == IGGY_CMD_send_messages)
+        return &send;
+    if (code == IGGY_CMD_poll_messages)
+        return &poll;
+    return code == IGGY_CMD_fetch_messages ? &fetch : NULL;
+}
+
 void rig_call(struct rig *g, struct rig_call *call, uint32_t code, const void *in, int64_t patience_ms) {
-    *call = (struct rig_call){.rig = g, .code = code, .in = in, .patience_ms = patience_ms};
+    *call =
+        (struct rig_call){.rig = g, .code = code, .in = in ? in : body_of(code), .patience_ms = patience_ms};
+    struct iggy_get_partition_route_req target;
+    call->r.context.incarnation = target_of(code, call->in, &target) && target.topic.id == 1;
+    call->r.is_patient = true;
     gate_init(&call->done);
     rig_run(g, rig_begin_call, call);
 }
@@ -324,28 +351,8 @@ void rig_release(struct rig_call *call) {
     iggy_request_release(&call->r);
 }
 
-struct rig_wait_state {
-    struct rig *rig;
-    struct iggy_wait wait;
-    int64_t patience_ms;
-    struct gate done;
-};
-
-static void rig_on_ready(struct op *op) {
-    gate_add(&container_of(op, struct rig_wait_state, wait.op)->done, 1);
-}
-
-static void rig_begin_wait(void *arg) {
-    struct rig_wait_state *w = arg;
-    op_init(&w->wait.op, w->rig->loop, rig_on_ready);
-    w->wait.deadline_ms = loop_now_ms(w->rig->loop) + w->patience_ms;
-    iggy_client_connect(w->rig->client, &w->wait);
-}
-
 enum status rig_connect(struct rig *g, int64_t patience_ms) {
-    struct rig_wait_state w = {.rig = g, .patience_ms = patience_ms};
-    gate_init(&w.done);
-    rig_run(g, rig_begin_wait, &w);
-    CHECK(gate_reaches(&w.done, 1));
-    return w.wait.op.status;
+    struct rig_call call;
+    rig_call(g, &call, IGGY_LOG_IN, NULL, patience_ms);
+    return rig_wait(&call);
 }

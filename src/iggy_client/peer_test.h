@@ -57,6 +57,7 @@ bool gate_reaches(struct gate *g, int64_t value) MUST_USE; /* within 20 seconds 
 struct rig {
     struct loop *loop;
     struct budget *budget;
+    struct iggy_cluster *cluster;
     struct iggy_client *client;
     struct op closed;
     struct gate close_gate;
@@ -68,7 +69,7 @@ struct rig_options {
     const char *password;
     struct tls *tls;
     const char *host; /* NULL: 127.0.0.1 */
-    struct iggy_nodes *nodes;
+    int other_port;   /* of a second address; 0: none */
 };
 void rig_start(struct rig *g, int port, struct rig_options options);
 void rig_close(struct rig *g); /* close the client and wait for it */
@@ -87,10 +88,11 @@ struct rig_call {
     int order; /* in which it ended, 1.. */
 };
 #define LONG_MS 60000
+/* in NULL: a send, poll or fetch is for partition 0. Only the topic with the id 1 gets a context. */
 void rig_call(struct rig *g, struct rig_call *call, uint32_t code, const void *in, int64_t patience_ms);
 void rig_cancel(struct rig_call *call);
 enum status rig_wait(struct rig_call *call); /* until it has ended */
 void rig_release(struct rig_call *call);
 
-enum status rig_connect(struct rig *g, int64_t patience_ms); /* iggy_client_connect, and wait */
+enum status rig_connect(struct rig *g, int64_t patience_ms); /* IGGY_LOG_IN, and wait */
 #endif

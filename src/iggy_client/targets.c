@@ -1,5 +1,4 @@
 /* Reads from the command and the body of a request where it must go. */
-#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "iggy_client/client_impl.h"

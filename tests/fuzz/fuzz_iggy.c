@@ -102,7 +102,6 @@ static void fuzz_session(uint32_t version, const uint8_t *data, size_t size) {
                                                       .password = {"word", 4},
                                                       .sdk_name = {"s", 1},
                                                       .sdk_version = {"1", 1},
-                                                      .version_newest = IGGY_NEWEST,
                                                       .in_flight_max = 2,
                                                       .reply_ms = 100,
                                                       .heartbeat_ms = 10};
@@ -113,25 +112,25 @@ static void fuzz_session(uint32_t version, const uint8_t *data, size_t size) {
     uint8_t random[IGGY_SESSION_RANDOM_BYTES] = {1};
     struct rbuf in = {data, data + size};
     int ended = 0;
-    iggy_session_init(&s, &config);
-    s.version = version;
+    struct iggy_numbers numbers = {0};
+    iggy_session_init(&s, &config, version, &numbers);
     iggy_session_call(&s, &call);
-    require(!iggy_session_connected(&s, STR("a"), 1, random, 0));
+    require(!iggy_session_connected(&s, random, 0));
     for (int64_t now_ms = 0; now_ms < 40; now_ms++) {
         while (iggy_session_output(&s, now_ms))
             continue;
         struct rbuf none = {data, data};
-        bool event = iggy_session_next(&s, now_ms % 4 == 0 ? &in : &none, now_ms, &e);
+        bool event = iggy_session_next(&s, now_ms % 4 == 0 ? &in : &none, &e);
         ended += event && e.call == &call;
-        if (event && e.kind == IGGY_EVENT_RECONNECT) {
-            iggy_session_disconnected(&s, now_ms);
-            require(!iggy_session_connected(&s, STR("a"), 1, random, now_ms));
+        if (event && e.kind == IGGY_EVENT_END) {
+            iggy_session_disconnected(&s);
+            require(!iggy_session_connected(&s, random, now_ms));
         }
         (void)iggy_session_tick(&s, now_ms);
     }
-    iggy_session_disconnected(&s, 2000);
+    iggy_session_disconnected(&s);
     struct rbuf none = {data, data};
-    while (iggy_session_next(&s, &none, 2000, &e))
+    while (iggy_session_next(&s, &none, &e))
         ended += e.call == &call;
     require(ended == 1);
     iggy_session_release(&s);

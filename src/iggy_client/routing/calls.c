@@ -25,6 +25,11 @@ static struct routing_step step_wait(int64_t until_ms) {
     return (struct routing_step){.action = ROUTING_WAIT, .until_ms = until_ms};
 }
 
+static bool call_may_wait(const struct routing_call *c, int64_t now_ms) {
+    return c->is_patient || now_ms - c->began_ms < ROUTING_MOVE_MS;
+}
+
+/* Returns true, so that it can end a condition for another try. */
 static bool call_pause(struct routing *r, struct routing_call *c, int64_t now_ms) {
     routing_pause_grow(r, &c->pause, PAUSE_MS_FIRST, PAUSE_MS_MAX, now_ms);
     return true;
@@ -41,8 +46,8 @@ static struct routing_step step_at(struct routing *r, struct routing_call *c, en
     if (node == ROUTING_NO_NODE)
         return step_fail;
 
-    bool is_closed = (connected >> node & 1) == 0 && r->nodes[node].pause.count > 0;
-    if (is_closed && r->members_count > 0 && !c->is_patient && now_ms - c->began_ms >= ROUTING_MOVE_MS)
+    bool is_closed = (connected >> node & 1) == 0 && (r->nodes[node].pause.count > 0 || !r->logins_work);
+    if (is_closed && r->members_count > 0 && !call_may_wait(c, now_ms))
         return step_fail;
 
     c->node = node;
@@ -79,9 +84,9 @@ static struct routing_step step_search(struct routing *r, struct routing_call *c
     if (call_reads_a_copy(r, c))
         return step_anywhere(r, c, ROUTING_SEND, (uint32_t)c->pause.count, connected, now_ms);
 
+    bool gives_up = !call_may_wait(c, now_ms) || (!c->is_patient && route_is_given_up(route, now_ms));
     if (now_ms < route->pause.until_ms)
-        return !c->is_patient && route_is_given_up(route, now_ms) ? step_fail
-                                                                  : step_wait(route->pause.until_ms);
+        return gives_up ? step_fail : step_wait(route->pause.until_ms);
 
     enum routing_action action = ROUTING_SEND;
     if (c->target == ROUTING_TO_LEADER)
@@ -141,10 +146,6 @@ struct routing_step routing_next(struct routing *r, struct routing_call *c, uint
 }
 
 /* ---- results ---- */
-
-static bool call_may_wait(const struct routing_call *c, int64_t now_ms) {
-    return c->is_patient || now_ms - c->began_ms < ROUTING_MOVE_MS;
-}
 
 /* The node is not the primary, or cannot act as one now. */
 static bool on_refused(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) {
@@ -237,6 +238,8 @@ bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code,
 
 bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms) {
     c->attempts = r->attempts;
+    if (c->is_fetch && c->pause.count == 0)
+        c->began_ms = now_ms; /* it has waited for messages so far */
     return c->target != ROUTING_TO_NODE && on_doubt(r, c, false) && call_pause(r, c, now_ms);
 }
 

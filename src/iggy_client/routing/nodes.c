@@ -128,15 +128,17 @@ bool routing_may_use(const struct routing *r, int32_t node) {
 }
 
 /* Higher is better; 0: not usable. A seed that is no member may be another name of any node. */
-static int node_rank(const struct routing *r, int32_t node, uint64_t attempts, uint64_t connected,
-                     int64_t now_ms) {
+static int node_rank(const struct routing *r, int32_t node, uint32_t turn, uint64_t attempts,
+                     uint64_t connected, int64_t now_ms) {
     const struct routing_node *n = &r->nodes[node];
     bool is_connected = (connected >> node & 1) != 0;
     if (!routing_may_use(r, node) || (!is_connected && n->is_down && n->failed_attempt > attempts))
         return 0;
 
+    /* Without a watcher, only a request can find that a member has returned. */
+    bool may_be_up = !n->is_down || (n->is_member && turn > 0);
     bool is_open = is_connected || n->pause.until_ms <= now_ms;
-    return 1 + is_open + (n->is_down ? 0 : 2 + 2 * n->is_member);
+    return 1 + is_open + (may_be_up ? 2 + 2 * n->is_member : 0);
 }
 
 int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attempts, uint64_t connected,
@@ -149,7 +151,7 @@ int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attemp
 
     for (int32_t i = 0; i < r->nodes_count; i++) {
         int32_t node = (first + i) % r->nodes_count;
-        int rank = node_rank(r, node, attempts, connected, now_ms);
+        int rank = node_rank(r, node, turn, attempts, connected, now_ms);
         if (rank > best_rank) {
             best_rank = rank;
             count = 0;

@@ -82,9 +82,10 @@ void route_fail(struct routing *r, struct route *route, int64_t now_ms) {
     route->failed_ms = now_ms;
     route->turn++;
 
-    const struct routing_node *n = route->primary == ROUTING_NO_NODE ? NULL : &r->nodes[route->primary];
-    if (n && n->is_down && n->down_ms + ROUTING_DOWN_MS < route->give_up_ms)
-        route->give_up_ms = n->down_ms + ROUTING_DOWN_MS;
+    if (route->primary != ROUTING_NO_NODE && r->nodes[route->primary].is_down) {
+        int64_t give_up_ms = r->nodes[route->primary].down_ms + ROUTING_DOWN_MS;
+        route->give_up_ms = give_up_ms < route->give_up_ms ? give_up_ms : route->give_up_ms;
+    }
 
     /* Each node is tried once without a pause. */
     if (route->failures > r->members_count)

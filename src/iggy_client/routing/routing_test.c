@@ -1,0 +1,165 @@
+/* Single rules of the routing. simulator_test.c has them all together. */
+#include "iggy_client/routing/routing.h"
+
+#include "iggy/errors.h"
+#include "testing/test.h"
+
+enum { KEY = 9, ALL = 7 };
+
+static struct routing r;
+static int64_t now;
+
+/* Node n has the port n + 1 and the replica id 10 - n. */
+static void list_nodes(int32_t from, int32_t leader) {
+    struct iggy_node nodes[3];
+    for (int32_t n = 0; n < 3; n++)
+        nodes[n] = (struct iggy_node){.replica_id = (uint8_t)(10 - n),
+                                      .ip = STR("h"),
+                                      .tcp_port = (uint16_t)(n + 1),
+                                      .role = n != leader};
+    const struct iggy_get_cluster_metadata_res res = {.nodes = nodes, .nodes_count = 3};
+    CHECK_EQ(routing_on_nodes(&r, from, &res, now), 0);
+}
+
+static void start(uint32_t version) {
+    routing_release(&r);
+    routing_init(&r, &(struct iggy_address){"h", 1}, 1, 1);
+    now = 1000;
+    r.version = version;
+    list_nodes(0, 0);
+    r.is_watched = true;
+}
+
+static void name_primary(int32_t node, uint32_t view) {
+    const struct iggy_get_partition_route_res res = {1, .view = view,
+                                                     .primary_replica = (uint8_t)(10 - node)};
+    routing_on_route(&r, KEY, &res, now);
+}
+
+static struct routing_call begin(bool writes) {
+    struct routing_call c = {.target = ROUTING_TO_PRIMARY, .key = KEY, .writes = writes, .has_context = true};
+    routing_begin(&r, &c, now);
+    return c;
+}
+
+static int32_t sends_to(struct routing_call *c) {
+    CHECK_EQ(routing_next(&r, c, ALL, now).action, ROUTING_SEND);
+    return c->node;
+}
+
+TEST(a_lower_view_is_taken_only_when_no_node_names_the_higher_one_any_more) {
+    start(IGGY_NEWEST);
+    name_primary(2, 5);
+    name_primary(1, 4);
+    CHECK_EQ(routing_primary(&r, KEY), 2);
+
+    routing_on_refusal(&r, KEY, 2, now);
+    name_primary(1, 4);
+    CHECK_EQ(routing_primary(&r, KEY), ROUTING_NO_NODE);
+
+    now += 30000;
+    name_primary(1, 0);
+    CHECK_EQ(routing_primary(&r, KEY), 1);
+}
+
+/* G-11 */
+TEST(with_0_11_reads_follow_the_node_that_took_a_write) {
+    start(IGGY_0_11);
+    struct routing_call write = begin(true), read = begin(false);
+    CHECK_EQ(sends_to(&read), 0);
+
+    for (int32_t node = 0; node < 2; node++) {
+        CHECK_EQ(sends_to(&write), node);
+        CHECK(routing_on_answer(&r, &write, IGGY_ERR_TRANSIENT_NOT_ACCEPTED, false, now));
+    }
+    CHECK_EQ(sends_to(&write), 2);
+    CHECK(!routing_on_answer(&r, &write, 0, false, now));
+    CHECK_EQ(sends_to(&read), 2);
+}
+
+/* G-12 */
+TEST(a_request_does_not_wait_for_a_primary_whose_node_is_down) {
+    start(IGGY_NEWEST);
+    name_primary(2, 1);
+    routing_on_silence(&r, 2, now);
+    now += ROUTING_DOWN_MS;
+
+    struct routing_call c = begin(true);
+    struct routing_step step;
+    for (int asked = 0; (step = routing_next(&r, &c, ALL, now)).action == ROUTING_ASK_ROUTE; asked++) {
+        CHECK(c.node != 2 && asked < 5);
+        name_primary(2, 1);
+    }
+    CHECK_EQ(step.action, ROUTING_FAIL);
+
+    c.is_patient = true;
+    CHECK_EQ(routing_next(&r, &c, ALL, now).action, ROUTING_WAIT);
+}
+
+TEST(the_pause_after_too_many_waiting_polls_grows_to_a_second) {
+    start(IGGY_NEWEST);
+    name_primary(1, 1);
+    struct routing_call c = begin(false);
+    int64_t pause_ms = 0;
+
+    for (int i = 0; i < 100; i++) {
+        CHECK_EQ(sends_to(&c), 1);
+        CHECK(routing_on_answer(&r, &c, IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED, false, now));
+        pause_ms = routing_next(&r, &c, ALL, now).until_ms - now;
+        now += pause_ms;
+    }
+    CHECK(pause_ms >= 500 && pause_ms <= 1000);
+}
+
+TEST(one_node_does_not_outvote_the_others_about_the_leader) {
+    start(IGGY_NEWEST);
+    list_nodes(1, 1);
+    list_nodes(2, 1);
+    list_nodes(0, 0);
+    CHECK_EQ(r.leader.primary, 1);
+}
+
+/* G-15 */
+TEST(a_quorum_is_lost_within_15_seconds_and_returns_with_a_majority) {
+    start(IGGY_NEWEST);
+    list_nodes(1, 0);
+    for (int seconds = 1; seconds <= 12; seconds++) {
+        now += 1000;
+        list_nodes(0, 0);
+        CHECK(seconds > 7 || routing_has_quorum(&r, now));
+    }
+    CHECK(!routing_has_quorum(&r, now));
+    CHECK_EQ(routing_members_answering(&r, now), 1);
+
+    list_nodes(2, 1);
+    CHECK(!routing_has_quorum(&r, now));
+    list_nodes(2, 0);
+    CHECK(routing_has_quorum(&r, now));
+}
+
+TEST(a_host_may_have_255_bytes_and_old_nodes_make_room_for_new_ones) {
+    char host[IGGY_HOST_BYTES_MAX + 1];
+    memset(host, 'h', sizeof host);
+    start(IGGY_NEWEST);
+
+    for (uint16_t port = 1; port < (uint16_t)(3 * ROUTING_NODES_MAX); port++) {
+        struct iggy_node nodes[] = {{.ip = {host, IGGY_HOST_BYTES_MAX}, .tcp_port = port},
+                                    {.ip = {host, IGGY_HOST_BYTES_MAX + 1}, .tcp_port = port}};
+        const struct iggy_get_cluster_metadata_res res = {.nodes = nodes, .nodes_count = 2};
+        CHECK_EQ(routing_on_nodes(&r, 0, &res, now), 1);
+        CHECK_EQ(r.nodes[r.leader.primary].address.port, port);
+        CHECK_EQ(strlen(r.nodes[r.leader.primary].address.host), IGGY_HOST_BYTES_MAX);
+    }
+    CHECK_TEXT(r.nodes[0].address.host, "h");
+}
+
+TEST(the_number_of_routes_is_limited) {
+    start(IGGY_NEWEST);
+    name_primary(1, 1);
+    for (uint64_t i = 1; i <= ROUTING_ROUTES_MAX; i++) {
+        CHECK_EQ(routing_primary(&r, KEY), 1);
+        (void)routing_primary(&r, KEY + i);
+    }
+    CHECK_EQ(routing_primary(&r, KEY), ROUTING_NO_NODE);
+    routing_release(&r);
+}
