@@ -178,6 +178,19 @@ def test_a_new_leader_is_followed_while_the_old_one_runs(cluster, rig):
         assert rig.commit(f"g{turn}", 0, 0)["err"] == 0
 
 
+def test_a_new_topic_is_usable_on_every_connection_while_the_old_leader_is_late(cluster, rig):
+    others = [Requests(rig.bootstrap) for _ in range(4)]
+    for other in others:
+        other.fill(0)
+    cluster.set_leader(1)
+    cluster.lag(0)
+
+    rig.create("new")
+    for offset, other in enumerate(others):
+        assert "new" in [topic["name"] for topic in other.conn.rq("Metadata", 12, {"topics": None})["topics"]]
+        assert other.fill(0, topic="new") == offset
+
+
 def test_ends_and_commits_do_not_come_from_a_late_follower(cluster, rig, tmp_path):
     rig.fill(0, 5)
     with Rig(cluster, tmp_path) as other:

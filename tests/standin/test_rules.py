@@ -222,6 +222,15 @@ def test_a_late_follower_has_old_counters_and_routes(cluster, nodes):
     eventually("new counters", lambda: nodes[0].topic()[1] == (1, 2))
 
 
+def test_a_late_follower_lacks_a_new_topic_until_a_request_names_its_operation(cluster, leader):
+    follower = Raw(cluster.addresses[1])
+    cluster.lag(1)
+    leader.call(raw.CREATE_STREAM, wire.name("s"))  # takes 1 ms: the stand-in compares times of creation
+    leader.create(1)
+    assert follower.read(raw.GET_TOPIC, raw.NAMES) == b""
+    assert follower.read(raw.GET_TOPIC, raw.NAMES, context=(0, leader.route(0).metadata_op)) != b""
+
+
 @pytest.mark.parametrize("why", ["election", "two nodes down"])
 def test_without_a_quorum_a_node_answers_only_from_its_own_metadata(cluster, nodes, why):
     if why == "election":

@@ -84,7 +84,8 @@ class Standin:
         self._do("election", on=on)
 
     def lag(self, node, on=True):
-        """The node's routes and counters stay as they are, except where it is the primary."""
+        """The node's routes and counters stay as they are, except where it is the primary. As a follower it
+        also lacks new topics."""
         self._do("lag", node=node, on=on)
 
     def cut(self):

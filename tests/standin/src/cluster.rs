@@ -10,6 +10,7 @@ use iggy::prelude::IggyError;
 use iggy_binary_protocol::responses::system::{ClusterMetadataResponse, ClusterNodeResponse};
 use tokio::task::JoinHandle;
 
+use crate::frontier::Frontier;
 use crate::gaps::Gaps;
 
 /// A healthy follower learns of a commit after this time.
@@ -34,6 +35,7 @@ pub struct Node {
     pub replaced: bool,
     /// The node knows no views and no commits of partitions after this time, except as their primary.
     pub late_since: Option<Instant>,
+    pub frontier: Frontier,
     /// Counts how often all its connections were closed.
     pub cuts: u64,
     pub deferred: usize,
@@ -162,6 +164,15 @@ impl Cluster {
         let group = self.group(key);
         let old = since.and_then(|since| group.old_views.iter().find(|(end, _)| *end > since));
         old.map_or(group.view, |(_, view)| *view)
+    }
+
+    /// The leader has all metadata.
+    pub fn frontier(&mut self, place: usize) -> &mut Frontier {
+        let frontier = &mut self.nodes[place].frontier;
+        if place == self.leader {
+            frontier.reach(u64::MAX);
+        }
+        frontier
     }
 
     fn informed_until(&self, place: usize) -> Instant {

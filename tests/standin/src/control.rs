@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 use crate::cluster::Health;
+use crate::frontier::Frontier;
 use crate::partition::{end_of, key_of};
 use crate::world::{Fault, World};
 use crate::{node, sessions};
@@ -83,7 +84,11 @@ fn change_cluster(world: &World, command: &Command) {
         "set_leader" => cluster.leader = command.place(),
         "move_all" => cluster.move_all(1),
         "election" => cluster.electing = command.flag("on"),
-        "lag" => cluster.nodes[command.place()].late_since = command.flag("on").then(Instant::now),
+        "lag" => {
+            let node = &mut cluster.nodes[command.place()];
+            node.late_since = command.flag("on").then(Instant::now);
+            node.frontier = Frontier::new(command.flag("on"));
+        }
         "cut" => cluster.nodes.iter_mut().for_each(|node| node.cuts += 1),
         "forget_producers" => cluster.groups.values_mut().for_each(|group| group.producers.clear()),
         other => panic!("no command {other}"),

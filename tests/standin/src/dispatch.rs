@@ -44,6 +44,7 @@ async fn with_session(call: &Call<'_>, code: u32, body: Body) -> Outcome {
     if call.header.minimum_metadata_op > METADATA_OP.get() {
         return Err(IggyError::TransientNotAccepted.into());
     }
+    call.world.cluster.borrow_mut().frontier(call.connection.place).reach(call.header.minimum_metadata_op);
 
     match (body, code) {
         (Body::Send(target, producer), _) => writes::send(call, &target, producer).await,
@@ -79,6 +80,10 @@ async fn execute(world: &World, connection: &Connection, header: &RequestHeader,
     let fault = world.take_fault(command.name);
     if let Some(Fault::Refuse(status)) = fault {
         return Err(Failure::Status(status));
+    }
+
+    if matches!(body, Body::Login(_) | Body::Bind(_)) {
+        world.cluster.borrow_mut().frontier(connection.place).reach(u64::MAX);
     }
 
     let outcome = match (body, sessions::renew(connection)) {

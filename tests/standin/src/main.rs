@@ -12,6 +12,7 @@ mod decode;
 mod dispatch;
 mod fetch;
 mod frame;
+mod frontier;
 mod gaps;
 mod lane;
 mod metadata;

@@ -62,17 +62,27 @@ fn show_topic(call: &Call<'_>, mut found: GetTopicResponse) -> GetTopicResponse 
 
 pub async fn topic(call: &Call<'_>) -> Outcome {
     let mut reply = call.forward().await?;
-    if !reply.body.is_empty() {
-        reply.body = show_topic(call, reply.decode()).to_bytes();
-    }
+    let found = (!reply.body.is_empty()).then(|| show_topic(call, reply.decode()));
+
+    let mut cluster = call.world.cluster.borrow_mut();
+    let frontier = cluster.frontier(call.connection.place);
+    reply.body =
+        found.filter(|found| frontier.has(&found.topic)).map(|found| found.to_bytes()).unwrap_or_default();
+    reply.header.commit = reply.header.commit.min(frontier.op());
     Ok(reply)
 }
 
 pub async fn topics(call: &Call<'_>) -> Outcome {
     let mut reply = call.forward().await?;
     let mut found: GetTopicsResponse = reply.decode();
+
+    let mut cluster = call.world.cluster.borrow_mut();
+    let frontier = cluster.frontier(call.connection.place);
+    found.topics.retain(|topic| frontier.has(topic));
+    reply.header.commit = reply.header.commit.min(frontier.op());
+
     for topic in &mut found.topics {
-        show_factor(&call.world.cluster.borrow(), topic);
+        show_factor(&cluster, topic);
     }
     reply.body = found.to_bytes();
     Ok(reply)
