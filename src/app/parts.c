@@ -306,6 +306,7 @@ static enum status build_kafka(struct parts *p) {
         .accept_compact = c->accept_compact,
         .accept_any_replication = c->accept_any_replication,
         .replicates = c->backend == BACKEND_IGGY,
+        .replicas_max = p->iggy_cluster ? iggy_cluster_nodes_count(p->iggy_cluster) : 1,
         .groups_have_owners = c->group_owners == OWNERS_PREFIX,
         .append_times = keeps_log,
         .recodes = keeps_log,

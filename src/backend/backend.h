@@ -77,6 +77,7 @@ struct backend_topic {
     struct uuid id; /* zero: the backend has none */
     int32_t partitions_count;
     int32_t replicas_count;       /* copies of each partition: 1 to BACKEND_REPLICAS_MAX */
+    bool is_internal;             /* the backend's own: appends and changes get ST_BAD_NAME */
     uint32_t stream_id, topic_id; /* for access_may */
     /* Only with with_settings. settings: what clients have set. defaults: those of the storage that differ from this server's. */
     struct backend_setting *settings, *defaults;
@@ -111,6 +112,7 @@ struct backend_create_part {
     int32_t replicas_count;   /* 0: the backend chooses, and fills it in unless validate_only */
     struct backend_setting *settings;
     int32_t settings_count;
+    const char *reason; /* with ST_POLICY: static text, or NULL */
 };
 struct backend_create {
     struct backend_call;
@@ -133,6 +135,7 @@ struct backend_delete {
 struct backend_grow_part {
     struct backend_part;
     int32_t partitions_count, partitions_before;
+    const char *reason; /* with ST_POLICY: static text, or NULL */
 };
 struct backend_grow {
     struct backend_call;

@@ -70,6 +70,8 @@ struct str admin_message(enum status st) {
         return STR("This server does not host this topic ID.");
     case ST_DENIED:
         return refusal_text(KERR_TOPIC_AUTHORIZATION_FAILED);
+    case ST_BAD_NAME:
+        return STR("The topic is internal, or the storage behind this server does not allow its name.");
     case ST_BAD_REPLICAS:
         return STR("The replication factor must be -1, or from 1 to the number of nodes of the Iggy server.");
     default:

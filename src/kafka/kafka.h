@@ -44,9 +44,10 @@ struct kafka_settings {
     bool auto_create_topics;
     int32_t partitions_default;
     bool accept_compact, accept_any_replication;
-    bool replicates;   /* the backend keeps as many copies of a topic as its replication factor asks for */
-    bool append_times; /* the backend supports message.timestamp.type=LogAppendTime */
-    bool recodes;      /* the backend supports compression.type */
+    bool replicates;      /* the backend keeps as many copies of a topic as its replication factor asks for */
+    int32_t replicas_max; /* with replicates: the number of nodes */
+    bool append_times;    /* the backend supports message.timestamp.type=LogAppendTime */
+    bool recodes;         /* the backend supports compression.type */
     int64_t retention_ms, retention_bytes; /* defaults of topics; -1: unlimited */
     int64_t segment_bytes, segment_ms;     /* 0: the backend has no such settings */
     int64_t retention_ms_max;              /* of a topic; 0: no limit */

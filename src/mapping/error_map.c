@@ -6,6 +6,7 @@
 static const struct error_row {
     uint32_t code;
     enum status status, send, read, offsets;
+    const char *reason;
 } rows[] = {
     {IGGY_ERR_RESOURCE_NOT_FOUND, .status = ST_NOT_FOUND},
     {IGGY_ERR_STREAM_ID_NOT_FOUND, .status = ST_NOT_FOUND},
@@ -27,6 +28,7 @@ static const struct error_row {
     {IGGY_ERR_EMPTY_RESPONSE, .status = ST_UNAVAILABLE, .send = ST_TIMED_OUT},
     {IGGY_ERR_TCP_ERROR, .status = ST_UNAVAILABLE, .send = ST_TIMED_OUT},
     {IGGY_ERR_STALE_CLIENT, .status = ST_UNAVAILABLE, .send = ST_TIMED_OUT},
+    {IGGY_ERR_SHARD_COMMUNICATION_ERROR, .status = ST_UNAVAILABLE, .send = ST_TIMED_OUT},
     {IGGY_ERR_TRANSIENT_NOT_COMMITTED, .status = ST_TIMED_OUT, .read = ST_UNAVAILABLE,
      .offsets = ST_UNAVAILABLE},
     {IGGY_ERR_TASK_TIMEOUT, .status = ST_TIMED_OUT, .read = ST_UNAVAILABLE, .offsets = ST_UNAVAILABLE},
@@ -49,7 +51,15 @@ static const struct error_row {
     {IGGY_ERR_TOO_MANY_PARTITIONS, .status = ST_BAD_PARTITIONS},
     {IGGY_ERR_INVALID_PARTITIONS_COUNT, .status = ST_BAD_PARTITIONS},
     {IGGY_ERR_INVALID_REPLICATION_FACTOR, .status = ST_BAD_REPLICAS},
-    {IGGY_ERR_PARTITIONS_LIMIT_REACHED, .status = ST_POLICY},
+    {IGGY_ERR_PARTITIONS_LIMIT_REACHED, .status = ST_POLICY,
+     .reason = "The Iggy server has reached its limit of partitions."},
+    {IGGY_ERR_TOO_MANY_STREAMS, .status = ST_POLICY,
+     .reason = "The Iggy server has reached its limit of streams."},
+    {IGGY_ERR_TOO_MANY_TOPICS, .status = ST_POLICY,
+     .reason = "The Iggy stream has reached its limit of topics."},
+    {IGGY_ERR_PARTITION_RESIZE_DISABLED, .status = ST_POLICY,
+     .reason = "The Iggy topic has a fixed number of partitions."},
+    {IGGY_ERR_INVALID_MESSAGES_SIZE, .status = ST_REFUSED, .send = ST_TOO_BIG},
     {IGGY_ERR_TOO_BIG_MESSAGE_PAYLOAD, .status = ST_TOO_BIG, .read = ST_REFUSED},
     {IGGY_ERR_TOO_BIG_USER_HEADERS, .status = ST_TOO_BIG, .read = ST_REFUSED},
     {IGGY_ERR_CONSUMER_OFFSET_NOT_FOUND, .status = ST_NO_GROUP},
@@ -76,4 +86,11 @@ enum status iggy_status_of(uint32_t code, enum iggy_call_kind call) {
                           : call == IGGY_CALL_OFFSETS ? r->offsets
                                                       : ST_OK;
     return special ? special : r->status;
+}
+
+const char *iggy_policy_reason(uint32_t code) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
+        if (rows[i].code == code)
+            return rows[i].reason;
+    return NULL;
 }

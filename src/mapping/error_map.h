@@ -20,4 +20,7 @@ enum iggy_call_kind {
  * ST_REFUSED      unknown codes, among others
  */
 enum status iggy_status_of(uint32_t code, enum iggy_call_kind call);
+
+/* A static sentence for the client whose change of a topic has ST_POLICY for this code. NULL for other codes. */
+const char *iggy_policy_reason(uint32_t code);
 #endif

@@ -5,6 +5,7 @@
 #include "backend/iggy/topics/topic_facts.h"
 #include "base/clock.h"
 #include "base/logging.h"
+#include "base/random.h"
 #include "base/utf8.h"
 #include "iggy/batch.h"
 #include "iggy/errors.h"
@@ -89,53 +90,83 @@ static enum status send_id(struct search *f, const char *id) {
 
 /* ---- the topic ---- */
 
-/* Also creates the stream if it does not exist. Another gateway may create both at the same time. */
-static enum status create_topic(struct search *f) {
+static enum status request_topic(struct search *f) {
     static const struct backend_setting keep_all[] = {{{"retention.ms", 12}, {"-1", 2}},
                                                       {{"retention.bytes", 15}, {"-1", 2}},
                                                       {{"flush.messages", 14}, {"1", 1}}};
-    const struct topic_plan plan = {
+    struct topic_plan plan = {
         .settings = keep_all, .settings_count = COUNT_OF(keep_all), .partitions_count = 1};
     uint8_t options[TOPIC_OPTIONS_BYTES_MAX];
+    struct iggy_create_topic_req topic = {
+        .stream = iggy_by_name(str_of(f->stream)), .partitions_count = 1, .name = TOPIC};
+    do {
+        topic.options = (struct bytes){options, topic_options_write(f->bridge, &plan, options)};
+        blocking_call(f->server, IGGY_CMD_create_topic, &topic, f->deadline_ms);
+    } while (topic_plan_adapt(&plan, &f->server->request));
+    return bridge_status(&f->server->request, IGGY_CALL_ADMIN);
+}
+
+/* Also creates the stream if it does not exist. Another gateway may create both at the same time. */
+static enum status create_topic(struct search *f) {
     const struct iggy_create_stream_req stream = {.name = str_of(f->stream)};
-    const struct iggy_create_topic_req topic = {
-        .stream = iggy_by_name(stream.name),
-        .partitions_count = 1,
-        .name = TOPIC,
-        .options = {options, topic_options_write(f->bridge, &plan, options)},
-    };
-    enum status st = call(f, IGGY_CALL_ADMIN, IGGY_CMD_create_topic, &topic);
+    enum status st = request_topic(f);
     if (st == ST_NOT_FOUND) {
         st = call(f, IGGY_CALL_ADMIN, IGGY_CMD_create_stream, &stream);
         if (!st || st == ST_EXISTS)
-            st = call(f, IGGY_CALL_ADMIN, IGGY_CMD_create_topic, &topic);
+            st = request_topic(f);
     }
     return st == ST_EXISTS ? ST_OK : st;
 }
 
-enum status cluster_id_find(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
+/* ---- the id ---- */
+
+/* Without '-', which command lines would take for an option. */
+static void random_id(char out[UUID_TEXT_BYTES]) {
+    struct uuid id;
+    do {
+        random_fill(id.b, sizeof id.b);
+        uuid_text(&id, out);
+    } while (strchr(out, '-'));
+}
+
+/*
+ * The first message counts, so a second one does no harm: that of another gateway, or after a late follower
+ * has shown no id. With 0.11, a poll of a missing topic is empty, too.
+ */
+static enum status store_id(struct search *f, const char *id) {
+    enum status created = create_topic(f);
+    if (created && created != ST_DENIED) /* a user who may not create the topic may still write to it */
+        return created;
+
+    enum status st = send_id(f, id);
+    if (st && created)
+        return st == ST_NOT_FOUND ? created : st;
+    if (!st)
+        st = read_id(f);
+    return st == ST_NOT_FOUND || (!st && !f->id[0]) ? ST_UNAVAILABLE : st;
+}
+
+enum status cluster_id_find(const struct bridge *b, struct blocking *server, bool is_new, int64_t deadline_ms,
                             char out[CLUSTER_ID_BYTES_MAX + 1]) {
     struct search f = {.bridge = b, .server = server, .deadline_ms = deadline_ms, .id = out};
-    char derived[UUID_TEXT_BYTES];
+    char derived[UUID_TEXT_BYTES], chosen[UUID_TEXT_BYTES];
     uuid_text(&b->cluster, derived);
+    random_id(chosen);
     snprintf(f.stream, sizeof f.stream, "%s.meta", b->settings.topic_map->default_stream.ptr);
     out[0] = '\0';
+
     enum status st = read_id(&f);
-    if (st == ST_NOT_FOUND)
-        st = create_topic(&f);
-    if (!st && !out[0]) {
-        st = send_id(&f, derived);
-        if (!st)
-            st = read_id(&f); /* another gateway may have sent its id first */
-    }
+    if (st == ST_NOT_FOUND || (!st && !out[0]))
+        st = store_id(&f, is_new ? chosen : derived);
     if (st == ST_UNAVAILABLE || st == ST_TIMED_OUT)
         return st;
-    if (st || !out[0]) {
-        log_line(
-            LOG_WARN, "iggy",
-            "the cluster id cannot be kept on the Iggy server; this gateway derives it from the server",
-            LTEXT("stream", f.stream), LSTR("topic", TOPIC),
-            LTEXT("reason", server->request.code ? iggy_error_name(server->request.code) : status_text(st)));
+    if (st) {
+        log_line(LOG_WARN, "iggy",
+                 "the cluster id cannot be kept on the Iggy server; this gateway derives it from the server",
+                 LTEXT("stream", f.stream), LSTR("topic", TOPIC),
+                 LTEXT("reason", server->request.code && st != ST_DENIED
+                                     ? iggy_error_name(server->request.code)
+                                     : status_text(st)));
         memcpy(out, derived, sizeof derived);
     }
     return ST_OK;

@@ -11,10 +11,11 @@
 #define CLUSTER_ID_BYTES_MAX 255
 
 /*
- * Read the id. If there is none, store one that is derived from b->cluster, and read the one that was stored first. If that is not allowed, or if the
- * message is not text, log a warning and use the derived id, which other gateways derive as well.
+ * Read the id. If there is none, store one, and read the one that was stored first. If that is not allowed,
+ * or if the message is not text, log a warning and derive the id from b->cluster, as other gateways do.
+ * is_new  store a random id. Otherwise the derived one, which clients may have seen already
  * ST_UNAVAILABLE, ST_TIMED_OUT: the server does not answer; a later call may succeed
  */
-enum status cluster_id_find(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
+enum status cluster_id_find(const struct bridge *b, struct blocking *server, bool is_new, int64_t deadline_ms,
                             char out[CLUSTER_ID_BYTES_MAX + 1]) MUST_USE;
 #endif

@@ -39,7 +39,7 @@ TEST(the_first_gateway_stores_the_cluster_id_and_the_next_one_reads_it) {
                                             .budget = rig.budget};
     CHECK_EQ(blocking_open(&next, &settings), ST_OK);
     CHECK_EQ(blocking_connect(&next, deadline_ms), ST_OK);
-    CHECK_EQ(cluster_id_find(rig.bridge, &next, deadline_ms, next_id), ST_OK);
+    CHECK_EQ(cluster_id_find(rig.bridge, &next, true, deadline_ms, next_id), ST_OK);
     CHECK_TEXT(next_id, id);
     CHECK_EQ(rig.server.sends_count, 1);
     blocking_close(&next);
@@ -86,5 +86,45 @@ TEST(a_configured_cluster_id_is_used) {
     rig_open(&rig, (struct rig_options){0});
     CHECK_TEXT(iggy_backend_cluster_id(rig.backend), "rig");
     CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), 0);
+    rig_close(&rig);
+}
+
+TEST(an_installation_with_topics_stores_the_id_that_it_has_derived) {
+    char id[256];
+    snprintf(id, sizeof id, "%s", id_of_start(refuse_topics));
+    rig_close(&rig);
+    CHECK_TEXT(id_of_start(NULL), id);
+    CHECK_EQ(rig.server.sends_count, 1);
+    rig_close(&rig);
+}
+
+TEST(each_new_installation_has_its_own_id_without_a_dash) {
+    char last[256] = "";
+    for (int i = 0; i < 10; i++) {
+        rig_prepare(&rig, (struct rig_options){0});
+        rig.settings.cluster_id = NULL;
+        rig_begin(&rig);
+        const char *id = iggy_backend_cluster_id(rig.backend);
+        CHECK(strlen(id) == 22 && !strchr(id, '-') && strcmp(id, last) != 0);
+        snprintf(last, sizeof last, "%s", id);
+        rig_close(&rig);
+    }
+}
+
+static bool catch_up(void *user) {
+    (void)user;
+    fake_mute(&rig.server, "cluster_id", 0, false);
+    return true;
+}
+
+static void hide_other_id(void) {
+    store_other_id();
+    fake_mute(&rig.server, "cluster_id", 0, true);
+    rig.settings.start_ms = RIG_WAIT_MS;
+    rig.settings.start_pause = catch_up;
+}
+
+TEST(a_late_copy_does_not_lead_to_another_cluster_id) {
+    CHECK_TEXT(id_of_start(hide_other_id), "theirs");
     rig_close(&rig);
 }

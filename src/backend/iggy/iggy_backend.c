@@ -87,7 +87,7 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
     if (!st)
         st = metadata_cache_new(l, &l->metadata);
     if (!st)
-        st = external_offsets_new(l, &l->external_offsets);
+        st = external_offsets_new(&l->external_offsets);
     if (!st)
         st = offsets_topic_new(l, &l->offsets_topic);
     if (!st)

@@ -47,7 +47,7 @@ struct bridge {
     struct uuid cluster;                   /* what topic ids are derived from */
     uint32_t version;                      /* at the start */
     struct producer_ids producer_ids;
-    _Atomic bool offsets_in_topic; /* it says that it has no external groups (D12-9) */
+    _Atomic uint64_t offsets_end; /* groups/offsets_topic.c */
     _Atomic bool offsets_topic_logged;
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */

@@ -10,18 +10,21 @@
 #include "backend/iggy/produce/producer_ids.h"
 #include "base/clock.h"
 #include "base/le.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "iggy_client/blocking.h"
 
 #define ANSWER_BYTES_MAX ((size_t)64 << 20)
 #define REASON_BYTES     512
+#define NEW_STREAM_US    ((uint64_t)10 * 1000 * 1000) /* another gateway has created it, and is still starting */
 
 struct start {
     struct bridge *bridge;
     struct blocking server;
     int64_t deadline_ms;
     struct str stream; /* the default stream */
+    bool is_new;       /* no gateway has served clients from it */
     char *reason;      /* REASON_BYTES */
 };
 
@@ -86,6 +89,8 @@ static enum status check_stream(struct start *s, const struct iggy_get_stream_re
         return ST_INVALID;
     }
     set_cluster(s, &res->stream);
+    s->is_new |= res->stream.topics_count == 0 &&
+                 res->stream.created_at_us > (uint64_t)clock_wall_us() - NEW_STREAM_US;
     return ST_OK;
 }
 
@@ -117,15 +122,16 @@ static enum status find_stream(struct start *s) {
     st = call(s, IGGY_CMD_create_stream, &in);
     if (st && st != ST_EXISTS)
         return start_fail(s, st, "the default stream can't be created on the Iggy server at", error_of(s));
+    s->is_new |= !st;
     st = read_stream(s);
-    return st == ST_NOT_FOUND
-               ? start_fail(s, st, "the default stream can't be read from the Iggy server at", "")
-               : st;
+    if (st == ST_NOT_FOUND) /* a late follower has answered */
+        return start_fail(s, ST_UNAVAILABLE, "the default stream can't be read from the Iggy server at", "");
+    return st;
 }
 
 static enum status find_cluster_id(struct start *s) {
     char id[CLUSTER_ID_BYTES_MAX + 1];
-    enum status st = cluster_id_find(s->bridge, &s->server, s->deadline_ms, id);
+    enum status st = cluster_id_find(s->bridge, &s->server, s->is_new, s->deadline_ms, id);
     if (st)
         return start_fail(s, st, "the cluster id can't be read from the Iggy server at", error_of(s));
     s->bridge->settings.cluster_id = mem_text(str_of(id));
@@ -158,5 +164,10 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
         }
     }
     blocking_close(&s.server);
+
+    if (!st && !settings->persist_topics && iggy_cluster_nodes_count(settings->cluster) == 1)
+        log_line(LOG_WARN, "iggy",
+                 "a single Iggy node can lose acknowledged records when it is killed; "
+                 "TOPIC_DURABILITY=persisted prevents that for new topics");
     return st;
 }

@@ -191,6 +191,16 @@ static enum status check_type(const struct check *c) {
     return check_choice(c);
 }
 
+/* Iggy acknowledges a record when half of its copies have it, but at least two and at most three (D6-5). */
+static enum status check_in_sync(const struct check *c) {
+    int64_t wanted;
+    int quorum = c->settings->replicas_max < 5 ? 2 : 3;
+    assert(c->settings->replicas_max > 1);
+    if (number_parse(c->value, &wanted) && wanted <= quorum)
+        return ST_OK;
+    return refuse(c, "the Iggy cluster acknowledges a record when %d nodes have it", quorum);
+}
+
 static enum status check_accepted(const struct check *c) {
     const struct kafka_settings *s = c->settings;
     const struct config_row *row = c->row;
@@ -202,6 +212,8 @@ static enum status check_accepted(const struct check *c) {
         is_one_of(c->value, row->accepted) ||
         (row->type == CONFIG_BOOLEAN && is_text(c->value, row->accepted)))
         return ST_OK;
+    if (row->rule == RULE_REPLICATION && s->replicas_max > 1)
+        return check_in_sync(c);
     if (row->rule == RULE_COMPACTION && str_list_has(c->value, STR("compact")))
         return refuse(c, "this server compacts nothing; its setting ACCEPT_COMPACT takes it all the same");
     return refuse(c, "this server only does %s", row->accepted);

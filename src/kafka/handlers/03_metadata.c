@@ -61,7 +61,7 @@ static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
     *out = (struct metadata_res_topic){
         .name = topic->name,
         .topic_id = topic->id,
-        .is_internal = topic_name_is_internal(topic->name),
+        .is_internal = topic->is_internal || topic_name_is_internal(topic->name),
         .topic_authorized_operations = operations_of(r, topic),
         .partitions = request_array(r, struct metadata_res_partition, topic->partitions_count),
         .partitions_count = topic->partitions_count,

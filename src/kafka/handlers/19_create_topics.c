@@ -41,8 +41,13 @@ static void check_configs(struct create_topics *c, int32_t i) {
     enum status st = asked && part->settings ? ST_OK : ST_NO_MEMORY;
     for (int32_t s = 0; !st && s < topic->configs_count; s++)
         asked[s] = (struct backend_setting){topic->configs[s].name, topic->configs[s].value};
+
+    struct kafka_settings settings = r->kafka->settings;
+    int32_t factor = topic->assignments_count > 0 ? 1 : topic->replication_factor;
+    if (factor > 0 && factor < settings.replicas_max)
+        settings.replicas_max = factor;
     if (!st)
-        st = topic_configs_check(&r->kafka->settings, &r->arena, asked, topic->configs_count, part->settings,
+        st = topic_configs_check(&settings, &r->arena, asked, topic->configs_count, part->settings,
                                  &part->settings_count, &problem);
     if (st)
         topic_outcomes_refuse(&c->outcomes, i, st == ST_INVALID ? KERR_INVALID_CONFIG : kerr_of(st), problem);
@@ -194,6 +199,8 @@ static void create_topics_on_created(struct op *op) {
         const struct backend_create_part *part = &c->create.parts[i];
         if (part->status == ST_EXISTS)
             refuse_existing(c, i);
+        else if (part->status == ST_POLICY && part->reason)
+            topic_outcomes_refuse(&c->outcomes, i, KERR_POLICY_VIOLATION, str_of(part->reason));
         else if (!part->status && !c->create.validate_only)
             admin_warn_of_settings(part->topic, part->settings, part->settings_count);
     }

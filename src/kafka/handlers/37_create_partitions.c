@@ -49,6 +49,8 @@ static void create_partitions_on_grown(struct op *op) {
     for (int32_t i = 0; i < c->outcomes.count; i++)
         if (c->grow.parts[i].status == ST_INVALID && !c->outcomes.items[i].error_code)
             refuse_no_increase(c, i, c->grow.parts[i].partitions_before);
+        else if (c->grow.parts[i].status == ST_POLICY && c->grow.parts[i].reason)
+            topic_outcomes_refuse(&c->outcomes, i, KERR_POLICY_VIOLATION, str_of(c->grow.parts[i].reason));
     topic_outcomes_finish(&c->outcomes, c->grow.validate_only);
     create_partitions_answer(c);
 }

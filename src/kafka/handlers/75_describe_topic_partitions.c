@@ -53,12 +53,12 @@ static bool topic_add(struct describe_topic_partitions *d, struct str name, cons
     struct request *r = d->request;
     const struct describe_topic_partitions_cursor *cursor = describe_topic_partitions_in(r)->cursor;
     struct describe_topic_partitions_res_topic *out = &d->out.topics[d->out.topics_count++];
-    *out = (struct describe_topic_partitions_res_topic){.error_code = kerr_of(st),
-                                                        .name = name,
-                                                        .is_internal = topic_name_is_internal(name),
-                                                        .topic_authorized_operations =
-                                                            st == ST_DENIED ? OPERATIONS_NOT_ASKED
-                                                                            : operations_on_topic(r, topic)};
+    *out = (struct describe_topic_partitions_res_topic){
+        .error_code = kerr_of(st),
+        .name = name,
+        .is_internal = (topic && topic->is_internal) || topic_name_is_internal(name),
+        .topic_authorized_operations =
+            st == ST_DENIED ? OPERATIONS_NOT_ASKED : operations_on_topic(r, topic)};
     if (!topic)
         return true;
     int32_t first = cursor && str_equal(cursor->topic_name, name) ? cursor->partition_index : 0;

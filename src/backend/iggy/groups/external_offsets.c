@@ -7,31 +7,29 @@
 #include "iggy/errors.h"
 #include "net/loop.h"
 
-#define CONNECTIONS \
-    4 /* D12-21: for changes, and as many for reads; shared out between the loops, at least one for each */
-#define QUEUE_FLIGHT_MAX  64 /* offsets in flight from one queue */
-#define DECODED_BYTES_MAX 4096
+/* Changes of one loop, and as many reads. At most half of them are patient, so that others find room. */
+#define OFFSETS_FLIGHT_MAX 1024
+#define BUCKETS            256
+#define DECODED_BYTES_MAX  4096
 
-struct offset_connection {
-    struct bridge_loop *loop;
-    bool reads;
-    struct link queue;  /* external_offset */
-    struct link flight; /* offset_request */
+struct offset_queue {
+    struct link waiting;         /* external_offset */
+    struct link flight[BUCKETS]; /* offset_request, by key */
     int32_t flight_count;
 };
 
 struct external_offsets {
-    struct bridge_loop *loop;
-    int32_t count;
-    struct offset_connection changes[CONNECTIONS], reads[CONNECTIONS];
+    struct offset_queue changes, reads;
     struct link creating; /* offset_request.creating_link: they create a group */
 };
 
 /* An offset in flight. */
 struct offset_request {
     struct link link;
-    struct offset_connection *connection;
+    struct offset_queue *queue;
     struct external_offset *part;
+    struct link later; /* external_offset: changes of the same offset */
+    bool is_patient;
     struct topic_lookup lookup;
     struct topic_metadata *metadata; /* a counted reference */
     bool refreshed;                  /* the metadata are newer than the call */
@@ -50,7 +48,7 @@ struct offset_request {
     struct iggy_request request;
 };
 
-static void connection_run(struct offset_connection *connection);
+static void queue_run(struct offset_queue *queue);
 static void request_on_metadata(struct op *op);
 static void request_on_answer(struct op *op);
 
@@ -64,8 +62,7 @@ struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]) 
 }
 
 bool external_offsets_supported(const struct bridge_loop *l) {
-    return !atomic_load(&l->bridge->offsets_in_topic) &&
-           iggy_cluster_version(l->bridge->settings.cluster) >= IGGY_0_12_0;
+    return iggy_cluster_version(l->bridge->settings.cluster) >= IGGY_0_12_0;
 }
 
 /* ---- calls ---- */
@@ -94,7 +91,7 @@ static void call_on_deadline(struct timer *t) {
 
 void external_offsets_start(struct bridge_loop *l, struct external_offsets_call *call, op_fn *done) {
     struct external_offsets *all = l->external_offsets;
-    struct offset_connection *connections = call->reads ? all->reads : all->changes;
+    struct offset_queue *queue = call->reads ? &all->reads : &all->changes;
     uint64_t group_hash = XXH3_64bits(call->group.ptr, call->group.len > 0 ? (size_t)call->group.len : 0);
     enum status st = timer_set(loop_timers(l->loop), &call->timer, call_on_deadline, call->deadline_ms);
     op_init(&call->op, l->loop, done);
@@ -112,15 +109,14 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
                                              : XXH3_64bits(part->topic.ptr, (size_t)part->topic.len);
         place += (uint32_t)part->partition;
         part->key = XXH3_64bits_withSeed(&place, sizeof place, group_hash);
-        list_push_tail(&connections[place % (uint64_t)all->count].queue, &part->link);
+        list_push_tail(&queue->waiting, &part->link);
         call->left++;
     }
-    for (int32_t i = 0; i < all->count; i++)
-        connection_run(&connections[i]);
+    queue_run(queue);
     call_advance(call);
 }
 
-/* ---- connections ---- */
+/* ---- queues ---- */
 
 static void request_look_up(struct offset_request *r, int64_t newer_than_ms) {
     const struct external_offsets_call *call = r->part->call;
@@ -134,32 +130,40 @@ static void request_look_up(struct offset_request *r, int64_t newer_than_ms) {
     topic_look_up(call->loop, &r->lookup, request_on_metadata);
 }
 
-/* Whether a change of the same offset is in flight. The next one waits for it. */
-static bool connection_has(const struct offset_connection *connection, uint64_t key) {
-    for (struct link *l = connection->flight.next; l != &connection->flight; l = l->next)
+/* The request in flight for this offset, or NULL. */
+static struct offset_request *queue_find(const struct offset_queue *queue, uint64_t key) {
+    const struct link *bucket = &queue->flight[key % BUCKETS];
+    for (struct link *l = bucket->next; l != bucket; l = l->next)
         if (container_of(l, struct offset_request, link)->part->key == key)
-            return true;
-    return false;
+            return container_of(l, struct offset_request, link);
+    return NULL;
 }
 
-static void connection_run(struct offset_connection *connection) {
-    while (connection->flight_count < QUEUE_FLIGHT_MAX && !list_empty(&connection->queue)) {
-        struct external_offset *part = container_of(connection->queue.next, struct external_offset, link);
-        if (!connection->reads && connection_has(connection, part->key))
-            return;
-        list_remove(&part->link);
+static void queue_run(struct offset_queue *queue) {
+    while (queue->flight_count < OFFSETS_FLIGHT_MAX && !list_empty(&queue->waiting)) {
+        struct external_offset *part =
+            container_of(list_pop_head(&queue->waiting), struct external_offset, link);
+        struct offset_request *earlier = part->call->reads ? NULL : queue_find(queue, part->key);
+        if (earlier) {
+            list_push_tail(&earlier->later, &part->link);
+            continue;
+        }
+
         struct offset_request *r = mem_take_zeroed(1, sizeof *r);
         if (!r) {
             part->status = ST_NO_MEMORY;
             call_advance(part->call);
             continue;
         }
-        r->connection = connection;
+
+        r->queue = queue;
+        r->is_patient = part->call->is_patient && queue->flight_count < OFFSETS_FLIGHT_MAX / 2;
         r->part = part;
         r->group = external_group_name(part->call->group, r->group_text);
         list_init(&r->waiting);
-        list_push_tail(&connection->flight, &r->link);
-        connection->flight_count++;
+        list_init(&r->later);
+        list_push_tail(&queue->flight[part->key % BUCKETS], &r->link);
+        queue->flight_count++;
         request_look_up(r, 0);
     }
 }
@@ -167,28 +171,34 @@ static void connection_run(struct offset_connection *connection) {
 /* ---- one offset ---- */
 
 static void request_end(struct offset_request *r, enum status st) {
-    struct offset_connection *connection = r->connection;
+    struct offset_queue *queue = r->queue;
     struct external_offset *part = r->part;
-    if (connection->reads && (st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_NO_GROUP)) {
+    if (part->call->reads && (st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_NO_GROUP)) {
         part->offset = -1;
         st = ST_OK;
     }
     part->status = st;
+
+    /* Later changes of this offset are older than all in the queue. */
+    list_move_all(&r->later, &queue->waiting);
+    list_move_all(&queue->waiting, &r->later);
     list_remove(&r->link);
-    connection->flight_count--;
+    queue->flight_count--;
+
     metadata_unref(r->metadata);
     iggy_request_release(&r->request);
     mem_free(r);
     call_advance(part->call);
-    connection_run(connection);
+    queue_run(queue);
 }
 
 static void request_send(struct offset_request *r, op_fn *done, uint32_t code, const void *body) {
     iggy_request_release(&r->request);
-    r->request = (struct iggy_request){.deadline_ms = r->part->call->deadline_ms};
+    r->request =
+        (struct iggy_request){.deadline_ms = r->part->call->deadline_ms, .is_patient = r->is_patient};
     if (done == request_on_answer)
         r->request.context = r->metadata->partitions[r->part->partition].context;
-    bridge_call(r->connection->loop, &r->request, code, body, done);
+    bridge_call(r->part->call->loop, &r->request, code, body, done);
 }
 
 static void request_start(struct offset_request *r) {
@@ -198,7 +208,7 @@ static void request_start(struct offset_request *r) {
         .stream = iggy_by_name(r->metadata->stream),
         .topic = iggy_by_name(r->metadata->topic),
         .partition = {.present = true, .id = (uint32_t)part->partition}};
-    if (r->connection->reads) {
+    if (r->part->call->reads) {
         r->body.get = get;
         request_send(r, request_on_answer, IGGY_CMD_get_consumer_offset, &r->body);
     } else if (part->offset < 0) {
@@ -217,7 +227,7 @@ static bool request_refresh(struct offset_request *r) {
     if (r->refreshed)
         return false;
     r->refreshed = true;
-    request_look_up(r, loop_now_ms(r->connection->loop->loop));
+    request_look_up(r, loop_now_ms(r->part->call->loop->loop));
     return true;
 }
 
@@ -267,7 +277,7 @@ static void request_on_created(struct op *op) {
 }
 
 static void request_create_group(struct offset_request *r) {
-    struct external_offsets *all = r->connection->loop->external_offsets;
+    struct external_offsets *all = r->part->call->loop->external_offsets;
     for (struct link *l = all->creating.next; l != &all->creating; l = l->next) {
         struct offset_request *other = container_of(l, struct offset_request, creating_link);
         if (str_equal(other->group, r->group) && str_equal(other->metadata->name, r->metadata->name)) {
@@ -283,27 +293,20 @@ static void request_create_group(struct offset_request *r) {
 
 /* ---- answers ---- */
 
-/* The server does not know external groups, or its version cannot express them (D12-9). */
-static bool request_is_unsupported(const struct iggy_request *r) {
-    if (r->op.status == ST_OK)
-        return r->code == IGGY_ERR_INVALID_COMMAND;
-    return (r->op.status == ST_INVALID || r->op.status == ST_UNSUPPORTED) && r->version < IGGY_0_12_0;
-}
-
 static void request_on_answer(struct op *op) {
     struct offset_request *r = container_of(op, struct offset_request, request.op);
-    bool reads = r->connection->reads, stores = !reads && r->part->offset >= 0;
+    bool reads = r->part->call->reads, stores = !reads && r->part->offset >= 0;
     uint32_t code = op->status == ST_OK ? r->request.code : 0;
-    if (request_is_unsupported(&r->request)) {
-        atomic_store(&r->connection->loop->bridge->offsets_in_topic, true);
-        request_end(r, ST_UNAVAILABLE); /* the client tries again, and then the topic of offsets is used */
-        return;
-    }
     enum status st = bridge_status(&r->request, IGGY_CALL_OFFSETS);
+    /* Iggy gives code 3 to a request number that conflicts. The client's retry gets another number. */
+    if (code == IGGY_ERR_INVALID_COMMAND || (st == ST_REFUSED && r->request.version < IGGY_0_12_0))
+        st = ST_UNAVAILABLE;
     if (reads && code == IGGY_ERR_REQUEST_ALREADY_APPLIED)
         st = ST_REFUSED; /* this answer has no offset */
     if ((st == ST_NOT_FOUND || iggy_error_retry(code) == IGGY_RETRY_NEW_ROUTE) && request_refresh(r))
         return;
+    if (st == ST_NOT_FOUND) /* new metadata has the partition, so its primary is late */
+        st = ST_UNAVAILABLE;
     if (st == ST_NO_GROUP && stores && !r->group_created) {
         request_create_group(r);
         return;
@@ -313,27 +316,21 @@ static void request_on_answer(struct op *op) {
     request_end(r, reads && !st ? request_take_offset(r) : st);
 }
 
-/* ---- all connections of a loop ---- */
+/* ---- one for each loop ---- */
 
-static void connection_init(struct offset_connection *connection, struct bridge_loop *l, bool reads) {
-    connection->loop = l;
-    connection->reads = reads;
-    list_init(&connection->queue);
-    list_init(&connection->flight);
+static void queue_init(struct offset_queue *queue) {
+    list_init(&queue->waiting);
+    for (int i = 0; i < BUCKETS; i++)
+        list_init(&queue->flight[i]);
 }
 
-enum status external_offsets_new(struct bridge_loop *l, struct external_offsets **out) {
+enum status external_offsets_new(struct external_offsets **out) {
     struct external_offsets *all = mem_take_zeroed(1, sizeof *all);
     if (!all)
         return ST_NO_MEMORY;
-    all->loop = l;
-    all->count = CONNECTIONS / l->bridge->settings.loops_count;
-    all->count = all->count > 0 ? all->count : 1;
     list_init(&all->creating);
-    for (int32_t i = 0; i < all->count; i++) {
-        connection_init(&all->changes[i], l, false);
-        connection_init(&all->reads[i], l, true);
-    }
+    queue_init(&all->changes);
+    queue_init(&all->reads);
     *out = all;
     return ST_OK;
 }

@@ -1,11 +1,11 @@
 /*
  * Offsets of external groups (consumer kind 3, from 0.12 on): store, delete and get them, many at the same time (D12-21).
  *
- *   external_offsets_start: each offset -> queue of its connection -> topic_look_up -> store, delete or get -> done
- *                                                                                  | no such group: create_group, and store again
+ *   external_offsets_start: each offset -> queue -> topic_look_up -> store, delete or get -> done
+ *                                                                     | no such group: create_group, and store again
  *
- * These calls have connections of their own, so they wait neither for produced records nor for polls. A partition always uses the same
- * connection, with one change in flight for each group. So changes stay in order, also when a request is repeated. Everything runs on the loop.
+ * A change can take several requests, so the next change of the same offset waits until it has ended. No
+ * other offset waits for it. Everything runs on the loop.
  */
 #ifndef BACKEND_IGGY_EXTERNAL_OFFSETS_H
 #define BACKEND_IGGY_EXTERNAL_OFFSETS_H
@@ -32,6 +32,7 @@ struct external_offset {
 
 /*
  * in   user, group, reads, deadline_ms, parts
+ *      is_patient  wait for a primary until the deadline (D12-23)
  * out  op.status   ST_OK: each part has its own status
  * Parts that have not been sent at the deadline end with ST_UNAVAILABLE.
  */
@@ -39,7 +40,7 @@ struct external_offsets_call {
     struct op op;
     const struct access_user *user; /* NULL: everything is allowed */
     struct str group;
-    bool reads;
+    bool reads, is_patient;
     int64_t deadline_ms;
     struct external_offset *parts;
     int32_t parts_count;
@@ -50,9 +51,9 @@ struct external_offsets_call {
 };
 void external_offsets_start(struct bridge_loop *l, struct external_offsets_call *call, op_fn *done);
 
-/* Whether the server has external groups, as far as is known (D12-9). */
+/* Whether the server has external groups (D12-9). */
 bool external_offsets_supported(const struct bridge_loop *l);
 
-enum status external_offsets_new(struct bridge_loop *l, struct external_offsets **out) MUST_USE;
+enum status external_offsets_new(struct external_offsets **out) MUST_USE;
 void external_offsets_free(struct external_offsets *all); /* takes NULL */
 #endif

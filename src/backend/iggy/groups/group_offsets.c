@@ -80,6 +80,7 @@ void iggy_commit_op(struct backend *backend, struct backend_commit *call) {
     job->call = call;
     job->external = (struct external_offsets_call){.user = call->user,
                                                    .group = call->group,
+                                                   .is_patient = true,
                                                    .deadline_ms = call->deadline_ms,
                                                    .parts = job->parts,
                                                    .parts_count = call->parts_count};
@@ -236,7 +237,7 @@ static void committed_fill(struct committed_job *job) {
 
 static void committed_on_topic_read(struct op *op) {
     struct committed_job *job = container_of(op, struct committed_job, read.op);
-    enum status st = op->status;
+    enum status st = offsets_topic_result(&job->read);
     if (!st && job->call->all)
         st = committed_give_all(job);
     else if (!st)
@@ -283,6 +284,7 @@ static void committed_read(struct committed_job *job) {
     job->external = (struct external_offsets_call){.user = job->call->all ? NULL : job->call->user,
                                                    .group = job->call->group,
                                                    .reads = true,
+                                                   .is_patient = true,
                                                    .deadline_ms = job->call->deadline_ms,
                                                    .parts = job->parts,
                                                    .parts_count = job->parts_count};
@@ -399,7 +401,7 @@ static void groups_on_topic_read(struct op *op) {
     struct stored_groups_job *job = container_of(op, struct stored_groups_job, read.op);
     const struct offsets_table *table = job->read.exists ? offsets_topic_table(job->loop) : NULL;
     struct str deletes = job->call->to_delete;
-    enum status st = op->status;
+    enum status st = offsets_topic_result(&job->read);
     if (!st && deletes.len < 0) {
         st = groups_give(job, table);
     } else if (!st && table && offsets_table_has(table, deletes)) {

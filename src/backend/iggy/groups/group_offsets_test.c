@@ -171,13 +171,12 @@ TEST(offsets_are_kept_by_a_server_of_0_11) { /* D12-9 */
     check_all_rules(IGGY_0_11);
 }
 
-TEST(offsets_are_kept_by_a_server_of_0_12_that_has_no_external_groups) { /* D12-9 */
+TEST(an_invalid_command_does_not_move_offsets_to_the_topic) { /* D12-9 */
     open_with(IGGY_0_12_2, 1);
-    fake_without_external(&rig.server, true);
-    CHECK_EQ(commit_one("g", "orders", 0, 5),
-             ST_UNAVAILABLE); /* now it is known, and the client tries again */
+    fake_refuse(&rig.server, IGGY_CMD_store_consumer_offset, IGGY_ERR_INVALID_COMMAND, 1);
+    CHECK_EQ(commit_one("g", "orders", 0, 5), ST_UNAVAILABLE);
     check_commit_and_fetch();
-    check_nothing_there();
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 0);
     rig_close(&rig);
 }
 
@@ -252,12 +251,9 @@ TEST(a_group_is_created_with_its_first_offset_and_named_after_kafkas) { /* D12-1
 }
 
 TEST(many_first_offsets_create_their_group_once) {
-    enum {
-        COUNT = 12,
-        LOOPS = 4
-    }; /* with 4 loops each has one connection for commits, so answers arrive in order */
+    enum { COUNT = 12 };
     struct backend_commit_part parts[COUNT];
-    open_with(IGGY_0_12_2, LOOPS);
+    open_with(IGGY_0_12_2, 1);
     for (int32_t i = 0; i < COUNT; i++)
         parts[i] = commit_part("b", i, 100 + i);
     commit_on(0, "g", parts, COUNT);
@@ -495,6 +491,7 @@ static void forget_offsets_topic(struct bridge_loop *l, void *arg) {
 TEST(a_commit_is_sent_although_the_metadata_change_meanwhile) {
     open_with(IGGY_0_11, 1);
     fake_add_topic(&rig.server, "kafka", OFFSETS_TOPIC, 1);
+    fake_write(&rig.server, OFFSETS_TOPIC, 0, (struct fake_messages){0});
     CHECK_EQ(fetch_one("g", "orders", 0), -1);
     int logins = fake_seen(&rig.server, IGGY_CMD_login_password);
     fake_hold(&rig.server, IGGY_CMD_login_password);
@@ -540,6 +537,97 @@ TEST(a_topic_of_offsets_that_cannot_be_read_fails_the_read) { /* D12-13 */
     rig_close(&rig);
 }
 
+/* The server continues at this offset, and does not show the messages from there on. */
+static void set_end_of_offsets(uint64_t end) {
+    fake_lock(&rig.server);
+    fake_topic_named(&rig.server, OFFSETS_TOPIC)->next_offset[0] = end;
+    for (int i = 0; i < rig.server.stored_count; i++)
+        if (rig.server.stored[i].end > end)
+            rig.server.stored[i].partition = 1;
+    fake_unlock(&rig.server);
+}
+
+/* The copy lacks the second commit until the gateway has found the primary with a write. */
+static void check_late_copy(bool forgets_offset) {
+    struct backend_committed_part part = {.topic = STR("orders")};
+    struct turn turn = {.committed = {.group = STR("g"), .parts = &part, .parts_count = 1}};
+    open_with(IGGY_0_11, 2);
+    CHECK_EQ(commit_one("g", "orders", 0, 9), ST_OK);
+    fake_lock(&rig.server);
+    rig.server.forgets_offset = forgets_offset;
+    fake_unlock(&rig.server);
+    CHECK_EQ(commit_one("g", "orders", 0, 4), ST_OK);
+
+    set_end_of_offsets(1);
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+    turn_begin(&rig, 1, &turn, start_committed);
+    fake_expect(&rig.server, IGGY_CMD_send_messages, 3);
+
+    set_end_of_offsets(2);
+    fake_lock(&rig.server);
+    rig.server.stored[1].partition = 0;
+    rig.server.forgets_offset = false;
+    fake_unlock(&rig.server);
+    fake_let_go(&rig.server);
+    turn_end(&turn);
+    CHECK_EQ(part.offset, 4);
+
+    CHECK_EQ(groups_of(STR_NULL).groups.groups_count, 1);
+    CHECK_EQ(messages_of_offsets(), 3);
+    rig_close(&rig);
+}
+
+TEST(a_late_copy_does_not_hide_the_commit_of_another_loop) { /* D12-24 */
+    check_late_copy(false);
+    check_late_copy(true);
+}
+
+TEST(an_empty_page_is_not_the_end_of_the_topic) { /* D12-24 */
+    open_with(IGGY_0_11, 2);
+    CHECK_EQ(commit_one("g", "orders", 0, 1), ST_OK);
+    CHECK_EQ(fetch_one("g", "orders", 0), 1);
+    CHECK_EQ(commit_one("g", "orders", 0, 2), ST_OK);
+
+    fake_mute(&rig.server, OFFSETS_TOPIC, 0, true);
+    for (int loop = 0; loop < 2; loop++)
+        CHECK_EQ(fetch_on(loop, "g", "orders", 0).status, ST_UNAVAILABLE);
+    fake_mute(&rig.server, OFFSETS_TOPIC, 0, false);
+    for (int loop = 0; loop < 2; loop++)
+        CHECK_EQ(fetch_on(loop, "g", "orders", 0).offset, 2);
+    rig_close(&rig);
+}
+
+/* Before the next read, the topic gets fewer messages than it has lost, as many, or more. */
+TEST(all_loops_follow_a_server_that_has_lost_commits) { /* D12-24 */
+    for (int32_t later = 0; later < 5; later++) {
+        open_with(IGGY_0_11, 2);
+        for (int64_t offset = 1; offset <= 4; offset++)
+            CHECK_EQ(commit_one("g", "orders", 0, offset), ST_OK);
+        CHECK_EQ(fetch_on(1, "g", "orders", 0).offset, 4);
+
+        set_end_of_offsets(1);
+        for (int32_t i = 0; i < later; i++)
+            CHECK_EQ(commit_one("g", "b", i, 7), ST_OK);
+        for (int loop = 1; loop >= 0; loop--) {
+            CHECK_EQ(fetch_on(loop, "g", "orders", 0).offset, 1);
+            CHECK_EQ(fetch_on(loop, "g", "b", 0).offset, later > 0 ? 7 : -1);
+        }
+        rig_close(&rig);
+    }
+}
+
+TEST(the_topic_of_offsets_may_have_gaps) {
+    open_with(IGGY_0_11, 2);
+    CHECK_EQ(commit_one("g", "orders", 0, 1), ST_OK);
+    set_end_of_offsets(65537);
+    CHECK_EQ(fetch_one("g", "orders", 0), 1);
+    set_end_of_offsets(200000);
+    CHECK_EQ(commit_one("g", "orders", 0, 2), ST_OK);
+    for (int loop = 0; loop < 2; loop++)
+        CHECK_EQ(fetch_on(loop, "g", "orders", 0).offset, 2);
+    rig_close(&rig);
+}
+
 TEST(a_deleted_topic_of_offsets_is_created_again) {
     open_with(IGGY_0_11, 1);
     CHECK_EQ(commit_one("g", "orders", 0, 1), ST_OK);
@@ -554,16 +642,26 @@ TEST(a_deleted_topic_of_offsets_is_created_again) {
     rig_close(&rig);
 }
 
+static void start_topic_commit(struct backend *b, struct turn *turn) {
+    turn->commit.deadline_ms = clock_ms() + RIG_WAIT_MS;
+    op_start(&turn->op, NULL);
+    offsets_topic_commit(bridge_here(bridge_of(b)), &turn->commit, false);
+}
+
+/* As before an upgrade of the server. */
+static void commit_to_topic(const char *group, int32_t partition, int64_t offset) {
+    struct backend_commit_part part = commit_part("orders", partition, offset);
+    struct turn turn = {.commit = {.group = str_of(group), .parts = &part, .parts_count = 1}};
+    turn_run(&rig, &turn, start_topic_commit);
+    CHECK_EQ(part.status, ST_OK);
+}
+
 /* D12-9: the server was upgraded. */
 TEST(offsets_in_the_topic_are_valid_if_external_groups_have_none) {
     open_with(IGGY_0_12_2, 1);
-    fake_without_external(&rig.server, true);
-    CHECK_EQ(commit_one("g", "orders", 0, 5), ST_UNAVAILABLE);
-    CHECK_EQ(commit_one("g", "orders", 0, 5), ST_OK);
-    CHECK_EQ(commit_one("g", "orders", 1, 6), ST_OK);
-    CHECK_EQ(commit_one("old", "orders", 1, 7), ST_OK);
-    fake_without_external(&rig.server, false);
-    atomic_store(&rig.bridge->offsets_in_topic, false);
+    commit_to_topic("g", 0, 5);
+    commit_to_topic("g", 1, 6);
+    commit_to_topic("old", 1, 7);
 
     CHECK_EQ(fetch_one("g", "orders", 0), 5);
     CHECK_EQ(commit_one("g", "orders", 0, 8), ST_OK);

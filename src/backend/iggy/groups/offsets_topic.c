@@ -1,11 +1,19 @@
 /*
- *   offsets_topic_read   -> read_begin: topic_look_up -> [no topic: done] read_poll -> read_on_page -> read_poll .. until a page is empty -> done
+ *   offsets_topic_read   -> read_begin: topic_look_up -> [no topic: done] read_poll -> read_on_page -> read_poll .. to the end -> done
+ *                                                                                     | too short: read_mark -> read_poll ..
  *   offsets_topic_append -> append_next: topic_look_up -> [no topic: topic_create -> topic_look_up] -> send_messages -> done
  *   offsets_topic_commit -> commit_next: topic_look_up for each topic -> offsets_topic_append -> done
  *
  * Commits and appends are prepared one after the other, to keep their order. The next one begins when the request is sent.
+ *
+ * With 0.11, a late copy, a failed read and a partition that has lost messages all look like a short log,
+ * without an error. Only a write shows the truth. So a read that ends too early appends a mark, a message
+ * without offsets, and must then get as far as that (D12-24). The router sends it where the mark was accepted.
  */
 #include "backend/iggy/groups/offsets_topic.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
@@ -20,6 +28,12 @@
 #define PAGE_MESSAGES_MAX  10000
 #define SEND_HEAD_BYTES    2048            /* header and target of a send, at most */
 #define COMMIT_METADATA_MS ((int64_t)1000) /* maximum age of the metadata that a commit uses */
+#define MARK_PAUSE_MS      ((int64_t)1000) /* after a mark that could not be read */
+#define MARK_GROUP         STR("-")
+#define DECODED_BYTES_MAX  4096
+
+/* In bridge.offsets_end: a message was acknowledged without its offset. No read gets this far. */
+#define END_UNKNOWN ((uint64_t)1 << 63)
 
 struct offsets_topic {
     struct bridge_loop *loop;
@@ -27,6 +41,8 @@ struct offsets_topic {
     uint32_t topic_id; /* topic_id and created_us of the topic that was read */
     uint64_t created_us;
     uint64_t next;       /* the first offset that was not read */
+    uint64_t last_hash;  /* of the message before next */
+    bool is_whole;       /* a read has succeeded since the table was emptied */
     bool foreign_logged; /* the log has a warning about messages of other programs */
 
     struct link reads; /* offsets_topic_read */
@@ -34,6 +50,12 @@ struct offsets_topic {
     struct topic_lookup lookup;
     struct topic_metadata *metadata; /* a counted reference, while reading */
     struct poll_request poll;
+    uint64_t end_min; /* the read must get this far */
+    bool is_checked;  /* the server has shown the message before next again, or there is none */
+    bool is_marked;
+    int64_t mark_after_ms;
+    struct offsets_message mark_message;
+    struct offsets_topic_append mark;
 
     struct link appends;                    /* offsets_topic_append that are not prepared */
     struct offsets_topic_append *preparing; /* or NULL */
@@ -50,6 +72,32 @@ static void read_on_page(struct op *op);
 static void append_next(struct offsets_topic *topic);
 static void append_look_up(struct offsets_topic *topic);
 
+/* ---- bridge.offsets_end: the offset after the last message that any loop has written or read ---- */
+
+static void end_raise(struct bridge *b, uint64_t end) {
+    uint64_t known = atomic_load(&b->offsets_end);
+    while (known < end && !atomic_compare_exchange_weak(&b->offsets_end, &known, end))
+        continue;
+}
+
+/* An append that no other one has overlapped shows the true end, also a lower one. */
+static void end_take(struct bridge *b, const struct offsets_topic_append *a) {
+    uint64_t known = atomic_load(&b->offsets_end), end;
+    do {
+        if (a->end > 0 && known == a->end_before)
+            end = a->end;
+        else if (a->end == 0 || known >= END_UNKNOWN)
+            end = (known | END_UNKNOWN) + 1; /* differs from end_before of all appends in flight */
+        else
+            end = known > a->end ? known : a->end;
+    } while (!atomic_compare_exchange_weak(&b->offsets_end, &known, end));
+
+    if (a->end > 0 && a->end <= a->end_before && a->end_before < END_UNKNOWN)
+        log_line_limited(LOG_WARN, "iggy", "the Iggy server has lost committed offsets",
+                         LTEXT("topic", OFFSETS_TOPIC),
+                         LINT("messages", (int64_t)(a->end_before - a->end + 1)));
+}
+
 /* ---- reading ---- */
 
 static void read_on_listing(struct op *op) {
@@ -61,12 +109,16 @@ static void read_on_listing(struct op *op) {
 static void table_reset(struct offsets_topic *topic) {
     offsets_table_clear(&topic->table);
     topic->next = 0;
+    topic->is_whole = false;
+    topic->is_checked = true;
 }
 
 static void read_begin(struct offsets_topic *topic) {
     int64_t now = loop_now_ms(topic->loop->loop);
     waiters_cover(&topic->reads);
     topic->reading = true;
+    topic->is_marked = false;
+    topic->is_checked = topic->next == 0;
     topic->lookup =
         (struct topic_lookup){.name = STR(OFFSETS_TOPIC), .newer_than_ms = now, .deadline_ms = now + CALL_MS};
     topic_look_up(topic->loop, &topic->lookup, read_on_metadata);
@@ -81,6 +133,12 @@ void offsets_topic_read(struct bridge_loop *l, struct offsets_topic_read *read, 
         read_begin(topic);
 }
 
+enum status offsets_topic_result(const struct offsets_topic_read *read) {
+    if (read->op.status)
+        return read->op.status;
+    return !read->exists || read->loop->offsets_topic->is_whole ? ST_OK : ST_UNAVAILABLE;
+}
+
 const struct offsets_table *offsets_topic_table(const struct bridge_loop *l) {
     return &l->offsets_topic->table;
 }
@@ -89,6 +147,7 @@ static void read_finish(struct offsets_topic *topic, enum status st, bool exists
     metadata_unref(topic->metadata);
     topic->metadata = NULL;
     topic->reading = false;
+    topic->is_whole |= exists;
     iggy_request_release(&topic->poll.request);
     for (struct waiter *w; (w = waiters_take(&topic->reads, topic->lookup.newer_than_ms));) {
         struct offsets_topic_read *read = (struct offsets_topic_read *)w;
@@ -108,11 +167,23 @@ static void read_finish(struct offsets_topic *topic, enum status st, bool exists
 
 static void read_poll(struct offsets_topic *topic) {
     struct bridge_loop *l = topic->loop;
-    topic->poll.body.strategy =
-        (struct iggy_polling){topic->next > 0 ? IGGY_FROM_OFFSET : IGGY_FROM_FIRST, topic->next};
+    assert(topic->is_checked || topic->next > 0);
+    uint64_t from = topic->is_checked ? topic->next : topic->next - 1;
+    topic->poll.body.strategy = (struct iggy_polling){from > 0 ? IGGY_FROM_OFFSET : IGGY_FROM_FIRST, from};
     topic->poll.request.deadline_ms = loop_now_ms(l->loop) + CALL_MS;
     topic->poll.request.for_offsets = true;
     poll_start(&topic->poll, l, topic->metadata, 0, read_on_page);
+}
+
+static uint64_t read_end_min(const struct offsets_topic *topic) {
+    struct bridge *b = topic->loop->bridge;
+    uint64_t known = atomic_load(&b->offsets_end);
+    uint64_t counted = (uint64_t)metadata_end(&topic->metadata->partitions[0]);
+    bool may_be_copy =
+        topic->metadata->version < IGGY_0_12_0 && iggy_cluster_nodes_count(b->settings.cluster) > 1;
+    if (known == 0 && may_be_copy)
+        return END_UNKNOWN; /* commits from before the start count, too */
+    return known > counted ? known : counted;
 }
 
 static void read_on_metadata(struct op *op) {
@@ -133,17 +204,30 @@ static void read_on_metadata(struct op *op) {
         table_reset(topic);
     topic->topic_id = facts->topic_id;
     topic->created_us = facts->created_us;
+    topic->end_min = read_end_min(topic);
     topic->poll.body.count = poll_count(&topic->metadata->partitions[0], PAGE_BYTES, PAGE_MESSAGES_MAX);
     read_poll(topic);
 }
 
-/* Any client may write to a topic, so messages of other programs are skipped. */
+static uint64_t message_hash(const struct iggy_batch *batch, const struct iggy_message *m) {
+    return XXH64(m->payload.ptr, (size_t)m->payload.len, batch->origin_timestamp_us + m->timestamp_delta_us);
+}
+
+/*
+ * Any Iggy client may write to the topic, so messages of other programs are skipped. Offsets may have gaps.
+ * ST_AGAIN: the last message in the table is no longer in the topic, and others have taken its place.
+ */
 static enum status page_apply(struct offsets_topic *topic, struct bytes messages) {
     struct page_iter i = {.left = messages};
     struct iggy_message m;
     uint64_t offset;
     enum status st;
     while (!(st = page_next(&i, &m, &offset))) {
+        if (!topic->is_checked && offset + 1 >= topic->next) {
+            if (offset >= topic->next || message_hash(&i.batch, &m) != topic->last_hash)
+                return ST_AGAIN;
+            topic->is_checked = true;
+        }
         if (offset < topic->next)
             continue;
         st = offsets_table_apply(&topic->table, m.payload);
@@ -154,18 +238,58 @@ static enum status page_apply(struct offsets_topic *topic, struct bytes messages
                      LTEXT("topic", OFFSETS_TOPIC));
         topic->foreign_logged |= st != ST_OK;
         topic->next = offset + 1;
+        topic->last_hash = message_hash(&i.batch, &m);
     }
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+static void read_on_marked(struct op *op) {
+    struct offsets_topic *topic = container_of(op, struct offsets_topic, mark.op);
+    offsets_message_release(&topic->mark_message);
+    if (op->status || topic->mark.end == 0) {
+        read_finish(topic, op->status ? op->status : ST_UNAVAILABLE, false);
+        return;
+    }
+
+    if (topic->mark.end <= topic->next)
+        table_reset(topic);
+    topic->end_min = topic->mark.end;
+    read_poll(topic);
+}
+
+/* The server shows no more messages, although there must be some. */
+static void read_mark(struct offsets_topic *topic) {
+    int64_t now_ms = loop_now_ms(topic->loop->loop);
+    if (topic->is_marked) {
+        topic->mark_after_ms = now_ms + MARK_PAUSE_MS;
+        log_line_limited(LOG_WARN, "iggy", "the topic of committed offsets cannot be read to its end",
+                         LTEXT("topic", OFFSETS_TOPIC), LINT("offset", (int64_t)topic->next));
+    }
+
+    enum status st = now_ms < topic->mark_after_ms ? ST_UNAVAILABLE
+                                                   : offsets_message_begin(&topic->mark_message, MARK_GROUP);
+    if (st) {
+        offsets_message_release(&topic->mark_message);
+        read_finish(topic, st, false);
+        return;
+    }
+
+    topic->is_marked = true;
+    topic->mark =
+        (struct offsets_topic_append){.message = &topic->mark_message.out, .deadline_ms = now_ms + CALL_MS};
+    offsets_topic_append(topic->loop, &topic->mark, read_on_marked);
+}
+
 static void read_on_page(struct op *op) {
     struct offsets_topic *topic = container_of(op, struct offsets_topic, poll.request.op);
-    struct message_page page;
+    struct message_page page = {.count = 0};
     uint64_t before = topic->next;
+    bool was_checked = topic->is_checked;
     if (poll_reduce(&topic->poll)) {
         read_poll(topic);
         return;
     }
+
     enum status st = poll_result(&topic->poll, &page);
     if (st == ST_NOT_FOUND) { /* the topic was deleted a moment ago */
         metadata_invalidate(topic->loop->bridge, STR(OFFSETS_TOPIC));
@@ -175,10 +299,22 @@ static void read_on_page(struct op *op) {
         if (st)
             table_reset(topic); /* it may contain half of a message */
     }
-    if (!st && topic->next > before)
+    if (st && st != ST_AGAIN) {
+        read_finish(topic, st, false);
+        return;
+    }
+
+    /* An empty page proves nothing, so an empty topic gets a mark, too. */
+    if (!topic->is_marked && topic->end_min <= page.last_offset)
+        topic->end_min = page.last_offset + 1;
+    if (topic->is_checked && topic->next >= topic->end_min) {
+        end_raise(topic->loop->bridge, topic->next);
+        read_finish(topic, ST_OK, true);
+    } else if (topic->next > before || topic->is_checked != was_checked) {
         read_poll(topic);
-    else
-        read_finish(topic, st, !st);
+    } else {
+        read_mark(topic);
+    }
 }
 
 /* ---- appending ---- */
@@ -189,7 +325,8 @@ void offsets_topic_append(struct bridge_loop *l, struct offsets_topic_append *a,
     a->topic = l->offsets_topic;
     a->batch = (struct iggy_batch_builder){0};
     a->metadata = NULL;
-    a->request = (struct iggy_request){.deadline_ms = a->deadline_ms};
+    a->request = (struct iggy_request){.deadline_ms = a->deadline_ms, .is_patient = true};
+    a->end = 0;
     a->link = (struct link){0};
     list_push_tail(&a->topic->appends, &a->link);
     append_next(a->topic);
@@ -251,11 +388,25 @@ static enum status append_build(struct offsets_topic_append *a) {
     return ST_OK;
 }
 
+/* The offset after the message. 0: the response does not have it. */
+static uint64_t append_confirmed_end(const struct iggy_request *r) {
+    struct iggy_send_messages_res res;
+    struct arena arena;
+    arena_init(&arena, NULL, 0, DECODED_BYTES_MAX);
+    bool is_known = r->code == 0 && !iggy_request_decode(r, &arena, &res) && res.offset_known &&
+                    res.confirmations_count > 0 && res.confirmations[0].base_offset < INT64_MAX;
+    uint64_t end = is_known ? res.confirmations[0].base_offset + 1 : 0;
+    arena_release(&arena);
+    return end;
+}
+
 static void append_on_sent(struct op *op) {
     struct offsets_topic_append *a = container_of(op, struct offsets_topic_append, request.op);
     enum status st = bridge_status(&a->request, IGGY_CALL_SEND);
     if (!st) {
-        bridge_appended(a->topic->loop->bridge, a->metadata, 0, -1);
+        a->end = append_confirmed_end(&a->request);
+        end_take(a->topic->loop->bridge, a);
+        bridge_appended(a->topic->loop->bridge, a->metadata, 0, a->end > 0 ? (int64_t)a->end : -1);
     } else if (st == ST_NOT_FOUND || iggy_error_retry(a->request.code) == IGGY_RETRY_NEW_ROUTE) {
         metadata_invalidate(a->topic->loop->bridge, STR(OFFSETS_TOPIC));
         st = ST_UNAVAILABLE;
@@ -274,6 +425,7 @@ static void append_send(struct offsets_topic_append *a) {
                                                .topic = iggy_by_name(a->metadata->topic),
                                                .partitioning = {.kind = IGGY_PARTITION_ID},
                                                .messages_count = 1};
+    a->end_before = atomic_load(&l->bridge->offsets_end);
     a->request.for_offsets = true;
     a->request.context = a->metadata->partitions[0].context;
     bridge_call(l, &a->request, IGGY_CMD_send_messages, &a->body, append_on_sent);

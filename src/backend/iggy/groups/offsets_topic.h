@@ -12,8 +12,6 @@
 #include "backend/iggy/groups/offsets_table.h"
 #include "backend/iggy/topics/listing.h"
 
-#define OFFSETS_TOPIC "__kafka_offsets" /* the name that Kafka uses */
-
 /*
  * Store the offsets of a commit in the topic, and complete the call.
  * deletes_only  only deleted offsets, and only if the topic exists: external groups have the others. Without this, an older offset in the
@@ -37,6 +35,9 @@ struct offsets_topic_read {
 };
 void offsets_topic_read(struct bridge_loop *l, struct offsets_topic_read *read, op_fn *done);
 
+/* op.status of a read that is done, or ST_UNAVAILABLE if a later read has emptied the table since. */
+enum status offsets_topic_result(const struct offsets_topic_read *read) MUST_USE;
+
 /* Valid until the caller returns to the loop. */
 const struct offsets_table *offsets_topic_table(const struct bridge_loop *l);
 
@@ -45,15 +46,18 @@ const struct offsets_table *offsets_topic_table(const struct bridge_loop *l);
  * in   message     borrowed until done
  *      create      create the topic if it is missing; otherwise nothing is stored then, and the status is ST_OK
  * out  op.status   ST_OK; ST_UNAVAILABLE: not stored; ST_TIMED_OUT: unknown; ST_TOO_BIG, ST_DENIED, ...
+ *      end         with ST_OK: the offset after the message; 0: unknown
  */
 struct offsets_topic_append {
     struct op op;
     const struct wbuf *message;
     bool create;
     int64_t deadline_ms;
+    uint64_t end;
 
     struct link link; /* the rest is offsets_topic.c's */
     struct offsets_topic *topic;
+    uint64_t end_before;             /* bridge.offsets_end when it was sent */
     struct topic_metadata *metadata; /* a counted reference: the request borrows its names */
     struct iggy_batch_builder batch;
     struct iggy_send_messages_req body;

@@ -80,8 +80,7 @@ static struct fake_group *change_group(struct fake_call *c, const struct iggy_co
     struct fake_topic *t = fake_topic_of(f, stream, topic);
     CHECK_EQ(consumer->kind, IGGY_EXTERNAL_GROUP);
     struct fake_group *g = group_find(f, t, consumer->id.name);
-    uint32_t code = f->no_external                                  ? IGGY_ERR_INVALID_COMMAND
-                    : !t || partition >= t->partitions_count        ? IGGY_ERR_RESOURCE_NOT_FOUND
+    uint32_t code = !t || partition >= t->partitions_count          ? IGGY_ERR_RESOURCE_NOT_FOUND
                     : c->h->partition_incarnation != t->incarnation ? IGGY_ERR_HISTORY_UNAVAILABLE
                     : !g                                            ? IGGY_ERR_CONSUMER_GROUP_NAME_NOT_FOUND
                                                                     : 0;
@@ -122,8 +121,7 @@ void fake_on_get_offset(struct fake_call *c) {
     struct fake_topic *t = fake_topic_of(f, in->stream.name, in->topic.name);
     CHECK_EQ(in->consumer.kind, IGGY_EXTERNAL_GROUP);
     const struct fake_offset *o = offset_find(group_find(f, t, in->consumer.id.name), in->partition.id);
-    uint32_t code = f->no_external                                  ? IGGY_ERR_INVALID_COMMAND
-                    : !t                                            ? IGGY_ERR_TOPIC_ID_NOT_FOUND
+    uint32_t code = !t                                              ? IGGY_ERR_TOPIC_ID_NOT_FOUND
                     : c->h->partition_incarnation != t->incarnation ? IGGY_ERR_HISTORY_UNAVAILABLE
                                                                     : 0;
     struct iggy_get_consumer_offset_res res = {.found = o != NULL, .partition_id = in->partition.id};
@@ -156,10 +154,4 @@ bool fake_has_group(struct fake_server *f, const char *topic, const char *group)
     bool has = group_find(f, fake_topic_named(f, topic), str_of(group)) != NULL;
     fake_unlock(f);
     return has;
-}
-
-void fake_without_external(struct fake_server *f, bool without) {
-    fake_lock(f);
-    f->no_external = without;
-    fake_unlock(f);
 }

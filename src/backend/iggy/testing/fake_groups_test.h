@@ -9,7 +9,6 @@ bool fake_offset(struct fake_server *f, const char *topic, const char *group, ui
                  uint64_t *out);
 void fake_add_group(struct fake_server *f, const char *topic, const char *group);
 bool fake_has_group(struct fake_server *f, const char *topic, const char *group);
-void fake_without_external(struct fake_server *f, bool without); /* kind 3 is refused with 3 */
 
 /* --- for fake_server_test.c, with the lock held --- */
 

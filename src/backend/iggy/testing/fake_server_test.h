@@ -130,7 +130,6 @@ struct fake_server {
     struct fake_group groups[FAKE_GROUPS_MAX];
     int groups_count;
     struct fake_user users[FAKE_USERS_MAX]; /* everybody can log in with the password; these can be read */
-    bool no_external;                       /* offsets of external groups are refused */
     uint64_t now_us;                        /* when what comes is appended */
     uint64_t message_bytes;                 /* what get_topic says that one takes; 0: nothing */
     uint32_t page_examined;  /* a page of a list is chosen from this many places; 0: from all */

@@ -153,3 +153,59 @@ TEST(each_part_has_its_own_status) {
     CHECK_EQ(parts[3].status, ST_OK);
     rig_close(&rig);
 }
+
+/* ---- options of new topics, and more partitions ---- */
+
+static bool has_option(const char *topic, const char *key) {
+    fake_lock(&rig.server);
+    const struct fake_topic *t = fake_topic_named(&rig.server, topic);
+    bool has = memmem(t->options, (size_t)t->options_len, key, strlen(key)) != NULL;
+    fake_unlock(&rig.server);
+    return has;
+}
+
+TEST(a_persisted_topic_gets_the_options_that_the_server_has) { /* D6-11 */
+    rig_prepare(&rig, (struct rig_options){.version = IGGY_0_11});
+    rig.settings.persist_topics = true;
+    rig_begin(&rig);
+    make("stable", 1, NULL, 0);
+    CHECK(has_option("stable", "consumer_offset_durability") && !has_option("stable", "enforce_fsync"));
+
+    fake_refuse(&rig.server, IGGY_CMD_create_topic, IGGY_ERR_UNSUPPORTED_OPTION_KEY, 1);
+    make("edge", 1, NULL, 0);
+    CHECK(has_option("edge", "enforce_fsync") && !has_option("edge", "durability"));
+    CHECK(setting_is("stable", "flush.messages", "1") && setting_is("edge", "flush.messages", "1"));
+    rig_close(&rig);
+}
+
+TEST(segment_bytes_becomes_the_next_lower_size_that_iggy_allows) { /* D6-11 */
+    const char *sizes[][2] = {{"1048576", "1048576"}, {"5000000", "4999680"}, {"2147483647", "1073741824"}};
+    rig_open(&rig, (struct rig_options){0});
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
+        make(sizes[i][0], 1, &(struct backend_setting){STR("segment.bytes"), str_of(sizes[i][0])}, 1);
+        CHECK(setting_is(sizes[i][0], "segment.bytes", sizes[i][1]));
+    }
+    rig_close(&rig);
+}
+
+/* Lets one command fail while 2 partitions become 8. retention: of one partition afterwards. */
+static void check_growth(uint32_t command, uint32_t code, enum status st, const char *retention) {
+    struct backend_grow_part part = {.topic = STR("t"), .partitions_count = 8};
+    struct turn turn = {.grow = {.parts = &part, .parts_count = 1}};
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
+    make("t", 2, &(struct backend_setting){STR("retention.bytes"), STR("2000000")}, 1);
+    fake_refuse(&rig.server, command, code, 1);
+
+    turn_run(&rig, &turn, start_grow);
+    CHECK_EQ(part.status, st);
+    CHECK(setting_is("t", "retention.bytes", retention));
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_create_partitions), command != IGGY_CMD_update_topic);
+    rig_close(&rig);
+}
+
+TEST(more_partitions_never_lower_the_limit_of_one) { /* D8-2 */
+    check_growth(0, 0, ST_OK, "2000000");
+    check_growth(IGGY_CMD_update_topic, IGGY_ERR_UNAUTHORIZED, ST_DENIED, "2000000");
+    check_growth(IGGY_CMD_create_partitions, IGGY_ERR_PARTITION_RESIZE_DISABLED, ST_POLICY, "2000000");
+    check_growth(IGGY_CMD_create_partitions, 0, ST_TIMED_OUT, "8000000"); /* they may still be added */
+}

@@ -1,5 +1,5 @@
 /*
- * The Iggy server's feed of metadata changes (from 0.12.3 on). One small request confirms everything that a loop knows about topics, which would
+ * The Iggy server's feed of metadata changes (from 0.12.2 on). One small request confirms everything that a loop knows about topics, which would
  * otherwise be read again. It needs a permission; without an answer, data is read again as with older servers.
  */
 #ifndef BACKEND_IGGY_FEED_H

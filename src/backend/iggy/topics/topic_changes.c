@@ -5,6 +5,10 @@
  *   iggy_delete_op
  *   iggy_grow_op       -> change_next -> topic_look_up -> write the request -> change_on_answer -> change_next ..
  *   iggy_configure_op
+ *
+ * Iggy shares max_topic_size among the partitions, and would delete records when there are more of them. So:
+ *
+ *   grow_write: raise the size -> grow_on_raised: create_partitions -> grow_on_added: topic_look_up -> grow_on_counted: [correct the size]
  */
 #include "backend/iggy/topics/topic_create.h"
 #include "base/logging.h"
@@ -33,6 +37,9 @@ struct change {
     struct topic_create create;
     struct topic_lookup lookup;
     struct topic_update update;
+    op_fn *on_answer;          /* of the request; write may change it */
+    struct topic_facts before; /* of a topic that grows */
+    enum status grown;
     union {
         struct iggy_topic_req topic;
         struct iggy_partitions_req partitions;
@@ -83,25 +90,55 @@ static void change_end_part(struct change *c, enum status st) {
     change_next(c);
 }
 
-static void change_on_answer(struct op *op) {
-    struct change *c = container_of(op, struct change, request.op);
-    bool too_small = op->status == ST_OK && c->request.code == IGGY_ERR_INVALID_TOPIC_SIZE;
+static enum status change_result(struct change *c) {
+    bool too_small = c->request.code == IGGY_ERR_INVALID_TOPIC_SIZE;
     enum status st = too_small ? ST_INVALID : bridge_status(&c->request, IGGY_CALL_ADMIN);
     /* also if the outcome is unknown (D7-6) */
     metadata_invalidate(c->loop->bridge, c->lookup.metadata->name);
     if (!st)
         log_line(LOG_INFO, "iggy", c->log_text, LSTR("topic", c->lookup.metadata->name));
-    change_end_part(c, st);
+    return st;
+}
+
+static void change_on_answer(struct op *op) {
+    struct change *c = container_of(op, struct change, request.op);
+    change_end_part(c, change_result(c));
+}
+
+static void change_send(struct change *c, uint32_t command, op_fn *done) {
+    bridge_control_call(c->loop, &c->request, c->deadline_ms, command, &c->body, done);
+}
+
+/* Writes c->update into the body, and returns its command. */
+static uint32_t change_write_update(struct change *c) {
+    const struct topic_metadata *m = c->lookup.metadata;
+    const struct bytes options = {c->update.options, c->update.options_len};
+    if (m->version < IGGY_0_12_0) {
+        c->body.update_topic = (struct iggy_update_topic_req){.stream = iggy_by_name(m->stream),
+                                                              .topic = iggy_by_name(m->topic),
+                                                              .name = m->topic,
+                                                              .options = options};
+        return IGGY_CMD_update_topic;
+    }
+
+    c->body.update_resource = (struct iggy_update_resource_req){.scope = IGGY_RESOURCE_TOPIC,
+                                                                .stream = iggy_by_name(m->stream),
+                                                                .topic = iggy_by_name(m->topic),
+                                                                .reset = c->update.reset,
+                                                                .reset_count = c->update.reset_count,
+                                                                .options = options};
+    return IGGY_CMD_update_resource;
 }
 
 static void change_on_metadata(struct op *op) {
     struct change *c = container_of(op, struct change, lookup.op);
     uint32_t command = 0;
+    c->on_answer = change_on_answer;
     enum status st = op->status ? op->status : c->write(c, &command);
     if (st || c->validate_only || command == 0)
         change_end_part(c, st);
     else
-        bridge_control_call(c->loop, &c->request, c->deadline_ms, command, &c->body, change_on_answer);
+        change_send(c, command, c->on_answer);
 }
 
 static void change_start(struct backend *b, const struct change *begin) {
@@ -130,16 +167,15 @@ static void create_on_created(struct op *op) {
     struct backend_create_part *part = (void *)c->part;
     part->id = c->create.id;
     part->replicas_count = c->create.replicas_count;
+    part->reason = iggy_policy_reason(c->create.request.code);
     change_end_part(c, op->status);
 }
 
 /* Predicts the server's answer to a new topic. */
 static void create_on_validated(struct op *op) {
     struct change *c = container_of(op, struct change, lookup.op);
-    struct bridge *b = c->loop->bridge;
-    int32_t replicas_count = ((struct backend_create_part *)c->part)->replicas_count;
-    bool allowed = replicas_count <= 1 || b->settings.accept_any_replication ||
-                   replicas_count <= iggy_cluster_nodes_count(b->settings.cluster);
+    bool allowed =
+        topic_may_have_replicas(c->loop->bridge, ((struct backend_create_part *)c->part)->replicas_count);
     change_end_part(c, op->status == ST_OK                     ? ST_EXISTS
                        : op->status == ST_NOT_FOUND && allowed ? ST_OK
                        : op->status == ST_NOT_FOUND            ? ST_BAD_REPLICAS
@@ -181,15 +217,79 @@ void iggy_delete_op(struct backend *b, struct backend_delete *call) {
 
 /* ---- add partitions ---- */
 
-static enum status grow_write(struct change *c, uint32_t *command_out) {
-    struct backend_grow_part *part = (void *)c->part;
+static uint32_t grow_write_partitions(struct change *c) {
+    const struct backend_grow_part *part = (void *)c->part;
     const struct topic_metadata *m = c->lookup.metadata;
-    part->partitions_before = (int32_t)m->partitions_count;
     c->body.partitions = (struct iggy_partitions_req){
         iggy_by_name(m->stream), iggy_by_name(m->topic),
         .partitions_count = (uint32_t)(part->partitions_count - part->partitions_before)};
-    *command_out = IGGY_CMD_create_partitions;
-    return part->partitions_count > part->partitions_before ? ST_OK : ST_INVALID;
+    return IGGY_CMD_create_partitions;
+}
+
+static uint64_t grow_size(const struct change *c) {
+    return topic_size_for(&c->before, (uint32_t)((struct backend_grow_part *)c->part)->partitions_count);
+}
+
+/* A size that could not be corrected is too large, which deletes nothing. */
+static void grow_on_corrected(struct op *op) {
+    struct change *c = container_of(op, struct change, request.op);
+    metadata_invalidate(c->loop->bridge, c->lookup.metadata->name);
+    change_end_part(c, c->grown);
+}
+
+/* The partitions may have been refused. And this program's own listener keeps the limit of each partition. */
+static void grow_on_counted(struct op *op) {
+    struct change *c = container_of(op, struct change, lookup.op);
+    const struct topic_facts *now = op->status ? &c->before : &c->lookup.metadata->facts;
+    uint64_t size = topic_size_for(&c->before, now->partitions_count);
+    bool is_late = !c->grown && size < grow_size(c);
+    if (is_late || size == now->max_topic_size || !uuid_equal(&now->id, &c->before.id)) {
+        change_end_part(c, c->grown);
+        return;
+    }
+
+    topic_update_size(size, &c->update);
+    change_send(c, change_write_update(c), grow_on_corrected);
+}
+
+static void grow_on_added(struct op *op) {
+    struct change *c = container_of(op, struct change, request.op);
+    ((struct backend_grow_part *)c->part)->reason = iggy_policy_reason(c->request.code);
+    c->grown = change_result(c);
+    if ((c->grown && c->request.may_have_landed) || grow_size(c) == c->before.max_topic_size) {
+        change_end_part(c, c->grown);
+        return;
+    }
+
+    metadata_unref(c->lookup.metadata);
+    change_look_up(c, (struct topic_use){0}, grow_on_counted);
+}
+
+static void grow_on_raised(struct op *op) {
+    struct change *c = container_of(op, struct change, request.op);
+    enum status st = bridge_status(&c->request, IGGY_CALL_ADMIN);
+    if (st)
+        change_end_part(c, st);
+    else
+        change_send(c, grow_write_partitions(c), grow_on_added);
+}
+
+static enum status grow_write(struct change *c, uint32_t *command_out) {
+    struct backend_grow_part *part = (void *)c->part;
+    c->before = c->lookup.metadata->facts;
+    part->partitions_before = (int32_t)c->before.partitions_count;
+    if (part->partitions_count <= part->partitions_before)
+        return ST_INVALID;
+
+    if (grow_size(c) == c->before.max_topic_size) {
+        *command_out = grow_write_partitions(c);
+        c->on_answer = grow_on_added;
+    } else {
+        topic_update_size(grow_size(c), &c->update);
+        *command_out = change_write_update(c);
+        c->on_answer = grow_on_raised;
+    }
+    return ST_OK;
 }
 
 void iggy_grow_op(struct backend *b, struct backend_grow *call) {
@@ -207,25 +307,9 @@ static enum status configure_write(struct change *c, uint32_t *command_out) {
                                           c->loop->bridge->settings.accept_compact};
     struct topic_update *update = &c->update;
     enum status st = topic_update_write(&m->facts, m->version, &changes, update);
-    struct bytes options = {update->options, update->options_len};
     part->reason = TOO_SMALL; /* the only cause of ST_INVALID */
-    if (update->options_len == 0 && update->reset_count == 0)
-        return st;
-    if (m->version >= IGGY_0_12_0) {
-        *command_out = IGGY_CMD_update_resource;
-        c->body.update_resource = (struct iggy_update_resource_req){.scope = IGGY_RESOURCE_TOPIC,
-                                                                    .stream = iggy_by_name(m->stream),
-                                                                    .topic = iggy_by_name(m->topic),
-                                                                    .reset = update->reset,
-                                                                    .reset_count = update->reset_count,
-                                                                    .options = options};
-    } else {
-        *command_out = IGGY_CMD_update_topic;
-        c->body.update_topic = (struct iggy_update_topic_req){.stream = iggy_by_name(m->stream),
-                                                              .topic = iggy_by_name(m->topic),
-                                                              .name = m->topic,
-                                                              .options = options};
-    }
+    if (update->options_len > 0 || update->reset_count > 0)
+        *command_out = change_write_update(c);
     return st;
 }
 

@@ -2,6 +2,7 @@
  *   create_topic -> created: done
  *                -> no such stream: create_stream, then create_topic again
  *                -> the server refuses the replication factor, and ACCEPT_ANY_REPLICATION is on: create_topic without it
+ *                -> the server has another option for durability: create_topic with that one
  *                -> the server repeats an earlier answer, without a topic (59): look up the topic's id
  */
 #include "backend/iggy/topics/topic_create.h"
@@ -32,12 +33,17 @@ static void create_request(struct topic_create *c) {
                         create_on_topic);
 }
 
+bool topic_may_have_replicas(const struct bridge *b, int32_t count) {
+    return b->settings.accept_any_replication || count <= iggy_cluster_nodes_count(b->settings.cluster);
+}
+
 void topic_create_start(struct bridge_loop *l, struct topic_create *c, op_fn *done) {
     op_init(&c->op, l->loop, done);
     op_start(&c->op, NULL);
     c->loop = l;
-    if (c->plan.replicas_count > 1 && l->bridge->version < IGGY_0_12_0 &&
-        !l->bridge->settings.accept_any_replication) {
+    /* Newer servers check the number themselves. */
+    if (iggy_cluster_version(l->bridge->settings.cluster) < IGGY_0_12_0 &&
+        !topic_may_have_replicas(l->bridge, c->plan.replicas_count)) {
         op_complete(&c->op, ST_BAD_REPLICAS);
         return;
     }
@@ -87,6 +93,11 @@ static bool create_read(struct topic_create *c) {
 
 static void create_on_topic(struct op *op) {
     struct topic_create *c = container_of(op, struct topic_create, request.op);
+    if (topic_plan_adapt(&c->plan, &c->request)) {
+        create_request(c);
+        return;
+    }
+
     enum status st = bridge_status(&c->request, IGGY_CALL_ADMIN);
     if (st == ST_NOT_FOUND && !c->stream_created) {
         c->stream_created = true;

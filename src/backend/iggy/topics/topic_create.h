@@ -28,4 +28,7 @@ struct topic_create {
     struct topic_lookup lookup;
 };
 void topic_create_start(struct bridge_loop *l, struct topic_create *c, op_fn *done);
+
+/* Whether a replication factor is accepted; 0: the server chooses. */
+bool topic_may_have_replicas(const struct bridge *b, int32_t count);
 #endif

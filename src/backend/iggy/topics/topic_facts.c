@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "base/le.h"
+#include "iggy/errors.h"
 #include "iggy/tlv.h"
 
 #define US_PER_MS 1000
@@ -59,9 +60,18 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
     bool ignored;
     out->message_expiry_us = option_uint(t, STR("message_expiry"), &out->expiry_is_set);
     out->max_topic_size = option_uint(t, STR("max_topic_size"), &out->size_is_set);
-    out->segment_size = option_uint(t, STR("segment_size"), &ignored);
-    out->persisted = option_is(t, STR("durability"), STR("persisted"));
-    uint64_t replicas = option_uint(t, STR("replication_factor"), &ignored);
+    out->segment_size = option_uint(t, STR("segment_size"), &out->segment_is_set);
+    out->persisted = option_is(t, STR("durability"), STR("persisted")) ||
+                     (option_uint(t, STR("enforce_fsync"), &ignored) == 1 &&
+                      option_uint(t, STR("messages_required_to_save"), &ignored) == 1);
+
+    struct iggy_place offsets;
+    topic_map_find(b->settings.topic_map, STR(OFFSETS_TOPIC), &offsets);
+    out->is_internal = str_equal(offsets.topic, t->name) && str_equal(offsets.stream, stream);
+
+    /* With 0.11 every node has a copy. */
+    uint64_t replicas = version < IGGY_0_12_0 ? (uint64_t)iggy_cluster_nodes_count(b->settings.cluster)
+                                              : option_uint(t, STR("replication_factor"), &ignored);
     out->replicas_count = replicas >= 1 && replicas <= BACKEND_REPLICAS_MAX ? (int32_t)replicas : 1;
     out->expiry_is_set &= out->message_expiry_us != 0;
     out->size_is_set &= out->max_topic_size != 0;
@@ -73,22 +83,36 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
 
 /* ---- permissions ---- */
 
+static enum status internal_may(enum user_action action) {
+    return action == ACTION_SEND || action == ACTION_CREATE_TOPIC || action == ACTION_MANAGE_TOPIC
+               ? ST_BAD_NAME
+               : ST_OK;
+}
+
 enum status facts_may(struct topic_use use, const struct topic_facts *f) {
-    return access_may(use.user, use.action, f->stream, f->topic_id);
+    enum status st = access_may(use.user, use.action, f->stream, f->topic_id);
+    return !st && f->is_internal ? internal_may(use.action) : st;
 }
 
 enum status name_may(const struct bridge *b, struct topic_use use, struct str name) {
     const struct topic_map *map = b->settings.topic_map;
     struct iggy_place place;
-    if (!use.user)
-        return ST_OK;
     topic_map_find(map, name, &place);
-    return access_may(use.user, use.action, topic_map_stream_number(map, place.stream), ACCESS_NO_TOPIC);
+    enum status st =
+        access_may(use.user, use.action, topic_map_stream_number(map, place.stream), ACCESS_NO_TOPIC);
+    return !st && str_equal(name, STR(OFFSETS_TOPIC)) ? internal_may(use.action) : st;
 }
 
 /* ---- Kafka's settings ---- */
 
-#define SETTINGS_MAX 4
+#define SETTINGS_MAX 5
+
+/* The largest segment_size that is not above bytes, or the smallest one. */
+static uint64_t segment_within(uint64_t bytes) {
+    if (bytes >= SEGMENT_BYTES_MAX)
+        return SEGMENT_BYTES_MAX;
+    return bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : bytes / SEGMENT_BYTES_STEP * SEGMENT_BYTES_STEP;
+}
 
 static enum status setting_add(struct backend_topic *to, bool is_set, struct arena *a, struct str key,
                                uint64_t value) {
@@ -122,6 +146,10 @@ enum status topic_facts_settings(const struct topic_facts *f, bool accept_compac
     else if (!st && us != 0)
         st = setting_add(out, f->expiry_is_set, a, STR("retention.ms"),
                          us == IGGY_NEVER ? us : us / US_PER_MS);
+    /* A size that follows from retention.bytes was not chosen by the client. */
+    bool is_derived = f->size_is_set && size < SEGMENT_BYTES_MAX && f->segment_size == segment_within(size);
+    if (!st && f->segment_size != 0)
+        st = setting_add(out, f->segment_is_set && !is_derived, a, STR("segment.bytes"), f->segment_size);
     if (!st && f->persisted)
         st = setting_add(out, true, a, STR("flush.messages"), 1);
     if (!st && accept_compact && is_unlimited(f))
@@ -188,41 +216,59 @@ static uint8_t *options_write_unlimited(uint8_t *at) {
     return option_write_uint(at, STR("max_topic_size"), TLV_U64, IGGY_NEVER);
 }
 
-static uint8_t *options_write_size(uint8_t *at, int64_t retention_bytes, int32_t partitions_count) {
-    uint64_t size = topic_size(retention_bytes, (uint32_t)partitions_count);
-    if (size != IGGY_NEVER && (uint64_t)retention_bytes < SEGMENT_BYTES_MAX) {
-        uint64_t segment = (uint64_t)retention_bytes / SEGMENT_BYTES_STEP * SEGMENT_BYTES_STEP;
-        segment = segment < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : segment;
-        size = size < segment ? segment : size;
+static uint8_t *options_write_retention(uint8_t *at, const struct bridge *b, const struct topic_plan *plan) {
+    int64_t ms = b->settings.retention_ms, bytes = b->settings.retention_bytes, wanted = INT64_MAX;
+    bool limits_time = text_number(setting_find(plan, STR("retention.ms")), &ms) || ms >= 0;
+    bool limits_size = text_number(setting_find(plan, STR("retention.bytes")), &bytes) || bytes >= 0;
+    bool has_segment = text_number(setting_find(plan, STR("segment.bytes")), &wanted);
+    bool deletes = policy_deletes(setting_find(plan, STR("cleanup.policy")));
+
+    uint64_t segment = segment_within((uint64_t)(deletes && bytes >= 0 && bytes < wanted ? bytes : wanted));
+    if (has_segment || segment < SEGMENT_BYTES_MAX)
         at = option_write_uint(at, STR("segment_size"), TLV_U64, segment);
-    }
-    return option_write_uint(at, STR("max_topic_size"), TLV_U64, size);
+    if (!deletes)
+        return options_write_unlimited(at);
+
+    uint64_t size = topic_size(bytes, (uint32_t)plan->partitions_count);
+    if (limits_time)
+        at = option_write_uint(at, STR("message_expiry"), TLV_U64, expiry_us(ms));
+    if (limits_size)
+        at = option_write_uint(at, STR("max_topic_size"), TLV_U64, size < segment ? segment : size);
+    return at;
+}
+
+/* enforce_fsync only syncs what is saved, so each message must be saved, too. */
+static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_plan *plan) {
+    int64_t flush_messages = 0, flush_ms = -1;
+    (void)text_number(setting_find(plan, STR("flush.messages")), &flush_messages);
+    (void)text_number(setting_find(plan, STR("flush.ms")), &flush_ms);
+    bool persists = b->settings.persist_topics || flush_messages == 1 || flush_ms == 0;
+
+    if (persists && plan->by_fsync)
+        at = option_write(at, STR("enforce_fsync"), TLV_BOOL, &(uint8_t){1}, 1);
+    else if (persists)
+        at = option_write(at, STR("durability"), TLV_STRING, "persisted", 9);
+    if (b->settings.persist_topics && !plan->by_fsync)
+        at = option_write(at, STR("consumer_offset_durability"), TLV_STRING, "persisted", 9);
+    if (plan->save_at_once || (persists && plan->by_fsync))
+        at = option_write_uint(at, STR("messages_required_to_save"), TLV_U32, 1);
+    return at;
 }
 
 int32_t topic_options_write(const struct bridge *b, const struct topic_plan *plan,
                             uint8_t out[TOPIC_OPTIONS_BYTES_MAX]) {
-    int64_t ms = b->settings.retention_ms, bytes = b->settings.retention_bytes;
-    int64_t flush_messages = 0, flush_ms = -1;
-    uint8_t *at = out;
-    bool limits_time = text_number(setting_find(plan, STR("retention.ms")), &ms) || ms >= 0;
-    bool limits_size = text_number(setting_find(plan, STR("retention.bytes")), &bytes) || bytes >= 0;
-    (void)text_number(setting_find(plan, STR("flush.messages")), &flush_messages);
-    (void)text_number(setting_find(plan, STR("flush.ms")), &flush_ms);
-    if (!policy_deletes(setting_find(plan, STR("cleanup.policy")))) {
-        at = options_write_unlimited(at);
-    } else {
-        if (limits_time)
-            at = option_write_uint(at, STR("message_expiry"), TLV_U64, expiry_us(ms));
-        if (limits_size)
-            at = options_write_size(at, bytes, plan->partitions_count);
-    }
-    if (b->settings.persist_topics || flush_messages == 1 || flush_ms == 0)
-        at = option_write(at, STR("durability"), TLV_STRING, "persisted", 9);
-    if (plan->replicas_count > 0 && b->version >= IGGY_0_12_0)
+    uint8_t *at = options_write_durability(options_write_retention(out, b, plan), b, plan);
+    if (plan->replicas_count > 0 && iggy_cluster_version(b->settings.cluster) >= IGGY_0_12_0)
         at = option_write_uint(at, STR("replication_factor"), TLV_U32, (uint64_t)plan->replicas_count);
-    if (plan->save_at_once)
-        at = option_write_uint(at, STR("messages_required_to_save"), TLV_U32, 1);
+    assert(at - out <= TOPIC_OPTIONS_BYTES_MAX);
     return (int32_t)(at - out);
+}
+
+bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) {
+    if (plan->by_fsync || r->code != IGGY_ERR_UNSUPPORTED_OPTION_KEY || r->version >= IGGY_0_12_0)
+        return false;
+    plan->by_fsync = true;
+    return true;
 }
 
 /* ---- updates ---- */
@@ -270,4 +316,18 @@ enum status topic_update_write(const struct topic_facts *f, uint32_t version,
         update_set(out, key, value);
     }
     return ST_OK;
+}
+
+uint64_t topic_size_for(const struct topic_facts *f, uint32_t partitions_count) {
+    uint64_t size = f->max_topic_size;
+    if (size == 0 || size > INT64_MAX || f->partitions_count == 0)
+        return size;
+
+    uint64_t needed = topic_size((int64_t)(size / f->partitions_count), partitions_count);
+    return needed > size ? needed : size;
+}
+
+void topic_update_size(uint64_t size_bytes, struct topic_update *out) {
+    *out = (struct topic_update){.options_len = 0};
+    update_set(out, STR("max_topic_size"), size_bytes);
 }

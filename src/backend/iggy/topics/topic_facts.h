@@ -5,29 +5,35 @@
 #include "backend/iggy/iggy_impl.h"
 #include "backend/topic_use.h"
 
+#define OFFSETS_TOPIC "__kafka_offsets" /* Kafka's name of the topic in groups/offsets_topic.h */
+
 struct topic_facts {
     /* Kafka's. Derived from the cluster, the stream, the topic's number and its creation time, so a recreated topic has another id. */
     struct uuid id;
     uint32_t stream; /* topic_map_stream_number */
     uint32_t topic_id, partitions_count;
     uint64_t created_us;
-    uint64_t message_expiry_us, max_topic_size; /* IGGY_NEVER: unlimited; 0: the server's default */
-    uint64_t segment_size;                      /* 0: unknown */
-    bool expiry_is_set, size_is_set;            /* by a client */
+    uint64_t message_expiry_us, max_topic_size;      /* IGGY_NEVER: unlimited; 0: the server's default */
+    uint64_t segment_size;                           /* 0: unknown */
+    bool expiry_is_set, size_is_set, segment_is_set; /* by a client */
+    bool is_internal;                                /* OFFSETS_TOPIC */
     bool persisted;         /* messages are on stable storage before they are acknowledged */
-    int32_t replicas_count; /* copies of each partition; 1 if the server does not say it */
+    int32_t replicas_count; /* copies of each partition */
 };
 
 /* version: of the layout of t. stream: one of the topic map. */
 void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
                     struct topic_facts *out);
 
-/* access_may for a topic, and for a name without a topic. On a loop. */
+/*
+ * access_may for a topic, and for a name without a topic. On a loop.
+ * ST_BAD_NAME: no Kafka client may create, write, change or delete OFFSETS_TOPIC (D12-25)
+ */
 enum status facts_may(struct topic_use use, const struct topic_facts *f) MUST_USE;
 enum status name_may(const struct bridge *b, struct topic_use use, struct str name) MUST_USE;
 
 /*
- * Kafka's settings of the topic (D9-4): retention.ms, retention.bytes, flush.messages, and with accept_compact cleanup.policy. A retention time that
+ * Kafka's settings of the topic (D9-4): retention.ms, retention.bytes, segment.bytes, flush.messages, and with accept_compact cleanup.policy. A retention time that
  * is not a whole number of milliseconds has the value null.
  * out  settings and defaults, in the arena
  * ST_NO_MEMORY
@@ -41,15 +47,23 @@ struct topic_plan {
     int32_t settings_count, partitions_count;
     int32_t replicas_count; /* 0: the server chooses */
     bool save_at_once;      /* otherwise the server first collects a thousand messages in memory */
+    bool by_fsync;          /* the server has the option enforce_fsync in place of durability */
 };
+
+/*
+ * Servers of 0.11 have one of two options for durability, and refuse the other one. Returns true if the
+ * CreateTopic r has ended for that reason. Then the plan was changed: send it again.
+ */
+bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) MUST_USE;
 
 /*
  * Write the options of a new topic as TLVs. Returns their size.
  *
  *   retention.ms                        message_expiry
  *   retention.bytes (of one partition)  max_topic_size (of all), and a smaller segment_size if it is less than one segment
+ *   segment.bytes                       segment_size, the next lower one that Iggy allows
  *   cleanup.policy without delete       neither time nor size is limited (D6-14)
- *   flush.messages=1, flush.ms=0        durability=persisted
+ *   flush.messages=1, flush.ms=0        durability=persisted, or enforce_fsync for each message
  *
  * Iggy has no other settings of Kafka. Where the plan has none, the settings of b apply.
  */
@@ -78,4 +92,10 @@ struct topic_update {
 };
 enum status topic_update_write(const struct topic_facts *f, uint32_t version,
                                const struct topic_changes *changes, struct topic_update *out) MUST_USE;
+
+/* The max_topic_size with which each of this many partitions keeps as much as one of f does. Never less than now. */
+uint64_t topic_size_for(const struct topic_facts *f, uint32_t partitions_count);
+
+/* Write an update that only sets max_topic_size. */
+void topic_update_size(uint64_t size_bytes, struct topic_update *out);
 #endif

@@ -36,6 +36,7 @@ static enum status topic_fill(struct topics_job *job, struct str name, const str
                                   .id = facts->id,
                                   .partitions_count = (int32_t)facts->partitions_count,
                                   .replicas_count = facts->replicas_count,
+                                  .is_internal = facts->is_internal,
                                   .stream_id = facts->stream,
                                   .topic_id = facts->topic_id};
     if (out->name.len < 0)
@@ -162,7 +163,8 @@ static bool create_missing(struct topics_job *job) {
         return false;
     for (int32_t i = 0; i < call->parts_count && call->create_max > 0; i++) {
         struct backend_topics_part *part = &call->parts[i];
-        if (part->status != ST_NOT_FOUND || part->must_exist || part->topic.len < 0)
+        if (part->status != ST_NOT_FOUND || part->must_exist || part->topic.len < 0 ||
+            str_equal(part->topic, STR(OFFSETS_TOPIC)))
             continue;
         enum status may =
             name_may(job->loop->bridge, (struct topic_use){call->user, ACTION_CREATE_TOPIC}, part->topic);
