@@ -162,6 +162,8 @@ static void session_on_frame(struct conn *c, struct frame *f) {
         return;
     }
     list_push_tail(&s->requests, &r->link);
+    s->overlaps |= s->in_flight > 0;
+    r->overlaps = s->overlaps;
     s->in_flight++;
     metrics_in_flight(s->metrics, 1);
     s->in_flight_bytes += r->frame_bytes;

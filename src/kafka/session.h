@@ -29,6 +29,7 @@ struct session {
     bool ending;                   /* the server reads no more requests from this connection */
     bool leaving;                  /* the client sends no more requests */
     bool closing;                  /* a response that closes the connection was reached */
+    bool overlaps;                 /* it has had several requests in flight */
     bool held;                     /* a request is on the large loop; later ones wait */
 };
 

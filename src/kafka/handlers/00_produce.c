@@ -180,6 +180,7 @@ void produce_handle(struct request *r) {
     p->append.durable = in->acks == -1;
     p->append.zstd_allowed = r->version >= ZSTD_FROM;
     p->append.deadline_ms = r->arrived_ms + (has_timeout ? in->timeout_ms : PRODUCE_WAIT_MS_MAX);
+    p->append.overlaps = r->overlaps && in->acks != 0;
     p->append.connection = r->connection;
     produce_fill(p, out, refusal);
     if (refusal) {

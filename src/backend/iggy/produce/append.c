@@ -1,6 +1,14 @@
-#include "backend/iggy/produce/producers.h"
+#include "backend/iggy/produce/lanes.h"
 #include "net/loop.h"
 #include "wire/records.h"
+
+static void call_on_metadata(struct op *op);
+
+static int64_t now_of(const struct producer_call *c) {
+    return loop_now_ms(c->producer->loop->loop);
+}
+
+/* ---- results ---- */
 
 static void call_advance(struct producer_call *c) {
     struct producer *p = c->producer;
@@ -8,35 +16,114 @@ static void call_advance(struct producer_call *c) {
         return;
     timer_clear(loop_timers(p->loop->loop), &c->deadline);
     list_remove(&c->link);
-    p->used_ms = loop_now_ms(p->loop->loop);
+    p->used_ms = now_of(c);
     op_complete(&c->append->op, ST_OK);
 }
 
-void producer_part_end(struct producer_part *part, enum status st) {
-    const struct bridge_loop *l = part->call->producer->loop;
-    sequence_gaps_note(&l->producers->gaps, part->call->append->connection, part->part, st == ST_OK,
-                       loop_now_ms(l->loop));
-    part->part->status = st;
-    if (st)
-        part->part->base_offset = -1;
-    call_advance(part->call);
-}
+void part_end(struct producer_part *part, enum status st) {
+    struct producer_call *c = part->call;
+    struct producers *ps = c->producer->loop->producers;
+    sequence_gaps_note(&ps->sequence_gaps, c->append->connection, part->part, st == ST_OK, now_of(c));
+    record_gaps_note(&ps->record_gaps, &c->source, part->part, &part->marks, st, now_of(c));
 
-/* Ends what was not sent (D1-34). Requests have the same deadline. */
-static void call_on_deadline(struct timer *t) {
-    struct producer_call *c = container_of(t, struct producer_call, deadline);
-    struct producer *p = c->producer;
-    if (p->preparing && p->preparing->part->call == c)
-        send_on_late(p->preparing);
-    c->left++;
-    for (int32_t i = 0; i < c->append->parts_count; i++) {
-        if (!link_in_list(&c->parts[i].link))
-            continue;
-        list_remove(&c->parts[i].link);
-        producer_part_end(&c->parts[i], ST_TIMED_OUT);
-    }
+    /* Without a start offset, Java repeats the batch unchanged instead of beginning a new epoch (D1-21). */
+    part->part->status = st;
+    if (st == ST_UNKNOWN_PRODUCER)
+        part->part->start_offset = 0;
+
+    list_remove(&part->link);
+    conversion_free(part->conversion);
+    metadata_unref(part->metadata);
+    *part = (struct producer_part){0};
     call_advance(c);
 }
+
+enum status part_refusal(struct producer_part *part) {
+    struct producer_call *c = part->call;
+    struct producers *ps = c->producer->loop->producers;
+
+    if (!c->producer->writer)
+        return ST_UNAVAILABLE;
+    if (now_of(c) >= c->append->deadline_ms ||
+        sequence_gaps_before(&ps->sequence_gaps, c->append->connection, part->part, now_of(c)))
+        return ST_TIMED_OUT;
+    return record_gaps_before(&ps->record_gaps, &c->source, part->part, &part->marks) ? ST_UNAVAILABLE
+                                                                                      : ST_OK;
+}
+
+/* Ends what was not sent (D1-34). Lookups have the same deadline. */
+static void call_on_deadline(struct timer *t) {
+    struct producer_call *c = container_of(t, struct producer_call, deadline);
+    for (int32_t i = 0; i < c->looked_up; i++)
+        if (c->parts[i].lane)
+            lane_on_late(&c->parts[i]);
+}
+
+/* ---- lookups: one at a time for each connection, so that its parts enter their lanes in order ---- */
+
+static struct producer_call *first_lookup(const struct producer *p, uint64_t connection) {
+    for (struct link *l = p->lookups.next; l != &p->lookups; l = l->next) {
+        struct producer_call *c = container_of(l, struct producer_call, lookup_link);
+        if (c->append->connection == connection)
+            return c;
+    }
+    return NULL;
+}
+
+static void call_look_up(struct producer_call *c, int64_t newer_than_ms) {
+    const struct backend_append_part *part = &c->append->parts[c->looked_up];
+    c->lookup = (struct topic_lookup){.name = part->topic,
+                                      .id = part->id,
+                                      .newer_than_ms = newer_than_ms,
+                                      .deadline_ms = c->append->deadline_ms,
+                                      .use = {c->append->user, ACTION_SEND}};
+    topic_look_up(c->producer->loop, &c->lookup, call_on_metadata);
+}
+
+/* Starts the next lookup of the connection, whose oldest call in producer->lookups is c. */
+static void lookups_continue(struct producer_call *c) {
+    while (c) {
+        if (c->looked_up == c->append->parts_count) {
+            list_remove(&c->lookup_link);
+            call_advance(c);
+            c = first_lookup(c->producer, c->append->connection);
+        } else if (!c->parts[c->looked_up].call) {
+            c->looked_up++;
+        } else if (now_of(c) >= c->append->deadline_ms) {
+            part_end(&c->parts[c->looked_up++], ST_TIMED_OUT);
+        } else {
+            call_look_up(c, 0);
+            return;
+        }
+    }
+}
+
+static void call_on_metadata(struct op *op) {
+    struct producer_call *c = container_of(op, struct producer_call, lookup.op);
+    struct producer_part *part = &c->parts[c->looked_up];
+    int64_t fresh_ms = now_of(c) - METADATA_FRESH_MS;
+    enum status st = op->status;
+    metadata_unref(part->metadata);
+    part->metadata = st ? NULL : c->lookup.metadata;
+
+    if (!st && (uint32_t)part->part->partition >= part->metadata->partitions_count) {
+        if (part->part->partition >= 0 && c->lookup.newer_than_ms == 0 &&
+            part->metadata->requested_ms < fresh_ms) {
+            call_look_up(c, fresh_ms); /* the partition may be new */
+            return;
+        }
+        st = ST_NOT_FOUND;
+    }
+
+    if (!st)
+        st = now_of(c) >= c->append->deadline_ms ? ST_TIMED_OUT : lane_add(part);
+    if (st)
+        part_end(part, st);
+    c->looked_up++;
+    lookups_continue(c);
+}
+
+/* ---- the call ---- */
 
 /* The producer id of the first readable batch (D1-13). */
 static int64_t producer_id_of(const struct backend_append *a) {
@@ -52,55 +139,34 @@ void iggy_append_op(struct backend *backend, struct backend_append *a) {
     op_start(&a->op, NULL);
     for (int32_t i = 0; i < a->parts_count; i++)
         a->parts[i].base_offset = a->parts[i].start_offset = a->parts[i].append_ms = -1;
+
     struct producer_call *c = arena_take(a->arena, sizeof *c + (size_t)a->parts_count * sizeof c->parts[0]);
     int64_t id = producer_id_of(a);
     struct producer *p = c ? producer_take(l, id) : NULL;
     if (!p || timer_set(loop_timers(l->loop), &c->deadline, call_on_deadline, a->deadline_ms)) {
         for (int32_t i = 0; i < a->parts_count; i++)
             if (!a->parts[i].status)
-                sequence_gaps_note(&l->producers->gaps, a->connection, &a->parts[i], false,
+                sequence_gaps_note(&l->producers->sequence_gaps, a->connection, &a->parts[i], false,
                                    loop_now_ms(l->loop));
         PARTS_FAIL(a, ST_UNAVAILABLE);
         op_complete(&a->op, ST_OK);
         return;
     }
+
     c->append = a;
     c->producer = p;
     c->producer_id = id;
+    c->source = record_source_of(&l->producers->record_gaps, a, now_of(c));
     c->left = 1;
-    list_push_tail(&p->calls, &c->link);
     for (int32_t i = 0; i < a->parts_count; i++) {
         if (a->parts[i].status)
             continue;
         c->parts[i] = (struct producer_part){.call = c, .part = &a->parts[i]};
-        list_push_tail(&p->waiting, &c->parts[i].link);
         c->left++;
     }
-    producer_run(p);
-    call_advance(c);
-}
 
-void producer_run(struct producer *p) {
-    struct producers *ps = p->loop->producers;
-    if (p->running)
-        return; /* called from the loop below, which continues anyway */
-    p->running = true;
-    while (!list_empty(&p->waiting) && !p->preparing && p->sends_count < ps->sends_max) {
-        struct producer_part *part = container_of(p->waiting.next, struct producer_part, link);
-        if (part->call->converting)
-            break;
-        list_remove(&part->link);
-        struct producer_send *s = p->client ? producers_take_send(ps) : NULL;
-        if (!s) {
-            producer_part_end(part, ST_UNAVAILABLE);
-            continue;
-        }
-        s->producer = p;
-        s->part = part;
-        list_push_tail(&p->sends, &s->link);
-        p->sends_count++;
-        p->preparing = s;
-        send_start(s);
-    }
-    p->running = false;
+    list_push_tail(&p->calls, &c->link);
+    list_push_tail(&p->lookups, &c->lookup_link);
+    if (first_lookup(p, a->connection) == c)
+        lookups_continue(c);
 }

@@ -1,4 +1,6 @@
-#include "backend/iggy/produce/producers.h"
+#include <sched.h>
+
+#include "backend/iggy/produce/lanes.h"
 #include "backend/iggy/testing/bridge_rig_test.h"
 #include "backend/iggy/testing/fake_log_test.h"
 #include "base/clock.h"
@@ -6,6 +8,87 @@
 #include "testing/test.h"
 
 static struct bridge_rig rig;
+
+struct queued {
+    int parts, converting, converted;
+};
+
+static void queued_count(struct bridge_loop *l, void *arg) {
+    struct queued *q = arg;
+    *q = (struct queued){0};
+    for (struct link *bucket = l->producers->lanes; bucket < l->producers->lanes + LANE_BUCKETS; bucket++)
+        for (struct link *i = bucket->next; i != bucket; i = i->next) {
+            const struct lane *lane = container_of(i, struct lane, link);
+            for (struct producer_part *p = lane_first(lane); p; p = lane_after(lane, &p->link)) {
+                q->parts++;
+                q->converting += p->conversion && p->conversion->phase == CONVERSION_RUNNING;
+                q->converted += p->conversion && p->conversion->phase >= CONVERSION_DONE;
+            }
+        }
+}
+
+/* Waits until the lanes have so many parts and rest. Returns how many are converted. */
+static int expect_queued(int count) {
+    struct queued q = {0};
+    for (int64_t end_ms = clock_ms() + RIG_WAIT_MS; q.parts != count || q.converting > 0; sched_yield()) {
+        CHECK(clock_ms() < end_ms);
+        rig_run(&rig, queued_count, &q);
+    }
+    return q.converted;
+}
+
+/* The server holds the first batch, and the others wait. All come on one connection, with one deadline. */
+static void queue_up(struct rig_options options, struct turn *turns, const struct batch_want *wants,
+                     int count) {
+    rig_open(&rig, options);
+    fake_add_topic(&rig.server, "kafka", "t", 2);
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+
+    int64_t deadline_ms = clock_ms() + RIG_WAIT_MS;
+    for (int i = 0; i < count; i++) {
+        append_of(&rig, &turns[i], "t", rig_batch(&rig, wants[i]));
+        turns[i].append.deadline_ms = deadline_ms;
+        turns[i].append.connection = 1;
+        turns[i].append.overlaps = true;
+        turn_begin(&rig, 0, &turns[i], start_append);
+        fake_expect(&rig.server, IGGY_CMD_send_messages, 1);
+    }
+    expect_queued(count);
+}
+
+/* Answers the nth send, which must be the only one in flight. code 0: it is stored. */
+static void answer_send(int nth, uint32_t code) {
+    fake_expect(&rig.server, IGGY_CMD_send_messages, nth);
+    fake_lock(&rig.server);
+    CHECK_EQ(rig.server.held_count, 1);
+    fake_decide(&rig.server, 0, code ? FAKE_REFUSED : FAKE_DONE, code);
+    fake_unlock(&rig.server);
+}
+
+static void check_end(struct turn *turn, enum status st, int64_t base_offset) {
+    turn_end(turn);
+    CHECK_EQ(turn->append.parts[0].status, st);
+    CHECK_EQ(turn->append.parts[0].base_offset, base_offset);
+}
+
+/* The stored message at an offset. time_us: its producer's time. */
+static char letter_at(int64_t offset, uint64_t *time_us) {
+    struct iggy_batch batch;
+    struct iggy_messages_iter it;
+    struct iggy_message m;
+    const struct fake_stored *s = rig.server.stored;
+    while (s->end <= (uint64_t)offset)
+        s++;
+
+    CHECK_EQ(iggy_batch_read((struct bytes){s->bytes, s->len}, true, &batch), ST_OK);
+    iggy_messages_init(&it, &batch);
+    do
+        CHECK_EQ(iggy_messages_next(&it, &m), ST_OK);
+    while (batch.base_offset + m.offset_delta < (uint64_t)offset);
+    if (time_us)
+        *time_us = batch.origin_timestamp_us + m.timestamp_delta_us;
+    return (char)m.payload.ptr[0];
+}
 
 TEST(batches_are_sent_and_answered_with_their_offset) {
     struct turn turn;
@@ -39,29 +122,129 @@ TEST(batches_of_a_partition_are_sent_in_the_order_of_the_calls_whichever_is_conv
         append_of(&rig, &turns[i], "t", rig_batch(&rig, want));
         turn_begin(&rig, 0, &turns[i], start_append);
     }
-    for (int i = 0; i < COUNT; i++) {
-        turn_end(&turns[i]);
-        CHECK_EQ(turns[i].append.parts[0].status, ST_OK);
-        CHECK_EQ(rig.server.sends[i].first, '!' + i % 90);
+    for (int i = 0, offset = 0; i < COUNT; offset += i++ % 3 == 0 ? 1000 : 1) {
+        check_end(&turns[i], ST_OK, offset);
+        CHECK_EQ(letter_at(offset, NULL), '!' + i % 90);
     }
     rig_close(&rig);
 }
 
-TEST(one_connection_has_many_sends_in_flight) {
-    static struct turn turns[SENDS_MAX + 1];
-    rig_open(&rig, (struct rig_options){0});
-    fake_add_topic(&rig.server, "kafka", "t", 1);
-    fake_hold(&rig.server, IGGY_CMD_send_messages);
-    for (int i = 0; i <= SENDS_MAX; i++) {
-        append_of(&rig, &turns[i], "t", rig_batch(&rig, (struct batch_want){.letter = 'a'}));
-        turn_begin(&rig, 0, &turns[i], start_append);
+static const struct batch_want plain[] = {{.letter = 'a'}, {.letter = 'b'}, {.letter = 'c'}};
+static const struct batch_want numbered[] = {
+    {.producer_id = 7}, {.producer_id = 7, .sequence = 1}, {.producer_id = 7, .sequence = 2}};
+
+TEST(waiting_batches_are_joined_and_keep_their_offsets_and_times) { /* G-7 */
+    const struct batch_want wants[] = {
+        {.letter = 'a', .records_count = 1},
+        {.letter = 'b', .records_count = 3, .later_ms = 5000},
+        {.letter = 'c', .records_count = 2, .later_ms = 7, .codec = CODEC_GZIP},
+        {.letter = 'd', .records_count = 1, .later_ms = 4294974},
+        {.letter = 'e', .records_count = 1, .later_ms = 4294975}};
+    struct turn turns[COUNT_OF(wants)];
+    uint64_t times_us[COUNT_OF(wants)];
+    queue_up((struct rig_options){0}, turns, wants, COUNT_OF(wants));
+    for (int nth = 1; nth <= 3; nth++)
+        answer_send(nth, 0);
+
+    for (int i = 0, offset = 0; i < (int)COUNT_OF(wants); offset += wants[i++].records_count) {
+        check_end(&turns[i], ST_OK, offset);
+        CHECK_EQ(letter_at(offset, &times_us[i]), wants[i].letter);
+        CHECK_EQ(times_us[i] - times_us[0], wants[i].later_ms * 1000);
     }
-    fake_expect(&rig.server, IGGY_CMD_send_messages, SENDS_MAX);
+    CHECK_EQ(rig.server.sends[1].messages_count, 6); /* e is too long after c for one batch of Iggy */
+    rig_close(&rig);
+}
+
+TEST(batches_whose_sequence_numbers_the_server_checks_are_not_joined) {
+    const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_2};
+    for (int v = 0; v < 2; v++) {
+        struct turn turns[3];
+        queue_up((struct rig_options){.version = versions[v]}, turns, numbered, 3);
+        fake_let_go(&rig.server);
+        for (int i = 0; i < 3; i++)
+            check_end(&turns[i], ST_OK, i);
+        CHECK_EQ(rig.server.sends_count, 2 + v);
+        rig_close(&rig);
+    }
+}
+
+TEST(a_joined_write_keeps_the_size_limit_and_leaves_out_bad_batches) {
+    const struct batch_want fits = {.value_len = 20000};
+    const struct batch_want wants[] = {fits, fits, fits, fits, {.value_len = 60000}, fits};
+    struct turn turns[6];
+    queue_up((struct rig_options){.send_bytes_max = 50000}, turns, wants, 6);
     fake_let_go(&rig.server);
-    for (int i = 0; i <= SENDS_MAX; i++) {
-        turn_end(&turns[i]);
-        CHECK_EQ(turns[i].append.parts[0].base_offset, i);
-    }
+
+    for (int i = 0; i < 4; i++)
+        check_end(&turns[i], ST_OK, i);
+    check_end(&turns[4], ST_TOO_BIG, -1);
+    check_end(&turns[5], ST_OK, 4);
+    CHECK_EQ(rig.server.sends[1].messages_count, 2);
+    rig_close(&rig);
+}
+
+TEST(each_batch_of_a_refused_write_gets_its_own_result) {
+    struct turn turns[3];
+    queue_up((struct rig_options){0}, turns, plain, 3);
+    answer_send(1, 0);
+    answer_send(2, IGGY_ERR_INVALID_MESSAGES_SIZE);
+    answer_send(3, IGGY_ERR_INVALID_MESSAGES_SIZE);
+    answer_send(4, 0);
+
+    check_end(&turns[0], ST_OK, 0);
+    check_end(&turns[1], ST_TOO_BIG, -1);
+    check_end(&turns[2], ST_OK, 1);
+    rig_close(&rig);
+}
+
+TEST(a_joined_write_that_may_be_stored_is_not_sent_again_in_pieces) {
+    struct turn turns[3];
+    queue_up((struct rig_options){0}, turns, plain, 3);
+    answer_send(1, 0);
+    answer_send(2, IGGY_ERR_TRANSIENT_NOT_COMMITTED);
+    answer_send(3, IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
+    answer_send(4, IGGY_ERR_HISTORY_UNAVAILABLE);
+
+    check_end(&turns[0], ST_OK, 0);
+    check_end(&turns[1], ST_TIMED_OUT, -1);
+    check_end(&turns[2], ST_TIMED_OUT, -1);
+    rig_close(&rig);
+}
+
+TEST(a_partition_with_a_backlog_leaves_memory_to_the_others) { /* D1-43 */
+    enum { COUNT = 40 };
+    static struct turn turns[COUNT], other;
+    struct batch_want wants[COUNT];
+    for (int i = 0; i < COUNT; i++)
+        wants[i] = (struct batch_want){.value_len = 400000};
+    queue_up((struct rig_options){0}, turns, wants, COUNT);
+    CHECK_EQ(expect_queued(COUNT), 3);
+
+    append_of(&rig, &other, "t", rig_batch(&rig, (struct batch_want){.codec = CODEC_ZSTD}));
+    other.append.parts[0].partition = 1;
+    turn_begin(&rig, 0, &other, start_append);
+    fake_expect(&rig.server, IGGY_CMD_send_messages, 2);
+    fake_let_go_last(&rig.server);
+    check_end(&other, ST_OK, 0);
+
+    fake_let_go(&rig.server);
+    for (int i = 0; i < COUNT; i++)
+        check_end(&turns[i], ST_OK, i);
+    CHECK_EQ(budget_free_bytes(rig.bridge->decoding), 4 << 20);
+    rig_close(&rig);
+}
+
+TEST(a_waiting_batch_ends_at_its_own_deadline) { /* D1-34 */
+    struct turn first, second;
+    queue_up((struct rig_options){0}, &first, plain, 1);
+    append_of(&rig, &second, "t", rig_batch(&rig, plain[1]));
+    second.append.deadline_ms = clock_ms() + 50;
+    turn_begin(&rig, 0, &second, start_append);
+    check_end(&second, ST_TIMED_OUT, -1);
+
+    fake_let_go(&rig.server);
+    check_end(&first, ST_OK, 0);
+    CHECK_EQ(rig.server.sends_count, 1);
     rig_close(&rig);
 }
 
@@ -172,7 +355,7 @@ TEST(refused_sends_say_why) {
     rig_close(&rig);
 }
 
-TEST(a_send_to_a_partition_that_has_moved_is_repeated_once) { /* 87, 89 */
+TEST(a_send_to_a_partition_with_a_new_history_is_repeated_once) {
     struct turn turn;
     rig_open(&rig, (struct rig_options){.version = IGGY_0_12_2});
     fake_add_topic(&rig.server, "kafka", "t", 1);
@@ -184,7 +367,7 @@ TEST(a_send_to_a_partition_that_has_moved_is_repeated_once) { /* 87, 89 */
     CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'b'})), ST_OK);
     CHECK_EQ(rig.server.sends_count, 2);
     CHECK_EQ(rig.server.sends[1].incarnation, 5555);
-    fake_refuse(&rig.server, IGGY_CMD_send_messages, IGGY_ERR_NOT_PRIMARY, 2);
+    fake_refuse(&rig.server, IGGY_CMD_send_messages, IGGY_ERR_HISTORY_UNAVAILABLE, 2);
     append_of(&rig, &turn, "t", rig_batch(&rig, (struct batch_want){.letter = 'c'}));
     turn_run(&rig, &turn, start_append);
     CHECK_EQ(turn.append.parts[0].status, ST_UNAVAILABLE);
@@ -193,24 +376,14 @@ TEST(a_send_to_a_partition_that_has_moved_is_repeated_once) { /* 87, 89 */
 }
 
 TEST(a_repeated_send_keeps_its_order) {
-    enum { COUNT = 10 };
-    static struct turn turns[COUNT];
-    rig_open(&rig, (struct rig_options){.version = IGGY_0_12_2});
-    fake_add_topic(&rig.server, "kafka", "t", 1);
-    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'x'})), ST_OK);
-    fake_hold(&rig.server, IGGY_CMD_send_messages);
-    for (int i = 0; i < COUNT; i++) {
-        append_of(&rig, &turns[i], "t", rig_batch(&rig, (struct batch_want){.letter = (char)('a' + i)}));
-        turn_begin(&rig, 0, &turns[i], start_append);
-    }
-    fake_expect(&rig.server, IGGY_CMD_send_messages, 1 + COUNT);
-    fake_refuse(&rig.server, IGGY_CMD_send_messages, IGGY_ERR_NOT_PRIMARY, COUNT);
+    struct turn turns[3];
+    queue_up((struct rig_options){.version = IGGY_0_12_2}, turns, plain, 3);
+    answer_send(1, IGGY_ERR_HISTORY_UNAVAILABLE);
+    answer_send(2, 0);
+    answer_send(3, IGGY_ERR_HISTORY_UNAVAILABLE);
     fake_let_go(&rig.server);
-    for (int i = 0; i < COUNT; i++) {
-        turn_end(&turns[i]);
-        CHECK_EQ(turns[i].append.parts[0].status, ST_OK);
-        CHECK_EQ(rig.server.sends[1 + i].first, 'a' + i);
-    }
+    for (int i = 0; i < 3; i++)
+        check_end(&turns[i], ST_OK, i);
     rig_close(&rig);
 }
 
@@ -336,74 +509,33 @@ TEST(a_connection_lost_in_a_send_leaves_its_outcome_open) { /* F, D1-34; 0.11 ha
     rig_close(&rig);
 }
 
-static struct bytes numbered(int32_t sequence) {
-    return rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = 7, .sequence = sequence});
-}
-
-/* The server has received two batches with sequence numbers, and has answered neither. first_ms: the deadline of the first. */
-static void send_two(struct turn turns[2], uint32_t version, int64_t first_ms) {
-    rig_open(&rig, (struct rig_options){.version = version});
-    fake_add_topic(&rig.server, "kafka", "t", 1);
-    fake_hold(&rig.server, IGGY_CMD_send_messages);
-    for (int i = 0; i < 2; i++) {
-        append_of(&rig, &turns[i], "t", numbered(i));
-        if (i == 0 && first_ms > 0)
-            turns[i].append.deadline_ms = clock_ms() + first_ms;
-        turn_begin(&rig, 0, &turns[i], start_append);
+TEST(batches_behind_a_failed_one_are_not_sent) { /* G-6, G-8 */
+    for (int has_numbers = 0; has_numbers < 2; has_numbers++) {
+        struct turn turns[3];
+        queue_up((struct rig_options){.version = IGGY_0_11}, turns, has_numbers ? numbered : plain, 3);
+        fake_hang_up_all(&rig.server);
+        for (int i = 0; i < 3; i++)
+            check_end(&turns[i], i == 0 || has_numbers ? ST_TIMED_OUT : ST_UNAVAILABLE, -1);
+        CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 1);
+        rig_close(&rig);
     }
-    fake_expect(&rig.server, IGGY_CMD_send_messages, 2);
 }
 
-/* A server of 0.11 answers the second one first. */
-static void answer_second_first(struct turn turns[2]) {
-    send_two(turns, IGGY_0_11, 0);
-    fake_let_go_last(&rig.server);
-}
-
-TEST(a_stored_batch_waits_for_the_answer_of_an_earlier_one) { /* G-6 */
-    struct turn turns[2];
-    answer_second_first(turns);
-    fake_let_go(&rig.server);
-    for (int i = 0; i < 2; i++) {
-        turn_end(&turns[i]);
-        CHECK_EQ(turns[i].append.parts[0].status, ST_OK);
-        CHECK_EQ(turns[i].append.parts[0].base_offset, 1 - i); /* as it was stored */
-    }
+TEST(a_forgotten_producer_gets_a_start_offset) { /* D1-21 */
+    struct turn turn;
+    queue_up((struct rig_options){0}, &turn, &numbered[1], 1);
+    answer_send(1, IGGY_ERR_PRODUCER_UNKNOWN);
+    check_end(&turn, ST_UNKNOWN_PRODUCER, -1);
+    CHECK_EQ(turn.append.parts[0].start_offset, 0);
     rig_close(&rig);
 }
 
-TEST(a_stored_batch_is_not_acknowledged_if_an_earlier_one_fails) { /* G-6 */
-    struct turn turns[2];
-    answer_second_first(turns);
-    fake_hang_up_all(&rig.server);
-    for (int i = 0; i < 2; i++) {
-        turn_end(&turns[i]);
-        CHECK_EQ(turns[i].append.parts[0].status, ST_TIMED_OUT);
-    }
+TEST(an_idempotent_producer_may_repeat_a_write_whose_outcome_is_forgotten) {
+    struct turn turn;
+    queue_up((struct rig_options){0}, &turn, numbered, 1);
+    answer_send(1, IGGY_ERR_REQUEST_TOO_OLD);
+    check_end(&turn, ST_TIMED_OUT, -1);
     rig_close(&rig);
-}
-
-/* G-6: the server checks the numbers, so it stores the second batch only after the first, whichever it answers first. */
-static void check_third_follows(bool second_first) {
-    struct turn turns[2];
-    send_two(turns, IGGY_0_12_2, 300);
-    if (second_first)
-        fake_let_go_last(&rig.server);
-    turn_end(&turns[0]);
-    CHECK_EQ(turns[0].append.parts[0].status, ST_TIMED_OUT);
-    fake_let_go(&rig.server);
-    turn_end(&turns[1]);
-    CHECK_EQ(turns[1].append.parts[0].status, ST_OK);
-    CHECK_EQ(append_run(&rig, "t", numbered(2)), ST_OK);
-    rig_close(&rig);
-}
-
-TEST(a_batch_that_is_stored_shows_that_one_without_an_answer_is) {
-    check_third_follows(false);
-}
-
-TEST(a_batch_that_was_stored_shows_that_one_without_an_answer_is) {
-    check_third_follows(true);
 }
 
 TEST(a_resumed_session_sends_again_and_stores_once) { /* 0.12 */
@@ -429,20 +561,11 @@ TEST(appends_are_unavailable_without_a_server) { /* D1-33 */
 }
 
 TEST(a_stop_ends_sends_in_flight_and_waiting_ones) { /* */
-    static struct turn turns[SENDS_MAX + 10];
-    rig_open(&rig, (struct rig_options){0});
-    fake_add_topic(&rig.server, "kafka", "t", 1);
-    fake_hold(&rig.server, IGGY_CMD_send_messages);
-    for (size_t i = 0; i < COUNT_OF(turns); i++) {
-        append_of(&rig, &turns[i], "t", rig_batch(&rig, (struct batch_want){.letter = 'a'}));
-        turn_begin(&rig, 0, &turns[i], start_append);
-    }
-    fake_expect(&rig.server, IGGY_CMD_send_messages, SENDS_MAX);
+    struct turn turns[3];
+    queue_up((struct rig_options){0}, turns, plain, 3);
     rig_stop(&rig);
-    for (size_t i = 0; i < COUNT_OF(turns); i++) {
-        turn_end(&turns[i]);
-        CHECK_EQ(turns[i].append.parts[0].status, i < SENDS_MAX ? ST_TIMED_OUT : ST_UNAVAILABLE);
-    }
+    for (int i = 0; i < 3; i++)
+        check_end(&turns[i], i == 0 ? ST_TIMED_OUT : ST_UNAVAILABLE, -1);
     fake_expect_conns(&rig.server, 0);
     rig_close(&rig);
 }

@@ -1,7 +1,7 @@
 /*
  * Idempotent producers, as librdkafka and the Java client are, whose connections break, before a server that does everything a server may: answers
  * late, out of order (0.11) or not at all, refuses, hangs up, forgets its sessions. What is acknowledged must be stored. With 0.12 each batch is
- * stored once, in order (G-5, G-6).
+ * stored once, in order; with 0.11 the first copies are in order (G-5, G-6).
  *
  * No batch may be answered with OUT_OF_ORDER_SEQUENCE_NUMBER or UNKNOWN_PRODUCER_ID. librdkafka ends when it gets that for the batch that it takes
  * for the next one. For a later batch, it begins a new epoch and numbers anew all batches that are not acknowledged. Those that are stored without
@@ -90,7 +90,9 @@ static void line_send(struct line *line) {
     line->turn[line->sent++] = turn;
 }
 
-static bool is_stored(const struct line *line, int32_t number) {
+/* How many different records are stored. None may come before an earlier one. */
+static uint32_t stored_count(const struct line *line) {
+    uint32_t next = 0;
     const struct fake_server *f = &sim.rig.server;
     for (int i = 0; i < f->stored_count; i++) {
         const struct fake_stored *s = &f->stored[i];
@@ -101,20 +103,21 @@ static bool is_stored(const struct line *line, int32_t number) {
             continue;
         CHECK_EQ(iggy_batch_read((struct bytes){s->bytes, s->len}, true, &batch), ST_OK);
         iggy_messages_init(&it, &batch);
-        while (iggy_messages_next(&it, &m) == ST_OK)
-            if (le_get32(m.payload.ptr) == (uint32_t)number)
-                return true;
+        while (iggy_messages_next(&it, &m) == ST_OK) {
+            if (le_get32(m.payload.ptr) > next)
+                fail_msg("seed %u: partition %d: record %u is overtaken", sim.seed, line->partition, next);
+            next += le_get32(m.payload.ptr) == next;
+        }
     }
-    return false;
+    return next;
 }
 
 /* What comes behind one that failed and is acknowledged tells the producer that this is stored, too. */
 static void line_acked(struct line *line, int batch) {
     fake_lock(&sim.rig.server);
-    for (int32_t n = line->first[line->acked]; n < line->first[batch + 1]; n++)
-        if (!is_stored(line, n))
-            fail_msg("seed %u: producer %d, partition %d: record %d is acknowledged and not stored", sim.seed,
-                     (int)line->producer_id, line->partition, n);
+    if (stored_count(line) < (uint32_t)line->first[batch + 1])
+        fail_msg("seed %u: partition %d: batch %d is acknowledged and not stored", sim.seed, line->partition,
+                 batch);
     fake_unlock(&sim.rig.server);
     line->acked = batch + 1;
 }

@@ -1,12 +1,12 @@
 #include "backend/iggy/produce/producers.h"
 
+#include "backend/iggy/produce/lanes.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "base/random.h"
 #include "net/loop.h"
 
-#define SWEEP_MS          30000 /* G-3 */
-#define FREE_SENDS_MAX    16
-#define BUILDER_BYTES_MAX ((size_t)4 << 20) /* memory that a free send may keep */
+#define SWEEP_MS 30000 /* G-3 */
 
 static struct link *bucket_of(struct producers *ps, int64_t id) {
     return &ps->ids[(uint64_t)id % PRODUCER_BUCKETS];
@@ -16,8 +16,7 @@ static void producer_init(struct producer *p, struct bridge_loop *l, int64_t id)
     p->loop = l;
     p->id = id;
     list_init(&p->calls);
-    list_init(&p->waiting);
-    list_init(&p->sends);
+    list_init(&p->lookups);
 }
 
 /* Other threads read the metric. */
@@ -28,9 +27,9 @@ static void count_add(struct producers *ps, int change) {
 
 /* ---- closing ---- */
 
-static void client_close(struct producer *p) {
-    iggy_writer_close(p->client);
-    p->client = NULL;
+static void writer_close(struct producer *p) {
+    iggy_writer_close(p->writer);
+    p->writer = NULL;
     /* The shared producer stays, and connects again when it is used. If a conversion still runs, producers_free frees the producer. */
     if (p->id == PRODUCER_NONE || p->loop->stopping)
         return;
@@ -43,11 +42,11 @@ static void producer_close(struct producers *ps, struct producer *p) {
     list_remove(&p->use_link);
     list_push_tail(&ps->closing, &p->use_link);
     count_add(ps, -1);
-    client_close(p);
+    writer_close(p);
 }
 
 static bool producer_is_unused(const struct producer *p, int64_t since_ms) {
-    return list_empty(&p->calls) && p->used_ms <= since_ms;
+    return list_empty(&p->calls) && p->lanes_count == 0 && p->used_ms <= since_ms;
 }
 
 static void sweep_on_time(struct timer *t);
@@ -68,9 +67,11 @@ static void sweep_on_time(struct timer *t) {
         if (producer_is_unused(p, since))
             producer_close(ps, p);
     }
-    if (ps->shared.client && producer_is_unused(&ps->shared, since))
-        client_close(&ps->shared);
-    if (ps->count > 0 || ps->shared.client)
+    if (ps->shared.writer && producer_is_unused(&ps->shared, since))
+        writer_close(&ps->shared);
+    sequence_gaps_sweep(&ps->sequence_gaps, now);
+    record_gaps_sweep(&ps->record_gaps, now);
+    if (ps->count > 0 || ps->shared.writer || ps->sequence_gaps.all || ps->record_gaps.all)
         sweep_start(ps, now);
 }
 
@@ -92,8 +93,8 @@ static struct producer *producer_add(struct producers *ps, int64_t id, int64_t n
     if (!p)
         return NULL;
     producer_init(p, ps->loop, id);
-    p->client = iggy_writer_new(ps->loop->router);
-    if (!p->client) {
+    p->writer = iggy_writer_new(ps->loop->router);
+    if (!p->writer) {
         mem_free(p);
         return NULL;
     }
@@ -119,39 +120,14 @@ struct producer *producer_take(struct bridge_loop *l, int64_t id) {
     } else {
         p = &ps->shared;
     }
-    if (!p->client)
-        p->client = iggy_writer_new(l->router);
-    if (!p->client)
+    if (!p->writer)
+        p->writer = iggy_writer_new(l->router);
+    if (!p->writer)
         return NULL;
     p->used_ms = now;
     if (ps->sweep.place == 0)
         sweep_start(ps, now);
     return p;
-}
-
-/* ---- free sends ---- */
-
-struct producer_send *producers_take_send(struct producers *ps) {
-    struct link *l = list_pop_head(&ps->free_sends);
-    if (!l)
-        return mem_take_zeroed(1, sizeof(struct producer_send));
-    ps->free_sends_count--;
-    return container_of(l, struct producer_send, link);
-}
-
-static void send_free(struct producer_send *s) {
-    iggy_batch_builder_release(&s->builder);
-    mem_free(s);
-}
-
-void producers_return_send(struct producers *ps, struct producer_send *s) {
-    if (ps->free_sends_count == FREE_SENDS_MAX || s->builder.room > BUILDER_BYTES_MAX) {
-        send_free(s);
-        return;
-    }
-    *s = (struct producer_send){.builder = s->builder};
-    list_push_tail(&ps->free_sends, &s->link);
-    ps->free_sends_count++;
 }
 
 /* ---- the producers of a loop ---- */
@@ -164,12 +140,13 @@ enum status producers_new(struct bridge_loop *l, struct producers **out) {
     int32_t number = (int32_t)(l - l->bridge->per_loop);
     ps->loop = l;
     ps->count_max = s->produce_sessions / s->loops_count + (number < s->produce_sessions % s->loops_count);
-    ps->sends_max = SENDS_MAX / s->loops_count > SENDS_MIN ? SENDS_MAX / s->loops_count : SENDS_MIN;
+    random_fill(&ps->record_gaps.seed, sizeof ps->record_gaps.seed);
+    for (int i = 0; i < LANE_BUCKETS; i++)
+        list_init(&ps->lanes[i]);
     for (int i = 0; i < PRODUCER_BUCKETS; i++)
         list_init(&ps->ids[i]);
     list_init(&ps->used);
     list_init(&ps->closing);
-    list_init(&ps->free_sends);
     producer_init(&ps->shared, l, PRODUCER_NONE);
     *out = ps;
     return ST_OK;
@@ -180,11 +157,9 @@ void producers_stop(struct producers *ps) {
     while (!list_empty(&ps->used)) {
         struct producer *p = container_of(ps->used.next, struct producer, use_link);
         producer_close(ps, p);
-        producer_run(p);
     }
-    if (ps->shared.client)
-        client_close(&ps->shared);
-    producer_run(&ps->shared);
+    if (ps->shared.writer)
+        writer_close(&ps->shared);
 }
 
 void producers_free(struct producers *ps) {
@@ -192,7 +167,7 @@ void producers_free(struct producers *ps) {
         return;
     for (struct link *l; (l = list_pop_head(&ps->closing));)
         mem_free(container_of(l, struct producer, use_link));
-    for (struct link *l; (l = list_pop_head(&ps->free_sends));)
-        send_free(container_of(l, struct producer_send, link));
+    sequence_gaps_sweep(&ps->sequence_gaps, INT64_MAX);
+    record_gaps_sweep(&ps->record_gaps, INT64_MAX);
     mem_free(ps);
 }

@@ -36,13 +36,15 @@ static bool before(struct sequence_gaps *g, int32_t sequence) {
     return sequence_gaps_before(g, 1, ten_from(&n, 7, 0, sequence), now_ms);
 }
 
+static struct sequence_gaps gaps;
+
 static struct sequence_gaps *open_gaps(void) {
-    static struct sequence_gaps gaps;
-    gaps = (struct sequence_gaps){.count = 0};
+    CHECK(gaps.all == NULL);
     return &gaps;
 }
 
 static void close_gaps(void) {
+    sequence_gaps_sweep(&gaps, INT64_MAX);
     scratch_release(&n.memory);
     n = (struct numbered){0};
 }

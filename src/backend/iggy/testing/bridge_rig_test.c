@@ -212,7 +212,8 @@ struct bytes rig_batch(struct bridge_rig *rig, struct batch_want want) {
     for (int32_t i = 0; i < (want.records_count ? want.records_count : 1); i++) {
         if (want.numbered)
             le_set32(value, (uint32_t)(want.sequence + i));
-        CHECK_EQ(batch_builder_add(&b, TIMESTAMP_MS, -1, BYTES_NULL, (struct bytes){value, len}, NULL, 0),
+        CHECK_EQ(batch_builder_add(&b, TIMESTAMP_MS + want.later_ms, -1, BYTES_NULL,
+                                   (struct bytes){value, len}, NULL, 0),
                  ST_OK);
     }
     if (want.producer_id) {

@@ -85,7 +85,8 @@ struct batch_want {
     enum codec codec;
     int64_t producer_id; /* 0: none */
     int32_t sequence;
-    bool numbered; /* a value is its record's number, sequence and on, in 4 bytes */
+    int64_t later_ms; /* than the usual timestamp */
+    bool numbered;    /* a value is its record's number, sequence and on, in 4 bytes */
 };
 struct bytes rig_batch(struct bridge_rig *rig, struct batch_want want);
 

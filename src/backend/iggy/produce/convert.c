@@ -1,0 +1,179 @@
+/* conversion_start -> [wait for memory] -> conversion_begin -> [work pool] -> conversion_finish */
+#include "backend/iggy/produce/lanes.h"
+#include "base/mem.h"
+#include "mapping/record_map.h"
+#include "net/loop.h"
+#include "wire/records.h"
+
+#define POOL_BYTES_MIN      (64 << 10) /* smaller batches are converted on the loop (D1-44, D1-47) */
+#define RECORD_BYTES_MIN    64         /* memory that a record takes at least (D1-43) */
+#define REQUEST_BATCHES_MAX 8          /* a request may use the limits of this many batches (D1-41) */
+
+static struct bridge_loop *loop_of(const struct conversion *c) {
+    return c->part->call->producer->loop;
+}
+
+static bool call_is_over_budget(const struct producer_call *call) {
+    const struct iggy_backend_settings *settings = &call->producer->loop->bridge->settings;
+    return call->used_bytes > settings->batch_bytes_max * REQUEST_BATCHES_MAX ||
+           call->used_slots > settings->slots_max * REQUEST_BATCHES_MAX;
+}
+
+/* ---- on the loop or in the work pool ---- */
+
+/* D1-6 .. D1-12, D1-40 */
+static enum status batch_convert(struct conversion *c, struct scratch *scratch) {
+    const struct iggy_backend_settings *settings = &loop_of(c)->bridge->settings;
+    struct backend_append_part *part = c->part->part;
+    struct batch_report report = {.reason = NULL};
+    const struct batch_limits limits = {.bytes_max = settings->batch_bytes_max,
+                                        .slots_max = settings->slots_max,
+                                        .timestamp_max = INT64_MAX,
+                                        .zstd_allowed = c->part->call->append->zstd_allowed};
+
+    enum status st = batch_check(part->records, &limits, scratch, &report);
+    part->reason = report.reason;
+    c->used_bytes = report.used_bytes;
+    c->used_slots = report.used_slots;
+    if (st)
+        return st;
+
+    struct bytes body = report.batch.body;
+    if (report.batch.codec != CODEC_NONE)
+        body = (struct bytes){scratch->ptr, (int32_t)scratch->len};
+    st = records_to_messages(&report.batch, body, c->with_producer, &c->builder, &c->bytes, &part->reason);
+    if (st)
+        return st;
+
+    if (SEND_HEAD_BYTES_MAX + (int64_t)c->bytes.len > settings->send_bytes_max) {
+        part->reason = "The records are larger than one send to the Iggy server may be.";
+        return ST_TOO_BIG;
+    }
+    part->reason = NULL;
+    return iggy_batch_read(c->bytes, c->with_producer, &c->batch);
+}
+
+static enum status conversion_run(struct conversion *c) {
+    struct scratch *scratch = scratch_of_thread();
+    if (!scratch)
+        return ST_NO_MEMORY;
+
+    enum status st = batch_convert(c, scratch);
+    scratch_put_back(scratch);
+    return st;
+}
+
+static void conversion_work(struct work *w) {
+    struct conversion *c = container_of(w, struct conversion, work);
+    op_complete(&c->done, conversion_run(c));
+}
+
+/* ---- on the loop ---- */
+
+/* Counts the batch towards the limits of its request, and keeps the memory that it really has. */
+static void conversion_finish(struct conversion *c, enum status st) {
+    struct producer_call *call = c->part->call;
+    call->used_bytes += c->used_bytes;
+    call->used_slots += c->used_slots;
+    c->status = !st && call_is_over_budget(call) ? ST_OVER_BUDGET : st;
+    c->phase = CONVERSION_DONE;
+
+    /* Iggy recognizes a repeated batch by its first and last sequence number. */
+    c->goes_alone = c->batch.producer.present;
+
+    if (c->status)
+        iggy_batch_builder_release(&c->builder);
+    int64_t bytes = c->status ? 0 : c->bytes.len;
+    if (bytes > c->reserved)
+        budget_force(c->budget, bytes - c->reserved);
+    else
+        budget_give(c->budget, c->reserved - bytes);
+    c->reserved = bytes;
+}
+
+static void conversion_on_done(struct op *op) {
+    struct conversion *c = container_of(op, struct conversion, done);
+    conversion_finish(c, op->status);
+
+    if (loop_now_ms(op->loop) >= c->part->call->append->deadline_ms)
+        lane_on_late(c->part);
+    else
+        lane_run(c->part->lane);
+}
+
+static void conversion_begin(struct conversion *c) {
+    c->phase = CONVERSION_RUNNING;
+    c->with_producer = iggy_cluster_version(loop_of(c)->bridge->settings.cluster) >= IGGY_0_12_0;
+
+    if (call_is_over_budget(c->part->call)) {
+        conversion_finish(c, ST_OVER_BUDGET);
+    } else if (!c->is_pooled) {
+        conversion_finish(c, conversion_run(c));
+    } else {
+        op_init(&c->done, loop_of(c)->loop, conversion_on_done);
+        op_start(&c->done, NULL);
+        work_submit(WORK_RECORDS, &c->work, conversion_work);
+    }
+}
+
+static void conversion_on_memory(struct op *op) {
+    struct conversion *c = container_of(op, struct conversion, memory.op);
+    if (op->status) {
+        c->reserved = 0;
+        conversion_finish(c, ST_TIMED_OUT);
+    } else {
+        conversion_begin(c);
+    }
+    lane_run(c->part->lane);
+}
+
+/* Large batches have a budget of their own, so that small ones need not wait for them (D1-43, D1-44). */
+static void conversion_plan(struct conversion *c, const struct bridge *b) {
+    struct batch batch = {.codec = CODEC_NONE};
+    if (batch_read(c->part->part->records, &batch) == ST_OK && batch.records_count > 0) {
+        int64_t records_bytes = (int64_t)batch.records_count * RECORD_BYTES_MIN;
+        c->reserved = batch.body.len > records_bytes ? batch.body.len : records_bytes;
+    }
+    if (batch.codec != CODEC_NONE || c->reserved > b->settings.batch_bytes_max)
+        c->reserved = b->settings.batch_bytes_max;
+
+    c->is_pooled = c->reserved >= POOL_BYTES_MIN || batch.codec != CODEC_NONE;
+    c->budget = c->is_pooled ? b->decoding : b->decoding_small;
+}
+
+bool conversion_start(struct producer_part *part, bool is_ahead) {
+    const struct bridge *b = part->call->producer->loop->bridge;
+    struct conversion *c = mem_take_zeroed(1, sizeof *c);
+    assert(!part->conversion);
+    if (!c)
+        return false;
+
+    c->part = part;
+    conversion_plan(c, b);
+
+    /* This much stays for the first batches of other lanes. */
+    int64_t kept_bytes = c->is_pooled ? b->settings.batch_bytes_max : b->settings.batch_bytes_max / 2;
+    bool may_take = !is_ahead || budget_free_bytes(c->budget) - c->reserved >= kept_bytes;
+
+    if (may_take && budget_try(c->budget, c->reserved)) {
+        conversion_begin(c);
+    } else if (is_ahead) {
+        mem_free(c);
+        return false;
+    } else {
+        op_init(&c->memory.op, loop_of(c)->loop, conversion_on_memory);
+        budget_take(c->budget, &c->memory, c->reserved);
+    }
+    part->conversion = c;
+    return true;
+}
+
+void conversion_free(struct conversion *c) {
+    if (!c)
+        return;
+
+    assert(c->phase >= CONVERSION_DONE);
+    iggy_batch_builder_release(&c->builder);
+    budget_give(c->budget, c->reserved);
+    mem_free(c);
+}

@@ -1,0 +1,139 @@
+/*
+ * The way of a batch to Iggy. Iggy takes one write at a time from a session for a partition, so each session
+ * has a queue for each partition that it is writing: a lane. Lanes do not wait for each other.
+ *
+ *   append.c    finds the topic of each part of a call, and puts the part into its lane
+ *   lanes.c     decides which batches are converted ahead, which leave, and which are refused
+ *   convert.c   reserves memory for a batch, checks it, and turns it into Iggy's messages
+ *   send.c      joins batches into one write, and gives each its result
+ *
+ * Everything runs on the loop, except conversions of large and compressed batches.
+ */
+#ifndef BACKEND_IGGY_LANES_H
+#define BACKEND_IGGY_LANES_H
+
+#include "backend/iggy/produce/producers.h"
+#include "backend/iggy/topics/topic_metadata.h"
+#include "iggy/batch.h"
+
+#define JOINED_BYTES_MAX (512 << 10) /* of a write with several batches, which the loop copies */
+
+/* Of a send, before its batch: the header, names, partition and count. */
+#define SEND_HEAD_BYTES_MAX (IGGY_HEADER_BYTES + 1024)
+
+/* One part of an append. */
+struct producer_part {
+    struct link link; /* in lane->parts */
+    struct producer_call *call;
+    struct backend_append_part *part;
+    struct topic_metadata *metadata; /* a counted reference, or NULL */
+    struct lane *lane;               /* NULL: not yet, or it has ended */
+    struct conversion *conversion;   /* owned; NULL: not begun */
+    struct record_marks marks;
+};
+
+/* One backend_append, in the arena of the request. */
+struct producer_call {
+    struct backend_append *append;
+    struct producer *producer;
+    int64_t producer_id;
+    struct link link;        /* in producer->calls */
+    struct link lookup_link; /* in producer->lookups, until all parts are in their lanes */
+    struct topic_lookup lookup;
+    int32_t looked_up; /* the number of parts */
+    struct timer deadline;
+    struct record_source source;
+    int64_t used_bytes, used_slots; /* D1-41 */
+    int32_t left;                   /* parts without a result, and one more during the lookups */
+    struct producer_part parts[];
+};
+
+enum conversion_phase {
+    CONVERSION_WAITING, /* for memory */
+    CONVERSION_RUNNING,
+    CONVERSION_DONE,
+    CONVERSION_SENT,
+};
+
+/* A batch as Iggy's messages. */
+struct conversion {
+    struct producer_part *part;
+    enum conversion_phase phase;
+    enum status status;      /* from CONVERSION_DONE on, as the next three */
+    struct bytes bytes;      /* in builder */
+    struct iggy_batch batch; /* of bytes */
+    bool goes_alone;
+
+    struct budget *budget;
+    int64_t reserved; /* bytes, from budget */
+    struct budget_wait memory;
+    bool is_pooled, with_producer;
+    int64_t used_bytes, used_slots;
+    struct work work;
+    struct op done;
+    struct iggy_batch_builder builder;
+};
+
+/* It exists while it has parts or is busy. */
+struct lane {
+    struct link link; /* in producers->lanes */
+    struct producer *producer;
+    struct topic_metadata *metadata; /* a counted reference; for the names */
+    int32_t partition;
+    struct link parts; /* in the order of the calls. Those with a conversion come first */
+
+    bool is_busy;    /* with request or lookup */
+    bool is_located; /* the primary was looked for on behalf of the first part */
+    struct iggy_get_partition_route_req place;
+    struct iggy_request request;
+
+    int32_t sent_count; /* the first parts, which are in the write */
+    bool is_repeated;   /* the write, with a new context */
+    struct topic_lookup lookup;
+    struct iggy_batch_builder joined;
+    struct iggy_send_messages_req body;
+};
+
+/* The part after this link, which is lane->parts or that of a part. NULL: none. */
+static inline struct producer_part *lane_after(const struct lane *lane, const struct link *l) {
+    return l->next == &lane->parts ? NULL : container_of(l->next, struct producer_part, link);
+}
+
+static inline struct producer_part *lane_first(const struct lane *lane) {
+    return lane_after(lane, &lane->parts);
+}
+
+/* ---- append.c ---- */
+
+/* Gives the part its result, and takes it out of its lane. The caller then runs that lane. */
+void part_end(struct producer_part *part, enum status st);
+
+/* Why the part must not be sent, if all before it in its lane are stored. ST_OK: it may. */
+enum status part_refusal(struct producer_part *part) MUST_USE;
+
+/* ---- lanes.c ---- */
+
+/* Queues a part that has its metadata, and runs the lane. ST_NO_MEMORY. */
+enum status lane_add(struct producer_part *part) MUST_USE;
+
+/* The deadline of a part in a lane has passed. */
+void lane_on_late(struct producer_part *part);
+
+/* Does all that the lane can do now. Call it last after each event: it may free the lane. */
+void lane_run(struct lane *lane);
+
+/* ---- convert.c ---- */
+
+/*
+ * Sets part->conversion. If that is not done at once, it runs the lane when it is.
+ * is_ahead  others leave before it, so it takes only spare memory
+ * False: no memory.
+ */
+bool conversion_start(struct producer_part *part, bool is_ahead) MUST_USE;
+void conversion_free(struct conversion *c); /* from CONVERSION_DONE on; takes NULL */
+
+/* ---- send.c ---- */
+
+/* Writes the first part, which is converted, and those that can join it. Runs the lane after the response. */
+void lane_send(struct lane *lane);
+#endif
