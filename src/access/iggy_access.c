@@ -441,6 +441,7 @@ static enum status refreshing_start(struct iggy_access *a) {
     a->refreshes = true;
     a->refreshed_ms = INT64_MIN / 2;
     enum status st = blocking_open(&a->server, &client);
+    a->server.at_leader = true; /* a late follower would bring back a revoked permission */
     if (!st)
         refresh(a);
     if (!st && pthread_create(&a->thread, NULL, refresh_main, a) != 0)

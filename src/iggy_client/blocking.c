@@ -51,7 +51,8 @@ static void step_call(struct op *op) {
 
 void blocking_call(struct blocking *b, uint32_t code, const void *in, int64_t deadline_ms) {
     iggy_request_release(&b->request);
-    b->request = (struct iggy_request){.deadline_ms = deadline_ms, .is_patient = true};
+    b->request = (struct iggy_request){
+        .deadline_ms = deadline_ms, .is_patient = true, .at_leader = code != IGGY_LOG_IN && b->at_leader};
     b->code = code;
     b->in = in;
     run_step(b, step_call);

@@ -20,6 +20,7 @@ struct blocking {
     struct op step; /* what runs next on the loop */
     sem_t ended;
     enum status status; /* of the last step */
+    bool at_leader;     /* the caller may set it after blocking_open, for all requests (request.h) */
 
     /* After blocking_connect. */
     uint32_t version;

@@ -130,7 +130,8 @@ static void connection_report_end(const struct iggy_connection *k) {
         connection_report(k, ROUTING_BUSY, why);
     } else {
         connection_report(k, ROUTING_UNREACHABLE,
-                          is_silent ? "no answer" : "the connection was lost before the login was answered");
+                          is_silent ? "the login has timed out"
+                                    : "the connection was lost before the login was answered");
     }
 }
 

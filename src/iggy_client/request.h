@@ -51,9 +51,10 @@ struct iggy_request {
      * Zeroed: the request gets the context of the present partition. FetchMessages has contexts in its body.
      */
     struct iggy_partition_context context;
-    bool once;                  /* do not send it again after a loss, although it only reads */
-    bool is_patient;            /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
-    bool for_offsets;           /* a send or poll of committed offsets: it does not wait behind records */
+    bool once;        /* do not send it again after a loss, although it only reads */
+    bool is_patient;  /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
+    bool at_leader;   /* a read of metadata that no follower may answer; it waits as for a primary */
+    bool for_offsets; /* a send or poll of committed offsets: it does not wait behind records */
     struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
 
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */

@@ -87,7 +87,7 @@ enum status target_describe(struct iggy_request *r) {
                                .is_patient = r->is_patient,
                                .is_fetch = r->wanted == IGGY_CMD_fetch_messages};
     if (!needs_partition(r->wanted)) {
-        c->target = c->writes ? ROUTING_TO_LEADER : ROUTING_TO_ANY;
+        c->target = c->writes || r->at_leader ? ROUTING_TO_LEADER : ROUTING_TO_ANY;
         return ST_OK;
     }
 

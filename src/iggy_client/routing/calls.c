@@ -14,7 +14,7 @@ void routing_begin(const struct routing *r, struct routing_call *c, int64_t now_
     assert((c->target == ROUTING_TO_PRIMARY) == (c->key != 0));
     c->attempts = r->attempts;
     c->began_ms = now_ms;
-    c->is_patient |= c->target != ROUTING_TO_PRIMARY;
+    c->is_patient |= c->target == ROUTING_TO_LEADER ? c->writes : c->target != ROUTING_TO_PRIMARY;
 }
 
 /* ---- the next step ---- */
@@ -76,7 +76,7 @@ static struct route *call_route(struct routing *r, const struct routing_call *c)
 
 /* With 0.11 every node answers a read, from its own copy. */
 static bool call_reads_a_copy(const struct routing *r, const struct routing_call *c) {
-    return !c->writes && r->version < IGGY_0_12_0;
+    return c->target == ROUTING_TO_PRIMARY && !c->writes && r->version < IGGY_0_12_0;
 }
 
 static struct routing_step step_search(struct routing *r, struct routing_call *c, const struct route *route,

@@ -136,7 +136,7 @@ int32_t routing_members_answering(const struct routing *r, int64_t now_ms);
 
 enum routing_target {
     ROUTING_TO_ANY,     /* reads of metadata; the leader is preferred */
-    ROUTING_TO_LEADER,  /* changes of metadata */
+    ROUTING_TO_LEADER,  /* changes of metadata, and reads that must see all of them */
     ROUTING_TO_PRIMARY, /* of the partition `key` */
     ROUTING_TO_NODE,    /* the watcher's, to `node`; never repeated */
 };

@@ -176,7 +176,7 @@ static void call_begin(struct simulated_session *s, int32_t number) {
         c->has_context = draw(2);
         c->is_patient = draw(8) == 0;
         if (c->key == 0)
-            c->target = c->writes ? ROUTING_TO_LEADER : ROUTING_TO_ANY;
+            c->target = c->writes || draw(2) ? ROUTING_TO_LEADER : ROUTING_TO_ANY;
     }
     if (fault(30)) { /* a new producer */
         s->connected = 0;
