@@ -148,10 +148,10 @@ def test_a_topic_can_have_as_many_copies_as_there_are_nodes(bridge):
 # ---- retention ----
 
 
-def fill(conn, topic, settings):
-    """A new topic with 24 records in several segments, 6 MiB together."""
+def fill(conn, topic, settings, count=24):
+    """A new topic with records of 256 KiB, four in a segment."""
     assert mktopic(conn, topic, 1, SMALL_SEGMENTS | settings) == 0
-    for _ in range(24):
+    for _ in range(count):
         write(conn, topic, [bytes(MIB // 4)])
 
 
@@ -170,17 +170,18 @@ def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
 
 
 def test_more_partitions_delete_no_record(bridge):
-    conn, limit = connect(bridge), str(12 * MIB)
-    fill(conn, "growing", {"retention.bytes": limit})
+    """Iggy keeps about 64 MiB of a partition whatever the limit is, so the topic needs more."""
+    conn, limit = connect(bridge), str(200 * MIB)
+    fill(conn, "growing", {"retention.bytes": limit}, 400)
     answer = conn.rq("CreatePartitions", 1, {"topics": [{"name": "growing", "count": 8}], "timeout": 30000})
     assert answer["topics"][0]["err"] == 0, answer
 
-    # Each topic over its limit shows a run of Iggy's cleaner, so one whole run lies between the two.
-    for witness in ("over-1", "over-2"):
-        fill(conn, witness, {"retention.bytes": str(2 * MIB)})
+    # Each topic that expires shows a run of Iggy's cleaner, so one whole run lies between the two.
+    for witness in ("witness-1", "witness-2"):
+        fill(conn, witness, {"retention.ms": "1000"})
         wait_for_deletion(conn, witness)
 
-    assert [record.off for record in fetch_all(conn, "growing", t=SECONDS)] == list(range(24))
+    assert [record.off for record in fetch_all(conn, "growing", t=SECONDS)] == list(range(400))
     assert setting(conn, "growing", "retention.bytes") == limit
 
 

@@ -2,7 +2,7 @@
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
 # PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin suites, and bench_sdk, which "all"
-# leaves out because only bench/run needs it. Everything goes to $PEERS_HOME (default
+# leaves out because only bench/run needs it, like bench_producer. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
 # groups test and clients.
 # env: FORCE=1 does parts again. Logs: $PEERS_HOME/log/PART.log. Exit 1: a part failed.
@@ -141,6 +141,11 @@ do_bench() { rdkafka_cc "$H/bin/kbench" "$TESTS/../bench/kbench.c"; }
 
 do_bench_sdk() { cargo_build ../bench/sdk release bench-sdk && cp "$H/cargo/release/sdk-bench" "$H/bin/sdk-bench"; }
 
+do_bench_producer() {
+    cargo() { command cargo --config "$TESTS/../bench/sdk-0.12/optimized.toml" "$@"; }
+    cargo_build ../bench/sdk-0.12 dev bench-producer && install "$H/cargo/debug/sdk-producer" "$H/bin/"
+}
+
 do_suites() { # what ../clients/suites runs: librdkafka's own tests, and those of franz-go's kgo at the version of clients/matrix/go
     local module
     echo 'CPPFLAGS += -O0' >> "$H/src/librdkafka/Makefile.config" # the tests need no speed
@@ -174,6 +179,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         go | rust | c) echo "clients/matrix/$1" ;;
         bench) echo ../bench/kbench.c ;;
         bench_sdk) echo ../bench/sdk ;;
+        bench_producer) echo ../bench/sdk-0.12 ;;
         suites) echo clients/matrix/js-confluent clients/matrix/go/go.mod clients/matrix/go/go.sum ;;
         iggy_python) echo peers/iggy ;;
         iggy_rust) echo iggy/rust ;;
@@ -214,7 +220,7 @@ fi
 
 [ $# != 0 ] || set -- $ALL
 for name; do
-    [[ " $ALL bench_sdk " == *" $name "* ]] || { echo "unknown part '$name'; parts: $ALL bench_sdk" >&2; exit 2; }
+    [[ " $ALL bench_sdk bench_producer " == *" $name "* ]] || { echo "unknown part '$name'; parts: $ALL bench_sdk bench_producer" >&2; exit 2; }
 done
 if [ "$*" = python ]; then groups=test; else groups="test clients"; fi
 "$TESTS/../tools/setup" $groups || exit 1
@@ -223,6 +229,6 @@ exec 9> "$H/.lock"
 flock -n 9 || { echo "another setup.sh works in $H: waiting" >&2; flock 9; }
 
 # make installs parts at the same time, each after those that it needs. Two more jobs than cores, because many wait for the network.
-for name in $ALL bench_sdk; do
+for name in $ALL bench_sdk bench_producer; do
     printf '.PHONY: %s\n%s: %s\n\t+@"%s" --part %s\n' "$name" "$name" "$(needs "$name")" "$PEERS/setup.sh" "$name"
 done | make -s -k -j$(($(nproc) + 2)) -f - "$@" || { echo "setup.sh: not all parts could be installed; the reasons are above" >&2; exit 1; }
