@@ -141,6 +141,8 @@ def measure_all(rows: list[Row], repeats: int) -> None:
         print("In brackets: the CPU cores that client, gateway, stand-in and listener used.")
         print(f"{'':32} {'ratio to the SDK':22}{'through the gateway':36}SDK")
         bench = Bench(listener, cluster, gateway, jvm)
+        if rows[0].library == "Java":
+            bench.once(bench.java, Row("Java", 10, 12), 4_000_000)  # until the JVM has compiled the producer
         lowest = min(bench.measure(row, repeats) for row in rows)
         peak = peak_megabytes(gateway.pid)
 

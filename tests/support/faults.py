@@ -17,7 +17,7 @@ import time
 HEADER = 256
 REQUEST, REPLY, EVICTION = 5, 8, 13
 REGISTER = 1
-BY_CODE, GET_CLUSTER_METADATA = 2, 12
+BY_CODE = 2
 STALE_CLIENT, INCOMPATIBLE_PROTOCOL = 13, 14
 OUTCOME_UNKNOWN, NOT_TAKEN = 57, 58
 
@@ -58,7 +58,6 @@ class Faults:
         self.in_view_change = False
         self.silent_from = 0.0  # when the next connection falls silent
         self.lost_operation = None  # lose_answer
-        self.cluster = []  # addresses; if there are any, clients are told that these are the nodes of a cluster, and the first one its leader (0.12)
         self.loop = asyncio.new_event_loop()
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
@@ -211,9 +210,6 @@ class _Link:
         if frame[176] == BY_CODE:
             self.faults.commands[struct.unpack_from("<I", frame, 196)[0]] += 1
         (number,) = struct.unpack_from("<Q", frame, 168)
-        if self.faults.cluster and (frame[176], frame[196]) == (BY_CODE, GET_CLUSTER_METADATA):
-            self.client.write(_reply(frame, number, 0, _cluster(self.faults.cluster)))
-            return None
         draw = draws[2]
         for chance, what, code in ((plan.refuse, "58", NOT_TAKEN), (plan.unknown, "57", OUTCOME_UNKNOWN)):
             if draw < chance or (self.faults.in_view_change and code == NOT_TAKEN):
@@ -253,23 +249,9 @@ class _Link:
         return frame[:HEADER]
 
 
-def _text(text):
-    return struct.pack("<I", len(text)) + text.encode()
-
-
-def _cluster(addresses):
-    """The body of a reply to get_cluster_metadata."""
-    body = _text("cluster") + struct.pack("<I", len(addresses))
-    for number, address in enumerate(addresses):
-        host, port = address.rsplit(":", 1)
-        body += struct.pack("<B", number) + _text(f"node-{number}") + _text(host)
-        body += struct.pack("<HHHHBB", int(port), 0, 0, 0, number > 0, 0)
-    return body
-
-
-def _reply(request, number, code, body=b""):
+def _reply(request, number, code):
     head = bytearray(HEADER)
-    struct.pack_into("<I", head, 48, HEADER + len(body))
+    struct.pack_into("<I", head, 48, HEADER)
     head[60] = REPLY
     head[128:144] = request[144:160]
     head[160:176] = request[128:144]
@@ -277,7 +259,7 @@ def _reply(request, number, code, body=b""):
     head[208] = request[176]
     struct.pack_into("<I", head, 216, code)
     head[224:232] = request[200:208]
-    return bytes(head) + body
+    return bytes(head)
 
 
 def _eviction(request, reason, version=0):
