@@ -234,6 +234,24 @@ TEST(a_partition_with_a_backlog_leaves_memory_to_the_others) { /* D1-43 */
     rig_close(&rig);
 }
 
+TEST(a_lookup_without_an_answer_delays_only_its_own_connection) {
+    struct turn turn;
+    rig_open(&rig, (struct rig_options){0});
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+    fake_add_topic(&rig.server, "kafka", "u", 1);
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, plain[0])), ST_OK);
+
+    fake_hold(&rig.server, IGGY_CMD_get_topic);
+    append_of(&rig, &turn, "u", rig_batch(&rig, plain[1]));
+    turn.append.connection = 1;
+    turn_begin(&rig, 0, &turn, start_append);
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, plain[2])), ST_OK);
+
+    fake_let_go(&rig.server);
+    check_end(&turn, ST_OK, 0);
+    rig_close(&rig);
+}
+
 TEST(a_waiting_batch_ends_at_its_own_deadline) { /* D1-34 */
     struct turn first, second;
     queue_up((struct rig_options){0}, &first, plain, 1);

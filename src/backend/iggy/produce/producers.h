@@ -1,5 +1,5 @@
 /*
- * The sessions that send records (G.1). Each producer id has one of its own, so that producers of the same
+ * The sessions that send records (G-1). Each producer id has one of its own, so that producers of the same
  * partition do not wait for each other's commits. Producers without an id share one, as do those for whom no
  * session is left. lanes.h has the way of a batch. Everything runs on the loop.
  */
