@@ -63,8 +63,12 @@ static enum status scan_from(struct recovery *r, const struct index_point *point
  */
 static enum status judge_what_follows(struct recovery *r, struct scan *scan) {
     int64_t bad_position = scan->position;
-    bool power_cut = r->marks.boot != 0 && r->marks.boot != r->segment->env->boot;
-    enum status st = scan_resync(scan);
+    bool power_cut = r->marks.boot != r->segment->env->boot;
+
+    /* The index is rarely synced, so the same power cut can destroy it. Then only the log can show the cut. */
+    enum status st = r->marks.boot == 0 ? scan_has_hole(scan, &power_cut) : ST_OK;
+    if (!st)
+        st = scan_resync(scan);
     if (!st && !power_cut)
         r->damaged = true;
     while (!st && !r->damaged) {

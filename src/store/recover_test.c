@@ -396,6 +396,46 @@ TEST(batches_behind_a_hole_are_cut_after_a_power_cut_unless_they_knew_it_as_sync
     log_close(&l);
 }
 
+TEST(a_hole_is_cut_when_the_power_cut_took_the_index_too_unless_it_was_synced) {
+    static const uint8_t zeros[512];
+    static const struct {
+        int64_t from, to, end;
+        enum status status;
+    } holes[] = {
+        {4 * STORED, 1024, 4, ST_OK}, /* the rest of the sector with the last synced batch */
+        {1024, 6 * STORED, 5, ST_OK}, /* begins inside a header */
+        {512, 1024, 2, ST_CORRUPT},   /* later batches have it as synced */
+        {1100, 1110, 5, ST_CORRUPT},  /* no disk loses the middle of a sector */
+    };
+
+    for (size_t i = 0; i < COUNT_OF(holes); i++) {
+        const char *dir = log_dir();
+        log_crash(dir, MIB, append_group_after_sync);
+        CHECK_EQ(truncate(log_file(dir, 0, "idx"), 0), 0);
+        file_put(log_file(dir, 0, "log"), holes[i].from, zeros, (size_t)(holes[i].to - holes[i].from));
+
+        struct log l = log_open(dir, MIB);
+        CHECK_EQ(partition_open(l.p, NULL), holes[i].status);
+        CHECK_EQ(partition_end(l.p), holes[i].end);
+        log_check_all(&l, 0, holes[i].end, SIZE);
+        CHECK_EQ(log_append(&l, 1, SIZE, 0), holes[i].status);
+        log_close(&l);
+    }
+}
+
+TEST(a_hole_in_a_payload_of_a_segment_that_was_never_synced_is_cut) {
+    const char *dir = log_dir();
+    uint8_t *bytes = killed_log(dir);
+    memset(bytes + 512, 0, 512);
+    replace_log(dir, bytes, SMALL_BYTES);
+
+    struct log l = log_open(dir, MIB);
+    CHECK_EQ(partition_open(l.p, NULL), ST_OK);
+    CHECK_EQ(partition_end(l.p), 2);
+    log_close(&l);
+    mem_free(bytes);
+}
+
 /* ---- sealed segments ---- */
 
 TEST(damage_in_a_sealed_segment_fails_reads_there_and_nowhere_else) {

@@ -3,6 +3,8 @@
 #include "base/mem.h"
 #include "store/file.h"
 
+#define SECTOR_BYTES 512
+
 void scan_init(struct scan *s, int fd, const struct index_point *from, int64_t limit) {
     *s = (struct scan){
         .window = {.fd = fd, .limit = limit},
@@ -160,5 +162,31 @@ enum status scan_zero_tail(struct scan *s, int64_t *end_out) {
         at += (int64_t)size;
     }
     *end_out = end;
+    return ST_OK;
+}
+
+enum status scan_has_hole(struct scan *s, bool *out) {
+    static const uint8_t zeros[SECTOR_BYTES];
+    struct batch_header h;
+    enum status st = header_at(s, s->position, &h);
+    if (st && st != ST_CORRUPT)
+        return st;
+    int64_t end = s->position + (st ? BATCH_HEADER_BYTES : batch_stored_bytes(&h));
+
+    bool found = false;
+    for (int64_t at = s->position; at < end && !found;) {
+        int64_t sector_end = at - at % SECTOR_BYTES + SECTOR_BYTES;
+        size_t size = (size_t)((sector_end < end ? sector_end : end) - at), left;
+        const uint8_t *p;
+        st = need(s, at, size, &p, &left);
+        if (st == ST_TRUNCATED)
+            break;
+        if (st)
+            return st;
+
+        found = memcmp(p, zeros, size) == 0;
+        at = sector_end;
+    }
+    *out = found;
     return ST_OK;
 }

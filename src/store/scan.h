@@ -36,4 +36,10 @@ enum status scan_resync(struct scan *s) MUST_USE;
 
 /* *end_out: after the last byte that is not zero, at least the position. ST_IO; ST_NO_MEMORY */
 enum status scan_zero_tail(struct scan *s, int64_t *end_out) MUST_USE;
+
+/*
+ * Whether the bad batch at the position looks as a power cut leaves it: its part of at least one disk sector
+ * is all zeros. The scan does not move. ST_IO, ST_NO_MEMORY.
+ */
+enum status scan_has_hole(struct scan *s, bool *out) MUST_USE;
 #endif
