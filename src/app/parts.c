@@ -196,6 +196,7 @@ static enum status build_bridge(struct parts *p) {
         .slots_max = batch_bytes_max(c) / RECORD_BYTES_MIN,
         .produce_sessions = (int32_t)c->produce_sessions,
         .produce_session_idle_ms = c->produce_session_idle_secs * 1000,
+        .beyond_end_ms = c->fetch_beyond_end_wait_ms,
         .read_below_start = c->fetch_below_start == FETCH_READ,
         .accept_compact = c->accept_compact,
         .skip_unmappable = c->unmappable == UNMAPPABLE_SKIP,

@@ -231,6 +231,7 @@ struct backend_read {
     int64_t bytes_max, bytes; /* of all parts */
     /* The client waits for any record and then fetches again, so a record that arrives now may be left for the next read. */
     bool comes_back;
+    uint64_t connection; /* as in backend_append */
     void *backend_state;
 };
 

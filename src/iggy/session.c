@@ -154,6 +154,7 @@ static void stamp_context(const struct iggy_session *s, const struct iggy_call *
     case IGGY_CMD_get_topic:
     case IGGY_CMD_get_topics:
     case IGGY_CMD_get_partition_route:
+    case IGGY_CMD_fetch_messages:
         r->metadata_op_min =
             c->context.metadata_op > s->numbers->watermark ? c->context.metadata_op : s->numbers->watermark;
         break;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "backend/iggy/fetch/long_waits.h"
 #include "backend/iggy/fetch/prefetch.h"
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
@@ -66,6 +67,7 @@ static void loop_on_stop(struct op *op) {
     producer_ids_stop(&l->bridge->producer_ids, l);
     producers_stop(l->producers);
     prefetcher_stop(l->prefetcher);
+    long_waits_stop(l);
     op_init(&l->router_stopped, l->loop, loop_on_router_stopped);
     iggy_router_stop(l->router, &l->router_stopped);
 }
@@ -131,6 +133,8 @@ static enum status bridge_build(struct bridge *b) {
         st = budget_new(cap, &b->decoding_small);
     if (!st)
         st = budget_new(ANSWERS_BYTES, &b->answers);
+    if (!st)
+        st = ends_new(&b->ends);
     b->per_loop = mem_take_zeroed((size_t)b->settings.loops_count, sizeof *b->per_loop);
     if (!b->per_loop)
         return ST_NO_MEMORY;
@@ -208,6 +212,7 @@ void iggy_backend_free(struct backend *backend) {
         iggy_router_free(l->router);
     }
     mem_free(b->per_loop);
+    ends_free(b->ends);
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);

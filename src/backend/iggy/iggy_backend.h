@@ -24,6 +24,7 @@ struct iggy_backend_settings {
     int64_t batch_bytes_max, slots_max; /* D1-40 */
     int32_t produce_sessions; /* connections for one producer each; 0: the producers of a loop share one */
     int64_t produce_session_idle_ms;
+    int64_t beyond_end_ms; /* until a read beyond the end is out of range (D2-26) */
     bool read_below_start; /* a read before the start of the log begins at the start (FETCH_BELOW_START) */
     bool skip_unmappable;
     bool accept_compact; /* a topic without limits that a client has set counts as compacted (D6-14) */

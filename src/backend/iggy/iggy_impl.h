@@ -24,9 +24,11 @@
 #define CALL_MS           ((int64_t)15000) /* one request to the server, including the time to connect (F-1) */
 #define METADATA_FRESH_MS ((int64_t)100)   /* cached metadata may be this old (D2-50) */
 #define LONG_WAIT_BUCKETS 64
+#define FETCH_TURNS       1024
 
 struct prefetcher;
 struct bridge_loop;
+struct ends;
 struct feed;
 struct listings;
 struct external_offsets;
@@ -52,6 +54,7 @@ struct bridge {
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
     struct budget *answers;
+    struct ends *ends;            /* owned; fetch/ends.h */
     struct bridge_loop *per_loop; /* owned; settings.loops_count of them */
     sem_t closed;                 /* posted by each loop that has closed its connections */
 };
@@ -75,6 +78,8 @@ struct bridge_loop {
     struct external_offsets *external_offsets; /* external_offsets.h */
     struct offsets_topic *offsets_topic;       /* groups/offsets_topic.h */
     struct link long_waits[LONG_WAIT_BUCKETS]; /* long_waits.c, by topic id */
+    int32_t long_waits_count;                  /* in all buckets */
+    uint32_t fetch_turns[FETCH_TURNS];         /* fetch.c, by connection */
     struct link watches;                       /* watch.c: those that wait by metadata */
     _Atomic int32_t watches_count;             /* read by other loops */
     bool stopping;                             /* no connection is made any more */
@@ -110,10 +115,11 @@ enum status bridge_status(const struct iggy_request *r, enum iggy_call_kind call
 
 /*
  * Records were appended through this gateway: wake the clients that wait for them, on every loop (D2-41).
- * Call it on a loop, before they are acknowledged. end: the offset after the last one; -1: unknown.
+ * Call it on a loop, before they are acknowledged. base: the offset of the first one; -1: unknown.
  */
 struct topic_metadata;
-void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition, int64_t end);
+void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
+                     const struct iggy_request *send, int64_t base, int64_t count);
 
 /* ---- the functions of the backend (backend/backend.h) ---- */
 

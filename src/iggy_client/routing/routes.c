@@ -138,7 +138,7 @@ void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t n
 }
 
 int32_t routing_primary(struct routing *r, uint64_t key) {
-    if (r->members_count == 0 || r->version < IGGY_0_12_0)
+    if (r->members_count == 0)
         return 0;
 
     const struct route *route = routing_route(r, key);

@@ -198,6 +198,6 @@ void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_par
 /* The node has refused this partition of a FetchMessages. */
 void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t now_ms);
 
-/* Equal for partitions whose reads go to one node now. ROUTING_NO_NODE: the route must be found first. */
+/* Equal for partitions whose reads go to one node now. ROUTING_NO_NODE: the primary is unknown or down. */
 int32_t routing_primary(struct routing *r, uint64_t key);
 #endif

@@ -338,6 +338,7 @@ void fetch_handle(struct request *r) {
     r->at_end = fetch_at_end;
     f->out.error_code = isolation_is_known(in) ? KERR_NONE : KERR_UNKNOWN_SERVER_ERROR;
     f->answer_now |= in->max_wait_ms <= 0 || in->min_bytes <= 0 || f->read.parts_count == 0;
+    f->read.connection = r->connection;
     f->read.comes_back = in->max_wait_ms > 0 && in->min_bytes == 1;
     bool is_short = budget_free_bytes(r->kafka->settings.budget) < r->kafka->memory_bytes / 2;
     f->deadline_ms = r->arrived_ms + smaller(in->max_wait_ms, is_short ? WAIT_SHORT_MS_MAX : WAIT_MS_MAX);

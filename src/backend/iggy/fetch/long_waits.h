@@ -1,7 +1,10 @@
 /*
- * FetchMessages requests that wait at the server for new messages of a topic, longer than the Kafka client's Fetch that started them (from
- * 0.12.1 on). The client's next Fetch finds the request again. As long as it has no answer, there are no new messages, and the server need
- * not be asked. Everything runs on the loop.
+ * Groups of a read that outlive the Kafka client's Fetch, so that its next Fetch finds them again:
+ *
+ *   - a FetchMessages that waits at the server. As long as it has no answer, the server need not be asked
+ *   - the requests to a slow node, and their answers
+ *
+ * Everything runs on the loop.
  */
 #ifndef BACKEND_IGGY_LONG_WAITS_H
 #define BACKEND_IGGY_LONG_WAITS_H
@@ -11,17 +14,17 @@
 /* How long such a request waits at the server. The default limit of servers is 30 s. */
 #define LONG_WAIT_MS ((int64_t)25000)
 
-/* Sets t->wait to a request that waits for exactly the parts and offsets of t, if there is one. */
-void long_wait_find(struct read_topic *t);
+#define KEPT_READS_MAX 1024 /* groups of one loop between two Fetches */
 
-/* Starts one with t->fetch, and sets t->wait. Without memory, or if too many requests are in flight, t->wait stays NULL. */
-void long_wait_begin(struct read_topic *t);
-
-bool long_wait_is_answered(const struct read_topic *t);
-
-/* Moves the answer to t->request, and frees t->wait. Returns how many milliseconds the answer took. */
-int64_t long_wait_take(struct read_topic *t);
-
-/* Call this before t is freed. Another Fetch may find the request for two seconds. */
+/* Takes a group, which is in no list, from a read that ends. Another Fetch may find it for two seconds. */
 void long_wait_leave(struct read_topic *t);
+
+/* If a group has exactly the partitions and offsets of t, it replaces t, which is freed. Returns it, or t. */
+struct read_topic *long_wait_resume(struct read_topic *t) MUST_USE;
+
+/* read_topic_done for a group without a read. */
+void long_wait_on_done(struct read_topic *t);
+
+/* Ends all groups without a read. */
+void long_waits_stop(struct bridge_loop *l);
 #endif

@@ -1,11 +1,16 @@
 /*
- * ListOffsets. The end of a partition comes from new metadata, everything else from its messages (D3-1, D3-2, D3-7).
+ * ListOffsets. Every answer comes from polls, because the counters of the metadata can be late (D3-1, D3-7).
  *
- *   iggy_offsets_op -> for each part: topic_look_up -> search_on_metadata -> [search_start -> search_on_page .. more pages] -> search_end
+ *   iggy_offsets_op -> for each part: topic_look_up -> search_on_metadata -> search_on_page .. -> search_end
  *
- * A search by time begins at the first message that the server received at that time, and compares the times of the messages themselves. If
- * it finds none, it begins again an hour earlier, because records may be that far ahead of the clock. The greatest time is searched in the
- * whole partition.
+ * Iggy finds a message only by the time when it has received it. The time of a record can be earlier or later:
+ *
+ *   STEP_ARRIVAL  finds the first message that was received at the wanted time
+ *   STEP_HALVE    a binary search before it, by the times of the records in small pages
+ *   STEP_SCAN     compares each record, from a margin before that place on, because times are not quite sorted
+ *
+ * A scan that has used half of its time is far behind: it halves the rest of the partition, and goes on there.
+ * The greatest time is searched in the whole partition.
  */
 #include "backend/iggy/fetch/polls.h"
 #include "base/clock.h"
@@ -15,6 +20,13 @@
 
 #define PAGE_BYTES        ((int64_t)1 << 20)
 #define PAGE_MESSAGES_MAX 10000
+#define SAMPLE_BYTES      ((int64_t)64 << 10)
+
+/* The margin of one search, and the margins of a request together. Each has at least SAMPLE_BYTES. */
+#define SEEK_MARGIN_BYTES  ((int64_t)8 << 20)
+#define SEEK_MARGINS_BYTES ((int64_t)64 << 20)
+
+enum search_step { STEP_EDGE /* the start or the end */, STEP_ARRIVAL, STEP_HALVE, STEP_SCAN };
 
 struct offsets_call;
 
@@ -25,7 +37,10 @@ struct offset_search {
     struct topic_lookup lookup;
     struct topic_metadata *metadata; /* a counted reference */
     struct poll_request poll;
-    bool hour_earlier;
+    enum search_step step;
+    int64_t end;             /* of the partition when the search began */
+    int64_t low, high;       /* the offsets that are left to STEP_HALVE */
+    int64_t hurry_ms;        /* monotonic: half of the time is used */
     int64_t offset, time_ms; /* the result so far; -1: none */
 };
 
@@ -61,11 +76,9 @@ static void search_end(struct offset_search *s, enum status st) {
 static bool search_take(struct offset_search *s, struct message_map *map, const struct iggy_batch *b,
                         const struct iggy_message *m, int64_t offset) {
     int64_t ms = -1;
-    bool earliest = s->call->kind == OFFSET_EARLIEST;
-    if (!earliest && message_map_time(map, b, m, &ms))
+    if (message_map_time(map, b, m, &ms))
         return false;
-    if (s->call->kind == OFFSET_MAX_TIME ? s->offset >= 0 && ms <= s->time_ms
-                                         : !earliest && ms < s->call->timestamp_ms)
+    if (s->call->kind == OFFSET_MAX_TIME ? s->offset >= 0 && ms <= s->time_ms : ms < s->call->timestamp_ms)
         return false;
     s->offset = offset;
     s->time_ms = ms;
@@ -73,15 +86,15 @@ static bool search_take(struct offset_search *s, struct message_map *map, const 
 }
 
 /* Searches one page. next_out: the offset after the last message that was read. */
-static bool search_page(struct offset_search *s, struct bytes messages, uint64_t *next_out) {
+static bool search_page(struct offset_search *s, struct bytes messages, int64_t *next_out) {
     struct message_map map = {0};
     struct page_iter i = {.left = messages};
     struct iggy_message m;
     uint64_t offset;
     bool found = false;
     *next_out = 0;
-    while (!found && page_next(&i, &m, &offset) == ST_OK) {
-        *next_out = offset + 1;
+    while (!found && page_next(&i, &m, &offset) == ST_OK && offset < INT64_MAX) {
+        *next_out = (int64_t)offset + 1;
         found = search_take(s, &map, &i.batch, &m, (int64_t)offset);
     }
     message_map_release(&map);
@@ -90,46 +103,114 @@ static bool search_page(struct offset_search *s, struct bytes messages, uint64_t
 
 static void search_on_page(struct op *op);
 
-static void search_poll(struct offset_search *s, uint8_t strategy, uint64_t value) {
-    struct bridge_loop *l = s->all->loop;
-    s->poll.body.strategy = (struct iggy_polling){strategy, value};
-    s->poll.request.deadline_ms = s->all->call->deadline_ms;
-    poll_start(&s->poll, l, s->metadata, (uint32_t)s->call->partition, search_on_page);
+static const struct partition_metadata *search_partition(const struct offset_search *s) {
+    return &s->metadata->partitions[s->call->partition];
 }
 
-static void search_start(struct offset_search *s) {
-    int64_t now_ms = clock_wall_ms();
-    int64_t from_ms = s->call->timestamp_ms < now_ms ? s->call->timestamp_ms : now_ms;
-    from_ms -= s->hour_earlier ? BACKEND_TIMESTAMP_AHEAD_MS : 0;
-    if (s->call->kind == OFFSET_BY_TIME)
-        search_poll(s, IGGY_FROM_TIMESTAMP, from_ms > 0 ? (uint64_t)from_ms * 1000 : 0);
+static void search_poll(struct offset_search *s, enum search_step step, uint8_t strategy, int64_t value) {
+    if (step != s->step || s->poll.body.count == 0) { /* within a step, poll_reduce may have lowered it */
+        int64_t bytes = step == STEP_SCAN ? PAGE_BYTES : step == STEP_HALVE ? SAMPLE_BYTES : 0;
+        s->poll.body.count = poll_count(search_partition(s), bytes, PAGE_MESSAGES_MAX);
+    }
+
+    s->step = step;
+    s->poll.body.strategy = (struct iggy_polling){strategy, (uint64_t)value};
+    s->poll.request.deadline_ms = s->all->call->deadline_ms;
+    poll_start(&s->poll, s->all->loop, s->metadata, (uint32_t)s->call->partition, search_on_page);
+}
+
+/* Continues the binary search between these offsets, or begins the scan. */
+static void search_halve(struct offset_search *s, int64_t low, int64_t high) {
+    int64_t bytes = SEEK_MARGINS_BYTES / s->all->call->parts_count;
+    bytes = bytes < SAMPLE_BYTES ? SAMPLE_BYTES : bytes < SEEK_MARGIN_BYTES ? bytes : SEEK_MARGIN_BYTES;
+    int64_t margin = poll_count(search_partition(s), bytes, UINT32_MAX);
+
+    s->low = low;
+    s->high = high;
+    if (high > margin && high - low > margin / 8)
+        search_poll(s, STEP_HALVE, IGGY_FROM_OFFSET, low + (high - low) / 2);
     else
-        search_poll(s, IGGY_FROM_FIRST, 0);
+        search_poll(s, STEP_SCAN, IGGY_FROM_OFFSET, low > margin ? low - margin : 0);
+}
+
+static void search_on_sample(struct offset_search *s, const struct message_page *page, int64_t from) {
+    int64_t next;
+    if (search_page(s, page->messages, &next) || next <= from)
+        search_halve(s, s->low, from);
+    else
+        search_halve(s, next < s->high ? next : s->high, s->high);
+}
+
+static void search_on_scan(struct offset_search *s, const struct message_page *page, int64_t from) {
+    int64_t next;
+    if (search_page(s, page->messages, &next) || next >= s->end) {
+        search_end(s, ST_OK);
+    } else if (next <= from) { /* a late copy does not prove that there is no such record */
+        search_end(s, s->end > 1 && page_end(page) < s->end ? ST_UNAVAILABLE : ST_OK);
+    } else if (s->call->kind == OFFSET_BY_TIME && loop_now_ms(s->all->loop->loop) >= s->hurry_ms) {
+        s->hurry_ms = INT64_MAX;
+        search_halve(s, next, s->end);
+    } else {
+        search_poll(s, STEP_SCAN, IGGY_FROM_OFFSET, next);
+    }
+}
+
+/* Without a first message, the start is the end. But Iggy also answers a read that has failed with none. */
+static void search_on_edge(struct offset_search *s, const struct message_page *page, int64_t end) {
+    struct page_head head;
+    enum status st = ST_OK;
+    if (s->call->kind == OFFSET_LATEST) {
+        s->offset = end;
+    } else if (page_head(page, &head)) {
+        s->offset = head.offset;
+    } else {
+        s->offset = page_end(page);
+        st = s->offset == 0 || metadata_has_expired(search_partition(s), s->offset) ? ST_OK : ST_UNAVAILABLE;
+    }
+    search_end(s, st);
 }
 
 static void search_on_page(struct op *op) {
     struct offset_search *s = container_of(op, struct offset_search, poll.request.op);
-    const struct iggy_polling from = s->poll.body.strategy;
+    int64_t from = (int64_t)s->poll.body.strategy.value;
     struct message_page page;
-    uint64_t next;
+    struct page_head head;
     if (poll_reduce(&s->poll)) {
-        search_poll(s, from.kind, from.value);
+        search_poll(s, s->step, s->poll.body.strategy.kind, from);
         return;
     }
     enum status st = poll_result(&s->poll, &page);
-    if (st || search_page(s, page.messages, &next)) {
+    if (st) {
         search_end(s, st);
         return;
     }
-    bool progress = next > (from.kind == IGGY_FROM_OFFSET ? from.value : 0);
-    if (progress && (int64_t)next < metadata_end(&s->metadata->partitions[s->call->partition])) {
-        search_poll(s, IGGY_FROM_OFFSET, next);
-    } else if (s->call->kind == OFFSET_BY_TIME && !s->hour_earlier) {
-        s->hour_earlier = true;
-        search_start(s);
-    } else {
-        search_end(s, ST_OK);
-    }
+
+    int64_t end = page_report(s->all->loop->bridge, s->metadata, s->call->partition, &page);
+    s->end = end < s->end ? end : s->end;
+    if (s->step == STEP_EDGE)
+        search_on_edge(s, &page, end);
+    else if (s->step == STEP_ARRIVAL)
+        search_halve(s, 0, page_head(&page, &head) ? head.offset : end);
+    else if (s->step == STEP_HALVE)
+        search_on_sample(s, &page, from);
+    else
+        search_on_scan(s, &page, from);
+}
+
+static void search_start(struct offset_search *s) {
+    struct bridge_loop *l = s->all->loop;
+    int64_t wall_ms = clock_wall_ms();
+    int64_t from_ms = s->call->timestamp_ms < wall_ms ? s->call->timestamp_ms : wall_ms;
+    s->end = INT64_MAX;
+    s->hurry_ms = loop_now_ms(l->loop) / 2 + s->all->call->deadline_ms / 2;
+
+    if (s->call->kind == OFFSET_LATEST)
+        search_poll(s, STEP_EDGE, IGGY_FROM_OFFSET,
+                    ends_get(l->bridge->ends, s->metadata, s->call->partition).offset);
+    else if (s->call->kind == OFFSET_BY_TIME)
+        search_poll(s, STEP_ARRIVAL, IGGY_FROM_TIMESTAMP, from_ms > 0 ? from_ms * 1000 : 0);
+    else
+        search_poll(s, s->call->kind == OFFSET_EARLIEST ? STEP_EDGE : STEP_SCAN, IGGY_FROM_FIRST, 0);
 }
 
 static void search_on_metadata(struct op *op) {
@@ -140,15 +221,7 @@ static void search_on_metadata(struct op *op) {
         search_end(s, op->status ? op->status : ST_NOT_FOUND);
         return;
     }
-    const struct partition_metadata *seen = &s->metadata->partitions[partition];
-    if (s->call->kind == OFFSET_LATEST || s->call->kind == OFFSET_EARLIEST)
-        s->offset = metadata_end(seen); /* also the start, if no message is left */
-    s->poll.body.count =
-        s->call->kind == OFFSET_EARLIEST ? 1 : poll_count(seen, PAGE_BYTES, PAGE_MESSAGES_MAX);
-    if (s->call->kind == OFFSET_LATEST || seen->messages_count == 0)
-        search_end(s, ST_OK);
-    else
-        search_start(s);
+    search_start(s);
 }
 
 void iggy_offsets_op(struct backend *backend, struct backend_offsets *call) {

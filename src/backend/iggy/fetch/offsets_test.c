@@ -107,7 +107,7 @@ TEST(a_time_finds_the_first_record_that_has_it_or_a_later_one) { /* D3-2 */
 }
 
 /* The time of a record may be an hour ahead of the server's clock. */
-TEST(a_search_by_time_that_finds_nothing_begins_again_an_hour_earlier) { /* D3-7 */
+TEST(a_single_record_that_is_ahead_of_the_others_is_found) { /* D3-7 */
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
         open_with(versions[v]);
         write_at(T0_MS, (struct fake_messages){.count = 2});
@@ -117,6 +117,41 @@ TEST(a_search_by_time_that_finds_nothing_begins_again_an_hour_earlier) { /* D3-7
         check_found(find(OFFSET_BY_TIME, T0_MS + HOUR_MS), -1, -1);
         rig_close(&rig);
     }
+}
+
+TEST(a_search_by_time_reads_little_of_a_large_partition_whose_producer_is_ahead) { /* D3-7 */
+    static const int64_t aheads_ms[] = {0, 2000, HOUR_MS, 100 * HOUR_MS};
+    enum { COUNT = 1000, GAP_AT = 400, GAP = 65536 };
+    for (size_t a = 0; a < COUNT_OF(aheads_ms); a++) {
+        int64_t first_ms = T0_MS + aheads_ms[a];
+        open_with(versions[a % COUNT_OF(versions)]);
+        rig.server.message_bytes = 1 << 20; /* one to a page */
+        for (int64_t i = 0; i < COUNT; i++) {
+            if (i == GAP_AT)
+                fake_set_end(&rig.server, "t", 0, GAP_AT + GAP);
+            write_at(T0_MS + i * 100,
+                     (struct fake_messages){.time_us = (uint64_t)(first_ms + i * 100) * 1000});
+        }
+
+        for (int64_t i = 0; i <= COUNT; i += 50) {
+            int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+            struct backend_offset_part found = find(OFFSET_BY_TIME, first_ms + i * 100 - 50);
+            if (i == COUNT)
+                check_found(found, -1, -1);
+            else
+                check_found(found, i < GAP_AT ? i : i + GAP, first_ms + i * 100);
+            CHECK(fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls <= 30);
+        }
+        rig_close(&rig);
+    }
+}
+
+TEST(a_read_that_fails_without_an_error_does_not_move_the_start) {
+    open_with(IGGY_0_11);
+    write_at(T0_MS, (struct fake_messages){.count = 3});
+    fake_mute(&rig.server, "t", 0, true);
+    CHECK_EQ(find(OFFSET_EARLIEST, 0).status, ST_UNAVAILABLE);
+    rig_close(&rig);
 }
 
 TEST(the_greatest_time_finds_the_first_record_that_has_it) { /* D3-2 */
@@ -155,7 +190,7 @@ TEST(many_messages_are_searched_page_by_page) {
         int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
         check_found(find(OFFSET_MAX_TIME, 0), 99, T0_MS + 909);
         CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls, (100 + 6) / 7);
-        check_found(find(OFFSET_BY_TIME, T0_MS + 905), 95, T0_MS + 905); /* by the second look */
+        check_found(find(OFFSET_BY_TIME, T0_MS + 905), 95, T0_MS + 905);
         rig_close(&rig);
     }
 }

@@ -3,7 +3,6 @@
  * bytes hold, by the average size that the metadata show (D2-31, D2-32).
  */
 #include "backend/iggy/fetch/prefetch.h"
-#include "net/loop.h"
 
 #define MESSAGES_MAX ((uint32_t)1 << 20)
 
@@ -11,18 +10,15 @@ static void part_on_page(struct op *op);
 
 static void part_poll(struct read_part *p) {
     struct read_topic *t = p->topic;
-    struct bridge_loop *l = t->reading->loop;
-    int64_t deadline_ms = loop_now_ms(l->loop) + CALL_MS;
-    p->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->call->offset};
-    p->poll.request.deadline_ms =
-        deadline_ms < t->reading->call->deadline_ms ? deadline_ms : t->reading->call->deadline_ms;
+    p->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset};
+    p->poll.request.deadline_ms = t->deadline_ms;
     t->polls++;
-    poll_start(&p->poll, l, t->metadata, (uint32_t)p->call->partition, part_on_page);
+    poll_start(&p->poll, t->loop, t->metadata, (uint32_t)p->partition, part_on_page);
 }
 
 static void poll_ended(struct read_topic *t) {
     if (--t->polls == 0)
-        read_topic_done(t);
+        read_topic_judge(t);
 }
 
 static void part_on_page(struct op *op) {
@@ -53,8 +49,8 @@ static void part_on_prefetched(struct op *op) {
 }
 
 void topic_poll(struct read_topic *t) {
-    int64_t left = t->reading->call->bytes_max;
-    if (t->reading->loop->stopping) /* the gateway stops */
+    int64_t left = t->bytes_max;
+    if (t->loop->stopping) /* the gateway stops */
         read_topic_fail(t, ST_UNAVAILABLE);
     t->has_messages = false;
     t->polls = 1;
@@ -62,17 +58,16 @@ void topic_poll(struct read_topic *t) {
         struct read_part *p = &t->parts[i];
         if (p->settled)
             continue;
-        const struct partition_metadata *seen = &t->metadata->partitions[p->call->partition];
-        bool at_end = p->call->offset == metadata_end(seen) && !p->ask_anyway;
+        const struct partition_metadata *seen = &t->metadata->partitions[p->partition];
+        bool at_end = p->offset == metadata_end(seen) && p->offset == p->end && !p->ask_anyway;
         /* Without bytes for this partition, the consumer asks again. */
-        if (at_end || (left <= 0 && t->polls > 1)) {
-            p->end = metadata_end(seen);
+        if (at_end || (left <= 0 && t->polls > 1 && p->offset < p->end)) {
             p->settled = true;
             p->unconfirmed &= !at_end;
             continue;
         }
-        int64_t bytes = p->call->bytes_max < left ? p->call->bytes_max : left;
-        int64_t shown = p->ask_anyway ? 0 : metadata_bytes_from(seen, p->call->offset);
+        int64_t bytes = p->bytes_max < left ? p->bytes_max : left;
+        int64_t shown = p->ask_anyway ? 0 : metadata_bytes_from(seen, p->offset, p->end);
         bytes = bytes < 0 ? 0 : shown > 0 && shown < bytes ? shown : bytes;
         left -= bytes;
         p->poll.body.count = poll_count(seen, bytes, MESSAGES_MAX);

@@ -1,5 +1,6 @@
 #include "backend/iggy/fetch/polls.h"
 
+#include "base/clock.h"
 #include "net/loop.h"
 
 #define COUNT_DIVISOR     16
@@ -41,7 +42,8 @@ enum status poll_result(const struct poll_request *p, struct message_page *page_
     if (!st && res.partition_id != p->body.partition.id)
         st = ST_REFUSED;
     if (!st)
-        *page_out = (struct message_page){res.batches, res.messages_count, res.current_offset};
+        *page_out =
+            (struct message_page){res.batches, res.messages_count, res.current_offset, p->request.began_us};
     return st;
 }
 
@@ -55,6 +57,55 @@ enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *o
     }
     *offset_out = i->batch.base_offset + out->offset_delta;
     return ST_OK;
+}
+
+bool page_head(const struct message_page *page, struct page_head *out) {
+    struct page_iter i = {.left = page->messages};
+    struct iggy_message m;
+    uint64_t offset;
+    if (page_next(&i, &m, &offset) || i.left.len + i.batch.size_bytes < page->messages.len ||
+        offset >= INT64_MAX)
+        return false;
+
+    *out = (struct page_head){(int64_t)offset, i.batch.base_timestamp_us};
+    return true;
+}
+
+int64_t page_next_offset(const struct message_page *page) {
+    struct page_iter i = {.left = page->messages};
+    struct iggy_batch b;
+    while (i.left.len > 0 && !iggy_batch_read(i.left, true, &b) && b.size_bytes < i.left.len)
+        i.left = (struct bytes){i.left.ptr + b.size_bytes, i.left.len - b.size_bytes};
+
+    /* Iggy has gaps only between batches. */
+    struct iggy_message m;
+    uint64_t offset;
+    if (page_next(&i, &m, &offset) || offset >= (uint64_t)INT64_MAX - i.batch.messages_count)
+        return -1;
+    return (int64_t)(offset + i.batch.messages_count);
+}
+
+int64_t page_end(const struct message_page *page) {
+    if (page->last_offset == 0 && page->count == 0)
+        return 0;
+    return page->last_offset < INT64_MAX ? (int64_t)page->last_offset + 1 : INT64_MAX;
+}
+
+enum end_source page_source(struct bridge *b, const struct topic_metadata *metadata) {
+    if (iggy_cluster_nodes_count(b->settings.cluster) == 1)
+        return END_ONLY_NODE;
+    return metadata->version >= IGGY_0_12_0 ? END_PRIMARY : END_COPY;
+}
+
+int64_t page_report(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
+                    const struct message_page *page) {
+    struct end_report report = {page_source(b, metadata), page->asked_us, clock_us(), .end = page_end(page)};
+    struct page_head head;
+    if (page_head(page, &head)) {
+        report.first = head.offset;
+        report.appended_us = head.appended_us;
+    }
+    return ends_report(b->ends, metadata, partition, &report);
 }
 
 uint32_t poll_count(const struct partition_metadata *partition, int64_t bytes, uint32_t count_max) {

@@ -2,7 +2,7 @@
 #ifndef BACKEND_IGGY_POLLS_H
 #define BACKEND_IGGY_POLLS_H
 
-#include "backend/iggy/topics/topic_metadata.h"
+#include "backend/iggy/fetch/ends.h"
 #include "iggy/batch.h"
 
 #define POLL_CONSUMER      "iggy-gateway-kafka" /* the consumer that polls name; it stores no offsets */
@@ -12,6 +12,7 @@ struct message_page {
     struct bytes messages; /* Iggy batches, in the frame of the response */
     uint32_t count;
     uint64_t last_offset; /* of the partition, not of the page; 0 also if the partition is empty */
+    int64_t asked_us;     /* monotonic; the page is not older */
 };
 
 /* in  body.strategy, body.count, request.deadline_ms, request.for_offsets */
@@ -41,6 +42,27 @@ struct page_iter {
 };
 /* ST_NOT_FOUND: there are no more. Any other error: the header of a batch is malformed. After a malformed message, the next batch follows. offset_out: of the message. */
 enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out) MUST_USE;
+
+/* The first message of a page. */
+struct page_head {
+    int64_t offset;
+    uint64_t appended_us; /* by the server's clock */
+};
+/* False: the page is empty, or begins with a malformed batch. */
+bool page_head(const struct message_page *page, struct page_head *out) MUST_USE;
+
+/* The offset after the last message of the page; -1: there is none. */
+int64_t page_next_offset(const struct message_page *page);
+
+/* The end of the partition, as the page shows it. A page without messages shows 0 also for the end 1. */
+int64_t page_end(const struct message_page *page);
+
+/* Who answers the reads of a topic. */
+enum end_source page_source(struct bridge *b, const struct topic_metadata *metadata);
+
+/* ends_report for a page. */
+int64_t page_report(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
+                    const struct message_page *page);
 
 /* The number of messages to poll for about this many bytes. */
 uint32_t poll_count(const struct partition_metadata *partition, int64_t bytes, uint32_t count_max);

@@ -34,7 +34,7 @@ struct prefetch {
     struct link link;                /* in prefetcher->entries until a read claims it */
     struct topic_metadata *metadata; /* a counted reference */
     uint32_t partition;
-    int64_t offset;      /* of the first message */
+    int64_t offset;      /* that is asked for */
     int64_t last_offset; /* of the partition, as far as we know */
     int64_t bytes_max;   /* what the consumer accepts in one response */
     enum progress progress;
@@ -138,7 +138,11 @@ static bool prefetch_set_expiry(struct prefetch *f) {
 static int64_t prefetch_end(const struct prefetch *f) {
     int64_t count = f->progress == READY ? (int64_t)f->page.count : (int64_t)f->poll.body.count;
     bool fits = f->progress != READY || f->page.messages.len - count * FRAMING_SAVED_BYTES <= f->bytes_max;
-    return count > 0 && fits && f->offset + count <= f->last_offset ? f->offset + count : -1;
+    if (count == 0 || !fits || f->offset > f->last_offset || count > f->last_offset - f->offset)
+        return -1;
+
+    int64_t next = f->progress == READY ? page_next_offset(&f->page) : f->offset + count; /* gaps */
+    return next > f->offset && next <= f->last_offset ? next : -1;
 }
 
 /* Requests the pages after f, as far as the limits allow. */
@@ -164,21 +168,20 @@ static void prefetch_extend(const struct prefetch *f) {
 }
 
 void prefetch_next(const struct read_part *p, uint32_t count) {
-    const struct reading *r = p->topic->reading;
-    int64_t bytes_max = fetch_bytes_max(r);
+    const struct read_topic *t = p->topic;
+    int64_t bytes_max = t->bytes_max;
     int32_t pages;
-    const struct prefetch here = {.prefetcher = r->loop->prefetcher,
+    const struct prefetch here = {.prefetcher = t->loop->prefetcher,
                                   .metadata = p->topic->metadata,
-                                  .partition = (uint32_t)p->call->partition,
-                                  .offset = p->call->offset,
+                                  .partition = (uint32_t)p->partition,
+                                  .offset = p->offset,
                                   .last_offset = (int64_t)p->page.last_offset,
-                                  .bytes_max =
-                                      p->call->bytes_max < bytes_max ? p->call->bytes_max : bytes_max,
+                                  .bytes_max = p->bytes_max < bytes_max ? p->bytes_max : bytes_max,
                                   .progress = READY,
                                   .poll.body.count = count,
                                   .page = p->page};
-    int64_t next = prefetch_end(&here);
-    if (p->status || next < 0 || here.prefetcher->stopping)
+    int64_t next = p->status ? -1 : prefetch_end(&here);
+    if (next < 0 || here.prefetcher->stopping)
         return;
     if (p->sequential)
         prefetch_extend(&here);
@@ -201,7 +204,8 @@ static enum status fetch_result(const struct prefetch *f, struct message_page *o
     st = iggy_request_decode(&f->poll.request, &arena, &res);
     const struct iggy_fetch_section *s = !st && res.sections_count == 1 ? &res.sections[0] : NULL;
     if (s && !s->status && s->partition_id == f->partition && (int64_t)s->batches_bytes == res.batches.len)
-        *out = (struct message_page){res.batches, s->messages_count, s->current_offset};
+        *out = (struct message_page){res.batches, s->messages_count, s->current_offset,
+                                     f->poll.request.began_us};
     else
         st = ST_REFUSED;
     arena_release(&arena);
@@ -243,21 +247,21 @@ static void prefetch_request(struct prefetch *f) {
 /* ---- reads that claim a page ---- */
 
 enum prefetch_state prefetch_claim(struct read_part *p, op_fn *done) {
-    const struct reading *r = p->topic->reading;
+    const struct read_topic *t = p->topic;
     int32_t pages;
-    struct prefetch *f = prefetch_find(r->loop->prefetcher, p->topic->metadata, (uint32_t)p->call->partition,
-                                       p->call->offset, &pages);
+    struct prefetch *f =
+        prefetch_find(t->loop->prefetcher, p->topic->metadata, (uint32_t)p->partition, p->offset, &pages);
     p->sequential = f != NULL;
     if (f && f->progress == HINT)
         prefetch_free(f);
-    else if (f && (f->progress == READY || f->poll.request.deadline_ms <= r->call->deadline_ms))
+    else if (f && (f->progress == READY || f->poll.request.deadline_ms <= t->deadline_ms))
         p->prefetch = f; /* a page in flight must arrive before the deadline of the read */
     if (!p->prefetch)
         return PREFETCH_MISS;
     prefetch_remove(f);
     if (f->progress == READY)
         return prefetch_use(p) ? PREFETCH_USED : PREFETCH_MISS;
-    op_init(&p->prefetch_op, r->loop->loop, done);
+    op_init(&p->prefetch_op, t->loop->loop, done);
     op_start(&p->prefetch_op, NULL);
     f->claimed_by = &p->prefetch_op;
     return PREFETCH_IN_FLIGHT;

@@ -59,17 +59,16 @@ static void pass_ms(int64_t ms) {
 /* get_topic and polls return the same for no message and for one. */
 TEST(an_empty_partition_ends_at_0_and_one_with_one_message_at_1) {
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
-        bool old = versions[v] == IGGY_0_11;
         open_with(versions[v], "t", 1);
         check_at(0, ST_OK, 0, -1, 0);
-        /* D2-26: 0.11 shows an empty partition also while it loads one */
-        check_at(1, old ? ST_UNAVAILABLE : ST_OUT_OF_RANGE, -1, -1, 0);
-        check_at(2, old ? ST_UNAVAILABLE : ST_OUT_OF_RANGE, -1, -1, 0);
+        /* D2-26: Iggy shows an empty partition also while it loads one */
+        check_at(1, ST_UNAVAILABLE, -1, -1, 0);
+        check_at(2, ST_UNAVAILABLE, -1, -1, 0);
         fake_write(&rig.server, "t", 0, (struct fake_messages){.letter = 'a'});
         pass_ms(101);
         check_at(0, ST_OK, 1, 0, 1);
         check_at(1, ST_OK, 1, -1, 0);
-        check_at(2, old ? ST_UNAVAILABLE : ST_OUT_OF_RANGE, -1, -1, 0);
+        check_at(2, ST_UNAVAILABLE, -1, -1, 0);
         rig_close(&rig);
     }
 }
@@ -117,6 +116,61 @@ TEST(an_empty_poll_below_the_end_is_not_the_end) { /* D2-25 */
         check_at(3, ST_OK, 9, 3, 6);
         rig_close(&rig);
     }
+}
+
+TEST(a_read_in_a_gap_returns_the_next_records) { /* D2-23 */
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with(versions[v], "t", 1);
+        fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 3, .letter = 'a'});
+        fake_set_end(&rig.server, "t", 0, 65537);
+        fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2, .letter = 'b'});
+        check_at(1, ST_OK, 65539, 1, 4);
+        check_at(3, ST_OK, 65539, 65537, 2);
+        check_at(65536, ST_OK, 65539, 65537, 2);
+        fake_trim(&rig.server, "t", 0, 2);
+        check_at(1, ST_OUT_OF_RANGE, -1, -1, 0);
+        check_at(3, ST_OK, 65539, 65537, 2);
+        rig_close(&rig);
+    }
+}
+
+TEST(a_write_after_a_purge_resets_the_consumer_even_if_it_passes_its_offset) { /* D2-28 */
+    open_with(IGGY_0_11, "t", 1);
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.records_count = 5})), ST_OK);
+    fake_set_end(&rig.server, "t", 0, 0);
+    check_at(5, ST_OK, 5, -1, 0); /* the server may be loading the partition */
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.records_count = 6})), ST_OK);
+    check_at(5, ST_OUT_OF_RANGE, -1, -1, 0);
+    pass_ms(101);
+    check_at(0, ST_OK, 6, 0, 6);
+    check_at(5, ST_OK, 6, 5, 1);
+    rig_close(&rig);
+}
+
+TEST(partitions_without_room_have_their_true_end_and_get_their_turn) { /* D2-29 */
+    enum { PARTITIONS = 5 };
+    unsigned served = 0;
+    open_with(IGGY_0_12_2, "t", PARTITIONS + 1);
+    CHECK_EQ(read_one(&rig, "t", PARTITIONS, 0).status, ST_OK); /* the cached metadata show no message */
+    pass_ms(1);
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        fake_write(&rig.server, "t", i, (struct fake_messages){.count = 3, .len = 1000, .letter = 'a'});
+
+    for (int round = 0; round < 30; round++) {
+        reader_init(&reader, &rig, 0);
+        reader.read.bytes_max = 1000;
+        for (int32_t i = 0; i < PARTITIONS; i++)
+            reader_add(&reader, "t", i, 0);
+        reader_run(&reader);
+        for (int32_t i = 0; i < PARTITIONS; i++) {
+            CHECK_EQ(reader.parts[i].high_watermark, 3);
+            served |= (unsigned)part_records(&reader.parts[i]) << i;
+        }
+        reader_release(&reader);
+    }
+    CHECK_EQ(served, (1U << PARTITIONS) - 1);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), PARTITIONS - 1);
+    rig_close(&rig);
 }
 
 /* ---- missing topics and partitions ---- */
@@ -236,12 +290,8 @@ TEST(each_partition_has_its_own_error) { /* F */
 /* Otherwise the client would take the records before the second batch for deleted, and go on somewhere else. */
 TEST(a_malformed_first_batch_is_an_error_and_not_a_gap) {
     uint8_t bytes[2 * (IGGY_BATCH_HEADER_BYTES + IGGY_MESSAGE_HEADER_BYTES + 1)];
-    struct bridge bridge = {.settings.read_below_start = false};
-    struct bridge_loop loop = {.bridge = &bridge};
-    struct reading reading = {.loop = &loop};
-    struct read_topic topic = {.reading = &reading};
-    struct backend_read_part call = {.offset = 0};
-    struct read_part part = {.topic = &topic, .call = &call};
+    struct page_head head;
+    struct read_part part = {0};
     for (size_t i = 0; i < 2; i++) {
         struct iggy_batch_builder b = {0};
         struct iggy_batch batch;
@@ -259,8 +309,7 @@ TEST(a_malformed_first_batch_is_an_error_and_not_a_gap) {
         iggy_batch_builder_release(&b);
     }
     const struct message_page page = {.messages = {bytes, sizeof bytes}, .count = 2, .last_offset = 1};
-    read_part_answer(&part, &page);
-    CHECK_EQ(part.status, ST_OK);
+    CHECK(page_head(&page, &head));
     bytes[IGGY_BATCH_HEADER_BYTES + IGGY_MESSAGE_HEADER_BYTES - 1] = 1; /* is always 0 */
     read_part_answer(&part, &page);
     CHECK_EQ(part.status, ST_REFUSED);
@@ -362,6 +411,7 @@ TEST(records_respect_the_limit_of_bytes_but_the_first_always_comes) { /* D2-33, 
         for (int32_t i = 0; i < 3; i++)
             reader_add(&reader, "t", i, 0);
         reader.read.bytes_max = 1;
+        reader.read.connection = 1; /* a new one begins with its own order */
         reader_run(&reader);
         CHECK_EQ(part_records(&reader.parts[0]), 1);
         CHECK_EQ(reader.read.bytes, reader.parts[0].bytes);

@@ -1,30 +1,25 @@
 /*
  * Waits for records. There are two ways:
  *
- *   at the server    a FetchMessages for each topic (0.12.1) waits for messages. Its answer serves the next round of the read. If the client
+ *   at the server    a FetchMessages for each group (0.12.1) waits for messages. Its answer serves the next round of the read. If the client
  *                    waits for any record, the request may wait longer than the watch (long_waits.h).
  *   by metadata      otherwise the topic's metadata are read every 100 ms (D2-41, D2-42). An append through this gateway wakes these watches.
  *
- *   iggy_watch_op -> topic_wait -> watch_on_fetch, watch_on_long_wait --+-> watch_end -> [nothing in flight] watch_on_finished
+ *   iggy_watch_op -> topic_wait -> watch_on_answer ---------------------+-> watch_end -> [nothing in flight] watch_on_finished
  *                 -> watch_check -> watch_on_metadata ------------------+
  *
  * A partition with an error is not waited for: it would end each watch at once (D2-40). A partition that is unavailable is requested again after
  * a pause.
  */
 #include "backend/iggy/fetch/long_waits.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define FETCH_TOPICS_MAX  4 /* in a watch with a FetchMessages for each topic */
+#define FETCH_TOPICS_MAX  4 /* for each node, in a watch whose requests end with it */
 #define FETCH_WAIT_MS_MAX ((int64_t)60000)
 #define FETCH_BYTES_MIN   ((int64_t)256 * 1024) /* of an answer */
 #define ANSWER_LATE_MS    ((int64_t)50) /* the server's answer may arrive this long after the deadline */
-
-struct watch_topic {
-    struct watch *watch;
-    bool by_metadata;
-    struct topic_lookup lookup;
-};
 
 /* One backend_watch. */
 struct watch {
@@ -37,10 +32,9 @@ struct watch {
     struct timer tick;  /* the next watch_check */
     bool ended;
     enum status outcome;
-    struct op finished;       /* posted when nothing is in flight */
-    int32_t fetches, lookups; /* in flight */
-    int32_t checks;           /* that were begun */
-    struct watch_topic topics[];
+    struct op finished; /* posted when nothing is in flight */
+    int32_t lookups;    /* in flight */
+    int32_t checks;     /* that were begun */
 };
 
 /* ---- the end ---- */
@@ -56,7 +50,7 @@ static void watch_on_finished(struct op *op) {
 }
 
 static void watch_finish_if_idle(struct watch *w) {
-    if (!w->ended || w->fetches + w->lookups > 0 || w->finished.done) /* done: it was posted */
+    if (!w->ended || w->lookups > 0 || w->finished.done) /* done: it was posted */
         return;
     op_init(&w->finished, w->loop->loop, watch_on_finished);
     loop_post(&w->finished);
@@ -76,9 +70,11 @@ static void watch_end(struct watch *w, enum status outcome) {
     timer_clear(timers, &w->deadline);
     timer_clear(timers, &w->retry);
     timer_clear(timers, &w->tick);
-    for (int32_t i = 0; i < w->reading->topics_count; i++) {
-        op_cancel(&w->reading->topics[i].request.op);
-        op_cancel(&w->topics[i].lookup.op);
+    for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
+        if (t->state == TOPIC_WAITING && !t->is_long)
+            read_topic_cancel(t);
+        else if (t->by_metadata)
+            op_cancel(&t->lookup.op);
     }
     watch_finish_if_idle(w);
 }
@@ -110,142 +106,97 @@ static bool status_ends_wait(enum status st) {
     return st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_OUT_OF_RANGE || st == ST_DENIED;
 }
 
-static bool part_has_failed(const struct read_part *p) {
-    return p->status != ST_OK && p->status != ST_UNAVAILABLE;
-}
-
-/* Prepares the parts for the next answer. Returns false if all have failed. */
-static bool topic_reset(struct read_topic *t) {
-    bool any = false;
-    t->kept = false;
-    for (int32_t i = 0; i < t->parts_count; i++) {
-        struct read_part *p = &t->parts[i];
-        p->answered = p->unclear = false;
-        p->settled = part_has_failed(p);
-        p->page.messages = BYTES_NULL;
-        if (p->settled)
-            continue;
-        any = true;
-        p->status = ST_OK;
-        p->end = -1;
-    }
-    return any;
-}
-
 /* How many messages to wait for: about bytes_min bytes, and more than the last answer had. */
 static uint32_t topic_count_min(const struct read_topic *t, int64_t bytes_min) {
     int64_t message_bytes = t->message_bytes, last_count = 0;
     if (bytes_min <= 1)
         return 1;
     if (message_bytes == 0)
-        message_bytes = metadata_message_bytes(&t->metadata->partitions[t->parts[0].call->partition]);
+        message_bytes = metadata_message_bytes(&t->metadata->partitions[t->parts[0].partition]);
     for (int32_t i = 0; i < t->parts_count; i++)
-        last_count += part_has_failed(&t->parts[i]) ? 0 : t->parts[i].page.count;
+        last_count += t->parts[i].status ? 0 : t->parts[i].page.count;
     int64_t count = bytes_min / message_bytes;
     count = count > last_count ? count : last_count + 1;
     return (uint32_t)(count > INT32_MAX ? INT32_MAX : count);
 }
 
-/* A request that waits for the next message of every part can go on after this watch. Returns false if there is none. */
-static bool topic_wait_long(struct watch *w, struct read_topic *t) {
-    const struct fetch_terms terms = {.wait_ms = LONG_WAIT_MS, .min_count = 1, .bytes_max = FETCH_BYTES_MIN};
-    if (t->wait || !w->reading->call->comes_back)
-        return t->wait != NULL;
-    for (int32_t i = 0; i < t->parts_count; i++)
-        if (t->parts[i].status != ST_OK || t->parts[i].call->offset < 0)
-            return false;
-    if (topic_reset(t) && !fetch_prepare(t, &terms))
-        long_wait_begin(t);
-    return t->wait != NULL;
-}
-
-static void watch_on_fetch(struct op *op);
-
-/* Lets the server wait for messages of a topic. Returns false if that is not possible. */
-static bool topic_wait(struct watch *w, struct read_topic *t) {
-    if (!t->metadata || !metadata_fetches(t->metadata))
-        return false;
-    for (int32_t i = 0; i < t->parts_count; i++)
-        if (t->parts[i].call->partition < 0 ||
-            (uint32_t)t->parts[i].call->partition >= t->metadata->partitions_count)
-            return false;
-    if (topic_wait_long(w, t))
-        return true;
-    if (w->reading->topics_count > FETCH_TOPICS_MAX)
-        return false;
-    if (!iggy_router_may_wait(w->loop->router))
-        return false;
+/* A wait that ends with the watch. */
+static struct fetch_terms topic_terms(const struct watch *w, const struct read_topic *t) {
     int64_t wait_ms = w->call->deadline_ms - loop_now_ms(w->loop->loop);
-    int64_t bytes_min = w->call->bytes_min, bytes_max = fetch_bytes_max(t->reading);
-    int64_t bytes = bytes_min < bytes_max / 2 ? bytes_min * 2 : bytes_max;
+    int64_t bytes_min = w->call->bytes_min;
+    int64_t bytes = bytes_min < t->bytes_max / 2 ? bytes_min * 2 : t->bytes_max;
     bytes = bytes > FETCH_BYTES_MIN ? bytes : FETCH_BYTES_MIN;
-    const struct fetch_terms terms = {
+    return (struct fetch_terms){
         .wait_ms = wait_ms < 0                   ? 0
                    : wait_ms < FETCH_WAIT_MS_MAX ? wait_ms
                                                  : FETCH_WAIT_MS_MAX,
         .min_count = topic_count_min(t, bytes_min),
-        .bytes_max = bytes < bytes_max ? bytes : bytes_max,
+        .bytes_max = bytes < t->bytes_max ? bytes : t->bytes_max,
     };
-    if (!topic_reset(t))
-        return true; /* there is nothing to wait for */
-    if (fetch_prepare(t, &terms))
-        return false;
-    iggy_request_release(&t->request);
-    t->request = (struct iggy_request){.deadline_ms = w->call->deadline_ms + CALL_MS};
-    w->fetches++;
-    bridge_call(w->loop, &t->request, IGGY_CMD_fetch_messages, &t->fetch, watch_on_fetch);
-    return true;
 }
 
-/* t->request has ended. */
-static void watch_read_answer(struct watch *w, struct read_topic *t) {
-    bool ends = false, unavailable = false, messages = false;
-    if (t->request.op.status == ST_CANCELED) { /* by watch_end, or because the gateway stops */
-        iggy_request_release(&t->request);
-        watch_pause(w, &w->retry, watch_on_retry);
-        return;
-    }
-    if (!fetch_take(t)) {
-        watch_end(w, ST_OK); /* the read will refresh the metadata */
-        return;
-    }
+/* Lets the server wait for messages of a group. Returns false if that is not possible. */
+static bool topic_wait(struct watch *w, struct read_topic *t) {
+    int32_t good = 0, nodes = iggy_cluster_nodes_count(w->loop->bridge->settings.cluster);
     for (int32_t i = 0; i < t->parts_count; i++) {
-        const struct read_part *p = &t->parts[i];
-        ends |= p->settled && status_ends_wait(p->status);
-        unavailable |= p->settled && p->status == ST_UNAVAILABLE;
-        messages |= p->settled && p->page.messages.len > 0;
+        if (!read_part_exists(&t->parts[i]) || !metadata_fetches(t->metadata))
+            return false;
+        good += !t->parts[i].status;
     }
-    t->kept = !unavailable;
-    int64_t bytes = reading_bytes(w->reading);
-    bool in_time = loop_now_ms(w->loop->loop) < w->call->deadline_ms;
-    bool wants_more = bytes < w->call->bytes_min && bytes < fetch_bytes_max(w->reading);
-    if (ends || messages) {
-        if (ends || !wants_more || !in_time || w->ended || !topic_wait(w, t))
-            watch_end(w, ST_OK);
-    } else if (in_time) {
-        watch_pause(w, &w->retry, watch_on_retry);
-    } else if (w->fetches == 0) {
-        watch_end(w, ST_TIMED_OUT);
-    }
+    if (good == 0)
+        return true; /* there is nothing to wait for */
+
+    /* A request that waits for the next message of every part can go on after this watch. */
+    t->is_long = w->reading->call->comes_back && good == t->parts_count;
+    if ((!t->is_long && w->reading->topics_count > FETCH_TOPICS_MAX * nodes) ||
+        !iggy_router_may_wait(w->loop->router))
+        return false;
+    const struct fetch_terms terms =
+        t->is_long ? (struct fetch_terms){LONG_WAIT_MS, 1, FETCH_BYTES_MIN} : topic_terms(w, t);
+
+    read_topic_drop_answer(t);
+    for (int32_t i = 0; i < t->parts_count; i++)
+        if (!t->parts[i].status)
+            read_part_reset(&t->parts[i]);
+    t->refreshed = false;
+    t->tries = 0;
+    t->began_ms = loop_now_ms(w->loop->loop);
+    t->deadline_ms = t->began_ms + terms.wait_ms + CALL_MS;
+    t->state = fetch_start(t, &terms) ? TOPIC_WAITING : TOPIC_IDLE;
+    return t->state == TOPIC_WAITING;
 }
 
-static void watch_on_fetch(struct op *op) {
-    struct read_topic *t = container_of(op, struct read_topic, request.op);
-    struct watch *w = t->reading->watch;
-    w->fetches--;
-    watch_read_answer(w, t);
-    watch_finish_if_idle(w);
+/* Whether the server will answer a request at the deadline of the watch. */
+static bool watch_expects_answer(const struct watch *w) {
+    for (const struct read_topic *t = NULL; (t = reading_next(w->reading, t));)
+        if (t->state == TOPIC_WAITING && !t->is_long)
+            return true;
+    return false;
 }
 
-void watch_on_long_wait(struct read_topic *t) {
-    struct watch *w = t->reading->watch;
-    if (!w || w->ended)
+void watch_on_answer(struct watch *w, struct read_topic *t) {
+    bool ends = false, messages = false;
+    if (w->ended)
         return; /* the next read uses the answer */
-    bool expired = long_wait_take(t) >= LONG_WAIT_MS;
-    (void)topic_reset(t);
-    watch_read_answer(w, t);
-    if (expired)
+    for (int32_t i = 0; t->state == TOPIC_ANSWERED && i < t->parts_count; i++) {
+        ends |= status_ends_wait(t->parts[i].status);
+        messages |= !t->parts[i].status && t->parts[i].page.messages.len > 0;
+    }
+
+    int64_t now_ms = loop_now_ms(w->loop->loop), bytes = messages ? reading_bytes(w->reading) : 0;
+    bool in_time = now_ms < w->call->deadline_ms;
+    bool wants_more = bytes < w->call->bytes_min && bytes < t->bytes_max;
+    if (ends || messages) {
+        if (ends || !wants_more || !in_time || !topic_wait(w, t))
+            watch_end(w, ST_OK);
+    } else if (!in_time) {
+        if (!watch_expects_answer(w))
+            watch_end(w, ST_TIMED_OUT);
+    } else if (now_ms - t->began_ms >= METADATA_FRESH_MS && w->call->deadline_ms - now_ms > ANSWER_LATE_MS) {
         watch_end(w, ST_OK); /* the next watch begins a new request */
+    } else {
+        watch_pause(w, &w->retry, watch_on_retry);
+    }
 }
 
 /* ---- waiting by metadata ---- */
@@ -262,24 +213,25 @@ static void watch_on_tick(struct timer *t) {
  */
 static int64_t part_bytes(const struct watch *w, const struct read_part *p, bool *fails_out) {
     const struct topic_metadata *metadata = p->topic->metadata;
-    int32_t partition = p->call->partition;
     bool first = w->checks <= 1;
-    if (!metadata || partition < 0 || part_has_failed(p) || (first && (p->status || p->unconfirmed)))
+    if (p->status || (first && p->unconfirmed))
         return 0;
-    bool exists = (uint32_t)partition < metadata->partitions_count;
-    if (!first && (!exists || p->call->offset > metadata_end(&metadata->partitions[partition])))
-        *fails_out = true;
-    int64_t bytes = exists ? metadata_bytes_from(&metadata->partitions[partition], p->call->offset) : 0;
-    return bytes < p->call->bytes_max ? bytes : p->call->bytes_max;
+    const struct partition_metadata *seen = read_part_exists(p) ? &metadata->partitions[p->partition] : NULL;
+    *fails_out |= !first && (!seen || p->offset > metadata_end(seen));
+    if (!seen)
+        return 0;
+
+    int64_t end = ends_get(w->loop->bridge->ends, metadata, p->partition).offset;
+    int64_t bytes = metadata_bytes_from(seen, p->offset, end);
+    return bytes < p->bytes_max ? bytes : p->bytes_max;
 }
 
 /* Whether the metadata show enough messages, or an error. */
 static bool watch_is_met(struct watch *w) {
     int64_t bytes = 0;
     bool fails = false;
-    for (int32_t i = 0; i < w->reading->topics_count; i++) {
-        struct read_topic *t = &w->reading->topics[i];
-        for (int32_t k = 0; w->topics[i].by_metadata && k < t->parts_count; k++) {
+    for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
+        for (int32_t k = 0; t->by_metadata && k < t->parts_count; k++) {
             int64_t part = part_bytes(w, &t->parts[k], &fails);
             t->parts[k].woken = part > 0;
             bytes += part;
@@ -289,15 +241,12 @@ static bool watch_is_met(struct watch *w) {
 }
 
 static void watch_on_metadata(struct op *op) {
-    struct watch_topic *wt = container_of(op, struct watch_topic, lookup.op);
-    struct watch *w = wt->watch;
-    struct read_topic *t = &w->reading->topics[wt - w->topics];
+    struct read_topic *t = container_of(op, struct read_topic, lookup.op);
+    struct watch *w = t->reading->watch;
     w->lookups--;
-    if (!op->status) {
-        metadata_unref(t->metadata);
-        t->metadata = wt->lookup.metadata;
-    }
-    if (status_ends_wait(op->status) || watch_is_met(w))
+    if (!op->status)
+        read_topic_set_metadata(t, t->lookup.metadata);
+    if (status_ends_wait(op->status) || (w->lookups == 0 && watch_is_met(w)))
         watch_end(w, ST_OK);
     else if (w->lookups == 0)
         watch_pause(w, &w->tick, watch_on_tick);
@@ -310,15 +259,11 @@ static void watch_check(struct watch *w) {
     if (w->ended || w->lookups > 0)
         return;
     w->checks++;
-    for (int32_t i = 0; i < w->reading->topics_count; i++) {
-        const struct backend_read_part *part = w->reading->topics[i].parts[0].call;
-        struct watch_topic *wt = &w->topics[i];
-        if (!wt->by_metadata)
+    for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
+        if (!t->by_metadata)
             continue;
-        wt->lookup = (struct topic_lookup){
-            .name = part->topic, .id = part->id, .newer_than_ms = now_ms, .deadline_ms = now_ms + CALL_MS};
         w->lookups++;
-        topic_look_up(w->loop, &wt->lookup, watch_on_metadata);
+        read_topic_look_up(t, now_ms, now_ms + CALL_MS, watch_on_metadata);
     }
 }
 
@@ -327,11 +272,11 @@ static void loop_appended(struct bridge_loop *l, struct str name, int32_t partit
         struct watch *w = container_of(at, struct watch, link);
         bool concerned = false;
         next = at->next;
-        for (int32_t i = 0; i < w->reading->parts_count; i++) {
-            struct read_part *p = &w->reading->parts[i];
-            const struct topic_metadata *metadata = p->topic->metadata;
-            if (p->call->partition == partition && metadata && str_equal(metadata->name, name))
-                concerned = p->ask_anyway = true;
+        for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
+            bool is_topic = t->by_metadata && t->metadata && str_equal(t->metadata->name, name);
+            for (int32_t i = 0; is_topic && i < t->parts_count; i++)
+                if (t->parts[i].partition == partition)
+                    concerned = t->parts[i].ask_anyway = true;
         }
         if (concerned && w->call->bytes_min <= 1)
             watch_end(w, ST_OK);
@@ -341,8 +286,13 @@ static void loop_appended(struct bridge_loop *l, struct str name, int32_t partit
 }
 
 void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
-                     int64_t end) {
-    (void)end;
+                     const struct iggy_request *send, int64_t base, int64_t count) {
+    if (base >= 0 && base <= INT64_MAX - count) {
+        const struct end_report report = {send->version < IGGY_0_12_0 ? END_WRITE : END_MAYBE_REPEAT,
+                                          send->began_us, clock_us(), .end = base + count, .first = base};
+        (void)ends_report(b->ends, metadata, partition, &report);
+    }
+
     for (int i = 0; i < b->settings.loops_count; i++)
         if (atomic_load(&b->per_loop[i].watches_count) > 0)
             bridge_run_on(&b->per_loop[i], loop_appended, metadata->name, partition);
@@ -354,13 +304,13 @@ void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
     struct reading *r = call->read->backend_state;
     struct bridge_loop *l = bridge_here(bridge_of(backend));
     struct watch *w = NULL;
-    bool by_metadata = false;
+    bool by_metadata = false, unavailable = false;
     op_start(&call->op, watch_on_cancel);
     call->backend_state = NULL;
     if (r)
         reading_drop_records(r);
     if (r && call->deadline_ms > loop_now_ms(l->loop))
-        w = mem_take_zeroed(1, sizeof *w + (size_t)r->topics_count * sizeof w->topics[0]);
+        w = mem_take_zeroed(1, sizeof *w);
     if (!w) {
         op_complete(&call->op, ST_TIMED_OUT);
         return;
@@ -370,12 +320,17 @@ void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
     w->reading = r;
     r->watch = w;
     call->backend_state = w;
-    for (int32_t i = 0; i < r->topics_count; i++) {
-        w->topics[i].watch = w;
-        w->topics[i].by_metadata = !topic_wait(w, &r->topics[i]);
-        by_metadata |= w->topics[i].by_metadata;
+    for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
+        /* A late group may have ended without an answer since the round. */
+        bool was_read = t->state == TOPIC_IDLE && r->results[t->parts[0].index].part;
+        unavailable |= t->state == TOPIC_IDLE && !was_read;
+        for (int32_t i = 0; was_read && i < t->parts_count; i++)
+            unavailable |= t->parts[i].status == ST_UNAVAILABLE;
+
+        t->by_metadata = was_read && !topic_wait(w, t);
+        by_metadata |= t->by_metadata;
     }
-    int64_t late_ms = by_metadata || w->fetches == 0 ? 0 : ANSWER_LATE_MS;
+    int64_t late_ms = by_metadata || !watch_expects_answer(w) ? 0 : ANSWER_LATE_MS;
     if (timer_set(loop_timers(l->loop), &w->deadline, watch_on_deadline, call->deadline_ms + late_ms)) {
         watch_end(w, ST_TIMED_OUT);
     } else if (by_metadata) {
@@ -383,7 +338,9 @@ void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
         atomic_fetch_add(&l->watches_count, 1);
         watch_check(w);
     }
-    for (int32_t i = 0; i < r->topics_count; i++)
-        if (r->topics[i].wait && long_wait_is_answered(&r->topics[i]))
-            watch_on_long_wait(&r->topics[i]);
+    if (unavailable)
+        watch_pause(w, &w->retry, watch_on_retry);
+    for (struct read_topic *t = NULL; (t = reading_next(r, t));)
+        if (t->state == TOPIC_ANSWERED)
+            watch_on_answer(w, t);
 }

@@ -406,7 +406,7 @@ static void append_on_sent(struct op *op) {
     if (!st) {
         a->end = append_confirmed_end(&a->request);
         end_take(a->topic->loop->bridge, a);
-        bridge_appended(a->topic->loop->bridge, a->metadata, 0, a->end > 0 ? (int64_t)a->end : -1);
+        bridge_appended(a->topic->loop->bridge, a->metadata, 0, &a->request, (int64_t)(a->end - 1), 1);
     } else if (st == ST_NOT_FOUND || iggy_error_retry(a->request.code) == IGGY_RETRY_NEW_ROUTE) {
         metadata_invalidate(a->topic->loop->bridge, STR(OFFSETS_TOPIC));
         st = ST_UNAVAILABLE;

@@ -180,7 +180,7 @@ static void send_end(struct lane *lane, enum status st) {
     int64_t offset = st ? -1 : base_offset_of(&lane->request);
     if (!st)
         bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition,
-                        offset < 0 ? -1 : offset + lane->body.target.messages_count);
+                        &lane->request, offset, lane->body.target.messages_count);
 
     for (int32_t i = 0; i < lane->sent_count; i++) {
         struct producer_part *part = lane_first(lane);

@@ -11,6 +11,7 @@
 
 #define ANSWER_MAX ((size_t)1 << 28)
 #define US_PER_MS  1000
+#define READS_MAX  64 /* partitions of one fetch */
 #define NO_TIME    UINT64_MAX
 
 /* ---- what is kept ---- */
@@ -77,6 +78,10 @@ void fake_on_poll(struct fake_call *c) {
                     NULL);
         return;
     }
+    if (f->version >= IGGY_0_12_0 && c->h->partition_incarnation != t->incarnation) {
+        fake_answer(c, IGGY_ERR_HISTORY_UNAVAILABLE, NULL);
+        return;
+    }
     if (f->poll_count_max && in->count > f->poll_count_max) {
         fake_hang_up(f, c->conn);
         return;
@@ -125,8 +130,7 @@ static enum status section_read(struct fake_server *f, const struct fake_topic *
     *s = (struct iggy_fetch_section){.partition_id = p->partition_id, .status = section_code(t, p)};
     if (s->status)
         return ST_OK;
-    if (left > 0 || out->bytes == 0)
-        st = log_read(f, t, p->partition_id, NO_TIME, &cut, out);
+    st = log_read(f, t, p->partition_id, NO_TIME, &cut, out);
     s->current_offset = last_offset(t, p->partition_id);
     s->messages_count = cut.count;
     s->batches_bytes = (uint32_t)cut.bytes;
@@ -153,26 +157,39 @@ void fake_on_fetch(struct fake_call *c) {
     f->fetch = *in;
     CHECK(in->partitions_count > 0 && in->partitions_count <= IGGY_FETCH_PARTITIONS_MAX);
     CHECK(in->request_timeout_us >= in->wait_us + 1000000 && in->wait_us <= IGGY_POLL_WAIT_US_MAX);
+    CHECK(in->min_count > 0 && in->min_count <= in->count);
+    for (uint32_t i = 0; i < in->partitions_count; i++)
+        CHECK(in->partitions[i].bytes_max >= IGGY_POLL_BYTES_MIN &&
+              in->partitions[i].bytes_max <= in->bytes_max);
     if (!t) {
         fake_answer(c, IGGY_ERR_TOPIC_ID_NOT_FOUND, NULL);
         return;
     }
     struct iggy_fetch_section *sections = fake_take(in->partitions_count * sizeof *sections);
-    struct iggy_fetch_messages_res res = {.sections = sections, .sections_count = in->partitions_count};
+    struct iggy_fetch_messages_res res = {.sections = sections};
     struct wbuf out;
     uint64_t found = 0;
+    uint32_t unresolved = 0;
     bool failed = false;
     wbuf_init(&out, ANSWER_MAX);
     for (uint32_t i = 0; i < in->partitions_count; i++) {
         int64_t left = (int64_t)in->bytes_max - (int64_t)out.bytes;
-        if (section_read(f, t, &in->partitions[i], left, &out, &sections[i])) {
+        const struct iggy_fetch_partition *p = &in->partitions[i];
+        if (!section_code(t, p) && (p->strategy.value >= t->next_offset[p->partition_id] ||
+                                    left < IGGY_POLL_BYTES_MIN || res.sections_count >= READS_MAX))
+            continue; /* only a partition that is read or refused has a section */
+        struct iggy_fetch_section *s = &sections[res.sections_count++];
+        if (section_read(f, t, p, left, &out, s)) {
             wbuf_release(&out);
             mem_free(sections);
             fake_on_fetch(c);
             return;
         }
-        found += sections[i].messages_count;
-        failed |= sections[i].status != 0;
+        found += s->messages_count;
+        if (s->status == IGGY_ERR_HISTORY_UNAVAILABLE || s->status == IGGY_ERR_PARTITION_NOT_FOUND)
+            failed |= ++unresolved == in->partitions_count; /* the others go on waiting */
+        else
+            failed |= s->status != 0;
     }
     if (found < in->min_count && in->wait_us > 0 && !failed && !c->last) {
         fetch_park(c, in->wait_us);
@@ -276,6 +293,16 @@ void fake_write(struct fake_server *f, const char *topic, uint32_t partition, st
 void fake_trim(struct fake_server *f, const char *topic, uint32_t partition, uint64_t start) {
     fake_lock(f);
     fake_topic_named(f, topic)->start[partition] = start;
+    fake_unlock(f);
+}
+
+void fake_set_end(struct fake_server *f, const char *topic, uint32_t partition, uint64_t end) {
+    fake_lock(f);
+    struct fake_topic *t = fake_topic_named(f, topic);
+    t->next_offset[partition] = end;
+    for (int i = 0; i < f->stored_count; i++)
+        if (f->stored[i].topic == t->id && f->stored[i].partition == partition && f->stored[i].end > end)
+            f->stored[i].end = 0;
     fake_unlock(f);
 }
 

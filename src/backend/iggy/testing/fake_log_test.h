@@ -17,6 +17,8 @@ void fake_write(struct fake_server *f, const char *topic, uint32_t partition, st
 
 void fake_trim(struct fake_server *f, const char *topic, uint32_t partition,
                uint64_t start); /* what is below goes */
+/* The offset of the next message. A higher one leaves a gap, a lower one loses the batches after it. */
+void fake_set_end(struct fake_server *f, const char *topic, uint32_t partition, uint64_t end);
 void fake_refuse_part(struct fake_server *f, const char *topic, uint32_t partition, uint32_t code);
 void fake_mute(struct fake_server *f, const char *topic, uint32_t partition, bool mute);
 void fake_grow(struct fake_server *f, const char *topic, uint32_t partitions_count);

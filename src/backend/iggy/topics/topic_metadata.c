@@ -307,8 +307,8 @@ int64_t metadata_end(const struct partition_metadata *p) {
     return p->current_offset < INT64_MAX ? (int64_t)p->current_offset + 1 : INT64_MAX;
 }
 
-int64_t metadata_bytes_from(const struct partition_metadata *p, int64_t offset) {
-    int64_t messages = offset >= 0 ? metadata_end(p) - offset : 0;
+int64_t metadata_bytes_from(const struct partition_metadata *p, int64_t offset, int64_t end) {
+    int64_t messages = offset >= 0 ? end - offset : 0;
     if (messages <= 0)
         return 0;
     return (messages < INT32_MAX ? messages : INT32_MAX) * metadata_message_bytes(p);

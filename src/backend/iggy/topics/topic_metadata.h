@@ -44,15 +44,19 @@ struct topic_metadata *metadata_cached(struct bridge_loop *l, struct str name, c
 
 /* The average size of a message, or a guess if there is none. */
 int64_t metadata_message_bytes(const struct partition_metadata *p);
-/* The offset after the last message. */
+/* The offset after the last message, as far as the node that has answered knows it. See fetch/ends.h. */
 int64_t metadata_end(const struct partition_metadata *p);
-/* The offset of the first message. */
+/* For reports only: the offset of the first message if there are no gaps, otherwise a later one. */
 static inline int64_t metadata_start(const struct partition_metadata *p) {
     int64_t end = metadata_end(p);
     return p->messages_count < (uint64_t)end ? end - (int64_t)p->messages_count : 0;
 }
-/* About how many bytes the messages from offset on have; 0: there are none. */
-int64_t metadata_bytes_from(const struct partition_metadata *p, int64_t offset);
+/* Whether the partition has reached this end, and keeps no message. */
+static inline bool metadata_has_expired(const struct partition_metadata *p, int64_t end) {
+    return p->messages_count == 0 && metadata_end(p) >= end;
+}
+/* About how many bytes the messages from offset to end have; 0: there are none. */
+int64_t metadata_bytes_from(const struct partition_metadata *p, int64_t offset, int64_t end);
 
 void metadata_ref(struct topic_metadata *m);
 void metadata_unref(struct topic_metadata *m); /* takes NULL */

@@ -3,6 +3,7 @@
  *
  *   iggy_usage_op -> [all topics: listing_get] -> usage_look_up, several at a time -> usage_on_metadata -> usage_look_up ..
  */
+#include "backend/iggy/fetch/ends.h"
 #include "backend/iggy/topics/listing.h"
 #include "backend/iggy/topics/topic_metadata.h"
 #include "net/loop.h"
@@ -52,7 +53,7 @@ static void usage_look_up(struct usage_lookup *lookup) {
     op_complete(&call->op, ST_OK);
 }
 
-static enum status usage_fill(struct arena *a, const struct topic_metadata *metadata,
+static enum status usage_fill(struct bridge *b, struct arena *a, const struct topic_metadata *metadata,
                               struct backend_topic_usage *out) {
     *out = (struct backend_topic_usage){
         .name = arena_text(a, metadata->name),
@@ -62,8 +63,8 @@ static enum status usage_fill(struct arena *a, const struct topic_metadata *meta
         return ST_NO_MEMORY;
     for (int64_t i = 0; i < out->partitions_count; i++) {
         const struct partition_metadata *p = &metadata->partitions[i];
-        out->partitions[i] =
-            (struct backend_partition_usage){metadata_start(p), metadata_end(p), (int64_t)p->size_bytes};
+        int64_t end = ends_get(b->ends, metadata, (int32_t)i).offset;
+        out->partitions[i] = (struct backend_partition_usage){metadata_start(p), end, (int64_t)p->size_bytes};
         out->size_bytes += out->partitions[i].size_bytes;
     }
     return ST_OK;
@@ -73,7 +74,8 @@ static void usage_on_metadata(struct op *op) {
     struct usage_lookup *lookup = container_of(op, struct usage_lookup, lookup.op);
     struct backend_usage *call = lookup->job->call;
     struct topic_metadata *metadata = lookup->lookup.metadata;
-    enum status st = metadata ? usage_fill(call->arena, metadata, lookup->topic) : op->status;
+    enum status st =
+        metadata ? usage_fill(lookup->job->loop->bridge, call->arena, metadata, lookup->topic) : op->status;
     if (st == ST_NOT_FOUND || st == ST_DENIED)
         lookup->topic->name = STR_NULL;
     else if (st)
@@ -152,6 +154,7 @@ void iggy_write_metrics(const struct backend *backend, FILE *to) {
         in_doubt += counter_get(&m->sends_in_doubt);
     }
     write_durations(b, to);
+    ends_write_metrics(b->ends, to);
     metric_single(to, GATEWAY "iggy_reconnects_total", METRIC_COUNTER,
                   "Lost connections to the Iggy server that were made again.", reconnects);
     metric_single(to, GATEWAY "produce_sessions", METRIC_GAUGE,
