@@ -12,7 +12,7 @@ from server import ROOT_PASSWORD, ROOT_USER
 
 pytestmark = pytest.mark.apache
 
-LIBRARIES = ("java-4.4", "librdkafka-current", "franz-go")
+LIBRARIES = ("java-4.4", "confluent-kafka-python", "franz-go")  # the second is librdkafka
 TOPIC, PARTITIONS, RECORDS = "orders", 6, 1200
 SECONDS = 120
 

@@ -229,7 +229,7 @@ def test_no_quorum(tmp_path):
         run.load()
         address, began = run.gateway.http_address, monotonic()
         run.iggy.pause(1, 2)
-        assert until(lambda: ready(address)[0] == 503, 15), "ready without a quorum"
+        assert until(lambda: "quorum" in ready(address)[1], 15), ready(address)
         say(f"after {monotonic() - began:.1f} s:", ready(address))
 
         sleep(max(0, began + 40 - monotonic()))

@@ -9,7 +9,7 @@ from apache import APACHE_NODES
 from asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
 from bridge import Bridge
 from confluent_kafka import Consumer
-from kwire import Conn, batch, fetch_all, mktopic, perr, produce
+from kwire import Conn, batch, fetch_all, list_offset, mktopic, perr, produce
 from metrics import metrics
 from sdk import Client, eventually
 from server import ROOT_PASSWORD, ROOT_USER
@@ -99,7 +99,7 @@ def group_starts_again(bridge, topic):
         eventually("the group reads the new records", has_all, SECONDS)
 
     assert found == values
-    assert warnings(bridge, f"topic={topic} partition=0"), bridge.gateway.log()
+    assert warnings(bridge, f'topic="{topic}" partition=0'), bridge.gateway.log()
     assert metrics(bridge.gateway)["fetches_beyond_end_total"][("topic", topic), ("partition", "0")] > 0
 
 
@@ -156,7 +156,8 @@ def fill(conn, topic, settings, count=24):
 
 
 def wait_for_deletion(conn, topic):
-    eventually(f"old records of {topic} are deleted", lambda: offset_at(conn, topic, EARLIEST) > 0, SECONDS)
+    """Of all segments but the last. While Iggy deletes, the answer may be an error that clients retry."""
+    eventually(f"{topic} expires", lambda: list_offset(conn, topic, 0, EARLIEST)["off"] >= 20, SECONDS)
 
 
 def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
@@ -164,7 +165,7 @@ def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
     fill(conn, "expiring", {"retention.ms": "3000"})
     assert setting(conn, "expiring", "segment.bytes") == str(MIB)
 
-    eventually("all records expire", lambda: offset_at(conn, "expiring", EARLIEST) >= 20, SECONDS)
+    wait_for_deletion(conn, "expiring")
     assert offset_at(conn, "expiring", LATEST) == 24
     assert write(conn, "expiring", [b"next"]) == 24
 

@@ -74,7 +74,7 @@ def test_a_user_that_is_not_there(server, tmp_path):
 
 def test_a_port_that_never_answers(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        waits("127.0.0.1:%d" % silent.getsockname()[1], tmp_path, "no answer")
+        waits("127.0.0.1:%d" % silent.getsockname()[1], tmp_path, "the login has timed out")
 
 
 def test_tls_wanted_from_a_port_without_it(server, tmp_path):

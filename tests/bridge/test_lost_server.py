@@ -6,8 +6,10 @@ import pytest
 from bridge import Bridge, gateway
 from kinds import ALL, protocol_of
 from kwire import Conn, batch, batches, perr
+from permissions import Root
 from server import ROOT_PASSWORD, ROOT_USER
 from sdk import Client
+from wire import ident, name
 
 CALL = 15.0  # F-1
 SLACK = 3.0
@@ -16,8 +18,8 @@ TOPIC = "waiting"
 
 
 @pytest.fixture(params=ALL)
-def bridge(request):
-    with Bridge(request.param, AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
+def bridge(request, tmp_path):
+    with Bridge(request.param, str(tmp_path), AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
         both.generation = protocol_of(request.param)
         yield both
 
@@ -170,7 +172,10 @@ def test_a_topic_made_anew_is_another_one(bridge, conn):
         assert send(conn, b"old")["err"] == 0
     iggy = root(bridge)
     iggy.delete_topic(stream="kafka", topic=TOPIC)
-    iggy.create_topic(stream="kafka", topic=TOPIC, partitions=1)
+    if bridge.generation == "0.11":  # the SDK 0.9.0 sends an option that Apache's server 0.9.0-edge.5 refuses
+        Root(bridge.server.iggy_address).client.call(132, ident("kafka") + (1).to_bytes(4, "little") + name(TOPIC))
+    else:
+        iggy.create_topic(stream="kafka", topic=TOPIC, partitions=1)
     iggy.close()
     answer = send(conn, b"new")
     if answer["err"]:  # who knew the old one may be told so once

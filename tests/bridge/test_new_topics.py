@@ -59,7 +59,8 @@ def test_the_iggy_server_decides_about_the_replication_factor(bridge):
     assert refused.value.args[0].code() == confluent_kafka.KafkaError.INVALID_REPLICATION_FACTOR
     create(bridge, NewTopic("default", 1, -1))
     partition = admin(bridge.bootstrap).list_topics("default", SECONDS).topics["default"].partitions[0]
-    assert partition.replicas == partition.isrs == [partition.leader]
+    copies = len(bridge.server.nodes) if isinstance(bridge.server, Apache) else 1
+    assert partition.replicas == partition.isrs == [partition.leader] * copies
 
 
 def test_any_replication_factor_can_be_accepted():

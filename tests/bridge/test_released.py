@@ -92,5 +92,5 @@ def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
 def test_the_release_serves_stock_clients_in_front_of_our_listener(program, generation, tmp_path):
     with Bridge(generation, program=program, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge:
         command = [released.ROOT / "tests/clients/matrix/run", bridge.bootstrap]
-        libraries = "^(java-4.4|librdkafka-current|franz-go)$"
+        libraries = "^(java-4.4|confluent-kafka-python|franz-go)$"
         subprocess.run([*command, libraries], env=os.environ | {"LOGS": str(tmp_path)}, check=True)

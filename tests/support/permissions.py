@@ -111,7 +111,7 @@ ROWS = [
     ("Metadata", 9, lambda t: {"topics": [{"name": "missing"}]}, (29, 29, 29, 29, 29, 3)),
     ("Metadata", 9, lambda t: {"topics": [{"name": "created"}], "auto": True}, (29, 29, 29, 29, 29, 0)),
     ("Metadata", 9, lambda t: {"topics": [{"name": t}], "tops": True}, (NOT_SHOWN, NOT_SHOWN, 264, 272, 3544, 3576), lambda a: a["topics"][0]["ops"]),
-    ("Metadata", 9, lambda t: {"topics": None}, (0, 1, 1, 1, 1, 7), lambda a: len([topic for topic in a["topics"] if topic["name"] != "created"])),
+    ("Metadata", 9, lambda t: {"topics": None}, (0, 1, 1, 1, 1, 7), lambda a: len([topic for topic in a["topics"] if topic["name"] != "created" and not topic["internal"]])),
     ("OffsetCommit", 8, lambda t: {"group": t} | topics(t, off=1), (30, 29, 0, 30, 0, 0)),
     ("OffsetFetch", 7, lambda t: {"group": t, "topics": [{"name": t, "parts": [0]}]}, (30, 29, 0, 30, 0, 0)),
     ("OffsetFetch", 8, lambda t: {"groups": [{"group": t, "topics": None}]}, (30, 0, 0, 30, 0, 0)),
