@@ -336,6 +336,12 @@ struct backend_groups {
     int32_t groups_count;
     enum status status; /* ST_UNSUPPORTED: the backend cannot list them */
     int64_t deadline_ms;
+    /*
+     * With with_offsets, a backend for which that is cheaper than a call for each group also reads all their
+     * offsets, in the order of groups. Each has its own status. Other backends leave the pointer as it is.
+     */
+    bool with_offsets;
+    struct backend_committed *offsets;
 };
 
 /* ---- settings of consumer groups; embedded log only ---- */

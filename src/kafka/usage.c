@@ -1,89 +1,24 @@
 /*
- * Health, and metrics of topics and consumer groups. A thread that may block asks the backend and the coordinator:
- *
- *   [any thread] ask: post begin, wait -> [loop 0] ask_begin: start the call -> ask_on_end: wake the thread
+ * Prints a snapshot (snapshot.h) as metrics of topics and consumer groups.
  *
  * The first LABELS_MAX topics and groups have their own samples; the label "other" has the sum of all others.
  */
-#include <errno.h>
 #include <inttypes.h>
-#include <semaphore.h>
-#include <stdlib.h>
 
-#include "base/clock.h"
+#include "base/mem.h"
 #include "base/metrics.h"
-#include "base/search.h"
 #include "base/utf8.h"
-#include "kafka/groups/groups.h"
 #include "kafka/server.h"
-#include "net/loop.h"
+#include "kafka/snapshot.h"
 
 #define LABELS_MAX            1000
 #define LAG_SAMPLES_MAX       10000 /* a group can read many topics */
 #define PARTITION_SAMPLES_MAX 100000
-#define MEMORY_MAX            ((size_t)256 << 20)
-#define WAIT_MS               ((int64_t)5000) /* with CHECK_MS below the 10 s that Prometheus waits */
-#define CHECK_MS              ((int64_t)2000)
 #define STATES_COUNT          (GROUP_STATE_RECONCILING + 1)
 
 /* For metric_write_rows. kind: GAUGE or COUNTER. */
 #define ROW(kind, type, member, name, help) \
     { GATEWAY name, help, METRIC_##kind, offsetof(struct type, member) }
-
-/* One asynchronous call, for which a thread waits. All members of the union begin with op. */
-struct ask {
-    union {
-        struct op op;
-        struct backend_check check;
-        struct backend_usage usage;
-        struct backend_groups groups;
-        struct backend_committed committed;
-        struct groups_job job;
-    };
-    struct op begin;
-    void (*start)(struct kafka *k, struct ask *a);
-    struct kafka *kafka;
-    sem_t ended;
-};
-
-static void ask_on_end(struct op *op) {
-    sem_post(&container_of(op, struct ask, op)->ended);
-}
-
-static void ask_begin(struct op *op) {
-    struct ask *a = container_of(op, struct ask, begin);
-    op_init(&a->op, op->loop, ask_on_end);
-    a->start(a->kafka, a);
-}
-
-static void ask(struct kafka *k, struct ask *a, void (*start)(struct kafka *, struct ask *)) {
-    a->start = start;
-    a->kafka = k;
-    sem_init(&a->ended, 0, 0);
-    op_init(&a->begin, k->settings.loops[0], ask_begin);
-    loop_post(&a->begin);
-    while (sem_wait(&a->ended) != 0 && errno == EINTR)
-        continue;
-    sem_destroy(&a->ended);
-}
-
-#define START(call)                                            \
-    static void start_##call(struct kafka *k, struct ask *a) { \
-        backend_##call(k->settings.backend, &a->call);         \
-    }
-START(check)
-START(usage)
-START(groups)
-START(committed)
-
-/* ---- health ---- */
-
-const char *kafka_check(struct kafka *k, char problem[BACKEND_PROBLEM_BYTES]) {
-    struct ask a = {.check.deadline_ms = clock_ms() + CHECK_MS};
-    ask(k, &a, start_check);
-    memcpy(problem, a.check.problem, sizeof a.check.problem);
-    return a.check.summary;
-}
 
 /* ---- topics ---- */
 
@@ -92,7 +27,7 @@ static bool has_label(struct str name, int32_t index) {
     return index < LABELS_MAX && utf8_is_valid(name.ptr, (size_t)name.len) && !str_equal(name, STR("other"));
 }
 
-static void write_topics(const struct backend_usage *u, struct arena *arena, FILE *to) {
+static void write_topics(const struct backend_usage *u, FILE *to) {
     static const struct metric_row sizes[] = {
         ROW(GAUGE, backend_topic_usage, partitions_count, "topic_partitions", "Partitions."),
         ROW(GAUGE, backend_topic_usage, size_bytes, "topic_size_bytes", "Size on disk."),
@@ -105,7 +40,7 @@ static void write_topics(const struct backend_usage *u, struct arena *arena, FIL
         ROW(COUNTER, backend_topic_usage, read_bytes, "topic_read_bytes_total",
             "Bytes that clients have read since the start."),
     };
-    struct metric_source *topics = arena_take_array(arena, struct metric_source, u->topics_count);
+    struct metric_source *topics = mem_take_zeroed((size_t)u->topics_count + 1, sizeof *topics);
     if (!topics)
         return;
     for (int32_t i = 0; i < u->topics_count; i++)
@@ -114,6 +49,7 @@ static void write_topics(const struct backend_usage *u, struct arena *arena, FIL
     metric_write_rows(to, sizes, COUNT_OF(sizes), "topic", topics, (size_t)u->topics_count);
     if (u->counts_clients)
         metric_write_rows(to, traffic, COUNT_OF(traffic), "topic", topics, (size_t)u->topics_count);
+    mem_free(topics);
 }
 
 /* For ?detail=partitions. */
@@ -162,102 +98,51 @@ static void write_disk(const struct backend_usage *u, FILE *to) {
 
 /* ---- groups ---- */
 
-struct group_usage {
-    int64_t members_count, rebalances;
-};
-
-struct groups_usage {
-    struct ask ask;
-    struct group_list list;
-    FILE *to;
-    int64_t states[STATES_COUNT];
-    struct group_usage groups[LABELS_MAX + 1]; /* the last one: all others */
-    struct metric_source sources[LABELS_MAX + 1];
-    size_t sources_count;
-};
-
-static void listing_add(struct groups_usage *l, const struct group_listed *g, int32_t index) {
-    struct group_usage *usage = &l->groups[LABELS_MAX];
-    l->states[g->state]++;
-    if (has_label(g->group, index)) {
-        usage = &l->groups[l->sources_count];
-        l->sources[l->sources_count++] = (struct metric_source){g->group, usage};
-    }
-    usage->members_count += g->members_count;
-    usage->rebalances += g->generation;
-}
-
-/* Names of groups are valid only here, on the coordinator's loop. Writing does not block: the file is in memory. */
-static void listing_on_listed(struct group_call *call) {
+static void write_groups(const struct snapshot *s, FILE *to) {
     static const struct metric_row rows[] = {
-        ROW(GAUGE, group_usage, members_count, "group_members", "Members of a consumer group."),
-        ROW(COUNTER, group_usage, rebalances, "group_rebalances_total", "Rebalances since the group exists."),
+        ROW(GAUGE, snapshot_group, members_count, "group_members", "Members of a consumer group."),
+        ROW(COUNTER, snapshot_group, rebalances, "group_rebalances_total",
+            "Rebalances since the group exists."),
     };
-    struct groups_usage *l = container_of(call, struct groups_usage, list.call);
-    struct group_listed group;
-    int32_t count = 0;
-    while (call->outcome == GROUP_OK && group_list_next(&l->list, &group))
-        listing_add(l, &group, count++);
-    if ((size_t)count > l->sources_count)
-        l->sources[l->sources_count++] = (struct metric_source){STR_NULL, &l->groups[LABELS_MAX]};
-    metric_write_rows(l->to, rows, COUNT_OF(rows), "group", l->sources, l->sources_count);
-    groups_job_end(&l->ask.job);
-}
+    struct metric_source sources[LABELS_MAX + 1];
+    struct snapshot_group others = {0};
+    int64_t states[STATES_COUNT] = {0};
+    int32_t groups_count = 0, sources_count = 0;
 
-static void listing_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
-    coordinator_list(c, &container_of(job, struct groups_usage, ask.job)->list, now_ms);
-}
+    for (const struct snapshot_group *g = s->groups; g; g = g->next) {
+        states[g->state]++;
+        if (has_label(g->name, groups_count++)) {
+            sources[sources_count++] = (struct metric_source){g->name, g};
+        } else {
+            others.members_count += g->members_count;
+            others.rebalances += g->rebalances;
+        }
+    }
+    if (groups_count > sources_count)
+        sources[sources_count++] = (struct metric_source){STR_NULL, &others};
+    metric_write_rows(to, rows, COUNT_OF(rows), "group", sources, (size_t)sources_count);
 
-static void start_listing(struct kafka *k, struct ask *a) {
-    groups_submit(k->groups, &a->job, listing_begin, a->op.loop, ask_on_end);
-}
-
-static void write_groups(struct kafka *k, const struct backend_groups *with_offsets, FILE *to) {
-    struct groups_usage *l = arena_take(with_offsets->arena, sizeof *l);
-    if (!l)
-        return;
-    l->list = (struct group_list){.call.done = listing_on_listed,
-                                  .with_offsets = with_offsets->groups,
-                                  .with_offsets_count = with_offsets->groups_count};
-    l->to = to;
-    ask(k, &l->ask, start_listing);
     metric_begin(to, GATEWAY "groups", METRIC_GAUGE, "Consumer groups.");
-    for (enum group_state s = GROUP_STATE_EMPTY; s < STATES_COUNT; s++)
-        metric_write(to, GATEWAY "groups", l->states[s], {"state", str_of(group_state_text(s))});
+    for (enum group_state state = GROUP_STATE_EMPTY; state < STATES_COUNT; state++)
+        metric_write(to, GATEWAY "groups", states[state], {"state", str_of(group_state_text(state))});
 }
 
-/* ---- lag ---- */
-
-/* Records after a committed offset; 0 if the partition does not exist any more. */
-static int64_t lag_of(const struct backend_usage *u, const struct backend_committed_part *part) {
-    const struct backend_topic_usage *t =
-        search_find(&part->topic, u->topics, (size_t)u->topics_count, sizeof *u->topics, compare_str);
-    if (!t || part->partition >= t->partitions_count || part->offset < 0)
-        return 0;
-    int64_t lag = t->partitions[part->partition].end - part->offset;
-    return lag > 0 ? lag : 0;
-}
-
-static void write_lag(struct kafka *k, const struct backend_usage *u, const struct backend_groups *groups,
-                      FILE *to) {
+static void write_lag(const struct snapshot *s, FILE *to) {
+    const struct backend_groups *groups = &s->stored;
     const char *name = GATEWAY "group_lag_records";
     int64_t others = -1; /* -1: there are no others */
     int32_t samples_count = 0;
     metric_begin(to, name, METRIC_GAUGE, "Records behind the committed offsets of a consumer group.");
     for (int32_t g = 0; g < groups->groups_count; g++) {
         struct str group = groups->groups[g];
-        struct arena arena;
-        arena_init(&arena, NULL, 0, MEMORY_MAX);
-        struct ask a = {
-            .committed = {.arena = &arena, .group = group, .all = true, .deadline_ms = clock_ms() + WAIT_MS}};
-        ask(k, &a, start_committed);
-        const struct backend_committed_part *part = a.committed.parts;
-        const struct backend_committed_part *end = a.committed.status ? part : part + a.committed.parts_count;
+        const struct backend_committed *offsets = &groups->offsets[g];
+        const struct backend_committed_part *part = offsets->parts;
+        const struct backend_committed_part *end = offsets->status ? part : part + offsets->parts_count;
         while (part < end) { /* the partitions of one topic follow each other */
             struct str topic = part->topic;
             int64_t records = 0;
             for (; part < end && str_equal(part->topic, topic); part++)
-                records += lag_of(u, part);
+                records += snapshot_lag(s, part);
             if (has_label(group, g) && has_label(topic, 0) && samples_count < LAG_SAMPLES_MAX) {
                 samples_count++;
                 metric_write(to, name, records, {"group", group}, {"topic", topic});
@@ -265,7 +150,6 @@ static void write_lag(struct kafka *k, const struct backend_usage *u, const stru
                 others = (others < 0 ? 0 : others) + records;
             }
         }
-        arena_release(&arena);
     }
     if (others >= 0)
         metric_write(to, name, others, {"group", STR("other")}, {"topic", STR("other")});
@@ -274,19 +158,14 @@ static void write_lag(struct kafka *k, const struct backend_usage *u, const stru
 /* ---- all ---- */
 
 void kafka_write_usage(struct kafka *k, bool partitions, FILE *to) {
-    struct arena arena;
-    arena_init(&arena, NULL, 0, MEMORY_MAX);
-    int64_t deadline_ms = clock_ms() + WAIT_MS;
-    struct ask usage = {.usage = {.arena = &arena, .all = true, .deadline_ms = deadline_ms}};
-    struct ask groups = {.groups = {.arena = &arena, .to_delete = STR_NULL, .deadline_ms = deadline_ms}};
-    ask(k, &usage, start_usage);
-    ask(k, &groups, start_groups);
-    write_topics(&usage.usage, &arena, to);
+    struct snapshot s;
+    snapshot_take(k, &s);
+    write_topics(&s.usage, to);
     if (partitions)
-        write_partitions(&usage.usage, to);
-    write_disk(&usage.usage, to);
-    write_groups(k, &groups.groups, to);
-    if (usage.usage.status == ST_OK && groups.groups.status == ST_OK)
-        write_lag(k, &usage.usage, &groups.groups, to);
-    arena_release(&arena);
+        write_partitions(&s.usage, to);
+    write_disk(&s.usage, to);
+    write_groups(&s, to);
+    if (s.usage.status == ST_OK && s.stored.status == ST_OK)
+        write_lag(&s, to);
+    snapshot_release(&s);
 }

@@ -1,5 +1,6 @@
 """Health checks and metrics of a gateway in front of an Iggy server."""
 import pytest
+from asks import commit, write
 from bridge import GENERATIONS, Bridge
 from confluent_kafka import Producer
 from kinds import APACHE
@@ -34,6 +35,32 @@ def test_metrics_of_a_gateway(kind):
         assert found["iggy_request_duration_seconds_count"][(("command", "send_messages"),)] == 1
         assert found["topic_size_bytes"][(("topic", "letters"),)] > 0
         assert "topic_written_bytes_total" not in found  # an Iggy server does not report it for each topic
+
+
+@pytest.mark.parametrize("kind", [*GENERATIONS, *APACHE])
+def test_the_lag_of_all_groups_costs_one_pass(kind):
+    def scrape():
+        """The requests before this scrape, without those that only time causes, and the lag."""
+        found = metrics(both.gateway)
+        counts = {labels[0][1]: count for labels, count in found["iggy_request_duration_seconds_count"].items()}
+        lag = {(labels[0][1], labels[1][1]): records for labels, records in found["group_lag_records"].items()}
+        return sum(counts.values()) - counts.get("ping", 0) - counts.get("get_cluster_metadata", 0), lag
+
+    count, expected = 30, {}
+    with Bridge(kind, HTTP_ADDR="127.0.0.1:0") as both:
+        conn = Conn(both.bootstrap, timeout=60)
+        for number in range(count):
+            topic = f"t{number}"
+            assert mktopic(conn, topic) == 0
+            write(conn, topic, [b"v"] * count)
+            for group, offset in ((f"g{number}", number), ("all", 1)):
+                commit(conn, group, topic, offset)
+                expected[group, topic] = count - offset
+
+        wait_until(lambda: scrape()[1] == expected)
+        before, after = scrape()[0], scrape()[0]
+        for_each_topic = 4 if kind == GENERATIONS[-1] else 1  # its size, its groups, two offsets
+        assert after - before <= for_each_topic * count + 10
 
 
 def test_other_machines_read_the_metrics_with_the_gateway_s_own_login():

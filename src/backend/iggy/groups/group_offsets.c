@@ -1,7 +1,7 @@
 /*
  *   iggy_commit_op    -> external_offsets -> [some were deleted: offsets_topic_commit] -> done
  *   iggy_committed_op -> [all offsets: group_scan] -> external_offsets -> [some are missing: offsets_topic_read] -> done
- *   iggy_groups_op    -> group_scan -> offsets_topic_read -> [delete: offsets_topic_append] -> done
+ *   iggy_groups_op    -> group_scan -> offsets_topic_read -> [delete: offsets_topic_append; with_offsets: external_offsets] -> done
  *
  * Without external groups, the topic of offsets alone serves these calls (offsets_topic.h).
  */
@@ -17,7 +17,8 @@
 #include "base/search.h"
 #include "net/loop.h"
 
-#define PARTS_MAX 10000000 /* in one answer */
+#define PARTS_MAX   10000000 /* in one answer */
+#define READERS_MAX 16       /* groups whose offsets a listing reads at a time */
 
 /* ---- commit ---- */
 
@@ -93,10 +94,11 @@ struct committed_job {
     struct bridge_loop *loop;
     struct backend_committed *call;
     struct external_offsets_call external;
-    /* Owned. The parts of the call; or all offsets that were found, in the order of topics and partitions. */
+    /* Owned. The parts of the call; or all offsets that were found. */
     struct external_offset *parts;
     int32_t parts_count, parts_room;
     struct offsets_topic_read read;
+    bool is_listed; /* part of a listing of all groups, which has done `read` */
 };
 
 /* A call for all offsets. */
@@ -121,7 +123,7 @@ static void committed_complete(struct backend_committed *call, enum status st) {
 static void committed_end(struct committed_job *job, enum status st) {
     struct backend_committed *call = job->call;
     listing_unref(job->read.listing);
-    if (call->all)
+    if (call->all && !job->is_listed)
         mem_free(container_of(job, struct committed_all_job, job)->scan.has_group);
     mem_free(job->parts);
     mem_free(job);
@@ -188,6 +190,8 @@ static enum status entry_add(void *user, const struct topic_incarnation *topic, 
 static enum status committed_give_all(struct committed_job *job) {
     struct backend_committed *call = job->call;
     struct entries_adding adding = {job, job->parts_count};
+    if (job->parts_count > 1)
+        qsort(job->parts, (size_t)job->parts_count, sizeof *job->parts, compare_parts);
     enum status st = job->read.exists
                          ? offsets_table_each(offsets_topic_table(job->loop), call->group, entry_add, &adding)
                          : ST_OK;
@@ -274,7 +278,9 @@ static void committed_on_read(struct op *op) {
     }
     if (all)
         job->parts_count = found;
-    if (missing)
+    if (job->is_listed)
+        committed_on_topic_read(&job->read.op);
+    else if (missing)
         committed_read_topic(job);
     else
         committed_end(job, ST_OK);
@@ -284,7 +290,7 @@ static void committed_read(struct committed_job *job) {
     job->external = (struct external_offsets_call){.user = job->call->all ? NULL : job->call->user,
                                                    .group = job->call->group,
                                                    .reads = true,
-                                                   .is_patient = true,
+                                                   .is_patient = !job->is_listed,
                                                    .deadline_ms = job->call->deadline_ms,
                                                    .parts = job->parts,
                                                    .parts_count = job->parts_count};
@@ -348,6 +354,12 @@ void iggy_committed_op(struct backend *backend, struct backend_committed *call) 
 
 /* ---- groups ---- */
 
+struct group_reader {
+    struct stored_groups_job *job;
+    int32_t group;
+    struct backend_committed call;
+};
+
 struct stored_groups_job {
     struct group_scan scan;
     struct bridge_loop *loop;
@@ -355,6 +367,8 @@ struct stored_groups_job {
     struct offsets_topic_read read;
     struct offsets_message writer;
     struct offsets_topic_append append;
+    struct group_reader readers[READERS_MAX];
+    int32_t next_group, readers_count;
 };
 
 static void groups_end(struct stored_groups_job *job, enum status st) {
@@ -383,14 +397,76 @@ static enum status groups_give(struct stored_groups_job *job, const struct offse
     for (size_t i = 0; !st && table && i < table->groups.count; i++) {
         struct str name = offsets_table_group(table, i);
         if (offsets_table_each(table, name, entry_exists, job->read.listing) == ST_EXISTS)
-            st = group_scan_add_name(&job->scan, name);
+            st = group_scan_add_name(&job->scan, name) ? ST_OK : ST_NO_MEMORY;
     }
     call->groups = st ? NULL : arena_take_array(call->arena, struct str, names->count);
     if (!call->groups)
         return st ? st : ST_NO_MEMORY;
     for (size_t i = 0; i < names->count; i++)
-        call->groups[call->groups_count++] = *(const struct str *)names->rows[i];
+        call->groups[call->groups_count++] = ((const struct scanned_group *)names->rows[i])->name;
     return ST_OK;
+}
+
+static void reader_on_read(struct op *op);
+
+/* Reads only the topics in which the scan has found the next group. */
+static void reader_next(struct group_reader *reader) {
+    struct stored_groups_job *all = reader->job;
+    if (all->next_group == all->call->groups_count) {
+        if (--all->readers_count == 0)
+            groups_end(all, ST_OK);
+        return;
+    }
+
+    reader->group = all->next_group++;
+    const struct scanned_group *g = all->scan.names.rows[reader->group];
+    reader->call = (struct backend_committed){
+        .arena = all->call->arena, .deadline_ms = all->call->deadline_ms, .group = g->name, .all = true};
+    op_init(&reader->call.op, all->loop->loop, reader_on_read);
+    op_start(&reader->call.op, NULL);
+
+    bool is_late = loop_now_ms(all->loop->loop) >= all->call->deadline_ms;
+    struct committed_job *job = is_late ? NULL : mem_take(sizeof *job);
+    if (!job) {
+        committed_complete(&reader->call, is_late ? ST_TIMED_OUT : ST_NO_MEMORY);
+        return;
+    }
+    *job = (struct committed_job){
+        .loop = all->loop, .call = &reader->call, .read = all->read, .is_listed = true};
+    job->read.listing->refs++;
+
+    enum status st = ST_OK;
+    for (const struct scanned_topic *t = g->topics; t; t = t->next) {
+        const struct listed_topic *topic = &job->read.listing->topics[t->topic];
+        for (uint32_t p = 0; !st && p < topic->facts.partitions_count; p++)
+            st = part_add(job, topic->name, (int32_t)p, -1);
+    }
+    if (st)
+        committed_end(job, st);
+    else
+        committed_read(job);
+}
+
+static void reader_on_read(struct op *op) {
+    struct group_reader *reader = container_of(op, struct group_reader, call.op);
+    reader->job->call->offsets[reader->group] = reader->call;
+    reader_next(reader);
+}
+
+static void groups_read_offsets(struct stored_groups_job *job) {
+    struct backend_groups *call = job->call;
+    assert(job->read.listing && (size_t)call->groups_count == job->scan.names.count);
+    call->offsets = arena_take_array(call->arena, struct backend_committed, call->groups_count);
+    if (!call->offsets) {
+        groups_end(job, ST_NO_MEMORY);
+        return;
+    }
+
+    job->readers_count = READERS_MAX;
+    for (int i = 0; i < READERS_MAX; i++) {
+        job->readers[i].job = job;
+        reader_next(&job->readers[i]);
+    }
 }
 
 static void groups_on_deleted(struct op *op) {
@@ -404,6 +480,10 @@ static void groups_on_topic_read(struct op *op) {
     enum status st = offsets_topic_result(&job->read);
     if (!st && deletes.len < 0) {
         st = groups_give(job, table);
+        if (!st && job->call->with_offsets && job->call->groups_count > 0) {
+            groups_read_offsets(job);
+            return;
+        }
     } else if (!st && table && offsets_table_has(table, deletes)) {
         st = offsets_message_delete_group(&job->writer, deletes);
         if (!st) {
@@ -447,6 +527,7 @@ void iggy_groups_op(struct backend *backend, struct backend_groups *call) {
     job->call = call;
     job->scan.group = call->to_delete;
     job->scan.delete_group = call->to_delete.len >= 0;
+    job->scan.with_topics = call->with_offsets;
     job->scan.arena = call->arena;
     job->scan.deadline_ms = call->deadline_ms;
     if (!external_offsets_supported(l)) {

@@ -673,6 +673,13 @@ TEST(offsets_in_the_topic_are_valid_if_external_groups_have_none) {
     CHECK_EQ(all.committed.parts[1].offset, 6);
     CHECK_EQ(groups_of(STR_NULL).groups.groups_count, 2);
 
+    struct turn listed = {.groups = {.to_delete = STR_NULL, .with_offsets = true}};
+    turn_run(&rig, &listed, start_groups);
+    CHECK_EQ(listed.groups.offsets[0].parts_count, 2);
+    CHECK_EQ(listed.groups.offsets[0].parts[0].offset, 8);
+    CHECK_EQ(listed.groups.offsets[0].parts[1].offset, 6);
+    CHECK_EQ(listed.groups.offsets[1].parts[0].offset, 7);
+
     CHECK_EQ(commit_one("g", "orders", 1, -1), ST_OK);
     CHECK_EQ(fetch_one("g", "orders", 1), -1);
     CHECK_EQ(groups_of(STR("old")).groups.status, ST_OK);

@@ -71,20 +71,31 @@ void group_scan_start(struct bridge_loop *l, struct group_scan *s, op_fn *done) 
 
 /* ---- answers ---- */
 
-static int compare_name(const void *key, const void *row) {
-    return str_compare(*(const struct str *)key, *(const struct str *)row);
+struct scanned_group *group_scan_add_name(struct group_scan *s, struct str name) {
+    struct scanned_group *g = sorted_find(&s->names, compare_str, &name);
+    if (g || sorted_reserve(&s->names, 1))
+        return g;
+
+    g = arena_take(s->arena, sizeof *g);
+    if (!g)
+        return NULL;
+    *g = (struct scanned_group){.name = arena_text(s->arena, name)};
+    if (g->name.len < 0)
+        return NULL;
+    sorted_put(&s->names, sorted_place(&s->names, compare_str, &name), g);
+    return g;
 }
 
-enum status group_scan_add_name(struct group_scan *s, struct str name) {
-    if (sorted_find(&s->names, compare_name, &name))
-        return ST_OK;
-    struct str *row = sorted_reserve(&s->names, 1) ? NULL : arena_take(s->arena, sizeof *row);
-    if (!row)
+static enum status call_add_group(const struct scan_call *c, struct str name) {
+    struct scanned_group *g = group_scan_add_name(c->scan, name);
+    if (!g || !c->scan->with_topics)
+        return g ? ST_OK : ST_NO_MEMORY;
+
+    struct scanned_topic *t = arena_take(c->scan->arena, sizeof *t);
+    if (!t)
         return ST_NO_MEMORY;
-    *row = arena_text(s->arena, name);
-    if (row->len < 0)
-        return ST_NO_MEMORY;
-    sorted_put(&s->names, sorted_place(&s->names, compare_name, row), row);
+    *t = (struct scanned_topic){g->topics, c->topic};
+    g->topics = t;
     return ST_OK;
 }
 
@@ -96,7 +107,7 @@ static enum status groups_read(struct scan_call *c, struct arena *a, bool *more_
     for (uint32_t i = 0; !st && i < res.groups_count; i++) {
         struct str name = res.groups[i].name;
         if (name.len > prefix && memcmp(name.ptr, EXTERNAL_GROUP_PREFIX, (size_t)prefix) == 0)
-            st = group_scan_add_name(c->scan, (struct str){name.ptr + prefix, name.len - prefix});
+            st = call_add_group(c, (struct str){name.ptr + prefix, name.len - prefix});
     }
     return st ? st : list_advance(&c->cursor, res.next, more_out);
 }

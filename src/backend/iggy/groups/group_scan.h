@@ -7,6 +7,16 @@
 
 #define SCAN_CALLS_MAX 32
 
+struct scanned_topic {
+    struct scanned_topic *next;
+    int32_t topic; /* in the listing */
+};
+
+struct scanned_group {
+    struct str name;              /* Kafka's */
+    struct scanned_topic *topics; /* with with_topics: those that have the group, in any order */
+};
+
 /* The topics are shared between these calls: each asks about one topic after the other. */
 struct scan_call {
     struct group_scan *scan;
@@ -21,18 +31,19 @@ struct scan_call {
 /*
  * in   group          a Kafka group; len -1: find all groups
  *      delete_group   delete it from each topic that has it
+ *      with_topics    also list the topics of each group
  *      arena          for names
  *      deadline_ms    monotonic
  * out  op.status      ST_OK: all topics were asked; topics that were deleted meanwhile have no groups. ST_UNAVAILABLE, ST_TIMED_OUT, ST_DENIED ...
  *      listing        the topics; a counted reference, also with errors, or NULL
  *      has_group      for each topic of the listing. The caller frees it with mem_free
  *      topics_found   how many have the group
- *      names          of all groups: struct str, sorted. The caller calls sorted_release
+ *      names          of all groups: struct scanned_group, sorted. The caller calls sorted_release
  */
 struct group_scan {
     struct op op;
     struct str group;
-    bool delete_group;
+    bool delete_group, with_topics;
     struct arena *arena;
     int64_t deadline_ms;
     struct listing *listing;
@@ -52,6 +63,6 @@ struct group_scan {
 /* s is zeroed except for its input. */
 void group_scan_start(struct bridge_loop *l, struct group_scan *s, op_fn *done);
 
-/* Adds a copy of the name to s->names, unless it is there. ST_NO_MEMORY. */
-enum status group_scan_add_name(struct group_scan *s, struct str name) MUST_USE;
+/* Adds a copy of the name to s->names, unless it is there. NULL: no memory. */
+struct scanned_group *group_scan_add_name(struct group_scan *s, struct str name) MUST_USE;
 #endif

@@ -1,0 +1,31 @@
+/* The sizes of all topics, and the state and the lag of all consumer groups, for pages that show them. */
+#ifndef KAFKA_SNAPSHOT_H
+#define KAFKA_SNAPSHOT_H
+
+#include "backend/backend.h"
+#include "kafka/groups/groups.h"
+
+struct kafka;
+
+struct snapshot_group {
+    struct snapshot_group *next;
+    struct str name;
+    enum group_state state;
+    int64_t members_count, rebalances;
+};
+
+/* Everything is in `memory`. A part that could not be read in time has its own status. */
+struct snapshot {
+    struct arena memory;
+    struct backend_usage usage;
+    struct backend_groups stored; /* the groups with committed offsets; with ST_OK, offsets is set for each */
+    struct snapshot_group *groups; /* a list of those, and of all that the coordinator has */
+};
+
+/* Blocks for about 5 s at most, so it must not run on a loop. The loops must run. */
+void snapshot_take(struct kafka *k, struct snapshot *out);
+void snapshot_release(struct snapshot *s);
+
+/* Records after a committed offset; 0 if the partition does not exist any more. */
+int64_t snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part);
+#endif
