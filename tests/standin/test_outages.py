@@ -135,3 +135,30 @@ def test_a_session_survives_a_refused_binding_and_stores_a_write_in_doubt_once(c
     cluster.fault("session.bind", 58, 2)
     assert rig.fill(0) == 1
     assert (rig.offset(0)["off"], cluster.counters().replays) == (2, 1)
+
+
+def test_only_the_leader_can_say_that_a_topic_does_not_exist(cluster, rig):
+    def committed(topic):
+        return rig.conn.rq("OffsetFetch", 5, {"group": "g", "topics": [{"name": topic, "parts": [0]}]})
+
+    rig.create("new")
+    cluster.fault("topic.get", 2011)  # as from a node that does not have the topic yet
+    assert rig.fill(0, topic="new") == 0
+
+    eventually("an answer of the leader", lambda: committed("none")["err"] == 0)
+    cluster.stop(0, failover=False)
+    assert committed("none")["err"] in RETRIED_BY_GROUPS
+
+
+def test_commits_that_wait_for_a_primary_do_not_hold_up_others(cluster, rig):
+    for partition in (0, 1):
+        eventually("a first commit", lambda partition=partition: rig.commit("g", partition, 1)["err"] == 0)
+    cluster.stop(1, failover=False)
+
+    # All parts have one deadline, which the last one would miss behind the others.
+    def errors():
+        parts = [{"p": partition, "off": 2} for partition in (0, 0, 3, 1)]
+        answer = rig.conn.rq("OffsetCommit", 7, {"group": "g", "topics": [{"name": "t", "parts": parts}]})
+        return {partition: one["err"] for (_, partition), one in kwire.pparts(answer).items()}
+
+    eventually("only the partitions of the stopped node fail", lambda: errors() == {0: 14, 3: 14, 1: 0})

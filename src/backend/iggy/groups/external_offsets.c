@@ -120,12 +120,14 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
 
 static void request_look_up(struct offset_request *r, int64_t newer_than_ms) {
     const struct external_offsets_call *call = r->part->call;
+    bool lacks_partition = r->metadata && (uint32_t)r->part->partition >= r->metadata->partitions_count;
     metadata_unref(r->metadata);
     r->metadata = NULL;
     r->lookup = (struct topic_lookup){.name = r->part->topic,
                                       .id = r->part->id,
                                       .newer_than_ms = newer_than_ms,
                                       .deadline_ms = call->deadline_ms,
+                                      .at_leader = lacks_partition,
                                       .use = {call->user, call->reads ? ACTION_DESCRIBE_TOPIC : ACTION_POLL}};
     topic_look_up(call->loop, &r->lookup, request_on_metadata);
 }

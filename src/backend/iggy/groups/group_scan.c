@@ -12,7 +12,7 @@
 static void call_on_answer(struct op *op);
 
 static void call_request(struct scan_call *c, uint32_t command, const void *body) {
-    c->request = (struct iggy_request){.deadline_ms = c->scan->deadline_ms};
+    c->request = (struct iggy_request){.deadline_ms = c->scan->deadline_ms, .at_leader = true};
     bridge_call(c->scan->loop, &c->request, command, body, call_on_answer);
 }
 
@@ -65,7 +65,8 @@ void group_scan_start(struct bridge_loop *l, struct group_scan *s, op_fn *done) 
     s->loop = l;
     if (s->group.len >= 0)
         s->iggy_group = external_group_name(s->group, s->iggy_group_text);
-    s->lookup = (struct listing_lookup){.newer_than_ms = loop_now_ms(l->loop), .deadline_ms = s->deadline_ms};
+    s->lookup = (struct listing_lookup){
+        .newer_than_ms = loop_now_ms(l->loop), .deadline_ms = s->deadline_ms, .at_leader = true};
     listing_get(l, &s->lookup, scan_on_listing);
 }
 

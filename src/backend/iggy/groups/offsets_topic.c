@@ -158,7 +158,8 @@ static void read_finish(struct offsets_topic *topic, enum status st, bool exists
         }
         timer_clear(loop_timers(topic->loop->loop), &w->timer); /* the listing has the same deadline */
         read->lookup = (struct listing_lookup){.newer_than_ms = loop_now_ms(topic->loop->loop),
-                                               .deadline_ms = read->deadline_ms};
+                                               .deadline_ms = read->deadline_ms,
+                                               .at_leader = true};
         listing_get(topic->loop, &read->lookup, read_on_listing);
     }
     if (!list_empty(&topic->reads))

@@ -26,6 +26,7 @@ struct listings {
     /* The list that is being read. */
     struct listing *next; /* owned; NULL: none */
     bool next_invalid;    /* a topic has changed since it was begun */
+    bool at_leader;
     size_t streams_done;
     struct str stream;
     struct list_cursor cursor;
@@ -75,7 +76,7 @@ static void lookup_end(struct waiter *w, struct listing *list, enum status st) {
 
 static void run_begin(struct listings *ls) {
     struct listing *list = mem_take_zeroed(1, sizeof *list);
-    waiters_cover(&ls->waiters);
+    ls->at_leader = waiters_cover(&ls->waiters);
     if (!list) {
         for (struct waiter *w; (w = waiters_take(&ls->waiters, 0));)
             waiter_end(w, ST_NO_MEMORY);
@@ -153,8 +154,9 @@ static void run_end(struct listings *ls, enum status st) {
 static void run_request(struct listings *ls) {
     ls->body =
         (struct iggy_get_topics_req){.stream = iggy_by_name(ls->stream), .page = list_page(&ls->cursor)};
-    bridge_control_call(ls->loop, &ls->request, loop_now_ms(ls->loop->loop) + CALL_MS, IGGY_CMD_get_topics,
-                        &ls->body, run_on_topics);
+    ls->request = (struct iggy_request){.deadline_ms = loop_now_ms(ls->loop->loop) + CALL_MS,
+                                        .at_leader = ls->at_leader};
+    bridge_call(ls->loop, &ls->request, IGGY_CMD_get_topics, &ls->body, run_on_topics);
 }
 
 static void run_next_stream(struct listings *ls) {

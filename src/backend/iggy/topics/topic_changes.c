@@ -57,6 +57,7 @@ static void change_look_up(struct change *c, struct topic_use use, op_fn *done) 
                                       .id = c->part->id,
                                       .newer_than_ms = loop_now_ms(c->loop->loop),
                                       .deadline_ms = c->deadline_ms,
+                                      .at_leader = true,
                                       .use = use};
     topic_look_up(c->loop, &c->lookup, done);
 }

@@ -1,7 +1,7 @@
 /*
  *   topic_look_up -> lookup_continue -> the cached metadata is recent enough: done
  *                                    -> feed_wait: it may still be true (feed.h) -> lookup_continue
- *                                    -> entry_join -> entry_request: get_topic -> entry_on_answer -> done
+ *                                    -> entry_join -> entry_request: get_topic -> entry_on_answer -> [late? ask the leader] -> done
  *                                    -> the id is unknown: listing_get tells the name -> entry_join
  */
 #include "backend/iggy/topics/topic_metadata.h"
@@ -113,11 +113,17 @@ static void entry_end_lookups(struct entry *e, int64_t requested_ms, struct topi
         lookup_end((struct topic_lookup *)w, metadata, st);
 }
 
+static void request_send(struct topic_request *r, bool at_leader) {
+    iggy_request_release(&r->request);
+    r->request = (struct iggy_request){.deadline_ms = r->sent_ms + CALL_MS, .at_leader = at_leader};
+    bridge_call(r->cache->loop, &r->request, IGGY_CMD_get_topic, &r->body, entry_on_answer);
+}
+
 static void entry_request(struct metadata_cache *cache, struct entry *e) {
     struct bridge_loop *l = cache->loop;
     struct topic_request *r = mem_take_zeroed(1, sizeof *r);
     struct iggy_place place;
-    waiters_cover(&e->waiters);
+    bool at_leader = waiters_cover(&e->waiters);
     if (!r) {
         entry_end_lookups(e, 0, NULL, ST_NO_MEMORY);
         return;
@@ -128,7 +134,7 @@ static void entry_request(struct metadata_cache *cache, struct entry *e) {
                                 .sent_ms = loop_now_ms(l->loop),
                                 .body = {iggy_by_name(place.stream), iggy_by_name(place.topic)}};
     e->request = r;
-    bridge_control_call(l, &r->request, r->sent_ms + CALL_MS, IGGY_CMD_get_topic, &r->body, entry_on_answer);
+    request_send(r, at_leader);
 }
 
 /* Requests metadata if a lookup waits for it, and frees an entry that has no use. */
@@ -266,12 +272,30 @@ static enum status request_read(struct topic_request *r, struct topic_metadata *
     return st;
 }
 
+/* Whether the answer may be that of a follower that has not seen the last changes (D4-9). */
+static bool request_may_be_late(const struct topic_request *r, enum status st,
+                                const struct topic_metadata *m) {
+    const struct topic_metadata *known = r->entry->metadata;
+    bool is_less =
+        st == ST_NOT_FOUND ||
+        (m && known &&
+         (m->facts.created_us < known->facts.created_us || m->partitions_count < known->partitions_count));
+    return is_less && !r->request.at_leader &&
+           iggy_cluster_nodes_count(r->cache->loop->bridge->settings.cluster) > 1;
+}
+
 static void entry_on_answer(struct op *op) {
     struct topic_request *r = container_of(op, struct topic_request, request.op);
     struct metadata_cache *cache = r->cache;
     struct entry *e = r->entry;
     struct topic_metadata *metadata = NULL;
     enum status st = request_read(r, &metadata);
+    if (request_may_be_late(r, st, metadata)) {
+        metadata_unref(metadata);
+        request_send(r, true);
+        return;
+    }
+
     e->request = NULL;
     if (r->invalidated) {
         metadata_unref(metadata);

@@ -19,7 +19,10 @@ static void waiter_on_cancel(struct op *op) {
 }
 
 void waiter_start(struct waiter *w, struct bridge_loop *l, op_fn *done) {
-    *w = (struct waiter){.newer_than_ms = w->newer_than_ms, .deadline_ms = w->deadline_ms, .loop = l};
+    *w = (struct waiter){.newer_than_ms = w->newer_than_ms,
+                         .deadline_ms = w->deadline_ms,
+                         .at_leader = w->at_leader,
+                         .loop = l};
     op_init(&w->op, l->loop, done);
     op_start(&w->op, waiter_on_cancel);
 }
@@ -37,9 +40,14 @@ bool waiter_accepts(const struct waiter *w, int64_t requested_ms) {
     return w->covered || requested_ms > w->newer_than_ms;
 }
 
-void waiters_cover(struct link *waiters) {
-    for (struct link *l = waiters->next; l != waiters; l = l->next)
-        container_of(l, struct waiter, link)->covered = true;
+bool waiters_cover(struct link *waiters) {
+    bool at_leader = false;
+    for (struct link *l = waiters->next; l != waiters; l = l->next) {
+        struct waiter *w = container_of(l, struct waiter, link);
+        w->covered = true;
+        at_leader |= w->at_leader;
+    }
+    return at_leader;
 }
 
 struct waiter *waiters_take(struct link *waiters, int64_t requested_ms) {

@@ -13,6 +13,7 @@ struct waiter {
     struct op op;
     int64_t newer_than_ms; /* the data must have been requested after this time (monotonic); 0: any age */
     int64_t deadline_ms;   /* monotonic; then it ends with ST_TIMED_OUT */
+    bool at_leader;        /* if a request is sent for it, no follower of a cluster may answer (D4-9) */
 
     /* private */
     struct bridge_loop *loop;
@@ -22,7 +23,7 @@ struct waiter {
     struct link link;
 };
 
-/* Before it joins a list or ends. Keeps newer_than_ms and deadline_ms. */
+/* Before it joins a list or ends. Keeps the fields that are not private. */
 void waiter_start(struct waiter *w, struct bridge_loop *l, op_fn *done);
 
 /* Queues a waiter that is in no list. Without memory for its timer it ends with ST_NO_MEMORY instead. */
@@ -31,8 +32,8 @@ void waiter_join(struct link *waiters, struct waiter *w);
 /* Whether data that was requested at this time is recent enough. */
 bool waiter_accepts(const struct waiter *w, int64_t requested_ms);
 
-/* A request is sent now: its answer is recent enough for all that wait already. */
-void waiters_cover(struct link *waiters);
+/* A request is sent now: its answer is recent enough for all that wait already. True: one has at_leader. */
+bool waiters_cover(struct link *waiters);
 
 /* Removes the first waiter that accepts data of this age. NULL: there is none. */
 struct waiter *waiters_take(struct link *waiters, int64_t requested_ms);
