@@ -1,5 +1,6 @@
 /* Requests that wait at the server from one Fetch of a client to the next. */
 #include "backend/iggy/fetch/reader_test.h"
+#include "iggy/errors.h"
 #include "testing/test.h"
 
 #define LONG_MS  20000
@@ -143,6 +144,22 @@ TEST(a_lost_connection_ends_a_long_wait_and_the_next_one_begins) {
             reader_watch_begin(&reader, 1, LONG_MS);
     } while (reader.read.bytes == 0);
     CHECK_EQ(part_records(&reader.parts[0]), 1);
+    close_all();
+}
+
+TEST(a_wait_that_the_server_has_refused_does_not_show_that_nothing_is_new) {
+    open_all();
+    fetch_begin_of_t();
+    fake_refuse(&rig.server, IGGY_CMD_fetch_messages, IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED, 1);
+    reader_watch_begin(&reader, 1, LONG_MS);
+    fake_expect_waiting(&rig.server, 1);
+    reader_cancel(&reader);
+    CHECK_EQ(reader_watch_end(&reader), ST_CANCELED);
+
+    int before = fetches();
+    reader_run(&reader);
+    CHECK_EQ(fetches(), before + 1);
+    CHECK_EQ(reader.parts[0].high_watermark, 5);
     close_all();
 }
 
