@@ -50,6 +50,7 @@ static void part_on_prefetched(struct op *op) {
 
 void topic_poll(struct read_topic *t) {
     int64_t left = t->bytes_max;
+    bool has_asked = false;
     if (t->loop->stopping) /* the gateway stops */
         read_topic_fail(t, ST_UNAVAILABLE);
     t->has_messages = false;
@@ -61,7 +62,7 @@ void topic_poll(struct read_topic *t) {
         const struct partition_metadata *seen = &t->metadata->partitions[p->partition];
         bool at_end = p->offset == metadata_end(seen) && p->offset == p->end && !p->ask_anyway;
         /* Without bytes for this partition, the consumer asks again. */
-        if (at_end || (left <= 0 && t->polls > 1 && p->offset < p->end)) {
+        if (at_end || (left <= 0 && has_asked && p->offset < p->end)) {
             p->settled = true;
             p->unconfirmed &= !at_end;
             continue;
@@ -70,6 +71,7 @@ void topic_poll(struct read_topic *t) {
         int64_t shown = p->ask_anyway ? 0 : metadata_bytes_from(seen, p->offset, p->end);
         bytes = bytes < 0 ? 0 : shown > 0 && shown < bytes ? shown : bytes;
         left -= bytes;
+        has_asked = true;
         p->poll.body.count = poll_count(seen, bytes, MESSAGES_MAX);
         enum prefetch_state state = prefetch_claim(p, part_on_prefetched);
         if (state == PREFETCH_IN_FLIGHT)

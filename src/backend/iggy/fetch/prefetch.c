@@ -254,6 +254,8 @@ enum prefetch_state prefetch_claim(struct read_part *p, op_fn *done) {
     p->sequential = f != NULL;
     if (f && f->progress == HINT)
         prefetch_free(f);
+    else if (f && !metadata_fetches(f->metadata) && f->poll.body.count <= p->poll.body.count / 2)
+        return PREFETCH_MISS; /* all pages after it would be as small */
     else if (f && (f->progress == READY || f->poll.request.deadline_ms <= t->deadline_ms))
         p->prefetch = f; /* a page in flight must arrive before the deadline of the read */
     if (!p->prefetch)

@@ -107,6 +107,19 @@ TEST(all_pages_come_in_order_to_the_end) {
     }
 }
 
+TEST(small_pages_do_not_continue_when_the_consumer_has_more_room) {
+    open_with(IGGY_0_11);
+    for (int64_t offset = 0; offset < 3; offset++) {
+        reader_init(&reader, &rig, 0);
+        reader_add(&reader, "t", 0, offset)->bytes_max = 2000;
+        reader_run(&reader);
+        CHECK_EQ(part_records(&reader.parts[0]), 1);
+        reader_release(&reader);
+    }
+    CHECK(read_page(3).records > 50);
+    rig_close(&rig);
+}
+
 /* Each read sends one request. */
 TEST(random_reads_are_not_prefetched) {
     static const int64_t offsets[] = {500, 0, 700, 100, 300, 0, 600, 2};
