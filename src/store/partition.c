@@ -190,7 +190,7 @@ static void close_to_appends(struct partition *p) {
     atomic_store(&p->write_failed, true);
 }
 
-/* Sync the folders with new names: the partition's, the topic's, the stream's. */
+/* Sync the folders with new names: the partition's, and those above it up to the data folder. */
 static enum status sync_folders(struct partition *p) {
     if (!atomic_load(&p->folder_new))
         return ST_OK;
@@ -202,6 +202,8 @@ static enum status sync_folders(struct partition *p) {
         *slash = '\0';
         st = file_sync_folder(p->env->dir_fd, above);
     }
+    if (!st && p->parents_new)
+        st = file_sync_folder(p->env->dir_fd, ".");
     if (!st) {
         atomic_store(&p->folder_new, false);
         p->parents_new = false;

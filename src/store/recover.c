@@ -163,6 +163,12 @@ static void adopt(struct partition *p, struct recovery *r) {
     atomic_store(&p->unsynced_bytes, r->damaged ? 0 : r->end.position - p->marks.synced.position);
     atomic_store(&p->end, r->end.offset);
     atomic_store(&p->closed, r->damaged ? ST_CORRUPT : r->read_only ? ST_READ_ONLY : ST_OK);
+
+    /* After a kill before the segment's first sync, its name and folders may be only in the page cache. */
+    bool never_synced = r->marks.synced.position == 0 && (r->end.position > 0 || r->marks.boot == 0);
+    p->parents_new = never_synced && !atomic_load(&p->closed);
+    atomic_store(&p->folder_new, p->parents_new);
+
     segment_activate(s, r->fd, &r->index);
     p->active = s;
     r->fd = -1;

@@ -10,7 +10,9 @@ import random
 import shutil
 import time
 
+import pytest
 from disk import Disk
+from kwire import Conn, batch
 from load import Acknowledged, Producer, TopicMaker, compare, create, wait_until
 from server import Server
 from test_offsets import PARTITIONS as COMMITTED_PARTITIONS
@@ -110,6 +112,42 @@ def test_every_acknowledged_record_survives_power_cuts(preload, tmp_path):
         assert not complaints, f"POWER_SEED={seed}, cut {done}, files in {folder}: {complaints[:5]}"
         shutil.rmtree(folder)
         cuts, seed = cuts + done, seed + 1
+
+
+class OnlyWhatWasSynced(random.Random):
+    def choice(self, outcomes):
+        return outcomes[0]
+
+
+@pytest.mark.parametrize("killed_before", [False, True])
+def test_the_folders_of_the_first_acknowledged_record_survive(preload, tmp_path, killed_before):
+    """Without commits, which sync the data folder too. A killed server leaves folders that nobody has synced."""
+    machine, data = Machine(preload, tmp_path, SEED), batch([(b"key", b"value")])
+    machine.random = OnlyWhatWasSynced()
+
+    def produce_and_kill(acks):
+        conn = Conn(machine.server.bootstrap, timeout=120)
+        body = {"acks": acks, "timeout": 120_000, "topics": [{"name": "first", "parts": [{"p": 0, "rec": data}]}]}
+        part = conn.rq("Produce", 9, body)["topics"][0]["parts"][0]
+        conn.close()
+        machine.server.kill()
+        assert part["err"] == 0
+        return part["base"]
+
+    machine.boot()
+    create(machine.server.bootstrap, "first", 1)
+    if killed_before:
+        produce_and_kill(acks=1)
+        machine.disk.replay(machine.journal)
+        synced_names = machine.disk.folders
+        machine.boot()
+        machine.disk.folders = synced_names
+    machine.acknowledged.add("first", 0, produce_and_kill(acks=-1), data, 1)
+
+    machine.cut_power()
+    machine.boot()
+    with machine.server:
+        assert not machine.complaints()
 
 
 def test_a_server_that_does_not_sync_fails_this_test(preload, tmp_path):
