@@ -76,7 +76,7 @@ struct backend_topic {
     struct str name;
     struct uuid id; /* zero: the backend has none */
     int32_t partitions_count;
-    int32_t replicas_count;       /* copies of each partition: 1 to BACKEND_REPLICAS_MAX */
+    int16_t replicas_count;       /* copies of each partition: 1 to BACKEND_REPLICAS_MAX */
     bool is_internal;             /* the backend's own: appends and changes get ST_BAD_NAME */
     uint32_t stream_id, topic_id; /* for access_may */
     /* Only with with_settings. settings: what clients have set. defaults: those of the storage that differ from this server's. */

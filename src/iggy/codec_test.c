@@ -522,7 +522,7 @@ TEST(every_body_of_every_command_in_every_version_decodes_and_encodes) {
             commands++;
         }
     }
-    CHECK_EQ(commands, 48 + 48 + 48 + 48 + 50);
+    CHECK_EQ(commands, 48 + 48 + 48 + 49 + 50);
 }
 
 /* ---- lists in pages (0.12.3) ---- */

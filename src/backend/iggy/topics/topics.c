@@ -35,7 +35,7 @@ static enum status topic_fill(struct topics_job *job, struct str name, const str
     *out = (struct backend_topic){.name = arena_text(job->call->arena, name),
                                   .id = facts->id,
                                   .partitions_count = (int32_t)facts->partitions_count,
-                                  .replicas_count = facts->replicas_count,
+                                  .replicas_count = (int16_t)facts->replicas_count,
                                   .is_internal = facts->is_internal,
                                   .stream_id = facts->stream,
                                   .topic_id = facts->topic_id};
