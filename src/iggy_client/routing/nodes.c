@@ -11,6 +11,7 @@
 #define PROBE_MS               2000 /* then a login without a response no longer holds back the next */
 #define VOTE_MS                (3 * (int64_t)ROUTING_WATCH_MS)
 #define ELECTION_MS            8000
+#define SETTLE_MS              1500
 #define DOUBLINGS_MAX          16
 #define ROLE_LEADER            0
 
@@ -96,6 +97,8 @@ int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_
                          int64_t now_ms) {
     bool was_watched = r->is_watched && r->members_count > 0;
     int32_t leader = members_take(r, res);
+    if (node_votes(&r->nodes[node], now_ms) && r->nodes[node].vote != leader)
+        r->settled_ms = now_ms + SETTLE_MS;
     r->nodes[node].is_down = false;
     r->nodes[node].vote = leader;
     r->nodes[node].vote_ms = now_ms;
@@ -167,6 +170,23 @@ int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attemp
 
 /* ---- connections ---- */
 
+/*
+ * A new leader of Iggy 0.9 takes a login before its followers are ready. They drop it, and the metadata never
+ * change again. So logins wait for the end of an election, except those at the old leader.
+ */
+static bool login_meets_election(const struct routing *r, int32_t node, int64_t now_ms) {
+    if (r->version >= IGGY_0_12_0)
+        return false;
+
+    for (int32_t i = 0; i < r->nodes_count; i++) {
+        int32_t leader = node_votes(&r->nodes[i], now_ms) ? r->nodes[i].vote : ROUTING_NO_NODE;
+        if (leader != ROUTING_NO_NODE && leader != node && r->nodes[leader].is_down &&
+            now_ms - r->nodes[leader].down_ms < ELECTION_MS)
+            return true;
+    }
+    return now_ms < r->settled_ms;
+}
+
 bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t now_ms) {
     struct routing_node *n = &r->nodes[a->node];
     bool probes = a->logs_in && !r->logins_work;
@@ -174,9 +194,14 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
         return false;
     if (probes && (now_ms < r->probe_until_ms || now_ms < r->login_pause.until_ms))
         return false;
+    if (a->logs_in && r->is_watched && login_meets_election(r, a->node, now_ms)) {
+        r->logins_work = false;
+        return false;
+    }
 
     a->number = ++r->attempts;
     a->epoch = n->epoch;
+    a->began_ms = now_ms;
     if (n->pause.count > 0)
         n->pause.until_ms = now_ms + PROBE_MS;
     if (probes) {
@@ -212,6 +237,10 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
     struct routing_node *n = &r->nodes[a->node];
     if (r->probe == a->number)
         r->probe_until_ms = 0;
+
+    /* The node has answered the watcher in the meantime, so only the login hangs. */
+    if (result == ROUTING_UNREACHABLE && node_votes(n, now_ms) && n->vote_ms - a->began_ms > ROUTING_WATCH_MS)
+        result = ROUTING_BUSY;
 
     switch (result) {
     case ROUTING_CONNECTED:

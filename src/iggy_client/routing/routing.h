@@ -79,6 +79,7 @@ struct routing {
     uint32_t version;      /* of the protocol; 0: no node was reached yet */
     bool is_watched;       /* a watcher reconnects to members that are down, so requests need not */
     int64_t agreed_ms;     /* when a majority of the members has last named one leader */
+    int64_t settled_ms;    /* before it, the last change of the leader may not be complete */
 
     uint64_t attempts; /* connections that were begun */
     bool logins_work;  /* false: one login at a time */
@@ -100,9 +101,10 @@ void routing_release(struct routing *r);
 /* One new connection. */
 struct routing_attempt {
     int32_t node;
-    bool logs_in;    /* false: it continues a session, which costs the server no password hash */
-    uint64_t number; /* out */
-    uint32_t epoch;  /* out */
+    bool logs_in;     /* false: it continues a session, which costs the server no password hash */
+    uint64_t number;  /* out */
+    uint32_t epoch;   /* out */
+    int64_t began_ms; /* out */
 };
 
 enum routing_result {

@@ -119,6 +119,30 @@ TEST(one_node_does_not_outvote_the_others_about_the_leader) {
     CHECK_EQ(r.leader.primary, 1);
 }
 
+/* G-14 */
+TEST(with_0_11_a_login_waits_for_the_end_of_an_election) {
+    struct routing_attempt login = {.node = 1, .logs_in = true};
+    start(IGGY_0_11);
+    routing_on_silence(&r, 0, now);
+
+    for (int seconds = 0; seconds < 7; seconds++, now += 1000) {
+        list_nodes(1, seconds < 5 ? 0 : 1);
+        CHECK(!routing_may_connect(&r, &login, now));
+    }
+    CHECK(routing_may_connect(&r, &login, now));
+}
+
+TEST(a_login_that_hangs_does_not_make_a_node_down_that_answers) {
+    struct routing_attempt login = {.node = 1, .logs_in = true};
+    start(IGGY_NEWEST);
+    CHECK(routing_may_connect(&r, &login, now));
+
+    now += 10000;
+    list_nodes(1, 0);
+    routing_on_attempt(&r, &login, ROUTING_UNREACHABLE, now);
+    CHECK(!r.nodes[1].is_down && !routing_may_connect(&r, &login, now));
+}
+
 /* G-15 */
 TEST(a_quorum_is_lost_within_15_seconds_and_returns_with_a_majority) {
     start(IGGY_NEWEST);
