@@ -1,12 +1,17 @@
 """What happens to the cluster while writes are uncommitted. Apache's SDK and the gateway get the same."""
 
 import contextlib
+import time
 
 from report import eventually
 
 
 def primaries_move(cluster, _node):
-    cluster.move_all()
+    """Several times in the course of a backlog. The pause only spreads the moves."""
+    for _ in range(10):
+        cluster.move_all()
+        cluster.step()
+        time.sleep(0.02)
 
 
 def node_stops(cluster, node):
@@ -53,6 +58,18 @@ def sessions_end(cluster, _node):
     """Only idempotent producers can avoid duplicates after this."""
     cluster.cut()
     cluster.end_sessions()
+
+
+def producer_is_forgotten(cluster, _node):
+    """For an idempotent producer that sends many batches to each partition."""
+    before = cluster.counters().refusals[94]
+
+    def is_refused():
+        cluster.forget_producers()
+        cluster.step()
+        return cluster.counters().refusals[94] > before
+
+    eventually("an unknown producer", is_refused)
 
 
 # A client notices each of these without a timeout.

@@ -28,11 +28,12 @@ def idempotently(driver):
 
 # By default librdkafka is not idempotent. Only the gateway's session protects it against duplicates.
 WRITERS = {
-    "java": ("java-4.4", with_defaults, [*mishaps.QUICK, mishaps.sessions_end]),
+    "java": ("java-4.4", with_defaults, [*mishaps.QUICK, mishaps.sessions_end, mishaps.producer_is_forgotten]),
     "franz-go": ("franz-go", with_defaults, [*mishaps.QUICK, mishaps.sessions_end, mishaps.node_hangs]),
     "librdkafka": ("librdkafka-current", with_defaults, mishaps.QUICK),
     "librdkafka-idempotent": ("librdkafka-current", idempotently, [mishaps.node_stops, mishaps.sessions_end]),
 }
+MEMBERS = {"librdkafka-current": "confluent-kafka-python"}  # the driver in C cannot join groups
 
 
 class Readers:
@@ -77,7 +78,8 @@ def run(cluster, rig, tmp_path, monkeypatch):
     def one(client, write, plan):
         readers = Readers()
         with ThreadPoolExecutor(3) as pool, contextlib.ExitStack() as stack:
-            writer, member = (clients.start(client, rig.bootstrap, str(tmp_path)) for _ in range(2))
+            writer = clients.start(client, rig.bootstrap, str(tmp_path))
+            member = clients.start(MEMBERS.get(client, client), rig.bootstrap, str(tmp_path))
             for end in (writer.kill, member.kill, readers.done.set):
                 stack.callback(end)
             threads = [pool.submit(readers.consume, member), pool.submit(readers.watch, Requests(rig.bootstrap))]

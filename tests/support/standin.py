@@ -116,6 +116,10 @@ class Standin:
         """Writes to partitions are admitted, and stay uncommitted."""
         self._do("hold_commits", on=on)
 
+    def step(self):
+        """The writes that are held now commit. Later ones are held."""
+        self._do("step")
+
     def close(self, invalid=0):
         """Fails unless exactly so many requests were invalid. A second call does nothing."""
         if self.process.stdin.closed:

@@ -10,6 +10,8 @@ use tokio::sync::{Notify, oneshot};
 pub struct Commits {
     /// While this is set, admitted writes to partitions stay uncommitted.
     pub held: Cell<bool>,
+    /// Each increase lets the writes commit that are held at that time.
+    pub steps: Cell<u64>,
     /// Notified after messages were stored in any partition.
     pub appended: Notify,
     duration: Duration,
@@ -26,7 +28,7 @@ impl Commits {
                 let _ = done.send(());
             }
         });
-        Self { held: Cell::new(false), appended: Notify::new(), duration, timer }
+        Self { held: Cell::new(false), steps: Cell::new(0), appended: Notify::new(), duration, timer }
     }
 
     /// The listener's work counts as a part of the commit's time.

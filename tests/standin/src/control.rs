@@ -122,6 +122,7 @@ async fn execute(world: &'static World, command: &Command) -> Value {
         "stop" => set_health(world, command.place(), Health::Stopped, command.flag("failover")).await,
         "hang" => set_health(world, command.place(), Health::Hung, command.flag("failover")).await,
         "hold_commits" => world.commits.held.set(command.flag("on")),
+        "step" => world.commits.steps.update(|steps| steps + 1),
         "lease" => world.lease.set(Duration::from_millis(command.number("ms"))),
         "end_sessions" => sessions::end(world, |_| true),
         _ => change_cluster(world, command),

@@ -93,8 +93,9 @@ pub async fn commit(call: &Call<'_>, plane: Plane, write: impl Future<Output = O
         return Ok(reply);
     }
 
-    world.until(|| plane == Plane::Metadata || !world.commits.held.get()).await;
-    let outcome = world.commits.run(write).await;
+    let (commits, step) = (&world.commits, world.commits.steps.get());
+    world.until(|| plane == Plane::Metadata || !commits.held.get() || commits.steps.get() > step).await;
+    let outcome = commits.run(write).await;
 
     call.session.lanes.borrow_mut().entry(plane).or_default().finish(plane, &outcome);
     world.counters.borrow_mut().uncommitted -= 1;
