@@ -69,14 +69,15 @@ class JavaTools:
     def topics_describe(self):
         def described():
             text = self.topics("--describe", "--topic", self.topic)
-            return re.search(r"PartitionCount: 3\s+ReplicationFactor: 1", text) and text
+            return re.search(r"PartitionCount: 3\s+ReplicationFactor: (\d+)", text)
 
-        text = eventually("3 partitions", described)
-        rows = re.findall(r"Partition: (\d)\s+Leader: (\d+)\s+Replicas: (\d+)\s+Isr: (\d+)", text)
+        head = eventually("3 partitions", described)
+        text, factor = head.string, int(head[1])
+        rows = re.findall(r"Partition: (\d)\s+Leader: (\d+)\s+Replicas: ([\d,]+)\s+Isr: ([\d,]+)", text)
         expect([row[0] for row in rows], ["0", "1", "2"], "rows")
-        expect(all(row[1] == row[2] == row[3] for row in rows), True, "leader, replicas and isr")
+        expect(all(",".join([row[1]] * factor) == row[2] == row[3] for row in rows), True, "leader, replicas and isr")
         unknown = self.topics("--describe", "--topic", self.topic + "-none", fails=True)
-        self.report.saw("topics-describe", partitions=3, unknown="does not exist" in unknown)
+        self.report.saw("topics-describe", factor=factor, partitions=3, unknown="does not exist" in unknown)
 
     def console_producer(self):
         lines = "".join(f"h1:a{i},h2:b\tk{i}\tvalue {i}\n" for i in range(200))
