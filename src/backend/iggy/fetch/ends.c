@@ -33,14 +33,15 @@ struct partition_end {
     int64_t metadata_ms; /* of the newest metadata that have shown these two */
 
     struct known_end known;
-    int64_t stored, stored_us; /* the highest end that a read or a write has shown, and since when */
-    int64_t lower_us;          /* since then, all reads have shown less than the known end; 0: no */
-    int64_t lowered_us;        /* answers to earlier requests do not count */
-    int64_t mark;              /* the offset of a message that was read, */
-    uint64_t mark_us;          /* and the server's time of it; 0: there is none */
+    int64_t stored, stored_us;   /* the highest end that a read or a write has shown, and since when */
+    int64_t lower_us;            /* since then, all reads have shown less than the known end; 0: no */
+    int64_t lowered_us;          /* answers to earlier requests do not count */
+    int64_t written, written_us; /* the first offset of the last END_WRITE, and when it was sent */
+    int64_t mark;                /* the offset of a message that was read, */
+    uint64_t mark_us;            /* and the server's time of it; 0: there is none */
 
     uint32_t history;   /* counts the proofs of a new one */
-    int64_t kept, lost; /* the end after and before the last of them */
+    int64_t kept, lost; /* the end after the last of them, and the highest end before any */
     struct label *label;
     int64_t warned_us;
 };
@@ -48,7 +49,8 @@ struct partition_end {
 /* Reads that are ahead of the server's answers. */
 struct reader_ahead {
     struct slot slot;
-    int64_t offset, since_us, last_us;
+    int64_t since_us, last_us;
+    int64_t offset, offset_us; /* the last one, and since when */
     uint32_t history;
 };
 
@@ -127,8 +129,9 @@ void ends_free(struct ends *e) {
 /* ---- ends ---- */
 
 static void history_begin(struct partition_end *p, int64_t kept) {
+    int64_t before = p->known.offset > p->stored ? p->known.offset : p->stored;
     p->history++;
-    p->lost = p->known.offset > p->stored ? p->known.offset : p->stored;
+    p->lost = before > p->lost ? before : p->lost;
     p->kept = p->stored = kept;
     p->known = (struct known_end){.offset = kept};
     p->mark = p->lower_us = 0;
@@ -216,6 +219,10 @@ static bool partition_take(struct partition_end *p, const struct end_report *r) 
         p->stored = r->end;
         p->stored_us = r->now_us;
     }
+    if (r->source == END_WRITE) {
+        p->written = r->first;
+        p->written_us = r->asked_us;
+    }
     if (r->appended_us != 0 && r->first >= p->mark) {
         p->mark = r->first;
         p->mark_us = r->appended_us;
@@ -254,10 +261,18 @@ static int64_t reader_note(struct ends *e, const struct partition_end *p, XXH128
 
     if (a->last_us == 0 || r->now_us - a->last_us > READER_GONE_US)
         a->since_us = r->now_us;
+    if (a->offset != r->offset)
+        a->offset_us = r->now_us;
     a->last_us = r->now_us;
     a->offset = r->offset;
     a->history = p->history;
     return r->now_us - a->since_us;
+}
+
+/* Whether the partition has ended below the offset at a time when the reader already had it. */
+static bool reader_was_before(const struct reader_ahead *a, const struct partition_end *p) {
+    return (a->history < p->history && a->offset > p->kept) ||
+           (a->offset_us < p->written_us && a->offset > p->written);
 }
 
 static enum status reader_check(struct ends *e, const struct partition_end *p, const struct end_reader *r) {
@@ -267,7 +282,7 @@ static enum status reader_check(struct ends *e, const struct partition_end *p, c
     bool is_beyond = r->is_ahead && r->offset > p->known.offset;
 
     /* The new history may have passed the offset by now. */
-    bool was_before = a && a->offset == r->offset && a->history < p->history && r->offset > p->kept;
+    bool was_before = a && a->offset == r->offset && reader_was_before(a, p);
     if (was_before || !r->is_ahead) {
         slot_remove(&e->readers, slot);
         return was_before ? ST_OUT_OF_RANGE : ST_OK;
@@ -279,7 +294,8 @@ static enum status reader_check(struct ends *e, const struct partition_end *p, c
         return ST_OK;
     has_waited |= reader_note(e, p, reader_key(p, 0, (uint64_t)r->offset), r) >= 2 * r->wait_us;
 
-    bool was_lost = r->offset <= p->lost && r->is_exact;
+    /* Long after a loss, the new history may have reached the offset without a late copy showing it. */
+    bool was_lost = r->offset <= p->lost && (r->is_exact || r->now_us - p->lowered_us < END_PRIMARY_US);
     return was_lost || (has_waited && p->known.offset > 1) ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
 }
 

@@ -69,11 +69,22 @@ TEST(each_proof_of_a_new_history_lowers_the_end_and_resets_who_waited) { /* D2-2
 
         CHECK_EQ(report(proofs[i]), 3);
         CHECK_EQ(REPORT(END_COPY, asked_us, .end = 10), 3); /* old answers and old metadata do not count */
+        CHECK_EQ(read_at(3, 10, 3), ST_OUT_OF_RANGE);
         CHECK_EQ(REPORT(END_WRITE, .first = 3, .end = 12), 12);
         CHECK_EQ(read_at(1, 10, 12), ST_OUT_OF_RANGE);
         CHECK_EQ(read_at(2, 10, 12), ST_OK);
         close_all();
     }
+}
+
+TEST(a_write_below_the_offset_of_a_waiting_consumer_shows_a_loss_before_the_start) { /* D2-28 */
+    open_with_end(100);
+    CHECK_EQ(read_at(1, 500, 100), ST_UNAVAILABLE);
+    CHECK_EQ(read_at(2, 110, 100), ST_UNAVAILABLE); /* it has read from another gateway */
+    CHECK_EQ(REPORT(END_WRITE, .first = 110, .end = 600), 600);
+    CHECK_EQ(read_at(1, 500, 600), ST_OUT_OF_RANGE);
+    CHECK_EQ(read_at(2, 110, 600), ST_OK);
+    close_all();
 }
 
 TEST(a_lower_end_counts_when_it_has_lasted) {
