@@ -10,6 +10,10 @@ static int64_t now_of(const struct producer_call *c) {
 
 /* ---- results ---- */
 
+static void call_on_ended(struct op *op) {
+    op_complete(&container_of(op, struct producer_call, ended)->append->op, ST_OK);
+}
+
 static void call_advance(struct producer_call *c) {
     struct producer *p = c->producer;
     if (--c->left > 0)
@@ -17,7 +21,10 @@ static void call_advance(struct producer_call *c) {
     timer_clear(loop_timers(p->loop->loop), &c->deadline);
     list_remove(&c->link);
     p->used_ms = now_of(c);
-    op_complete(&c->append->op, ST_OK);
+
+    /* So the lane's next write reaches its socket before the response wakes the client. */
+    op_init(&c->ended, p->loop->loop, call_on_ended);
+    loop_at_end(p->loop->loop, &c->ended);
 }
 
 void part_end(struct producer_part *part, enum status st) {

@@ -42,6 +42,7 @@ struct producer_call {
     struct topic_lookup lookup;
     int32_t looked_up; /* the number of parts */
     struct timer deadline;
+    struct op ended;
     struct record_source source;
     int64_t used_bytes, used_slots; /* D1-41 */
     int32_t left;                   /* parts without a result, and one more during the lookups */
