@@ -162,11 +162,12 @@ static void session_on_frame(struct conn *c, struct frame *f) {
         return;
     }
     list_push_tail(&s->requests, &r->link);
-    s->overlaps |= s->in_flight > 0;
-    r->overlaps = s->overlaps;
     s->in_flight++;
     metrics_in_flight(s->metrics, 1);
     s->in_flight_bytes += r->frame_bytes;
+    /* Behind a full session, further requests may wait unread. */
+    s->overlaps |= s->in_flight > 1 || (s->login.state == LOGIN_DONE && session_is_full(s));
+    r->overlaps = s->overlaps;
     conn_set_busy(c, true);
     if (session_is_full(s))
         conn_pause(c);

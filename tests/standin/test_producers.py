@@ -8,7 +8,9 @@ import subprocess
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from report import eventually
+from rig import Rig
 
+BACKLOG = 900  # records without a result
 JAVA_TOOL = os.path.join(os.path.dirname(__file__), "..", "peers", "kafka-tool.sh")
 
 
@@ -53,7 +55,7 @@ class Stream(logging.Handler):
 
     def send_until(self, what, condition):
         def step():
-            while self.sent - len(self.results) < 3000:
+            while self.sent - len(self.results) < BACKLOG:
                 self.producer.produce("t", b"%d" % self.sent, partition=self.sent % 3, on_delivery=self.on_delivery)
                 self.sent += 1
             self.producer.poll(0)
@@ -62,8 +64,14 @@ class Stream(logging.Handler):
         eventually(what, step)
 
 
-@pytest.mark.parametrize("idempotent", [False, True])
-def test_librdkafka_keeps_its_order_when_batches_fail_before_others(cluster, rig, idempotent):
+@pytest.mark.parametrize(("idempotent", "in_flight"), [(False, 16), (False, 1), (True, 16)])
+def test_librdkafka_keeps_its_order_when_batches_fail_before_others(cluster, tmp_path, idempotent, in_flight):
+    with Rig(cluster, tmp_path, MAX_IN_FLIGHT=in_flight) as rig:
+        rig.create("t", 3)
+        check_order(cluster, rig, idempotent)
+
+
+def check_order(cluster, rig, idempotent):
     stream = Stream(rig.client | {"enable.idempotence": idempotent, "batch.num.messages": 20})
 
     def send_until_a_failure():
@@ -71,7 +79,7 @@ def test_librdkafka_keeps_its_order_when_batches_fail_before_others(cluster, rig
         stream.send_until("a failed batch", lambda: stream.failed > before)
 
     def recover():
-        goal = stream.sent + 3000
+        goal = stream.sent + BACKLOG
         stream.send_until("deliveries", lambda: len(stream.results) >= goal)
         assert stream.producer.flush(120) == 0
 
