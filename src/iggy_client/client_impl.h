@@ -89,7 +89,7 @@ bool cluster_take_nodes(struct iggy_cluster *c, int32_t node, uint32_t version, 
 /* ---- iggy_client.c ---- */
 
 /*
- * The connection to a node, which is begun if necessary. While the session logs in elsewhere, it is the
+ * The connection to a node, which is begun if necessary. While a login elsewhere is young, it is the
  * connection of that login. NULL: no connection may be begun now, or no memory.
  */
 struct iggy_connection *client_connection(struct iggy_client *c, int32_t node);

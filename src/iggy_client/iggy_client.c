@@ -26,7 +26,7 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
     uint32_t version = c->next_version ? c->next_version : iggy_cluster_version(cluster);
     version = version ? version : IGGY_NEWEST;
     struct iggy_connection *login = version >= IGGY_0_12_0 ? client_login(c) : NULL;
-    if (login)
+    if (login && now_ms - login->attempt.began_ms < ROUTING_MOVE_MS) /* later: its node may hang */
         return login;
 
     struct routing_attempt attempt = {.node = node,

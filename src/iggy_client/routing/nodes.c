@@ -175,7 +175,7 @@ int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attemp
  * change again. So logins wait for the end of an election, except those at the old leader.
  */
 static bool login_meets_election(const struct routing *r, int32_t node, int64_t now_ms) {
-    if (r->version >= IGGY_0_12_0)
+    if (r->version >= IGGY_0_12_0 || !r->is_watched)
         return false;
 
     for (int32_t i = 0; i < r->nodes_count; i++) {
@@ -187,6 +187,11 @@ static bool login_meets_election(const struct routing *r, int32_t node, int64_t 
     return now_ms < r->settled_ms;
 }
 
+bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms) {
+    return r->nodes[node].pause.count > 0 || r->login_pause.count > 0 ||
+           login_meets_election(r, node, now_ms);
+}
+
 bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t now_ms) {
     struct routing_node *n = &r->nodes[a->node];
     bool probes = a->logs_in && !r->logins_work;
@@ -194,7 +199,7 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
         return false;
     if (probes && (now_ms < r->probe_until_ms || now_ms < r->login_pause.until_ms))
         return false;
-    if (a->logs_in && r->is_watched && login_meets_election(r, a->node, now_ms)) {
+    if (a->logs_in && login_meets_election(r, a->node, now_ms)) {
         r->logins_work = false;
         return false;
     }

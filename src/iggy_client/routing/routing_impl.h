@@ -13,6 +13,9 @@ void routing_pause_grow(struct routing *r, struct routing_pause *p, int64_t firs
 /* Whether a request may try to reach the node. */
 bool routing_may_use(const struct routing *r, int32_t node);
 
+/* Whether a new connection to the node would probably wait or fail. */
+bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms);
+
 /*
  * A node for a request that any node can answer. Turn 0 prefers the leader, and each further turn gives the
  * next of the best nodes. ROUTING_NO_NODE: each has failed in an attempt with a number above `attempts`.
