@@ -11,6 +11,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from server import ROOT_PASSWORD, ROOT_USER, ready
 from traffic import PARTITIONS, QUIET, TOPIC, Traffic, say, until
 
+BLOCKED = "on_replicate: dropping out-of-order prepare (gap)"
 SETTINGS = {
     "IGGY_USERNAME": ROOT_USER,
     "IGGY_PASSWORD": ROOT_PASSWORD,
@@ -56,7 +57,10 @@ class Scenario:
 
     def _state(self):
         primaries = [nodes.primaries(self.iggy, TOPIC, partition) for partition in PARTITIONS]
-        return f"{ready(self.gateway.http_address)}, leaders {nodes.leaders(self.iggy)}, primaries {primaries}"
+        state = f"{ready(self.gateway.http_address)}, leaders {nodes.leaders(self.iggy)}, primaries {primaries}"
+        if blocked := [node for node in self.iggy.nodes if BLOCKED in self.iggy.log(node)]:
+            state += f"; nodes {blocked} log {BLOCKED!r} (README.md)"
+        return state
 
     def serves_a_new_producer(self):
         producer, errors = Producer(self.client | {"enable.idempotence": True}), []

@@ -272,3 +272,17 @@ def test_topic_after_failover(tmp_path):
         run.iggy.start(0)
         sleep(8)
         run.load()
+
+
+def test_new_gateway_after_failover(tmp_path):
+    """As above, and the gateway starts again, so no earlier write has shown it the primaries."""
+    with scenario(tmp_path) as run:
+        run.iggy.stop(0)
+        sleep(9)
+        run.iggy.start(0)
+        sleep(8)
+        run.load()
+        for _ in range(3):
+            run.gateway.kill()
+            run.gateway.start()
+            run.flows()

@@ -21,6 +21,7 @@ TOPIC = "waiting"
 def bridge(request, tmp_path):
     with Bridge(request.param, str(tmp_path), AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
         both.generation = protocol_of(request.param)
+        both.is_cluster = request.param == "apache-cluster"
         yield both
 
 
@@ -78,6 +79,11 @@ def eventually(what, check, seconds=CALL):
         time.sleep(0.05)
 
 
+def patience(bridge):
+    """A cluster needs an election after a restart, and a late copy may answer a read beyond the end (D2-26)."""
+    return 4 * CALL if bridge.is_cluster else CALL
+
+
 # ---- a server that goes ----
 
 
@@ -99,7 +105,7 @@ def test_every_request_is_answered_while_the_server_is_away_and_served_when_it_i
         assert code in codes
         assert seconds < CALL + SLACK
     bridge.server.start()
-    eventually("records are taken again", lambda: send(conn, b"w")["err"] == 0)
+    eventually("records are taken again", lambda: send(conn, b"w")["err"] == 0, patience(bridge))
     eventually("and served", lambda: b"w" in [record.val for found in batches(fetch(conn, 0)["rec"] or b"") for record in found["recs"]])
 
 
@@ -108,12 +114,15 @@ def test_a_fetch_that_waits_outlives_the_server(bridge, conn):
     make(conn)
     assert send(conn)["err"] == 0
     waiting = Conn(bridge.bootstrap, timeout=CALL)
+    for address in bridge.server.addresses if bridge.is_cluster else ():  # a follower of Iggy 0.9 stores a record when it learns of the commit
+        node = Root(address).client
+        eventually("each node has the record", lambda: node.poll("kafka", TOPIC, 0)[3])
     ask_fetch(waiting, 1, 4000)
     time.sleep(0.3)
     bridge.server.kill()
     assert perr(waiting.recv())["err"] in (0, 6)
     bridge.server.start()
-    eventually("a record is taken", lambda: send(conn, b"new")["err"] == 0)
+    eventually("a record is taken", lambda: send(conn, b"new")["err"] == 0, patience(bridge))
     eventually("and comes", lambda: b"new" in [record.val for found in batches(fetch(waiting, 1, 200)["rec"] or b"") for record in found["recs"]])
     waiting.close()
 
@@ -183,7 +192,7 @@ def test_a_topic_made_anew_is_another_one(bridge, conn):
         answer = send(conn, b"new")
     assert (answer["err"], answer["base"]) == (0, 0)
     assert send(conn, b"more")["base"] == 1  # with 0.11 an end of 1 proves nothing (D2-26)
-    eventually("nothing of the old topic is left", lambda: fetch(conn, 3)["err"] == 1)
+    eventually("nothing of the old topic is left", lambda: fetch(conn, 3)["err"] == 1, patience(bridge))
     found = fetch(conn, 0)
     assert found["err"] == 0 and [record.val for one in batches(found["rec"]) for record in one["recs"]] == [b"new", b"more"]
 

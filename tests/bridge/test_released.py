@@ -39,12 +39,12 @@ def replace(one, program):
     one.start()
 
 
-@pytest.mark.parametrize("generation", GENERATIONS)
-def test_the_recording_is_read_as_the_release_read_it(generation, tmp_path):
+@pytest.mark.parametrize(("generation", "kind"), [("0.11", "0.11"), ("0.12", "0.12"), ("0.12", "cluster")])
+def test_the_recording_is_read_as_the_release_read_it(generation, kind, tmp_path):
     with tarfile.open(RECORDING / f"{generation}.tar.gz") as archive:
         archive.extractall(tmp_path)
 
-    with Bridge(generation, str(tmp_path), server_settings=NO_EXPIRY) as bridge:
+    with Bridge(kind, str(tmp_path), server_settings=NO_EXPIRY) as bridge:
         assert observe(bridge.bootstrap) == json.loads((RECORDING / f"{generation}.json").read_bytes())
         go_on(bridge.bootstrap)
 
