@@ -13,16 +13,19 @@ use bytes::Bytes;
 use futures_util::future::try_join_all;
 use iggy::prelude::*;
 
-/// Sends batch number `i` to partition `i`, `rounds` times.
+/// Sends `rounds` batches to each partition. Like a Kafka producer, it copies each value into a new message.
 async fn send(
     client: &IggyClient,
     topic: &str,
-    batches: &mut [Vec<IggyMessage>],
+    partitions: u32,
+    values: &[&[u8]],
     rounds: usize,
 ) -> Result<(), IggyError> {
     let (stream, topic) = (&Identifier::named("kafka")?, &Identifier::named(topic)?);
-    let sends = batches.iter_mut().zip(0..).map(|(batch, partition)| async move {
+    let message = |value: &&[u8]| IggyMessage::builder().payload(Bytes::copy_from_slice(value)).build();
+    let sends = (0..partitions).map(|partition| async move {
         for _ in 0..rounds {
+            let batch = &mut values.iter().map(message).collect::<Result<Vec<_>, _>>()?;
             client.send_messages(stream, topic, &Partitioning::partition_id(partition), batch).await?;
         }
         Ok(())
@@ -43,15 +46,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
     client.connect().await?;
     client.login_user(user, password).await?;
 
-    // Messages, routes and connections are ready before the clock starts.
-    let payload = Bytes::from(vec![b'x'; size.parse()?]);
-    let new_batch = |_| (0..batch).map(|_| IggyMessage::builder().payload(payload.clone()).build()).collect();
-    let mut batches = (0..partitions).map(new_batch).collect::<Result<Vec<Vec<_>>, _>>()?;
-    send(&client, topic, &mut batches, 1).await?;
+    // Routes and connections are ready before the clock starts.
+    let value = vec![b'x'; size.parse()?];
+    let values = vec![value.as_slice(); batch];
+    send(&client, topic, partitions.try_into()?, &values, 1).await?;
 
     let rounds = count.div_ceil(partitions * batch);
     let start = Instant::now();
-    send(&client, topic, &mut batches, rounds).await?;
+    send(&client, topic, partitions.try_into()?, &values, rounds).await?;
     println!("n={} seconds={:.4}", rounds * partitions * batch, start.elapsed().as_secs_f64());
     Ok(())
 }
