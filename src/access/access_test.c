@@ -285,7 +285,7 @@ TEST(the_gateway_asks_only_for_the_global_right_to_change_topics) {
         const struct access_settings settings = {.source = &asks, .by_gateway = by_gateway};
         struct access *a;
         CHECK_EQ(access_new(&settings, &a), ST_OK);
-        const struct access_user none = {a, 3, ""}, local = {a, 1, ""}, global = {a, 2, ""};
+        const struct access_user none = {a, .id = 3}, local = {a, .id = 1}, global = {a, .id = 2};
         CHECK_EQ(access_may(&none, ACTION_SEND, 3, 1), by_gateway ? ST_OK : ST_DENIED);
         CHECK_EQ(access_may(&none, ACTION_MANAGE_USERS, 3, 1), ST_DENIED);
         CHECK_EQ(access_may(&local, ACTION_MANAGE_TOPIC, 3, 1), by_gateway ? ST_DENIED : ST_OK);
