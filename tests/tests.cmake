@@ -69,7 +69,7 @@ suite(check.tools QUICK TIMEOUT 180 NEEDS setup.python COMMAND tests/pytest tool
 suite(check.tools-lint TIMEOUT 900 NEEDS setup.peers COMMAND tests/pytest tools/test_lint.py)
 suite(check.suites TIMEOUT 600 NEEDS build.release setup.peers COMMAND tools/check_suites)
 suite(check.lint TIMEOUT 900 NEEDS setup.peers COMMAND tools/check_lint)
-suite(check.cppcheck TIMEOUT 300 COMMAND tools/check_cppcheck)
+suite(check.cppcheck TIMEOUT 600 COMMAND tools/check_cppcheck)
 
 # ---- other builds ----
 

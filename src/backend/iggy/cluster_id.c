@@ -96,7 +96,7 @@ static enum status request_topic(struct search *f) {
                                                       {{"flush.messages", 14}, {"1", 1}}};
     struct topic_plan plan = {
         .settings = keep_all, .settings_count = COUNT_OF(keep_all), .partitions_count = 1};
-    uint8_t options[TOPIC_OPTIONS_BYTES_MAX];
+    uint8_t options[TOPIC_OPTIONS_BYTES_MAX] = {0};
     struct iggy_create_topic_req topic = {
         .stream = iggy_by_name(str_of(f->stream)), .partitions_count = 1, .name = TOPIC};
     do {
