@@ -155,11 +155,14 @@ def cpu_ns(server):
 
 
 def cost_ns(server, client, command, body):
-    """CPU time of twenty such requests."""
-    before = cpu_ns(server)
-    for _ in range(20):
+    """The median CPU time of such a request, with cold processor caches: only a short list would fit into them."""
+    costs, ballast = [], b"x" * (64 * MIB)
+    for _ in range(15):
+        ballast.find(b"y")
+        before = cpu_ns(server)
         assert isinstance(client.ask(command, body), bytes)
-    return cpu_ns(server) - before
+        costs.append(cpu_ns(server) - before)
+    return sorted(costs)[len(costs) // 2]
 
 
 def test_a_stream_has_4096_topics_and_lists_cost_in_proportion():
