@@ -46,7 +46,7 @@ def test_an_overflow_of_the_stack_is_reported(preload, tmp_path):
 
 def test_a_crash_ends_the_server_although_nobody_reads_its_log():
     options = ["--backend=stub", "--bind-addr=127.0.0.1:0", "--http-addr=off"]
-    with subprocess.Popen([*NO_CORE_FILE, BINARY, *options], stderr=subprocess.PIPE) as server:
+    with subprocess.Popen([*NO_CORE_FILE, BINARY, *options], stderr=subprocess.PIPE, env={}) as server:
         try:
             assert any(b"listening for Kafka clients" in line for line in server.stderr)
             pipe = os.open(f"/proc/self/fd/{server.stderr.fileno()}", os.O_WRONLY | os.O_NONBLOCK)
