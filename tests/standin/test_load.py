@@ -26,13 +26,14 @@ def idempotently(driver):
     driver.produce("t", [Record(key % 6, b"%d" % key, bytes(10_000)) for key in range(BACKLOG)], idempotent=True)
 
 
-# By default librdkafka is not idempotent. Only the gateway's session protects it against duplicates.
 WRITERS = {
     "java": ("java-4.4", with_defaults, [*mishaps.QUICK, mishaps.sessions_end, mishaps.producer_is_forgotten]),
     "franz-go": ("franz-go", with_defaults, [*mishaps.QUICK, mishaps.sessions_end, mishaps.node_hangs]),
     "librdkafka": ("librdkafka-current", with_defaults, mishaps.QUICK),
     "librdkafka-idempotent": ("librdkafka-current", idempotently, [mishaps.node_stops, mishaps.sessions_end]),
 }
+# It repeats a batch whose outcome stays unknown for want of a primary (G-12), so only first copies count.
+NOT_IDEMPOTENT = ("librdkafka-current", with_defaults)
 MEMBERS = {"librdkafka-current": "confluent-kafka-python"}  # the driver in C cannot join groups
 
 
@@ -84,36 +85,45 @@ def run(cluster, rig, tmp_path, monkeypatch):
                 stack.callback(end)
             threads = [pool.submit(readers.consume, member), pool.submit(readers.watch, Requests(rig.bootstrap))]
 
-            def has_committed(backlogs):
+            def has_committed_all():
                 for thread in threads:
                     if thread.done():
                         thread.result()
-                return sum(readers.acknowledged.values()) >= backlogs * BACKLOG
+                ends = {p: rig.offset(p) for p in PARTITIONS}
+                return all(not end["err"] and end["off"] == readers.acknowledged[p] for p, end in ends.items())
 
             write(writer)
-            eventually("the first backlog", lambda: has_committed(1))
-            first = [list(keys) for keys in readers.keys]
-            for count, (mishap, node) in enumerate(plan, 2):
+            eventually("the first backlog", has_committed_all)
+            first = [sorted(keys) for keys in readers.keys]
+            assert readers.keys == first
+            assert sorted(key for keys in first for key in keys) == list(range(BACKLOG))
+
+            for mishap, node in plan:
                 print(mishap.__name__, node)
+                starts = [len(keys) for keys in readers.keys]
                 with mishaps.during_a_send(cluster, mishap, node, lambda: pool.submit(write, writer)) as sending:
                     sending.result()
-                    eventually(f"the backlog after {mishap.__name__}", lambda count=count: has_committed(count))
+                    eventually(f"the backlog after {mishap.__name__}", has_committed_all)
+
+                # A key always has the same partition, so every backlog must look like the first.
+                added = [keys[start:] for keys, start in zip(readers.keys, starts, strict=True)]
+                print(sum(map(len, added)) - BACKLOG, "duplicates")
+                if (client, write) == NOT_IDEMPOTENT:
+                    added = [list(dict.fromkeys(keys)) for keys in added]
+                assert added == first
 
             readers.done.set()
             for thread in threads:
                 thread.result()
 
-        # A key always has the same partition, so every backlog must look like the first.
-        assert sorted(key for keys in first for key in keys) == list(range(BACKLOG))
-        assert readers.keys == [sorted(keys) * (1 + len(plan)) for keys in first]
         for partition, keys in enumerate(readers.keys):
-            assert rig.offset(partition)["off"] == rig.committed("g", partition)["off"] == len(keys)
+            eventually("the last commit", lambda p=partition, keys=keys: rig.committed("g", p)["off"] == len(keys))
 
     return one
 
 
 @pytest.mark.parametrize("name", WRITERS)
-def test_every_record_is_stored_and_read_once_and_in_order(cluster, run, name):
+def test_every_record_is_stored_and_read_in_order(cluster, run, name):
     client, write, kinds = WRITERS[name]
     run(client, write, [(mishap, turn % 3) for turn, mishap in enumerate(kinds)])
     assert cluster.counters().overlaps == 0
