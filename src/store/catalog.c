@@ -48,6 +48,10 @@ static const char *const steps[] = {
      " heartbeat_ms INTEGER NOT NULL) WITHOUT ROWID;"),
 
     "ALTER TABLE users ADD COLUMN scram_keys BLOB;",
+
+    ("CREATE TABLE acls (resource INTEGER NOT NULL, pattern INTEGER NOT NULL, name TEXT NOT NULL,"
+     " principal TEXT NOT NULL, host TEXT NOT NULL, operation INTEGER NOT NULL, permission INTEGER NOT NULL,"
+     " PRIMARY KEY (resource, pattern, name, principal, host, operation, permission)) WITHOUT ROWID;"),
 };
 #define SCHEMA_VERSION ((int)COUNT_OF(steps))
 
