@@ -12,8 +12,9 @@
 #include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
-#define BODY_BYTES_MAX ((size_t)IGGY_FRAME_BYTES_MAX - IGGY_HEADER_BYTES)
-#define POLL_MS_MAX    100 /* between two questions whether a connection may be begun */
+#define CONFIRMATION_BYTES_MAX 512
+#define BODY_BYTES_MAX         ((size_t)IGGY_FRAME_BYTES_MAX - IGGY_HEADER_BYTES)
+#define POLL_MS_MAX            100 /* between two questions whether a connection may be begun */
 
 static void request_on_timer(struct timer *t);
 
@@ -376,6 +377,20 @@ void request_on_failed(const struct iggy_event *e) {
 
 enum status iggy_request_decode(const struct iggy_request *r, struct arena *a, void *out) {
     return iggy_decode(r->command->answer(), r->version, r->payload, a, out);
+}
+
+int64_t iggy_request_base_offset(const struct iggy_request *r) {
+    struct iggy_send_messages_res res;
+    _Alignas(max_align_t) uint8_t memory[CONFIRMATION_BYTES_MAX];
+    struct arena a;
+    int64_t offset = -1;
+
+    arena_init(&a, memory, sizeof memory, CONFIRMATION_BYTES_MAX);
+    if (r->code == 0 && iggy_request_decode(r, &a, &res) == ST_OK && res.offset_known &&
+        res.confirmations_count > 0 && res.confirmations[0].base_offset <= (uint64_t)INT64_MAX - UINT32_MAX)
+        offset = (int64_t)res.confirmations[0].base_offset;
+    arena_release(&a);
+    return offset;
 }
 
 struct frame *iggy_request_take_frame(struct iggy_request *r) {

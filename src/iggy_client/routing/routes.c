@@ -1,12 +1,5 @@
 /* The table of routes. A route is good, or stale until a node names a primary that answers. */
-#include "base/mem.h"
 #include "iggy_client/routing/routing_impl.h"
-
-#define HASH_NONFATAL_OOM          1
-#define uthash_malloc(size)        mem_take(size)
-#define uthash_free(ptr, size)     mem_free(ptr)
-#define HASH_FUNCTION(key, len, h) ((h) = (unsigned)*(const uint64_t *)(key)) /* keys are hashes */
-#include <uthash.h>
 
 #define PAUSE_MS_FIRST 10
 #define PAUSE_MS_MAX   500
@@ -15,43 +8,20 @@
 /* A view that no node has named for this long is of a cluster that was set up again. */
 #define VIEW_MS 30000
 
-struct route_entry {
-    uint64_t key;
-    struct route route;
-    UT_hash_handle hh;
-};
-
-static void remove_oldest(struct routing *r) {
-    struct route_entry *e = r->routes;
-    assert(e && !e->hh.prev);
-    HASH_DEL(r->routes, e);
-    mem_free(e);
-}
-
 void routing_release(struct routing *r) {
-    while (r->routes)
-        remove_oldest(r);
+    cache_release(&r->routes);
 }
 
 struct route *routing_route(struct routing *r, uint64_t key) {
-    struct route_entry *e;
-    HASH_FIND(hh, r->routes, &key, sizeof key, e);
-    if (e)
-        return &e->route;
+    const struct cache_key wide = {.low = key};
+    struct route *route = cache_find(&r->routes, wide);
+    if (route)
+        return route;
 
-    if (HASH_COUNT(r->routes) == ROUTING_ROUTES_MAX)
-        remove_oldest(r);
-    e = mem_take_zeroed(1, sizeof *e);
-    if (!e)
-        return NULL;
-
-    e->key = key;
-    e->route.primary = ROUTING_NO_NODE;
-    HASH_ADD(hh, r->routes, key, sizeof e->key, e);
-    if (e->hh.tbl)
-        return &e->route;
-    mem_free(e);
-    return NULL;
+    route = cache_take(&r->routes, wide, sizeof *route, ROUTING_ROUTES_MAX);
+    if (route)
+        route->primary = ROUTING_NO_NODE;
+    return route;
 }
 
 bool route_is_good(const struct routing *r, const struct route *route) {

@@ -12,6 +12,7 @@
 #ifndef IGGY_CLIENT_ROUTING_ROUTING_H
 #define IGGY_CLIENT_ROUTING_ROUTING_H
 
+#include "base/cache.h"
 #include "iggy/message.h"
 #include "iggy_client/cluster.h"
 
@@ -69,8 +70,6 @@ struct route {
     struct routing_pause pause;
 };
 
-struct route_entry;
-
 struct routing {
     struct routing_node nodes[ROUTING_NODES_MAX]; /* a node's number is its index */
     int32_t nodes_count;
@@ -88,7 +87,7 @@ struct routing {
     struct routing_pause login_pause;
 
     struct route leader;
-    struct route_entry *routes; /* owned; a hash table */
+    struct cache routes; /* of struct route */
     uint64_t random;
 };
 

@@ -5,29 +5,18 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/cache.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-
-#define HASH_NONFATAL_OOM          1
-#define uthash_malloc(size)        mem_take(size)
-#define uthash_free(ptr, size)     mem_free(ptr)
-#define HASH_FUNCTION(key, len, h) ((h) = (unsigned)*(const uint64_t *)(key)) /* keys are hashes */
-#include <uthash.h>
 
 #define READER_GONE_US ((int64_t)120 * 1000000) /* twice the longest wait of a Fetch */
 #define COUNTERS_US    ((int64_t)1000000)
 #define WARN_US        ((int64_t)60 * 1000000) /* between two warnings for one partition */
 #define METRIC         GATEWAY "fetches_beyond_end_total"
 
-/* The beginning of an entry of both tables. */
-struct slot {
-    XXH128_hash_t key;
-    UT_hash_handle hh;
-};
-
 struct partition_end {
-    struct slot slot;
+    struct cache_key key;
     struct uuid topic;
     uint64_t incarnation;
     int64_t metadata_ms; /* of the newest metadata that have shown these two */
@@ -38,7 +27,7 @@ struct partition_end {
     int64_t lowered_us;          /* answers to earlier requests do not count */
     int64_t written, written_us; /* the first offset of the last END_WRITE, and when it was sent */
     int64_t mark;                /* the offset of a message that was read, */
-    uint64_t mark_us;            /* and the server's time of it; 0: there is none */
+    uint64_t mark_us;            /* and the server's time of it; 0: no message was read */
 
     uint32_t history;   /* counts the proofs of a new one */
     int64_t kept, lost; /* the end after the last of them, and the highest end before any */
@@ -46,9 +35,8 @@ struct partition_end {
     int64_t warned_us;
 };
 
-/* Reads that are ahead of the server's answers. */
+/* A reader that asks for offsets beyond the end that the server shows. */
 struct reader_ahead {
-    struct slot slot;
     int64_t since_us, last_us;
     int64_t offset, offset_us; /* the last one, and since when */
     uint32_t history;
@@ -62,45 +50,15 @@ struct label {
 
 struct ends {
     pthread_mutex_t lock;
-    struct slot *partitions, *readers; /* owned; hash tables */
+    struct cache partitions, readers;
     struct label labels[END_LABELS_MAX], other;
     int32_t labels_count;
 };
 
 /* ---- tables ---- */
 
-static struct slot *slot_find(struct slot *table, XXH128_hash_t key) {
-    struct slot *s;
-    HASH_FIND(hh, table, &key, sizeof key, s);
-    return s;
-}
-
-static void slot_remove(struct slot **table, struct slot *s) {
-    if (!s)
-        return;
-    assert(*table && (s == *table) == !s->hh.prev);
-    HASH_DEL(*table, s);
-    mem_free(s);
-}
-
-/* Finds an entry, or adds a zeroed one. NULL: no memory. */
-static void *slot_take(struct slot **table, XXH128_hash_t key, size_t bytes, unsigned count_max) {
-    struct slot *s = slot_find(*table, key);
-    if (s)
-        return s;
-
-    if (HASH_COUNT(*table) == count_max)
-        slot_remove(table, *table);
-    s = mem_take_zeroed(1, bytes);
-    if (!s)
-        return NULL;
-
-    s->key = key;
-    HASH_ADD(hh, *table, key, sizeof key, s);
-    if (s->hh.tbl)
-        return s;
-    mem_free(s);
-    return NULL;
+static struct cache_key key_of(XXH128_hash_t hash) {
+    return (struct cache_key){hash.low64, hash.high64};
 }
 
 enum status ends_new(struct ends **out) {
@@ -115,10 +73,8 @@ void ends_free(struct ends *e) {
     if (!e)
         return;
 
-    while (e->partitions)
-        slot_remove(&e->partitions, e->partitions);
-    while (e->readers)
-        slot_remove(&e->readers, e->readers);
+    cache_release(&e->partitions);
+    cache_release(&e->readers);
     for (int32_t i = 0; i < e->labels_count; i++)
         mem_free(e->labels[i].topic);
 
@@ -143,13 +99,14 @@ static struct partition_end *partition_lock(struct ends *e, const struct topic_m
                                             struct partition_end *spare) {
     assert(partition >= 0 && (uint32_t)partition < m->partitions_count);
     const struct partition_metadata *seen = &m->partitions[partition];
-    XXH128_hash_t key = XXH3_128bits_withSeed(m->name.ptr, (size_t)m->name.len, (uint64_t)partition);
+    struct cache_key key =
+        key_of(XXH3_128bits_withSeed(m->name.ptr, (size_t)m->name.len, (uint64_t)partition));
 
     pthread_mutex_lock(&e->lock);
-    struct partition_end *p = slot_take(&e->partitions, key, sizeof *p, KNOWN_ENDS_MAX);
+    struct partition_end *p = cache_take(&e->partitions, key, sizeof *p, KNOWN_ENDS_MAX);
     bool is_same = p && uuid_equal(&p->topic, &m->facts.id) && p->incarnation == seen->context.incarnation;
     if (!p || (!is_same && m->requested_ms < p->metadata_ms)) {
-        *spare = (struct partition_end){.slot.key = key};
+        *spare = (struct partition_end){0};
         p = spare;
     } else if (!is_same) {
         p->topic = m->facts.id;
@@ -157,6 +114,7 @@ static struct partition_end *partition_lock(struct ends *e, const struct topic_m
         history_begin(p, 0);
     }
 
+    p->key = key;
     if (m->requested_ms > p->metadata_ms)
         p->metadata_ms = m->requested_ms;
     if (m->requested_ms * 1000 >= p->lowered_us && metadata_end(seen) > p->known.offset) {
@@ -177,7 +135,7 @@ static bool proves_new_history(const struct partition_end *p, const struct end_r
     if (r->asked_us <= p->stored_us)
         return false; /* a later request has overtaken it */
 
-    /* An end that only counters have shown was known at lower_us. They may be ahead of reads for a moment. */
+    /* An end that only counters have shown was known at lower_us. Counters can rise before reads do. */
     bool counts = p->lower_us != 0 && r->asked_us - p->lower_us > (r->source == END_WRITE ? 0 : COUNTERS_US);
     int64_t before = counts && p->known.offset > p->stored ? p->known.offset : p->stored;
     if (r->source == END_WRITE)
@@ -247,15 +205,15 @@ int64_t ends_report(struct ends *e, const struct topic_metadata *m, int32_t part
 
 /* ---- reads beyond an end ---- */
 
-static XXH128_hash_t reader_key(const struct partition_end *p, uint64_t loop, uint64_t number) {
-    const uint64_t all[] = {p->slot.key.low64, p->slot.key.high64, loop, number};
-    return XXH3_128bits(all, sizeof all);
+static struct cache_key reader_key(const struct partition_end *p, uint64_t loop, uint64_t number) {
+    const uint64_t all[] = {p->key.low, p->key.high, loop, number};
+    return key_of(XXH3_128bits(all, sizeof all));
 }
 
-/* Returns for how long the reads with this key have been ahead. */
-static int64_t reader_note(struct ends *e, const struct partition_end *p, XXH128_hash_t key,
+/* Returns for how long the reads with this key have been beyond the end. */
+static int64_t reader_note(struct ends *e, const struct partition_end *p, struct cache_key key,
                            const struct end_reader *r) {
-    struct reader_ahead *a = slot_take(&e->readers, key, sizeof *a, BEYOND_END_MAX);
+    struct reader_ahead *a = cache_take(&e->readers, key, sizeof *a, BEYOND_END_MAX);
     if (!a)
         return 0;
 
@@ -276,15 +234,14 @@ static bool reader_was_before(const struct reader_ahead *a, const struct partiti
 }
 
 static enum status reader_check(struct ends *e, const struct partition_end *p, const struct end_reader *r) {
-    XXH128_hash_t key = reader_key(p, r->loop, r->connection);
-    struct slot *slot = slot_find(e->readers, key);
-    const struct reader_ahead *a = (const struct reader_ahead *)slot;
+    struct cache_key key = reader_key(p, r->loop, r->connection);
+    struct reader_ahead *a = cache_find(&e->readers, key);
     bool is_beyond = r->is_ahead && r->offset > p->known.offset;
 
     /* The new history may have passed the offset by now. */
     bool was_before = a && a->offset == r->offset && reader_was_before(a, p);
     if (was_before || !r->is_ahead) {
-        slot_remove(&e->readers, slot);
+        cache_remove(&e->readers, a);
         return was_before ? ST_OUT_OF_RANGE : ST_OK;
     }
 

@@ -52,7 +52,7 @@ struct end_report {
     int64_t asked_us, now_us;
     int64_t end;          /* 0 also for a read that cannot tell 0 from 1 */
     int64_t first;        /* the offset of the first message that was read or written */
-    uint64_t appended_us; /* the server's time of that message; 0: unknown, or there is none */
+    uint64_t appended_us; /* the server's time of that message; 0: unknown, or no message */
 };
 
 /* Takes an answer of the server. Returns the known end. Logs a warning if that goes back. */

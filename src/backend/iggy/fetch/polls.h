@@ -51,7 +51,7 @@ struct page_head {
 /* False: the page is empty, or begins with a malformed batch. */
 bool page_head(const struct message_page *page, struct page_head *out) MUST_USE;
 
-/* The offset after the last message of the page; -1: there is none. */
+/* The offset after the last message of the page; -1: the page is empty. */
 int64_t page_next_offset(const struct message_page *page);
 
 /* The end of the partition, as the page shows it. A page without messages shows 0 also for the end 1. */

@@ -132,7 +132,7 @@ static bool prefetch_set_expiry(struct prefetch *f) {
 /* ---- requesting pages ---- */
 
 /*
- * The offset of the page after f, or -1 if there is none to request. While a poll is in flight, assume that it returns as many messages as
+ * The offset of the page after f, or -1 if no page is to be requested. While a poll is in flight, assume that it returns as many messages as
  * it asked for. If the consumer cannot get all messages of f in one response, its next read begins inside f.
  */
 static int64_t prefetch_end(const struct prefetch *f) {

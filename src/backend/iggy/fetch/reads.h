@@ -113,7 +113,7 @@ struct reading {
     struct read_result results[];
 };
 
-/* The group after t, or the first one for NULL. NULL: there is none. */
+/* The group after t, or the first one for NULL. NULL: t was the last group. */
 static inline struct read_topic *reading_next(const struct reading *r, const struct read_topic *t) {
     struct link *next = t ? t->link.next : r->topics.next;
     return next == &r->topics ? NULL : container_of(next, struct read_topic, link);
@@ -186,7 +186,7 @@ struct fetch_terms {
     uint32_t min_count;
     int64_t bytes_max;
 };
-/* Requests all parts that are not settled. read_topic_done follows later. False: there is none, or no memory. */
+/* Requests all parts that are not settled. read_topic_done follows later. False: no such part, or no memory. */
 bool fetch_start(struct read_topic *t, const struct fetch_terms *terms) MUST_USE;
 /* A FetchMessages for one partition that does not wait. It borrows from metadata and partition_out. */
 void fetch_one(const struct topic_metadata *metadata, uint32_t partition, int64_t offset, int64_t bytes_max,

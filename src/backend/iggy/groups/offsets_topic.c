@@ -30,7 +30,6 @@
 #define COMMIT_METADATA_MS ((int64_t)1000) /* maximum age of the metadata that a commit uses */
 #define MARK_PAUSE_MS      ((int64_t)1000) /* after a mark that could not be read */
 #define MARK_GROUP         STR("-")
-#define DECODED_BYTES_MAX  4096
 
 /* In bridge.offsets_end: a message was acknowledged without its offset. No read gets this far. */
 #define END_UNKNOWN ((uint64_t)1 << 63)
@@ -389,23 +388,11 @@ static enum status append_build(struct offsets_topic_append *a) {
     return ST_OK;
 }
 
-/* The offset after the message. 0: the response does not have it. */
-static uint64_t append_confirmed_end(const struct iggy_request *r) {
-    struct iggy_send_messages_res res;
-    struct arena arena;
-    arena_init(&arena, NULL, 0, DECODED_BYTES_MAX);
-    bool is_known = r->code == 0 && !iggy_request_decode(r, &arena, &res) && res.offset_known &&
-                    res.confirmations_count > 0 && res.confirmations[0].base_offset < INT64_MAX;
-    uint64_t end = is_known ? res.confirmations[0].base_offset + 1 : 0;
-    arena_release(&arena);
-    return end;
-}
-
 static void append_on_sent(struct op *op) {
     struct offsets_topic_append *a = container_of(op, struct offsets_topic_append, request.op);
     enum status st = bridge_status(&a->request, IGGY_CALL_SEND);
     if (!st) {
-        a->end = append_confirmed_end(&a->request);
+        a->end = (uint64_t)(iggy_request_base_offset(&a->request) + 1);
         end_take(a->topic->loop->bridge, a);
         bridge_appended(a->topic->loop->bridge, a->metadata, 0, &a->request, (int64_t)(a->end - 1), 1);
     } else if (st == ST_NOT_FOUND || iggy_error_retry(a->request.code) == IGGY_RETRY_NEW_ROUTE) {

@@ -7,8 +7,6 @@
 #include "backend/iggy/produce/lanes.h"
 #include "iggy/errors.h"
 
-#define CONFIRMATION_BYTES_MAX 512
-
 /* A write has the deadline of its first part. Those that join it lose at most this much of their time. */
 #define JOINED_LOSS_MS_MAX 1000
 
@@ -161,23 +159,8 @@ static void send_split(struct lane *lane) {
     send_release(lane);
 }
 
-/* The offset of the first record (D1-21); -1: the answer does not contain it. */
-static int64_t base_offset_of(const struct iggy_request *r) {
-    struct iggy_send_messages_res res;
-    _Alignas(max_align_t) uint8_t memory[CONFIRMATION_BYTES_MAX];
-    struct arena a;
-    int64_t offset = -1;
-
-    arena_init(&a, memory, sizeof memory, CONFIRMATION_BYTES_MAX);
-    if (iggy_request_decode(r, &a, &res) == ST_OK && res.offset_known && res.confirmations_count > 0 &&
-        res.confirmations[0].base_offset <= (uint64_t)INT64_MAX - UINT32_MAX)
-        offset = (int64_t)res.confirmations[0].base_offset;
-    arena_release(&a);
-    return offset;
-}
-
 static void send_end(struct lane *lane, enum status st) {
-    int64_t offset = st ? -1 : base_offset_of(&lane->request);
+    int64_t offset = st ? -1 : iggy_request_base_offset(&lane->request);
     if (!st)
         bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition,
                         &lane->request, offset, lane->body.target.messages_count);
