@@ -41,6 +41,11 @@ static int64_t now_ms(const struct access_login *l) {
     return loop_now_ms(l->op.loop);
 }
 
+/* Each token counts as a name, so that an expired token does not block the other tokens at its address. */
+static struct str name_to_block(const struct access_login *l) {
+    return l->by_token ? l->password : l->name;
+}
+
 /* ---- the end of a login ---- */
 
 static void login_end(struct access_login *l, enum status st) {
@@ -58,7 +63,7 @@ static void login_end(struct access_login *l, enum status st) {
 static void login_accept(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    peers_clear(&a->peers, l->address);
+    peers_clear(&a->peers, l->address, name_to_block(l));
     pthread_mutex_unlock(&a->lock);
     if (!l->by_token && l->name.len < ACCESS_NAME_BYTES)
         memcpy(l->user.name, l->name.ptr, (size_t)l->name.len);
@@ -72,7 +77,7 @@ static void login_on_delayed(struct timer *t) {
 static void login_refuse(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    int64_t delay_ms = peers_refuse(&a->peers, l->address, now_ms(l));
+    int64_t delay_ms = peers_refuse(&a->peers, l->address, name_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
     l->blocked_ms = delay_ms;
     if (delay_ms > ACCESS_DELAY_MS_MAX)
@@ -120,7 +125,7 @@ static void login_on_timeout(struct timer *t) {
 static bool login_is_blocked(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    bool blocked = peers_blocks(&a->peers, l->address, now_ms(l));
+    bool blocked = peers_blocks(&a->peers, l->address, name_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
     return blocked;
 }
@@ -162,7 +167,7 @@ static void login_on_pool(struct work *w) {
     loop_post(&l->hop);
 }
 
-/* While the login waited, its address may have been blocked, or another connection may have logged in. */
+/* While the login waited, its name may have been blocked, or another connection may have logged in. */
 static void login_on_slot(struct op *op) {
     struct access_login *l = container_of(op, struct access_login, hop);
     struct access *a = l->access;
@@ -327,9 +332,9 @@ enum status access_scram_iterations(const struct access *a, struct str name, int
     return users_scram_iterations(a->settings.users, name, out);
 }
 
-enum status access_set_scram(const struct access *a, uint32_t by, struct str name, int mechanism,
-                             const struct scram_keys *keys) {
-    return status_of(users_set_scram(a->settings.users, by, name, mechanism, keys));
+enum status access_set_scram(const struct access *a, uint32_t by, struct str name,
+                             const struct scram_update *update) {
+    return status_of(users_set_scram(a->settings.users, by, name, update));
 }
 
 /* ---- metrics ---- */

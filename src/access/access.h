@@ -3,8 +3,8 @@
  *
  *   access_log_in -> waits for a slot -> checked in the work pool -> refused: the response is delayed -> done
  *
- * A check is expensive, so only a few run at the same time, for all listeners together. A refused login blocks its address for a time that doubles
- * with each refusal (access/peers.h). The response to it is sent when that time is over, so the client can retry at once.
+ * A check is expensive, so only a few run at the same time, for all listeners together. A refused login blocks its name at its address for a
+ * time that doubles with each refusal (access/peers.h). The response to it is sent when that time is over, so the client can retry at once.
  */
 #ifndef ACCESS_ACCESS_H
 #define ACCESS_ACCESS_H
@@ -21,6 +21,9 @@
 #define ACCESS_NAME_BYTES   51   /* of a user, terminated */
 #define ACCESS_DELAY_MS_MAX 4000 /* clients time out if a response takes much longer */
 
+/* For the log, when a login ends with ST_POLICY. */
+#define ACCESS_BLOCKED_TEXT "wrong passwords from this address block this login for up to 30 s"
+
 struct access;
 
 #define ACCESS_ANONYMOUS UINT32_MAX
@@ -35,7 +38,7 @@ struct access_user {
  * One login. The caller sets the fields up to the empty line. What they point to must stay valid until op is done. op.status:
  *   ST_OK             user is set
  *   ST_LOGIN_REFUSED  the name, password or token is wrong
- *   ST_POLICY         not checked: the address is blocked
+ *   ST_POLICY         not checked: the name is blocked at this address, or the whole address is
  *   ST_TIMED_OUT      not checked: no slot was free in time
  *   others            not checked; the client should retry
  */
@@ -47,7 +50,7 @@ struct access_login {
 
     struct access_user user;
     uint32_t code;      /* of ST_LOGIN_REFUSED: the reason as an Iggy error code */
-    int64_t blocked_ms; /* of ST_LOGIN_REFUSED: how long it blocked the address */
+    int64_t blocked_ms; /* of ST_LOGIN_REFUSED: the length of the block */
 
     struct access *access; /* private, as the next ones */
     uint64_t address;
@@ -146,8 +149,8 @@ enum status access_change_permissions(const struct access *a, uint32_t user_id, 
                                       void *arg) MUST_USE;
 enum status access_scram_iterations(const struct access *a, struct str name,
                                     int32_t out[SCRAM_MECHANISMS]) MUST_USE;
-enum status access_set_scram(const struct access *a, uint32_t by, struct str name, int mechanism,
-                             const struct scram_keys *keys) MUST_USE;
+enum status access_set_scram(const struct access *a, uint32_t by, struct str name,
+                             const struct scram_update *update) MUST_USE;
 
 /* Write the metrics of logins (base/metrics.h). Any thread. */
 void access_write_metrics(const struct access *a, FILE *to);

@@ -8,7 +8,6 @@
 #include "base/random.h"
 
 void peers_init(struct peers *p) {
-    *p = (struct peers){0};
     random_fill(&p->seed, sizeof p->seed);
 }
 
@@ -42,30 +41,80 @@ static struct peer *peer_find(struct peers *p, uint64_t address) {
     return NULL;
 }
 
-bool peers_blocks(struct peers *p, uint64_t address, int64_t now_ms) {
-    const struct peer *row = peer_find(p, address);
-    return row && now_ms < row->blocked_until_ms;
+static struct peer *peer_add(struct peers *p, uint64_t address) {
+    struct peer *set = p->rows[set_of(p, address)], *row = set;
+    for (int i = 1; i < PEERS_PER_SET; i++)
+        if (set[i].until_ms < row->until_ms)
+            row = &set[i];
+
+    *row = (struct peer){.address = address};
+    return row;
 }
 
-int64_t peers_refuse(struct peers *p, uint64_t address, int64_t now_ms) {
+static uint32_t hash_of(const struct peers *p, struct str name) {
+    return (uint32_t)XXH3_64bits_withSeed(name.ptr, name.len > 0 ? (size_t)name.len : 0, p->seed);
+}
+
+/* NULL: not found. */
+static struct peer_block *block_find(struct peer *row, uint32_t name_hash) {
+    for (int i = 0; i < PEER_NAMES_MAX; i++)
+        if (row->names[i].length_ms > 0 && row->names[i].name_hash == name_hash)
+            return &row->names[i];
+    return NULL;
+}
+
+static bool block_is_free(const struct peer_block *block, int64_t now_ms) {
+    return block->length_ms == 0 || now_ms >= block->until_ms + PEER_EXPIRY_MS;
+}
+
+/* Returns the block of the whole address if there is no room for the name. */
+static struct peer_block *block_add(struct peer *row, uint32_t name_hash, int64_t now_ms) {
+    for (int i = 0; i < PEER_NAMES_MAX; i++) {
+        if (!block_is_free(&row->names[i], now_ms))
+            continue;
+
+        /* Earlier refusals of this name may have been counted for the whole address. */
+        row->names[i] = row->whole;
+        row->names[i].name_hash = name_hash;
+        return &row->names[i];
+    }
+    return &row->whole;
+}
+
+bool peers_blocks(struct peers *p, uint64_t address, struct str name, int64_t now_ms) {
+    struct peer *row = peer_find(p, address);
+    if (!row)
+        return false;
+
+    const struct peer_block *block = block_find(row, hash_of(p, name));
+    return now_ms < row->whole.until_ms || (block && now_ms < block->until_ms);
+}
+
+int64_t peers_refuse(struct peers *p, uint64_t address, struct str name, int64_t now_ms) {
     if (address == 0)
         return 0;
+
     struct peer *row = peer_find(p, address);
-    if (!row) {
-        struct peer *set = p->rows[set_of(p, address)];
-        row = set;
-        for (int i = 1; i < PEERS_PER_SET; i++)
-            if (set[i].blocked_until_ms < row->blocked_until_ms)
-                row = &set[i];
-        *row = (struct peer){.address = address, .block_ms = PEER_BLOCK_MS / 2};
-    }
-    row->block_ms = row->block_ms * 2 < PEER_BLOCK_MS_MAX ? row->block_ms * 2 : PEER_BLOCK_MS_MAX;
-    row->blocked_until_ms = now_ms + row->block_ms;
-    return row->block_ms;
+    if (!row)
+        row = peer_add(p, address);
+
+    uint32_t name_hash = hash_of(p, name);
+    struct peer_block *block = block_find(row, name_hash);
+    if (!block)
+        block = block_add(row, name_hash, now_ms);
+
+    int32_t length_ms = block_is_free(block, now_ms) ? PEER_BLOCK_MS : block->length_ms * 2;
+    assert(length_ms >= PEER_BLOCK_MS);
+    block->length_ms = length_ms < PEER_BLOCK_MS_MAX ? length_ms : PEER_BLOCK_MS_MAX;
+    block->until_ms = now_ms + block->length_ms;
+    if (row->until_ms < block->until_ms)
+        row->until_ms = block->until_ms;
+    return block->length_ms;
 }
 
-void peers_clear(struct peers *p, uint64_t address) {
+void peers_clear(struct peers *p, uint64_t address, struct str name) {
     struct peer *row = peer_find(p, address);
-    if (row)
-        *row = (struct peer){0};
+    struct peer_block *block = row ? block_find(row, hash_of(p, name)) : NULL;
+    if (block)
+        *block = (struct peer_block){0};
 }

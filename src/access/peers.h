@@ -1,6 +1,8 @@
 /*
- * Addresses with refused logins. Each is blocked for a time that doubles with each refusal, from PEER_BLOCK_MS to PEER_BLOCK_MS_MAX; a successful
- * login ends the block. If there is no room for another address, it replaces the one whose block ends first. The caller locks. Times are monotonic.
+ * Refused logins, by address and user name (D13-23). A refusal blocks its name at its address, for a time that
+ * doubles from PEER_BLOCK_MS to PEER_BLOCK_MS_MAX. An address has room for PEER_NAMES_MAX names; the refusal of
+ * a further name blocks the whole address in the same way. If there is no room for another address, the
+ * address whose blocks end first is replaced. The caller locks. Times are monotonic.
  */
 #ifndef ACCESS_PEERS_H
 #define ACCESS_PEERS_H
@@ -11,11 +13,21 @@
 #define PEER_BLOCK_MS_MAX 30000
 #define PEERS_SETS        512 /* an address can only be in the set that its hash selects */
 #define PEERS_PER_SET     8
+#define PEER_NAMES_MAX    8
+
+/* A block expires so long after its end. Waiting for the expiry gives fewer guesses than the longest block. */
+#define PEER_EXPIRY_MS 300000
+
+struct peer_block {
+    int64_t until_ms;
+    int32_t length_ms; /* 0: unused */
+    uint32_t name_hash;
+};
 
 struct peer {
     uint64_t address; /* from peer_address; 0: unused */
-    int64_t blocked_until_ms;
-    int64_t block_ms; /* of the last refusal */
+    int64_t until_ms; /* the latest end of a block */
+    struct peer_block whole, names[PEER_NAMES_MAX];
 };
 
 struct peers {
@@ -23,16 +35,18 @@ struct peers {
     struct peer rows[PEERS_SETS][PEERS_PER_SET];
 };
 
+/* p must be zeroed. The rows are not written, so they take no memory before the first refusals. */
 void peers_init(struct peers *p);
 
 /* An IPv4 address, or the first 64 bits of an IPv6 address, from "IP:port", "[IPv6]:port" or an IP address. 0: it is no address. */
 uint64_t peer_address(const char *text);
 
-bool peers_blocks(struct peers *p, uint64_t address, int64_t now_ms);
+/* Whether the name is blocked at the address, or the whole address is. */
+bool peers_blocks(struct peers *p, uint64_t address, struct str name, int64_t now_ms);
 
-/* After a refused login. Returns for how many milliseconds the address is blocked; 0, without effect, for address 0. */
-int64_t peers_refuse(struct peers *p, uint64_t address, int64_t now_ms);
+/* After a refused login. Returns the milliseconds of the new block; 0, without effect, for address 0. */
+int64_t peers_refuse(struct peers *p, uint64_t address, struct str name, int64_t now_ms);
 
-/* After a successful login. */
-void peers_clear(struct peers *p, uint64_t address);
+/* After a successful login. Clears only this name, so that one valid password does not help to guess others. */
+void peers_clear(struct peers *p, uint64_t address, struct str name);
 #endif

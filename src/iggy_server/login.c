@@ -78,10 +78,8 @@ static void login_on_checked(struct op *op) {
         return;
     }
     if (op->status) /* the password may be right: without a response the client tries again */
-        client_close(cmd->client, op->status == ST_POLICY
-                                      ? "a wrong password from this address blocks all logins from there "
-                                        "for up to 30 s"
-                                      : "the login could not be checked");
+        client_close(cmd->client,
+                     op->status == ST_POLICY ? ACCESS_BLOCKED_TEXT : "the login could not be checked");
     if (op->status || !cmd->client->conn) { /* without a connection nothing would end the session */
         command_evict(cmd, IGGY_EVICTED_NO_SESSION);
         return;

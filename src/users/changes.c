@@ -2,6 +2,8 @@
  * Changes of users and tokens: checked, written by the store, then replaced in memory. `changes` is held, except during the slow hashing.
  * Static functions that change something are called with `changes` held.
  */
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "users/users_impl.h"
@@ -95,6 +97,7 @@ static uint32_t user_replace(struct users *u, struct user *old, const struct sto
         user_free(user);
         return st == ST_EXISTS ? IGGY_ERR_USER_ALREADY_EXISTS : users_code(st);
     }
+    user->pairing_until_us = old->pairing_until_us;
     pthread_rwlock_wrlock(&u->lock);
     users_take(u, old);
     users_put(u, user);
@@ -208,80 +211,97 @@ uint32_t users_delete(struct users *u, const struct iggy_identifier *id) {
     return code;
 }
 
-uint32_t password_replace(struct users *u, uint32_t user_id, struct str checked,
+/* old NULL: creates the user `name`. */
+static uint32_t secrets_store(struct users *u, struct user *old, struct str name,
+                              const struct password_secrets *secrets, int64_t pairing_until_us) {
+    struct store_user row = {
+        .created_us = u->now_us(), .active = true, .name = name, .permissions = BYTES_NULL};
+    if (old)
+        row = old->row;
+    row.password_hash = str_of(secrets->hash);
+    row.scram_keys = (struct bytes){secrets->scram, sizeof secrets->scram};
+
+    uint32_t id = row.id;
+    uint32_t code = old ? user_replace(u, old, &row) : user_add(u, &row, &id);
+    if (!code)
+        user_by_id(u, id)->pairing_until_us = pairing_until_us;
+    return code;
+}
+
+uint32_t password_replace(struct users *u, uint32_t user_id, const struct password_secrets *checked,
                           const struct password_secrets *secrets) {
     pthread_mutex_lock(&u->changes);
     struct user *old = user_by_id(u, user_id);
-    uint32_t code = !old                                          ? IGGY_ERR_RESOURCE_NOT_FOUND
-                    : !str_equal(old->row.password_hash, checked) ? IGGY_ERR_INVALID_CREDENTIALS
-                                                                  : 0;
-    if (!code) {
-        struct store_user changed = old->row;
-        changed.password_hash = str_of(secrets->hash);
-        changed.scram_keys = (struct bytes){secrets->scram, sizeof secrets->scram};
-        code = user_replace(u, old, &changed);
-    }
+    uint32_t code = !old                              ? IGGY_ERR_RESOURCE_NOT_FOUND
+                    : !user_has_secrets(old, checked) ? IGGY_ERR_INVALID_CREDENTIALS
+                                                      : secrets_store(u, old, STR_NULL, secrets, 0);
     pthread_mutex_unlock(&u->changes);
     return code;
 }
 
 uint32_t users_change_password(struct users *u, const struct iggy_identifier *id, struct str current,
                                struct str changed) {
-    char checked[PASSWORD_HASH_BYTES] = "";
-    struct password_secrets secrets;
-    uint32_t user_id = 0, code = 0;
+    struct password_secrets checked, secrets;
     if (!password_is_valid(changed))
         return IGGY_ERR_INVALID_PASSWORD;
+
     pthread_rwlock_rdlock(&u->lock);
     const struct user *user = user_find(u, id);
-    if (!user || user->row.password_hash.len >= (int32_t)sizeof checked) {
-        code = IGGY_ERR_RESOURCE_NOT_FOUND;
-    } else {
-        memcpy(checked, user->row.password_hash.ptr, (size_t)user->row.password_hash.len + 1);
-        user_id = user->row.id;
-    }
+    uint32_t user_id = user ? user->row.id : 0, code = user ? 0 : IGGY_ERR_RESOURCE_NOT_FOUND;
+    user_secrets(user, &checked);
     pthread_rwlock_unlock(&u->lock);
+
     if (!code)
-        code = users_code(password_check(checked, current));
+        code = users_code(password_secrets_check(&checked, current));
     if (!code)
         code = users_code(password_secrets_make(changed, &secrets));
     if (!code)
-        code = password_replace(u, user_id, str_of(checked), &secrets);
-    explicit_bzero(checked, sizeof checked);
+        code = password_replace(u, user_id, &checked, &secrets);
+    explicit_bzero(&checked, sizeof checked);
     explicit_bzero(&secrets, sizeof secrets);
     return code;
 }
 
-uint32_t users_set_scram(struct users *u, uint32_t by, struct str name, int mechanism,
-                         const struct scram_keys *keys) {
-    uint8_t saved[SCRAM_SAVED_BYTES] = {0};
-    struct scram_keys kept;
-    uint32_t code = 0, id;
+/* Applies the update to `secrets`, a copy of those of `old`, and stores the result. old NULL: a new user. */
+static uint32_t scram_update_apply(struct users *u, struct user *old, struct str name,
+                                   const struct scram_update *update, struct password_secrets *secrets) {
+    int64_t now_us = u->now_us();
+    bool is_pairing = old && now_us < old->pairing_until_us, is_new_password = false;
+    for (int i = 0; i < SCRAM_MECHANISMS; i++) {
+        assert(!(update->set[i] && update->remove[i]));
+        if (update->remove[i] && !scram_has(secrets->scram, i))
+            return IGGY_ERR_RESOURCE_NOT_FOUND;
+        is_new_password |= update->set[i] && (!is_pairing || scram_has(secrets->scram, i));
+    }
+    if (!old && !username_is_valid(name))
+        return IGGY_ERR_INVALID_USERNAME;
+
+    bool has_keys = false;
+    for (int i = 0; i < SCRAM_MECHANISMS; i++) {
+        if (is_new_password || update->set[i] || update->remove[i])
+            scram_put(secrets->scram, i, update->set[i]);
+        if (update->set[i])
+            snprintf(secrets->hash, sizeof secrets->hash, "%s", scram_mechanisms[i].name);
+        has_keys |= scram_has(secrets->scram, i);
+    }
+
+    /* No other user could give root a password again. */
+    if (old && old->row.id == USERS_ROOT_ID && !has_keys && !password_secrets_have_hash(secrets))
+        return IGGY_ERR_CANNOT_MODIFY_ROOT_USER;
+    return secrets_store(u, old, name, secrets, is_new_password ? now_us + USERS_PAIRING_US : 0);
+}
+
+uint32_t users_set_scram(struct users *u, uint32_t by, struct str name, const struct scram_update *update) {
+    struct password_secrets secrets;
     pthread_mutex_lock(&u->changes);
     struct user *old = user_by_name(u, name);
-    if (old)
-        memcpy(saved, old->row.scram_keys.ptr, sizeof saved);
-    if (old && old->row.id == USERS_ROOT_ID && by != USERS_ROOT_ID)
-        code = IGGY_ERR_CANNOT_MODIFY_ROOT_USER;
-    else if (!keys && scram_load(saved, mechanism, &kept) != ST_OK)
-        code = IGGY_ERR_RESOURCE_NOT_FOUND;
-    else if (!old && !username_is_valid(name))
-        code = IGGY_ERR_INVALID_USERNAME;
-    if (!code) {
-        scram_put(saved, mechanism, keys);
-        struct store_user row = {.created_us = u->now_us(),
-                                 .active = true,
-                                 .name = name,
-                                 .password_hash = str_of(password_of_nobody),
-                                 .permissions = BYTES_NULL};
-        if (old)
-            row = old->row;
-        row.scram_keys = (struct bytes){saved, sizeof saved};
-        code = old ? user_replace(u, old, &row) : user_add(u, &row, &id);
-    }
+    user_secrets(old, &secrets);
+    uint32_t code = old && old->row.id == USERS_ROOT_ID && by != USERS_ROOT_ID
+                        ? IGGY_ERR_CANNOT_MODIFY_ROOT_USER
+                        : scram_update_apply(u, old, name, update, &secrets);
     pthread_mutex_unlock(&u->changes);
-    explicit_bzero(saved, sizeof saved);
-    explicit_bzero(&kept, sizeof kept);
+
+    explicit_bzero(&secrets, sizeof secrets);
     return code;
 }
 

@@ -3,7 +3,7 @@
 
 #include "iggy/errors.h"
 #include "testing/test.h"
-#include "users/users.h"
+#include "users/users_impl.h"
 
 #define ROOT     "iggy"
 #define PASSWORD "correct horse"
@@ -142,7 +142,10 @@ static struct scram_keys keys_of(int mechanism, const char *password) {
 
 static uint32_t set_scram(struct fixture *f, const char *name, int mechanism, const char *password) {
     const struct scram_keys keys = keys_of(mechanism, password ? password : "");
-    return users_set_scram(f->users, USERS_ROOT_ID, str_of(name), mechanism, password ? &keys : NULL);
+    struct scram_update update = {0};
+    update.set[mechanism] = password ? &keys : NULL;
+    update.remove[mechanism] = !password;
+    return users_set_scram(f->users, USERS_ROOT_ID, str_of(name), &update);
 }
 
 static bool fits_one(struct fixture *f, const char *name, int mechanism, const char *password) {
@@ -162,29 +165,121 @@ static void expect_iterations(struct fixture *f, const char *name, int32_t sha_2
     CHECK_EQ(iterations[SCRAM_SHA_512], sha_512);
 }
 
-TEST(new_scram_keys_leave_all_other_logins_as_they_are) {
+TEST(new_scram_keys_end_the_old_password) {
     struct fixture f;
+    uint32_t id;
     fixture_open(&f, test_dir());
+    CHECK_EQ(login(&f, ROOT, PASSWORD), 0);
     CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, OTHER), 0);
+    CHECK(!users_login_recent(f.users, STR(ROOT), STR(PASSWORD), &id));
+
     fixture_reopen(&f);
-    expect_iterations(&f, ROOT, 4096, SCRAM_ITERATIONS);
+    CHECK_EQ(login(&f, ROOT, PASSWORD), IGGY_ERR_INVALID_CREDENTIALS);
+    CHECK_EQ(login(&f, ROOT, OTHER), 0);
+    CHECK(users_login_recent(f.users, STR(ROOT), STR(OTHER), &id));
+    expect_iterations(&f, ROOT, 4096, 0);
     CHECK(fits_one(&f, ROOT, SCRAM_SHA_256, OTHER));
-    CHECK(!fits_one(&f, ROOT, SCRAM_SHA_256, PASSWORD));
-    CHECK(fits_one(&f, ROOT, SCRAM_SHA_512, PASSWORD));
-    CHECK_EQ(login(&f, ROOT, PASSWORD), 0);
-    CHECK_EQ(login(&f, ROOT, OTHER), IGGY_ERR_INVALID_CREDENTIALS);
-    CHECK(fits_one(&f, ROOT, SCRAM_SHA_256, OTHER)); /* a login with the password does not replace them */
-    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, NULL), 0);
-    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, NULL), IGGY_ERR_RESOURCE_NOT_FOUND);
-    expect_iterations(&f, ROOT, 0, SCRAM_ITERATIONS);
-    CHECK_EQ(login(&f, ROOT, PASSWORD), 0);
-    fixture_reopen(&f);
-    expect_iterations(&f, ROOT, 0, SCRAM_ITERATIONS);
-    CHECK(!fits_one(&f, ROOT, SCRAM_SHA_256, OTHER) && !fits_one(&f, ROOT, SCRAM_SHA_256, PASSWORD));
     fixture_close(&f);
 }
 
-TEST(a_user_made_by_scram_keys_has_no_password_and_no_permissions) {
+static int64_t fake_us;
+
+static int64_t fake_now_us(void) {
+    return fake_us;
+}
+
+TEST(the_second_mechanism_joins_a_password_only_for_a_short_time) {
+    struct fixture f;
+    const struct iggy_identifier alice = iggy_by_name(STR("alice"));
+    fixture_open(&f, test_dir());
+    f.users->now_us = fake_now_us;
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_256, PASSWORD), 0);
+    CHECK_EQ(users_set_permissions(f.users, &alice, NULL), 0);
+    fake_us += USERS_PAIRING_US - 1;
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_512, PASSWORD), 0);
+    expect_iterations(&f, "alice", 4096, 4096);
+
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_256, OTHER), 0);
+    expect_iterations(&f, "alice", 4096, 0);
+
+    fake_us += USERS_PAIRING_US;
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_512, PASSWORD), 0);
+    expect_iterations(&f, "alice", 0, 4096);
+    fixture_close(&f);
+}
+
+TEST(a_password_is_checked_against_the_newest_keys) {
+    struct fixture f;
+    fixture_open(&f, test_dir());
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_512, PASSWORD), 0);
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_256, OTHER), 0);
+    fixture_reopen(&f);
+    CHECK_EQ(login(&f, "alice", PASSWORD), IGGY_ERR_INVALID_CREDENTIALS);
+    CHECK_EQ(login(&f, "alice", OTHER), 0);
+    fixture_close(&f);
+}
+
+TEST(a_password_ends_with_its_last_keys_but_root_keeps_one) {
+    struct fixture f;
+    fixture_open(&f, test_dir());
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_256, OTHER), 0);
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_512, OTHER), 0);
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_512, NULL), 0);
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_512, NULL), IGGY_ERR_RESOURCE_NOT_FOUND);
+    CHECK_EQ(login(&f, "alice", OTHER), 0);
+    CHECK_EQ(set_scram(&f, "alice", SCRAM_SHA_256, NULL), 0);
+    CHECK_EQ(login(&f, "alice", OTHER), IGGY_ERR_INVALID_CREDENTIALS);
+
+    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, NULL), 0);
+    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_512, NULL), 0);
+    CHECK_EQ(login(&f, ROOT, PASSWORD), 0);
+    expect_iterations(&f, ROOT, 0, 0);
+    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, OTHER), 0);
+    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, NULL), IGGY_ERR_CANNOT_MODIFY_ROOT_USER);
+    CHECK_EQ(login(&f, ROOT, OTHER), 0);
+    fixture_close(&f);
+}
+
+TEST(a_check_that_began_before_a_new_password_changes_nothing) {
+    struct fixture f;
+    struct password_secrets checked;
+    fixture_open(&f, test_dir());
+    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, PASSWORD), 0);
+    user_secrets(user_by_id(f.users, USERS_ROOT_ID), &checked);
+    CHECK_EQ(set_scram(&f, ROOT, SCRAM_SHA_256, OTHER), 0);
+    CHECK_EQ(password_replace(f.users, USERS_ROOT_ID, &checked, &checked), IGGY_ERR_INVALID_CREDENTIALS);
+    fixture_close(&f);
+}
+
+static void put_keys(struct password_secrets *s, int mechanism, const char *password) {
+    const struct scram_keys keys = keys_of(mechanism, password);
+    scram_put(s->scram, mechanism, &keys);
+}
+
+TEST(a_user_of_catalog_4_without_a_hash_needs_the_password_of_all_keys) {
+    struct password_secrets s = {.hash = "$argon2id$v=19$m=19456,t=2,p=1$MTIzNDU2Nzg5MGFiY2RlZg$"
+                                         "bm8gcGFzc3dvcmQgZXZlciBjb21lcyB0byB0aGlzLi4"};
+    put_keys(&s, SCRAM_SHA_256, PASSWORD);
+    CHECK(!password_secrets_are_mixed(&s));
+    CHECK_EQ(password_secrets_check(&s, STR(PASSWORD)), ST_OK);
+
+    put_keys(&s, SCRAM_SHA_512, OTHER);
+    CHECK_EQ(password_secrets_check(&s, STR(PASSWORD)), ST_LOGIN_REFUSED);
+    CHECK_EQ(password_secrets_check(&s, STR(OTHER)), ST_LOGIN_REFUSED);
+}
+
+TEST(a_user_of_catalog_4_with_a_hash_and_newer_keys_keeps_both_passwords) {
+    struct password_secrets s;
+    CHECK_EQ(password_secrets_make(STR(PASSWORD), &s), ST_OK);
+    CHECK(!password_secrets_are_mixed(&s));
+
+    put_keys(&s, SCRAM_SHA_256, OTHER);
+    CHECK(password_secrets_are_mixed(&s));
+    CHECK_EQ(password_secrets_check(&s, STR(PASSWORD)), ST_OK);
+    CHECK_EQ(password_secrets_check(&s, STR(OTHER)), ST_OK);
+}
+
+TEST(a_user_made_by_scram_keys_has_that_password_and_no_permissions) {
     struct fixture f;
     struct iggy_identifier alice = iggy_by_name(STR("alice"));
     int32_t none[SCRAM_MECHANISMS];
@@ -197,7 +292,7 @@ TEST(a_user_made_by_scram_keys_has_no_password_and_no_permissions) {
     expect_iterations(&f, "alice", 0, 4096);
     CHECK(fits_one(&f, "alice", SCRAM_SHA_512, OTHER));
     CHECK(!fits_one(&f, "alice", SCRAM_SHA_256, OTHER));
-    CHECK_EQ(login(&f, "alice", OTHER), IGGY_ERR_INVALID_CREDENTIALS);
+    CHECK_EQ(login(&f, "alice", OTHER), 0);
     CHECK(!users_may(f.users, 1, ACTION_POLL, 1, 1));
     CHECK_EQ(users_delete(f.users, &alice), 0);
     fixture_close(&f);
@@ -207,8 +302,10 @@ TEST(only_root_sets_the_scram_keys_of_root) {
     struct fixture f;
     const struct scram_keys keys = keys_of(SCRAM_SHA_256, OTHER);
     fixture_open(&f, test_dir());
-    CHECK_EQ(users_set_scram(f.users, 1, STR(ROOT), SCRAM_SHA_256, &keys), IGGY_ERR_CANNOT_MODIFY_ROOT_USER);
-    CHECK_EQ(users_set_scram(f.users, 1, STR(ROOT), SCRAM_SHA_256, NULL), IGGY_ERR_CANNOT_MODIFY_ROOT_USER);
+    CHECK_EQ(users_set_scram(f.users, 1, STR(ROOT), &(struct scram_update){.set = {&keys}}),
+             IGGY_ERR_CANNOT_MODIFY_ROOT_USER);
+    CHECK_EQ(users_set_scram(f.users, 1, STR(ROOT), &(struct scram_update){.remove = {true}}),
+             IGGY_ERR_CANNOT_MODIFY_ROOT_USER);
     CHECK(fits_scram(&f, ROOT, PASSWORD));
     fixture_close(&f);
 }

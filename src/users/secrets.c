@@ -16,7 +16,8 @@
 #define SALT_BYTES        16
 #define HASH_BYTES        32
 
-const char password_of_nobody[PASSWORD_HASH_BYTES] =
+/* No password fits this hash. Catalogs before version 5 store it for users who have only SCRAM keys. */
+static const char password_of_nobody[PASSWORD_HASH_BYTES] =
     "$argon2id$v=19$m=19456,t=2,p=1$MTIzNDU2Nzg5MGFiY2RlZg$bm8gcGFzc3dvcmQgZXZlciBjb21lcyB0byB0aGlzLi4";
 
 enum status password_hash(struct str password, char out[PASSWORD_HASH_BYTES]) {
@@ -78,9 +79,13 @@ enum status scram_save(struct str password, uint8_t out[SCRAM_SAVED_BYTES]) {
     return st;
 }
 
+bool scram_has(const uint8_t saved[SCRAM_SAVED_BYTES], int mechanism) {
+    return be_get(saved + mechanism * SCRAM_ROW_BYTES, 8) != 0;
+}
+
 enum status scram_load(const uint8_t saved[SCRAM_SAVED_BYTES], int mechanism, struct scram_keys *out) {
     const uint8_t *row = saved + mechanism * SCRAM_ROW_BYTES, *at = row + 8;
-    if (be_get(row, 8) == 0)
+    if (!scram_has(saved, mechanism))
         return ST_NOT_FOUND;
     out->iterations = (int32_t)be_get(row, 4);
     out->salt_bytes = (int32_t)be_get(row + 4, 4);
@@ -94,6 +99,75 @@ enum status scram_load(const uint8_t saved[SCRAM_SAVED_BYTES], int mechanism, st
 enum status password_secrets_make(struct str password, struct password_secrets *out) {
     enum status st = password_hash(password, out->hash);
     return st ? st : scram_save(password, out->scram);
+}
+
+bool password_secrets_have_hash(const struct password_secrets *s) {
+    return s->hash[0] == '$' && strcmp(s->hash, password_of_nobody) != 0;
+}
+
+/*
+ * One bit for each mechanism whose keys a password must fit. Keys that this server made together with the hash
+ * are left out. If the order of two keys is not stored, both count, because either can be of an old password.
+ */
+static unsigned deciding_mechanisms(const struct password_secrets *s) {
+    unsigned all = 0, newest = 0;
+    struct scram_keys keys;
+    for (int i = 0; i < SCRAM_MECHANISMS; i++) {
+        if (scram_load(s->scram, i, &keys) != ST_OK)
+            continue;
+
+        if (!password_secrets_have_hash(s) || keys.iterations != SCRAM_ITERATIONS ||
+            keys.salt_bytes != SCRAM_SALT_BYTES)
+            all |= 1U << i;
+        if (strcmp(s->hash, scram_mechanisms[i].name) == 0)
+            newest = 1U << i;
+    }
+
+    explicit_bzero(&keys, sizeof keys);
+    return newest ? newest : all;
+}
+
+bool password_secrets_are_mixed(const struct password_secrets *s) {
+    return password_secrets_have_hash(s) && deciding_mechanisms(s) != 0;
+}
+
+/* Statuses as password_check. iterations_out: the work that was done, also after a refusal. */
+static enum status scram_check(const uint8_t saved[SCRAM_SAVED_BYTES], int mechanism, struct str password,
+                               int32_t *iterations_out) {
+    struct scram_keys kept = {0};
+    enum status st = scram_load(saved, mechanism, &kept);
+    struct scram_keys made = kept;
+    if (!st)
+        st = scram_keys_make(&scram_mechanisms[mechanism], password, &made);
+    if (!st && CRYPTO_memcmp(made.stored_key, kept.stored_key, sizeof kept.stored_key) != 0)
+        st = ST_LOGIN_REFUSED;
+    *iterations_out = kept.iterations;
+
+    explicit_bzero(&kept, sizeof kept);
+    explicit_bzero(&made, sizeof made);
+    return st;
+}
+
+enum status password_secrets_check(const struct password_secrets *s, struct str password) {
+    enum status st = password_check(password_secrets_have_hash(s) ? s->hash : NULL, password);
+    if (st != ST_LOGIN_REFUSED)
+        return st;
+
+    int32_t iterations[SCRAM_MECHANISMS] = {0};
+    unsigned deciding = deciding_mechanisms(s);
+    st = deciding ? ST_OK : ST_LOGIN_REFUSED;
+    for (int i = 0; i < SCRAM_MECHANISMS && !st; i++)
+        if (deciding & 1U << i)
+            st = scram_check(s->scram, i, password, &iterations[i]);
+
+    /* The remaining iterations are spent, so that the time of a refusal does not show which users exist. */
+    for (int i = 0; i < SCRAM_MECHANISMS && st == ST_LOGIN_REFUSED; i++) {
+        struct scram_keys rest = {.iterations = SCRAM_ITERATIONS - iterations[i],
+                                  .salt_bytes = SCRAM_SALT_BYTES};
+        if (rest.iterations > 0 && scram_keys_make(&scram_mechanisms[i], STR("nobody"), &rest) != ST_OK)
+            st = ST_NO_MEMORY;
+    }
+    return st;
 }
 
 void secret_make_up(char *out, size_t len) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "base/random.h"
 #include "base/search.h"
@@ -73,6 +74,22 @@ void user_free(struct user *user) {
     mem_free((void *)user->row.scram_keys.ptr);
     permissions_free(user->permissions);
     mem_free(user);
+}
+
+void user_secrets(const struct user *user, struct password_secrets *out) {
+    memset(out, 0, sizeof *out);
+    if (!user)
+        return;
+
+    snprintf(out->hash, sizeof out->hash, "%s", user->row.password_hash.ptr);
+    memcpy(out->scram, user->row.scram_keys.ptr, sizeof out->scram);
+}
+
+bool user_has_secrets(const struct user *user, const struct password_secrets *earlier) {
+    /* A hash has a salt of its own, so equal hashes are enough unless keys from Kafka's API count as well. */
+    bool hash_decides = password_secrets_have_hash(earlier) && !password_secrets_are_mixed(earlier);
+    return str_equal(user->row.password_hash, str_of(earlier->hash)) &&
+           (hash_decides || memcmp(user->row.scram_keys.ptr, earlier->scram, sizeof earlier->scram) == 0);
 }
 
 enum status token_new(const struct store_token *from, struct store_token **out) {
@@ -157,6 +174,17 @@ bool password_is_valid(struct str password) {
 
 /* ---- opening ---- */
 
+/* Both passwords stay valid, because clients may depend on either. */
+static void warn_of_two_passwords(const struct user *user) {
+    struct password_secrets secrets;
+    user_secrets(user, &secrets);
+    if (password_secrets_are_mixed(&secrets))
+        log_line(LOG_WARN, "users",
+                 "an earlier password of this user may still be valid: set the password again",
+                 LSTR("user", user->row.name));
+    explicit_bzero(&secrets, sizeof secrets);
+}
+
 static enum status load_user(void *users, const struct store_user *from) {
     struct users *u = users;
     struct user *user;
@@ -165,8 +193,10 @@ static enum status load_user(void *users, const struct store_user *from) {
     enum status st = users_reserve(u);
     if (!st)
         st = user_new(from, &user);
-    if (!st)
+    if (!st) {
         users_put(u, user);
+        warn_of_two_passwords(user);
+    }
     return st;
 }
 
@@ -256,9 +286,10 @@ enum status users_open(struct store *store, const char *root_name, const char *r
         st = store_each_token(store, load_token, u);
     if (!st)
         st = load_salt_secret(u);
-    if (!st && u->by_id.count == 0 && !root_password)
+    u->root_is_new = u->by_id.count == 0;
+    if (!st && u->root_is_new && !root_password)
         secret_make_up(generated_out, USERS_PASSWORD_BYTES - 1);
-    if (!st && u->by_id.count == 0)
+    if (!st && u->root_is_new)
         st = create_root(u, str_of(root_name), str_of(root_password ? root_password : generated_out));
     if (!st && !user_by_id(u, USERS_ROOT_ID))
         st = ST_CORRUPT;
@@ -288,17 +319,32 @@ void users_close(struct users *u) {
     mem_free(u);
 }
 
+bool users_root_is_new(const struct users *u) {
+    return u->root_is_new;
+}
+
+enum status users_root_password_check(struct users *u, struct str password) {
+    struct password_secrets secrets;
+    pthread_rwlock_rdlock(&u->lock);
+    user_secrets(user_by_id(u, USERS_ROOT_ID), &secrets);
+    pthread_rwlock_unlock(&u->lock);
+
+    enum status st = password_secrets_check(&secrets, password);
+    explicit_bzero(&secrets, sizeof secrets);
+    return st;
+}
+
 /* ---- logging in ---- */
 
 /* Remembers a successful login. A changed password ends it, because the user is replaced. */
-static void login_remember(struct users *u, uint32_t id, struct str hash, struct str name,
-                           struct str password) {
+static void login_remember(struct users *u, uint32_t id, const struct password_secrets *checked,
+                           struct str name, struct str password) {
     uint8_t mac[LOGIN_MAC_BYTES];
     if (!login_mac(u->login_key, name, password, mac))
         return;
     pthread_rwlock_wrlock(&u->lock);
     struct user *user = user_by_id(u, id);
-    if (user && str_equal(user->row.password_hash, hash)) {
+    if (user && user_has_secrets(user, checked)) {
         memcpy(user->login_mac, mac, sizeof mac);
         user->login_until_us = u->now_us() + USERS_RECENT_US;
     }
@@ -320,37 +366,37 @@ bool users_login_recent(struct users *u, struct str name, struct str password, u
 }
 
 /* Makes the SCRAM keys of a user who comes from an older version. If that fails, the next login tries again. */
-static void add_scram(struct users *u, uint32_t user_id, struct str hash, struct str password) {
-    struct password_secrets secrets;
-    memcpy(secrets.hash, hash.ptr, (size_t)hash.len + 1);
+static void add_scram(struct users *u, uint32_t user_id, const struct password_secrets *checked,
+                      struct str password) {
+    struct password_secrets secrets = *checked;
     if (scram_save(password, secrets.scram) == ST_OK) {
-        uint32_t ignored = password_replace(u, user_id, hash, &secrets);
+        uint32_t ignored = password_replace(u, user_id, checked, &secrets);
         (void)ignored;
     }
     explicit_bzero(&secrets, sizeof secrets);
 }
 
 uint32_t users_login(struct users *u, struct str name, struct str password, uint32_t *user_id_out) {
-    char text[PASSWORD_HASH_BYTES] = "";
+    struct password_secrets secrets = {0};
     uint32_t id = 0;
     bool has_scram = true;
     pthread_rwlock_rdlock(&u->lock);
     const struct user *user = user_by_name(u, name);
-    if (user && user->row.active && user->row.password_hash.len < (int32_t)sizeof text) {
-        memcpy(text, user->row.password_hash.ptr, (size_t)user->row.password_hash.len + 1);
+    if (user && user->row.active) {
+        user_secrets(user, &secrets);
         id = user->row.id;
         has_scram = user->row.scram_keys.len >= 0;
     }
     pthread_rwlock_unlock(&u->lock);
-    struct str hash = str_of(text);
-    enum status st = password_check(hash.len > 0 ? text : NULL, password);
+
+    enum status st = password_secrets_check(&secrets, password);
     if (!st && !has_scram)
-        add_scram(u, id, hash, password);
+        add_scram(u, id, &secrets, password);
     if (!st) { /* last, because add_scram replaces the user */
-        login_remember(u, id, hash, name, password);
+        login_remember(u, id, &secrets, name, password);
         *user_id_out = id;
     }
-    explicit_bzero(text, sizeof text);
+    explicit_bzero(&secrets, sizeof secrets);
     return users_code(st);
 }
 

@@ -30,6 +30,12 @@ enum status users_open(struct store *store, const char *root_name, const char *r
                        struct users **out, char generated_out[USERS_PASSWORD_BYTES]) MUST_USE;
 void users_close(struct users *u); /* takes NULL */
 
+/* Whether users_open has created the root user, and so has used its name and password. */
+bool users_root_is_new(const struct users *u);
+
+/* Checks the root user's password without a login. Blocks. ST_LOGIN_REFUSED; ST_NO_MEMORY. */
+enum status users_root_password_check(struct users *u, struct str password) MUST_USE;
+
 /* ---- logins ---- */
 
 #define USERS_RECENT_US ((int64_t)5 * 60 * 1000000)
@@ -122,14 +128,24 @@ typedef bool permissions_change_fn(void *arg, struct arena *a, struct iggy_permi
 uint32_t users_change_permissions(struct users *u, const struct iggy_identifier *id,
                                   permissions_change_fn *change, void *arg) MUST_USE;
 
+/* Changes of one user's SCRAM keys, by mechanism. A mechanism is set, removed or not named. */
+struct scram_update {
+    const struct scram_keys *set[SCRAM_MECHANISMS]; /* borrowed; NULL: not set */
+    bool remove[SCRAM_MECHANISMS];
+};
+
+#define USERS_PAIRING_US ((int64_t)10 * 60 * 1000000)
+
 /*
- * Replaces the keys for one SCRAM mechanism. The password for other logins stays.
- * by    the user who asks for it: only root can change the keys of root
- * keys  NULL: removes them. Otherwise an unknown user is created, without permissions, and without a password for other logins
- * 20: no such user, or no keys; 43: invalid name; 55: too many users; 4108: root.
+ * Applies all changes or none (D13-42). New keys are a new password: the old hash and the other keys are
+ * removed. But Kafka's tools set one mechanism after the other, and keys do not show whether their passwords
+ * are equal. So for USERS_PAIRING_US after a new password, keys for its missing mechanism are added to it.
+ * An unknown user is created, without permissions. by: the user who asks.
+ * 20: no keys to remove; 43: invalid name; 55: too many users; 4108: another user asks for root, or root would
+ * be left without a password.
  */
-uint32_t users_set_scram(struct users *u, uint32_t by, struct str name, int mechanism,
-                         const struct scram_keys *keys) MUST_USE;
+uint32_t users_set_scram(struct users *u, uint32_t by, struct str name,
+                         const struct scram_update *update) MUST_USE;
 
 /*
  * expiry_us: from now; IGGY_NEVER or 0: never. raw_out: the token, which is not stored. 20: no such user; 50: invalid name; 51: the name exists;

@@ -12,12 +12,15 @@
 
 #define SALT_SECRET_BYTES 33
 
-/* A change replaces the whole struct. Only login_mac and login_until_us change in place. */
+/* A change replaces the whole struct. Only the fields from login_mac on change in place. */
 struct user {
     struct store_user row;              /* as in the store; texts are owned and terminated */
     struct permissions *permissions;    /* owned; NULL: none */
     uint8_t login_mac[LOGIN_MAC_BYTES]; /* of the last login with a password */
     int64_t login_until_us;             /* wall clock; until then, the same login needs no check */
+
+    /* Wall clock; until then, keys for the missing mechanism belong to the same password. Needs `changes`. */
+    int64_t pairing_until_us;
 };
 
 /* `changes` is held while the store writes, and never taken on an event loop. `lock` is held for short computations only. Writers hold both. */
@@ -29,6 +32,7 @@ struct users {
     struct sorted tokens_by_name, tokens_by_hash; /* struct store_token; owned; by_name: by user and name */
     int64_t (*now_us)(void);                      /* wall clock; tests replace it */
     uint8_t login_key[LOGIN_KEY_BYTES];           /* for login_mac; random */
+    bool root_is_new;                             /* users_open has created the root user */
     char salt_secret[SALT_SECRET_BYTES]; /* the salts of users who do not exist follow from this text */
 };
 
@@ -39,6 +43,11 @@ struct user *user_by_name(const struct users *u, struct str name);
 struct store_token *token_by_name(const struct users *u, uint32_t user_id, struct str name);
 /* The number of a user's tokens, which stand together in tokens_by_name from *first_out on. */
 size_t user_tokens(const struct users *u, uint32_t user_id, size_t *first_out);
+
+/* With a lock held. The caller erases the copy. user NULL: zeroed secrets. */
+void user_secrets(const struct user *user, struct password_secrets *out);
+/* With a lock held. Whether the password is still that of an earlier user_secrets. */
+bool user_has_secrets(const struct user *user, const struct password_secrets *earlier);
 
 /* Copies. ST_CORRUPT: permissions or keys that cannot be read; ST_NO_MEMORY. */
 enum status user_new(const struct store_user *from, struct user **out) MUST_USE;
@@ -58,10 +67,10 @@ void tokens_take(struct users *u, const struct store_token *token);
 uint32_t users_code(enum status st);
 
 /*
- * Stores new secrets of a password. checked: the hash that the old password was checked against. Blocks.
+ * Stores new secrets of a password. checked: the secrets that the old password was checked against. Blocks.
  * 20: no such user; 42: the password has changed since the check.
  */
-uint32_t password_replace(struct users *u, uint32_t user_id, struct str checked,
+uint32_t password_replace(struct users *u, uint32_t user_id, const struct password_secrets *checked,
                           const struct password_secrets *secrets) MUST_USE;
 
 /* Whether Iggy allows the text as a user name, or as a password. */

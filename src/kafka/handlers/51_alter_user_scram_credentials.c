@@ -3,8 +3,7 @@
  *
  *   alter_user_scram_credentials_handle -> [work pool] alter_run: one user after the other -> alter_reply
  *
- * The client sends a salted password, which does not reveal the plain one. So the password for PLAIN and for Iggy clients does not change, and a user that
- * is created here has none.
+ * The client sends a salted password, which does not reveal the plain one. users_set_scram says what happens to the old password.
  */
 #include <stdlib.h>
 
@@ -60,20 +59,33 @@ static void change_check(const struct scram_change *c,
                      STR("The length of the salted password does not fit the mechanism."));
 }
 
-static enum status change_apply(const struct user_admin *u, const struct scram_change *c) {
-    const int mechanism = c->mechanism - SCRAM_NUMBER(0);
-    uint32_t by = u->request->user->id;
-    struct scram_keys keys = {0};
-    if (!c->to)
-        return access_set_scram(u->access, by, c->name, mechanism, NULL);
-    keys.iterations = c->to->iterations;
-    keys.salt_bytes = c->to->salt.len;
-    memcpy(keys.salt, c->to->salt.ptr, (size_t)c->to->salt.len);
-    enum status st = scram_keys_derive(&scram_mechanisms[mechanism], c->to->salted_password.ptr, &keys);
+/* Erases the salted password in the request. ST_NO_MEMORY. */
+static enum status change_keys(const struct scram_change *c, struct scram_keys *out) {
+    const struct bytes salted = c->to->salted_password;
+    *out = (struct scram_keys){.iterations = c->to->iterations, .salt_bytes = c->to->salt.len};
+    memcpy(out->salt, c->to->salt.ptr, (size_t)c->to->salt.len);
+    enum status st = scram_keys_derive(&scram_mechanisms[c->mechanism - SCRAM_NUMBER(0)], salted.ptr, out);
+    explicit_bzero((void *)(uintptr_t)salted.ptr, (size_t)salted.len);
+    return st;
+}
+
+static enum status changes_apply(const struct user_admin *u, const struct scram_change *list, int32_t count) {
+    struct scram_keys keys[SCRAM_MECHANISMS];
+    struct scram_update update = {0};
+    enum status st = ST_OK;
+    for (int32_t i = 0; i < count && !st; i++) {
+        const int mechanism = list[i].mechanism - SCRAM_NUMBER(0);
+        assert(mechanism >= 0 && mechanism < SCRAM_MECHANISMS);
+        update.remove[mechanism] = !list[i].to;
+        if (list[i].to) {
+            st = change_keys(&list[i], &keys[mechanism]);
+            update.set[mechanism] = &keys[mechanism];
+        }
+    }
+
     if (!st)
-        st = access_set_scram(u->access, by, c->name, mechanism, &keys);
-    explicit_bzero(&keys, sizeof keys);
-    explicit_bzero((void *)(uintptr_t)c->to->salted_password.ptr, (size_t)c->to->salted_password.len);
+        st = access_set_scram(u->access, u->request->user->id, list->name, &update);
+    explicit_bzero(keys, sizeof keys);
     return st;
 }
 
@@ -81,8 +93,9 @@ static void change_fail(enum status st, struct alter_user_scram_credentials_res_
     if (st == ST_NOT_FOUND)
         alter_refuse(result, KERR_RESOURCE_NOT_FOUND, STR("The user has no such credentials."));
     else if (st == ST_DENIED)
-        alter_refuse(result, KERR_CLUSTER_AUTHORIZATION_FAILED,
-                     STR("Only the root user can change its own credentials."));
+        alter_refuse(
+            result, KERR_CLUSTER_AUTHORIZATION_FAILED,
+            STR("Only the root user can change its own credentials, and the last ones cannot be removed."));
     else if (st == ST_INVALID)
         alter_refuse(result, KERR_UNACCEPTABLE_CREDENTIAL, STR("A user name must have 3 to 50 bytes."));
     else
@@ -92,7 +105,6 @@ static void change_fail(enum status st, struct alter_user_scram_credentials_res_
 /* All changes of one user, or none if one of them is not allowed. */
 static void alter_user(const struct user_admin *u, const struct scram_change *list, int32_t count,
                        struct alter_user_scram_credentials_res_result *result) {
-    enum status st = ST_OK;
     *result = (struct alter_user_scram_credentials_res_result){.user = list->name, .error_message = STR_NULL};
     for (int32_t i = 0; i < count && !result->error_code; i++) {
         change_check(&list[i], result);
@@ -100,14 +112,13 @@ static void alter_user(const struct user_admin *u, const struct scram_change *li
             alter_refuse(result, KERR_DUPLICATE_RESOURCE,
                          STR("A user credential cannot be altered twice in the same request"));
     }
+    if (!result->error_code)
+        change_fail(changes_apply(u, list, count), result);
     for (int32_t i = 0; i < count && !result->error_code; i++) {
-        st = change_apply(u, &list[i]);
-        change_fail(st, result);
-        if (!st)
-            log_line(LOG_INFO, "kafka", list[i].to ? "SCRAM password set" : "SCRAM password removed",
-                     LSTR("user", list->name),
-                     LTEXT("mechanism", scram_mechanisms[list[i].mechanism - SCRAM_NUMBER(0)].name),
-                     LTEXT("by", u->request->user->name));
+        log_line(LOG_INFO, "kafka", list[i].to ? "SCRAM password set" : "SCRAM password removed",
+                 LSTR("user", list->name),
+                 LTEXT("mechanism", scram_mechanisms[list[i].mechanism - SCRAM_NUMBER(0)].name),
+                 LTEXT("by", u->request->user->name));
     }
 }
 

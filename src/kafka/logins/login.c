@@ -165,8 +165,7 @@ void login_finish(struct request *r, const struct access_login *ended, struct st
     else if (st == ST_LOGIN_REFUSED)
         login_refuse(r, ended, "wrong user name or password");
     else /* clients retry after a closed connection, but not after a refusal */
-        request_close(r, st == ST_POLICY ? "a wrong password from this address blocks all logins from there "
-                                           "for up to 30 s"
+        request_close(r, st == ST_POLICY      ? ACCESS_BLOCKED_TEXT
                          : st == ST_TIMED_OUT ? "too many logins at the same time"
                                               : "the login could not be checked");
 }

@@ -2,7 +2,7 @@
  * SASL SCRAM-SHA-256 and SCRAM-SHA-512.
  *
  * first token:  scram_begin -> access_scram_keys -> scram_challenge: the response to SaslAuthenticate
- * second token: scram_finish -> access_log_in_checked -> scram_on_done: the response to SaslAuthenticate
+ * second token: access_scram_keys -> scram_finish -> access_log_in_checked -> scram_on_done: the response to SaslAuthenticate
  */
 #include <openssl/evp.h>
 
@@ -65,6 +65,14 @@ static enum status scram_first(struct request *r, struct str message, char answe
     return ST_OK;
 }
 
+/* The proof is checked against the current keys, because the password may have changed since the challenge. */
+static enum status scram_second(struct request *r, struct str message, char answer[SCRAM_MESSAGE_BYTES]) {
+    struct login_scram *s = r->session->login.scram;
+    enum status st = access_scram_keys(r->kafka->access, str_of(s->messages.name),
+                                       r->session->login.mechanism->scram, &s->messages.keys, &s->user_id);
+    return st ? st : scram_finish(&s->messages, message, answer);
+}
+
 void scram_on_token(struct request *r) {
     struct login *l = &r->session->login;
     const struct bytes token = sasl_authenticate_in(r)->auth_bytes;
@@ -73,7 +81,7 @@ void scram_on_token(struct request *r) {
     if (!e)
         return;
     if (l->scram) {
-        scram_end(r, e, scram_finish(&l->scram->messages, message, e->answer));
+        scram_end(r, e, scram_second(r, message, e->answer));
         return;
     }
     l->scram = mem_take_zeroed(1, sizeof *l->scram);
