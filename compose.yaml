@@ -2,6 +2,7 @@
 # docker compose --profile iggy up      also an Apache Iggy server, and a Kafka server in front of it, on port 9094
 #
 # Only this machine can connect, because the passwords are well known. docs/OPERATING.md says what to set for other machines.
+# The server warns of its password at each start: inside a container, it cannot see where its ports are published.
 
 services:
   kafka:

@@ -5,6 +5,7 @@
 #include "app/config.h"
 #include "app/monitor.h"
 #include "app/parts.h"
+#include "app/root_user.h"
 #include "app/server.h"
 #include "base/crash.h"
 #include "base/logging.h"
@@ -32,6 +33,7 @@ static int check(const struct config *config, struct config_report *report) {
     config_print(config, stdout);
     config_warnings(config, report);
     print_report("warning: ", report);
+    root_user_check_settings(config, stderr);
     return 0;
 }
 

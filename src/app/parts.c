@@ -10,6 +10,7 @@
 #include "access/users_access.h"
 #include "app/listen.h"
 #include "app/monitor.h"
+#include "app/root_user.h"
 #include "app/topic_map_file.h"
 #include "backend/embedded/embedded.h"
 #include "backend/iggy/iggy_backend.h"
@@ -377,6 +378,7 @@ static enum status build_users(struct parts *p) {
                 "iggy-gateway-kafka: created the Iggy user %s with the password %s - it is not shown again\n",
                 c->root_username, generated);
     explicit_bzero(generated, sizeof generated);
+    root_user_warn(c, p->users);
     return ST_OK;
 }
 
