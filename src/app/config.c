@@ -2,7 +2,7 @@
  * Loading the configuration:
  *   1. collect a text for each setting from the defaults, the options, the environment and the file; the strongest source wins
  *   2. read the files that hold passwords
- *   3. parse each text (value.c)
+ *   3. clean and parse each text (value.h)
  *   4. check the rules between settings (config_rules.c)
  * Steps 1 to 3 report all errors together.
  */
@@ -12,6 +12,7 @@
 #include <stdarg.h>
 
 #include "app/config_impl.h"
+#include "app/text.h"
 #include "app/toml.h"
 #include "base/mem.h"
 
@@ -23,7 +24,11 @@
     { .least = 0 }
 const struct variable config_variables[CONFIG_COUNT] = {
 #define VARIABLE(name, field, kind, default_text, limits, used_by, help) \
-    {#name, {VALUE_##kind, default_text, limits}, offsetof(struct config, field), used_by, help},
+    {#name,                                                              \
+     {VALUE_##kind, default_text, limits, QUANTITY_COUNT},               \
+     offsetof(struct config, field),                                     \
+     used_by,                                                            \
+     help},
 #include "app/config.def"
 #undef VARIABLE
 };
@@ -32,6 +37,9 @@ struct loading {
     struct config *config;
     struct config_report *report;
     enum status status; /* ST_NO_MEMORY from a callback that returns nothing */
+    const char *home;   /* of the environment; NULL: unset */
+    const char *file;   /* the value of --config as it was typed */
+    bool may_be_secret; /* the next argument can be a password, or a part of one */
 };
 
 void report_add(struct config_report *report, const char *format, ...) {
@@ -90,6 +98,7 @@ static bool find_action(char **argv, struct config *c) {
 static int take_option(struct loading *l, char **argument) {
     char *option = argument[0];
     size_t len = strcspn(option, "=");
+    l->may_be_secret = false;
     char *value = option[len] == '=' ? option + len + 1 : NULL;
     static const struct {
         const char *option;
@@ -107,26 +116,30 @@ static int take_option(struct loading *l, char **argument) {
     int v = is_config ? -1 : variable_find(option, len, FROM_OPTION);
     if (!is_config && v < 0) {
         char what[600];
+        len = strcspn(option, "= \t\r\n");
+        l->may_be_secret = true;
         snprintf(what, sizeof what, "unknown option %.*s", (int)len, option);
         report_unknown(l, what, option, len, FROM_OPTION);
         return 1;
     }
+    l->may_be_secret = !is_config && config_variables[v].type.kind == VALUE_SECRET;
     int taken = 1;
     if (!value && argument[1] && !is_option(argument[1])) {
         value = argument[1];
         taken = 2;
     }
     if (is_config && value)
-        l->config->file = value;
+        l->file = value;
     else if (value)
         loading_set(l, v, FROM_OPTION, value);
-    else if (!is_config && config_variables[v].type.kind == VALUE_BOOLEAN)
+    else if (!is_config && (config_variables[v].type.kind == VALUE_BOOLEAN ||
+                            config_variables[v].type.kind == VALUE_STRICT_BOOLEAN))
         loading_set(l, v, FROM_OPTION, "true");
     else
         report_add(l->report, "option %s needs a value", option);
-    if (value && !is_config && config_variables[v].type.kind == VALUE_SECRET)
+    if (value && l->may_be_secret)
         explicit_bzero(value, strlen(value));
-    return taken;
+    return l->may_be_secret && !value && argument[1] ? 2 : taken; /* a password can begin with -- */
 }
 
 static void take_options(struct loading *l, char **argv) {
@@ -134,8 +147,11 @@ static void take_options(struct loading *l, char **argv) {
         if (is_option(*argument)) {
             argument += take_option(l, argument);
         } else {
-            report_add(l->report, "unexpected argument \"%s\"; settings are written --name=value, see --help",
-                       *argument);
+            const char *shown = l->may_be_secret ? "***" : *argument;
+            report_add(l->report,
+                       "unexpected argument \"%.*s\"; settings are written --name=value, see --help",
+                       (int)strcspn(shown, "= \t\r\n"), shown);
+            l->may_be_secret = true;
             argument++;
         }
     }
@@ -172,18 +188,21 @@ static void report_unknown_variable(struct loading *l, const char *entry, size_t
 }
 
 static void take_environment(struct loading *l, char **environment) {
-    for (char **entry = environment; *entry; entry++) {
-        size_t len = strcspn(*entry, "=");
-        if (strncmp(*entry, CONFIG_PREFIX, strlen(CONFIG_PREFIX)) != 0 || (*entry)[len] != '=' ||
-            is_service_link(*entry, len))
+    for (char **each = environment; *each; each++) {
+        const char *entry = text_clean(str_of(*each)).ptr; /* a file of variables can begin with a BOM */
+        size_t len = strcspn(entry, "=");
+        if (strncmp(entry, "HOME=", 5) == 0)
+            l->home = entry + 5;
+        if (strncmp(entry, CONFIG_PREFIX, strlen(CONFIG_PREFIX)) != 0 || entry[len] != '=' ||
+            is_service_link(entry, len))
             continue;
-        int v = variable_find(*entry, len, FROM_ENVIRONMENT);
+        int v = variable_find(entry, len, FROM_ENVIRONMENT);
         if (v < 0)
-            v = apache_variable_find(environment, *entry, len, l->report);
+            v = apache_variable_find(environment, entry, len, l->report);
         if (v >= 0)
-            loading_set(l, v, FROM_ENVIRONMENT, *entry + len + 1);
+            loading_set(l, v, FROM_ENVIRONMENT, entry + len + 1);
         else if (v == APACHE_UNKNOWN)
-            report_unknown_variable(l, *entry, len);
+            report_unknown_variable(l, entry, len);
     }
 }
 
@@ -207,34 +226,23 @@ static void take_key(void *user, const char *key, const char *text, int line) {
 }
 
 static void take_file(struct loading *l) {
-    char error[512];
-    if (l->config->file && toml_read(l->config->file, take_key, l, error, sizeof error) != 0)
+    static const struct value_type type = {.kind = VALUE_FILE};
+    char error[512], *text = NULL;
+    const char *why = error;
+    if (!l->file)
+        return;
+
+    enum status st = value_clean(&type, l->file, l->home, &l->config->file, error);
+    if (!st)
+        st = text_file_read(l->config->file, &text, &why);
+
+    if (st == ST_NO_MEMORY)
+        l->status = st;
+    else if (st)
+        report_add(l->report, "%s: %s (--config)", l->file, why);
+    else if (toml_read(l->config->file, text, take_key, l, error, sizeof error) != 0)
         report_add(l->report, "%s", error);
-}
-
-/* ---- passwords in files ---- */
-
-static void take_password_files(struct loading *l) {
-    static const struct {
-        int password, file; /* enum config_variable */
-    } rows[] = {{CONFIG_ROOT_PASSWORD, CONFIG_ROOT_PASSWORD_FILE},
-                {CONFIG_IGGY_PASSWORD, CONFIG_IGGY_PASSWORD_FILE}};
-    for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        const char *path = l->config->texts[rows[i].file], *name = config_variables[rows[i].password].name;
-        char line[512] = ""; /* longer than any password */
-        if (path && l->config->texts[rows[i].password]) {
-            report_add(l->report, "set either " CONFIG_PREFIX "%s or " CONFIG_PREFIX "%s_FILE", name, name);
-            continue;
-        }
-        FILE *file = path ? fopen(path, "re") : NULL;
-        if (!file) /* parse_value reports a file that is not readable */
-            continue;
-        if (fgets(line, sizeof line, file))
-            line[strcspn(line, "\r\n")] = '\0';
-        fclose(file);
-        loading_set(l, rows[i].password, FROM_PASSWORD_FILE, line);
-        explicit_bzero(line, sizeof line);
-    }
+    text_free(text);
 }
 
 /* ---- values ---- */
@@ -253,11 +261,17 @@ static void origin_text(const struct config *c, int v, char *out, size_t out_byt
         snprintf(out, out_bytes, " (" CONFIG_PREFIX "%s_FILE)", config_variables[v].name);
 }
 
+const char *variable_public_part(const struct variable *variable, const char *text) {
+    const char *at = variable->type.kind == VALUE_NODES ? strrchr(text, '@') : NULL;
+    return at ? at : text;
+}
+
 /* A value for an error line: in quotes, at most 100 bytes, control characters replaced by ?. Empty for a secret. */
 static void value_shown(const struct variable *variable, const char *text, char *out, size_t out_bytes) {
     out[0] = '\0';
     if (variable->type.kind == VALUE_SECRET)
         return;
+    text = variable_public_part(variable, text);
     int len = snprintf(out, out_bytes, "=\"%.100s%s\"", text, strlen(text) > 100 ? "..." : "");
     for (int i = 0; i < len && (size_t)i < out_bytes; i++)
         if ((uint8_t)out[i] < 0x20 || out[i] == 0x7f)
@@ -265,18 +279,66 @@ static void value_shown(const struct variable *variable, const char *text, char 
 }
 
 /* A wrong value is an error only if the setting has an effect. For the others config_warnings has a warning. */
-static void parse_value(struct loading *l, int v) {
+static void value_failed(struct loading *l, int v, enum status st, const char *why) {
+    const struct config *c = l->config;
+    char shown[128], origin[160];
+    if (st == ST_NO_MEMORY)
+        l->status = st;
+    if (st == ST_NO_MEMORY || !config_has_effect(c, v))
+        return;
+
+    value_shown(&config_variables[v], c->literals[v] ? c->literals[v] : c->texts[v], shown, sizeof shown);
+    origin_text(c, v, origin, sizeof origin);
+    report_add(l->report, CONFIG_PREFIX "%s%s%s: %s", config_variables[v].name, shown, origin, why);
+}
+
+/* Every value of every source passes here, once. False: the setting is unset or wrong. */
+static bool parse_value(struct loading *l, int v) {
     struct config *c = l->config;
     const struct variable *variable = &config_variables[v];
-    char why[VALUE_WHY_BYTES], shown[128], origin[160];
+    char why[VALUE_WHY_BYTES], *clean = NULL;
     if (!c->texts[v])
+        return false;
+    assert(!c->literals[v]);
+
+    struct value_type type = variable->type;
+    type.unit = variable_unit(variable->name);
+    enum status st = value_clean(&type, c->texts[v], l->home, &clean, why);
+    if (!st && strcmp(clean, c->texts[v]) != 0) {
+        c->literals[v] = c->texts[v];
+        c->texts[v] = clean;
+    } else {
+        text_free(clean);
+    }
+
+    if (!st)
+        st = value_parse(&type, c->texts[v], (char *)c + variable->offset, why);
+    if (st)
+        value_failed(l, v, st, why);
+    return !st;
+}
+
+/* Sets the password to the first line of the file that the setting `file` names. */
+static void take_password_file(struct loading *l, int password, int file) {
+    const char *name = config_variables[password].name, *why;
+    char *text;
+    if (l->config->texts[file] && l->config->texts[password]) {
+        report_add(l->report, "set either " CONFIG_PREFIX "%s or " CONFIG_PREFIX "%s_FILE", name, name);
         return;
-    value_shown(variable, c->texts[v], shown, sizeof shown);
-    if (value_parse(&variable->type, c->texts[v], (char *)c + variable->offset, why) == ST_OK ||
-        !config_has_effect(c, v))
+    }
+    if (!parse_value(l, file))
         return;
-    origin_text(c, v, origin, sizeof origin);
-    report_add(l->report, CONFIG_PREFIX "%s%s%s: %s", variable->name, shown, origin, why);
+
+    enum status st = text_file_read(l->config->texts[file], &text, &why);
+    if (st) {
+        value_failed(l, file, st, why);
+        return;
+    }
+
+    char *rest = text + strcspn(text, "\r\n");
+    explicit_bzero(rest, strlen(rest));
+    loading_set(l, password, FROM_PASSWORD_FILE, text);
+    text_free(text);
 }
 
 /* The settings that switch features on come first: BACKEND here, and SASL_ENABLED by its place in config.def. */
@@ -284,13 +346,16 @@ static void parse_values(struct loading *l) {
     parse_value(l, CONFIG_BACKEND);
     parse_value(l, CONFIG_BRIDGE_ENABLED);
     config_settle_backend(l->config, l->report);
+    take_password_file(l, CONFIG_ROOT_PASSWORD, CONFIG_ROOT_PASSWORD_FILE);
+    take_password_file(l, CONFIG_IGGY_PASSWORD, CONFIG_IGGY_PASSWORD_FILE);
     for (int v = 0; v < CONFIG_COUNT; v++)
-        if (v != CONFIG_BACKEND && v != CONFIG_BRIDGE_ENABLED)
+        if (v != CONFIG_BACKEND && v != CONFIG_BRIDGE_ENABLED && v != CONFIG_ROOT_PASSWORD_FILE &&
+            v != CONFIG_IGGY_PASSWORD_FILE)
             parse_value(l, v);
 }
 
 enum status config_load(char **argv, char **environment, struct config *out, struct config_report *report) {
-    struct loading l = {out, report, ST_OK};
+    struct loading l = {.config = out, .report = report};
     memset(out, 0, sizeof *out);
     memset(report, 0, sizeof *report);
     if (find_action(argv, out))
@@ -301,8 +366,8 @@ enum status config_load(char **argv, char **environment, struct config *out, str
     take_options(&l, argv);
     take_environment(&l, environment);
     take_file(&l);
-    take_password_files(&l);
-    parse_values(&l);
+    if (!l.status)
+        parse_values(&l);
     if (l.status)
         return l.status;
     if (report->count == 0) {
@@ -314,7 +379,10 @@ enum status config_load(char **argv, char **environment, struct config *out, str
 
 void config_release(struct config *c) {
     for (int v = 0; v < CONFIG_COUNT; v++) {
-        mem_free(c->texts[v]);
-        c->texts[v] = NULL;
+        text_free(c->texts[v]);
+        text_free(c->literals[v]);
+        c->texts[v] = c->literals[v] = NULL;
     }
+    mem_free(c->file);
+    c->file = NULL;
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "app/value.h"
+#include "base/address.h"
 #include "base/base.h"
 
 /* Where the value of a setting comes from. A later source in this list overrides an earlier one. */
@@ -33,6 +34,7 @@ enum config_variable {
 };
 
 #define CONFIG_C_TYPE_BOOLEAN        bool
+#define CONFIG_C_TYPE_STRICT_BOOLEAN bool
 #define CONFIG_C_TYPE_NUMBER         int64_t
 #define CONFIG_C_TYPE_SIZE           int64_t
 #define CONFIG_C_TYPE_CHOICE         int
@@ -44,6 +46,7 @@ enum config_variable {
 #define CONFIG_C_TYPE_HOST           const char *
 #define CONFIG_C_TYPE_NODES          const char *
 #define CONFIG_C_TYPE_FILE           const char *
+#define CONFIG_C_TYPE_PATH           const char *
 #define CONFIG_C_TYPE_FSYNC          struct value_fsync
 
 /* An address for Kafka clients. Its texts live as long as the configuration, which must not be copied. */
@@ -65,11 +68,15 @@ struct config {
     struct config_listener kafka[CONFIG_LISTENERS_MAX]; /* at least one */
     int kafka_count;
     char listener_texts[2][CONFIG_LISTENERS_BYTES]; /* what the texts of kafka point into */
+    char listener_addresses[CONFIG_LISTENERS_MAX][ADDRESS_TEXT_BYTES]; /* the same, after a lookup */
+    char host_name[ADDRESS_TEXT_BYTES];                                /* the same, for an empty host */
+    bool skips_controller; /* LISTENERS has Kafka's listener CONTROLLER */
     enum config_action action;
     enum setting_source sources[CONFIG_COUNT];
-    char *texts[CONFIG_COUNT];    /* owned; the values as they were written */
+    char *texts[CONFIG_COUNT];    /* owned; the clean values */
+    char *literals[CONFIG_COUNT]; /* owned; the values as they were typed; NULL: as in texts */
     int file_lines[CONFIG_COUNT]; /* line in file, for FROM_FILE */
-    const char *file;             /* path given with --config; borrowed from argv; NULL: none */
+    char *file;                   /* owned; path given with --config; NULL: none */
 };
 
 /* Messages for the operator. Those beyond CONFIG_REPORT_MAX are only counted. */

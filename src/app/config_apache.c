@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "app/config_impl.h"
+#include "app/text.h"
 
 #define NOT_OURS (-1)
 
@@ -32,6 +33,11 @@ static const char *environment_value(char *const *environment, const char *name)
     return NULL;
 }
 
+static bool is_same_value(const char *a, const char *b) {
+    const struct str one = text_clean(str_of(a)), other = text_clean(str_of(b));
+    return one.len == other.len && strncasecmp(one.ptr, other.ptr, (size_t)one.len) == 0;
+}
+
 int apache_variable_find(char *const *environment, const char *entry, size_t len,
                          struct config_report *report) {
     char spelled[CONFIG_NAME_BYTES];
@@ -42,12 +48,12 @@ int apache_variable_find(char *const *environment, const char *entry, size_t len
         if (strlen(spelled) != len || memcmp(spelled, entry, len) != 0)
             continue;
         if (a->same_as == NOT_OURS) {
-            if (a->accepted && strcmp(a->accepted, text) != 0)
+            if (a->accepted && !is_same_value(a->accepted, text))
                 report_add(report, "%s=\"%.100s\": %s", spelled, text, a->why);
             return APACHE_TAKEN;
         }
         const char *own = environment_value(environment, config_variables[a->same_as].name);
-        if (own && strcmp(own, text) != 0)
+        if (own && !is_same_value(own, text))
             report_add(report, "%s and " CONFIG_PREFIX "%s are the same setting, but have different values",
                        spelled, config_variables[a->same_as].name);
         return a->same_as;
@@ -64,7 +70,7 @@ void apache_check_brokers(const struct config *c, char *const *environment, stru
     char own[24];
     int own_len = snprintf(own, sizeof own, "%" PRId64 "@", c->node_id);
 
-    struct str rest = str_of(brokers), entry;
+    struct str rest = text_clean(str_of(brokers)), entry;
     while (str_next_part(&rest, ',', &entry)) {
         entry = str_trimmed(entry);
         if (entry.len == 0 || (entry.len > own_len && memcmp(entry.ptr, own, (size_t)own_len) == 0))

@@ -18,10 +18,16 @@ extern const struct variable config_variables[CONFIG_COUNT];
 
 void report_add(struct config_report *report, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* The part of a value that output may show: an address loses a user name and password before its @. */
+const char *variable_public_part(const struct variable *variable, const char *text);
+
 /* config_names.c: FROM_ENVIRONMENT "IGGY_KAFKA_BIND_ADDR", FROM_OPTION "--bind-addr", FROM_FILE "bind_addr". */
 #define CONFIG_PREFIX     "IGGY_KAFKA_"
 #define CONFIG_NAME_BYTES 64
 void variable_spell(const char *name, enum setting_source style, char *out); /* CONFIG_NAME_BYTES */
+
+/* The unit of a number, by the end of the setting's name. */
+enum quantity_unit variable_unit(const char *name);
 
 /* Index of the setting with this spelling, or -1. name has len bytes and need not be terminated. */
 int variable_find(const char *name, size_t len, enum setting_source style);
@@ -46,8 +52,8 @@ void config_settle_backend(struct config *c, struct config_report *report);
 /* config_listeners.c: fills in c->kafka, and checks it. With LISTENERS, c->sasl_enabled is true if any of them has logins. */
 void config_settle_listeners(struct config *c, struct config_report *report);
 
-/* config_listeners.c: adds a warning for each variable that the variable LISTENERS replaces. */
-void config_warn_of_short_form(const struct config *c, struct config_report *report);
+/* config_listeners.c: adds a warning for each setting of listeners that has no effect. */
+void config_warn_of_listeners(const struct config *c, struct config_report *report);
 
 /* config_rules.c: whether the feature that uses this setting is on. The backend must be settled. */
 bool config_has_effect(const struct config *c, int v);

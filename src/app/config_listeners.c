@@ -3,14 +3,19 @@
  *
  *   LISTENERS=internal:PLAINTEXT://10.0.0.5:9092,SSL://0.0.0.0:9093
  *   ADVERTISED_LISTENERS=SSL://kafka.example.com:9093
+ *
+ * Or, as on Kafka, LISTENERS=INTERNAL://:9092 with LISTENER_SECURITY_PROTOCOL_MAP=INTERNAL:PLAINTEXT.
  */
+#include <netdb.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "app/config_impl.h"
 
 #include "base/address.h"
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
+#define CONTROLLER   "CONTROLLER"
 #define BLANKS       " \t\r\n"
 
 static const struct {
@@ -55,21 +60,123 @@ static struct config_listener *find_listener(struct config *c, const char *name)
     return NULL;
 }
 
-static void add_listener(struct config *c, const struct listener_entry *e, struct config_report *report) {
-    static const struct value_type address = {.kind = VALUE_ADDRESS};
-    const char *protocol = e->protocol ? e->protocol : e->name;
-    struct config_listener *l = &c->kafka[c->kafka_count];
-    char why[VALUE_WHY_BYTES];
-    size_t p = 0;
-    while (p < COUNT_OF(protocols) && strcasecmp(protocols[p].name, protocol) != 0)
-        p++;
-    if (p == COUNT_OF(protocols)) {
+static bool has_text(const struct config *c, enum config_variable v) {
+    return c->texts[v] && c->texts[v][0];
+}
+
+static bool is_named(struct str text, const char *name) {
+    text = str_trimmed(text);
+    return text.len == (int32_t)strlen(name) && strncasecmp(text.ptr, name, (size_t)text.len) == 0;
+}
+
+/* The index in protocols, or -1. */
+static int protocol_find(struct str name) {
+    for (size_t p = 0; p < COUNT_OF(protocols); p++)
+        if (is_named(name, protocols[p].name))
+            return (int)p;
+    return -1;
+}
+
+/* The protocol of the entry itself, of the map, or of the name, as an index. -1: an error was reported. */
+static int protocol_of(const struct config *c, const struct listener_entry *e, struct config_report *report) {
+    const char *written = e->protocol ? e->protocol : e->name, *map = c->listener_security_protocol_map;
+    int p = protocol_find(str_of(written));
+    bool is_given = e->protocol != NULL;
+
+    struct str rest = map ? str_of(map) : STR_NULL, pair, name;
+    while (str_next_part(&rest, ',', &pair)) {
+        if (!str_next_part(&pair, ':', &name) || str_trimmed(name).len == 0)
+            continue;
+
+        const int mapped = protocol_find(pair);
+        if (mapped < 0 || (is_named(name, e->name) && is_given && mapped != p)) {
+            name = str_trimmed(name);
+            report_add(report,
+                       "IGGY_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: %.*s must have one protocol of PLAINTEXT, "
+                       "SSL, SASL_PLAINTEXT and SASL_SSL, as in INTERNAL:PLAINTEXT,EXTERNAL:SSL",
+                       (int)name.len, name.ptr);
+            return -1;
+        }
+        if (is_named(name, e->name)) {
+            p = mapped;
+            is_given = true;
+        }
+    }
+
+    if (p < 0)
         report_add(report,
                    "IGGY_KAFKA_LISTENERS: %.64s is not a protocol; use PLAINTEXT, SSL, SASL_PLAINTEXT or "
-                   "SASL_SSL, or a name before the protocol, as in internal:PLAINTEXT://127.0.0.1:9092",
-                   protocol);
+                   "SASL_SSL, or a name before the protocol, as in internal:PLAINTEXT://127.0.0.1:9092, or "
+                   "IGGY_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP",
+                   written);
+    return p;
+}
+
+/* Terminates the host inside address. As on Kafka, an empty host stands for the name of the machine. */
+static const char *cut_host(const struct config *c, char *address) {
+    const struct str host = address_parse(address).host;
+    address[host.ptr - address + host.len] = '\0';
+    return host.len > 0 ? host.ptr : c->host_name;
+}
+
+/* The host may be empty. */
+static bool is_host_and_port(const char *address) {
+    static const struct value_type type = {.kind = VALUE_HOST_AND_PORT};
+    const struct address a = address_parse(address);
+    const char *unused;
+    char why[VALUE_WHY_BYTES];
+    return a.host.len == 0 ? a.port >= 0 : value_parse(&type, address, &unused, why) == ST_OK;
+}
+
+/* Writes "IP:port", and prefers IPv4, as Kafka does. False: the host is not known. Blocks. */
+static bool look_up(const char *host, int port, char out[ADDRESS_TEXT_BYTES]) {
+    const struct addrinfo ip4 = {.ai_family = AF_INET}, ip6 = {.ai_family = AF_INET6};
+    struct addrinfo *found;
+    char service[12];
+    snprintf(service, sizeof service, "%d", port);
+
+    if (host[strspn(host, "0123456789.")] == '\0') /* the resolver would read 10.0.5 as 10.0.0.5 */
+        return false;
+    if (getaddrinfo(host, service, &ip4, &found) != 0 && getaddrinfo(host, service, &ip6, &found) != 0)
+        return false;
+
+    address_print_socket(found->ai_addr, out, ADDRESS_TEXT_BYTES);
+    freeaddrinfo(found);
+    return true;
+}
+
+/* Sets the address of the next listener, and advertises its host if that is not an IP address. */
+static bool settle_address(struct config *c, char *address) {
+    struct config_listener *l = &c->kafka[c->kafka_count];
+    char *found = c->listener_addresses[c->kafka_count];
+    const struct address a = address_parse(address);
+    if (!is_host_and_port(address))
+        return false;
+
+    *l = (struct config_listener){.address = address};
+    if (a.family != AF_UNSPEC)
+        return true;
+
+    const char *ip = value_host_ip(a.host);
+    l->address = found;
+    l->advertised_host = cut_host(c, address);
+    if (ip)
+        address_print(str_of(ip), a.port, found, ADDRESS_TEXT_BYTES);
+    return ip || look_up(l->advertised_host, a.port, found);
+}
+
+static void add_listener(struct config *c, const struct listener_entry *e, struct config_report *report) {
+    struct config_listener *l = &c->kafka[c->kafka_count];
+
+    /* On Kafka this listener serves no records, so it often has no logins. It must not let clients in. */
+    if (!e->protocol && strcasecmp(e->name, CONTROLLER) == 0) {
+        c->skips_controller = true;
         return;
     }
+
+    const int p = protocol_of(c, e, report);
+    if (p < 0)
+        return;
     /* Metrics use the names as labels, so each name has one listener. */
     if (find_listener(c, e->name) || strcasecmp(e->name, "iggy") == 0) {
         report_add(report,
@@ -78,9 +185,11 @@ static void add_listener(struct config *c, const struct listener_entry *e, struc
                    e->name, protocols[p].name);
         return;
     }
-    if (value_parse(&address, e->address, &l->address, why) != ST_OK) {
-        report_add(report, "IGGY_KAFKA_LISTENERS: the address \"%.64s\" of %.64s %s", e->address, e->name,
-                   why);
+    if (!settle_address(c, e->address)) {
+        report_add(report,
+                   "IGGY_KAFKA_LISTENERS: the address \"%.64s\" of %.64s must be an IP address and a port, "
+                   "such as 127.0.0.1:9093, or have a host name that this machine can look up",
+                   e->address, e->name);
         return;
     }
     l->name = e->name;
@@ -90,25 +199,21 @@ static void add_listener(struct config *c, const struct listener_entry *e, struc
 }
 
 static void advertise(struct config *c, const struct listener_entry *e, struct config_report *report) {
-    static const struct value_type host_and_port = {.kind = VALUE_HOST_AND_PORT};
     struct config_listener *l = find_listener(c, e->name);
-    const char *address;
-    char why[VALUE_WHY_BYTES];
+    if (!l && c->skips_controller && strcasecmp(e->name, CONTROLLER) == 0)
+        return;
     if (!l) {
         report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS: IGGY_KAFKA_LISTENERS has no listener %.64s",
                    e->name);
-    } else if (value_parse(&host_and_port, e->address, &address, why) != ST_OK ||
-               address_is_wildcard(address)) {
+    } else if (!is_host_and_port(e->address) || address_is_wildcard(e->address)) {
         report_add(
             report,
             "IGGY_KAFKA_ADVERTISED_LISTENERS: the address \"%.64s\" of %.64s must be a host that clients can "
             "reach, and a port, such as kafka.example.com:9092",
             e->address, e->name);
     } else {
-        const struct address a = address_parse(e->address);
-        l->advertised_port = a.port;
-        l->advertised_host = a.host.ptr;
-        e->address[a.host.ptr - e->address + a.host.len] = '\0';
+        l->advertised_port = address_parse(e->address).port;
+        l->advertised_host = cut_host(c, e->address);
     }
 }
 
@@ -132,17 +237,21 @@ static void read_entries(struct config *c, enum config_variable v, char *copy, s
     }
 }
 
-static bool has_text(const struct config *c, enum config_variable v) {
-    return c->texts[v] && c->texts[v][0];
-}
-
 /* The image sets these two variables, and a container that sets LISTENERS cannot remove them. */
 static bool is_replaced_variable(const struct config *c, enum config_variable v) {
     return (v == CONFIG_BIND_ADDR || v == CONFIG_ADVERTISED_HOST) && c->sources[v] == FROM_ENVIRONMENT &&
            has_text(c, CONFIG_LISTENERS) && c->sources[CONFIG_LISTENERS] == FROM_ENVIRONMENT;
 }
 
-void config_warn_of_short_form(const struct config *c, struct config_report *report) {
+void config_warn_of_listeners(const struct config *c, struct config_report *report) {
+    if (c->skips_controller)
+        report_add(report,
+                   "IGGY_KAFKA_LISTENERS: " CONTROLLER " is not opened: this server has no controllers");
+    if (c->sources[CONFIG_HTTP_ADDR] == FROM_DEFAULT && strcmp(c->http_addr, "off") == 0)
+        report_add(report,
+                   "health checks and metrics are off, because another listener has their default port: "
+                   "set IGGY_KAFKA_HTTP_ADDR");
+
     for (enum config_variable v = 0; v < CONFIG_COUNT; v++)
         if (is_replaced_variable(c, v))
             report_add(report, CONFIG_PREFIX "%s has no effect beside IGGY_KAFKA_LISTENERS",
@@ -168,6 +277,11 @@ static void check_short_form(const struct config *c, struct config_report *repor
 
 static void check_listener(const struct config *c, const struct config_listener *l,
                            struct config_report *report) {
+    if (c->sasl_enabled && !l->has_logins && c->sources[CONFIG_SASL_ENABLED] < c->sources[CONFIG_LISTENERS])
+        report_add(report,
+                   "IGGY_KAFKA_SASL_ENABLED=true asks all clients to log in, but %s of IGGY_KAFKA_LISTENERS "
+                   "has no logins: use SASL_PLAINTEXT or SASL_SSL, or remove IGGY_KAFKA_SASL_ENABLED",
+                   l->name);
     if (l->has_tls && !c->tls_cert_file)
         report_add(report, "IGGY_KAFKA_LISTENERS: %s needs a certificate: set IGGY_KAFKA_TLS_CERT_FILE",
                    l->name);
@@ -188,6 +302,11 @@ void config_settle_listeners(struct config *c, struct config_report *report) {
                                                .has_tls = c->tls_cert_file != NULL,
                                                .has_logins = c->sasl_enabled};
         c->kafka_count = 1;
+        if (!c->advertised_host && c->literals[CONFIG_BIND_ADDR] &&
+            strcasestr(c->literals[CONFIG_BIND_ADDR], "localhost"))
+            c->kafka[0].advertised_host = "localhost";
+        if (has_text(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP))
+            report_add(report, "IGGY_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP needs IGGY_KAFKA_LISTENERS");
         if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
             report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS needs IGGY_KAFKA_LISTENERS; with "
                                "IGGY_KAFKA_BIND_ADDR, set IGGY_KAFKA_ADVERTISED_HOST");
@@ -199,12 +318,17 @@ void config_settle_listeners(struct config *c, struct config_report *report) {
         return;
     }
     check_short_form(c, report);
+    (void)gethostname(c->host_name, sizeof c->host_name - 1); /* fails only for a short buffer */
     read_entries(c, CONFIG_LISTENERS, c->listener_texts[0], report, add_listener);
     if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
         read_entries(c, CONFIG_ADVERTISED_LISTENERS, c->listener_texts[1], report, advertise);
-    c->sasl_enabled = false;
+    if (c->kafka_count == 0 && report->count == 0)
+        report_add(report, "IGGY_KAFKA_LISTENERS needs a listener for clients beside " CONTROLLER);
+
+    bool has_logins = false;
     for (int i = 0; i < c->kafka_count; i++) {
         check_listener(c, &c->kafka[i], report);
-        c->sasl_enabled |= c->kafka[i].has_logins;
+        has_logins |= c->kafka[i].has_logins;
     }
+    c->sasl_enabled = has_logins;
 }

@@ -48,8 +48,8 @@ TEST(the_short_form_is_one_listener) {
 
 TEST(listeners_are_written_as_on_kafka) {
     char cert[300], key[300];
-    snprintf(cert, sizeof cert, "--tls-cert-file=%s", test_dir()); /* any path that can be read */
-    snprintf(key, sizeof key, "--tls-key-file=%s", test_dir());
+    snprintf(cert, sizeof cert, "--tls-cert-file=%s", "/dev/null"); /* any path that can be read */
+    snprintf(key, sizeof key, "--tls-key-file=%s", "/dev/null");
     char *options[] = {
         "--listeners= PLAINTEXT://127.0.0.1:9092 , internal:plaintext://[::1]:0,SSL://0.0.0.0:9094",
         "--advertised-listeners=SSL://kafka.example.com:443,INTERNAL://[2001:db8::1]:9095", cert, key, NULL};
@@ -78,14 +78,15 @@ TEST(a_wrong_listener_is_refused_with_what_is_right) {
         {"internal://127.0.0.1:9092", "",
          "IGGY_KAFKA_LISTENERS: internal is not a protocol; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, "
          "or a "
-         "name before the protocol, as in internal:PLAINTEXT://127.0.0.1:9092"},
+         "name before the protocol, as in internal:PLAINTEXT://127.0.0.1:9092, or "
+         "IGGY_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"},
         {"PLAINTEXT://127.0.0.1:1,plaintext://127.0.0.1:2", "",
          "IGGY_KAFKA_LISTENERS has two listeners with the name plaintext; give one another name, as in "
          "internal:PLAINTEXT://127.0.0.1:9092"},
-        {"PLAINTEXT://localhost:9092", "",
-         "IGGY_KAFKA_LISTENERS: the address \"localhost:9092\" of PLAINTEXT must be an IP address and a "
+        {"PLAINTEXT://10.0.5:9092", "",
+         "IGGY_KAFKA_LISTENERS: the address \"10.0.5\" of PLAINTEXT must be an IP address and a "
          "port, such "
-         "as 127.0.0.1:9093 or [::1]:9093"},
+         "as 127.0.0.1:9093, or have a host name that this machine can look up"},
         {"PLAINTEXT://127.0.0.1:1,a:PLAINTEXT://127.0.0.1:1", "",
          "IGGY_KAFKA_LISTENERS=127.0.0.1:1 and IGGY_KAFKA_LISTENERS=127.0.0.1:1 need different ports"},
         {"PLAINTEXT://127.0.0.1:8090", "",
@@ -123,8 +124,8 @@ TEST(a_wrong_listener_is_refused_with_what_is_right) {
 
 TEST(a_certificate_that_no_listener_uses_is_warned_about) {
     char cert[300], key[300];
-    snprintf(cert, sizeof cert, "--tls-cert-file=%s", test_dir());
-    snprintf(key, sizeof key, "--tls-key-file=%s", test_dir());
+    snprintf(cert, sizeof cert, "--tls-cert-file=%s", "/dev/null");
+    snprintf(key, sizeof key, "--tls-key-file=%s", "/dev/null");
     char *options[] = {"--listeners=PLAINTEXT://127.0.0.1:9092", cert, key, NULL};
     CHECK_EQ(load(options, NULL), ST_OK);
     config_warnings(&config, &report);

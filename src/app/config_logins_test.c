@@ -25,9 +25,9 @@ static enum status load(char *const *options) {
 /* The same with TLS, and with root certificates for clients. At most three options; NULL: none. */
 static enum status load_mutual(char *a, char *b, char *c) {
     char cert[300], key[300], roots[300];
-    snprintf(cert, sizeof cert, "--tls-cert-file=%s", test_dir());
-    snprintf(key, sizeof key, "--tls-key-file=%s", test_dir());
-    snprintf(roots, sizeof roots, "--tls-client-ca-file=%s", test_dir());
+    snprintf(cert, sizeof cert, "--tls-cert-file=%s", "/dev/null");
+    snprintf(key, sizeof key, "--tls-key-file=%s", "/dev/null");
+    snprintf(roots, sizeof roots, "--tls-client-ca-file=%s", "/dev/null");
     return load((char *[]){cert, key, roots, a, b, c, NULL});
 }
 

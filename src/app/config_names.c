@@ -17,6 +17,17 @@ void variable_spell(const char *name, enum setting_source style, char *out) {
         *c = *c == '_' && style == FROM_OPTION ? '-' : (char)tolower((unsigned char)*c);
 }
 
+enum quantity_unit variable_unit(const char *name) {
+    static const char *const ends[] = {
+        [QUANTITY_MS] = "_MS", [QUANTITY_SECS] = "_SECS", [QUANTITY_MINUTES] = "_MINUTES"};
+    const char *end = strrchr(name, '_');
+
+    for (enum quantity_unit unit = QUANTITY_MS; end && unit <= QUANTITY_MINUTES; unit++)
+        if (strcmp(end, ends[unit]) == 0)
+            return unit;
+    return QUANTITY_COUNT;
+}
+
 int variable_find(const char *name, size_t len, enum setting_source style) {
     char spelled[CONFIG_NAME_BYTES];
     for (int v = 0; v < CONFIG_COUNT; v++) {

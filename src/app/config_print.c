@@ -21,6 +21,7 @@ void config_print_help(FILE *to) {
         "in the TOML file of --config (bind_addr). An option overrides the environment, which overrides the\n"
         "file. Defaults are in brackets. A size is a number of bytes, or a number with a unit, such as "
         "64MiB.\n"
+        "A time can have a unit, too: 500ms, 30s, 5m, 12h, 7d.\n"
         "\n"
         "  --config=FILE     read settings from this file\n"
         "  --check-config    check the settings and the files they name, print the settings, and exit\n"
@@ -55,6 +56,7 @@ void config_print(const struct config *c, FILE *to) {
         if (c->sources[v] == FROM_PASSWORD_FILE)
             snprintf(origin, sizeof origin, CONFIG_PREFIX "%s_FILE", variable->name);
         bool secret = variable->type.kind == VALUE_SECRET;
-        fprintf(to, CONFIG_PREFIX "%s=%s (%s)\n", variable->name, secret ? "***" : c->texts[v], origin);
+        fprintf(to, CONFIG_PREFIX "%s=%s (%s)\n", variable->name,
+                secret ? "***" : variable_public_part(variable, c->texts[v]), origin);
     }
 }

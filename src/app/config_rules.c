@@ -3,6 +3,7 @@
 
 #include "app/config_impl.h"
 #include "app/machine.h"
+#include "app/text.h"
 #include "backend/iggy/iggy_backend.h"
 #include "base/address.h"
 #include "base/utf8.h"
@@ -32,9 +33,9 @@ static void settle_auto(struct config *c) {
     if (!is_set(c, CONFIG_NODE_ID))
         c->node_id = c->instance_id + 1;
     if (c->threads == 0)
-        c->threads = machine_cores("/sys/fs/cgroup");
+        c->threads = machine_cores("/sys/fs/cgroup", "/proc/self/cgroup");
     if (c->memory_budget == 0) {
-        c->memory_budget = machine_memory_bytes("/sys/fs/cgroup") / 4;
+        c->memory_budget = machine_memory_bytes("/sys/fs/cgroup", "/proc/self/cgroup") / 4;
         if (c->memory_budget > MEMORY_BUDGET_MAX)
             c->memory_budget = MEMORY_BUDGET_MAX;
     }
@@ -60,16 +61,19 @@ struct listener_place {
     const char *setting, *address;
 };
 
+static bool share_a_port(const char *a, const char *b) {
+    const struct address one = address_parse(a), other = address_parse(b);
+    bool same_host = str_equal(one.host, other.host) || address_is_wildcard(a) || address_is_wildcard(b);
+    return same_host && one.port == other.port && one.port != 0;
+}
+
 static void check_ports(struct listener_place a, struct listener_place b, struct config_report *report) {
-    const struct address one = address_parse(a.address), other = address_parse(b.address);
-    bool same_host =
-        str_equal(one.host, other.host) || address_is_wildcard(a.address) || address_is_wildcard(b.address);
-    if (same_host && one.port == other.port && one.port != 0)
+    if (share_a_port(a.address, b.address))
         report_add(report, CONFIG_PREFIX "%s=%s and " CONFIG_PREFIX "%s=%s need different ports", a.setting,
                    a.address, b.setting, b.address);
 }
 
-static void check_listeners(const struct config *c, struct config_report *report) {
+static void check_listeners(struct config *c, struct config_report *report) {
     struct listener_place places[CONFIG_LISTENERS_MAX + 2];
     int count = 0;
     for (; count < c->kafka_count; count++)
@@ -77,6 +81,9 @@ static void check_listeners(const struct config *c, struct config_report *report
                                                 c->kafka[count].address};
     if (config_has_iggy_listener(c))
         places[count++] = (struct listener_place){"IGGY_LISTEN_ADDR", c->iggy_listen_addr};
+    for (int i = 0; i < count && !is_set(c, CONFIG_HTTP_ADDR); i++)
+        if (share_a_port(places[i].address, c->http_addr))
+            c->http_addr = "off";
     if (strcmp(c->http_addr, "off") != 0)
         places[count++] = (struct listener_place){"HTTP_ADDR", c->http_addr};
     for (int i = 0; i < count; i++)
@@ -174,7 +181,10 @@ void config_apply_rules(struct config *c, struct config_report *report) {
 
 /* Also before the listeners are settled. */
 static bool has_logins(const struct config *c) {
-    return c->sasl_enabled || (c->listeners && strcasestr(c->listeners, "SASL_"));
+    const char *map = c->listener_security_protocol_map;
+    if (c->sasl_enabled || c->kafka_count > 0 || !c->listeners)
+        return c->sasl_enabled;
+    return strcasestr(c->listeners, "SASL_") || (map && strcasestr(map, "SASL_"));
 }
 
 bool config_has_effect(const struct config *c, int v) {
@@ -201,6 +211,23 @@ static bool listener_is_open(const struct config *c, const struct config_listene
            (c->backend == BACKEND_IGGY || !address_is_loopback(l->address));
 }
 
+/* Only in a name, a password or a path could the removed characters be meant. */
+static void warn_of_literal(const struct config *c, int v, struct config_report *report) {
+    const enum value_kind kind = config_variables[v].type.kind;
+    const bool is_path = kind == VALUE_PATH || kind == VALUE_FILE;
+    const char *name = config_variables[v].name, *typed = c->literals[v] ? c->literals[v] : c->texts[v];
+    if (!typed || !config_has_effect(c, v) || !(is_path || kind == VALUE_TEXT || kind == VALUE_SECRET))
+        return;
+
+    const char *flaw = is_path && value_path_flaw(typed) ? value_path_flaw(typed) : text_flaw(str_of(typed));
+    if (flaw && !c->literals[v])
+        report_add(report, CONFIG_PREFIX "%s has %s, and is used literally, because %s", name, flaw,
+                   is_path ? "that path exists" : "the rest is too short");
+    else if (flaw && !is_path)
+        report_add(report, CONFIG_PREFIX "%s has %s around its value; only the value counts%s", name, flaw,
+                   kind == VALUE_SECRET ? ", but a password that was stored literally stays valid" : "");
+}
+
 void config_warnings(const struct config *c, struct config_report *report) {
     static const char *const needs[] = {[LOG] = "a backend that keeps records",
                                         [EMBEDDED] = "IGGY_KAFKA_BACKEND=embedded",
@@ -218,7 +245,9 @@ void config_warnings(const struct config *c, struct config_report *report) {
         has_mighty_certificates |=
             l->has_tls && !l->has_logins && c->tls_client_ca_file && !c->tls_principal_mapping_rules;
     }
-    config_warn_of_short_form(c, report);
+    config_warn_of_listeners(c, report);
+    for (int v = 0; v < CONFIG_COUNT; v++)
+        warn_of_literal(c, v, report);
     if (c->tls_cert_file && !has_tls)
         report_add(report,
                    "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with "

@@ -161,7 +161,7 @@ TEST(a_value_that_is_not_allowed_is_named_with_what_is) { /* A-31 */
     } rows[] = {
 #define MUST(entry, value, what) \
     {"IGGY_KAFKA_" entry "=" value, "IGGY_KAFKA_" entry "=\"" value "\": must be " what}
-        MUST("BIND_ADDR", "localhost:9093", "an IP address and a port, such as 127.0.0.1:9093 or [::1]:9093"),
+        MUST("BIND_ADDR", "broker:9093", "an IP address and a port, such as 127.0.0.1:9093 or [::1]:9093"),
         MUST("BIND_ADDR", "127.0.0.1", "an IP address and a port, such as 127.0.0.1:9093 or [::1]:9093"),
         MUST("BIND_ADDR", "127.0.0.1:65536",
              "an IP address and a port, such as 127.0.0.1:9093 or [::1]:9093"),
@@ -182,14 +182,14 @@ TEST(a_value_that_is_not_allowed_is_named_with_what_is) { /* A-31 */
         MUST("MAX_CONNECTIONS", "0", "a whole number from 1 to 2147483647"),
         MUST("MAX_CONNECTIONS", "ten", "a whole number from 1 to 2147483647"),
         MUST("MAX_CONNECTIONS", "10x", "a whole number from 1 to 2147483647"),
-        MUST("MAX_CONNECTIONS", " 10", "a whole number from 1 to 2147483647"),
+        MUST("MAX_CONNECTIONS", "1 0", "a whole number from 1 to 2147483647"),
         MUST("MAX_CONNECTIONS", "", "a whole number from 1 to 2147483647"),
         MUST("MAX_CONNECTIONS", "auto", "a whole number from 1 to 2147483647"),
         MUST("MAX_CONNECTIONS", "99999999999999999999", "a whole number from 1 to 2147483647"),
         MUST("MAX_FRAME_SIZE", "0", "a number of bytes, or a size such as 64MiB, from 1 to 2147483647"),
         MUST("MAX_FRAME_SIZE", "2GiB", "a number of bytes, or a size such as 64MiB, from 1 to 2147483647"),
         MUST("MAX_FRAME_SIZE", "1XB", "a number of bytes, or a size such as 64MiB, from 1 to 2147483647"),
-        MUST("MAX_FRAME_SIZE", "1 ", "a number of bytes, or a size such as 64MiB, from 1 to 2147483647"),
+        MUST("MAX_FRAME_SIZE", "1G", "a number of bytes, or a size such as 64MiB, from 1 to 2147483647"),
         MUST("RETENTION_BYTES", "9000000TiB",
              "a number of bytes, or a size such as 64MiB, at least -1"), /* over 2^63 */
         MUST("MEMORY_BUDGET", "1KiB",
@@ -219,7 +219,7 @@ TEST(a_value_that_is_not_allowed_is_named_with_what_is) { /* A-31 */
         MUST("BACKEND", "embedded|iggy", "one of embedded|iggy|stub"),
         MUST("FSYNC", "sometimes", "acks, always, never or interval:MS with 1 to 2147483647 milliseconds"),
         MUST("FSYNC", "interval:0", "acks, always, never or interval:MS with 1 to 2147483647 milliseconds"),
-        MUST("FSYNC", "interval:5s", "acks, always, never or interval:MS with 1 to 2147483647 milliseconds"),
+        MUST("FSYNC", "interval:5x", "acks, always, never or interval:MS with 1 to 2147483647 milliseconds"),
         MUST("CLUSTER_ID", "a b", "1 to 255 letters, digits, dots, dashes or underscores"),
         MUST("DEFAULT_PARTITIONS", "1001", "a whole number from 1 to 1000"),
         MUST("THREADS", "0", "a whole number from 1 to 256, or auto"),

@@ -1,10 +1,15 @@
-/* The CPU cores and the memory that this process may use: those of the machine, or the limits of its container. */
+/* The CPU cores and the memory that this process may use: those of the machine, or the limits of its container or systemd unit. */
 #ifndef APP_MACHINE_H
 #define APP_MACHINE_H
 
 #include "base/base.h"
 
-/* cgroup_dir: folder with the limits of the control group, "/sys/fs/cgroup". A missing file means no limit. */
-int machine_cores(const char *cgroup_dir); /* >= 1, <= 256 */
-int64_t machine_memory_bytes(const char *cgroup_dir);
+/*
+ * The lowest limit of the process's control group and of its parents counts, in version 1 or 2. A missing
+ * file means no limit. Blocks.
+ * cgroup_dir   where the control groups are mounted: "/sys/fs/cgroup"
+ * groups_file  the groups of the process: "/proc/self/cgroup"
+ */
+int machine_cores(const char *cgroup_dir, const char *groups_file); /* >= 1, <= 256 */
+int64_t machine_memory_bytes(const char *cgroup_dir, const char *groups_file);
 #endif

@@ -130,6 +130,7 @@ static enum status build_embedded(struct parts *p) {
         .fsync = (enum fsync_policy)c->fsync.policy,
         .fsync_interval_ms = c->fsync.interval_ms,
         .stream = c->iggy_stream,
+        .literal_stream = c->literals[CONFIG_IGGY_STREAM],
         .message_bytes_max = message_bytes_max(c),
         .batch_bytes_max = batch_bytes_max(c),
         .slots_max = batch_bytes_max(c) / RECORD_BYTES_MIN,
@@ -186,12 +187,20 @@ static bool pause_start(void *user) {
 
 static enum status build_bridge(struct parts *p) {
     const struct config *c = p->config;
-    char reason[512] = "";
+    char reason[TOPIC_MAP_REASON_BYTES] = "";
+    const char *literal = c->topic_map_path ? NULL : c->literals[CONFIG_IGGY_STREAM];
+    enum status literal_st = literal ? topic_map_load(NULL, literal, &p->literal_map, reason) : ST_NOT_FOUND;
+    if (literal_st == ST_NO_MEMORY)
+        return bridge_failed(literal_st, reason);
+
     const struct iggy_backend_settings settings = {
         .cluster = p->iggy_cluster,
         .username = c->iggy_username,
         .password = c->iggy_password,
         .topic_map = &p->topic_map,
+        .literal_username = c->literals[CONFIG_IGGY_USERNAME],
+        .literal_password = c->literals[CONFIG_IGGY_PASSWORD],
+        .literal_map = literal_st ? NULL : &p->literal_map,
         .send_bytes_max = c->iggy_max_message_size,
         .batch_bytes_max = batch_bytes_max(c),
         .slots_max = batch_bytes_max(c) / RECORD_BYTES_MIN,
@@ -383,10 +392,10 @@ static enum status build_users(struct parts *p) {
 }
 
 /* Only the gateway's own name and password are valid. The hash makes each check take as long as with users_access. */
-static enum status own_user_check(void *config, struct access_login *l) {
-    const struct config *c = config;
-    bool good = c->backend == BACKEND_IGGY && str_equal(l->name, str_of(c->iggy_username)) &&
-                str_equal(l->password, str_of(c->iggy_password));
+static enum status own_user_check(void *bridge_settings, struct access_login *l) {
+    const struct iggy_backend_settings *bridge = bridge_settings;
+    bool good = bridge && str_equal(l->name, str_of(bridge->username)) &&
+                str_equal(l->password, str_of(bridge->password));
     (void)!password_check(NULL, l->password);
     return good ? ST_OK : ST_LOGIN_REFUSED;
 }
@@ -395,16 +404,17 @@ static const struct access_source own_user = {.check = own_user_check};
 
 static enum status build_access(struct parts *p) {
     const struct config *c = p->config;
-    bool is_bridge = c->backend == BACKEND_IGGY;
+    const struct iggy_backend_settings *bridge =
+        c->backend == BACKEND_IGGY ? iggy_backend_chosen(p->backend) : NULL;
     const struct iggy_access_settings iggy = {
         .cluster = p->iggy_cluster,
-        .username = is_bridge ? c->iggy_username : NULL,
-        .password = c->iggy_password,
-        .topic_map = is_bridge ? &p->topic_map : NULL,
+        .username = bridge ? bridge->username : NULL,
+        .password = bridge ? bridge->password : NULL,
+        .topic_map = bridge ? bridge->topic_map : NULL,
     };
     struct access_settings settings = {
         .source = &own_user,
-        .ctx = (void *)(uintptr_t)c,
+        .ctx = (void *)(uintptr_t)bridge,
         .checks_max = c->max_concurrent_authentications,
         .wait_ms = c->pre_auth_timeout_secs * 1000,
         .by_gateway = c->authorization == BY_GATEWAY,
@@ -448,6 +458,7 @@ void parts_release(struct parts *p) {
     else
         stub_backend_free(p->backend);
     topic_map_release(&p->topic_map);
+    topic_map_release(&p->literal_map);
     iggy_cluster_free(p->iggy_cluster);
     tls_free(p->iggy_tls);
     listen_tls_release(&p->listen_tls);

@@ -26,6 +26,7 @@ struct parts {
     struct iggy_cluster *iggy_cluster; /* of IGGY_ADDR; NULL with the embedded log */
     struct tls *iggy_tls;              /* to the Iggy server; NULL: plain */
     struct topic_map topic_map;
+    struct topic_map literal_map; /* for IGGY_STREAM as it was typed */
     struct backend *backend;
     struct principals *principals; /* NULL: certificates of clients name no users */
     struct kafka *kafka;

@@ -2,7 +2,9 @@
 #include "app/toml.h"
 
 #include <cstdio>
+#include <cstring>
 #include <exception>
+#include <sstream>
 #include <string>
 
 #include <toml++/toml.h>
@@ -28,15 +30,27 @@ static int line_of(const toml::node &value) {
     return static_cast<int>(value.source().begin.line);
 }
 
+// The description of toml++ quotes the input, so a line with a password gets a fixed text.
+static std::string cause_of(const toml::parse_error &e, const char *content) {
+    std::istringstream lines(content);
+    std::string line;
+    for (unsigned i = 0; i < e.source().begin.line; i++)
+        std::getline(lines, line);
+
+    if (strcasestr(line.c_str(), "passw"))
+        return "the line is not TOML; write a password once, in UTF-8 and in quotes: key = 'text'";
+    return std::string(e.description());
+}
+
 // Parse the file and call read(table). An exception becomes the error text.
 template <typename Read>
-static int file_read(const char *path, char *error, size_t error_bytes, Read read) {
+static int file_read(const char *path, const char *content, char *error, size_t error_bytes, Read read) {
     try {
-        read(toml::parse_file(path));
+        read(toml::parse(std::string_view(content)));
         return 0;
     } catch (const toml::parse_error &e) {
         const auto line = static_cast<unsigned>(e.source().begin.line);
-        const std::string what(e.description());
+        const std::string what = cause_of(e, content);
         if (line > 0)
             std::snprintf(error, error_bytes, "%s, line %u: %s", path, line, what.c_str());
         else
@@ -47,8 +61,8 @@ static int file_read(const char *path, char *error, size_t error_bytes, Read rea
     return -1;
 }
 
-extern "C" int toml_read(const char *path, toml_key_fn *each, void *user, char *error, size_t error_bytes) {
-    return file_read(path, error, error_bytes, [&](const toml::table &table) {
+extern "C" int toml_read(const char *path, const char *content, toml_key_fn *each, void *user, char *error, size_t error_bytes) {
+    return file_read(path, content, error, error_bytes, [&](const toml::table &table) {
         for (const auto &[key, value] : table) {
             std::string text;
             const bool known_type = value_text(value, text);
@@ -67,9 +81,9 @@ static void rows_of(const toml::table &table, const char *topic, toml_row_fn *ea
     }
 }
 
-extern "C" int toml_read_topics(const char *path, toml_row_fn *each, void *user, char *error,
+extern "C" int toml_read_topics(const char *path, const char *content, toml_row_fn *each, void *user, char *error,
                                 size_t error_bytes) {
-    return file_read(path, error, error_bytes, [&](const toml::table &table) {
+    return file_read(path, content, error, error_bytes, [&](const toml::table &table) {
         const auto *topics = table["topics"].as_table();
         rows_of(table, nullptr, each, user);
         if (!topics)

@@ -16,10 +16,11 @@ extern "C" {
 typedef void toml_key_fn(void *user, const char *key, const char *text, int line);
 
 /*
- * Call each for every key of a file, in any order. Returns 0, or -1 if the file is not readable or not TOML; then error has one sentence with path
- * and line, and each may have been called for some keys. Blocks.
+ * Call each for every key in the content of a file, in any order. Returns 0, or -1 if it is not TOML; then error has one sentence with path
+ * and line, and each may have been called for some keys.
  */
-int toml_read(const char *path, toml_key_fn *each, void *user, char *error, size_t error_bytes);
+int toml_read(const char *path, const char *content, toml_key_fn *each, void *user, char *error,
+              size_t error_bytes);
 
 /*
  * Receives one key of a file with tables [topics.NAME].
@@ -29,7 +30,8 @@ int toml_read(const char *path, toml_key_fn *each, void *user, char *error, size
 typedef void toml_row_fn(void *user, const char *topic, const char *key, const char *text, int line);
 
 /* As toml_read, for such a file. The keys of one topic follow each other. */
-int toml_read_topics(const char *path, toml_row_fn *each, void *user, char *error, size_t error_bytes);
+int toml_read_topics(const char *path, const char *content, toml_row_fn *each, void *user, char *error,
+                     size_t error_bytes);
 
 #ifdef __cplusplus
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "app/text.h"
 #include "app/toml.h"
 
 struct topic_map_loading {
@@ -27,14 +28,26 @@ static void take_row(void *user, const char *topic, const char *key, const char 
         snprintf(l->reason, TOPIC_MAP_REASON_BYTES, "%s, line %d: %s", l->path, line, l->map->problem);
 }
 
+static void take_file(struct topic_map_loading *l) {
+    char *text = NULL;
+    const char *why;
+    l->status = text_file_read(l->path, &text, &why);
+
+    if (l->status)
+        snprintf(l->reason, TOPIC_MAP_REASON_BYTES, "%s: %s", l->path, why);
+    else if (toml_read_topics(l->path, text, take_row, l, l->reason, TOPIC_MAP_REASON_BYTES) != 0)
+        l->status = ST_INVALID;
+    text_free(text);
+}
+
 enum status topic_map_load(const char *path, const char *default_stream, struct topic_map *out,
                            char reason_out[TOPIC_MAP_REASON_BYTES]) {
     struct topic_map_loading l = {.map = out, .path = path, .reason = reason_out};
     reason_out[0] = '\0';
     if (!path)
         l.status = topic_map_set(out, STR_NULL, STR("default_stream"), str_of(default_stream));
-    else if (toml_read_topics(path, take_row, &l, reason_out, TOPIC_MAP_REASON_BYTES) != 0)
-        return ST_INVALID;
+    else
+        take_file(&l);
     if (!l.status)
         l.status = topic_map_seal(out);
     if (l.status == ST_INVALID && !reason_out[0])

@@ -3,89 +3,42 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/text.h"
 #include "backend/embedded/embedded.h"
 #include "base/address.h"
 #include "iggy_client/cluster.h"
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
-#define BLANKS       " \t\r\n"
 
 /* ---- numbers ---- */
 
-/* Reads a whole number at the start of text; end: the first character after it. False: there is none, or it exceeds int64_t. */
-static bool number_read(const char *text, int64_t *out, const char **end) {
-    const char *digits = text[0] == '-' || text[0] == '+' ? text + 1 : text;
-    if (digits[0] < '0' || digits[0] > '9')
-        return false;
-    char *rest;
-    errno = 0;
-    *out = strtoll(text, &rest, 10);
-    *end = rest;
-    return errno == 0;
-}
-
 static bool is_auto(const struct value_type *type, const char *text) {
-    return type->default_text && strcmp(type->default_text, "auto") == 0 && strcmp(text, "auto") == 0;
+    return type->default_text && strcmp(type->default_text, "auto") == 0 && strcasecmp(text, "auto") == 0;
 }
 
 static bool within(const struct value_type *type, int64_t number) {
     return number >= type->limits.least && number <= type->limits.most;
 }
 
-static bool parse_number(const struct value_type *type, char *text, void *field) {
+static bool parse_number(const struct value_type *type, const char *text, void *field) {
     int64_t number = 0;
-    const char *end;
-    if (!is_auto(type, text) && (!number_read(text, &number, &end) || *end != '\0' || !within(type, number)))
+    enum quantity_unit unit = type->kind == VALUE_SIZE ? QUANTITY_BYTES : type->unit;
+    if (!is_auto(type, text) && (!quantity_parse(text, unit, &number) || !within(type, number)))
         return false;
     *(int64_t *)field = number;
     return true;
 }
 
-static const struct {
-    const char *name;
-    int64_t bytes;
-} units[] = {{"", 1},
-             {"B", 1},
-             {"KiB", INT64_C(1) << 10},
-             {"MiB", INT64_C(1) << 20},
-             {"GiB", INT64_C(1) << 30},
-             {"TiB", INT64_C(1) << 40},
-             {"KB", INT64_C(1000)},
-             {"MB", INT64_C(1000000)},
-             {"GB", INT64_C(1000000000)},
-             {"TB", INT64_C(1000000000000)}};
-
-static bool parse_size(const struct value_type *type, char *text, void *field) {
-    int64_t number = 0;
-    const char *unit;
-    if (is_auto(type, text)) {
-        *(int64_t *)field = 0;
-        return true;
-    }
-    if (!number_read(text, &number, &unit))
-        return false;
-    unit += *unit == ' ' && unit[1] != '\0';
-    for (size_t i = 0; i < COUNT_OF(units); i++) {
-        int64_t bytes;
-        if (strcasecmp(unit, units[i].name) == 0 && !__builtin_mul_overflow(number, units[i].bytes, &bytes) &&
-            within(type, bytes)) {
-            *(int64_t *)field = bytes;
-            return true;
-        }
-    }
-    return false;
+static bool parse_boolean(const struct value_type *type, const char *text, void *field) {
+    bool is_strict = type->kind == VALUE_STRICT_BOOLEAN;
+    *(bool *)field = str_list_has(str_of(is_strict ? "true" : "true,yes,on,1"), str_of(text));
+    return *(bool *)field || str_list_has(str_of(is_strict ? "false" : "false,no,off,0"), str_of(text));
 }
 
-static bool parse_boolean(const struct value_type *type, char *text, void *field) {
-    (void)type;
-    *(bool *)field = strcmp(text, "true") == 0;
-    return *(bool *)field || strcmp(text, "false") == 0;
-}
-
-static bool parse_choice(const struct value_type *type, char *text, void *field) {
+static bool parse_choice(const struct value_type *type, const char *text, void *field) {
     size_t len = strlen(text);
     const char *at = type->limits.choices;
     for (int i = 0; len > 0; i++) {
@@ -101,7 +54,7 @@ static bool parse_choice(const struct value_type *type, char *text, void *field)
     return false;
 }
 
-static bool parse_fsync(const struct value_type *type, char *text, void *field) {
+static bool parse_fsync(const struct value_type *type, const char *text, void *field) {
     (void)type;
     static const struct {
         const char *name;
@@ -114,68 +67,71 @@ static bool parse_fsync(const struct value_type *type, char *text, void *field) 
         if (strcmp(text, policies[i].name) == 0)
             return true;
     }
-    const char *end;
     out->policy = (int)FSYNC_INTERVAL;
-    return strncmp(text, "interval:", 9) == 0 && number_read(text + 9, &out->interval_ms, &end) &&
-           *end == '\0' && out->interval_ms >= 1 && out->interval_ms <= INT32_MAX;
+    return strncmp(text, "interval:", 9) == 0 && quantity_parse(text + 9, QUANTITY_MS, &out->interval_ms) &&
+           out->interval_ms >= 1 && out->interval_ms <= INT32_MAX;
 }
 
 /* ---- texts ---- */
 
-static bool parse_text(const struct value_type *type, char *text, void *field) {
+static bool parse_text(const struct value_type *type, const char *text, void *field) {
     *(const char **)field = text;
     return within(type, (int64_t)strlen(text));
 }
 
-static bool parse_name(const struct value_type *type, char *text, void *field) {
+static bool parse_name(const struct value_type *type, const char *text, void *field) {
     return parse_text(type, text, field) && text[strspn(text, NAME_LETTERS)] == '\0';
 }
 
-static bool parse_file(const struct value_type *type, char *text, void *field) {
+static bool parse_file(const struct value_type *type, const char *text, void *field) {
     (void)type;
     *(const char **)field = text;
+
+    struct stat file;
+    if (stat(text, &file) == 0 && S_ISDIR(file.st_mode)) {
+        errno = EISDIR;
+        return false;
+    }
     return access(text, R_OK) == 0;
 }
 
-static bool parse_address(const struct value_type *type, char *text, void *field) {
+static bool parse_address(const struct value_type *type, const char *text, void *field) {
     (void)type;
     const struct address a = address_parse(text);
     *(const char **)field = text;
     return a.family != AF_UNSPEC && a.port >= 0;
 }
 
-static bool parse_address_or_off(const struct value_type *type, char *text, void *field) {
+static bool parse_address_or_off(const struct value_type *type, const char *text, void *field) {
     return parse_address(type, text, field) || strcmp(text, "off") == 0;
 }
 
 static bool is_host_name(struct str host) {
     for (int32_t i = 0; i < host.len; i++)
-        if ((uint8_t)host.ptr[i] <= ' ' || host.ptr[i] == 0x7f || strchr(":/[]", host.ptr[i]))
+        if ((uint8_t)host.ptr[i] < 0x80 && !strchr(NAME_LETTERS, host.ptr[i]))
             return false;
     return host.len > 0;
 }
 
 /* Kafka does not advertise the wildcard address either. */
-static bool parse_host(const struct value_type *type, char *text, void *field) {
-    text += strspn(text, BLANKS);
+static bool parse_host(const struct value_type *type, const char *text, void *field) {
     size_t len = strlen(text);
-    while (len > 0 && strchr(BLANKS, text[len - 1]))
-        text[--len] = '\0';
     *(const char **)field = text;
     const struct address a = address_parse(text);
     bool is_ip = a.family != AF_UNSPEC && a.host.len == (int32_t)len;
     return within(type, (int64_t)len) && (is_ip ? !address_is_wildcard(text) : is_host_name(str_of(text)));
 }
 
-static bool parse_host_and_port(const struct value_type *type, char *text, void *field) {
+static bool parse_host_and_port(const struct value_type *type, const char *text, void *field) {
     (void)type;
     const struct address a = address_parse(text);
     *(const char **)field = text;
     return a.port >= 0 && (a.family != AF_UNSPEC || is_host_name(a.host));
 }
 
-static bool parse_nodes(const struct value_type *type, char *text, void *field) {
-    const char *list = text, *unused;
+static bool parse_nodes(const struct value_type *type, const char *text, void *field) {
+    struct str list = str_of(text);
+    const char *unused;
     int count = 0;
     *(const char **)field = text;
 
@@ -188,13 +144,14 @@ static bool parse_nodes(const struct value_type *type, char *text, void *field) 
 /* ---- by kind ---- */
 
 static const struct {
-    bool (*parse)(const struct value_type *type, char *text, void *field);
+    bool (*parse)(const struct value_type *type, const char *text, void *field);
     const char *placeholder; /* NULL: the choices */
     const char *allowed;     /* NULL: why_not describes the limits */
 } kinds[] = {
     [VALUE_BOOLEAN] = {parse_boolean, "true|false", "must be true or false"},
+    [VALUE_STRICT_BOOLEAN] = {parse_boolean, "true|false", "must be true or false"},
     [VALUE_NUMBER] = {parse_number, "NUMBER", NULL},
-    [VALUE_SIZE] = {parse_size, "SIZE", NULL},
+    [VALUE_SIZE] = {parse_number, "SIZE", NULL},
     [VALUE_CHOICE] = {parse_choice, NULL, NULL},
     [VALUE_TEXT] = {parse_text, "TEXT", NULL},
     [VALUE_SECRET] = {parse_text, "TEXT", NULL},
@@ -212,6 +169,7 @@ static const struct {
                      "must be a host and a port, such as iggy.example.com:8090, or up to 32 of them, "
                      "separated by commas"},
     [VALUE_FILE] = {parse_file, "FILE", NULL},
+    [VALUE_PATH] = {parse_text, "TEXT", NULL},
     [VALUE_FSYNC] = {parse_fsync, "acks|always|interval:MS|never",
                      "must be acks, always, never or interval:MS with 1 to 2147483647 milliseconds"},
 };
@@ -251,13 +209,25 @@ static void why_not(const struct value_type *type, int file_errno, char *why) {
     }
 }
 
-enum status value_parse(const struct value_type *type, char *text, void *field, char *why) {
+/* Adds the cause, where "must be ..." does not show it. */
+static void add_hint(const struct value_type *type, const char *text, char *why) {
+    const char *flaw = text_flaw(str_of(text));
+    const size_t len = strlen(why);
+
+    if (flaw)
+        snprintf(why + len, VALUE_WHY_BYTES - len, "; the value has %s", flaw);
+    else if (type->unit >= QUANTITY_MS && text[strspn(text, "+-0123456789")])
+        snprintf(why + len, VALUE_WHY_BYTES - len, "; a time with ms, s, m, h or d must give such a number");
+}
+
+enum status value_parse(const struct value_type *type, const char *text, void *field, char *why) {
     if (kinds[type->kind].parse(type, text, field))
         return ST_OK;
     if (kinds[type->kind].allowed)
         snprintf(why, VALUE_WHY_BYTES, "%s", kinds[type->kind].allowed);
     else
         why_not(type, errno, why);
+    add_hint(type, text, why);
     return ST_INVALID;
 }
 

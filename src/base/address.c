@@ -40,17 +40,13 @@ struct address address_parse(const char *text) {
     return a;
 }
 
-bool address_list_next(const char **list, char out[ADDRESS_TEXT_BYTES]) {
-    if (!*list)
+bool address_list_next(struct str *list, char out[ADDRESS_TEXT_BYTES]) {
+    struct str entry;
+    if (!str_next_part(list, ',', &entry))
         return false;
 
-    const char *entry = *list + strspn(*list, " ");
-    size_t len = strcspn(entry, ",");
-    *list = entry[len] ? entry + len + 1 : NULL;
-
-    while (len > 0 && entry[len - 1] == ' ')
-        len--;
-    snprintf(out, ADDRESS_TEXT_BYTES, "%.*s", len < ADDRESS_TEXT_BYTES ? (int)len : 0, entry);
+    entry = str_trimmed(entry);
+    snprintf(out, ADDRESS_TEXT_BYTES, "%.*s", entry.len < ADDRESS_TEXT_BYTES ? (int)entry.len : 0, entry.ptr);
     return true;
 }
 

@@ -19,10 +19,10 @@ struct address address_parse(const char *text);
 #define ADDRESS_TEXT_BYTES 264 /* a host of 255 bytes in brackets, a port, and the terminator */
 
 /*
- * Copies the next entry of a list that is separated by commas, without the spaces around it, and moves *list
+ * Copies the next entry of a list that is separated by commas, without white space around it, and moves *list
  * on. An entry that is too long becomes empty. False: there are no more.
  */
-bool address_list_next(const char **list, char out[ADDRESS_TEXT_BYTES]);
+bool address_list_next(struct str *list, char out[ADDRESS_TEXT_BYTES]);
 
 /* "host:port", with brackets around an IPv6 address, cut to out_bytes. */
 void address_print(struct str host, int port, char *out, size_t out_bytes);

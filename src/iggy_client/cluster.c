@@ -11,7 +11,7 @@
 #define NODES_BYTES_MAX ((size_t)64 * 1024) /* of a decoded list */
 
 /* Returns their number; 0: the text is not valid. */
-static int32_t seeds_parse(const char *text, struct iggy_address out[IGGY_NODES_MAX]) {
+static int32_t seeds_parse(struct str text, struct iggy_address out[IGGY_NODES_MAX]) {
     int32_t count = 0;
     for (char one[ADDRESS_TEXT_BYTES]; address_list_next(&text, one); count++) {
         const struct address a = address_parse(one);
@@ -26,7 +26,7 @@ static int32_t seeds_parse(const char *text, struct iggy_address out[IGGY_NODES_
 
 enum status iggy_cluster_new(const struct iggy_cluster_settings *settings, struct iggy_cluster **out) {
     struct iggy_address seeds[IGGY_NODES_MAX];
-    int32_t count = seeds_parse(settings->addresses, seeds);
+    int32_t count = seeds_parse(str_of(settings->addresses), seeds);
     if (count == 0)
         return ST_INVALID;
 

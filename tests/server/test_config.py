@@ -49,7 +49,7 @@ def test_check_config_refuses_what_a_start_refuses(tmp_path):
         ([cert, other_key], "is not the key of the certificate"),
         ([cert, key, f"--tls-client-ca-file={text}"], f"{text}: "),
         ([*bridge, f"--topic-map-path={topics}"], "the topic map has no default_stream"),
-        ([*bridge, "--iggy-stream= kafka"], "without blanks around it"),
+        ([*bridge, "--iggy-stream=' kafka'"], "without blanks around it"),
         ([*bridge, "--iggy-tls-enabled", f"--iggy-tls-ca-file={text}"], f"{text}: "),
         ([f"--data-dir={text}"], "can't open the data folder"),
         ([f"--data-dir={text}/below/it"], "can't open the data folder"),

@@ -69,6 +69,22 @@ static enum status cluster_id_settle(struct embedded *b, const char *configured)
     return b->cluster_id ? ST_OK : ST_NO_MEMORY;
 }
 
+static enum status stream_settle(struct embedded *b, const struct embedded_settings *settings) {
+    const char *name = settings->stream;
+    struct stream_info info;
+    if (settings->literal_stream && store_stream_by_name(b->store, str_of(settings->literal_stream), &info)) {
+        name = settings->literal_stream;
+        log_line(LOG_WARN, "store", "IGGY_KAFKA_IGGY_STREAM is used literally, because that stream exists",
+                 LTEXT("stream", name));
+    }
+
+    char *copy = mem_text(str_of(name));
+    if (!copy)
+        return ST_NO_MEMORY;
+    b->stream = str_of(copy);
+    return store_stream_ensure(b->store, b->stream);
+}
+
 enum status embedded_new(const struct embedded_settings *settings, struct backend **out,
                          struct store_error *error) {
     struct embedded *b = mem_take_zeroed(1, sizeof *b);
@@ -81,10 +97,6 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     b->settings = *settings;
     b->upkeep = (struct background){.backend = b, .run = upkeep_run, .period_ms = UPKEEP_MS};
     b->sync = (struct background){.backend = b, .run = sync_run, .period_ms = settings->fsync_interval_ms};
-    char *stream = mem_text(str_of(settings->stream));
-    if (!stream)
-        goto fail;
-    b->stream = str_of(stream);
     const struct store_settings store = {
         .data_dir = settings->data_dir,
         .segment_bytes = settings->segment_bytes,
@@ -99,7 +111,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     if (st)
         goto fail_with_text;
     report_recovery(b->store);
-    st = store_stream_ensure(b->store, b->stream);
+    st = stream_settle(b, settings);
     if (!st)
         st = cluster_id_settle(b, settings->cluster_id);
     if (!st)

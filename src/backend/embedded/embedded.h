@@ -22,6 +22,7 @@ struct embedded_settings {
     enum fsync_policy fsync;
     int64_t fsync_interval_ms;
     const char *stream;                 /* the Iggy stream with the Kafka topics */
+    const char *literal_stream;         /* replaces stream if it exists; may be NULL */
     int64_t message_bytes_max;          /* of a batch as it is sent, in topics without max.message.bytes */
     int64_t batch_bytes_max, slots_max; /* of a batch after decompression (D1-40) */
     struct budget *budget;              /* borrowed */

@@ -154,9 +154,9 @@ enum status iggy_backend_new(const struct iggy_backend_settings *settings, struc
     sem_init(&b->closed, 0, 0);
     st = settings_copy(b, settings);
     if (!st)
-        st = bridge_build(b);
-    if (!st)
         st = bridge_connect(b, reason_out);
+    if (!st)
+        st = bridge_build(b);
     if (!st)
         st = iggy_router_watch(b->per_loop[0].router);
     if (st)
@@ -169,6 +169,10 @@ fail:
         snprintf(reason_out, 512, "the connection to the Iggy server can't be made: %s", status_text(st));
     iggy_backend_free(b ? &b->base : NULL);
     return st;
+}
+
+const struct iggy_backend_settings *iggy_backend_chosen(const struct backend *b) {
+    return &container_of(b, struct bridge, base)->settings;
 }
 
 const char *iggy_backend_cluster_id(const struct backend *b) {

@@ -40,6 +40,10 @@ struct iggy_backend_settings {
     struct budget *budget; /* borrowed */
     struct loop **loops;   /* borrowed */
     int loops_count;
+
+    /* The settings as they were typed, if that differs. Borrowed; each may be NULL. */
+    const char *literal_username, *literal_password; /* used if the server refuses the login */
+    const struct topic_map *literal_map;             /* used if its default stream exists */
 };
 
 /*
@@ -51,6 +55,9 @@ struct iggy_backend_settings {
  */
 enum status iggy_backend_new(const struct iggy_backend_settings *settings, struct backend **out,
                              char reason_out[512]) MUST_USE;
+
+/* With the login and the topic map that the start has chosen. Valid as long as the backend. */
+const struct iggy_backend_settings *iggy_backend_chosen(const struct backend *b);
 
 const char *iggy_backend_cluster_id(const struct backend *b); /* valid as long as the backend */
 uint32_t iggy_backend_version(const struct backend *b);       /* enum iggy_version, at the start */

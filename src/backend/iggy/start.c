@@ -45,9 +45,48 @@ static enum status call(struct start *s, uint32_t command, const void *body) {
     return bridge_status(&s->server.request, IGGY_CALL_ADMIN);
 }
 
+static enum status session_open(struct start *s) {
+    const struct iggy_backend_settings *settings = &s->bridge->settings;
+    const struct iggy_client_settings client = {.cluster = settings->cluster,
+                                                .username = settings->username,
+                                                .password = settings->password,
+                                                .in_flight_max = 1,
+                                                .budget = settings->budget};
+    return blocking_open(&s->server, &client);
+}
+
+/* Replaces the owned *text by a copy of *literal, which is cleared. False: out of memory. */
+static bool take_literal(const char **text, const char **literal) {
+    char *copy = *literal ? mem_text(str_of(*literal)) : NULL;
+    if (!copy)
+        return !*literal;
+
+    mem_free((void *)(uintptr_t)*text);
+    *text = copy;
+    *literal = NULL;
+    return true;
+}
+
+static enum status connect_literally(struct start *s) {
+    struct iggy_backend_settings *settings = &s->bridge->settings;
+    log_line(LOG_WARN, "iggy",
+             "IGGY_KAFKA_IGGY_USERNAME and IGGY_KAFKA_IGGY_PASSWORD are used literally, because "
+             "the Iggy server has refused the clean values");
+
+    blocking_close(&s->server);
+    const bool copied = take_literal(&settings->username, &settings->literal_username) &&
+                        take_literal(&settings->password, &settings->literal_password);
+    enum status st = session_open(s);
+    if (!copied)
+        return ST_NO_MEMORY;
+    return st ? st : blocking_connect(&s->server, s->deadline_ms);
+}
+
 static enum status log_in(struct start *s) {
     struct bridge *b = s->bridge;
     enum status st = blocking_connect(&s->server, s->deadline_ms);
+    if (st == ST_LOGIN_REFUSED && (b->settings.literal_username || b->settings.literal_password))
+        st = connect_literally(s);
     if (st)
         return start_fail(s, st,
                           st == ST_LOGIN_REFUSED
@@ -113,6 +152,22 @@ static enum status read_stream(struct start *s) {
     return st;
 }
 
+/* A stream that the user may not read cannot be the one that an earlier release has used. */
+static enum status choose_topic_map(struct start *s) {
+    struct iggy_backend_settings *settings = &s->bridge->settings;
+    s->stream = settings->literal_map->default_stream;
+
+    enum status st = read_stream(s);
+    if (!st) {
+        settings->topic_map = settings->literal_map;
+        log_line(LOG_WARN, "iggy", "IGGY_KAFKA_IGGY_STREAM is used literally, because that stream exists",
+                 LTEXT("stream", s->stream.ptr));
+    }
+
+    s->stream = settings->topic_map->default_stream;
+    return st == ST_NOT_FOUND || st == ST_DENIED ? ST_OK : st;
+}
+
 /* Another gateway may create the stream at the same time. */
 static enum status find_stream(struct start *s) {
     const struct iggy_create_stream_req in = {.name = s->stream};
@@ -144,14 +199,11 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
                       .deadline_ms = clock_ms() + settings->start_ms,
                       .stream = settings->topic_map->default_stream,
                       .reason = reason_out};
-    const struct iggy_client_settings client = {.cluster = settings->cluster,
-                                                .username = settings->username,
-                                                .password = settings->password,
-                                                .in_flight_max = 1,
-                                                .budget = settings->budget};
-    enum status st = blocking_open(&s.server, &client);
+    enum status st = session_open(&s);
     for (bool again = !st; again;) {
         st = log_in(&s);
+        if (!st && settings->literal_map)
+            st = choose_topic_map(&s);
         if (!st)
             st = find_stream(&s);
         if (!st && !settings->cluster_id)

@@ -1,0 +1,43 @@
+/* The input is the content of a file, and then the value of every setting that is not a path. */
+#include "app/config_impl.h"
+#include "app/text.h"
+#include "base/utf8.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void read_as(const struct variable *variable, const char *text) {
+    struct value_type type = variable->type;
+    char why[VALUE_WHY_BYTES] = "", *clean;
+    union {
+        int64_t number;
+        struct value_fsync largest;
+    } field;
+
+    type.unit = variable_unit(variable->name);
+    if (type.kind == VALUE_FILE || type.kind == VALUE_PATH || value_clean(&type, text, NULL, &clean, why))
+        return;
+
+    if (value_parse(&type, clean, &field, why))
+        ASSERT_ALWAYS(strncmp(why, "must be ", 8) == 0);
+    else if ((type.kind == VALUE_NUMBER || type.kind == VALUE_SIZE) && strcasecmp(clean, "auto") != 0)
+        ASSERT_ALWAYS(field.number >= type.limits.least && field.number <= type.limits.most);
+    text_free(clean);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    const char *why;
+    char *text;
+    if (size == 0 || size > TEXT_FILE_BYTES_MAX ||
+        text_decode((struct bytes){data, (int32_t)size}, &text, &why))
+        return 0;
+
+    const struct str typed = str_of(text), clean = text_clean(typed);
+    const bool is_converted = (uint8_t)text[0] != data[0];
+    ASSERT_ALWAYS(!is_converted || utf8_is_valid(clean.ptr, (size_t)clean.len));
+    ASSERT_ALWAYS(str_equal(typed, clean) == !text_flaw(typed));
+
+    for (int v = 0; v < CONFIG_COUNT; v++)
+        read_as(&config_variables[v], text);
+    text_free(text);
+    return 0;
+}
