@@ -190,7 +190,7 @@ static void login_on_cancel(struct op *op) {
 static void login_start(struct access *a, struct access_login *l) {
     l->access = a;
     l->address = peer_address(l->peer);
-    l->user = (struct access_user){.access = a};
+    l->user = (struct access_user){.access = a, .host = acl_host_of(l->peer)};
     l->blocked_ms = 0;
     l->link = (struct link){0};
     l->timer = (struct timer){0};
@@ -257,21 +257,40 @@ void access_log_in(struct access *a, struct access_login *l) {
 
 /* ---- permissions ---- */
 
-enum status access_may(const struct access_user *user, enum user_action action, uint32_t stream_id,
-                       uint32_t topic_id) {
+enum verdict access_verdict(const struct access_user *user, const struct question *q) {
+    struct users *users = user ? user->access->settings.users : NULL;
+    return users ? users_decide(users, user->id, user->host, q) : VERDICT_NO_RULE;
+}
+
+enum status access_ask(const struct access_user *user, const struct question *q) {
     if (!user)
         return ST_OK;
-    if (user->id == ACCESS_ANONYMOUS)
+    enum verdict verdict = access_verdict(user, q);
+    if (user->id == ACCESS_ANONYMOUS || verdict == VERDICT_DENIED)
         return ST_DENIED;
+
     const struct access_settings *settings = &user->access->settings;
+    enum user_action action = action_in_iggy(q->action);
+    uint32_t stream_id = q->stream_id, topic_id = q->topic_id;
     if (settings->by_gateway && action != ACTION_READ_USERS && action != ACTION_MANAGE_USERS) {
         if (action != ACTION_MANAGE_TOPIC)
             return ST_OK;
         stream_id = UINT32_MAX; /* none: only global permissions count */
         topic_id = ACCESS_NO_TOPIC;
+    } else if (settings->users) {
+        return verdict == VERDICT_ALLOWED ? ST_OK : ST_DENIED;
     }
     return settings->source->may ? settings->source->may(settings->ctx, user, action, stream_id, topic_id)
                                  : ST_OK;
+}
+
+enum status access_may(const struct access_user *user, enum user_action action, uint32_t stream_id,
+                       uint32_t topic_id) {
+    return access_ask(user, &(struct question){action, stream_id, topic_id, STR_NULL});
+}
+
+bool access_name_is_taken(const struct access *a, struct str name) {
+    return a->settings.source->has_user && a->settings.source->has_user(a->settings.ctx, name);
 }
 
 bool access_is_active(const struct access_user *user) {
@@ -289,6 +308,10 @@ bool access_shows_permissions(const struct access *a) {
 
 bool access_has_users(const struct access *a) {
     return a->settings.users != NULL;
+}
+
+struct users *access_users(const struct access *a) {
+    return a->settings.users;
 }
 
 enum status access_find_user(const struct access *a, const struct iggy_identifier *id, struct arena *arena,

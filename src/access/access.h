@@ -32,6 +32,7 @@ struct access_user {
     uint32_t id;           /* of an Iggy user; or ACCESS_ANONYMOUS, which has no permissions */
     uint64_t created_us;   /* of a user of an Iggy server, which gives the id of a deleted user to the next */
     char name[ACCESS_NAME_BYTES];
+    struct acl_host host; /* of the client */
 };
 
 /*
@@ -73,9 +74,11 @@ struct access_source {
     enum status (*find_active)(void *ctx, struct str name, uint32_t *user_id_out);
     /* Sets user.id, or code; returns a status as in access_login. */
     enum status (*check)(void *ctx, struct access_login *login);
-    /* As access_may. NULL: every user may do everything. */
+    /* As access_may, by Iggy's permissions alone. NULL: every user may do everything. */
     enum status (*may)(void *ctx, const struct access_user *user, enum user_action action, uint32_t stream_id,
                        uint32_t topic_id);
+    /* As access_name_is_taken. NULL: always false. */
+    bool (*has_user)(void *ctx, struct str name);
     /* As access_is_active. NULL: always true. */
     bool (*is_active)(void *ctx, const struct access_user *user);
     /* As users_find; finds at least the user who asks, by id. NULL: permissions cannot be shown. */
@@ -122,13 +125,20 @@ enum status access_find_active(struct access *a, struct str name, struct access_
  * stream_id  with the embedded log the id in Iggy, in front of an Iggy server topic_map_stream_number
  * topic_id   the id in Iggy; ACCESS_NO_TOPIC: only permissions for the whole stream count; ACCESS_ANY_TOPIC: a permission for one topic is enough
  * With access_settings.by_gateway, only changes of existing topics need a right, and this must be a global one; everything else about topics
- * and the server is allowed.
+ * and the server is allowed, unless an ACL denies it.
  * ST_OK; ST_DENIED; ST_UNAVAILABLE: the user's permissions are not known, so the client should try again.
  */
-#define ACCESS_NO_TOPIC  UINT32_MAX
-#define ACCESS_ANY_TOPIC (UINT32_MAX - 1)
+enum status access_ask(const struct access_user *user, const struct question *q) MUST_USE;
+
+/* access_ask without a name: for the server itself, and for the bridge, which has no ACLs. */
 enum status access_may(const struct access_user *user, enum user_action action, uint32_t stream_id,
                        uint32_t topic_id) MUST_USE;
+
+/* As users_decide. VERDICT_NO_RULE without a user of the embedded log. Any thread; does not block. */
+enum verdict access_verdict(const struct access_user *user, const struct question *q);
+
+/* Whether a user has this name, active or not. Any thread; does not block. */
+bool access_name_is_taken(const struct access *a, struct str name);
 
 /* False: the user was deleted or deactivated after the login, so the connection must be closed. Any thread; does not block. */
 bool access_is_active(const struct access_user *user /* NULL, and a client without a user: true */);
@@ -138,6 +148,9 @@ bool access_is_active(const struct access_user *user /* NULL, and a client witho
 /* Whether users can see their own permissions; whether administrators can list and change users. These two do not block. */
 bool access_shows_permissions(const struct access *a);
 bool access_has_users(const struct access *a);
+
+/* The users of the embedded log, for their ACLs; NULL without access_has_users. */
+struct users *access_users(const struct access *a);
 
 /* Parameters as in users/users.h. root is shown with all permissions. ST_NOT_FOUND; ST_NO_MEMORY. */
 enum status access_find_user(const struct access *a, const struct iggy_identifier *id, struct arena *arena,

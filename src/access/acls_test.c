@@ -1,4 +1,4 @@
-/* Iggy permissions as ACLs, and back. ACLs are written as text: "CLUSTER kafka-cluster: D | GROUP *: R | TOPIC *: RWCXAD". */
+/* Iggy permissions as ACLs. ACLs are written as text: "CLUSTER kafka-cluster: D | GROUP *: R | TOPIC *: RWCXAD". */
 #include "access/acls.h"
 
 #include <stdio.h>
@@ -114,72 +114,10 @@ TEST(each_permission_is_shown_as_what_it_allows) {
     }
 }
 
-/* ---- from ACLs to permissions ---- */
+/* ---- removing ---- */
 
 static struct acl_entry entry(int8_t resource, const char *name, const char *operations) {
     return (struct acl_entry){resource, str_of(name), operations_of(operations)};
-}
-
-/* Gives the operations that were not allowed. */
-static uint32_t grant(struct rig *rig, int8_t resource, const char *name, const char *operations) {
-    struct acl_entry e = entry(resource, name, operations);
-    char before[1000];
-    bool changed;
-    snprintf(before, sizeof before, "%s", shown(rig));
-    CHECK_EQ(acls_grant(&rig->p, &rig->topics, &rig->arena, &e, 1, &changed), ST_OK);
-    CHECK_EQ(changed, strcmp(before, shown(rig)) != 0);
-    return e.operations;
-}
-
-TEST(an_acl_grants_what_it_asks_for_and_no_more) {
-    static const struct {
-        int8_t resource;
-        const char *name, *asked, *acls, *left;
-    } rows[] = {
-        {ACL_TOPIC, "orders", "R", "TOPIC orders: R", ""},
-        {ACL_TOPIC, "orders", "W", "TOPIC orders: W", ""},
-        {ACL_TOPIC, "orders", "RW", "TOPIC orders: RW", ""},
-        {ACL_TOPIC, "orders", "RD", "GROUP *: R | TOPIC orders: RD", ""}, /* kafka-acls --consumer */
-        {ACL_TOPIC, "orders", "WDC", "TOPIC orders: W", ""},              /* kafka-acls --producer */
-        {ACL_TOPIC, "orders", "*", "GROUP *: R | TOPIC orders: RWCXAD", ""},
-        {ACL_TOPIC, "orders", "RWCXAD", "GROUP *: R | TOPIC orders: RWCXAD", ""},
-        {ACL_TOPIC, "orders", "D", "", "D"},
-        {ACL_TOPIC, "orders", "C", "", ""}, /* the topic exists */
-        {ACL_TOPIC, "orders", "X", "", "X"},
-        {ACL_TOPIC, "orders", "RDS", "GROUP *: R | TOPIC orders: RD", ""},
-        {ACL_TOPIC, "orders", "RS", "TOPIC orders: R", "S"},
-        {ACL_TOPIC, "orders", "L", "", "L"},
-        {ACL_TOPIC, "orders", "*L", "GROUP *: R | TOPIC orders: RWCXAD", ""},
-        {ACL_TOPIC, "*", "R", "TOPIC *: R", ""},
-        {ACL_TOPIC, "*", "WDC", "TOPIC *: W", "C"},
-        {ACL_TOPIC, "*", "*", "GROUP *: R | TOPIC *: RWCXAD", ""},
-        {ACL_GROUP, "*", "RD", "", ""}, /* follows from the topics */
-        {ACL_CLUSTER, "kafka-cluster", "D", "CLUSTER kafka-cluster: D", ""},
-        {ACL_CLUSTER, "kafka-cluster", "I", "", ""}, /* follows from the topics */
-    };
-    for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        struct rig rig;
-        rig_open(&rig);
-        CHECK_EQ(grant(&rig, rows[i].resource, rows[i].name, rows[i].asked), operations_of(rows[i].left));
-        CHECK_TEXT(shown(&rig), rows[i].acls);
-        CHECK(!rig.p.manage_topics && !rig.p.read_topics && !rig.p.send_messages && !rig.p.poll_messages);
-        arena_release(&rig.arena);
-    }
-}
-
-TEST(operations_that_are_allowed_already_count) {
-    struct rig rig;
-    rig_open(&rig);
-    rig.p = (struct iggy_permissions){.manage_users = true, .poll_messages = true};
-    CHECK_EQ(grant(&rig, ACL_TOPIC, "*", "R"), 0);
-    CHECK_TEXT(shown(&rig), "TOPIC *: R");
-    CHECK_EQ(grant(&rig, ACL_TOPIC, "*", "D"), 0);
-    CHECK_TEXT(shown(&rig), "GROUP *: R | TOPIC *: RD");
-    CHECK_EQ(grant(&rig, ACL_TOPIC, "any", "W"), 0);
-    CHECK_EQ(grant(&rig, ACL_TOPIC, "orders", "R"), 0);
-    CHECK_TEXT(shown(&rig), "GROUP *: R | TOPIC *: RD | TOPIC any: W | TOPIC orders: R");
-    CHECK(rig.p.manage_users);
-    arena_release(&rig.arena);
 }
 
 TEST(what_is_taken_back_is_gone_and_the_rest_stays) {
@@ -197,9 +135,11 @@ TEST(what_is_taken_back_is_gone_and_the_rest_stays) {
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct rig rig;
         rig_open(&rig);
-        rig.p.manage_streams = true;
-        CHECK_EQ(grant(&rig, ACL_TOPIC, "orders", "RW"), 0);
-        rig.p.streams[0].manage_topics = true;
+        struct iggy_topic_permissions topic = {
+            .topic_id = ORDERS, .poll_messages = true, .send_messages = true};
+        struct iggy_stream_permissions stream = {
+            .stream_id = STREAM, .manage_topics = true, .topics = &topic, .topics_count = 1};
+        rig.p = (struct iggy_permissions){.manage_streams = true, .streams = &stream, .streams_count = 1};
         char before[1000];
         snprintf(before, sizeof before, "%s", shown(&rig));
         const struct acl_entry e = entry(ACL_TOPIC, rows[i].name, rows[i].taken);
@@ -221,81 +161,6 @@ TEST(rights_to_groups_go_with_those_to_topics) {
     CHECK_TEXT(shown(&rig), "CLUSTER kafka-cluster: D");
     CHECK(acl_revoke(&rig.p, &rig.topics, &cluster));
     CHECK_TEXT(shown(&rig), "");
-    arena_release(&rig.arena);
-}
-
-TEST(revoked_topics_leave_room_for_others) {
-    struct rig rig;
-    rig_open(&rig);
-    const struct acl_entry e = entry(ACL_TOPIC, "orders", "R");
-    CHECK_EQ(grant(&rig, ACL_TOPIC, "orders", "R"), 0);
-    CHECK(acl_revoke(&rig.p, &rig.topics, &e));
-    CHECK_EQ(grant(&rig, ACL_TOPIC, "any", "R"), 0);
-    CHECK_EQ(rig.p.streams[0].topics_count, 1);
-    arena_release(&rig.arena);
-}
-
-/* ---- what can't be expressed ---- */
-
-static struct acl good_acl(void) {
-    return (struct acl){.resource = ACL_TOPIC,
-                        .name = STR("orders"),
-                        .pattern = ACL_LITERAL,
-                        .principal = STR("User:alice"),
-                        .host = STR("*"),
-                        .operation = ACL_READ,
-                        .permission = ACL_ALLOW};
-}
-
-static void expect_problem(const struct rig *rig, const struct acl *a, const char *word) {
-    const char *problem = acl_problem(a, &rig->topics);
-    CHECK(problem);
-    CHECK(strstr(problem, word));
-}
-
-TEST(every_part_that_iggy_can_not_express_is_named) {
-    struct rig rig;
-    struct acl a = good_acl();
-    rig_open(&rig);
-    CHECK(!acl_problem(&a, &rig.topics));
-    a.permission = ACL_DENY;
-    expect_problem(&rig, &a, "ALLOW");
-    a.permission = ACL_ANY_PERMISSION;
-    expect_problem(&rig, &a, "permission type");
-    a = good_acl();
-    a.pattern = ACL_PREFIXED;
-    expect_problem(&rig, &a, "prefix");
-    a.pattern = ACL_MATCH;
-    expect_problem(&rig, &a, "pattern type");
-    a = good_acl();
-    a.host = STR("10.0.0.1");
-    expect_problem(&rig, &a, "host");
-    static const char *const principals[] = {"User:*", "User:", "Group:alice", "alice", ""};
-    for (size_t i = 0; i < COUNT_OF(principals); i++) {
-        a = good_acl();
-        a.principal = str_of(principals[i]);
-        expect_problem(&rig, &a, "User:NAME");
-    }
-    a = good_acl();
-    a.name = STR("missing");
-    expect_problem(&rig, &a, "does not exist");
-    static const int8_t resources[] = {-1, 0, ACL_ANY_RESOURCE, 5, 6, 7, 127};
-    for (size_t i = 0; i < COUNT_OF(resources); i++) {
-        a = good_acl();
-        a.resource = resources[i];
-        expect_problem(&rig, &a, "type of resource");
-    }
-    static const int8_t operations[] = {-1, 0, ACL_ANY, ACL_CLUSTER_ACTION, ACL_IDEMPOTENT_WRITE, 13, 127};
-    for (size_t i = 0; i < COUNT_OF(operations); i++) {
-        a = good_acl();
-        a.operation = operations[i];
-        expect_problem(&rig, &a, "operation");
-    }
-    a = good_acl();
-    a.resource = ACL_GROUP;
-    expect_problem(&rig, &a, "single consumer group");
-    a.name = STR("*");
-    CHECK(!acl_problem(&a, &rig.topics));
     arena_release(&rig.arena);
 }
 

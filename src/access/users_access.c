@@ -26,9 +26,11 @@ static enum status user_find_active(void *users, struct str name, uint32_t *user
 
 static enum status user_may(void *users, const struct access_user *user, enum user_action action,
                             uint32_t stream_id, uint32_t topic_id) {
-    bool may = topic_id == ACCESS_ANY_TOPIC ? users_may_somewhere(users, user->id, action, stream_id)
-                                            : users_may(users, user->id, action, stream_id, topic_id);
-    return may ? ST_OK : ST_DENIED;
+    return users_may(users, user->id, action, stream_id, topic_id) ? ST_OK : ST_DENIED;
+}
+
+static bool has_user(void *users, struct str name) {
+    return users_have(users, name);
 }
 
 static bool user_is_active(void *users, const struct access_user *user) {
@@ -45,5 +47,6 @@ const struct access_source users_access = {.recall = users_recall,
                                            .find_active = user_find_active,
                                            .check = users_check,
                                            .may = user_may,
+                                           .has_user = has_user,
                                            .is_active = user_is_active,
                                            .find = user_find};

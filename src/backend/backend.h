@@ -19,12 +19,14 @@
  * Calls about topics have a user (access/access.h), borrowed until done; NULL may do everything. The backend asks access_may for each topic, so no caller
  * can forget it. A call for all topics returns those that the user may see.
  *
- *   ACTION_DESCRIBE_TOPIC  topics, offsets, committed, usage
- *   ACTION_READ_TOPIC      topics with with_settings
- *   ACTION_MANAGE_TOPIC    topics with for_change, delete, grow, configure, trim
- *   ACTION_CREATE_TOPIC    create, and topics when it creates one
- *   ACTION_SEND            append
- *   ACTION_POLL            read, commit
+ *   ACTION_DESCRIBE_TOPIC   offsets, committed, usage; topics, unless topic_use.h names another action
+ *   ACTION_CREATE_TOPIC     create, and topics when it creates one
+ *   ACTION_DELETE_TOPIC     delete
+ *   ACTION_GROW_TOPIC       grow
+ *   ACTION_CONFIGURE_TOPIC  configure
+ *   ACTION_DELETE_RECORDS   trim
+ *   ACTION_SEND             append
+ *   ACTION_POLL             read, commit
  *
  * deadline_ms is monotonic. Results are in the call's arena, which the caller keeps until done.
  */
@@ -94,7 +96,8 @@ struct backend_topics {
     struct backend_call;
     bool all;           /* list topics; there are no parts */
     bool with_settings; /* fill in settings and defaults */
-    bool for_change;    /* the caller will change the topics */
+    bool for_change;    /* the caller will add partitions, or with with_settings change the settings */
+    bool for_delete;    /* the caller will delete the topics */
     int32_t
         create_max; /* create missing topics (Kafka's auto-creation), at most this many, until deadline_ms. Counts down */
     int32_t partitions_default;

@@ -11,8 +11,9 @@ struct topic_use {
 };
 
 static inline struct topic_use topic_use_of(const struct backend_topics *call) {
-    return (struct topic_use){call->user, call->for_change      ? ACTION_MANAGE_TOPIC
-                                          : call->with_settings ? ACTION_READ_TOPIC
-                                                                : ACTION_DESCRIBE_TOPIC};
+    enum user_action action = call->with_settings ? ACTION_READ_TOPIC : ACTION_DESCRIBE_TOPIC;
+    if (call->for_change)
+        action = call->with_settings ? ACTION_CONFIGURE_TOPIC : ACTION_GROW_TOPIC;
+    return (struct topic_use){call->user, call->for_delete ? ACTION_FIND_TO_DELETE : action};
 }
 #endif

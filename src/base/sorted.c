@@ -48,11 +48,13 @@ void sorted_take(struct sorted *s, size_t place, size_t count) {
 void sorted_merge(struct sorted *s, compare_fn *compare, sorted_key_fn *key_of, void *const *rows,
                   size_t count) {
     ASSERT_ALWAYS(s->room - s->count >= count);
-    size_t old = s->count;
+    struct sorted old = *s; /* the rows that have not moved yet */
     s->count += count;
-    for (size_t to = s->count; count > 0;) {
-        bool old_is_last = old > 0 && compare(key_of(rows[count - 1]), s->rows[old - 1]) < 0;
-        s->rows[--to] = old_is_last ? s->rows[--old] : rows[--count];
+    for (; count > 0; count--) {
+        size_t place = sorted_place(&old, compare, key_of(rows[count - 1]));
+        memmove(s->rows + place + count, s->rows + place, (old.count - place) * sizeof *s->rows);
+        s->rows[place + count - 1] = rows[count - 1];
+        old.count = place;
     }
 }
 

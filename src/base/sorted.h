@@ -28,7 +28,7 @@ void sorted_take(struct sorted *s, size_t place, size_t count); /* remove */
 /* The key of a row, for compare. */
 typedef const void *sorted_key_fn(const void *row);
 
-/* Insert many new rows, which are sorted themselves, in reserved room. Takes linear time. */
+/* Insert many new rows, which are sorted themselves, in reserved room. Moves each old row at most once. */
 void sorted_merge(struct sorted *s, compare_fn *compare, sorted_key_fn *key_of, void *const *rows,
                   size_t count);
 

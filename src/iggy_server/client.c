@@ -130,6 +130,7 @@ static void client_on_open(struct conn *conn) {
     }
     c->server = s;
     c->conn = conn;
+    c->host = acl_host_of(conn_peer(conn));
     while (c->number == 0) /* 0 means none */
         c->number = atomic_fetch_add(&s->next_client, 1);
     c->heard_ms = loop_now_ms(conn_loop(conn));

@@ -18,6 +18,7 @@ struct client {
     struct link link;  /* in iggy_loop.clients */
     struct link commands;
     uint32_t number;
+    struct acl_host host;           /* never changes; read in the work pool */
     struct client_session *session; /* held; NULL: not logged in */
     uint32_t version;               /* of the session */
     int32_t in_flight, deferred;

@@ -77,8 +77,14 @@ uint32_t command_find_stream(struct command *cmd, const struct iggy_identifier *
 /* 0, and cmd->topic is set; 1009, 2010. */
 uint32_t command_find_topic(struct command *cmd, const struct iggy_identifier *stream,
                             const struct iggy_identifier *topic);
-/* 0; 41: the user has no permission. For actions on all streams or topics the ids are ignored (users_may). */
-uint32_t command_allowed(struct command *cmd, enum user_action action, uint32_t stream_id, uint32_t topic_id);
+/* users_decide for the client. The name in q counts only if the stream has Kafka's topics. */
+enum verdict command_verdict(struct command *cmd, struct question q);
+/* For the server, or a whole stream. 0; 41: the user has no permission. */
+uint32_t command_allowed(struct command *cmd, enum user_action action, uint32_t stream_id);
+/* The same for a topic. */
+uint32_t command_allowed_on(struct command *cmd, enum user_action action, const struct topic *t);
+/* Whether an ACL takes the topic out of a command that the user may do on the whole stream or server. */
+bool command_is_denied(struct command *cmd, enum user_action action, const struct topic *t);
 /* command_find_topic, and checks the permission. 0; 1009, 2010, 41. */
 uint32_t command_open_topic(struct command *cmd, enum user_action action,
                             const struct iggy_identifier *stream, const struct iggy_identifier *topic);

@@ -86,6 +86,22 @@ enum status describe_stream(struct command *cmd, const struct stream_info *s, st
     return out->name.len < 0 ? ST_NO_MEMORY : ST_OK;
 }
 
+enum status topics_shown(struct command *cmd, uint32_t stream_id, struct topic ***out, int32_t *count_out) {
+    int32_t count;
+    enum status st = store_topics_in(cmd->server->settings.store, stream_id, out, &count);
+    if (st)
+        return st;
+
+    struct topic **topics = *out;
+    *count_out = 0;
+    for (int32_t i = 0; i < count; i++)
+        if (command_is_denied(cmd, ACTION_SHOW_TOPIC, topics[i]))
+            topic_unref(topics[i]);
+        else
+            topics[(*count_out)++] = topics[i];
+    return ST_OK;
+}
+
 void topics_release(struct topic **topics, int32_t count) {
     for (int32_t i = 0; i < count; i++)
         topic_unref(topics[i]);

@@ -27,4 +27,8 @@ uint32_t stream_update_resource(struct command *cmd, const struct iggy_update_re
 
 /* Deletes all messages of a topic. Its offsets continue, so no consumer finds itself beyond the end. Blocks. handlers/topics.c */
 uint32_t topic_purge(struct topic *t);
+
+/* As store_topics_in, without the topics that an ACL hides from the client. */
+enum status topics_shown(struct command *cmd, uint32_t stream_id, struct topic ***out,
+                         int32_t *count_out) MUST_USE;
 #endif

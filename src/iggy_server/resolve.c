@@ -1,6 +1,6 @@
 /* Finds what the identifiers of a command name, checks permissions, and chooses error codes for statuses. */
 #include "base/le.h"
-#include "iggy_server/command.h"
+#include "iggy_server/client.h"
 
 uint32_t command_find_stream(struct command *cmd, const struct iggy_identifier *id, struct stream_info *out) {
     struct store *store = cmd->server->settings.store;
@@ -21,10 +21,28 @@ uint32_t command_find_topic(struct command *cmd, const struct iggy_identifier *s
     return cmd->topic ? 0 : IGGY_ERR_TOPIC_ID_NOT_FOUND;
 }
 
-uint32_t command_allowed(struct command *cmd, enum user_action action, uint32_t stream_id,
-                         uint32_t topic_id) {
-    bool allowed = users_may(cmd->server->users, cmd->user_id, action, stream_id, topic_id);
-    return allowed ? 0 : IGGY_ERR_UNAUTHORIZED;
+enum verdict command_verdict(struct command *cmd, struct question q) {
+    if (q.stream_id != backend_stream_id(cmd->server->settings.backend))
+        q.name = STR_NULL;
+    return users_decide(cmd->server->users, cmd->user_id, cmd->client->host, &q);
+}
+
+uint32_t command_allowed(struct command *cmd, enum user_action action, uint32_t stream_id) {
+    const struct question q = {action, stream_id, ACCESS_NO_TOPIC, STR("")};
+    return command_verdict(cmd, q) == VERDICT_ALLOWED ? 0 : IGGY_ERR_UNAUTHORIZED;
+}
+
+static enum verdict topic_verdict(struct command *cmd, enum user_action action, const struct topic *t) {
+    const struct topic_info *info = topic_info(t);
+    return command_verdict(cmd, (struct question){action, info->stream_id, info->topic_id, info->name_str});
+}
+
+uint32_t command_allowed_on(struct command *cmd, enum user_action action, const struct topic *t) {
+    return topic_verdict(cmd, action, t) == VERDICT_ALLOWED ? 0 : IGGY_ERR_UNAUTHORIZED;
+}
+
+bool command_is_denied(struct command *cmd, enum user_action action, const struct topic *t) {
+    return topic_verdict(cmd, action, t) == VERDICT_DENIED;
 }
 
 uint32_t command_open_topic(struct command *cmd, enum user_action action,
@@ -32,7 +50,7 @@ uint32_t command_open_topic(struct command *cmd, enum user_action action,
     uint32_t code = command_find_topic(cmd, stream, topic);
     if (code)
         return code;
-    return command_allowed(cmd, action, topic_info(cmd->topic)->stream_id, topic_info(cmd->topic)->topic_id);
+    return command_allowed_on(cmd, action, cmd->topic);
 }
 
 /* Unique for each partition of each topic that ever existed. Never 0, which means any. */

@@ -1,7 +1,6 @@
 #include "kafka/rights.h"
 
 #include "access/access.h"
-#include "access/acls.h"
 #include "kafka/request.h"
 
 /* The error codes while the user's permissions are not known. Clients try again. */
@@ -10,44 +9,72 @@
 
 static const struct {
     enum user_action action;
-    uint32_t topic_id;       /* for access_may */
     int16_t denied, unknown; /* error codes */
 } rights[] = {
-    [RIGHT_USE_GROUPS] = {ACTION_POLL, ACCESS_ANY_TOPIC, KERR_GROUP_AUTHORIZATION_FAILED, LOADING},
-    [RIGHT_MANAGE_GROUPS] = {ACTION_MANAGE_TOPIC, ACCESS_NO_TOPIC, KERR_GROUP_AUTHORIZATION_FAILED, LOADING},
-    [RIGHT_CREATE_TOPICS] = {ACTION_CREATE_TOPIC, ACCESS_NO_TOPIC, KERR_TOPIC_AUTHORIZATION_FAILED, LATER},
-    [RIGHT_SEND] = {ACTION_SEND, ACCESS_ANY_TOPIC, KERR_CLUSTER_AUTHORIZATION_FAILED, LOADING},
-    [RIGHT_READ_SERVER] = {ACTION_READ_SERVER, ACCESS_NO_TOPIC, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
-    [RIGHT_CHANGE_SERVER] = {ACTION_MANAGE_SERVER, ACCESS_NO_TOPIC, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
-    [RIGHT_READ_USERS] = {ACTION_READ_USERS, ACCESS_NO_TOPIC, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
-    [RIGHT_MANAGE_USERS] = {ACTION_MANAGE_USERS, ACCESS_NO_TOPIC, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
+    [RIGHT_USE_GROUPS] = {ACTION_READ_GROUP, KERR_GROUP_AUTHORIZATION_FAILED, LOADING},
+    [RIGHT_DESCRIBE_GROUPS] = {ACTION_DESCRIBE_GROUP, KERR_GROUP_AUTHORIZATION_FAILED, LOADING},
+    [RIGHT_READ_GROUP_SETTINGS] = {ACTION_READ_GROUP_SETTINGS, KERR_GROUP_AUTHORIZATION_FAILED, LOADING},
+    [RIGHT_DELETE_GROUPS] = {ACTION_DELETE_GROUP, KERR_GROUP_AUTHORIZATION_FAILED, LOADING},
+    [RIGHT_CONFIGURE_GROUPS] = {ACTION_CONFIGURE_GROUP, KERR_GROUP_AUTHORIZATION_FAILED, LOADING},
+    [RIGHT_CREATE_TOPICS] = {ACTION_CREATE_TOPIC, KERR_TOPIC_AUTHORIZATION_FAILED, LATER},
+    [RIGHT_READ_NEW_SETTINGS] = {ACTION_READ_TOPIC, KERR_TOPIC_AUTHORIZATION_FAILED, LATER},
+    [RIGHT_SEND] = {ACTION_WRITE_IDEMPOTENT, KERR_CLUSTER_AUTHORIZATION_FAILED, LOADING},
+    [RIGHT_READ_SERVER] = {ACTION_READ_SERVER, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
+    [RIGHT_READ_SERVER_SETTINGS] = {ACTION_READ_SERVER_SETTINGS, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
+    [RIGHT_CHANGE_SERVER] = {ACTION_CONFIGURE_SERVER, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
+    [RIGHT_READ_USERS] = {ACTION_READ_USERS, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
+    [RIGHT_MANAGE_USERS] = {ACTION_MANAGE_USERS, KERR_CLUSTER_AUTHORIZATION_FAILED, LATER},
 };
 
-static enum status may(const struct request *r, enum user_action action, uint32_t topic_id) {
-    return access_may(r->user, action, backend_stream_id(r->kafka->settings.backend), topic_id);
+#define ALL_TOPICS STR("")
+
+static enum status may(const struct request *r, enum user_action action, uint32_t topic_id, struct str name) {
+    const struct question q = {action, backend_stream_id(r->kafka->settings.backend), topic_id, name};
+    return access_ask(r->user, &q);
 }
 
-/* GROUP_OWNERS=prefix: the id of a group begins with its owner's name and a dot. Users who may manage all topics may use every group. */
+/* GROUP_OWNERS=prefix: of the users whose name and a dot begin the group's id, the longest name owns it. */
 static bool group_is_foreign(const struct request *r, struct str group) {
     if (!r->kafka->settings.groups_have_owners || group.len < 0)
         return false;
+
     struct str name = str_of(r->user->name);
     bool own = name.len > 0 && group.len > name.len && group.ptr[name.len] == '.' &&
                memcmp(group.ptr, name.ptr, (size_t)name.len) == 0;
-    return !own && may(r, ACTION_MANAGE_TOPIC, ACCESS_NO_TOPIC) != ST_OK;
+    for (int32_t end = name.len + 1; own && end < group.len && end < ACCESS_NAME_BYTES; end++)
+        own = group.ptr[end] != '.' || !access_name_is_taken(r->user->access, (struct str){group.ptr, end});
+    return !own;
 }
 
-int16_t right_refusal(const struct request *r, enum right right, struct str group) {
+/* Where no ACL of groups decides, the rights on topics do (D13-31). */
+static enum status group_may(const struct request *r, enum user_action action, struct str group) {
+    enum verdict verdict = access_verdict(r->user, &(struct question){.action = action, .name = group});
+    if (verdict != VERDICT_NO_RULE)
+        return verdict == VERDICT_ALLOWED ? ST_OK : ST_DENIED;
+
+    if (action == ACTION_DELETE_GROUP || action == ACTION_CONFIGURE_GROUP || group_is_foreign(r, group))
+        return may(r, ACTION_MANAGE_TOPIC, ACCESS_NO_TOPIC, ALL_TOPICS);
+    return may(r, ACTION_POLL, ACCESS_ANY_TOPIC, ALL_TOPICS);
+}
+
+int16_t right_refusal(const struct request *r, enum right right, struct str name) {
     if (!r->user)
         return KERR_NONE;
-    enum status st = may(r, rights[right].action, rights[right].topic_id);
-    if (!st && group_is_foreign(r, group))
-        st = ST_DENIED;
+
+    enum user_action action = rights[right].action;
+    bool is_group = rights[right].denied == KERR_GROUP_AUTHORIZATION_FAILED;
+    enum status st = is_group ? group_may(r, action, name) : may(r, action, ACCESS_NO_TOPIC, name);
+    if (st == ST_DENIED && right == RIGHT_SEND)
+        st = may(r, ACTION_SEND, ACCESS_ANY_TOPIC, ALL_TOPICS);
     return !st ? KERR_NONE : st == ST_DENIED ? rights[right].denied : rights[right].unknown;
 }
 
-int16_t request_refusal(const struct request *r, struct str group) {
-    return right_refusal(r, r->api->needs, group);
+int16_t request_refusal(const struct request *r, struct str name) {
+    return right_refusal(r, r->api->needs, name);
+}
+
+bool request_has_acls(const struct request *r) {
+    return r->user && access_has_users(r->user->access);
 }
 
 struct str refusal_text(int16_t code) {
@@ -63,45 +90,67 @@ struct str refusal_text(int16_t code) {
     }
 }
 
-/* ---- authorized operations: a bit for each (access/acls.h) ---- */
+/* ---- authorized operations: a bit for each (users/acl.h) ---- */
 
-int32_t operations_on_topic(const struct request *r, const struct backend_topic *t) {
-    static const struct {
-        int8_t operation;
-        enum user_action action;
-    } rows[] = {
-        {ACL_READ, ACTION_POLL},
-        {ACL_WRITE, ACTION_SEND},
-        {ACL_CREATE, ACTION_CREATE_TOPIC},
-        {ACL_DELETE, ACTION_MANAGE_TOPIC},
-        {ACL_ALTER, ACTION_MANAGE_TOPIC},
-        {ACL_DESCRIBE, ACTION_DESCRIBE_TOPIC},
-        {ACL_DESCRIBE_CONFIGS, ACTION_READ_TOPIC},
-        {ACL_ALTER_CONFIGS, ACTION_MANAGE_TOPIC},
-    };
+static const struct {
+    int8_t resource, operation;
+    enum user_action action;
+} operations[] = {
+    {ACL_TOPIC, ACL_READ, ACTION_POLL},
+    {ACL_TOPIC, ACL_WRITE, ACTION_SEND},
+    {ACL_TOPIC, ACL_CREATE, ACTION_CREATE_BY_NAME},
+    {ACL_TOPIC, ACL_DELETE, ACTION_DELETE_RECORDS},
+    {ACL_TOPIC, ACL_ALTER, ACTION_GROW_TOPIC},
+    {ACL_TOPIC, ACL_DESCRIBE, ACTION_DESCRIBE_TOPIC},
+    {ACL_TOPIC, ACL_DESCRIBE_CONFIGS, ACTION_READ_TOPIC},
+    {ACL_TOPIC, ACL_ALTER_CONFIGS, ACTION_CONFIGURE_TOPIC},
+    {ACL_GROUP, ACL_READ, ACTION_READ_GROUP},
+    {ACL_GROUP, ACL_DELETE, ACTION_DELETE_GROUP},
+    {ACL_GROUP, ACL_DESCRIBE, ACTION_DESCRIBE_GROUP},
+    {ACL_GROUP, ACL_DESCRIBE_CONFIGS, ACTION_READ_GROUP_SETTINGS},
+    {ACL_GROUP, ACL_ALTER_CONFIGS, ACTION_CONFIGURE_GROUP},
+    {ACL_CLUSTER, ACL_CREATE, ACTION_CREATE_ANY_TOPIC},
+    {ACL_CLUSTER, ACL_ALTER, ACTION_MANAGE_USERS},
+    {ACL_CLUSTER, ACL_DESCRIBE, ACTION_READ_SERVER},
+    {ACL_CLUSTER, ACL_CLUSTER_ACTION, ACTION_MANAGE_SERVER},
+    {ACL_CLUSTER, ACL_DESCRIBE_CONFIGS, ACTION_READ_SERVER_SETTINGS},
+    {ACL_CLUSTER, ACL_ALTER_CONFIGS, ACTION_CONFIGURE_SERVER},
+    {ACL_CLUSTER, ACL_IDEMPOTENT_WRITE, ACTION_WRITE_IDEMPOTENT},
+};
+
+/* t: NULL, unless the resource is a topic that exists. */
+static int32_t operations_on(const struct request *r, int8_t resource, struct str name,
+                             const struct backend_topic *t) {
+    struct question q = {.stream_id = t ? t->stream_id : backend_stream_id(r->kafka->settings.backend),
+                         .topic_id = t ? t->topic_id : ACCESS_NO_TOPIC,
+                         .name = name};
     int32_t bits = 0;
-    for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        enum status st = t ? access_may(r->user, rows[i].action, t->stream_id, t->topic_id)
-                           : may(r, rows[i].action, ACCESS_NO_TOPIC);
-        bits |= (st == ST_OK) << rows[i].operation;
+
+    for (size_t i = 0; i < COUNT_OF(operations); i++) {
+        if (operations[i].resource != resource)
+            continue;
+        q.action = operations[i].action;
+        enum status st =
+            r->user && resource == ACL_GROUP ? group_may(r, q.action, name) : access_ask(r->user, &q);
+        bits |= (st == ST_OK) << operations[i].operation;
     }
     return bits;
 }
 
-static int32_t bits_if(const struct request *r, enum right right, struct str group, int32_t bits) {
-    return right_refusal(r, right, group) == KERR_NONE ? bits : 0;
+int32_t operations_on_topic(const struct request *r, const struct backend_topic *t) {
+    return operations_on(r, ACL_TOPIC, t->name, t);
+}
+
+int32_t operations_on_missing_topic(const struct request *r, struct str name) {
+    return operations_on(r, ACL_TOPIC, name, NULL);
 }
 
 int32_t operations_on_group(const struct request *r, struct str group) {
-    return bits_if(r, RIGHT_USE_GROUPS, group,
-                   1 << ACL_READ | 1 << ACL_DESCRIBE | 1 << ACL_DESCRIBE_CONFIGS) |
-           bits_if(r, RIGHT_MANAGE_GROUPS, group, 1 << ACL_DELETE | 1 << ACL_ALTER_CONFIGS);
+    return operations_on(r, ACL_GROUP, group, NULL);
 }
 
-/* Kafka does not show IDEMPOTENT_WRITE to users who may write to some topics. */
+/* As on Kafka, a user who may not describe the cluster sees no operation. */
 int32_t operations_on_cluster(const struct request *r) {
-    return bits_if(r, RIGHT_CREATE_TOPICS, STR_NULL, 1 << ACL_CREATE | 1 << ACL_IDEMPOTENT_WRITE) |
-           bits_if(r, RIGHT_READ_SERVER, STR_NULL, 1 << ACL_DESCRIBE | 1 << ACL_DESCRIBE_CONFIGS) |
-           bits_if(r, RIGHT_CHANGE_SERVER, STR_NULL,
-                   1 << ACL_ALTER | 1 << ACL_CLUSTER_ACTION | 1 << ACL_ALTER_CONFIGS);
+    int32_t bits = operations_on(r, ACL_CLUSTER, STR_NULL, NULL);
+    return bits & 1 << ACL_DESCRIBE ? bits : 0;
 }

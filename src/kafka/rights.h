@@ -14,11 +14,16 @@ struct request;
 enum right {
     RIGHT_NONE,          /* only rights on topics */
     RIGHT_EACH_RESOURCE, /* the handler calls right_refusal for each resource of the request */
-    RIGHT_USE_GROUPS,    /* to poll or read at least one topic */
-    RIGHT_MANAGE_GROUPS, /* to manage all topics, as the next one */
+    RIGHT_USE_GROUPS,
+    RIGHT_DESCRIBE_GROUPS,
+    RIGHT_READ_GROUP_SETTINGS,
+    RIGHT_DELETE_GROUPS,
+    RIGHT_CONFIGURE_GROUPS,
     RIGHT_CREATE_TOPICS,
-    RIGHT_SEND, /* to send to at least one topic */
+    RIGHT_READ_NEW_SETTINGS, /* of a topic that the request creates */
+    RIGHT_SEND,              /* to send to at least one topic, or IdempotentWrite */
     RIGHT_READ_SERVER,
+    RIGHT_READ_SERVER_SETTINGS,
     RIGHT_CHANGE_SERVER,
     RIGHT_READ_USERS,
     RIGHT_MANAGE_USERS,
@@ -26,17 +31,21 @@ enum right {
 
 /*
  * The error code of a request without the right that api.def names; KERR_NONE: it is allowed. A handler calls this first.
- * group  the group that the request is about; len -1: none. A request about several groups needs one call for each
+ * name  the group or new topic that the request is about; len -1: none. A request about several needs one call for each
  */
-int16_t request_refusal(const struct request *r, struct str group);
-int16_t right_refusal(const struct request *r, enum right right, struct str group); /* for any other right */
+int16_t request_refusal(const struct request *r, struct str name);
+int16_t right_refusal(const struct request *r, enum right right, struct str name); /* for any other right */
+
+/* Whether ACLs decide about the request: the client is a user of the embedded log. */
+bool request_has_acls(const struct request *r);
 
 /* Kafka's error_message for such an error code. */
 struct str refusal_text(int16_t code);
 
 /* Authorized operations for a response: a bit for each operation that the user may do. */
 #define OPERATIONS_NOT_ASKED INT32_MIN
-int32_t operations_on_topic(const struct request *r, const struct backend_topic *t); /* NULL: no such topic */
+int32_t operations_on_topic(const struct request *r, const struct backend_topic *t);
+int32_t operations_on_missing_topic(const struct request *r, struct str name);
 int32_t operations_on_group(const struct request *r, struct str group);
 int32_t operations_on_cluster(const struct request *r);
 #endif

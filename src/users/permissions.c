@@ -57,7 +57,7 @@ struct permissions_stream {
 static const struct permission_rule {
     uint16_t global;
     uint8_t stream, topic;
-} rules[] = {
+} rules[ACTIONS] = {
     /* clang-format off */
     [ACTION_POLL]          = {GLOBAL_POLL | GLOBAL_TOPICS | GLOBAL_STREAMS,
                               STREAM_POLL | STREAM_STREAM | STREAM_TOPICS,
@@ -109,14 +109,23 @@ bool permissions_allow(const struct permissions *p, enum user_action action, uin
     return (s->bits & rule->stream) || (rule->topic && (topic_bits(p, s, topic_id) & rule->topic));
 }
 
-bool permissions_allow_somewhere(const struct permissions *p, enum user_action action, uint32_t stream_id) {
-    if (permissions_allow(p, action, stream_id, UINT32_MAX))
-        return true;
+bool permissions_next_topic(const struct permissions *p, enum user_action action, uint32_t stream_id,
+                            uint32_t *at, uint32_t *topic_id_out) {
     const struct permissions_stream *s = p ? stream_find(p, stream_id) : NULL;
-    for (uint32_t i = 0; s && i < s->topics_count; i++)
-        if (p->topics[s->topics_first + i].bits & rules[action].topic)
+    while (s && *at < s->topics_count) {
+        const struct permissions_topic *t = &p->topics[s->topics_first + (*at)++];
+        if (t->bits & rules[action].topic) {
+            *topic_id_out = t->id;
             return true;
+        }
+    }
     return false;
+}
+
+bool permissions_allow_somewhere(const struct permissions *p, enum user_action action, uint32_t stream_id) {
+    uint32_t at = 0, topic_id;
+    return permissions_allow(p, action, stream_id, ACCESS_NO_TOPIC) ||
+           permissions_next_topic(p, action, stream_id, &at, &topic_id);
 }
 
 /* ---- building ---- */

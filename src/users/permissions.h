@@ -28,6 +28,10 @@ enum status permissions_show(const struct permissions *p, struct arena *a,
 bool permissions_allow(const struct permissions *p, enum user_action action, uint32_t stream_id,
                        uint32_t topic_id);
 
+/* The next topic whose own permissions allow the action. *at begins at 0 and moves on. False: no more. */
+bool permissions_next_topic(const struct permissions *p, enum user_action action, uint32_t stream_id,
+                            uint32_t *at, uint32_t *topic_id_out);
+
 /* Whether p allows the action on at least one topic of the stream. */
 bool permissions_allow_somewhere(const struct permissions *p, enum user_action action, uint32_t stream_id);
 #endif

@@ -285,6 +285,8 @@ enum status users_open(struct store *store, const char *root_name, const char *r
     if (!st)
         st = store_each_token(store, load_token, u);
     if (!st)
+        st = users_load_acls(u);
+    if (!st)
         st = load_salt_secret(u);
     u->root_is_new = u->by_id.count == 0;
     if (!st && u->root_is_new && !root_password)
@@ -310,6 +312,7 @@ void users_close(struct users *u) {
         user_free(u->by_id.rows[i]);
     for (size_t i = 0; i < u->tokens_by_name.count; i++)
         mem_free(u->tokens_by_name.rows[i]);
+    bindings_release(&u->bindings);
     sorted_release(&u->by_id);
     sorted_release(&u->by_name);
     sorted_release(&u->tokens_by_name);
@@ -477,14 +480,11 @@ bool users_may(struct users *u, uint32_t user_id, enum user_action action, uint3
     return may;
 }
 
-bool users_may_somewhere(struct users *u, uint32_t user_id, enum user_action action, uint32_t stream_id) {
-    if (user_id == USERS_ROOT_ID)
-        return true;
+bool users_have(struct users *u, struct str name) {
     pthread_rwlock_rdlock(&u->lock);
-    const struct user *user = user_by_id(u, user_id);
-    bool may = user && user->row.active && permissions_allow_somewhere(user->permissions, action, stream_id);
+    bool found = user_by_name(u, name) != NULL;
     pthread_rwlock_unlock(&u->lock);
-    return may;
+    return found;
 }
 
 bool users_is_active(struct users *u, uint32_t user_id) {

@@ -11,6 +11,7 @@
 #include "base/scram_keys.h"
 #include "iggy/message.h"
 #include "store/store.h"
+#include "users/acl.h"
 
 struct users;
 
@@ -81,14 +82,59 @@ enum user_action {
     ACTION_MANAGE_SERVER, /* the list of changes */
     ACTION_READ_USERS,
     ACTION_MANAGE_USERS,
+    ACTION_NONE, /* no Iggy permission allows this action */
+
+    /* ACLs distinguish more actions than Iggy's permissions do. The table of decision.c defines them. */
+    ACTION_SHOW_TOPIC, /* to an Iggy client, which gets offsets and settings together */
+    ACTION_USE_IGGY_GROUPS,
+    ACTION_CREATE_BY_NAME, /* without an ACL of the cluster */
+    ACTION_FIND_TO_DELETE,
+    ACTION_DELETE_TOPIC,
+    ACTION_DELETE_RECORDS,
+    ACTION_GROW_TOPIC,
+    ACTION_SHRINK_TOPIC,
+    ACTION_CONFIGURE_TOPIC,
+    ACTION_READ_GROUP,
+    ACTION_DESCRIBE_GROUP,
+    ACTION_READ_GROUP_SETTINGS,
+    ACTION_DELETE_GROUP,
+    ACTION_CONFIGURE_GROUP,
+    ACTION_LIST_ALL_GROUPS,
+    ACTION_CREATE_ANY_TOPIC,
+    ACTION_WRITE_IDEMPOTENT,
+    ACTION_READ_SERVER_SETTINGS,
+    ACTION_CONFIGURE_SERVER,
+    ACTIONS
 };
 
-/* Actions without a stream or topic ignore stream_id and topic_id. A deleted or inactive user may do nothing, root everything. */
+/* The action up to ACTION_NONE whose Iggy permissions allow this action. */
+enum user_action action_in_iggy(enum user_action action);
+
+#define ACCESS_NO_TOPIC  UINT32_MAX       /* only Iggy permissions for the whole stream count */
+#define ACCESS_ANY_TOPIC (UINT32_MAX - 1) /* the right to poll or to send on one topic is enough */
+
+/* What a client asks to do. Iggy's permissions go by the ids, and ACLs by the name. */
+struct question {
+    enum user_action action;
+    uint32_t stream_id, topic_id;
+    struct str name; /* of the topic or group; empty: all of them; len -1: outside of Kafka's stream */
+};
+
+enum verdict {
+    VERDICT_ALLOWED,
+    VERDICT_DENIED,  /* by an ACL; or ACLs name the group, and none allows the action */
+    VERDICT_NO_RULE, /* nothing allows the action, and nothing denies it */
+};
+
+/* By ACLs and Iggy's permissions (decision.h). A deleted or inactive user is denied, root never. */
+enum verdict users_decide(struct users *u, uint32_t user_id, struct acl_host host, const struct question *q);
+
+/* By Iggy's permissions alone. Actions without a stream or topic ignore stream_id and topic_id. A deleted or inactive user may do nothing, root everything. */
 bool users_may(struct users *u, uint32_t user_id, enum user_action action, uint32_t stream_id,
                uint32_t topic_id);
 
-/* Whether the user may do it on at least one topic of the stream. action: one that has a stream and a topic. */
-bool users_may_somewhere(struct users *u, uint32_t user_id, enum user_action action, uint32_t stream_id);
+/* Whether a user has this name, active or not. */
+bool users_have(struct users *u, struct str name);
 
 /* False: deleted or inactive. */
 bool users_is_active(struct users *u, uint32_t user_id);
@@ -105,6 +151,15 @@ enum status users_find(struct users *u, const struct iggy_identifier *id, struct
 enum status users_list(struct users *u, struct arena *a, struct iggy_get_users_res *out) MUST_USE;
 enum status users_tokens(struct users *u, uint32_t user_id, struct arena *a,
                          struct iggy_get_tokens_res *out) MUST_USE;
+
+/* ---- ACLs: these block. Errors as the store's; after an error nothing has changed ---- */
+
+/* acls: without acl_problem; existing ones are no error. ST_OUT_OF_RANGE: more than ACLS_MAX. */
+enum status users_add_acls(struct users *u, const struct acl *acls, size_t count) MUST_USE;
+enum status users_remove_acls(struct users *u, const struct acl *acls, size_t count) MUST_USE;
+
+/* Calls fn for each ACL that the filter selects. fn must not call functions of this header. */
+enum status users_each_acl(struct users *u, const struct acl *filter, acl_fn *fn, void *arg) MUST_USE;
 
 /* ---- changes: block ---- */
 

@@ -6,6 +6,7 @@
 
 #include "base/sorted.h"
 #include "store/store_users.h"
+#include "users/bindings.h"
 #include "users/permissions.h"
 #include "users/secrets.h"
 #include "users/users.h"
@@ -28,6 +29,7 @@ struct users {
     struct store *store; /* borrowed */
     pthread_mutex_t changes;
     pthread_rwlock_t lock;
+    struct bindings bindings;
     struct sorted by_id, by_name;                 /* struct user; owned */
     struct sorted tokens_by_name, tokens_by_hash; /* struct store_token; owned; by_name: by user and name */
     int64_t (*now_us)(void);                      /* wall clock; tests replace it */
@@ -62,6 +64,9 @@ void users_take(struct users *u, const struct user *user);
 enum status tokens_reserve(struct users *u) MUST_USE;
 void tokens_put(struct users *u, struct store_token *token);
 void tokens_take(struct users *u, const struct store_token *token);
+
+/* For users_open. ST_CORRUPT: an ACL is not valid; others as the store's. */
+enum status users_load_acls(struct users *u) MUST_USE;
 
 /* Iggy's error code for a status. */
 uint32_t users_code(enum status st);

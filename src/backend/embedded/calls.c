@@ -30,6 +30,10 @@ void job_start(enum work_kind kind, struct backend *b, void *call,
     work_submit(kind, &job->work, job_run);
 }
 
+struct str embedded_stream(struct backend *b) {
+    return embedded_of(b)->stream;
+}
+
 uint32_t embedded_stream_id(struct backend *backend) {
     struct embedded *b = embedded_of(backend);
     struct stream_info stream;
@@ -40,8 +44,16 @@ enum status topic_may(struct embedded *b, const struct access_user *user, enum u
                       const struct topic *t) {
     if (!user)
         return ST_OK;
-    return t ? access_may(user, action, topic_info(t)->stream_id, topic_info(t)->topic_id)
-             : access_may(user, action, embedded_stream_id(&b->base), ACCESS_NO_TOPIC);
+
+    /* An id can name a topic of another stream, for which no ACL holds. */
+    const struct topic_info *info = topic_info(t);
+    struct str name = info->stream_id == embedded_stream_id(&b->base) ? info->name_str : STR_NULL;
+    return access_ask(user, &(struct question){action, info->stream_id, info->topic_id, name});
+}
+
+enum status missing_topic_may(struct embedded *b, const struct access_user *user, enum user_action action,
+                              struct str name) {
+    return access_ask(user, &(struct question){action, embedded_stream_id(&b->base), ACCESS_NO_TOPIC, name});
 }
 
 struct topic *part_topic(struct embedded *b, const struct access_user *user, enum user_action action,
@@ -50,7 +62,10 @@ struct topic *part_topic(struct embedded *b, const struct access_user *user, enu
     bool by_id = p->topic.len < 0;
     struct topic *t =
         by_id ? store_topic_by_id(b->store, &p->id) : store_topic_find(b->store, b->stream, p->topic);
-    p->status = !t && by_id ? ST_UNKNOWN_ID : topic_may(b, user, action, t);
+    if (t)
+        p->status = topic_may(b, user, action, t);
+    else
+        p->status = by_id ? ST_UNKNOWN_ID : missing_topic_may(b, user, action, p->topic);
     if (!p->status && partition_out)
         *partition_out = t ? topic_partition(t, p->partition) : NULL;
     if (!p->status && (!t || (partition_out && !*partition_out)))
@@ -61,11 +76,11 @@ struct topic *part_topic(struct embedded *b, const struct access_user *user, enu
     return NULL;
 }
 
-void change_topics(struct embedded *b, const struct access_user *user, void *call, void *parts, int32_t count,
-                   size_t part_bytes, topic_change *change) {
+void change_topics(struct embedded *b, const struct access_user *user, enum user_action action, void *call,
+                   void *parts, int32_t count, size_t part_bytes, topic_change *change) {
     for (int32_t i = 0; i < count; i++) {
         struct backend_part *part = (void *)((char *)parts + (size_t)i * part_bytes);
-        struct topic *t = part->status ? NULL : part_topic(b, user, ACTION_MANAGE_TOPIC, part, NULL);
+        struct topic *t = part->status ? NULL : part_topic(b, user, action, part, NULL);
         if (t)
             part->status = change(b, t, call, part);
         topic_unref(t);

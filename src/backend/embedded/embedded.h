@@ -39,6 +39,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
 const char *embedded_cluster_id(const struct backend *b);
 struct uuid embedded_cluster(const struct backend *b); /* topic ids are derived from it */
 struct store *embedded_store(struct backend *b);
+struct str embedded_stream(struct backend *b); /* the name of the stream with Kafka's topics */
 
 /* Start the timers, and open all partitions in the background. After the loops have started. Any thread. */
 void embedded_start(struct backend *b);

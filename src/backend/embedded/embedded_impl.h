@@ -72,9 +72,11 @@ static inline struct embedded *embedded_of(struct backend *b) {
 void job_start(enum work_kind kind, struct backend *b, void *call,
                void (*run)(struct embedded *b, void *call));
 
-/* access_may for a topic. t NULL: it does not exist. */
+/* access_ask for a topic, and for a name without a topic. */
 enum status topic_may(struct embedded *b, const struct access_user *user, enum user_action action,
                       const struct topic *t);
+enum status missing_topic_may(struct embedded *b, const struct access_user *user, enum user_action action,
+                              struct str name);
 
 /*
  * Find a part's topic, held, and its partition unless partition_out is NULL. part begins with a struct backend_part. Returns NULL after setting the
@@ -83,13 +85,13 @@ enum status topic_may(struct embedded *b, const struct access_user *user, enum u
 struct topic *part_topic(struct embedded *b, const struct access_user *user, enum user_action action,
                          void *part, struct partition **partition_out);
 
-/* Set the status of each part to the result of change, for topics that the user may manage. */
+/* Set the status of each part to the result of change, for topics on which the user may do the action. */
 typedef enum status topic_change(struct embedded *b, struct topic *t, void *call, void *part);
-void change_topics(struct embedded *b, const struct access_user *user, void *call, void *parts, int32_t count,
-                   size_t part_bytes, topic_change *change);
-#define CHANGE_TOPICS(b, call, change)                                                                  \
-    change_topics((b), (call)->user, (call), (call)->parts, (call)->parts_count, sizeof *(call)->parts, \
-                  (change))
+void change_topics(struct embedded *b, const struct access_user *user, enum user_action action, void *call,
+                   void *parts, int32_t count, size_t part_bytes, topic_change *change);
+#define CHANGE_TOPICS(b, action, call, change)                                             \
+    change_topics((b), (call)->user, (action), (call), (call)->parts, (call)->parts_count, \
+                  sizeof *(call)->parts, (change))
 
 /* Call fn for all partitions, of Iggy clients' streams as well. */
 void each_partition(struct embedded *b,

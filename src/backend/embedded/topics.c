@@ -90,7 +90,7 @@ static void create_missing(struct embedded *b, void *user) {
                                               .partitions_count = call->partitions_default,
                                               .cluster = b->cluster};
         struct uuid id;
-        enum status st = topic_may(b, call->user, ACTION_CREATE_TOPIC, NULL);
+        enum status st = missing_topic_may(b, call->user, ACTION_CREATE_TOPIC, part->topic);
         if (!st)
             st = topic_create(b, &topic, &id);
         if (st && st != ST_EXISTS)
@@ -152,7 +152,7 @@ static void create_run(struct embedded *b, void *user) {
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct backend_create_part *part = &call->parts[i];
         if (!part->status)
-            part->status = topic_may(b, call->user, ACTION_CREATE_TOPIC, NULL);
+            part->status = missing_topic_may(b, call->user, ACTION_CREATE_TOPIC, part->topic);
         if (part->status)
             continue;
         struct topic *existing = store_topic_find(b->store, b->stream, part->topic);
@@ -171,10 +171,10 @@ void embedded_create(struct backend *b, struct backend_create *call) {
 }
 
 /* embedded_<name>, which calls <name>_one for each topic. */
-#define TOPIC_CALL(name)                                                   \
+#define TOPIC_CALL(name, action)                                           \
     static void name##_run(struct embedded *b, void *user) {               \
         struct backend_##name *call = user;                                \
-        CHANGE_TOPICS(b, call, name##_one);                                \
+        CHANGE_TOPICS(b, action, call, name##_one);                        \
     }                                                                      \
     void embedded_##name(struct backend *b, struct backend_##name *call) { \
         job_start(WORK_ADMIN, b, call, name##_run);                        \
@@ -199,7 +199,7 @@ static enum status delete_one(struct embedded *b, struct topic *t, void *user, v
     return st;
 }
 
-TOPIC_CALL(delete)
+TOPIC_CALL(delete, ACTION_DELETE_TOPIC)
 
 /* ---- grow ---- */
 
@@ -214,7 +214,7 @@ static enum status grow_one(struct embedded *b, struct topic *t, void *user, voi
     return call->validate_only ? ST_OK : store_topic_grow(b->store, t, part->partitions_count);
 }
 
-TOPIC_CALL(grow)
+TOPIC_CALL(grow, ACTION_GROW_TOPIC)
 
 /* ---- configure ---- */
 
@@ -263,7 +263,7 @@ static enum status configure_one(struct embedded *b, struct topic *t, void *user
     return st;
 }
 
-TOPIC_CALL(configure)
+TOPIC_CALL(configure, ACTION_CONFIGURE_TOPIC)
 
 /* ---- trim ---- */
 
@@ -293,7 +293,7 @@ static void trim_run(struct embedded *b, void *user) {
     struct backend_trim *call = user;
     for (int32_t i = 0; i < call->parts_count; i++)
         call->parts[i].start_offset = -1;
-    CHANGE_TOPICS(b, call, trim_one);
+    CHANGE_TOPICS(b, ACTION_DELETE_RECORDS, call, trim_one);
 }
 
 void embedded_trim(struct backend *b, struct backend_trim *call) {

@@ -128,6 +128,11 @@ static struct bytes change_body(struct command *cmd, const struct store_change *
 
 /* ---- changes ---- */
 
+static bool change_is_hidden(struct command *cmd, const struct store_change *c) {
+    const struct question q = {ACTION_SHOW_TOPIC, c->stream_id, c->topic_id, str_of(c->name)};
+    return kinds[c->kind].group != IGGY_CHANGES_STREAMS && command_verdict(cmd, q) == VERDICT_DENIED;
+}
+
 /* Adds the changes after *op, and moves *op to the last one that was examined. groups: GROUP_BIT of each wanted group. 0; 1: no memory. */
 static uint32_t add_changes(struct command *cmd, uint8_t groups, uint64_t *op,
                             struct iggy_get_metadata_changes_res *out) {
@@ -144,7 +149,7 @@ static uint32_t add_changes(struct command *cmd, uint8_t groups, uint64_t *op,
         if (in->has_until && (uint64_t)c.time_us > in->until_us)
             return 0;
         if ((in->has_since && (uint64_t)c.time_us < in->since_us) ||
-            !(groups & GROUP_BIT(kinds[c.kind].group)))
+            !(groups & GROUP_BIT(kinds[c.kind].group)) || change_is_hidden(cmd, &c))
             continue;
         const struct iggy_change_record record = {.op = c.number,
                                                   .checksum = cursor_of(cmd, c.number).checksum,
@@ -252,8 +257,7 @@ static struct bytes topic_body(struct command *cmd, struct topic *t, uint32_t gr
 static uint32_t page_add_topics(struct state_page *page, uint32_t group) {
     struct topic **topics;
     int32_t count;
-    uint32_t code =
-        code_of_status(store_topics_in(page->cmd->server->settings.store, UINT32_MAX, &topics, &count));
+    uint32_t code = code_of_status(topics_shown(page->cmd, UINT32_MAX, &topics, &count));
     if (code)
         return code;
     for (int32_t i = 0; !code && i < count; i++) {
@@ -347,7 +351,7 @@ void command_get_metadata_changes(struct command *cmd) {
     struct iggy_get_metadata_changes_res out = {.has_log = true, .log = cmd->server->changes_log};
     struct store_change oldest;
     uint8_t groups = 0;
-    uint32_t code = command_allowed(cmd, ACTION_MANAGE_SERVER, 0, 0);
+    uint32_t code = command_allowed(cmd, ACTION_MANAGE_SERVER, 0);
     if (!code)
         code = read_groups(in->groups, &groups);
     if (!code && !is_sound(in, groups))

@@ -6,7 +6,7 @@
 void command_get_group(struct command *cmd) {
     const struct iggy_group_req *in = get_group_in(cmd);
     struct iggy_get_group_res answer = {.found = false};
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_SHOW_TOPIC, &in->stream, &in->topic);
     if (!code)
         code = groups_get(cmd->server->groups, cmd->topic, &in->group, &cmd->arena, &answer);
     if (!code && !answer.found)
@@ -25,7 +25,7 @@ static bool group_entry(struct command *cmd, const void *item, struct page_entry
 void command_get_groups(struct command *cmd) {
     const struct iggy_get_groups_req *in = get_groups_in(cmd);
     struct iggy_get_groups_res answer = {.groups = NULL};
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_SHOW_TOPIC, &in->stream, &in->topic);
     if (!code)
         code = groups_list(cmd->server->groups, cmd->topic, &cmd->arena, &answer);
     if (!code)
@@ -38,7 +38,7 @@ void command_get_groups(struct command *cmd) {
 void command_create_group(struct command *cmd) {
     const struct iggy_create_group_req *in = create_group_in(cmd);
     struct iggy_group answer = {.name = in->name};
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_USE_IGGY_GROUPS, &in->stream, &in->topic);
     if (!code) {
         code = groups_create(cmd->server->groups, cmd->topic, in->name, &answer.id);
         answer.partitions_count = (uint32_t)topic_partitions_count(cmd->topic);
@@ -54,13 +54,13 @@ static void group_end(struct command *cmd, uint32_t code) {
 
 void command_delete_group(struct command *cmd) {
     const struct iggy_group_req *in = delete_group_in(cmd);
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_USE_IGGY_GROUPS, &in->stream, &in->topic);
     group_end(cmd, code ? code : groups_delete(cmd->server->groups, cmd->topic, &in->group));
 }
 
 void command_join_group(struct command *cmd) {
     const struct iggy_group_req *in = join_group_in(cmd);
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_USE_IGGY_GROUPS, &in->stream, &in->topic);
     if (!code)
         code = groups_join(cmd->server->groups, cmd->topic, &in->group, cmd->session->number);
     /* A session that has ended meanwhile has left its groups before it joined this one. */
@@ -71,17 +71,18 @@ void command_join_group(struct command *cmd) {
 
 void command_leave_group(struct command *cmd) {
     const struct iggy_group_req *in = leave_group_in(cmd);
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_USE_IGGY_GROUPS, &in->stream, &in->topic);
     group_end(cmd,
               code ? code : groups_leave(cmd->server->groups, cmd->topic, &in->group, cmd->session->number));
 }
 
-/* Needs no permission. Clients that are not members, for whatever reason, get an empty response and join again. */
+/* Needs no permission, but a denial holds. Clients that are not members, for whatever reason, get an empty response and join again. */
 void command_sync_group(struct command *cmd) {
     const struct iggy_group_req *in = sync_group_in(cmd);
     struct iggy_sync_group_res answer = {.is_member = false};
     uint32_t code = 0;
-    if (!command_find_topic(cmd, &in->stream, &in->topic))
+    if (!command_find_topic(cmd, &in->stream, &in->topic) &&
+        !command_is_denied(cmd, ACTION_USE_IGGY_GROUPS, cmd->topic))
         code = groups_sync(cmd->server->groups, cmd->topic, &in->group, cmd->session->number, &cmd->arena,
                            &answer);
     if (!code && !answer.is_member)

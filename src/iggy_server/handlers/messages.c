@@ -31,7 +31,7 @@ static uint32_t send_find_target(struct command *cmd, struct sending *s) {
     if (command_find_topic(cmd, &target->stream, &target->topic))
         return IGGY_ERR_RESOURCE_NOT_FOUND;
     const struct topic_info *info = topic_info(cmd->topic);
-    uint32_t code = command_allowed(cmd, ACTION_SEND, info->stream_id, info->topic_id);
+    uint32_t code = command_allowed_on(cmd, ACTION_SEND, cmd->topic);
     uint32_t count = (uint32_t)topic_partitions_count(cmd->topic);
     if (code || count == 0)
         return code ? code : IGGY_ERR_RESOURCE_NOT_FOUND;

@@ -427,7 +427,12 @@ static void poll_on_wake(struct op *op) {
     p->cmd->waiting = NULL;
     if (op->status != ST_OK)
         p->deadline_ms = 0; /* respond with what is there now */
-    poll_reserve(p);
+
+    uint32_t code = command_allowed_on(p->cmd, ACTION_POLL, p->cmd->topic); /* may have changed in the wait */
+    if (code)
+        command_refuse(p->cmd, code);
+    else
+        poll_reserve(p);
 }
 
 /* ---- the response ---- */

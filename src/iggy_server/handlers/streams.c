@@ -1,4 +1,5 @@
 /* get_stream 200, get_streams 201, create_stream 202, delete_stream 203, update_stream 204, purge_stream 205. */
+#include "backend/embedded/embedded.h"
 #include "base/mem.h"
 #include "iggy_server/describe.h"
 #include "iggy_server/groups.h"
@@ -19,9 +20,9 @@ void command_get_stream(struct command *cmd) {
         command_not_found(cmd);
         return;
     }
-    uint32_t code = command_allowed(cmd, ACTION_READ_STREAM, info.id, 0);
+    uint32_t code = command_allowed(cmd, ACTION_READ_STREAM, info.id);
     if (!code)
-        code = code_of_status(store_topics_in(cmd->server->settings.store, info.id, &topics, &count));
+        code = code_of_status(topics_shown(cmd, info.id, &topics, &count));
     if (!code)
         code = code_of_status(describe_stream(cmd, &info, topics, count, &answer.stream));
     if (!code)
@@ -35,7 +36,7 @@ static enum status describe_streams(struct command *cmd, const struct stream_inf
                                     struct iggy_get_streams_res *out) {
     struct topic **topics;
     int32_t topics_count, end = 0;
-    enum status st = store_topics_in(cmd->server->settings.store, UINT32_MAX, &topics, &topics_count);
+    enum status st = topics_shown(cmd, UINT32_MAX, &topics, &topics_count);
     if (st)
         return st;
     out->streams = arena_take_array(&cmd->arena, struct iggy_stream, count);
@@ -58,14 +59,14 @@ static enum status describe_streams(struct command *cmd, const struct stream_inf
 static bool stream_entry(struct command *cmd, const void *item, struct page_entry *out) {
     const struct iggy_stream *s = item;
     *out = (struct page_entry){.id = s->id, .created_us = s->created_at_us, .name = s->name};
-    return !command_allowed(cmd, ACTION_READ_STREAM, s->id, 0);
+    return !command_allowed(cmd, ACTION_READ_STREAM, s->id);
 }
 
 void command_get_streams(struct command *cmd) {
     struct stream_info *infos = NULL;
     int32_t count = 0;
     struct iggy_get_streams_res answer = {.streams = NULL};
-    uint32_t code = command_has_pages(cmd) ? 0 : command_allowed(cmd, ACTION_READ_STREAMS, 0, 0);
+    uint32_t code = command_has_pages(cmd) ? 0 : command_allowed(cmd, ACTION_READ_STREAMS, 0);
     if (!code)
         code = code_of_status(store_streams(cmd->server->settings.store, &infos, &count));
     if (!code)
@@ -100,7 +101,7 @@ void command_create_stream(struct command *cmd) {
     const struct iggy_update_resource_req options = {.scope = IGGY_RESOURCE_STREAM, .options = in->options};
     struct stream_info info;
     struct iggy_stream answer = {.id = 0};
-    uint32_t code = command_allowed(cmd, ACTION_CREATE_STREAM, 0, 0);
+    uint32_t code = command_allowed(cmd, ACTION_CREATE_STREAM, 0);
     /* the only option is an encryption key, and this server does not encrypt */
     if (!code && in->options.len > 0)
         code = options_check(&options, cmd->version, true);
@@ -117,7 +118,35 @@ void command_create_stream(struct command *cmd) {
 static uint32_t managed_stream(struct command *cmd, const struct iggy_identifier *id,
                                struct stream_info *out) {
     uint32_t code = command_find_stream(cmd, id, out);
-    return code ? code : command_allowed(cmd, ACTION_MANAGE_STREAM, out->id, 0);
+    return code ? code : command_allowed(cmd, ACTION_MANAGE_STREAM, out->id);
+}
+
+/* As store_topics_in. 41: an ACL denies the action on one of the topics; the caller still releases them. */
+static uint32_t topics_to_change(struct command *cmd, enum user_action action, uint32_t stream_id,
+                                 struct topic ***out, int32_t *count_out) {
+    uint32_t code = code_of_status(store_topics_in(cmd->server->settings.store, stream_id, out, count_out));
+    for (int32_t i = 0; !code && i < *count_out; i++)
+        code = command_is_denied(cmd, action, (*out)[i]) ? IGGY_ERR_UNAUTHORIZED : 0;
+    return code;
+}
+
+/* A stream that loses or gets the name of Kafka's stream moves all its topics out of the ACLs, or under them. */
+static uint32_t check_rename(struct command *cmd, uint32_t stream_id, struct str name) {
+    struct backend *backend = cmd->server->settings.backend;
+    struct topic **topics = NULL;
+    int32_t count = 0;
+    struct question q = {ACTION_MANAGE_TOPIC, backend_stream_id(backend), ACCESS_NO_TOPIC, STR_NULL};
+    if (stream_id != q.stream_id && !str_equal(name, embedded_stream(backend)))
+        return 0;
+
+    uint32_t code = code_of_status(store_topics_in(cmd->server->settings.store, stream_id, &topics, &count));
+    for (int32_t i = 0; !code && i < count; i++) {
+        q.name = topic_info(topics[i])->name_str;
+        code = command_verdict(cmd, q) == VERDICT_DENIED ? IGGY_ERR_UNAUTHORIZED : 0;
+    }
+
+    topics_release(topics, count);
+    return code;
 }
 
 static uint32_t stream_rename(struct command *cmd, const struct iggy_identifier *id, struct str name) {
@@ -125,7 +154,8 @@ static uint32_t stream_rename(struct command *cmd, const struct iggy_identifier 
     uint32_t code = managed_stream(cmd, id, &info);
     if (code || str_equal(str_of(info.name), name))
         return code;
-    return stream_code(store_stream_rename(cmd->server->settings.store, info.id, name));
+    code = check_rename(cmd, info.id, name);
+    return code ? code : stream_code(store_stream_rename(cmd->server->settings.store, info.id, name));
 }
 
 void command_update_stream(struct command *cmd) {
@@ -152,7 +182,7 @@ void command_purge_stream(struct command *cmd) {
     int32_t count = 0;
     uint32_t code = managed_stream(cmd, &purge_stream_in(cmd)->stream, &info);
     if (!code)
-        code = code_of_status(store_topics_in(cmd->server->settings.store, info.id, &topics, &count));
+        code = topics_to_change(cmd, ACTION_DELETE_RECORDS, info.id, &topics, &count);
     for (int32_t i = 0; !code && i < count; i++)
         code = topic_purge(topics[i]);
     topics_release(topics, count);
@@ -195,7 +225,7 @@ void command_delete_stream(struct command *cmd) {
         return;
     uint32_t code = managed_stream(cmd, &delete_stream_in(cmd)->stream, &info);
     if (!code)
-        code = code_of_status(store_topics_in(cmd->server->settings.store, info.id, &topics, &count));
+        code = topics_to_change(cmd, ACTION_DELETE_TOPIC, info.id, &topics, &count);
     struct backend_delete_part *parts = arena_take_array(&cmd->arena, struct backend_delete_part, count);
     for (int32_t i = 0; parts && i < count; i++)
         parts[i] = (struct backend_delete_part){.topic = STR_NULL, .id = topic_info(topics[i])->id};

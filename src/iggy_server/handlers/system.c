@@ -68,7 +68,7 @@ void command_get_stats(struct command *cmd) {
                                      .server_version = STR(KGW_VERSION),
                                      .server_semver = version_number(KGW_VERSION)};
     struct utsname names;
-    uint32_t code = command_allowed(cmd, ACTION_READ_SERVER, 0, 0);
+    uint32_t code = command_allowed(cmd, ACTION_READ_SERVER, 0);
     if (!code)
         code = code_of_status(stats_add_store(s->settings.store, &res));
     if (!code) {
@@ -154,7 +154,7 @@ void command_get_me(struct command *cmd) {
 void command_get_client(struct command *cmd) {
     struct session_info info;
     struct iggy_get_client_res res = {.found = true};
-    uint32_t code = command_allowed(cmd, ACTION_READ_SERVER, 0, 0);
+    uint32_t code = command_allowed(cmd, ACTION_READ_SERVER, 0);
     if (!code && !sessions_find(cmd->server->sessions, get_client_in(cmd)->client_id, &info)) {
         command_not_found(cmd);
         return;
@@ -168,7 +168,7 @@ void command_get_client(struct command *cmd) {
 void command_get_clients(struct command *cmd) {
     struct session_info *list = NULL;
     struct iggy_get_clients_res res = {.clients = NULL};
-    uint32_t code = command_allowed(cmd, ACTION_READ_SERVER, 0, 0);
+    uint32_t code = command_allowed(cmd, ACTION_READ_SERVER, 0);
     if (!code)
         code = code_of_status(sessions_list(cmd->server->sessions, &cmd->arena, &list, &res.clients_count));
     if (!code) {

@@ -39,7 +39,7 @@ static uint32_t describe_details(struct command *cmd, struct iggy_topic *topic,
 void command_get_topic(struct command *cmd) {
     const struct iggy_topic_req *in = get_topic_in(cmd);
     struct iggy_get_topic_res answer = {.found = true};
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_SHOW_TOPIC, &in->stream, &in->topic);
     if (!cmd->topic) {
         command_not_found(cmd);
         return;
@@ -53,7 +53,7 @@ static bool topic_entry(struct command *cmd, const void *item, struct page_entry
     const struct topic_info *info = topic_info(*(struct topic *const *)item);
     *out = (struct page_entry){
         .id = info->topic_id, .created_us = (uint64_t)info->created_us, .name = info->name_str};
-    return !command_allowed(cmd, ACTION_READ_TOPIC, info->stream_id, info->topic_id);
+    return !command_allowed_on(cmd, ACTION_SHOW_TOPIC, *(struct topic *const *)item);
 }
 
 void command_get_topics(struct command *cmd) {
@@ -66,7 +66,7 @@ void command_get_topics(struct command *cmd) {
         command_answer(cmd, 0, &answer);
         return;
     }
-    uint32_t code = command_has_pages(cmd) ? 0 : command_allowed(cmd, ACTION_READ_TOPICS, info.id, 0);
+    uint32_t code = command_has_pages(cmd) ? 0 : command_allowed(cmd, ACTION_READ_TOPICS, info.id);
     if (!code)
         code = code_of_status(store_topics_in(cmd->server->settings.store, info.id, &topics, &count));
     if (!code) {
@@ -95,7 +95,7 @@ static bool partition_entry(struct command *cmd, const void *item, struct page_e
 void command_get_partitions(struct command *cmd) {
     const struct iggy_get_partitions_req *in = get_partitions_in(cmd);
     struct iggy_get_partitions_res answer = {.partitions = NULL};
-    uint32_t code = command_open_topic(cmd, ACTION_READ_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_SHOW_TOPIC, &in->stream, &in->topic);
     if (code == IGGY_ERR_TOPIC_ID_NOT_FOUND) /* as Iggy's own server */
         code = IGGY_ERR_STREAM_ID_NOT_FOUND;
     if (!code && in->page.name_part.len > 0)
@@ -114,15 +114,14 @@ void command_get_partitions(struct command *cmd) {
 
 /* SDKs of 0.12 ask for the route before they poll and send, so each of these permissions is sufficient. */
 void command_get_partition_route(struct command *cmd) {
-    static const enum user_action sufficient[] = {ACTION_READ_TOPIC, ACTION_POLL, ACTION_SEND};
+    static const enum user_action sufficient[] = {ACTION_SHOW_TOPIC, ACTION_POLL, ACTION_SEND};
     const struct iggy_get_partition_route_req *in = get_partition_route_in(cmd);
     struct iggy_get_partition_route_res answer = {.incarnation = 0};
     uint32_t code = command_find_topic(cmd, &in->stream, &in->topic);
     if (!code) {
-        const struct topic_info *info = topic_info(cmd->topic);
         code = IGGY_ERR_UNAUTHORIZED;
         for (size_t i = 0; code && i < COUNT_OF(sufficient); i++)
-            code = command_allowed(cmd, sufficient[i], info->stream_id, info->topic_id);
+            code = command_allowed_on(cmd, sufficient[i], cmd->topic);
     }
     if (!code) {
         const struct iggy_partition_context context = partition_context(cmd, in->partition_id);
@@ -167,8 +166,10 @@ void command_create_topic(struct command *cmd) {
     int32_t count = 0;
     struct iggy_create_topic_res answer = {.partitions = NULL};
     uint32_t code = command_find_stream(cmd, &in->stream, &stream);
-    if (!code)
-        code = command_allowed(cmd, ACTION_CREATE_TOPIC, stream.id, 0);
+    if (!code) {
+        const struct question q = {ACTION_CREATE_TOPIC, stream.id, ACCESS_NO_TOPIC, in->name};
+        code = command_verdict(cmd, q) == VERDICT_ALLOWED ? 0 : IGGY_ERR_UNAUTHORIZED;
+    }
     if (!code && in->partitions_count > IGGY_PARTITIONS_MAX)
         code = IGGY_ERR_TOO_MANY_PARTITIONS;
     if (!code)
@@ -184,6 +185,13 @@ void command_create_topic(struct command *cmd) {
 }
 
 /* ---- changing ---- */
+
+/* A new name puts the records under other ACLs, so the user needs every operation on both names. */
+static bool may_rename(struct command *cmd, struct str name) {
+    const struct topic_info *info = topic_info(cmd->topic);
+    const struct question q = {ACTION_MANAGE_TOPIC, info->stream_id, info->topic_id, name};
+    return !command_allowed_on(cmd, q.action, cmd->topic) && command_verdict(cmd, q) == VERDICT_ALLOWED;
+}
 
 /*
  * Changes cmd->topic. The new name is `name` (0.11) or in the options (0.12); len -1: none. Other clients, also of Kafka, may change settings at
@@ -208,6 +216,8 @@ static uint32_t topic_change(struct command *cmd, struct bytes options, const st
         if (patch.name.len >= 0)
             name = patch.name;
         bool renamed = name.len >= 0 && !str_equal(name, topic_info(t)->name_str);
+        if (renamed && !may_rename(cmd, name))
+            return IGGY_ERR_UNAUTHORIZED;
         st = renamed ? store_topic_rename(store, t, name) : ST_OK;
         const struct store_topic_settings next = {settings.items, settings.count, settings.version};
         if (!st)
@@ -218,7 +228,7 @@ static uint32_t topic_change(struct command *cmd, struct bytes options, const st
 
 void command_update_topic(struct command *cmd) {
     const struct iggy_update_topic_req *in = update_topic_in(cmd);
-    uint32_t code = command_open_topic(cmd, ACTION_MANAGE_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_CONFIGURE_TOPIC, &in->stream, &in->topic);
     command_answer(cmd, code ? code : topic_change(cmd, in->options, NULL, 0, in->name), NULL);
 }
 
@@ -227,7 +237,7 @@ void command_update_resource(struct command *cmd) {
     uint32_t code = 0;
     switch ((enum iggy_resource)in->scope) {
     case IGGY_RESOURCE_TOPIC:
-        code = command_open_topic(cmd, ACTION_MANAGE_TOPIC, &in->stream, &in->topic);
+        code = command_open_topic(cmd, ACTION_CONFIGURE_TOPIC, &in->stream, &in->topic);
         if (!code)
             code = topic_change(cmd, in->options, in->reset, in->reset_count, STR_NULL);
         break;
@@ -255,14 +265,14 @@ uint32_t topic_purge(struct topic *t) {
 
 void command_purge_topic(struct command *cmd) {
     const struct iggy_topic_req *in = purge_topic_in(cmd);
-    uint32_t code = command_open_topic(cmd, ACTION_MANAGE_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_DELETE_RECORDS, &in->stream, &in->topic);
     command_answer(cmd, code ? code : topic_purge(cmd->topic), NULL);
 }
 
 void command_delete_segments(struct command *cmd) {
     const struct iggy_delete_segments_req *in = delete_segments_in(cmd);
     int32_t count = in->segments_count > INT32_MAX ? INT32_MAX : (int32_t)in->segments_count;
-    uint32_t code = command_open_topic(cmd, ACTION_MANAGE_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_DELETE_RECORDS, &in->stream, &in->topic);
     struct partition *p =
         code || in->partition_id > INT32_MAX ? NULL : topic_partition(cmd->topic, (int32_t)in->partition_id);
     if (!code && !p)
@@ -293,7 +303,7 @@ void command_delete_topic(struct command *cmd) {
     struct topic_delete *d = command_array(cmd, struct topic_delete, 1);
     if (!d)
         return;
-    uint32_t code = command_open_topic(cmd, ACTION_MANAGE_TOPIC, &in->stream, &in->topic);
+    uint32_t code = command_open_topic(cmd, ACTION_DELETE_TOPIC, &in->stream, &in->topic);
     if (code) {
         command_refuse(cmd, code);
         return;
@@ -316,8 +326,9 @@ void command_delete_topic(struct command *cmd) {
 /* ---- partitions ---- */
 
 /* Finds the topic of a command that changes the number of partitions. 0; 1009, 2010, 41, 2015, 2023. */
-static uint32_t resized_topic(struct command *cmd, const struct iggy_partitions_req *in) {
-    uint32_t code = command_open_topic(cmd, ACTION_MANAGE_TOPIC, &in->stream, &in->topic);
+static uint32_t resized_topic(struct command *cmd, enum user_action action,
+                              const struct iggy_partitions_req *in) {
+    uint32_t code = command_open_topic(cmd, action, &in->stream, &in->topic);
     if (!code && (in->partitions_count == 0 || in->partitions_count > IGGY_PARTITIONS_MAX))
         code = IGGY_ERR_TOO_MANY_PARTITIONS;
     if (!code && topic_setting_is(cmd->topic, "iggy.partition_resize_policy", "fixed"))
@@ -327,7 +338,7 @@ static uint32_t resized_topic(struct command *cmd, const struct iggy_partitions_
 
 void command_create_partitions(struct command *cmd) {
     const struct iggy_partitions_req *in = create_partitions_in(cmd);
-    uint32_t code = resized_topic(cmd, in);
+    uint32_t code = resized_topic(cmd, ACTION_GROW_TOPIC, in);
     if (!code)
         code =
             topic_code(store_topic_grow(cmd->server->settings.store, cmd->topic,
@@ -337,7 +348,7 @@ void command_create_partitions(struct command *cmd) {
 
 void command_delete_partitions(struct command *cmd) {
     const struct iggy_partitions_req *in = delete_partitions_in(cmd);
-    uint32_t code = resized_topic(cmd, in);
+    uint32_t code = resized_topic(cmd, ACTION_SHRINK_TOPIC, in);
     if (!code && in->partitions_count > (uint32_t)topic_partitions_count(cmd->topic))
         code = IGGY_ERR_TOO_MANY_PARTITIONS;
     if (!code)

@@ -24,7 +24,7 @@ static uint32_t user_find(struct command *cmd, const struct iggy_identifier *id,
 static uint32_t may_change(struct command *cmd, const struct iggy_identifier *id) {
     struct iggy_user_details user;
     uint32_t code = user_find(cmd, id, &user);
-    return code ? code : command_allowed(cmd, ACTION_MANAGE_USERS, 0, 0);
+    return code ? code : command_allowed(cmd, ACTION_MANAGE_USERS, 0);
 }
 
 /* ---- reading ---- */
@@ -37,7 +37,7 @@ void command_get_user(struct command *cmd) {
         return;
     }
     if (!code && answer.details.user.id != cmd->user_id)
-        code = command_allowed(cmd, ACTION_READ_USERS, 0, 0);
+        code = command_allowed(cmd, ACTION_READ_USERS, 0);
     command_answer(cmd, code, &answer);
 }
 
@@ -50,7 +50,7 @@ static bool user_entry(struct command *cmd, const void *item, struct page_entry 
 
 void command_get_users(struct command *cmd) {
     struct iggy_get_users_res answer = {.users = NULL};
-    uint32_t code = command_allowed(cmd, ACTION_READ_USERS, 0, 0);
+    uint32_t code = command_allowed(cmd, ACTION_READ_USERS, 0);
     if (!code)
         code = code_of_status(users_list(cmd->server->users, &cmd->arena, &answer));
     if (!code)
@@ -78,7 +78,7 @@ static uint32_t refuse_options(struct bytes options) {
 void command_create_user(struct command *cmd) {
     const struct iggy_create_user_req *in = create_user_in(cmd);
     struct iggy_user_details answer = {.has_permissions = false};
-    uint32_t id, code = command_allowed(cmd, ACTION_MANAGE_USERS, 0, 0);
+    uint32_t id, code = command_allowed(cmd, ACTION_MANAGE_USERS, 0);
     if (!code)
         code = refuse_options(in->options);
     if (!code)
@@ -124,7 +124,7 @@ void command_change_password(struct command *cmd) {
     struct iggy_user_details user;
     uint32_t code = user_find(cmd, &in->user, &user);
     if (!code && user.user.id != cmd->user_id)
-        code = command_allowed(cmd, ACTION_MANAGE_USERS, 0, 0);
+        code = command_allowed(cmd, ACTION_MANAGE_USERS, 0);
     if (!code) {
         struct iggy_identifier by_id = iggy_by_id(user.user.id);
         code = users_change_password(cmd->server->users, &by_id, in->current, in->wanted);

@@ -75,7 +75,7 @@ static void check_resource(struct alter *a, struct alter_resource *x, bool repea
     bool is_topic = x->type == RESOURCE_TOPIC, is_group = x->type == RESOURCE_GROUP;
     bool is_node = x->type == RESOURCE_BROKER || (x->type == RESOURCE_BROKER_LOGGER && !a->replaces);
     int16_t refusal = is_topic   ? KERR_NONE
-                      : is_group ? right_refusal(r, RIGHT_MANAGE_GROUPS, x->name)
+                      : is_group ? right_refusal(r, RIGHT_CONFIGURE_GROUPS, x->name)
                                  : right_refusal(r, RIGHT_CHANGE_SERVER, STR_NULL);
     struct str problem = STR_NULL;
     x->error_message = STR_NULL;

@@ -87,10 +87,12 @@ void group_patterns_free(struct group_patterns *t) {
 
 /* ---- patterns of users ---- */
 
-/* Before the text: a byte with which no UTF-8 begins, then the user's id and name. */
-#define USER_MARK  '\xff'
-#define USER_NAME  (1 + (int32_t)sizeof(uint32_t))
-#define USER_BYTES (USER_NAME + ACCESS_NAME_BYTES)
+/* Before the text: a byte with which no UTF-8 begins, then the user's id, time of creation, host and name. */
+#define USER_MARK    '\xff'
+#define USER_CREATED (1 + (int32_t)sizeof(uint32_t))
+#define USER_HOST    (USER_CREATED + (int32_t)sizeof(uint64_t))
+#define USER_NAME    (USER_HOST + (int32_t)sizeof(struct acl_host))
+#define USER_BYTES   (USER_NAME + ACCESS_NAME_BYTES)
 
 static bool pattern_has_user(struct str pattern) {
     return pattern.len >= USER_BYTES && pattern.ptr[0] == USER_MARK;
@@ -104,6 +106,9 @@ struct str group_patterns_of(struct arena *a, const struct access_user *user, st
         return STR_NULL;
     out[0] = USER_MARK;
     memcpy(out + 1, &user->id, sizeof user->id);
+    memcpy(out + USER_CREATED, &user->created_us, sizeof user->created_us);
+    if (access_has_users(user->access)) /* otherwise no ACL names a host, and all hosts share the pattern */
+        memcpy(out + USER_HOST, &user->host, sizeof user->host);
     memcpy(out + USER_NAME, user->name, sizeof user->name);
     memcpy(out + USER_BYTES, text.ptr, (size_t)text.len);
     return (struct str){out, USER_BYTES + text.len};
@@ -222,7 +227,8 @@ static enum status bits_fill(const struct group_patterns *t, const struct access
         bool matches;
         if ((i & CLOCK_EACH_MASK) == 0 && clock_thread_us() > until_us)
             return ST_TOO_BIG;
-        if (access_may(user, ACTION_DESCRIBE_TOPIC, topic->stream_id, topic->topic_id) != ST_OK)
+        const struct question q = {ACTION_DESCRIBE_TOPIC, topic->stream_id, topic->topic_id, topic->name};
+        if (access_ask(user, &q) != ST_OK)
             continue;
         enum status st = pattern_match(p, topic->name, &matches);
         if (st)
@@ -241,6 +247,8 @@ static enum status row_match(const struct group_patterns *t, struct pattern_row 
     if (pattern_has_user(row->text)) {
         user.access = *t->settings.access;
         memcpy(&user.id, row->text.ptr + 1, sizeof user.id);
+        memcpy(&user.created_us, row->text.ptr + USER_CREATED, sizeof user.created_us);
+        memcpy(&user.host, row->text.ptr + USER_HOST, sizeof user.host);
         memcpy(user.name, row->text.ptr + USER_NAME, sizeof user.name);
     }
     row->next_bits = mem_take_zeroed((size_t)list->count / 64 + 1, sizeof *row->next_bits);

@@ -48,9 +48,10 @@ static void metadata_refuse(struct request *r, int16_t code) {
 }
 
 /* topic NULL: there is no topic with this name. */
-static int32_t operations_of(const struct request *r, const struct backend_topic *topic) {
-    return metadata_in(r)->include_topic_authorized_operations ? operations_on_topic(r, topic)
-                                                               : OPERATIONS_NOT_ASKED;
+static int32_t operations_of(const struct request *r, struct str name, const struct backend_topic *topic) {
+    if (!metadata_in(r)->include_topic_authorized_operations)
+        return OPERATIONS_NOT_ASKED;
+    return topic ? operations_on_topic(r, topic) : operations_on_missing_topic(r, name);
 }
 
 /* False: the request has been closed. */
@@ -62,7 +63,7 @@ static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
         .name = topic->name,
         .topic_id = topic->id,
         .is_internal = topic->is_internal || topic_name_is_internal(topic->name),
-        .topic_authorized_operations = operations_of(r, topic),
+        .topic_authorized_operations = operations_of(r, topic->name, topic),
         .partitions = request_array(r, struct metadata_res_partition, topic->partitions_count),
         .partitions_count = topic->partitions_count,
     };
@@ -104,8 +105,9 @@ static bool parts_add(struct metadata *m) {
                     .error_code = kerr_of(part->status),
                     .name = part->topic,
                     .topic_id = part->id,
-                    .topic_authorized_operations =
-                        part->status == ST_DENIED ? OPERATIONS_NOT_ASKED : operations_of(m->request, NULL)};
+                    .topic_authorized_operations = part->status == ST_DENIED
+                                                       ? OPERATIONS_NOT_ASKED
+                                                       : operations_of(m->request, part->topic, NULL)};
             else if (!topic_add(m, &part->found))
                 return false;
         }

@@ -6,6 +6,7 @@
  */
 #include <strings.h>
 
+#include "access/access.h"
 #include "kafka/errors.h"
 #include "kafka/groups/answer.h"
 #include "kafka/groups/committed.h"
@@ -50,13 +51,15 @@ static struct list_groups_res_group *list_grow(struct listing_groups *l) {
 static void list_done(struct group_call *call) {
     struct listing_groups *l = container_of(call, struct listing_groups, list.call);
     const struct list_groups_req *in = list_groups_in(l->request);
+    const struct question all = {.action = ACTION_LIST_ALL_GROUPS};
+    const bool sees_all = access_verdict(l->request->user, &all) == VERDICT_ALLOWED;
     struct group_listed group;
     l->out.error_code =
         call->outcome ? kerr_of_group(call->outcome) : committed_groups_error(l->request, &l->listed);
     while (!l->answer.no_memory && call->outcome == GROUP_OK && group_list_next(&l->list, &group)) {
         const char *state = group_state_text(group.state), *type = group_type_text(group.type);
         if (!filter_matches(&in->states_filter, state) || !filter_matches(&in->types_filter, type) ||
-            request_refusal(l->request, group.group))
+            (!sees_all && request_refusal(l->request, group.group)))
             continue;
         struct list_groups_res_group *out = list_grow(l);
         if (out)
@@ -88,7 +91,7 @@ static void list_on_listed(struct op *op) {
 }
 
 void list_groups_handle(struct request *r) {
-    int16_t refusal = request_refusal(r, STR_NULL);
+    int16_t refusal = request_has_acls(r) ? KERR_NONE : request_refusal(r, STR_NULL);
     if (refusal) { /* as on Kafka, a user who may use no groups gets an empty list */
         bool denied = refusal == KERR_GROUP_AUTHORIZATION_FAILED;
         list_groups_reply(r, &(struct list_groups_res){.error_code = denied ? KERR_NONE : refusal});

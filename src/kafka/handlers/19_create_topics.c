@@ -108,11 +108,14 @@ static void check_topic(struct create_topics *c, int32_t i) {
     struct request *r = c->outcomes.request;
     const struct create_topics_req_topic *topic = &create_topics_in(r)->topics[i];
     const enum status *st = &c->create.parts[i].status;
+    const int16_t refusal = request_refusal(r, topic->name);
     if (c->outcomes.items[i].is_repeated)
         topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_REQUEST, STR("Duplicate topic name."));
     else if (str_equal(topic->name, STR("__cluster_metadata")))
         topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_REQUEST,
                               STR("Creation of internal topic __cluster_metadata is prohibited."));
+    else if (refusal)
+        topic_outcomes_refuse(&c->outcomes, i, refusal, STR("Authorization failed."));
     else if (!topic_name_is_valid(topic->name))
         topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_TOPIC_EXCEPTION,
                               topic_name_problem(&r->arena, topic->name));
@@ -175,6 +178,9 @@ static void create_topics_answer(struct create_topics *c) {
         if (from->error_code)
             continue;
         to->topic_id = c->create.validate_only ? admin_random_uuid() : part->id;
+        to->topic_config_error_code = right_refusal(r, RIGHT_READ_NEW_SETTINGS, from->name);
+        if (to->topic_config_error_code)
+            continue;
         to->num_partitions = part->partitions_count;
         if (part->replicas_count > 0)
             to->replication_factor = (int16_t)part->replicas_count;
@@ -267,6 +273,8 @@ static void create_topics_look_up(struct create_topics *c) {
         return;
     for (int32_t i = 0; i < c->outcomes.count; i++)
         known->parts[i].status = c->is_usable[i] ? ST_OK : ST_BAD_NAME;
+    if (request_has_acls(r)) /* a name also collides with topics that the user may not see */
+        known->user = NULL;
     known->all = can_collide;
     if (known->all)
         known->parts_count = 0;
@@ -276,7 +284,6 @@ static void create_topics_look_up(struct create_topics *c) {
 
 void create_topics_handle(struct request *r) {
     const struct create_topics_req *in = create_topics_in(r);
-    const int16_t refusal = request_refusal(r, STR_NULL);
     const int32_t count = in->topics_count;
     struct create_topics *c = request_array(r, struct create_topics, 1);
     struct backend_create_part *parts = request_array(r, struct backend_create_part, count);
@@ -293,9 +300,8 @@ void create_topics_handle(struct request *r) {
                                         .deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
     if (!topic_outcomes_init(&c->outcomes, r, parts, sizeof *parts, count))
         return;
-    if (refusal || in->timeout_ms <= 0) {
-        topic_outcomes_refuse_request(&c->outcomes, refusal ? refusal : KERR_REQUEST_TIMED_OUT,
-                                      refusal ? STR("Authorization failed.") : STR_NULL);
+    if (in->timeout_ms <= 0) {
+        topic_outcomes_refuse_request(&c->outcomes, KERR_REQUEST_TIMED_OUT, STR_NULL);
         create_topics_answer(c);
         return;
     }

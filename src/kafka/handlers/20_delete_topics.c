@@ -1,7 +1,7 @@
 /*
  * DeleteTopics, v1-v6.
  *
- *   delete_topics_handle -> [v6: backend_topics -> delete_topics_on_known] -> backend_delete -> delete_topics_on_deleted: answer
+ *   delete_topics_handle -> [v6, or ACLs: backend_topics -> delete_topics_on_known] -> backend_delete -> delete_topics_on_deleted: answer
  *
  * - Each topic has its own outcome. A name or id that is repeated gets 42 once, and the topic is not deleted (D7-2).
  * - v6 names topics by name or id (KIP-516) and its response has both, so they are looked up first. An entry with both or neither gets 42 (K6-4). So do a
@@ -133,9 +133,10 @@ void delete_topics_handle(struct request *r) {
     }
     for (int32_t i = 0; i < count; i++)
         check_topic(d, i);
-    if (!has_ids || request_has_stub(r)) {
+    if ((!has_ids && !request_has_acls(r)) || request_has_stub(r)) {
         delete_topics_start(d);
     } else if (topic_outcomes_look_up(&d->outcomes, d->delete.deadline_ms)) {
+        d->outcomes.known.for_delete = true;
         op_init(&d->outcomes.known.op, r->loop, delete_topics_on_known);
         backend_topics(r->kafka->settings.backend, &d->outcomes.known);
     }

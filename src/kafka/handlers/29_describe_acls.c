@@ -1,12 +1,11 @@
 /*
- * DescribeAcls, v1-v3: shows the Iggy permissions of users as ACLs (access/acls.h). D13-40.
+ * DescribeAcls, v1-v3: shows the stored ACLs, and the Iggy permissions of users as ACLs (access/acls.h). D13-40.
  *
  *   describe_acls_handle -> backend_topics -> [work pool] describe_run -> describe_reply
  *
  * A user sees its own ACLs, or those of all users with the right to read users.
  */
-#include <stdlib.h>
-
+#include "kafka/logins/acl_list.h"
 #include "kafka/logins/user_admin.h"
 
 #define USER_BYTES_MAX ((size_t)8 << 20) /* permissions and ACLs of one user */
@@ -28,58 +27,54 @@ static enum status describe_user(struct describing_acls *d, const struct iggy_us
     enum status st = access_find_user(d->admin.access, &id, &a, &details);
     if (!st)
         st = acls_of(&details.permissions, &d->admin.topics, &a, &entries, &count);
-    for (int32_t i = 0; i < count && !st; i++) {
-        entries[i].operations = acl_selected(&d->filter, &entries[i]);
-        if (entries[i].operations)
-            st = acl_list_add(&d->admin, &d->found, user->username, &entries[i]);
-    }
+    for (int32_t i = 0; i < count && !st; i++)
+        st =
+            acl_list_add_entry(&d->found, user->username, &entries[i], acl_selected(&d->filter, &entries[i]));
     arena_release(&a);
     return st == ST_NOT_FOUND ? ST_OK : st; /* the user was deleted just now */
 }
 
-static int compare_found(const void *a, const void *b) {
-    const struct acl_found *x = *(struct acl_found *const *)a, *y = *(struct acl_found *const *)b;
-    if (x->entry.resource != y->entry.resource)
-        return x->entry.resource - y->entry.resource;
-    int order = str_compare(x->entry.name, y->entry.name);
-    return order != 0 ? order : str_compare(x->principal, y->principal);
+static enum status describe_stored(struct describing_acls *d) {
+    struct request *r = d->admin.request;
+    struct acl filter = d->filter;
+
+    if (right_refusal(r, RIGHT_READ_USERS, STR_NULL)) {
+        filter.principal = arena_printf(&r->arena, "User:%s", r->user->name);
+        if (filter.principal.len < 0)
+            return ST_NO_MEMORY;
+        if (d->filter.principal.len >= 0 && !str_equal(d->filter.principal, filter.principal))
+            return ST_OK;
+    }
+    return users_each_acl(access_users(d->admin.access), &filter, acl_list_add, &d->found);
 }
 
 /* The ACLs of one resource stand together. */
 static enum status describe_fill(struct describing_acls *d) {
     struct arena *arena = &d->admin.request->arena;
-    struct acl_found **sorted = arena_take_array(arena, struct acl_found *, d->found.count);
     struct describe_acls_res_resource *resource =
         arena_take_array(arena, struct describe_acls_res_resource, d->found.count);
-    struct describe_acls_res_acl *acl =
-        arena_take_array(arena, struct describe_acls_res_acl, d->found.operations);
-    if (!sorted || !resource || !acl)
+    struct describe_acls_res_acl *acls =
+        arena_take_array(arena, struct describe_acls_res_acl, d->found.count);
+    if (!resource || !acls)
         return ST_NO_MEMORY;
+
     d->out.resources = resource;
-    int32_t count = 0;
-    for (struct acl_found *f = d->found.first; f; f = f->next)
-        sorted[count++] = f;
-    if (count > 0)
-        qsort(sorted, (size_t)count, sizeof(struct acl_found *), compare_found);
-    for (int32_t i = 0; i < count; i++) {
-        const struct acl_entry *e = &sorted[i]->entry;
-        bool is_next =
-            i == 0 || e->resource != resource->resource_type || !str_equal(e->name, resource->resource_name);
-        if (is_next) {
+    acl_list_sort(&d->found);
+    for (int32_t i = 0; i < d->found.count; i++) {
+        const struct acl *acl = &d->found.items[i];
+        if (i == 0 || acl->resource != resource->resource_type || acl->pattern != resource->pattern_type ||
+            !str_equal(acl->name, resource->resource_name)) {
             resource = &d->out.resources[d->out.resources_count++];
-            *resource = (struct describe_acls_res_resource){.resource_type = e->resource,
-                                                            .resource_name = e->name,
-                                                            .pattern_type = ACL_LITERAL,
-                                                            .acls = acl};
+            *resource = (struct describe_acls_res_resource){.resource_type = acl->resource,
+                                                            .resource_name = acl->name,
+                                                            .pattern_type = acl->pattern,
+                                                            .acls = &acls[i]};
         }
-        for (int8_t operation = 0; operation < ACL_OPERATIONS; operation++)
-            if (e->operations & (1u << operation)) {
-                *acl++ = (struct describe_acls_res_acl){.principal = sorted[i]->principal,
-                                                        .host = STR("*"),
-                                                        .operation = operation,
-                                                        .permission_type = ACL_ALLOW};
-                resource->acls_count++;
-            }
+        resource->acls[resource->acls_count++] =
+            (struct describe_acls_res_acl){.principal = acl->principal,
+                                           .host = acl->host,
+                                           .operation = acl->operation,
+                                           .permission_type = acl->permission};
     }
     return ST_OK;
 }
@@ -90,6 +85,8 @@ static void describe_run(struct user_admin *u) {
     u->status = user_admin_select(u, d->filter.principal, &users);
     for (uint32_t i = 0; !u->status && i < users.users_count; i++)
         u->status = describe_user(d, &users.users[i]);
+    if (!u->status && access_has_users(u->access) && !acl_filter_problem(&d->filter))
+        u->status = describe_stored(d);
     if (!u->status)
         u->status = describe_fill(d);
 }
@@ -107,13 +104,16 @@ void describe_acls_handle(struct request *r) {
     struct describing_acls *d = request_array(r, struct describing_acls, 1);
     if (!d)
         return;
-    d->filter = (struct acl){.resource = in->resource_type_filter,
-                             .name = in->resource_name_filter,
-                             .pattern = in->pattern_type_filter,
-                             .principal = in->principal_filter,
-                             .host = in->host_filter,
-                             .operation = in->operation,
-                             .permission = in->permission_type};
+
+    if (access_verdict(r->user, &(struct question){.action = ACTION_READ_USERS}) == VERDICT_DENIED) {
+        d->out.error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
+        d->out.error_message = refusal_text(d->out.error_code);
+        describe_acls_reply(r, &d->out);
+        return;
+    }
+
+    d->filter = ACL_FILTER_OF(in);
+    d->found.arena = &r->arena;
     d->admin.run = describe_run;
     d->admin.reply = describe_reply;
     user_admin_start_with_topics(r, &d->admin);

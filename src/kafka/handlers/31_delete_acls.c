@@ -1,118 +1,204 @@
 /*
- * DeleteAcls, v1-v3, on the embedded log: revokes the Iggy permissions that the ACLs stand for (access/acls.h). D13-41.
+ * DeleteAcls, v1-v3, on the embedded log: removes stored ACLs, and the Iggy permissions that DescribeAcls
+ * shows as ACLs (access/acls.h). As on Kafka, each filter sees the state before the request. D13-41.
  *
- *   delete_acls_handle -> backend_topics -> [work pool] delete_run: each filter and each user that it selects -> delete_reply
- *
- * The response has the ACLs that are no longer valid. A group's ACLs end with the last right to read a topic.
+ *   delete_acls_handle -> backend_topics -> [work pool] delete_run -> delete_reply
  */
 #include "base/clock.h"
-#include "base/logging.h"
 #include "kafka/admin.h"
+#include "kafka/logins/acl_list.h"
 #include "kafka/logins/user_admin.h"
+
+struct deletion {
+    struct acl filter;
+    struct acl_list gone;
+    struct delete_acls_res_filter *out;
+};
 
 struct deleting_acls {
     struct user_admin admin;
+    struct deletion *deletions; /* one for each valid filter */
+    int32_t count;
     struct delete_acls_res out;
 };
 
-/* One filter for one user. */
+static enum status check_deadline(const struct deleting_acls *d) {
+    return clock_ms() < admin_deadline_ms(d->admin.request, INT32_MAX) ? ST_OK : ST_TIMED_OUT;
+}
+
+/* ---- stored ACLs ---- */
+
+static enum status delete_stored(struct deleting_acls *d) {
+    struct users *users = access_users(d->admin.access);
+    struct acl_list all = {.arena = &d->admin.request->arena};
+
+    for (struct deletion *x = d->deletions; x < d->deletions + d->count; x++) {
+        enum status st = check_deadline(d);
+        if (!st)
+            st = users_each_acl(users, &x->filter, acl_list_add, &x->gone);
+        if (st)
+            return st;
+        all.room += x->gone.count;
+    }
+
+    all.items = arena_take_array(all.arena, struct acl, all.room);
+    if (!all.items)
+        return ST_NO_MEMORY;
+    for (const struct deletion *x = d->deletions; x < d->deletions + d->count; x++)
+        for (int32_t i = 0; i < x->gone.count; i++)
+            all.items[all.count++] = x->gone.items[i];
+    acl_list_sort(&all);
+
+    enum status st = users_remove_acls(users, all.items, (size_t)all.count);
+    if (!st)
+        acl_list_log(&all, "ACL removed", d->admin.request->user->name);
+    return st;
+}
+
+/* ---- Iggy permissions ---- */
+
+/* All filters for one user. */
 struct revoking {
-    struct user_admin *admin;
-    const struct acl *filter;
-    const struct iggy_user *user;
-    struct acl_list *gone;
+    struct deleting_acls *all;
+    struct str user;
+    struct acl_list gone;
+    struct acl_list kept; /* operations that no filter selects, and that Iggy cannot allow alone */
     enum status status;
 };
 
+/* An Iggy permission is shown as single operations, so ALL selects each of them. */
+static uint32_t selected_by(struct acl filter, struct str user, const struct acl_entry *e) {
+    if (filter.principal.len >= 0 && !str_equal(acl_user(filter.principal), user))
+        return 0;
+    if (filter.operation == ACL_ALL)
+        filter.operation = ACL_ANY;
+    return acl_selected(&filter, e);
+}
+
+/* lost: the operations on a resource that the user's Iggy permissions no longer allow. */
+static enum status note_loss(struct revoking *v, const struct acl_entry *lost) {
+    uint32_t kept = lost->operations;
+    for (struct deletion *x = v->all->deletions; x < v->all->deletions + v->all->count; x++) {
+        uint32_t selected = selected_by(x->filter, v->user, lost);
+        kept &= ~selected;
+        if (acl_list_add_entry(&x->gone, v->user, lost, selected))
+            return ST_NO_MEMORY;
+    }
+
+    enum status st = acl_list_add_entry(&v->gone, v->user, lost, lost->operations & ~kept);
+    if (st || lost->resource != ACL_TOPIC)
+        return st;
+
+    /* In Iggy's permissions, Alter and Describe include the settings. */
+    if (kept & OPERATION(ALTER))
+        kept |= OPERATION(ALTER_CONFIGS);
+    if (kept & OPERATION(DESCRIBE))
+        kept |= OPERATION(DESCRIBE_CONFIGS);
+    return acl_list_add_entry(&v->kept, v->user, lost, kept);
+}
+
 static bool revoke(void *arg, struct arena *a, struct iggy_permissions *p) {
     struct revoking *v = arg;
-    const struct acl_topics *topics = &v->admin->topics;
+    const struct acl_topics *topics = &v->all->admin.topics;
     struct acl_entry *before = NULL, *after = NULL;
-    int32_t count;
+    int32_t count = 0;
     bool changed = false;
+
     v->status = acls_of(p, topics, a, &before, &count);
     for (int32_t i = 0; !v->status && i < count; i++) {
-        before[i].operations = acl_selected(v->filter, &before[i]);
-        changed |= before[i].operations && acl_revoke(p, topics, &before[i]);
+        struct acl_entry selected = {.resource = before[i].resource, .name = before[i].name};
+        for (int32_t k = 0; before[i].operations && k < v->all->count; k++)
+            selected.operations |= selected_by(v->all->deletions[k].filter, v->user, &before[i]);
+        changed |= selected.operations && acl_revoke(p, topics, &selected);
     }
-    if (!v->status && changed)
-        v->status = acls_of(p, topics, a, &after, &count); /* the same resources in the same order */
-    for (int32_t i = 0; !v->status && changed && i < count; i++) {
+    if (!changed)
+        return false;
+
+    v->status = acls_of(p, topics, a, &after, &count); /* the same resources in the same order */
+    for (int32_t i = 0; !v->status && i < count; i++) {
         before[i].operations &= ~after[i].operations;
         if (before[i].operations)
-            v->status = acl_list_add(v->admin, v->gone, v->user->username, &before[i]);
+            v->status = note_loss(v, &before[i]);
     }
-    return !v->status && changed;
+    return !v->status;
 }
 
-static enum status delete_of_user(struct user_admin *u, const struct acl *filter,
-                                  const struct iggy_user *user, struct acl_list *gone) {
-    int32_t before = gone->count;
-    struct revoking v = {.admin = u, .filter = filter, .user = user, .gone = gone};
-    enum status st = access_change_permissions(u->access, user->id, revoke, &v);
-    if (st == ST_NOT_FOUND || (st == ST_DENIED && filter->principal.len < 0))
-        return ST_OK; /* the user was deleted just now, or is root and not named by the filter */
-    if (!st && gone->count > before)
-        log_line(LOG_INFO, "kafka", "permissions taken back", LSTR("user", user->username),
-                 LTEXT("by", u->request->user->name));
-    return st ? st : v.status;
+static enum status delete_of_user(struct deleting_acls *d, const struct iggy_user *user) {
+    struct request *r = d->admin.request;
+    struct revoking v = {.all = d, .user = user->username, .gone.arena = &r->arena, .kept.arena = &r->arena};
+
+    enum status st = check_deadline(d);
+    if (!st)
+        st = access_change_permissions(d->admin.access, user->id, revoke, &v);
+    if (st == ST_NOT_FOUND || st == ST_DENIED)
+        return ST_OK; /* the user was deleted just now, or is root */
+    if (st || v.status)
+        return st ? st : v.status;
+    acl_list_log(&v.gone, "ACL removed", r->user->name);
+
+    st = users_add_acls(access_users(d->admin.access), v.kept.items, (size_t)v.kept.count);
+    if (!st)
+        acl_list_log(&v.kept, "ACL created for the rest of an Iggy permission", r->user->name);
+    return st;
 }
 
-static enum status delete_fill(struct user_admin *u, const struct acl_list *gone,
-                               struct delete_acls_res_filter *out) {
-    out->matching_acls = arena_take_array(&u->request->arena, struct delete_acls_res_acl, gone->operations);
-    if (!out->matching_acls)
+/* ---- the request ---- */
+
+static enum status filters_take(struct deleting_acls *d) {
+    struct arena *arena = &d->admin.request->arena;
+    const struct delete_acls_req *in = delete_acls_in(d->admin.request);
+    d->deletions = arena_take_array(arena, struct deletion, in->filters_count);
+    if (!d->deletions)
         return ST_NO_MEMORY;
-    for (const struct acl_found *f = gone->first; f; f = f->next)
-        for (int8_t operation = 0; operation < ACL_OPERATIONS; operation++)
-            if (f->entry.operations & (1u << operation))
-                out->matching_acls[out->matching_acls_count++] =
-                    (struct delete_acls_res_acl){.error_message = STR_NULL,
-                                                 .resource_type = f->entry.resource,
-                                                 .resource_name = f->entry.name,
-                                                 .pattern_type = ACL_LITERAL,
-                                                 .principal = f->principal,
-                                                 .host = STR("*"),
-                                                 .operation = operation,
-                                                 .permission_type = ACL_ALLOW};
+
+    for (int32_t i = 0; i < in->filters_count; i++) {
+        const struct deletion x = {
+            ACL_FILTER_OF(&in->filters[i]), {.arena = arena}, &d->out.filter_results[i]};
+        const char *problem = acl_filter_problem(&x.filter);
+        if (problem)
+            *x.out = (struct delete_acls_res_filter){.error_code = KERR_INVALID_REQUEST,
+                                                     .error_message = str_of(problem)};
+        else
+            d->deletions[d->count++] = x;
+    }
     return ST_OK;
 }
 
-static void delete_by_filter(struct user_admin *u, const struct acl *filter,
-                             struct delete_acls_res_filter *out) {
-    struct iggy_get_users_res users;
-    struct acl_list gone = {0};
-    const char *problem = acl_filter_problem(filter);
-    if (problem) {
-        out->error_code = KERR_INVALID_REQUEST;
-        out->error_message = str_of(problem);
-        return;
+static enum status delete_fill(struct deletion *x) {
+    acl_list_sort(&x->gone);
+    x->out->matching_acls = arena_take_array(x->gone.arena, struct delete_acls_res_acl, x->gone.count);
+    if (!x->out->matching_acls)
+        return ST_NO_MEMORY;
+
+    x->out->matching_acls_count = x->gone.count;
+    for (int32_t i = 0; i < x->gone.count; i++) {
+        const struct acl *acl = &x->gone.items[i];
+        x->out->matching_acls[i] = (struct delete_acls_res_acl){.error_message = STR_NULL,
+                                                                .resource_type = acl->resource,
+                                                                .resource_name = acl->name,
+                                                                .pattern_type = acl->pattern,
+                                                                .principal = acl->principal,
+                                                                .host = acl->host,
+                                                                .operation = acl->operation,
+                                                                .permission_type = acl->permission};
     }
-    enum status st = clock_ms() >= admin_deadline_ms(u->request, INT32_MAX)
-                         ? ST_TIMED_OUT
-                         : user_admin_select(u, filter->principal, &users);
-    for (uint32_t i = 0; !st && i < users.users_count; i++)
-        st = delete_of_user(u, filter, &users.users[i], &gone);
-    if (!st)
-        st = delete_fill(u, &gone, out);
-    out->error_code = user_admin_error(st, &out->error_message);
+    return ST_OK;
 }
 
 static void delete_run(struct user_admin *u) {
     struct deleting_acls *d = container_of(u, struct deleting_acls, admin);
-    const struct delete_acls_req *in = delete_acls_in(u->request);
-    for (int32_t i = 0; i < in->filters_count; i++) {
-        const struct delete_acls_req_filter *from = &in->filters[i];
-        /* CreateAcls stores ALL as all single operations. */
-        const struct acl filter = {.resource = from->resource_type_filter,
-                                   .name = from->resource_name_filter,
-                                   .pattern = from->pattern_type_filter,
-                                   .principal = from->principal_filter,
-                                   .host = from->host_filter,
-                                   .operation = from->operation == ACL_ALL ? ACL_ANY : from->operation,
-                                   .permission = from->permission_type};
-        delete_by_filter(u, &filter, &d->out.filter_results[i]);
-    }
+    struct iggy_get_users_res users = {0};
+    u->status = filters_take(d);
+    if (!u->status)
+        u->status = access_list_users(u->access, &u->request->arena, &users);
+
+    if (!u->status)
+        u->status = delete_stored(d);
+    for (uint32_t i = 0; !u->status && i < users.users_count; i++)
+        u->status = delete_of_user(d, &users.users[i]);
+
+    for (int32_t i = 0; !u->status && i < d->count; i++)
+        u->status = delete_fill(&d->deletions[i]);
 }
 
 static void delete_reply(struct user_admin *u) {

@@ -38,8 +38,8 @@ static int16_t resource_refusal(struct request *r, const struct describe_configs
     const bool is_topic = asked->resource_type == RESOURCE_TOPIC,
                is_group = asked->resource_type == RESOURCE_GROUP;
     int16_t refusal = is_topic   ? KERR_NONE /* the backend checks the rights on topics */
-                      : is_group ? right_refusal(r, RIGHT_USE_GROUPS, name)
-                                 : right_refusal(r, RIGHT_READ_SERVER, STR_NULL);
+                      : is_group ? right_refusal(r, RIGHT_READ_GROUP_SETTINGS, name)
+                                 : right_refusal(r, RIGHT_READ_SERVER_SETTINGS, STR_NULL);
     if (refusal) {
         *message = refusal_text(refusal);
         return refusal;

@@ -1,18 +1,26 @@
 /*
  * ConsumerGroupDescribe, v0-v1 (KIP-848): consumer groups and their members, with the current and the target assignment of each. D11-98.
  *
- *   consumer_group_describe_handle -> [coordinator's loop] describe_begin -> describe_on_back: answer
+ *   consumer_group_describe_handle -> [coordinator's loop] describe_begin -> describe_on_back
+ *       -> [with logins: backend_topics -> describe_on_topics] -> answer
  *
  * - A classic group and an unknown group get 69; clients then send DescribeGroups.
+ * - A group with a topic that the user may not describe gets 29.
  * - A group that is named twice is answered twice.
  */
+#include <stdlib.h>
+
+#include "base/search.h"
+#include "kafka/admin.h"
 #include "kafka/errors.h"
 #include "kafka/groups/answer.h"
 #include "kafka/groups/groups.h"
 #include "kafka/groups/patterns.h"
 #include "kafka/request.h"
+#include "kafka/topic_name.h"
 
 #define ANSWER_BYTES_MAX ((size_t)64 << 20)
+#define LOOKUP_MS        15000
 #define MEMBER_CLASSIC   0 /* a member of the classic protocol in a consumer group (KIP-1099) */
 #define MEMBER_CONSUMER  1
 
@@ -20,6 +28,8 @@ struct consumer_describing {
     struct request *request;
     struct groups_job job;
     struct group_answer answer;
+    struct backend_topics topics; /* of all groups, in name order */
+    struct str *names;            /* room for names_shown of all groups */
     struct consumer_group_describe_res out;
 };
 
@@ -123,10 +133,95 @@ static void describe_begin(struct groups_job *job, struct coordinator *c, int64_
     groups_job_end(job);
 }
 
+/* ---- topics that the user may not see ---- */
+
+/* Counts the topics that the description of a group shows, with repeats. names gets them, unless NULL. */
+static int32_t names_shown(const struct consumer_group_describe_res_group *group, struct str *names) {
+    int32_t count = 0;
+    for (int32_t m = 0; m < group->members_count; m++) {
+        const struct consumer_group_describe_res_member *member = &group->members[m];
+        const struct consumer_group_describe_res_assignment *both[] = {member->assignment,
+                                                                       member->target_assignment};
+
+        for (int32_t i = 0; i < member->subscribed_topic_names.count; i++, count++)
+            if (names)
+                names[count] = member->subscribed_topic_names.items[i];
+        for (size_t k = 0; k < COUNT_OF(both); k++)
+            for (int32_t i = 0; i < both[k]->topic_partitions_count; i++, count++)
+                if (names)
+                    names[count] = both[k]->topic_partitions[i].topic_name;
+    }
+    return count;
+}
+
+static int16_t topics_refusal(const struct consumer_describing *d,
+                              const struct consumer_group_describe_res_group *group) {
+    for (int32_t i = names_shown(group, d->names); i-- > 0;) {
+        const struct backend_topics_part *part = search_find(
+            &d->names[i], d->topics.parts, (size_t)d->topics.parts_count, sizeof *part, compare_str);
+        if (part && part->status == ST_DENIED)
+            return KERR_TOPIC_AUTHORIZATION_FAILED;
+        if (part && part->status && part->status != ST_NOT_FOUND && part->status != ST_BAD_NAME)
+            return KERR_COORDINATOR_LOAD_IN_PROGRESS; /* the right is not known; clients try again */
+    }
+    return KERR_NONE;
+}
+
+static void describe_on_topics(struct op *op) {
+    struct consumer_describing *d = container_of(op, struct consumer_describing, topics.op);
+    for (int32_t i = 0; i < d->out.groups_count; i++) {
+        struct consumer_group_describe_res_group *group = &d->out.groups[i];
+        int16_t refusal = topics_refusal(d, group);
+        if (refusal)
+            *group =
+                (struct consumer_group_describe_res_group){.group_id = group->group_id,
+                                                           .error_code = refusal,
+                                                           .error_message = refusal_text(refusal),
+                                                           .authorized_operations = OPERATIONS_NOT_ASKED};
+    }
+    consumer_group_describe_reply(d->request, &d->out);
+}
+
+static void describe_look_up(struct consumer_describing *d) {
+    struct request *r = d->request;
+    int32_t count = 0, distinct = 0;
+    for (int32_t i = 0; i < d->out.groups_count; i++)
+        count += names_shown(&d->out.groups[i], NULL);
+    admin_allow_listing(r);
+    d->names = request_array(r, struct str, count);
+    if (!d->names)
+        return;
+
+    for (int32_t i = 0, at = 0; i < d->out.groups_count; i++)
+        at += names_shown(&d->out.groups[i], d->names + at);
+    qsort(d->names, (size_t)count, sizeof *d->names, compare_str);
+    for (int32_t i = 0; i < count; i++)
+        if ((distinct == 0 || !str_equal(d->names[distinct - 1], d->names[i])) &&
+            topic_name_is_valid(d->names[i]))
+            d->names[distinct++] = d->names[i];
+
+    struct backend_topics_part *parts = request_array(r, struct backend_topics_part, distinct);
+    if (!parts)
+        return;
+    for (int32_t i = 0; i < distinct; i++)
+        parts[i].topic = d->names[i];
+    d->topics = (struct backend_topics){.user = r->user,
+                                        .arena = &r->arena,
+                                        .parts = parts,
+                                        .parts_count = distinct,
+                                        .deadline_ms = r->arrived_ms + LOOKUP_MS};
+    op_init(&d->topics.op, r->loop, describe_on_topics);
+    backend_topics(r->kafka->settings.backend, &d->topics);
+}
+
+/* ---- the request ---- */
+
 static void describe_on_back(struct op *op) {
     struct consumer_describing *d = container_of(op, struct consumer_describing, job.op);
     if (d->answer.no_memory)
         request_close(d->request, status_text(ST_NO_MEMORY));
+    else if (d->request->user)
+        describe_look_up(d);
     else
         consumer_group_describe_reply(d->request, &d->out);
 }

@@ -57,8 +57,9 @@ static bool topic_add(struct describe_topic_partitions *d, struct str name, cons
         .error_code = kerr_of(st),
         .name = name,
         .is_internal = (topic && topic->is_internal) || topic_name_is_internal(name),
-        .topic_authorized_operations =
-            st == ST_DENIED ? OPERATIONS_NOT_ASKED : operations_on_topic(r, topic)};
+        .topic_authorized_operations = st == ST_DENIED ? OPERATIONS_NOT_ASKED
+                                       : topic         ? operations_on_topic(r, topic)
+                                                       : operations_on_missing_topic(r, name)};
     if (!topic)
         return true;
     int32_t first = cursor && str_equal(cursor->topic_name, name) ? cursor->partition_index : 0;

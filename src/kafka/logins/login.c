@@ -56,6 +56,7 @@ static void log_in_by_certificate(struct session *s) {
     if (!st) {
         reason = "there is no active user with this name";
         st = access_find_active(s->kafka->access, str_of(name), &s->login.user);
+        s->login.user.host = acl_host_of(conn_peer(s->conn));
     }
     if (!st)
         return;

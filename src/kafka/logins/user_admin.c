@@ -68,6 +68,8 @@ int16_t user_admin_error(enum status st, struct str *message_out) {
         {ST_DENIED, KERR_INVALID_REQUEST, STR("The permissions of the root user cannot be changed.")},
         {ST_TOO_BIG, KERR_POLICY_VIOLATION, STR("One user cannot have so many permissions.")},
         {ST_POLICY, KERR_POLICY_VIOLATION, STR("There are too many users.")},
+        {ST_OUT_OF_RANGE, KERR_POLICY_VIOLATION,
+         STR("The server stores at most 50000 ACLs. Remove some, or use prefixes.")},
         {ST_NO_MEMORY, KERR_POLICY_VIOLATION, STR("The request needs too much memory. Ask for fewer ACLs.")},
     };
     for (size_t i = 0; i < COUNT_OF(known); i++)
@@ -103,18 +105,4 @@ enum status user_admin_select(struct user_admin *u, struct str principal, struct
     const struct iggy_identifier by_name = iggy_by_name(name);
     enum status st = access_find_user(u->access, &by_name, &r->arena, &found);
     return st == ST_NOT_FOUND ? ST_OK : st ? st : one_user(u, found.user, out);
-}
-
-enum status acl_list_add(struct user_admin *u, struct acl_list *list, struct str user,
-                         const struct acl_entry *e) {
-    struct arena *a = &u->request->arena;
-    struct acl_found *found = arena_take_array(a, struct acl_found, 1);
-    if (!found)
-        return ST_NO_MEMORY;
-    *found = (struct acl_found){
-        .next = list->first, .principal = arena_printf(a, "User:%.*s", user.len, user.ptr), .entry = *e};
-    list->first = found;
-    list->count++;
-    list->operations += __builtin_popcount(e->operations);
-    return found->principal.len < 0 ? ST_NO_MEMORY : ST_OK;
 }

@@ -40,19 +40,4 @@ enum status user_admin_select(struct user_admin *u, struct str principal,
 
 /* Kafka's number of a mechanism of base/scram_keys.h. */
 #define SCRAM_NUMBER(mechanism) ((int8_t)((mechanism) + 1))
-
-/* The ACLs that a filter has found. */
-struct acl_found {
-    struct acl_found *next;
-    struct str principal;
-    struct acl_entry entry; /* with the selected operations */
-};
-struct acl_list {
-    struct acl_found *first;
-    int32_t count, operations; /* numbers of entries, and of operations in all of them */
-};
-
-/* ST_NO_MEMORY. */
-enum status acl_list_add(struct user_admin *u, struct acl_list *list, struct str user,
-                         const struct acl_entry *e) MUST_USE;
 #endif

@@ -84,7 +84,8 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
 /* ---- permissions ---- */
 
 static enum status internal_may(enum user_action action) {
-    return action == ACTION_SEND || action == ACTION_CREATE_TOPIC || action == ACTION_MANAGE_TOPIC
+    return action == ACTION_SEND || action == ACTION_CREATE_TOPIC ||
+                   action_in_iggy(action) == ACTION_MANAGE_TOPIC
                ? ST_BAD_NAME
                : ST_OK;
 }

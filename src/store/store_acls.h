@@ -1,0 +1,25 @@
+/*
+ * Kafka's ACLs as rows of the catalog; users/acl.h gives them their meaning. All calls block, and can be made
+ * on any thread. Errors: ST_IO, ST_NO_SPACE, ST_READ_ONLY, ST_CORRUPT, ST_NO_MEMORY.
+ */
+#ifndef STORE_STORE_ACLS_H
+#define STORE_STORE_ACLS_H
+
+#include "store/store.h"
+
+/* One binding, with Kafka's numbers. The texts are borrowed. */
+struct acl {
+    int8_t resource, pattern, operation, permission;
+    struct str name, principal, host;
+};
+
+/* Gets one ACL of a list, borrowed until it returns. Another status than ST_OK ends the list. */
+typedef enum status acl_fn(void *arg, const struct acl *acl);
+
+/* Calls fn for each row, and returns its status. fn must not call the store. */
+enum status store_each_acl(struct store *s, acl_fn *fn, void *arg) MUST_USE;
+
+/* Each call is one transaction, on stable storage at the return. Existing or missing rows are no error. */
+enum status store_acls_add(struct store *s, const struct acl *acls, size_t count) MUST_USE;
+enum status store_acls_remove(struct store *s, const struct acl *acls, size_t count) MUST_USE;
+#endif
