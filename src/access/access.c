@@ -155,8 +155,9 @@ static void login_settle(struct access_login *l) {
 
 static void login_on_checked(struct op *op) {
     struct access_login *l = container_of(op, struct access_login, hop);
-    slot_release(l->access);
-    login_settle(l);
+    struct access *a = l->access;
+    login_settle(l); /* first, so that a refusal blocks the login that gets the slot */
+    slot_release(a);
 }
 
 static void login_on_pool(struct work *w) {
@@ -167,6 +168,17 @@ static void login_on_pool(struct work *w) {
     loop_post(&l->hop);
 }
 
+/* Without the hold, the clients of one old password could take all slots while their refusals are delayed. */
+static void login_submit(struct access_login *l) {
+    struct access *a = l->access;
+    if (a->settings.source->is_remote) {
+        pthread_mutex_lock(&a->lock);
+        peers_hold(&a->peers, l->address, name_to_block(l), now_ms(l));
+        pthread_mutex_unlock(&a->lock);
+    }
+    work_submit(WORK_PASSWORDS, &l->work, login_on_pool);
+}
+
 /* While the login waited, its name may have been blocked, or another connection may have logged in. */
 static void login_on_slot(struct op *op) {
     struct access_login *l = container_of(op, struct access_login, hop);
@@ -175,7 +187,7 @@ static void login_on_slot(struct op *op) {
     if (login_ends_early(l))
         slot_release(a);
     else
-        work_submit(WORK_PASSWORDS, &l->work, login_on_pool);
+        login_submit(l);
 }
 
 static void login_on_cancel(struct op *op) {
@@ -249,7 +261,7 @@ void access_log_in(struct access *a, struct access_login *l) {
         a->running++;
     pthread_mutex_unlock(&a->lock);
     if (!waits)
-        work_submit(WORK_PASSWORDS, &l->work, login_on_pool);
+        login_submit(l);
     else if (timer_set(loop_timers(l->op.loop), &l->timer, login_on_timeout,
                        now_ms(l) + a->settings.wait_ms) != ST_OK)
         login_leave_queue(l, ST_NO_MEMORY);

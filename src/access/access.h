@@ -65,6 +65,7 @@ struct access_login {
 
 /* Where users come from. ctx is that of access_settings. Only `check` may block; it runs in the work pool, the others also on event loops. */
 struct access_source {
+    bool is_remote; /* another server does the check, and may delay a refusal for seconds */
     /* Whether the same login succeeded a short time ago; sets user.id. NULL: every login is checked. */
     bool (*recall)(void *ctx, struct access_login *login);
     /* As users_scram_keys. NULL: no SCRAM. */

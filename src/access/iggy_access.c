@@ -307,7 +307,7 @@ static enum status user_find(void *ctx, const struct iggy_identifier *id, struct
 }
 
 const struct access_source iggy_access = {
-    .check = user_check, .may = user_may, .is_active = user_is_active, .find = user_find};
+    .is_remote = true, .check = user_check, .may = user_may, .is_active = user_is_active, .find = user_find};
 
 /* ---- refresh ---- */
 

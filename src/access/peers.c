@@ -90,6 +90,14 @@ bool peers_blocks(struct peers *p, uint64_t address, struct str name, int64_t no
     return now_ms < row->whole.until_ms || (block && now_ms < block->until_ms);
 }
 
+void peers_hold(struct peers *p, uint64_t address, struct str name, int64_t now_ms) {
+    struct peer *row = peer_find(p, address);
+    struct peer_block *block = row ? block_find(row, hash_of(p, name)) : NULL;
+    if (block && block->length_ms > PEER_BLOCK_MS && block->until_ms <= now_ms &&
+        !block_is_free(block, now_ms))
+        block->until_ms = now_ms + PEER_HOLD_MS;
+}
+
 int64_t peers_refuse(struct peers *p, uint64_t address, struct str name, int64_t now_ms) {
     if (address == 0)
         return 0;

@@ -44,6 +44,13 @@ uint64_t peer_address(const char *text);
 /* Whether the name is blocked at the address, or the whole address is. */
 bool peers_blocks(struct peers *p, uint64_t address, struct str name, int64_t now_ms);
 
+/*
+ * Before a slow check. A name that was refused at least twice is blocked until peers_refuse or peers_clear,
+ * at most for PEER_HOLD_MS, so that this name has one check at a time.
+ */
+#define PEER_HOLD_MS 5000
+void peers_hold(struct peers *p, uint64_t address, struct str name, int64_t now_ms);
+
 /* After a refused login. Returns the milliseconds of the new block; 0, without effect, for address 0. */
 int64_t peers_refuse(struct peers *p, uint64_t address, struct str name, int64_t now_ms);
 

@@ -138,3 +138,20 @@ TEST(neither_logins_of_another_user_nor_pauses_make_guessing_faster) {
     CHECK_EQ(guesses_in_an_hour(0), 125); /* 6 in the first 31.5 s, then one in 30 s */
     CHECK(guesses_in_an_hour(PEER_BLOCK_MS_MAX + PEER_EXPIRY_MS) < 125);
 }
+
+TEST(a_name_that_was_refused_twice_has_one_check_at_a_time) {
+    reset();
+    for (int64_t now_ms = 0; now_ms <= 500; now_ms += 500) {
+        peers_hold(&peers, 7, ALICE, now_ms);
+        CHECK(!peers_blocks(&peers, 7, ALICE, now_ms));
+        peers_refuse(&peers, 7, ALICE, now_ms);
+    }
+
+    peers_hold(&peers, 7, ALICE, 1500);
+    CHECK(peers_blocks(&peers, 7, ALICE, 1500));
+    CHECK(!peers_blocks(&peers, 7, BOB, 1500));
+    CHECK(!peers_blocks(&peers, 7, ALICE, 1500 + PEER_HOLD_MS));
+
+    CHECK_EQ(peers_refuse(&peers, 7, ALICE, 1600), 2000);
+    CHECK(!peers_blocks(&peers, 7, ALICE, 3600));
+}
