@@ -132,6 +132,18 @@ def every_acl_of(user):
     )
 
 
+def test_kafka_configs_sets_both_mechanisms_in_one_command_or_in_two(tool):
+    user = ("--entity-type", "users", "--entity-name", "twofold")
+
+    def mechanisms_after(config):
+        tool(CONFIGS, "--alter", *user, "--add-config", config)
+        return sorted(re.findall(r"SCRAM-SHA-(\d+)=", tool(CONFIGS, "--describe", *user)))
+
+    assert mechanisms_after("SCRAM-SHA-256=[password=first],SCRAM-SHA-512=[password=first]") == ["256", "512"]
+    assert mechanisms_after("SCRAM-SHA-512=[password=second]") == ["512"]
+    assert mechanisms_after("SCRAM-SHA-256=[password=second]") == ["256", "512"]
+
+
 def test_librdkafka_manages_users_and_acls(server, root):
     scram = admin.ScramMechanism.SCRAM_SHA_512
     upsertion = admin.UserScramCredentialUpsertion("carol", admin.ScramCredentialInfo(scram, 8192), b"carol-secret")
