@@ -31,6 +31,13 @@ class Place:
             self.gateway.start()
 
 
+def scram_login(user, password):
+    """The settings with which a Java client logs in."""
+    module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+    login = f'{module} required username="{user}" password="{password}";'
+    return {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.jaas.config": login}
+
+
 @contextlib.contextmanager
 def place(name, folder, **settings):
     """settings: the gateway's."""
@@ -42,8 +49,7 @@ def place(name, folder, **settings):
         listeners = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{port + 1}"
         with Server(str(folder), iggy=True, LISTENERS=listeners, **settings) as server:
             Root(server.iggy_address).create("worker", MANAGE_TOPICS)
-            login = f'org.apache.kafka.common.security.scram.ScramLoginModule required username="worker" password="{PASSWORD}";'
-            sasl = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.jaas.config": login}
+            sasl = scram_login("worker", PASSWORD)
             yield Place(name, f"127.0.0.1:{port}", server, {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
     else:
         with Bridge("cluster", str(folder), **settings) as bridge:

@@ -1,10 +1,15 @@
 """A WordCount on Kafka Streams: it loses no word when it, another of its instances, or the gateway ends; what it had counted comes back from its
 changelog."""
 
+import subprocess
+
 import pytest
 from java import Java
-from places import place, places
+from kwire import mktopic
+from permissions import PASSWORD, Root, log_in
+from places import place, places, scram_login
 from report import RUN
+from server import ROOT_PASSWORD, ROOT_USER, TESTS
 from words import PARTITIONS, Words
 
 SETTINGS = {
@@ -29,6 +34,20 @@ class Application:
         self.words = Words(where.bootstrap, name)
         self.client, self.folder = where.client, folder
 
+    def restrict(self, where):
+        """The instances log in as a user without Iggy permissions, who gets only prefixed bindings."""
+        Root(where.gateway.iggy_address).create("counter")
+        self.client = self.client | scram_login("counter", PASSWORD)
+        address, admin = self.client["bootstrap.servers"], self.folder / "admin.properties"
+        admin.write_text("\n".join(map("=".join, scram_login(ROOT_USER, ROOT_PASSWORD).items())))
+
+        name = self.words.application
+        command = [f"{TESTS}/peers/kafka-tool.sh", "kafka-acls", "--bootstrap-server", address]
+        command += ["--command-config", admin, "--add", "--allow-principal", "User:counter", "--operation", "All"]
+        command += ["--resource-pattern-type", "prefixed", "--topic", f"{name}-", "--group", name]
+        subprocess.run(command, check=True, timeout=300)
+        assert mktopic(log_in(address, "counter"), "foreign") == 29
+
     def start(self, name, **more):
         settings = SETTINGS | self.client | {"application.id": self.words.application, "state.dir": self.folder / f"state-{name}"}
         settings |= {key.replace("_", "."): value for key, value in more.items()}
@@ -45,6 +64,8 @@ def tasks(instance):
 def test_a_killed_application_goes_on_at_its_counts(where, tmp_path):
     """With a group instance id, a new process takes over at once, and does not wait until the session of the killed one has ended."""
     application = Application(where, f"killed-{RUN}", tmp_path)
+    if where.name == "embedded":
+        application.restrict(where)
     words = application.words
     words.send(200)
     with application.start("first", group_instance_id="static") as first:
@@ -61,6 +82,8 @@ def test_a_killed_application_goes_on_at_its_counts(where, tmp_path):
     words.send(20)
     with application.start("third", group_instance_id="static") as third:
         third.until("all words", words.counted)
+    for instance in (first, second, third):
+        assert "authoriz" not in instance.log().lower(), instance.log()
 
 
 @pytest.mark.parametrize("where", places("bridge"), indirect=True)
