@@ -256,12 +256,14 @@ enum backend_offset_kind {
     OFFSET_BY_TIME,
     OFFSET_MAX_TIME,
     OFFSET_BY_APPEND, /* the first batch that was appended at append_us or later; embedded log only */
+    OFFSET_EPOCH_END, /* the end of a leader epoch before the current one */
 };
 
 /* Find offsets. ST_OK with offset -1: no record matches. */
 struct backend_offset_part {
     struct backend_part;
     enum backend_offset_kind kind;
+    int32_t leader_epoch; /* in for EPOCH_END, otherwise 0; out: of the offset */
     int64_t timestamp_ms; /* in for BY_TIME; out: of the record that was found, -1 for EARLIEST and LATEST */
     uint64_t append_us;   /* for BY_APPEND; wall clock */
     int64_t offset;
@@ -441,6 +443,7 @@ struct backend_ops {
 };
 struct backend {
     const struct backend_ops *ops;
+    int32_t leader_epoch; /* of all partitions; constant. Only the embedded log has another than 0 (D4-1) */
 };
 
 #define CALL(name)                                                                      \

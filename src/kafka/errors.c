@@ -103,8 +103,8 @@ int16_t kerr_of_offsets(enum status st) {
     return (size_t)st < COUNT_OF(offset_codes) && offset_codes[st] ? offset_codes[st] : kerr_of(st);
 }
 
-int16_t leader_epoch_error(int32_t current_leader_epoch) {
-    if (current_leader_epoch == -1 || current_leader_epoch == KAFKA_LEADER_EPOCH)
+int16_t leader_epoch_error(int32_t asked, int32_t current) {
+    if (asked == -1 || asked == current)
         return KERR_NONE;
-    return current_leader_epoch > KAFKA_LEADER_EPOCH ? KERR_UNKNOWN_LEADER_EPOCH : KERR_FENCED_LEADER_EPOCH;
+    return asked > current ? KERR_UNKNOWN_LEADER_EPOCH : KERR_FENCED_LEADER_EPOCH;
 }

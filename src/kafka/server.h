@@ -8,8 +8,6 @@
 #include "kafka/kafka.h"
 #include "net/listener.h"
 
-#define KAFKA_LEADER_EPOCH 0 /* of every partition, forever (D4-1) */
-
 struct kafka {
     struct kafka_settings settings;
     struct kafka_listener *listeners; /* owned */

@@ -184,7 +184,12 @@ bool catalog_next(struct catalog *c, sqlite3_stmt *q, enum status *st) {
         return false;
     int code = sqlite3_step(q);
     *st = catalog_status(c, code);
-    return code == SQLITE_ROW;
+
+    /* SQLite allocates when a text is first read. A failure there would look like an empty value. */
+    for (int i = 0; code == SQLITE_ROW && i < sqlite3_column_count(q); i++)
+        if (sqlite3_column_type(q, i) == SQLITE_TEXT && !sqlite3_column_text(q, i))
+            *st = ST_NO_MEMORY;
+    return code == SQLITE_ROW && !*st;
 }
 
 struct str catalog_column_str(sqlite3_stmt *q, int column) {
@@ -298,6 +303,10 @@ enum status catalog_open(const char *path, struct catalog **out, bool *created_o
     }
     *out = c;
     return ST_OK;
+}
+
+void catalog_keep_wal(struct catalog *c) {
+    sqlite3_db_config(c->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
 }
 
 void catalog_close(struct catalog *c) {

@@ -23,7 +23,8 @@ struct topic_number {
  */
 enum status catalog_open(const char *path, struct catalog **out, bool *created_out,
                          char reason_out[256]) MUST_USE;
-void catalog_close(struct catalog *c); /* takes NULL */
+void catalog_keep_wal(struct catalog *c); /* catalog_close then leaves catalog.db-wal as it is */
+void catalog_close(struct catalog *c);    /* takes NULL */
 
 /* Call fn for each row. Text is valid until fn returns. A status other than ST_OK from fn ends the iteration and is returned. */
 struct catalog_stream {

@@ -61,9 +61,8 @@ TEST(a_catalog_of_version_1_is_brought_to_this_one_with_all_that_is_in_it) {
         CHECK_EQ(topic_info(t)->id.b[1], 0x11);
         CHECK_EQ(topic_info(t)->created_us, 5000000);
         CHECK_EQ(topic_partitions_count(t), 2);
-        char *value = topic_setting(t, "retention.ms");
-        CHECK_TEXT(value, "7");
-        mem_free(value);
+        CHECK(topic_setting_is(t, "retention.ms", "7"));
+        char *value;
         topic_unref(t);
         CHECK_EQ(store_value_get(s, "cluster.id", &value), ST_OK);
         CHECK_TEXT(value, "c");

@@ -220,6 +220,65 @@ enum status file_open_folder(int at_fd, const char *path, bool nofollow, DIR **o
     return ST_NO_MEMORY;
 }
 
+enum status file_each_name(int at_fd, const char *path,
+                           enum status (*fn)(void *user, int folder_fd, const char *name), void *user) {
+    DIR *dir;
+    enum status st = file_open_folder(at_fd, path, false, &dir);
+    if (st)
+        return st;
+
+    for (bool more = true; !st && more;) {
+        errno = 0;
+        const struct dirent *e = readdir(dir);
+        more = e != NULL;
+        if (!e)
+            st = errno ? file_status(errno) : ST_OK;
+        else if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
+            st = fn(user, dirfd(dir), e->d_name);
+    }
+    closedir(dir);
+    return st;
+}
+
+enum status file_sync_parents(int folder_fd) {
+    struct stat own, above;
+    int fd = -1;
+    enum status st = file_open(folder_fd, "..", O_RDONLY | O_DIRECTORY, &fd);
+    if (st)
+        return st == ST_READ_ONLY ? ST_OK : st;
+
+    if (fstat(folder_fd, &own) != 0 || fstat(fd, &above) != 0) {
+        st = file_status(errno);
+    } else if (own.st_dev == above.st_dev && own.st_ino != above.st_ino) {
+        st = file_sync_folder(fd, ".");
+        if (!st)
+            st = file_sync_parents(fd);
+    }
+    file_close(&fd);
+    return st == ST_READ_ONLY ? ST_OK : st;
+}
+
+enum status file_check_folder_writable(int at_fd, const char *relative_path) {
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "./%s", relative_path);
+    while (faccessat(at_fd, path, R_OK | W_OK | X_OK, AT_EACCESS) != 0) {
+        char *slash = strrchr(path, '/');
+        if (errno != ENOENT || !slash)
+            return file_status(errno);
+        *slash = '\0';
+    }
+    return ST_OK;
+}
+
+enum status file_make_empty(int at_fd, const char *path) {
+    int fd = -1;
+    enum status st = file_open(at_fd, path, O_WRONLY | O_CREAT, &fd);
+    if (!st)
+        st = file_sync(fd);
+    file_close(&fd);
+    return st;
+}
+
 enum status file_remove_tree(int at_fd, const char *path) {
     DIR *dir;
     enum status st = file_open_folder(at_fd, path, true, &dir);

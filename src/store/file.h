@@ -50,6 +50,20 @@ enum status file_sync_folder(int at_fd, const char *path) MUST_USE;
 /* Open a folder for readdir and closedir. nofollow: fail for a symbolic link. */
 enum status file_open_folder(int at_fd, const char *path, bool nofollow, DIR **out) MUST_USE;
 
+/* Call fn for each name in a folder, except "." and "..". An error of fn ends the call and is returned. */
+enum status file_each_name(int at_fd, const char *path,
+                           enum status (*fn)(void *user, int folder_fd, const char *name),
+                           void *user) MUST_USE;
+
+/* Bring the name of a folder, and of all above it on its file system, to stable storage, where permitted. */
+enum status file_sync_parents(int folder_fd) MUST_USE;
+
+/* Whether files can be created in a folder. If the folder is missing, the nearest one above it decides. */
+enum status file_check_folder_writable(int at_fd, const char *relative_path) MUST_USE;
+
+/* Create an empty file, unless the file exists. Its name is not synced. */
+enum status file_make_empty(int at_fd, const char *path) MUST_USE;
+
 /* Create the folder and those above it. ST_EXISTS: there is something that is not a folder. */
 enum status file_make_folders(int at_fd, const char *path) MUST_USE;
 

@@ -76,6 +76,8 @@ void run_sql(const char *dir, const char *sql) {
     sqlite3 *db;
     path_in(dir, "catalog.db", path);
     CHECK_EQ(sqlite3_open(path, &db), SQLITE_OK);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, exists(dir, "catalog.db-wal"),
+                      NULL); /* as a crash left it */
     CHECK_EQ(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
 }

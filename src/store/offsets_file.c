@@ -47,6 +47,7 @@ enum status offsets_entry_set(struct offsets_entry *e, const struct store_offset
         return st;
     memset(at, 0, 8);
     at[0] = KIND_SET;
+    at[1] = (uint8_t)o->kind;
     le_set(at + 2, 2, owner_len);
     le_set(at + 4, 2, metadata_len);
     memcpy(at + 8, o->topic.b, sizeof o->topic.b);
@@ -108,6 +109,7 @@ static bool read_set(const uint8_t *at, size_t left, struct str *owner, struct o
         *owner = (struct str){(const char *)at + OFFSET_RECORD_BYTES, (int32_t)owner_len};
     *out = (struct offsets_change){
         .set = {.owner = *owner,
+                .kind = at[1],
                 .partition = (int32_t)le_get32(at + 24),
                 .leader_epoch = (int32_t)le_get32(at + 28),
                 .offset = (int64_t)le_get64(at + 32),

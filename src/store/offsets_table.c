@@ -98,8 +98,9 @@ struct offset_node *offset_node_new(const struct store_offset *o) {
                               .partition = o->partition,
                               .offset = o->offset,
                               .leader_epoch = o->leader_epoch,
+                              .kind = (uint8_t)o->kind,
                               .committed_ms = o->committed_ms,
-                              .metadata_len = (uint32_t)len};
+                              .metadata_len = (uint16_t)len};
     if (len > 0)
         memcpy(n->metadata, o->metadata.ptr, len);
     return n;
@@ -259,6 +260,7 @@ void offset_view(const struct offset_owner *owner, const struct offset_node *n, 
                                  .partition = n->partition,
                                  .offset = n->offset,
                                  .leader_epoch = n->leader_epoch,
+                                 .kind = n->kind,
                                  .metadata = {n->metadata, (int32_t)n->metadata_len},
                                  .committed_ms = n->committed_ms};
 }

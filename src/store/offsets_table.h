@@ -17,7 +17,8 @@ struct offset_node {
     uint32_t priority;
     int64_t offset, committed_ms;
     int32_t leader_epoch;
-    uint32_t metadata_len;
+    uint16_t metadata_len;
+    uint8_t kind; /* enum store_offset_kind */
     char metadata[];
 };
 

@@ -1,5 +1,6 @@
 #include "store/partition.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,6 +9,7 @@
 #include "base/mem.h"
 #include "store/batch_header.h"
 #include "store/file.h"
+#include "store/rewind.h"
 #include "store/topic.h"
 
 #define CHUNK_BATCHES 128 /* written with one system call */
@@ -27,6 +29,7 @@ struct partition *partition_new(const struct topic *t, int32_t index) {
         return NULL;
     p->env = env;
     p->limits = &t->segment_limits;
+    p->topic_id = &t->id;
     p->index = index;
     snprintf(p->folder, sizeof p->folder, "topics/%u/%u/%d", t->number.stream_id, t->number.topic_id, index);
     pthread_mutex_init(&p->open_lock, NULL);
@@ -62,6 +65,7 @@ void partition_free(struct partition *p) {
     if (p->env->settings.user_release)
         p->env->settings.user_release(p->user);
     drop_segments(p);
+    epochs_release(&p->epochs);
     pthread_mutex_destroy(&p->open_lock);
     pthread_mutex_destroy(&p->front_lock);
     pthread_mutex_destroy(&p->write_lock);
@@ -106,6 +110,15 @@ enum status partition_ensure_open(struct partition *p) {
         st = ST_NOT_FOUND;
     } else if (!atomic_load(&p->is_open)) {
         st = partition_recover(p);
+        if (!st)
+            st = epochs_settle(&p->epochs, p->env->epoch, atomic_load(&p->end));
+        if (!st && atomic_load(&p->closed) != ST_CORRUPT) /* records after damage can be restored */
+            st = rewind_partition(p);
+        if (st) {
+            drop_segments(p);
+            epochs_release(&p->epochs);
+        }
+
         if (!st && !atomic_load(&p->closed) && p->active && p->marked_position != p->marks.written.position)
             mark(p, false);
         if (!st)
@@ -167,6 +180,22 @@ GETTER(bool, partition_is_open, is_open)
 GETTER(bool, partition_write_failed, write_failed)
 GETTER(bool, partition_sync_blocks_appends, folder_new)
 
+int32_t partition_epoch_at(const struct partition *p, int64_t offset) {
+    return epochs_at(&p->epochs, offset);
+}
+
+int64_t partition_epoch_end(const struct partition *p, int32_t epoch) {
+    return epochs_end(&p->epochs, epoch, atomic_load(&p->end));
+}
+
+int32_t partition_take_rewound(struct partition *p) {
+    return atomic_exchange(&p->rewound_count, 0);
+}
+
+bool partition_is_read_only(const struct partition *p) {
+    return atomic_load(&p->closed) == ST_READ_ONLY;
+}
+
 int64_t partition_size_bytes(struct partition *p) {
     int64_t bytes = 0;
     pthread_mutex_lock(&p->lock);
@@ -194,7 +223,6 @@ static void close_to_appends(struct partition *p) {
 static enum status sync_folders(struct partition *p) {
     if (!atomic_load(&p->folder_new))
         return ST_OK;
-    mark(p, true); /* from now on, recovery can tell a power cut from damage */
     enum status st = file_sync_folder(p->env->dir_fd, p->folder);
     char above[sizeof p->folder];
     snprintf(above, sizeof above, "%s", p->folder);
@@ -204,6 +232,12 @@ static enum status sync_folders(struct partition *p) {
     }
     if (!st && p->parents_new)
         st = file_sync_folder(p->env->dir_fd, ".");
+
+    /* The index comes last, because recovery takes its synced position as proof that the names are synced. */
+    if (!st) {
+        mark(p, true); /* from now on, recovery can tell a power cut from damage */
+        st = file_sync_folder(p->env->dir_fd, p->folder);
+    }
     if (!st) {
         atomic_store(&p->folder_new, false);
         p->parents_new = false;
@@ -414,15 +448,69 @@ static enum status append_to_active(struct partition *p, const struct store_batc
     return ST_OK;
 }
 
-static enum status append_locked(struct partition *p, const struct store_batch *batches, int32_t count) {
-    int64_t bytes, records;
+/* The active segment could be opened only for reading. Try again, and do what recovery had to leave out. */
+static enum status reopen_for_writing(struct partition *p) {
+    char path[SEGMENT_PATH_BYTES];
+    int fd = -1;
+    segment_path(p->active, SEGMENT_LOG, path);
+    enum status st = file_open(p->env->dir_fd, path, O_RDWR, &fd);
+    if (!st)
+        st = file_cut(fd, p->marks.written.position);
+    if (!st)
+        st = file_sync(fd);
+
+    if (!st)
+        st = use_active(p);
+    if (!st) { /* readers may be using the descriptor, so its number must stay */
+        st = dup3(fd, p->active->fd, O_CLOEXEC) < 0 ? file_status(errno) : ST_OK;
+        segment_done(p->active);
+    }
+    file_close(&fd);
+    if (st)
+        return st == ST_NOT_FOUND ? ST_IO : st;
+
+    p->parents_new = true;
+    atomic_store(&p->folder_new, true);
+    atomic_store(&p->closed, ST_OK);
+    return ST_OK;
+}
+
+/* ST_OK: the partition is open to appends. */
+static enum status check_not_closed(struct partition *p) {
     if (atomic_load(&p->deleted))
         return ST_NOT_FOUND;
-    if (atomic_load(&p->closed))
-        return (enum status)atomic_load(&p->closed);
-    enum status st = measure(p, batches, count, &bytes, &records);
+    return partition_is_read_only(p) ? reopen_for_writing(p) : (enum status)atomic_load(&p->closed);
+}
+
+enum status partition_check_writable(struct partition *p) {
+    enum status st = partition_ensure_open(p);
+    if (st)
+        return st;
+    pthread_mutex_lock(&p->write_lock);
+    st = check_not_closed(p);
+    pthread_mutex_unlock(&p->write_lock);
+    return st ? st : file_check_folder_writable(p->env->dir_fd, p->folder);
+}
+
+/* Before the first append after a crash. */
+static enum status begin_epoch(struct partition *p) {
+    if (p->marks.synced.position == 0) { /* an earlier run may have created the segment without a sync */
+        p->parents_new = true;
+        atomic_store(&p->folder_new, true);
+    }
+    enum status st = epochs_save(&p->epochs, p->env->dir_fd, p->folder);
+    return st == ST_NOT_FOUND ? ST_IO : st;
+}
+
+static enum status append_locked(struct partition *p, const struct store_batch *batches, int32_t count) {
+    int64_t bytes, records;
+    enum status st = check_not_closed(p);
+    if (!st)
+        st = measure(p, batches, count, &bytes, &records);
     if (!st)
         st = prepare_segment(p, bytes, records);
+    if (!st && p->epochs.is_unsaved)
+        st = begin_epoch(p);
     if (!st)
         st = use_active(p);
     if (st)
@@ -486,7 +574,7 @@ enum status partition_sync(struct partition *p) {
     return st;
 }
 
-void partition_close(struct partition *p) {
+bool partition_close(struct partition *p) {
     pthread_mutex_lock(&p->write_lock);
     struct segment *active = p->active;
     if (active && !atomic_load(&p->closed)) {
@@ -497,6 +585,10 @@ void partition_close(struct partition *p) {
             mark(p, false);
     }
     pthread_mutex_unlock(&p->write_lock);
+
+    if (!atomic_load(&p->is_open))
+        return p->committed_end == 0;
+    return atomic_load(&p->closed) != ST_CORRUPT && atomic_load(&p->unsynced_bytes) == 0;
 }
 
 /* ---- the start of the log, with front_lock ---- */
@@ -644,12 +736,8 @@ static void start_path(const struct partition *p, int64_t start, char out[SEGMEN
 /* Store durably that the log starts here. */
 static enum status note_start(struct partition *p, int64_t start) {
     char path[SEGMENT_PATH_BYTES];
-    int fd = -1;
     start_path(p, start, path);
-    enum status st = file_open(p->env->dir_fd, path, O_WRONLY | O_CREAT, &fd);
-    if (!st)
-        st = file_sync(fd);
-    file_close(&fd);
+    enum status st = file_make_empty(p->env->dir_fd, path);
     if (!st)
         st = file_sync_folder(p->env->dir_fd, p->folder);
     if (st) {

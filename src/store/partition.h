@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "base/base.h"
+#include "store/epochs.h"
 #include "store/segment.h"
 #include "store/store.h"
 
@@ -22,6 +23,7 @@ struct read_hint {
 struct partition {
     struct log_env *env;
     const struct segment_limits *limits; /* the topic's */
+    const struct uuid *topic_id;         /* the topic's */
     struct partition *retired_next;      /* the topic's */
     int32_t index;                       /* in the topic */
     char folder[48];                     /* below the data folder */
@@ -37,7 +39,13 @@ struct partition {
     int64_t noted_start; /* from the file with START_SUFFIX; 0: none. Under front_lock once it is open */
     _Atomic int64_t cut_bytes; /* by recovery; reset by partition_open */
     _Atomic int64_t unsynced_bytes;
-    struct segment **segments; /* owned, each referenced; ascending; the last one is active */
+    /* constant once the partition is open: */
+    struct epochs epochs;
+    int64_t committed_end; /* after a crash: the end that the log had, according to the commits */
+    bool may_have_lost;    /* recovery found a sign of a power cut */
+
+    _Atomic int32_t rewound_count; /* partition_take_rewound */
+    struct segment **segments;     /* owned, each referenced; ascending; the last one is active */
     int32_t segments_count, segments_room;
     struct read_hint hints[PARTITION_HINTS];
     uint32_t hints_next;
@@ -61,8 +69,11 @@ void partition_note_damage(struct partition *p, const struct segment *s, int64_t
 struct partition *partition_new(const struct topic *t, int32_t index) MUST_USE;
 void partition_free(struct partition *p); /* takes NULL */
 
-/* Sync, and write the index, so that the next opening has nothing to check. That opening finds errors of this call. */
-void partition_close(struct partition *p);
+/*
+ * Sync, and write the index, so that the next opening has nothing to check. False: records that consumers
+ * have read may be missing at the next start.
+ */
+bool partition_close(struct partition *p);
 
 /* From now on every call returns ST_NOT_FOUND. Waits for a running append or opening. */
 void partition_delete(struct partition *p);
@@ -70,7 +81,7 @@ void partition_delete(struct partition *p);
 /* Open it. ST_OK also if it is damaged but can be read partly. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY. */
 enum status partition_ensure_open(struct partition *p) MUST_USE;
 
-/* recover.c: read the folder and check the end of the log. Called once, under open_lock. After an error nothing has changed. */
+/* recover.c: read the folder and check the end of the log. Under open_lock. After an error the caller drops the segments and epochs. */
 enum status partition_recover(struct partition *p) MUST_USE;
 
 /* An empty file whose name is an offset: the log starts there, whatever its segments contain. The greatest offset counts. */

@@ -6,7 +6,6 @@
  * Points to start from, latest first: the end of the written log, if the machine has not been restarted since (after a kill the page cache is complete); the end of
  * the synced log; the beginning. A point counts only if the log has a batch boundary there.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -152,6 +151,7 @@ static void adopt(struct partition *p, struct recovery *r) {
     p->marked_position = r->clean ? r->end.position : -1;
     p->index_saved = r->clean ? r->index.count : 0;
     p->writeback_position = r->end.position;
+    p->may_have_lost |= r->marks.boot != p->env->boot;
     p->marks = r->marks;
     p->marks.boot = p->env->boot;
     p->marks.written = r->end;
@@ -214,36 +214,35 @@ static int compare_segments(const void *a, const void *b) {
     return x < y ? -1 : x > y;
 }
 
-static enum status list_segments(struct partition *p) {
-    DIR *dir;
-    enum status st = file_open_folder(p->env->dir_fd, p->folder, false, &dir);
-    if (st)
-        return st == ST_NOT_FOUND ? ST_OK : st;
-    int fd = dirfd(dir);
-    struct dirent *e;
-    while (!st && (e = readdir(dir))) {
-        struct stat file;
-        int64_t base = offset_of_name(e->d_name, ".log");
-        int64_t start = offset_of_name(e->d_name, START_SUFFIX);
-        if (start > p->noted_start)
-            p->noted_start = start;
-        if (base < 0 || fstatat(fd, e->d_name, &file, 0) != 0)
-            continue;
-        struct segment *s = segment_new(p->env, p->folder, base);
-        if (s && MEM_RESERVE(p->segments, p->segments_room, p->segments_count + 1)) {
-            atomic_store(&s->size_bytes, file.st_size);
-            p->segments[p->segments_count++] = s;
-        } else {
-            segment_unref(s);
-            st = ST_NO_MEMORY;
-        }
+/* Take a file of the partition's folder: a segment, the start of the log, or the start of an epoch. */
+static enum status take_file(void *partition, int folder_fd, const char *name) {
+    struct partition *p = partition;
+    struct stat file;
+    int64_t base = offset_of_name(name, ".log");
+    int64_t start = offset_of_name(name, START_SUFFIX);
+    if (start > p->noted_start)
+        p->noted_start = start;
+    if (base < 0)
+        return epochs_add_name(&p->epochs, name);
+
+    /* If the segment were left out, its offsets would be used again. */
+    if (fstatat(folder_fd, name, &file, 0) != 0)
+        return errno == ENOENT ? ST_IO : file_status(errno);
+
+    struct segment *s = segment_new(p->env, p->folder, base);
+    if (!s || !MEM_RESERVE(p->segments, p->segments_room, p->segments_count + 1)) {
+        segment_unref(s);
+        return ST_NO_MEMORY;
     }
-    closedir(dir);
-    return st;
+    atomic_store(&s->size_bytes, file.st_size);
+    p->segments[p->segments_count++] = s;
+    return ST_OK;
 }
 
 enum status partition_recover(struct partition *p) {
-    enum status st = list_segments(p);
+    enum status st = file_each_name(p->env->dir_fd, p->folder, take_file, p);
+    if (st == ST_NOT_FOUND)
+        st = ST_OK;
     int32_t count = p->segments_count;
     if (!st && count > 0) {
         qsort(p->segments, (size_t)count, sizeof(struct segment *), compare_segments);
@@ -251,11 +250,8 @@ enum status partition_recover(struct partition *p) {
             atomic_store(&p->segments[i]->end_offset, p->segments[i + 1]->base_offset);
         st = recover_last(p, p->segments[count - 1]);
     }
-    if (st) {
-        while (p->segments_count > 0)
-            segment_unref(p->segments[--p->segments_count]);
+    if (st)
         return st;
-    }
     if (count == 0) /* the files are lost, but offsets are not used again */
         atomic_store(&p->end, p->noted_start);
     int64_t start = count > 0 ? p->segments[0]->base_offset : 0, end = atomic_load(&p->end);

@@ -29,6 +29,7 @@ struct log_env {
     struct store_settings settings; /* data_dir is owned by the store; now_wall_ms is set */
     int dir_fd;                     /* of the data folder */
     uint64_t boot;                  /* identifies the boot of the machine */
+    int32_t epoch;                  /* store_leader_epoch */
     struct counter retired_bytes;   /* store_retired_bytes */
     pthread_mutex_t idle_lock;      /* for the next line and some members of segments; never held over I/O */
     struct idle_segments idle_sealed, idle_active;

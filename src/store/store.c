@@ -1,7 +1,6 @@
 /* Opens and closes the store: the data folder, its lock, and everything that the catalog knows. Only files that the catalog lists as deleted are removed. */
 #include "store/store.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -19,6 +18,7 @@
 #include "store/file.h"
 #include "store/offsets.h"
 #include "store/partition.h"
+#include "store/rewind.h"
 #include "store/store_impl.h"
 
 /* ---- open and close ---- */
@@ -77,15 +77,73 @@ static enum status lock_folder(struct store *s, struct store_error *error) {
     return st ? refuse_folder(s, error, st, "can't write its lock file") : ST_OK;
 }
 
-static bool folder_has_entries(int at_fd, const char *path) {
-    DIR *dir;
-    if (file_open_folder(at_fd, path, false, &dir))
-        return false;
-    int count = 0;
-    while (readdir(dir))
-        count++;
-    closedir(dir);
-    return count > 2; /* . and .. */
+#define RESERVE_FILE        "reserve"
+#define RESERVE_BYTES       (1024 * 1024)
+#define EMPTY_CATALOG_BYTES 4096 /* one page of SQLite: a catalog whose tables are all in catalog.db-wal */
+
+static enum status stop_at_name(void *user, int folder_fd, const char *name) {
+    (void)user, (void)folder_fd, (void)name;
+    return ST_EXISTS;
+}
+
+/* -1: the file does not exist, or *st has the error. */
+static int64_t size_of(const struct store *s, const char *name, enum status *st) {
+    struct stat file;
+    if (fstatat(s->env.dir_fd, name, &file, 0) == 0)
+        return file.st_size;
+    if (errno != ENOENT)
+        *st = file_status(errno);
+    return -1;
+}
+
+/* SQLite would open an incomplete copy as an empty or older catalog, without topics and users. */
+static enum status check_catalog_files(struct store *s, struct store_error *error) {
+    enum status st = file_each_name(s->env.dir_fd, "topics", stop_at_name, NULL);
+    bool has_records = st == ST_EXISTS;
+    if (st && st != ST_EXISTS && st != ST_NOT_FOUND)
+        return refuse_folder(s, error, st, "topics/ can't be read");
+
+    st = run_file_find(s->env.dir_fd, &s->run);
+    int64_t catalog_bytes = size_of(s, "catalog.db", &st), wal_bytes = size_of(s, "catalog.db-wal", &st);
+    bool was_used = has_records || size_of(s, RESERVE_FILE, &st) >= 0 || size_of(s, OFFSETS_FILE, &st) >= 0;
+    if (st)
+        return refuse_folder(s, error, st, "can't be read");
+
+    if (catalog_bytes <= 0 && (has_records || (was_used && wal_bytes > 0)))
+        return refuse(error, ST_CORRUPT, "%s: catalog.db is %s, but there is data in %s", s->data_dir,
+                      catalog_bytes < 0 ? "missing" : "empty", has_records ? "topics/" : "catalog.db-wal");
+    if (was_used && catalog_bytes > 0 && catalog_bytes <= EMPTY_CATALOG_BYTES && wal_bytes <= 0)
+        return refuse(error, ST_CORRUPT,
+                      "%s: catalog.db-wal is missing or empty, and catalog.db alone has no topics and users. "
+                      "Copy the whole data folder",
+                      s->data_dir);
+    if (s->run.state == RUN_RUNNING && wal_bytes < 0)
+        return refuse(error, ST_CORRUPT,
+                      "%s: catalog.db-wal is missing, which has the latest changes of topics and users. Copy "
+                      "the whole data folder, or create that file empty to start without those changes",
+                      s->data_dir);
+    return ST_OK;
+}
+
+/* Call this while the catalog is not open yet, or before it is closed, which removes catalog.db-wal. */
+static enum status end_run(struct store *s, enum run_state state) {
+    if (s->run.state != RUN_RUNNING)
+        return ST_OK;
+    return run_file_change(&s->run, s->env.dir_fd, (struct run_file){s->run.epoch, state});
+}
+
+static enum status begin_run(struct store *s) {
+    bool has_crashed = s->run.state == RUN_CRASHED;
+    s->env.epoch = s->run.epoch + has_crashed;
+
+    enum status st = s->run.state == RUN_NONE ? file_sync_parents(s->env.dir_fd) : ST_OK;
+    if (!st)
+        st = run_file_change(&s->run, s->env.dir_fd, (struct run_file){s->env.epoch, RUN_RUNNING});
+    if (st)
+        (void)!end_run(s, RUN_CRASHED);
+    else if (has_crashed)
+        rewind_all(s);
+    return st;
 }
 
 /* Only the owner may read the catalog, because it has password hashes. SQLite copies the permissions to its other files. catalog_open finds errors. */
@@ -101,15 +159,19 @@ static enum status open_catalog(struct store *s, struct store_error *error) {
     bool created = false;
     if (snprintf(path, sizeof path, "%s/catalog.db", s->data_dir) >= (int)sizeof path)
         return refuse(error, ST_INVALID, "the name of the data folder is too long");
-    /* Without the catalog the folders have no topics. A new, empty catalog would hide this. */
-    if (faccessat(s->env.dir_fd, "catalog.db", F_OK, 0) != 0 && folder_has_entries(s->env.dir_fd, "topics"))
-        return refuse(error, ST_CORRUPT, "%s: catalog.db is missing, but there is data in topics/",
-                      s->data_dir);
+
+    enum status st = check_catalog_files(s, error);
+    if (st)
+        return st;
+    st = end_run(s, RUN_CRASHED);
+    if (st)
+        return refuse_folder(s, error, st, "can't write its epoch file");
+
     protect_catalog(s->env.dir_fd);
-    enum status st = catalog_open(path, &s->catalog, &created, reason);
+    st = catalog_open(path, &s->catalog, &created, reason);
     if (st)
         return refuse(error, st, "%s: the catalog can't be used: %s", path, reason);
-    if (created && file_sync_folder(s->env.dir_fd, "."))
+    if (file_sync_folder(s->env.dir_fd, "."))
         return refuse(error, ST_IO, "%s: can't be synced", s->data_dir);
     return ST_OK;
 }
@@ -232,11 +294,12 @@ static enum status open_parts(struct store *s, struct store_error *error) {
         return refuse_folder(s, error, st, "the catalog can't be read");
     char reason[OFFSETS_REASON_BYTES];
     st = offsets_open(s->env.dir_fd, partitions_of, s, &s->offsets, reason);
-    return st ? refuse(error, st, "%s: %s", s->data_dir, reason) : ST_OK;
-}
+    if (st)
+        return refuse(error, st, "%s: %s", s->data_dir, reason);
 
-#define RESERVE_FILE  "reserve"
-#define RESERVE_BYTES (1024 * 1024)
+    st = begin_run(s);
+    return st ? refuse_folder(s, error, st, "can't write its epoch file") : ST_OK;
+}
 
 void store_reserve_take(struct store *s) {
     if (s->reserve_fd < 0 &&
@@ -302,10 +365,16 @@ void store_close(struct store *s) {
     if (!s)
         return;
     struct topic *t, *next;
+    bool is_synced = true;
     HASH_ITER(by_number, s->registry.by_number, t, next) {
         for (int32_t i = 0; i < t->partitions_count; i++)
-            partition_close(t->partitions[i]);
+            is_synced &= partition_close(t->partitions[i]);
     }
+
+    /* After an error the next start counts as one after a crash, and needs catalog.db-wal. */
+    (void)!end_run(s, is_synced ? RUN_STOPPED : RUN_CRASHED);
+    if (s->run.state == RUN_RUNNING)
+        catalog_keep_wal(s->catalog);
     store_free(s);
 }
 
@@ -316,6 +385,10 @@ const char *store_cause(enum status st) {
 
 int32_t store_leftovers_removed(const struct store *s) {
     return s->leftovers_removed;
+}
+
+int32_t store_leader_epoch(const struct store *s) {
+    return s->env.epoch;
 }
 
 int64_t store_retired_bytes(const struct store *s) {

@@ -38,6 +38,7 @@ struct store_error {
 
 /*
  * Open the data folder, and create it if it is missing. Partitions are opened when they are first used, so the time does not grow with the log.
+ * Only after a crash, the partitions with committed offsets are opened at once (rewind.h).
  * ST_IN_USE: by another process; ST_INVALID: not a folder; ST_CORRUPT: the catalog is damaged, or of a newer version; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
  * ST_NO_MEMORY. All of them fill in error.
  */
@@ -52,6 +53,9 @@ const char *store_cause(enum status st);
 
 /* Folders of deleted topics that store_open removed, because a crash had interrupted the deletion. */
 int32_t store_leftovers_removed(const struct store *s);
+
+/* The leader epoch of all partitions in this run: 0 at first, and one more after each crash. */
+int32_t store_leader_epoch(const struct store *s);
 
 /* Bytes that partition_retain has deleted since the start. */
 int64_t store_retired_bytes(const struct store *s);
@@ -168,8 +172,6 @@ struct topic_appended topic_appended(const struct topic *t);
 void topic_add_read(struct topic *t, int64_t bytes);
 int64_t topic_read_bytes(const struct topic *t);
 
-/* The value of a setting as a copy (mem_free). NULL: not set, or out of memory. */
-char *topic_setting(const struct topic *t, const char *key);
 /* Whether a setting has exactly this value. Does not allocate. */
 bool topic_setting_is(const struct topic *t, const char *key, const char *value);
 /* Call fn for each setting with the topic locked. fn must be short, and must not call the store. */
@@ -246,6 +248,14 @@ int32_t partition_segments_count(struct partition *p);
 int64_t partition_unsynced_bytes(const struct partition *p);
 bool partition_is_open(const struct partition *p);
 bool partition_deleted(const struct partition *p); /* with its topic, or by shrinking */
+/* Of an open partition: the leader epoch of the record at an offset; from the end on, the current epoch. */
+int32_t partition_epoch_at(const struct partition *p, int64_t offset);
+/* Of an open partition: the offset after the last record that remains of this epoch and earlier ones. */
+int64_t partition_epoch_end(const struct partition *p, int32_t epoch);
+/* How many commits the opening has moved back to the end of the log. Later calls return 0. */
+int32_t partition_take_rewound(struct partition *p);
+/* The last segment could not be opened for writing. Each append tries again. */
+bool partition_is_read_only(const struct partition *p);
 /* Nothing is appended until the next start, because a sync failed, or an incomplete batch could not be cut off. */
 bool partition_write_failed(const struct partition *p);
 /* Whether partition_append would wait for a partition_sync that runs now: the first sync of a new segment. */
@@ -260,6 +270,9 @@ struct store_damage {
 bool partition_damage(struct partition *p, struct store_damage *out);
 
 /* Blocking calls again. */
+
+/* Whether the permissions of files and folders allow appends now. Statuses as partition_append. */
+enum status partition_check_writable(struct partition *p) MUST_USE;
 
 struct store_batch {
     struct bytes payload;

@@ -6,6 +6,7 @@
 
 #include "base/base.h"
 #include "store/catalog.h"
+#include "store/run_file.h"
 #include "store/segment.h"
 #include "store/store.h"
 #include "store/topic.h"
@@ -31,6 +32,8 @@ struct store {
     struct change_list changes;
     int64_t parts_count; /* topic_parts of all topics; under catalog_lock */
     int32_t leftovers_removed;
+    struct run_file run;
+    int64_t stale_commits_until_ms; /* see store_offset_check; 0: the last run has stopped in order */
 };
 
 /* Lock the catalog for one call. */

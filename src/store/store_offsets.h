@@ -11,6 +11,13 @@
 #define STORE_OWNER_BYTES_MAX    300
 #define STORE_METADATA_BYTES_MAX 65535
 
+/* How an offset relates to the log. A start after a crash moves it back if the log has become too short. */
+enum store_offset_kind {
+    STORE_OFFSET_UNCHECKED, /* any number, which is never moved */
+    STORE_OFFSET_NEXT,      /* the next record to read; the log had all records before it */
+    STORE_OFFSET_LAST_READ, /* a record that the log had */
+};
+
 /* Text is borrowed: from the caller, or from the arena. */
 struct store_offset {
     struct str owner; /* a consumer or group, as the caller names it: 1 to STORE_OWNER_BYTES_MAX bytes */
@@ -20,7 +27,14 @@ struct store_offset {
     int32_t leader_epoch; /* -1: none */
     struct str metadata;  /* len <= 0: none */
     int64_t committed_ms; /* wall clock */
+    enum store_offset_kind kind;
 };
+
+/*
+ * Prepare the commit of the next offset to read in partition p: set its kind. Soon after a crash, a position
+ * among lost records is moved back to the first new record. Statuses as partition_open, without ST_CORRUPT.
+ */
+enum status store_offset_check(const struct store *s, struct partition *p, struct store_offset *o) MUST_USE;
 
 /*
  * Set offsets. Readers see all of them or none. They are written to the file, but not synced (store_offsets_sync). If an offset occurs twice, the last one counts.

@@ -235,10 +235,8 @@ TEST(a_topic_survives_a_restart_with_its_id_partitions_and_settings) {
     CHECK(topic_partition(t, 2) != NULL);
     CHECK(topic_partition(t, 3) == NULL);
     CHECK(topic_partition(t, -1) == NULL);
-    char *value = topic_setting(t, "retention.ms");
-    CHECK_TEXT(value, "1000");
-    mem_free(value);
-    CHECK(topic_setting(t, "none") == NULL);
+    CHECK(topic_setting_is(t, "retention.ms", "1000"));
+    CHECK(!topic_setting_is(t, "none", ""));
     uint64_t version = topic_settings_version(t);
     CHECK_EQ(set_all(s, t, settings + 1, 1), ST_OK);
     const struct store_topic_settings late = {settings, 2, version};
@@ -252,10 +250,8 @@ TEST(a_topic_survives_a_restart_with_its_id_partitions_and_settings) {
     t = store_topic_find(s, STR("kafka"), STR("orders"));
     CHECK(uuid_equal(&topic_info(t)->id, &id));
     CHECK_EQ(topic_partitions_count(t), 5);
-    CHECK(topic_setting(t, "retention.ms") == NULL);
-    value = topic_setting(t, "b");
-    CHECK_TEXT(value, "");
-    mem_free(value);
+    CHECK(!topic_setting_is(t, "retention.ms", "1000"));
+    CHECK(topic_setting_is(t, "b", ""));
     topic_unref(t);
     store_close(s);
 }

@@ -144,14 +144,6 @@ bool topic_setting_is(const struct topic *t, const char *key, const char *value)
     return is;
 }
 
-char *topic_setting(const struct topic *t, const char *key) {
-    pthread_rwlock_rdlock(lock_of(t));
-    const char *found = find_setting(t->settings, t->settings_count, key);
-    char *value = found ? mem_text(str_of(found)) : NULL;
-    pthread_rwlock_unlock(lock_of(t));
-    return value;
-}
-
 enum status topic_settings_copy(const struct topic *t, struct arena *a, int32_t more,
                                 struct store_topic_settings *out) {
     pthread_rwlock_rdlock(lock_of(t));

@@ -414,8 +414,15 @@ TEST(a_topic_does_not_grow_over_files_that_could_not_be_removed_neither_at_once_
         log_crash(dir, 1 << 20, fill_four);
         if (at_start) {
             run_sql(dir, shrunk_in_the_catalog_only);
-            file_fail_at(FILE_SYNC, 1, EIO); /* so that nobody can say whether they are gone */
+            char paths[2][256];
+            for (int i = 0; i < 2; i++) { /* a file in the place of a folder makes the removal fail */
+                path_in(dir, i ? "topics/1/1/3" : "topics/1/1/2", paths[i]);
+                CHECK_EQ(file_remove_tree(AT_FDCWD, paths[i]), ST_OK);
+                file_put(paths[i], 0, "", 0);
+            }
             CHECK_EQ(store_open(&settings, &l.s, &error), ST_OK);
+            CHECK(remove(paths[0]) == 0 && remove(paths[1]) == 0);
+            file_fail_at(FILE_SYNC, 1, EIO);
             CHECK_EQ(store_leftovers_removed(l.s), 0);
             l.t = store_topic_in(l.s, 1, STR("t"));
         } else {

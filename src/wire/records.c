@@ -81,6 +81,10 @@ static uint32_t batch_crc(const uint8_t *batch, int32_t size_bytes) {
 
 void batch_assign(uint8_t *batch, int64_t base_offset, int32_t leader_epoch) {
     be_set(batch + AT_BASE_OFFSET, 8, (uint64_t)base_offset);
+    batch_set_leader_epoch(batch, leader_epoch);
+}
+
+void batch_set_leader_epoch(uint8_t *batch, int32_t leader_epoch) {
     be_set(batch + AT_LEADER_EPOCH, 4, (uint32_t)leader_epoch);
 }
 

@@ -77,6 +77,7 @@ enum status batch_check(struct bytes records, const struct batch_limits *limits,
 
 /* Write the offset and leader epoch that a server assigns. */
 void batch_assign(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
+void batch_set_leader_epoch(uint8_t *batch, int32_t leader_epoch);
 
 /* Change the header, and update its CRC. */
 void batch_set_max_timestamp(uint8_t *batch, int32_t size_bytes, int64_t max_timestamp);

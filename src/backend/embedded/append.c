@@ -222,14 +222,15 @@ static enum status assign_offset(struct partition_writer *w, struct append_item 
     item->part->base_offset = base_offset;
     enum status st = any_batch_read((struct bytes){item->batch, item->size_bytes}, item_format(item), &b);
     if (!st && b.is_numbered) {
-        producer_states_load(&w->producers, w->partition);
+        st = producer_states_load(&w->producers, w->partition);
         b.numbered.base_offset = base_offset;
-        st = producer_states_check(&w->producers, &b.numbered, &item->part->base_offset);
+        if (!st)
+            st = producer_states_check(&w->producers, &b.numbered, &item->part->base_offset);
     }
     if (st)
         return st;
     if (b.is_kafka) {
-        batch_assign(item->batch, base_offset, 0);
+        batch_assign(item->batch, base_offset, w->backend->base.leader_epoch);
         return ST_OK;
     }
     b.iggy.partition_id = (uint64_t)item->part->partition;
@@ -361,7 +362,9 @@ static void write_round(struct partition_writer *w, struct append_item **items, 
         if (st && st != ST_NOT_FOUND) {
             report_failure(w->write_topic, w->partition, "append failed", st);
             counter_add_shared(&w->backend->failed_appends, 1);
+            atomic_store(&w->failure_ms, clock_ms());
         }
+        atomic_store(&w->failure, st);
         if (!st)
             watchers_wake(w, false);
         if (atomic_load(&w->backend->disk_was_full) != (st == ST_NO_SPACE))

@@ -156,6 +156,10 @@ static enum status piece_to_kafka(struct convert *c, struct message_map *map, st
     c->offset = map->next_offset;
     struct bytes batch;
     if (message_map_finish(map, &batch) == ST_OK) {
+        /* A batch may span epochs. A consumer would take an earlier epoch than the last for a truncation. */
+        if (c->log)
+            batch_set_leader_epoch((uint8_t *)(uintptr_t)batch.ptr,
+                                   partition_epoch_at(c->log, c->offset - 1));
         enum status taken = out_take(c, out, batch, &made->ptr);
         if (!made->ptr)
             *made = (struct scratch){0};

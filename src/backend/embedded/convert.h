@@ -42,8 +42,9 @@ bool read_is_of(const struct store_read *data, enum backend_format format) MUST_
 struct convert {
     enum backend_format format; /* to convert to */
     int32_t partition;
-    int64_t offset;    /* records before it may be left out. Moves on */
-    int64_t bytes_max; /* of all slices; the first batch may be larger */
+    const struct partition *log; /* has the leader epochs for new Kafka batches; NULL: epoch 0 */
+    int64_t offset;              /* records before it may be left out. Moves on */
+    int64_t bytes_max;           /* of all slices; the first batch may be larger */
     bool skip; /* leave out messages that cannot be Kafka records (H-15). false: stop before the first one */
     int64_t skipped_count; /* out */
 };

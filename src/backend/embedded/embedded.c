@@ -110,6 +110,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     st = store_open(&store, &b->store, error);
     if (st)
         goto fail_with_text;
+    b->base.leader_epoch = store_leader_epoch(b->store);
     report_recovery(b->store);
     st = stream_settle(b, settings);
     if (!st)
@@ -145,22 +146,26 @@ struct uuid embedded_cluster(const struct backend *backend) {
 
 /* ---- in the background ---- */
 
-static int64_t topic_number(const struct topic *t, const char *key, int64_t otherwise) {
-    char *text = topic_setting(t, key);
-    int64_t value = text ? strtoll(text, NULL, 10) : otherwise;
-    mem_free(text);
-    return value;
+struct retention_settings {
+    struct store_retention keep;
+    bool deletes;
+};
+
+static void read_retention(void *user, const char *key, const char *value) {
+    struct retention_settings *r = user;
+    if (strcmp(key, "cleanup.policy") == 0)
+        r->deletes = str_list_has(str_of(value), STR("delete"));
+    if (strcmp(key, "retention.ms") == 0)
+        r->keep.ms = strtoll(value, NULL, 10);
+    if (strcmp(key, "retention.bytes") == 0)
+        r->keep.bytes = strtoll(value, NULL, 10);
 }
 
 /* Kafka would compact a topic without "delete" in its policy. This server does not compact, so it keeps all records (D6-13). */
 static struct store_retention topic_retention(const struct embedded *b, const struct topic *t) {
-    char *policy = topic_setting(t, "cleanup.policy");
-    bool deletes = !policy || str_list_has(str_of(policy), STR("delete"));
-    mem_free(policy);
-    if (!deletes)
-        return (struct store_retention){.ms = -1, .bytes = -1};
-    return (struct store_retention){.ms = topic_number(t, "retention.ms", b->settings.retention_ms),
-                                    .bytes = topic_number(t, "retention.bytes", b->settings.retention_bytes)};
+    struct retention_settings r = {{b->settings.retention_ms, b->settings.retention_bytes}, true};
+    topic_settings_each(t, read_retention, &r);
+    return r.deletes ? r.keep : (struct store_retention){.ms = -1, .bytes = -1};
 }
 
 static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {
@@ -173,6 +178,16 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
     if (cut > 0)
         log_line(LOG_WARN, "store", "a half-written end was cut", LSTR("topic", topic_info(t)->name_str),
                  LINT("partition", partition_index(p)), LINT("bytes", cut));
+
+    int32_t rewound = partition_take_rewound(p);
+    if (rewound > 0)
+        log_line(LOG_WARN, "store",
+                 "records that were not synced are lost; committed offsets were moved back to the end",
+                 LSTR("topic", topic_info(t)->name_str), LINT("partition", partition_index(p)),
+                 LINT("commits", rewound));
+
+    if (st == ST_READ_ONLY)
+        atomic_store(&writer_of(p)->failure, st);
     if (st == ST_CORRUPT)
         report_damage(b, t, p);
     else if (st && st != ST_NOT_FOUND)

@@ -124,6 +124,8 @@ struct partition_writer {
     struct embedded *backend; /* set with the first job, as partition */
     struct partition *partition;
     struct topic *write_topic, *sync_topic; /* held while is_writing, is_syncing */
+    _Atomic int failure;                    /* enum status of the last append, for embedded_check */
+    _Atomic int64_t failure_ms;             /* when an append last failed */
     /* Used only by the write job: */
     struct producer_states producers;
     struct topic_rules rules;

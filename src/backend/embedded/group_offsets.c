@@ -181,15 +181,17 @@ static void committed_read(struct embedded *b, struct backend_committed *call) {
 
 /* ---- changes ---- */
 
-/* Find a part's topic. False: the part has an error now. */
+/* Set the row's topic, and check the offset of a part that commits one. False: the part has an error now. */
 static bool commit_find(struct embedded *b, const struct access_user *user, struct backend_commit_part *part,
-                        struct uuid *topic_out) {
+                        struct store_offset *row) {
     struct partition *p;
     struct topic *t = part->status ? NULL : part_topic(b, user, ACTION_POLL, part, &p);
     if (t)
-        *topic_out = topic_info(t)->id;
+        row->topic = topic_info(t)->id;
+    if (t && part->offset >= 0)
+        part->status = store_offset_check(b->store, p, row);
     topic_unref(t);
-    return t != NULL;
+    return part->status == ST_OK;
 }
 
 /* Delete the offsets that are old enough, as one change. */
@@ -201,7 +203,7 @@ static void expire_parts(struct embedded *b, struct backend_commit *call, struct
         struct store_offset *row = &rows[count];
         row->owner = owner;
         row->partition = call->parts[i].partition;
-        count += commit_find(b, call->user, &call->parts[i], &row->topic);
+        count += commit_find(b, call->user, &call->parts[i], row);
     }
     if (c->now_ms() - c->start_ms >= call->age_min_ms)
         PARTS_FAIL(call, store_offsets_expire(b->store, rows, count, commit_ms(c) - call->age_min_ms,
@@ -222,24 +224,23 @@ static void commit_parts(struct embedded *b, struct backend_commit *call, struct
     int64_t from_ms = commit_ms(&b->offset_changes) + call->keep_longer_ms;
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct backend_commit_part *part = &call->parts[i];
-        struct uuid topic;
-        if (!commit_find(b, call->user, part, &topic))
+        struct store_offset row = {.owner = owner,
+                                   .partition = part->partition,
+                                   .offset = part->offset,
+                                   .leader_epoch = part->leader_epoch,
+                                   .metadata = part->metadata,
+                                   .committed_ms = from_ms};
+        if (!commit_find(b, call->user, part, &row))
             continue;
         if (part->offset < 0) {
             int32_t deleted;
             commit_rows(b, call, rows, count, first, i);
             count = 0;
             first = i + 1;
-            part->status = store_offsets_remove(b->store, owner, &topic, part->partition, &deleted);
+            part->status = store_offsets_remove(b->store, owner, &row.topic, part->partition, &deleted);
             continue;
         }
-        rows[count++] = (struct store_offset){.owner = owner,
-                                              .topic = topic,
-                                              .partition = part->partition,
-                                              .offset = part->offset,
-                                              .leader_epoch = part->leader_epoch,
-                                              .metadata = part->metadata,
-                                              .committed_ms = from_ms};
+        rows[count++] = row;
     }
     commit_rows(b, call, rows, count, first, call->parts_count);
 }

@@ -127,6 +127,9 @@ static enum status part_find(struct partition *p, struct backend_offset_part *pa
     case OFFSET_BY_TIME:
     case OFFSET_MAX_TIME:
         return offset_by_time(p, part);
+    case OFFSET_EPOCH_END:
+        part->offset = partition_epoch_end(p, part->leader_epoch);
+        return ST_OK;
     case OFFSET_BY_APPEND:
         return offset_by_append(p, part);
     }
@@ -142,6 +145,8 @@ static void offsets_run(struct embedded *b, void *user) {
         struct topic *t = part->status ? NULL : part_topic(b, call->user, ACTION_DESCRIBE_TOPIC, part, &p);
         if (t)
             part->status = part_find(p, part);
+        if (t && !part->status)
+            part->leader_epoch = partition_epoch_at(p, part->offset);
         if (t && part->status == ST_CORRUPT)
             report_damage(b, t, p);
         topic_unref(t);

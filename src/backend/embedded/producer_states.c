@@ -141,10 +141,10 @@ static int64_t load_begin(struct partition *p) {
     return low;
 }
 
-void producer_states_load(struct producer_states *ps, struct partition *p) {
+enum status producer_states_load(struct producer_states *ps, struct partition *p) {
     int64_t end = partition_end(p);
     if (ps->is_loaded)
-        return;
+        return ST_OK;
     ps->is_loaded = true;
     for (int64_t offset = load_begin(p), next; offset < end; offset = next) {
         struct store_read data = {0};
@@ -152,13 +152,19 @@ void producer_states_load(struct producer_states *ps, struct partition *p) {
         next = partition_stored_start(p);
         if (st == ST_OUT_OF_RANGE && next > offset) /* removed in the meantime */
             continue;
+        if (st == ST_NO_MEMORY ||
+            st == ST_IO) { /* without the states, a repeated batch would be stored twice */
+            producer_states_release(ps);
+            return st;
+        }
         if (st)
-            return;
+            break;
         for (int32_t i = 0; i < data.runs_count; i++)
             load_run(ps, &data.runs[i]);
         next = data.runs_count > 0 ? data.next_offset : end;
         store_read_release(&data);
     }
+    return ST_OK;
 }
 
 void producer_states_release(struct producer_states *ps) {

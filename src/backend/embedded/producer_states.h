@@ -29,8 +29,8 @@ struct numbered_batch {
     int64_t base_offset;
 };
 
-/* Load the states from the last 32 MiB of an open partition, once. Blocks. Batches that cannot be read are skipped. */
-void producer_states_load(struct producer_states *ps, struct partition *p);
+/* Load the states from the last 32 MiB of an open partition, once. Blocks. Damage ends the loading. ST_IO, ST_NO_MEMORY. */
+enum status producer_states_load(struct producer_states *ps, struct partition *p) MUST_USE;
 
 /*
  * Check the batch that will be stored next, at base_offset (D1-13).

@@ -73,6 +73,7 @@ static enum status part_convert(struct read_state *state, struct backend_read_pa
     struct embedded *b = state->backend;
     struct convert c = {.format = state->call->format,
                         .partition = part->partition,
+                        .log = s->partition,
                         .offset = part->offset,
                         .bytes_max = bytes_max,
                         .skip = b->settings.skip_unmappable};

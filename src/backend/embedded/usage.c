@@ -3,10 +3,13 @@
 #include <sys/statvfs.h>
 
 #include "backend/embedded/embedded_impl.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 
 #define FREE_BYTES_MIN ((int64_t)16 << 20) /* a disk that was full counts as full until this much is free */
+/* An I/O error counts for so long at most, because a server that is not ready may get no further append. */
+#define IO_FAILURE_MS 30000
 
 bool disk_measure(const char *path, int64_t *free_bytes_out, int64_t *size_bytes_out) {
     struct statvfs disk;
@@ -19,11 +22,39 @@ bool disk_measure(const char *path, int64_t *free_bytes_out, int64_t *size_bytes
 
 /* ---- health ---- */
 
+/* Why appends to the partition fail for now. NULL: no such cause is known. */
+static const char *append_problem(struct partition *p) {
+    struct partition_writer *w = writer_of(p);
+    int failure = atomic_load(&w->failure);
+    if (failure == ST_IO && clock_ms() - atomic_load(&w->failure_ms) < IO_FAILURE_MS)
+        return "a partition takes no records, because of an I/O error";
+    if (failure != ST_READ_ONLY && !partition_is_read_only(p))
+        return NULL;
+
+    if (partition_check_writable(p) == ST_READ_ONLY)
+        return "a partition takes no records, because its files can't be written: check their owner and "
+               "permissions";
+    atomic_compare_exchange_strong(&w->failure, &failure, ST_OK);
+    return NULL;
+}
+
 static void check_partition(struct embedded *b, struct topic *t, struct partition *p, void *call) {
     struct backend_check *c = call;
     (void)b;
-    if (c->summary || !partition_write_failed(p))
+    if (c->summary)
         return;
+
+    if (!partition_write_failed(p)) {
+        char path[STORE_PATH_BYTES];
+        c->summary = append_problem(p);
+        if (!c->summary)
+            return;
+        partition_path(p, path);
+        snprintf(c->problem, sizeof c->problem, "%s (partition %d of topic %.100s in %.250s)", c->summary,
+                 partition_index(p), topic_info(t)->name, path);
+        return;
+    }
+
     c->summary = "a partition takes no more records until the next start, because the disk failed";
     snprintf(c->problem, sizeof c->problem,
              "partition %d of topic %s takes no more records until the next start, because the disk failed",

@@ -96,15 +96,23 @@ void command_store_consumer_offset(struct command *cmd) {
     if (!code)
         code = check_consumed(cmd, in, &t);
     if (!code) {
-        const struct store_offset offset = {
+        struct store_offset offset = {
             .owner = t.owner,
             .topic = topic_info(cmd->topic)->id,
             .partition = t.partition_id,
             .offset = (int64_t)in->offset,
             .leader_epoch = -1,
+            .kind = STORE_OFFSET_LAST_READ,
             .committed_ms = clock_wall_ms(),
         };
-        enum status st = store_offsets_set(cmd->server->settings.store, &offset, 1);
+
+        /* The offsets of external groups are those of Kafka: the next record to read. */
+        struct store *store = cmd->server->settings.store;
+        enum status st = in->consumer.kind == IGGY_EXTERNAL_GROUP
+                             ? store_offset_check(store, t.partition, &offset)
+                             : ST_OK;
+        if (!st)
+            st = store_offsets_set(store, &offset, 1);
         code = st == ST_POLICY ? IGGY_ERR_TOO_MANY_CONSUMER_OFFSETS : code_of_status(st);
     }
     change_end(cmd, code, in->consumer.kind);

@@ -446,6 +446,7 @@ static void commit_in_pool(struct work *w) {
         .owner = offset_owner(owner, p->consumer.kind, p->consumer_number),
         .topic = topic_info(cmd->topic)->id,
         .leader_epoch = -1,
+        .kind = STORE_OFFSET_LAST_READ,
         .committed_ms = clock_wall_ms(),
     };
     for (int32_t i = 0; i < p->parts_count; i++) {

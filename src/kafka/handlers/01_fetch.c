@@ -123,24 +123,31 @@ static void fetch_wait(struct fetch *f) {
 
 /* ---- read ---- */
 
-/* There is one leader epoch, 0 (D4-1). A later one is unknown, and nothing was fetched in it (KIP-320, KIP-595). */
-static int16_t epoch_error(const struct fetch_req_partition *asked) {
-    if (asked->current_leader_epoch > KAFKA_LEADER_EPOCH)
+/*
+ * The error of a partition that was read with this status (KIP-320, KIP-595). An old leader epoch comes before
+ * OFFSET_OUT_OF_RANGE: the consumer must look for the end of its epoch, and not apply auto.offset.reset.
+ */
+static int16_t read_error(const struct fetch_req_partition *asked, enum status st, int32_t epoch) {
+    bool is_old = asked->current_leader_epoch >= 0 && asked->current_leader_epoch < epoch;
+    if (is_old && (!st || st == ST_OUT_OF_RANGE))
+        return KERR_FENCED_LEADER_EPOCH;
+    if (st)
+        return kerr_of_read(st);
+    if (asked->current_leader_epoch > epoch)
         return KERR_UNKNOWN_LEADER_EPOCH;
-    return asked->last_fetched_epoch > KAFKA_LEADER_EPOCH ? KERR_OFFSET_OUT_OF_RANGE : KERR_NONE;
+    return asked->last_fetched_epoch > epoch ? KERR_OFFSET_OUT_OF_RANGE : KERR_NONE;
 }
 
 /* Puts what was read into the response. True: the client must see an error at once. */
 static bool fetch_take(struct fetch *f) {
+    const int32_t epoch = f->request->kafka->settings.backend->leader_epoch;
     bool is_urgent = false;
     for (int32_t i = 0; i < f->targets_count; i++) {
         const struct backend_read_part *part = f->targets[i].part;
         struct fetch_res_partition *out = f->targets[i].out;
         if (!part)
             continue;
-        out->error_code = kerr_of_read(part->status);
-        if (!out->error_code)
-            out->error_code = epoch_error(f->targets[i].asked);
+        out->error_code = read_error(f->targets[i].asked, part->status, epoch);
         bool is_good = out->error_code == KERR_NONE;
         bool is_unknown =
             out->error_code == KERR_UNKNOWN_TOPIC_OR_PARTITION || out->error_code == KERR_UNKNOWN_TOPIC_ID;

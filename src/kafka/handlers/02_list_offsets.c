@@ -70,11 +70,12 @@ static struct list_offsets_res_partition *next_open(const struct list_offsets *l
 static void list_offsets_on_found(struct op *op) {
     struct list_offsets *l = container_of(op, struct list_offsets, offsets.op);
     struct str topic;
+    const int32_t epoch = l->request->kafka->settings.backend->leader_epoch;
     for (int32_t i = 0; i < l->offsets.parts_count; i++) {
         const struct backend_offset_part *part = &l->offsets.parts[i];
         struct list_offsets_res_partition *out = next_open(l, &l->answered, &topic);
         bool finds_nothing = out->timestamp < 0 && specials[-out->timestamp].finds_nothing;
-        int16_t code = part->status == ST_OK          ? leader_epoch_error(out->leader_epoch)
+        int16_t code = part->status == ST_OK          ? leader_epoch_error(out->leader_epoch, epoch)
                        : part->status == ST_TIMED_OUT ? KERR_REQUEST_TIMED_OUT
                                                       : kerr_of_read(part->status);
         *out = nothing_found(out->partition_index, code);
@@ -82,7 +83,7 @@ static void list_offsets_on_found(struct op *op) {
             continue;
         out->timestamp = part->timestamp_ms;
         out->offset = part->offset;
-        out->leader_epoch = KAFKA_LEADER_EPOCH;
+        out->leader_epoch = part->leader_epoch;
     }
     list_offsets_ask(l);
 }

@@ -68,11 +68,12 @@ static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
         .partitions_count = topic->partitions_count,
     };
     for (int32_t i = 0; out->partitions && i < topic->partitions_count; i++)
-        out->partitions[i] = (struct metadata_res_partition){.partition_index = i,
-                                                             .leader_id = r->kafka->node_id,
-                                                             .leader_epoch = KAFKA_LEADER_EPOCH,
-                                                             .replica_nodes = replicas,
-                                                             .isr_nodes = replicas};
+        out->partitions[i] =
+            (struct metadata_res_partition){.partition_index = i,
+                                            .leader_id = r->kafka->node_id,
+                                            .leader_epoch = r->kafka->settings.backend->leader_epoch,
+                                            .replica_nodes = replicas,
+                                            .isr_nodes = replicas};
     return out->partitions != NULL;
 }
 

@@ -3,7 +3,8 @@
  *
  *   offset_for_leader_epoch_handle -> backend_offsets -> offset_for_leader_epoch_on_found: answer
  *
- * There is one epoch, which has not ended, so its offset is the end of the log. For any other one: no error, and -1 as epoch and offset.
+ * The current epoch has not ended, so its offset is the end of the log. For a later or negative epoch: no
+ * error, and -1 as epoch and offset.
  */
 #include "kafka/errors.h"
 #include "kafka/request.h"
@@ -19,6 +20,7 @@ static void offset_for_leader_epoch_on_found(struct op *op) {
     struct offset_for_leader_epoch *o = container_of(op, struct offset_for_leader_epoch, offsets.op);
     struct request *r = o->request;
     const struct offset_for_leader_epoch_req *in = offset_for_leader_epoch_in(r);
+    const int32_t epoch = r->kafka->settings.backend->leader_epoch;
     const struct backend_offset_part *part = o->offsets.parts;
     struct offset_for_leader_epoch_res out = {
         .topics = request_array(r, struct offset_for_leader_epoch_res_topic, in->topics_count),
@@ -32,11 +34,11 @@ static void offset_for_leader_epoch_on_found(struct op *op) {
         out.topics[t] = (struct offset_for_leader_epoch_res_topic){topic->topic, to, topic->partitions_count};
         for (int32_t i = 0; i < topic->partitions_count; i++, part++, to++) {
             const struct offset_for_leader_epoch_req_partition *asked = &topic->partitions[i];
-            int16_t code =
-                part->status ? kerr_of_read(part->status) : leader_epoch_error(asked->current_leader_epoch);
-            bool is_known = !code && asked->leader_epoch == KAFKA_LEADER_EPOCH;
+            int16_t code = part->status ? kerr_of_read(part->status)
+                                        : leader_epoch_error(asked->current_leader_epoch, epoch);
+            bool is_known = !code && asked->leader_epoch >= 0 && asked->leader_epoch <= epoch;
             *to = (struct offset_for_leader_epoch_res_partition){
-                code, asked->partition, is_known ? KAFKA_LEADER_EPOCH : -1, is_known ? part->offset : -1};
+                code, asked->partition, is_known ? asked->leader_epoch : -1, is_known ? part->offset : -1};
         }
     }
     offset_for_leader_epoch_reply(r, &out);
@@ -55,10 +57,15 @@ void offset_for_leader_epoch_handle(struct request *r) {
     o->offsets = (struct backend_offsets){
         .user = r->user, .parts = part, .parts_count = count, .deadline_ms = r->arrived_ms + EPOCH_WAIT_MS};
     for (int32_t t = 0; t < in->topics_count; t++)
-        for (int32_t i = 0; i < in->topics[t].partitions_count; i++)
+        for (int32_t i = 0; i < in->topics[t].partitions_count; i++) {
+            const struct offset_for_leader_epoch_req_partition *asked = &in->topics[t].partitions[i];
+            bool has_ended =
+                asked->leader_epoch >= 0 && asked->leader_epoch < r->kafka->settings.backend->leader_epoch;
             *part++ = (struct backend_offset_part){.topic = in->topics[t].topic,
-                                                   .partition = in->topics[t].partitions[i].partition,
-                                                   .kind = OFFSET_LATEST};
+                                                   .partition = asked->partition,
+                                                   .kind = has_ended ? OFFSET_EPOCH_END : OFFSET_LATEST,
+                                                   .leader_epoch = has_ended ? asked->leader_epoch : 0};
+        }
     op_init(&o->offsets.op, r->loop, offset_for_leader_epoch_on_found);
     backend_offsets(r->kafka->settings.backend, &o->offsets);
 }

@@ -69,12 +69,12 @@ static bool topic_add(struct describe_topic_partitions *d, struct str name, cons
     out->partitions_count = left < d->room ? left : d->room;
     out->partitions = request_array(r, struct describe_topic_partitions_res_partition, out->partitions_count);
     for (int32_t i = 0; out->partitions && i < out->partitions_count; i++)
-        out->partitions[i] =
-            (struct describe_topic_partitions_res_partition){.partition_index = first + i,
-                                                             .leader_id = r->kafka->node_id,
-                                                             .leader_epoch = KAFKA_LEADER_EPOCH,
-                                                             .replica_nodes = replicas,
-                                                             .isr_nodes = replicas};
+        out->partitions[i] = (struct describe_topic_partitions_res_partition){
+            .partition_index = first + i,
+            .leader_id = r->kafka->node_id,
+            .leader_epoch = r->kafka->settings.backend->leader_epoch,
+            .replica_nodes = replicas,
+            .isr_nodes = replicas};
     d->room -= out->partitions_count;
     if (out->partitions_count < left)
         page_end(d, name, first + out->partitions_count);

@@ -1,0 +1,16 @@
+/*
+ * A commit can reach the disk before the records below it. After a power cut, new records would get those
+ * offsets, and the consumer would skip them. So such commits are moved back to the end of the log, durably,
+ * before the partition takes a record. Calls block.
+ */
+#ifndef STORE_REWIND_H
+#define STORE_REWIND_H
+
+#include "store/store.h"
+
+/* After a crash, before other threads use the store: set committed_end of all partitions, and open them. */
+void rewind_all(struct store *s);
+
+/* Move back the commits beyond the end of a partition that is being opened. Statuses as store_offsets_set. */
+enum status rewind_partition(struct partition *p) MUST_USE;
+#endif

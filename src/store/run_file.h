@@ -1,0 +1,27 @@
+/*
+ * The empty file "epoch-N.STATE" in the data folder: the leader epoch, and how the last run ended. A rename
+ * is atomic, and works on a full disk. Calls block; the caller has locked the folder.
+ */
+#ifndef STORE_RUN_FILE_H
+#define STORE_RUN_FILE_H
+
+#include "base/base.h"
+
+enum run_state {
+    RUN_NONE,    /* no file: the folder is new, or from a release without leader epochs */
+    RUN_STOPPED, /* all records were synced */
+    RUN_RUNNING, /* catalog.db-wal exists, and records may be unsynced */
+    RUN_CRASHED, /* the catalog is closed, and records may be lost */
+};
+
+struct run_file {
+    int32_t epoch;
+    enum run_state state;
+};
+
+/* Find the file. Of several files, the one with the greatest epoch counts. Statuses as file_status. */
+enum status run_file_find(int dir_fd, struct run_file *out) MUST_USE;
+
+/* Rename or create the file, durably. *run has the file's name also after an error (file_status). */
+enum status run_file_change(struct run_file *run, int dir_fd, struct run_file to) MUST_USE;
+#endif
