@@ -149,7 +149,7 @@ pytest(tsan server.many ${hostile}/test_iggy_many.py TIMEOUT 600 NEEDS setup.pyt
 pytest(release server.limits "${hostile}/test_slow.py ${hostile}/test_iggy_slow.py ${hostile}/test_iggy_large.py" TIMEOUT 600 NEEDS setup.python)
 pytest(release server.offsets_expire server/test_offsets_expire.py QUICK TIMEOUT 300 NEEDS setup.python)
 pytest(release server.durability server/durability TIMEOUT 600 NEEDS setup.python)
-on_build(release server.power-cuts TIMEOUT 600 NEEDS setup.python COMMAND env POWER_SECONDS=10 tests/pytest long/test_power_cuts.py)
+on_build(release server.power-cuts TIMEOUT 600 NEEDS setup.peers COMMAND env POWER_SECONDS=10 POWER_CUTS=3 tests/pytest long/test_power_cuts.py)
 pytest(release long.server-marked "server -m long" LONG ALONE TIMEOUT 1800 NEEDS setup.python)
 foreach(build release asan tsan)
   pytest(${build} long.server "${sanitizable}" LONG TIMEOUT 3600 NEEDS setup.python)
@@ -237,7 +237,7 @@ foreach(kind apache apache-cluster)
 endforeach()
 
 # ./test --long only. tests/long/README.md has the variables that set the length of each test.
-pytest(release long.power-cuts long/test_power_cuts.py LONG TIMEOUT 2400 NEEDS setup.python)
+pytest(release long.power-cuts long/test_power_cuts.py LONG TIMEOUT 4800 NEEDS setup.peers)
 pytest(release long.disk-faults long/test_disk_faults.py LONG TIMEOUT 1800 NEEDS setup.python)
 foreach(build asan tsan)
   pytest(${build} long.churn long/test_churn.py LONG TIMEOUT 1800 NEEDS setup.python)

@@ -1,25 +1,29 @@
-"""Power cuts at random moments under load: everything that was acknowledged is there afterwards, unchanged.
+"""Power cuts at random moments under load: everything that was acknowledged is there afterwards, unchanged, and no consumer skips it.
 
 A cut is a kill -9. The next start gets a folder that disk.py makes from what the server had synced.
 
-env: POWER_SECONDS (1200): how long this goes on. POWER_SEED: repeats the choices of a run, though not its timing.
+env: POWER_SECONDS (1200): how long the cuts without consumers go on. POWER_CUTS (200): the number of cuts with consumers.
+     POWER_SEED: repeats the choices of a run, though not its timing.
 """
 
 import os
 import random
 import shutil
 import time
+from contextlib import closing
 
 import pytest
 from disk import Disk
 from kwire import Conn, batch
 from load import Acknowledged, Producer, TopicMaker, compare, create, wait_until
-from server import Server
+from readers import HABITS, Groups, Java, Librdkafka
+from server import Server, free_ports
 from test_offsets import PARTITIONS as COMMITTED_PARTITIONS
 from test_offsets import TOPIC as COMMITTED_TOPIC
 from test_offsets import Committer, fetch_all
 
 SECONDS = int(os.environ.get("POWER_SECONDS", "1200"))
+CUTS_WITH_CONSUMERS = int(os.environ.get("POWER_CUTS", "200"))
 SEED = int(os.environ.get("POWER_SEED", time.time_ns() % 1_000_000))
 PARTITIONS = [(f"load-{topic}", partition) for topic in range(2) for partition in range(3)]
 GROUPS = 2
@@ -43,6 +47,10 @@ class Machine:
         self.disk = Disk(self.server.data)
         self.server.start(self.preload("long/journal", DISK_JOURNAL=self.journal, DISK_BOOT_ID=boot_id), seconds=60)
 
+    def create_topics(self):
+        for topic, partitions in (("load-0", 3), ("load-1", 3), (COMMITTED_TOPIC, COMMITTED_PARTITIONS)):
+            create(self.server.bootstrap, topic, partitions)
+
     def under_load(self, seconds, end):
         """Clients produce, commit, create and delete topics. So many seconds after the first acknowledged batch, end() stops the server."""
         bootstrap, seed = self.server.bootstrap, self.random.randrange(1 << 30)
@@ -60,11 +68,11 @@ class Machine:
             thread.stopping = True
             thread.join()
 
-    def cut_power(self):
+    def cut_power(self, chance=None):
         """The data folder is replaced by one that the disk may have after the cut."""
         old, new = self.server.data, os.path.join(self.folder, f"data-{self.boots}")
         self.disk.replay(self.journal)
-        self.disk.write_after_power_cut(new, self.random)
+        self.disk.write_after_power_cut(new, chance or self.random)
         self.server.data = new
         shutil.rmtree(old)
         os.unlink(self.journal)
@@ -85,8 +93,7 @@ def power_cuts(preload, folder, seed, count, until=float("inf"), **settings):
     """Cuts the power of one server at most so many times. Returns (cuts, complaints) after the first complaints, or at the end."""
     machine = Machine(preload, folder, seed, **settings)
     machine.boot()
-    for topic, partitions in (("load-0", 3), ("load-1", 3), (COMMITTED_TOPIC, COMMITTED_PARTITIONS)):
-        create(machine.server.bootstrap, topic, partitions)
+    machine.create_topics()
     for number in range(1, count + 1):
         before = machine.acknowledged.count()
         machine.under_load(machine.random.uniform(0, 1.2), machine.server.kill)
@@ -119,6 +126,45 @@ class OnlyWhatWasSynced(random.Random):
         return outcomes[0]
 
 
+def cuts_with_consumers(machine, groups, count):
+    """The first cut loses all that it can. Some later cuts come before the consumers have noticed the previous one."""
+    groups.resume()
+    assert not groups.complaints()
+    for number in range(1, count + 1):
+        groups.stop("restarts")
+        machine.under_load(machine.random.uniform(0, 0.1), machine.server.kill)
+        machine.cut_power(OnlyWhatWasSynced() if number == 1 else None)
+        machine.boot()
+        groups.resume()
+
+        complaints = machine.complaints()
+        if number in (1, count) or machine.random.random() < 0.75:
+            complaints += groups.complaints()
+        print(f"cut {number}: commits of {machine.server.log().count('moved back')} partitions moved back", flush=True)
+        assert not complaints, f"cut {number}, files in {machine.folder}: {complaints}"
+
+
+def test_no_group_skips_an_acknowledged_record(preload, tmp_path):
+    with closing(Java()) as java:
+        for seed, done in enumerate(range(0, CUTS_WITH_CONSUMERS, CUTS), SEED):
+            print(f"POWER_SEED={seed}, after {done} cuts")
+            folder = tmp_path / str(seed)
+            folder.mkdir()
+            machine = Machine(preload, folder, seed, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
+            machine.server.port = free_ports()  # a consumer that reconnects could take a port of the system's range
+            machine.boot()
+
+            with machine.server:
+                machine.create_topics()
+                groups = Groups([java, Librdkafka()], machine.server.bootstrap, seed)
+                try:
+                    cuts_with_consumers(machine, groups, min(CUTS, CUTS_WITH_CONSUMERS - done))
+                finally:
+                    groups.stop(*HABITS)
+                    machine.server.kill()
+            shutil.rmtree(folder)
+
+
 @pytest.mark.parametrize("killed_before", [False, True])
 def test_the_folders_of_the_first_acknowledged_record_survive(preload, tmp_path, killed_before):
     """Without commits, which sync the data folder too. A killed server leaves folders that nobody has synced."""
@@ -148,6 +194,18 @@ def test_the_folders_of_the_first_acknowledged_record_survive(preload, tmp_path,
     machine.boot()
     with machine.server:
         assert not machine.complaints()
+
+
+def test_a_data_folder_that_the_server_has_created_survives(preload, tmp_path):
+    machine = Machine(preload, tmp_path, SEED)
+    disk = Disk(machine.server.data)
+    machine.server.data += "/new/data"
+    machine.boot()
+    machine.server.kill()
+
+    disk.replay(machine.journal)
+    disk.write_after_power_cut(tmp_path / "after", OnlyWhatWasSynced())
+    assert (tmp_path / "after/new/data/catalog.db").exists()
 
 
 def test_a_server_that_does_not_sync_fails_this_test(preload, tmp_path):
