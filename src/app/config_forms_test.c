@@ -159,6 +159,12 @@ TEST(a_doubtful_value_is_refused_with_its_cause) {
     }
 }
 
+TEST(an_empty_file_and_a_password_in_latin_1_are_warned_about) {
+    CHECK_EQ(LOAD("--config=/dev/null", "ROOT_PASSWORD=gr\xfcn"), ST_OK);
+    CHECK(mentions("/dev/null has no settings"));
+    CHECK(mentions("ROOT_PASSWORD is not UTF-8"));
+}
+
 TEST(listeners_with_logins_agree_with_sasl_enabled) {
     CHECK_EQ(LOAD("--listeners=SASL_PLAINTEXT://:1", "SASL_ENABLED=true"), ST_OK);
     CHECK(config.kafka[0].has_logins);

@@ -219,6 +219,10 @@ static void warn_of_literal(const struct config *c, int v, struct config_report 
     if (!typed || !config_has_effect(c, v) || !(is_path || kind == VALUE_TEXT || kind == VALUE_SECRET))
         return;
 
+    if (!is_path && !utf8_is_valid(typed, strlen(typed)))
+        report_add(report, CONFIG_PREFIX "%s is not UTF-8, which clients send: save the value as UTF-8",
+                   name);
+
     const char *flaw = is_path && value_path_flaw(typed) ? value_path_flaw(typed) : text_flaw(str_of(typed));
     if (flaw && !c->literals[v])
         report_add(report, CONFIG_PREFIX "%s has %s, and is used literally, because %s", name, flaw,
@@ -226,6 +230,17 @@ static void warn_of_literal(const struct config *c, int v, struct config_report 
     else if (flaw && !is_path)
         report_add(report, CONFIG_PREFIX "%s has %s around its value; only the value counts%s", name, flaw,
                    kind == VALUE_SECRET ? ", but a password that was stored literally stays valid" : "");
+}
+
+static void warn_of_forms(const struct config *c, struct config_report *report) {
+    bool has_keys = false;
+    for (int v = 0; v < CONFIG_COUNT; v++) {
+        warn_of_literal(c, v, report);
+        has_keys |= c->file_lines[v] > 0;
+    }
+
+    if (c->file && !has_keys)
+        report_add(report, "%s has no settings (--config)", c->file);
 }
 
 void config_warnings(const struct config *c, struct config_report *report) {
@@ -246,8 +261,7 @@ void config_warnings(const struct config *c, struct config_report *report) {
             l->has_tls && !l->has_logins && c->tls_client_ca_file && !c->tls_principal_mapping_rules;
     }
     config_warn_of_listeners(c, report);
-    for (int v = 0; v < CONFIG_COUNT; v++)
-        warn_of_literal(c, v, report);
+    warn_of_forms(c, report);
     if (c->tls_cert_file && !has_tls)
         report_add(report,
                    "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with "
