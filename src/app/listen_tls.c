@@ -8,6 +8,7 @@
 
 #define DAY_S            ((int64_t)24 * 3600)
 #define EXPIRY_WARN_DAYS 14
+#define PAUSE_S_MAX      3600
 
 static void log_failed(const char *message, const struct config *c, const char *reason) {
     const char *roots = c->tls_client_ca_file;
@@ -17,28 +18,51 @@ static void log_failed(const char *message, const struct config *c, const char *
              LTEXT("IGGY_KAFKA_TLS_CLIENT_CA_FILE", roots ? roots : "none"));
 }
 
-static void warn_of_expiry(struct tls *t, const struct config *c) {
-    int64_t left_s = tls_expiry_s(t) - clock_wall_ms() / 1000;
+/* Whether the time of day of date_s has come in (since_s, now_s]. True once a day, and at that date itself. */
+static bool day_turned(int64_t date_s, int64_t since_s, int64_t now_s) {
+    int64_t ago_s = ((now_s - date_s) % DAY_S + DAY_S) % DAY_S;
+    return now_s - ago_s > since_s;
+}
+
+/* since_s: the time of the previous call; 0 for a file that was just read. t: may be NULL. */
+static void warn_of_lists(const struct tls *t, const char *file, int64_t since_s, int64_t now_s) {
+    if (t && tls_lists_due_s(t) <= now_s && day_turned(tls_lists_due_s(t), since_s, now_s))
+        log_line(LOG_WARN, "app", "a revocation list is out of date, so newer revocations are not known",
+                 LTEXT("file", file));
+}
+
+/* Parameters as of warn_of_lists. */
+static void warn_of_dates(struct tls *t, const struct config *c, int64_t since_s, int64_t now_s) {
+    warn_of_lists(t, c->tls_client_ca_file, since_s, now_s);
+    if (!t || !day_turned(tls_expiry_s(t), since_s, now_s))
+        return;
+
+    int64_t left_s = tls_expiry_s(t) - now_s;
     if (left_s <= 0)
         log_line(LOG_WARN, "app", "the TLS certificate has expired, so clients refuse it",
                  LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file));
-    else if (left_s < EXPIRY_WARN_DAYS * DAY_S)
+    else if (left_s <= EXPIRY_WARN_DAYS * DAY_S)
         log_line(LOG_WARN, "app", "the TLS certificate expires soon",
                  LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file), LINT("days_left", left_s / DAY_S));
 }
 
-/* Returns whether a file has changed since the last call. stat follows links, because Kubernetes replaces a link. */
+/* Returns whether the file has changed since the last call. stat follows links, because Kubernetes replaces a link. */
+static bool take_stamp(struct file_stamp *stamp, const char *file) {
+    struct file_stamp now = {0};
+    struct stat s;
+    if (file && stat(file, &s) == 0)
+        now = (struct file_stamp){(uint64_t)s.st_dev, (uint64_t)s.st_ino, (int64_t)s.st_size,
+                                  (int64_t)s.st_ctim.tv_sec, (int64_t)s.st_ctim.tv_nsec};
+    bool changed = memcmp(&now, stamp, sizeof now) != 0;
+    *stamp = now;
+    return changed;
+}
+
 static bool take_stamps(struct listen_tls *t, const struct config *c) {
     const char *const files[LISTEN_TLS_FILES] = {c->tls_cert_file, c->tls_key_file, c->tls_client_ca_file};
-    struct file_stamp now[LISTEN_TLS_FILES] = {0};
-    for (int i = 0; i < LISTEN_TLS_FILES; i++) {
-        struct stat s;
-        if (files[i] && stat(files[i], &s) == 0)
-            now[i] = (struct file_stamp){(uint64_t)s.st_dev, (uint64_t)s.st_ino, (int64_t)s.st_size,
-                                         (int64_t)s.st_ctim.tv_sec, (int64_t)s.st_ctim.tv_nsec};
-    }
-    bool changed = memcmp(now, t->stamps, sizeof now) != 0;
-    memcpy(t->stamps, now, sizeof now);
+    bool changed = false;
+    for (int i = 0; i < LISTEN_TLS_FILES; i++)
+        changed |= take_stamp(&t->stamps[i], files[i]);
     return changed;
 }
 
@@ -52,6 +76,9 @@ enum status listen_tls_build(struct listen_tls *t, const struct config *c) {
     char reason[TLS_REASON_BYTES] = "";
     enum status st = ST_OK;
     (void)take_stamps(t, c);
+    (void)take_stamp(&t->bridge_stamp, c->iggy_tls_ca_file);
+    t->looked_ms = clock_ms();
+    t->warned_s = clock_wall_ms() / 1000;
     if (c->tls_cert_file)
         st = tls_server_new(&settings, &t->kafka, reason);
     settings.client_ca_file = NULL;
@@ -59,21 +86,31 @@ enum status listen_tls_build(struct listen_tls *t, const struct config *c) {
         st = tls_server_new(&settings, &t->iggy, reason);
     if (st)
         log_failed("can't use the TLS files", c, reason);
-    else if (t->kafka)
-        warn_of_expiry(t->kafka, c);
+    else
+        warn_of_dates(t->kafka, c, 0, t->warned_s);
     return st;
 }
 
-void listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal) {
+void listen_tls_watch_bridge(struct listen_tls *t, const struct config *c, struct tls *bridge) {
+    t->bridge = bridge;
+    warn_of_lists(bridge, c->iggy_tls_ca_file, 0, t->warned_s);
+}
+
+static void reload_bridge(const struct listen_tls *t, const struct config *c) {
     char reason[TLS_REASON_BYTES] = "";
-    if (!t->kafka) {
-        if (by_signal)
-            log_line(LOG_INFO, "app", "signal ignored: TLS is off", LTEXT("signal", "SIGHUP"));
+    if (tls_reload(t->bridge, reason)) {
+        log_line(LOG_ERROR, "app", "can't use the new authorities for Iggy, so the old ones stay in use",
+                 LTEXT("reason", reason));
         return;
     }
-    bool changed = take_stamps(t, c);
-    if (!by_signal && !changed)
-        return;
+
+    log_line(LOG_INFO, "app", "read the authorities for Iggy again for new connections",
+             LTEXT("IGGY_KAFKA_IGGY_TLS_CA_FILE", c->iggy_tls_ca_file));
+    warn_of_lists(t->bridge, c->iggy_tls_ca_file, 0, t->warned_s);
+}
+
+static void reload_listeners(const struct listen_tls *t, const struct config *c, bool by_signal) {
+    char reason[TLS_REASON_BYTES] = "";
     /* The context for Iggy reads a subset of these files, so it does not fail alone. */
     enum status st = tls_reload(t->kafka, reason);
     if (!st && t->iggy)
@@ -85,7 +122,30 @@ void listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_sig
     log_line(LOG_INFO, "app", "read the TLS files again for new connections",
              LTEXT("cause", by_signal ? "SIGHUP" : "changed files"),
              LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file));
-    warn_of_expiry(t->kafka, c);
+    warn_of_dates(t->kafka, c, 0, t->warned_s);
+}
+
+void listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal) {
+    int64_t now_s = clock_wall_ms() / 1000, interval_ms = c->tls_reload_interval_secs * 1000;
+    warn_of_dates(t->kafka, c, t->warned_s, now_s);
+    warn_of_lists(t->bridge, c->iggy_tls_ca_file, t->warned_s, now_s);
+    t->warned_s = now_s;
+
+    if (!by_signal && (interval_ms == 0 || clock_ms() - t->looked_ms < interval_ms))
+        return;
+    t->looked_ms = clock_ms();
+
+    if (t->bridge && take_stamp(&t->bridge_stamp, c->iggy_tls_ca_file))
+        reload_bridge(t, c);
+    else if (by_signal && !t->kafka)
+        log_line(LOG_INFO, "app", "signal ignored: TLS is off", LTEXT("signal", "SIGHUP"));
+    if (t->kafka && (take_stamps(t, c) || by_signal))
+        reload_listeners(t, c, by_signal);
+}
+
+int64_t listen_tls_pause_s(const struct config *c) {
+    int64_t interval_s = c->tls_reload_interval_secs;
+    return interval_s > 0 && interval_s <= PAUSE_S_MAX ? interval_s : PAUSE_S_MAX;
 }
 
 const char *listen_tls_name(const struct config *c, const struct config_listener *l) {

@@ -20,16 +20,28 @@ struct listen_tls {
     struct tls *iggy;  /* without client certificates, because Iggy clients log in with a password */
     struct file_stamp
         stamps[LISTEN_TLS_FILES]; /* certificate, key, root certificates; from before they were read */
+
+    struct tls *bridge;             /* borrowed; the context with IGGY_TLS_CA_FILE, or NULL */
+    struct file_stamp bridge_stamp; /* of that file */
+    int64_t looked_ms;              /* monotonic: the last look for changed files */
+    int64_t warned_s;               /* wall: the last look at the dates */
 };
 
 /* Read the files that c names. Logs one error line on failure; then call listen_tls_release. Blocks. */
 enum status listen_tls_build(struct listen_tls *t, const struct config *c) MUST_USE;
 
 /*
- * Read the files again, for new connections, and log the result. On failure the old certificate stays in use. Blocks.
- * by_signal  after SIGHUP; false: only read them if one has changed
+ * Read the files again, for new connections, and log the result. On failure the old files stay in use. Repeats
+ * the warnings about dates once a day. Blocks.
+ * by_signal  after SIGHUP; false: after listen_tls_pause_s, and only changed files are read
  */
 void listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal);
+
+/* Seconds between two calls of listen_tls_reload without a signal; at least 1. */
+int64_t listen_tls_pause_s(const struct config *c);
+
+/* Makes listen_tls_reload read IGGY_TLS_CA_FILE into bridge, too. Call this after listen_tls_build. */
+void listen_tls_watch_bridge(struct listen_tls *t, const struct config *c, struct tls *bridge);
 
 /* "off", "on", or "mutual" with client certificates. */
 const char *listen_tls_name(const struct config *c, const struct config_listener *l);

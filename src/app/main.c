@@ -10,8 +10,6 @@
 #include "base/crash.h"
 #include "base/logging.h"
 
-#define EXIT_SETTINGS 2
-
 static void print_report(const char *kind, const struct config_report *report) {
     for (int i = 0; i < report->count && i < CONFIG_REPORT_MAX; i++)
         fprintf(stderr, "iggy-gateway-kafka: %s%s\n", kind, report->lines[i]);

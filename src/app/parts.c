@@ -92,7 +92,9 @@ static enum status build_threads(struct parts *p) {
 }
 
 static enum status build_tls(struct parts *p) {
-    return listen_tls_build(&p->listen_tls, p->config);
+    enum status st = listen_tls_build(&p->listen_tls, p->config);
+    p->has_wrong_file = st == ST_INVALID;
+    return st;
 }
 
 /* ---- the backend ---- */
@@ -162,8 +164,10 @@ static enum status build_bridge_parts(struct parts *p) {
         st = topic_map_load(c->topic_map_path, c->iggy_stream, &p->topic_map, reason);
     if (!st && c->backend != BACKEND_EMBEDDED && c->iggy_tls_enabled)
         st = tls_client_new(c->iggy_tls_ca_file, &p->iggy_tls, reason);
+    p->has_wrong_file = st == ST_INVALID;
     if (st)
         return bridge_failed(st, reason);
+    listen_tls_watch_bridge(&p->listen_tls, c, p->iggy_tls);
 
     const struct iggy_cluster_settings cluster = {
         .addresses = c->iggy_addr,
@@ -422,7 +426,8 @@ static enum status build_access(struct parts *p) {
     if (p->users) {
         settings.source = &users_access;
         settings.ctx = settings.users = p->users;
-    } else if (c->sasl_enabled && c->backend != BACKEND_EMBEDDED) {
+    } else if ((c->sasl_enabled && c->backend != BACKEND_EMBEDDED) ||
+               (c->backend == BACKEND_IGGY && p->principals && c->tls_client_ca_file)) {
         enum status st = iggy_access_new(&iggy, &p->iggy_access);
         if (st)
             return st;

@@ -16,6 +16,7 @@ struct parts {
     int64_t iggy_connections_max;
     int32_t store_files_max; /* open files of partitions */
 
+    bool has_wrong_file; /* parts_build failed for the content of a TLS file or of the topic map */
     bool work_started;
     struct loop **loops; /* owned, as all below */
     int loops_count;     /* with large_loop */

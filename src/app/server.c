@@ -191,12 +191,12 @@ static enum status server_open(struct parts *p) {
 
 /* Blocks until SIGINT or SIGTERM. From then on, the next one of the two ends the process at once. */
 static int wait_for_stop(struct parts *p) {
-    const struct timespec pause = {.tv_sec = p->config->tls_reload_interval_secs};
+    const struct timespec pause = {.tv_sec = listen_tls_pause_s(p->config)};
     sigset_t awaited, stopping;
     int signal_number = 0;
     awaited_signals(&awaited);
     while (signal_number != SIGINT && signal_number != SIGTERM) {
-        signal_number = pause.tv_sec ? sigtimedwait(&awaited, NULL, &pause) : sigwaitinfo(&awaited, NULL);
+        signal_number = sigtimedwait(&awaited, NULL, &pause);
         if (signal_number == SIGHUP || (signal_number < 0 && errno == EAGAIN))
             listen_tls_reload(&p->listen_tls, p->config, signal_number == SIGHUP);
         if (signal_number == SIGUSR1 || signal_number == SIGUSR2)
@@ -262,5 +262,7 @@ int server_run(const struct config *config) {
     parts_release(&p);
     if (!st)
         log_line(LOG_INFO, "app", "stopped");
+    if (p.has_wrong_file)
+        return EXIT_SETTINGS;
     return st && st != ST_CANCELED ? 1 : 0;
 }

@@ -4,9 +4,11 @@
 
 #include "app/config.h"
 
+#define EXIT_SETTINGS 2 /* a setting is wrong, or a file that a setting names */
+
 /*
  * Start, serve until SIGINT or SIGTERM, let requests finish, and sync the log. A second signal ends the process at once. Call it once, before there
- * are other threads. Returns the exit code. 0: stopped by a signal. 1: the start failed, with one error line (B-50, B-51).
+ * are other threads. Returns the exit code. 0: stopped by a signal. 1 or EXIT_SETTINGS: the start failed, with one error line (B-50, B-51).
  */
 int server_run(const struct config *config) MUST_USE;
 #endif

@@ -92,6 +92,9 @@ static void conn_shake(struct conn *c) {
 static void conn_on_event(uv_poll_t *handle, int err, int events) {
     struct conn *c = handle->data;
     if (err) {
+        /* A client that refuses the certificate may reset the connection. Its alert has the reason for the log. */
+        if (conn_tls_is_shaking(c) && !c->home->on_shaken)
+            conn_shake(c);
         conn_close_as(c, ST_IO);
         return;
     }

@@ -6,11 +6,14 @@
 #include <openssl/err.h>
 #include <stdio.h>
 
+#include "base/crc32c.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/conn_impl.h"
 #include "net/subject.h"
 #include "net/tls_impl.h"
+
+#define WARNING_PAUSE_MS 60000 /* between two warnings about handshakes that fail for the same reason */
 
 struct conn_tls {
     SSL *ssl;
@@ -62,10 +65,47 @@ const char *conn_tls_failed(const struct conn *c) {
 
 /* --- the handshake --- */
 
+/* The usual mistakes of clients, in clearer words than OpenSSL's. NULL: another error. */
+static const char *client_mistake(unsigned long error) {
+    switch (ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0) {
+    case SSL_R_WRONG_VERSION_NUMBER:
+    case SSL_R_HTTP_REQUEST:
+        return "the client does not use TLS";
+    case SSL_R_UNSUPPORTED_PROTOCOL:
+        return "the client uses a version of TLS before 1.2";
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+        return "the client sent no certificate";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+        return "the client does not accept the server's certificate";
+    default:
+        return NULL;
+    }
+}
+
+/*
+ * Each reason has its own limit, so a port scanner does not hide an expired certificate. A probe that sends
+ * nothing causes no warning. The caller of an outgoing connection logs that connection's failure.
+ */
+static void handshake_log(const struct conn *c, const char *reason) {
+    static struct log_limit limits[256];
+    struct log_limit *limit = &limits[crc32c(0, reason, strlen(reason)) % COUNT_OF(limits)];
+    const SSL *ssl = c->tls->ssl;
+    int64_t suppressed = 0;
+    bool warns = SSL_is_server(ssl) && BIO_number_read(SSL_get_rbio(ssl)) > 0 &&
+                 log_limit_pass(limit, WARNING_PAUSE_MS, &suppressed);
+
+    log_line(warns ? LOG_WARN : LOG_DEBUG, "net", "TLS handshake failed", LTEXT("peer", c->peer),
+             LTEXT("reason", reason), LINT("suppressed", suppressed));
+}
+
 static enum status handshake_fails(struct conn *c, int error) {
     struct conn_tls *tls = c->tls;
     long verified = SSL_get_verify_result(tls->ssl);
     const char *why = ERR_reason_error_string(ERR_peek_error());
+    const char *mistake = SSL_is_server(tls->ssl) ? client_mistake(ERR_peek_error()) : NULL;
     enum status st = ST_IO;
     if (verified != X509_V_OK && error == SSL_ERROR_SSL) {
         st = ST_INVALID;
@@ -77,8 +117,7 @@ static enum status handshake_fails(struct conn *c, int error) {
     tls->broken = true;
     snprintf(tls->failed, sizeof tls->failed, "%s: %s",
              st == ST_INVALID ? "the certificate is not good" : "no TLS", why);
-    log_line_limited(LOG_DEBUG, "net", "handshake failed", LTEXT("peer", c->peer),
-                     LTEXT("reason", tls->failed));
+    handshake_log(c, mistake ? mistake : tls->failed);
     return st;
 }
 
@@ -135,11 +174,9 @@ ssize_t conn_tls_recv(struct conn *c, void *out, size_t len) {
     c->blocked |= tls->wants_write;
     bool dry = error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE;
     tls->more = !dry;
-    if (got > 0) { /* an end or an error is met again, as there is more */
-        ERR_clear_error();
+    ssize_t outcome = n > 0 ? 0 : conn_tls_outcome(tls, error);
+    if (got > 0) /* the next call reports an end or an error, because `more` is set */
         return (ssize_t)got;
-    }
-    ssize_t outcome = conn_tls_outcome(tls, error);
     tls->more = false;
     return outcome;
 }
@@ -156,9 +193,7 @@ ssize_t conn_tls_send(struct conn *c, const void *data, size_t len) {
         return n;
     int error = SSL_get_error(tls->ssl, n);
     /* To read first is asked for in handshakes only, and there is no second one. */
-    if (conn_tls_outcome(tls, error == SSL_ERROR_WANT_READ ? SSL_ERROR_SSL : error) == 0)
-        errno = EIO;
-    return -1;
+    return conn_tls_outcome(tls, error == SSL_ERROR_WANT_WRITE ? error : SSL_ERROR_SSL);
 }
 
 void conn_tls_say_end(struct conn *c) {

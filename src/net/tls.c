@@ -7,10 +7,10 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "net/pem.h"
 #include "net/tls_impl.h"
 
 struct tls {
@@ -20,6 +20,7 @@ struct tls {
     BIO_METHOD *socket;
     pthread_mutex_t lock; /* guards ctx */
     SSL_CTX *ctx;
+    _Atomic int64_t lists_due_s;
 };
 
 /* --- the socket as OpenSSL sees it: without SIGPIPE --- */
@@ -73,10 +74,24 @@ static enum status socket_method_new(BIO_METHOD **out) {
 
 /* What is wrong with file, from OpenSSL's queue of errors, which is empty afterwards. */
 static enum status file_fails(const char *file, char reason[TLS_REASON_BYTES]) {
-    const char *why = access(file, R_OK) != 0 ? strerror(errno) : ERR_reason_error_string(ERR_peek_error());
-    snprintf(reason, TLS_REASON_BYTES, "%s: %s", file, why ? why : "not PEM");
+    const char *why = ERR_reason_error_string(ERR_peek_error());
+    if (access(file, R_OK) != 0)
+        snprintf(reason, TLS_REASON_BYTES, "%s: %s", file, strerror(errno));
+    else if (why && ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL) /* such as a key that is too short */
+        snprintf(reason, TLS_REASON_BYTES, "%s: %s", file, why);
+    else
+        snprintf(reason, TLS_REASON_BYTES, "%s: a PEM block is damaged or incomplete (%s)", file,
+                 why ? why : "not readable");
     ERR_clear_error();
     return ST_INVALID;
+}
+
+/* file: may be NULL. */
+static bool has_wrong_form(const char *file, enum pem_need need, char reason[TLS_REASON_BYTES]) {
+    const char *problem = file ? pem_file_problem(file, need) : NULL;
+    if (problem)
+        snprintf(reason, TLS_REASON_BYTES, "%s: %s", file, problem);
+    return problem != NULL;
 }
 
 static int no_password(char *out, int size, int writes, void *user) {
@@ -92,7 +107,7 @@ static enum status load_roots(SSL_CTX *ctx, const char *file, char reason[TLS_RE
 }
 
 static enum status load_client_side(SSL_CTX *ctx, const struct tls *t, char reason[TLS_REASON_BYTES]) {
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, t->client_file ? tls_refuse_revoked : NULL);
     if (t->client_file)
         return load_roots(ctx, t->client_file, reason);
     if (SSL_CTX_set_default_verify_paths(ctx) == 1)
@@ -113,12 +128,16 @@ static enum status load_server_side(SSL_CTX *ctx, const struct tls *t, char reas
     static const unsigned char id[] = "igk"; /* what a ticket is good for: this program */
     if (SSL_CTX_use_certificate_chain_file(ctx, t->cert_file) != 1)
         return file_fails(t->cert_file, reason);
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(ctx, &chain);
     bool taken = SSL_CTX_use_PrivateKey_file(ctx, t->key_file, SSL_FILETYPE_PEM) == 1;
     if (!taken && !key_is_foreign())
         return file_fails(t->key_file, reason);
     if (!taken || SSL_CTX_check_private_key(ctx) != 1) {
         ERR_clear_error();
-        snprintf(reason, TLS_REASON_BYTES, "%s is not the key of the certificate", t->key_file);
+        snprintf(reason, TLS_REASON_BYTES, "%s is not the key of the %s", t->key_file,
+                 sk_X509_num(chain) > 0 ? "first certificate; the server's own must stand before its chain"
+                                        : "certificate");
         return ST_INVALID;
     }
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
@@ -130,11 +149,17 @@ static enum status load_server_side(SSL_CTX *ctx, const struct tls *t, char reas
         return file_fails(t->client_file, reason);
     SSL_CTX_set_client_CA_list(ctx, names);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (t->client_may_hide ? 0 : SSL_VERIFY_FAIL_IF_NO_PEER_CERT),
-                       NULL);
+                       tls_refuse_revoked);
+    tls_limit_tickets(ctx);
     return load_roots(ctx, t->client_file, reason);
 }
 
 static enum status context_new(const struct tls *t, SSL_CTX **out, char reason[TLS_REASON_BYTES]) {
+    if (has_wrong_form(t->cert_file, PEM_NEEDS_CERTIFICATE, reason) ||
+        has_wrong_form(t->key_file, PEM_NEEDS_KEY, reason) ||
+        has_wrong_form(t->client_file, PEM_NEEDS_CERTIFICATE, reason))
+        return ST_INVALID;
+
     ERR_clear_error();
     SSL_CTX *ctx = SSL_CTX_new(t->accepts ? TLS_server_method() : TLS_client_method());
     if (!ctx) {
@@ -162,6 +187,7 @@ enum status tls_reload(struct tls *t, char reason_out[TLS_REASON_BYTES]) {
     enum status st = context_new(t, &ctx, reason_out);
     if (st)
         return st;
+    t->lists_due_s = tls_lists_prepare(ctx);
     pthread_mutex_lock(&t->lock);
     SSL_CTX *old = t->ctx;
     t->ctx = ctx;
@@ -171,11 +197,14 @@ enum status tls_reload(struct tls *t, char reason_out[TLS_REASON_BYTES]) {
 }
 
 int64_t tls_expiry_s(struct tls *t) {
-    struct tm at = {0};
     pthread_mutex_lock(&t->lock);
-    int read = ASN1_TIME_to_tm(X509_get0_notAfter(SSL_CTX_get0_certificate(t->ctx)), &at);
+    int64_t expiry_s = tls_seconds_of(X509_get0_notAfter(SSL_CTX_get0_certificate(t->ctx)));
     pthread_mutex_unlock(&t->lock);
-    return read == 1 ? (int64_t)timegm(&at) : INT64_MAX;
+    return expiry_s;
+}
+
+int64_t tls_lists_due_s(const struct tls *t) {
+    return t->lists_due_s;
 }
 
 /* --- life --- */
@@ -206,7 +235,7 @@ static enum status tls_new(const struct tls_server_settings *from, struct tls **
     pthread_mutex_init(&t->lock, NULL);
     enum status st = tls_fill(t, from);
     if (!st)
-        st = context_new(t, &t->ctx, reason_out);
+        st = tls_reload(t, reason_out);
     if (st) {
         tls_free(t);
         return st;

@@ -6,11 +6,11 @@
 
 struct tls;
 
-#define TLS_REASON_BYTES 256
+#define TLS_REASON_BYTES 512
 
 /*
  * For outgoing connections.
- * ca_file     PEM file with root certificates; NULL: those of the system
+ * ca_file     PEM file with root certificates and revocation lists; NULL: those of the system
  * reason_out  on failure: one sentence with the file and the cause
  * ST_INVALID: the file is not readable, or not PEM; ST_NO_MEMORY
  */
@@ -18,19 +18,25 @@ enum status tls_client_new(const char *ca_file, struct tls **out, char reason_ou
 
 struct tls_server_settings {
     const char *cert_file, *key_file; /* PEM: the certificate with its chain, and its key */
-    const char *client_ca_file; /* PEM: root certificates for clients; NULL: clients need no certificate */
-    bool client_may_hide;       /* a client may have no certificate, but not one from another root */
+    const char *client_ca_file;       /* as ca_file above, for clients; NULL: clients need no certificate */
+    bool client_may_hide;             /* a client may have no certificate, but not one from another root */
 };
 
 /* For accepted connections. Statuses as tls_client_new; ST_INVALID also if key and certificate do not match. */
 enum status tls_server_new(const struct tls_server_settings *settings, struct tls **out,
                            char reason_out[TLS_REASON_BYTES]) MUST_USE;
 
-/* Read the files of a server's context again, for new connections. Nothing changes on failure. Any thread. */
+/*
+ * Read the files again, for new connections. Earlier sessions cannot be resumed afterwards. Nothing changes on
+ * failure. Any thread.
+ */
 enum status tls_reload(struct tls *t, char reason_out[TLS_REASON_BYTES]) MUST_USE;
 
 /* When the certificate of a server's context expires, in seconds since 1970. Any thread. */
 int64_t tls_expiry_s(struct tls *t);
+
+/* The earliest "next update" of the revocation lists, in seconds since 1970; or INT64_MAX. Any thread. */
+int64_t tls_lists_due_s(const struct tls *t);
 
 void tls_free(struct tls *t); /* after its last connection; takes NULL */
 #endif

@@ -3,6 +3,7 @@
 import dataclasses
 import os
 import subprocess
+import time
 
 KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
 
@@ -27,13 +28,19 @@ def openssl(*words):
     subprocess.run(["openssl", *words], check=True, capture_output=True, timeout=120)
 
 
+def _in_hours(hours):
+    return time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + hours * 3600))
+
+
 class Authority:
     """A root that issues certificates; `ca` is its own, for those who trust it."""
 
-    def __init__(self, folder, name):
+    def __init__(self, folder, name, parent=None, days=2):
+        """parent: the Authority that signs this one, which then is no root."""
+        signer = ["-CA", parent.ca, "-CAkey", parent.key] if parent else []
         self.folder, self.name, self.issued = str(folder), name, 0
         self.ca, self.key = self._path("ca"), self._path("ca-key")
-        openssl("req", "-x509", *KEY, "-keyout", self.key, "-out", self.ca, "-subj", f"/CN={name}", "-days", "2")
+        openssl("req", "-x509", *KEY, "-keyout", self.key, "-out", self.ca, "-subj", f"/CN={name}", "-days", str(days), *signer)
 
     def _path(self, what):
         return os.path.join(self.folder, f"{self.name}-{what}.pem")
@@ -48,6 +55,20 @@ class Authority:
         openssl("req", "-new", *KEY, "-keyout", made.key, "-out", request, "-subj", subject or f"/CN={self.name}-{self.issued}")
         openssl("x509", "-req", "-in", request, "-CA", self.ca, "-CAkey", self.key, "-CAcreateserial", "-days", str(days), "-extfile", extensions, "-out", made.cert)
         return made
+
+    def revocations(self, *files, due_in_hours=48):
+        """A revocation list with the certificates in these files, as PEM."""
+        index, settings, made = self._path("index"), self._path("settings"), self._path("list")
+        with open(index, "w", encoding="ascii"), open(settings, "w", encoding="ascii") as out:
+            out.write(f"[ca]\ndefault_ca=own\n[own]\ndatabase={index}\ndefault_md=sha256\n")
+        command = ["ca", "-config", settings, "-cert", self.ca, "-keyfile", self.key]
+        for file in files:
+            openssl(*command, "-revoke", file)
+
+        dates = ["-crl_lastupdate", _in_hours(-48), "-crl_nextupdate", _in_hours(due_in_hours)]
+        openssl(*command, "-gencrl", *dates, "-out", made)
+        with open(made, "rb") as file:
+            return file.read()
 
 
 def files_of(certificate, client_ca=None):

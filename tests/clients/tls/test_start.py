@@ -47,7 +47,7 @@ def test_a_file_that_is_missing_is_named_with_its_setting(tmp_path, certificate,
 def test_a_file_that_is_no_pem_is_named_with_its_setting(tmp_path, certificate, authority, setting):
     (tmp_path / "text.pem").write_text("not a certificate\n")
     status, log = refused(tmp_path, **files_of(certificate, authority.ca) | {setting: tmp_path / "text.pem"})
-    assert status == 1
+    assert status == 2
     assert len(log.splitlines()) == 1 and ' error app "can\'t use the TLS files" ' in log
     assert f'reason="{tmp_path}/text.pem: ' in log and f"IGGY_KAFKA_{setting}={tmp_path}/text.pem" in log
 
@@ -55,7 +55,7 @@ def test_a_file_that_is_no_pem_is_named_with_its_setting(tmp_path, certificate, 
 def test_a_key_of_another_certificate_is_an_error(tmp_path, certificate, authority):
     other = authority.issue()
     status, log = refused(tmp_path, TLS_CERT_FILE=certificate.cert, TLS_KEY_FILE=other.key)
-    assert status == 1 and len(log.splitlines()) == 1
+    assert status == 2 and len(log.splitlines()) == 1
     assert f'reason="{other.key} is not the key of the certificate"' in log
     assert f"IGGY_KAFKA_TLS_KEY_FILE={other.key}" in log
 
@@ -64,7 +64,7 @@ def test_a_key_that_needs_a_password_is_an_error_and_no_question(tmp_path, certi
     locked = str(tmp_path / "locked.pem")
     subprocess.run(["openssl", "pkey", "-in", certificate.key, "-aes256", "-passout", "pass:x", "-out", locked], check=True, timeout=30)
     status, log = refused(tmp_path, TLS_CERT_FILE=certificate.cert, TLS_KEY_FILE=locked)
-    assert status == 1 and len(log.splitlines()) == 1
+    assert status == 2 and len(log.splitlines()) == 1
     assert f'reason="{locked}: ' in log
 
 

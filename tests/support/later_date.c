@@ -1,0 +1,23 @@
+/* A library for LD_PRELOAD: the program's date is ahead by one minute for each byte of the file LATER_DATE. */
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+int clock_gettime(clockid_t clock_id, struct timespec *tp) {
+    int failed = (int)syscall(SYS_clock_gettime, clock_id, tp);
+    const char *file = clock_id == CLOCK_REALTIME ? getenv("LATER_DATE") : NULL;
+    struct stat s;
+    if (!failed && file && stat(file, &s) == 0)
+        tp->tv_sec += s.st_size * 60;
+    return failed;
+}
+
+time_t time(time_t *timer) {
+    struct timespec now = {0};
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (timer)
+        *timer = now.tv_sec;
+    return now.tv_sec;
+}
