@@ -63,7 +63,8 @@ static void login_end(struct access_login *l, enum status st) {
 static void login_accept(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    peers_clear(&a->peers, l->address, name_to_block(l));
+    if (!l->by_certificate)
+        peers_clear(&a->peers, l->address, name_to_block(l));
     pthread_mutex_unlock(&a->lock);
     if (!l->by_token && l->name.len < ACCESS_NAME_BYTES)
         memcpy(l->user.name, l->name.ptr, (size_t)l->name.len);
@@ -125,7 +126,7 @@ static void login_on_timeout(struct timer *t) {
 static bool login_is_blocked(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    bool blocked = peers_blocks(&a->peers, l->address, name_to_block(l), now_ms(l));
+    bool blocked = !l->by_certificate && peers_blocks(&a->peers, l->address, name_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
     return blocked;
 }
@@ -147,7 +148,7 @@ static bool login_ends_early(struct access_login *l) {
 static void login_settle(struct access_login *l) {
     if (l->checked == ST_OK)
         login_accept(l);
-    else if (l->checked == ST_LOGIN_REFUSED)
+    else if (l->checked == ST_LOGIN_REFUSED && !l->by_certificate)
         login_refuse(l);
     else
         login_end(l, l->checked);

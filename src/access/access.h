@@ -46,8 +46,9 @@ struct access_user {
 struct access_login {
     struct op op;
     struct str name, password;
-    bool by_token;    /* password is an access token, and name is ignored */
-    const char *peer; /* "IP:port" or an IP address; only needed until access_log_in returns */
+    bool by_token;       /* password is an access token, and name is ignored */
+    bool by_certificate; /* name is proved: no password, block or delay. ST_DENIED: users are not readable */
+    const char *peer;    /* "IP:port" or an IP address; only needed until access_log_in returns */
 
     struct access_user user;
     uint32_t code;      /* of ST_LOGIN_REFUSED: the reason as an Iggy error code */
@@ -71,7 +72,7 @@ struct access_source {
     /* As users_scram_keys. NULL: no SCRAM. */
     enum status (*scram_keys)(void *ctx, struct str name, int mechanism, struct scram_keys *out,
                               uint32_t *user_id_out);
-    /* An active user, without a password. ST_NOT_FOUND. NULL: users must log in. */
+    /* An active user, without a password. ST_NOT_FOUND. NULL: `check` looks up the users of certificates. */
     enum status (*find_active)(void *ctx, struct str name, uint32_t *user_id_out);
     /* Sets user.id, or code; returns a status as in access_login. */
     enum status (*check)(void *ctx, struct access_login *login);
@@ -117,7 +118,7 @@ void access_log_in_checked(struct access *a, struct access_login *login, uint32_
 /* The user of clients that need no login. */
 struct access_user access_anonymous(struct access *a);
 
-/* The user of a client that proved its name by a certificate. ST_NOT_FOUND: no active user has this name; ST_UNSUPPORTED: users must log in. */
+/* The user of a client that proved its name by a certificate. ST_NOT_FOUND: no active user has this name; ST_UNSUPPORTED: use access_log_in with by_certificate. */
 enum status access_find_active(struct access *a, struct str name, struct access_user *out) MUST_USE;
 
 /*

@@ -1,5 +1,6 @@
 /*
  * user_check: connect -> get_user -> logout -> user_put
+ * user_check of a certificate: get_user by name -> user_put
  * refresh, in a thread of its own: streams_read -> get_user for each known user -> user_put
  */
 #include "access/iggy_access.h"
@@ -50,6 +51,10 @@ struct iggy_access {
     uint32_t streams_count;
     bool refreshes;       /* false: users are only read when they log in */
     int64_t refreshed_ms; /* monotonic: when permissions were read */
+
+    pthread_mutex_t finder_lock; /* protects the next two; held during a request */
+    struct blocking finder;      /* for the users of certificates, which must not wait for a refresh */
+    bool has_finder;
 
     bool has_thread; /* the next fields belong to the thread, except stop */
     pthread_t thread;
@@ -126,9 +131,9 @@ static enum status ask(struct blocking *server, uint32_t command, const void *in
 }
 
 /* A user who does not exist is returned as an inactive one. Statuses as ask; ST_NO_MEMORY. */
-static enum status user_read(struct blocking *server, uint32_t id, int64_t deadline_ms,
+static enum status user_read(struct blocking *server, struct iggy_identifier id, int64_t deadline_ms,
                              struct known_user **out) {
-    const struct iggy_user_req in = {iggy_by_id(id)};
+    const struct iggy_user_req in = {id};
     struct iggy_get_user_res res;
     struct arena a;
     enum status st = ask(server, IGGY_CMD_get_user, &in, deadline_ms);
@@ -137,11 +142,12 @@ static enum status user_read(struct blocking *server, uint32_t id, int64_t deadl
     struct known_user *user = mem_take_zeroed(1, sizeof *user);
     if (!user)
         return ST_NO_MEMORY;
-    user->id = id;
+    user->id = id.id;
     atomic_store(&user->used_ms, clock_ms());
     arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
     st = iggy_request_decode(&server->request, &a, &res);
     if (!st && res.found) {
+        user->id = res.details.user.id;
         user->created_us = res.details.user.created_at_us;
         user->active = res.details.user.status == IGGY_USER_ACTIVE;
         if (res.details.has_permissions)
@@ -200,13 +206,47 @@ static enum status server_ask(struct iggy_access *a, const char *name, const cha
     if (st == ST_LOGIN_REFUSED && !is_about_credentials(server.refusal))
         st = ST_UNAVAILABLE;
     if (!st)
-        st = user_read(&server, server.user_id, deadline_ms, out);
+        st = user_read(&server, iggy_by_id(server.user_id), deadline_ms, out);
     if (st && st != ST_LOGIN_REFUSED)
         log_line_limited(LOG_WARN, "iggy", "the Iggy server did not check a login", LTEXT("user", name),
                          LTEXT("address", iggy_cluster_addresses(a->settings.cluster)),
                          LTEXT("reason", server.failed[0] ? server.failed : status_text(st)));
     blocking_close(&server);
     return st;
+}
+
+/* With finder_lock held. ST_NO_MEMORY. */
+static enum status finder_open(struct iggy_access *a) {
+    const struct iggy_client_settings client = client_settings(a);
+    assert(client.username && !a->has_finder);
+
+    enum status st = blocking_open(&a->finder, &client);
+    a->finder.at_leader = true;
+    a->has_finder = st == ST_OK;
+    if (st)
+        blocking_close(&a->finder);
+    return st;
+}
+
+/* ST_LOGIN_REFUSED: no active user has this name. Other statuses as user_read. */
+static enum status finder_ask(struct iggy_access *a, struct str name, struct known_user **out) {
+    int64_t deadline_ms = clock_ms() + LOGIN_MS;
+    struct known_user *user = NULL;
+
+    pthread_mutex_lock(&a->finder_lock);
+    enum status st = a->has_finder ? ST_OK : finder_open(a);
+    if (!st)
+        st = user_read(&a->finder, iggy_by_name(name), deadline_ms, &user);
+    pthread_mutex_unlock(&a->finder_lock);
+    if (st)
+        return st;
+
+    if (!user->active) {
+        user_free(user);
+        return ST_LOGIN_REFUSED;
+    }
+    *out = user;
+    return ST_OK;
 }
 
 /* False: empty, too long, or with a NUL: no user has it. */
@@ -224,9 +264,9 @@ static enum status user_check(void *ctx, struct access_login *l) {
     char name[ACCESS_NAME_BYTES], password[PASSWORD_BYTES];
     l->code = IGGY_ERR_INVALID_CREDENTIALS;
     if (l->by_token || !copy_text(l->name, name, sizeof name) ||
-        !copy_text(l->password, password, sizeof password))
+        (!l->by_certificate && !copy_text(l->password, password, sizeof password)))
         return ST_LOGIN_REFUSED;
-    enum status st = server_ask(a, name, password, &user);
+    enum status st = l->by_certificate ? finder_ask(a, l->name, &user) : server_ask(a, name, password, &user);
     explicit_bzero(password, sizeof password);
     if (st)
         return st;
@@ -359,7 +399,7 @@ static enum status users_read(struct iggy_access *a) {
     enum status st = ST_OK;
     for (uint32_t id = 0; !st && users_next(a, &id, &used_ms); id++) {
         struct known_user *user;
-        st = user_read(&a->server, id, clock_ms() + CALL_MS, &user);
+        st = user_read(&a->server, iggy_by_id(id), clock_ms() + CALL_MS, &user);
         if (st)
             break;
         atomic_store(&user->used_ms, used_ms);
@@ -379,7 +419,8 @@ static enum status rights_check(struct iggy_access *a) {
         {ACTION_POLL, "poll_messages", "Kafka clients cannot read records"},
         {ACTION_SEND, "send_messages", "Kafka clients cannot write records"},
         {ACTION_CREATE_TOPIC, "manage_topics", "Kafka clients cannot create, change or delete topics"},
-        {ACTION_READ_USERS, "read_users", "changed permissions of a user hold from the next login on"},
+        {ACTION_READ_USERS, "read_users",
+         "changed permissions of a user hold from the next login on, and certificates name no users"},
     };
     struct known_user *own;
     if (!a->stream_ids)
@@ -388,7 +429,7 @@ static enum status rights_check(struct iggy_access *a) {
                  LTEXT("effect", "permissions for one stream or topic do not hold for Kafka clients"));
     enum status st = blocking_connect(&a->server, clock_ms() + CALL_MS);
     if (!st)
-        st = user_read(&a->server, a->server.user_id, clock_ms() + CALL_MS, &own);
+        st = user_read(&a->server, iggy_by_id(a->server.user_id), clock_ms() + CALL_MS, &own);
     if (st)
         return st;
     for (size_t i = 0; i < COUNT_OF(needed); i++)
@@ -458,6 +499,7 @@ enum status iggy_access_new(const struct iggy_access_settings *settings, struct 
         return ST_NO_MEMORY;
     a->settings = *settings;
     pthread_rwlock_init(&a->lock, NULL);
+    pthread_mutex_init(&a->finder_lock, NULL);
     sem_init(&a->stop, 0, 0);
     enum status st = budget_new((int64_t)ANSWER_BYTES_MAX, &a->budget);
     if (!st && settings->username)
@@ -477,10 +519,13 @@ void iggy_access_free(struct iggy_access *a) {
         pthread_join(a->thread, NULL);
         blocking_close(&a->server);
     }
+    if (a->has_finder)
+        blocking_close(&a->finder);
     users_expire(a, INT64_MAX);
     sorted_release(&a->users);
     mem_free(a->stream_ids);
     budget_free(a->budget);
+    pthread_mutex_destroy(&a->finder_lock);
     sem_destroy(&a->stop);
     pthread_rwlock_destroy(&a->lock);
     mem_free(a);

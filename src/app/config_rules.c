@@ -46,7 +46,8 @@ bool config_has_iggy_listener(const struct config *c) {
 }
 
 bool config_certificates_name_users(const struct config *c, const struct config_listener *l) {
-    return c->tls_principal_mapping_rules && c->tls_client_ca_file && l->has_tls && !l->has_logins;
+    return c->backend != BACKEND_STUB && c->tls_principal_mapping_rules && c->tls_client_ca_file &&
+           l->has_tls && !l->has_logins;
 }
 
 bool config_has_users(const struct config *c) {
@@ -136,7 +137,7 @@ static void check_client_certificates(struct config *c, struct config_report *re
         report_add(report,
                    "IGGY_KAFKA_TLS_CLIENT_AUTH=requested needs IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES: "
                    "without them, a client without a certificate may do everything");
-    if (!rules || c->backend != BACKEND_EMBEDDED)
+    if (!rules || c->backend == BACKEND_STUB)
         return;
     if (principals_new(rules, &read, &problem))
         report_add(report, "IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES: %s", problem);

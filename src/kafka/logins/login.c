@@ -2,7 +2,6 @@
 
 #include "base/logging.h"
 #include "base/scram_keys.h"
-#include "kafka/principals.h"
 #include "kafka/session.h"
 #include "net/loop.h"
 
@@ -41,35 +40,10 @@ int32_t login_mechanisms(const struct kafka *k, const struct login_mechanism *ou
     return count;
 }
 
-/* The certificate names the user. A client without a certificate is ACCESS_ANONYMOUS, if the listener accepts it at all. */
-static void log_in_by_certificate(struct session *s) {
-    char subject[CONN_SUBJECT_BYTES] = "", name[PRINCIPAL_BYTES] = "";
-    const char *reason = "the subject is not valid";
-    s->login.user = access_anonymous(s->kafka->access);
-    enum status st = conn_subject(s->conn, subject);
-    if (st == ST_NOT_FOUND)
-        return;
-    if (!st) {
-        reason = "no rule of IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES matches the subject";
-        st = principals_map(s->listener->principals, str_of(subject), name);
-    }
-    if (!st) {
-        reason = "there is no active user with this name";
-        st = access_find_active(s->kafka->access, str_of(name), &s->login.user);
-        s->login.user.host = acl_host_of(conn_peer(s->conn));
-    }
-    if (!st)
-        return;
-    log_line_limited(LOG_WARN, "kafka", "refused the certificate of a Kafka client",
-                     LTEXT("subject", subject), LTEXT("user", name), LTEXT("peer", conn_peer(s->conn)),
-                     LTEXT("reason", reason));
-    conn_close(s->conn);
-}
-
 void login_open(struct session *s) {
     const struct kafka *k = s->kafka;
     if (s->listener->principals)
-        log_in_by_certificate(s);
+        certificate_on_open(s);
     if (!s->listener->has_logins)
         return;
     s->login.state = LOGIN_HANDSHAKE;
@@ -100,6 +74,10 @@ bool login_allows(struct request *r) {
     struct login *l = &r->session->login;
     bool asks_versions = r->api->handle == api_versions_handle;
     bool is_handshake = r->api->handle == sasl_handshake_handle;
+    if (l->state == LOGIN_CERTIFICATE) {
+        certificate_on_request(r);
+        return false;
+    }
     if (l->state == LOGIN_DONE && l->expires_ms != 0 && r->arrived_ms >= l->expires_ms && !is_handshake) {
         request_close(r, "the login has expired, and the client has not logged in again");
         return false;

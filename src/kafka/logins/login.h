@@ -2,8 +2,9 @@
  * The login of a connection, by SASL or by the certificate of the client. Without logins a connection is in LOGIN_DONE from the start.
  *
  *   LOGIN_HANDSHAKE -- SaslHandshake --> LOGIN_TOKENS -- SaslAuthenticate, accepted --> LOGIN_DONE
+ *   LOGIN_CERTIFICATE -- any request, and the Iggy server has the user --> LOGIN_DONE
  *
- * Until LOGIN_DONE a connection has one small request at a time, and any request that does not belong to the login closes it (D13-20 to D13-24). If logins
+ * During SASL a connection has one small request at a time, and any request that does not belong to the login closes it (D13-20 to D13-24). If logins
  * expire (KIP-368), a SaslHandshake in LOGIN_DONE begins another login of the same user (D13-27).
  */
 #ifndef KAFKA_LOGIN_H
@@ -20,7 +21,7 @@ struct login_scram;
 struct request;
 struct session;
 
-enum login_state { LOGIN_DONE, LOGIN_HANDSHAKE, LOGIN_TOKENS };
+enum login_state { LOGIN_DONE, LOGIN_HANDSHAKE, LOGIN_TOKENS, LOGIN_CERTIFICATE };
 
 /* A SASL mechanism. */
 struct login_mechanism {
@@ -45,7 +46,7 @@ void login_open(struct session *s);
 /* Valid as long as the session. NULL: not logged in, or the listener has neither logins nor principals. */
 const struct access_user *login_user(const struct session *s);
 
-/* Whether the request is allowed now. False: it has ended. Call this before the body is decoded. */
+/* Whether the request is allowed now. False: it has ended, or runs again later. Call this before the body is decoded. */
 bool login_allows(struct request *r) MUST_USE;
 
 /* Lists the mechanisms for SaslHandshake, and returns their number. SCRAM is only there if the source of users supports it. */
@@ -59,6 +60,14 @@ void login_choose(struct request *r, const struct login_mechanism *mechanism);
  * answer  the last message of the mechanism to an accepted client; borrowed until the response was sent
  */
 void login_finish(struct request *r, const struct access_login *ended, struct str answer);
+
+/* ---- certificates ---- */
+
+/* Sets the user or LOGIN_CERTIFICATE, or closes the connection. Without a certificate the user is anonymous. */
+void certificate_on_open(struct session *s);
+
+/* In LOGIN_CERTIFICATE: looks the user up, and then runs the request again or closes the connection. */
+void certificate_on_request(struct request *r);
 
 /* ---- the mechanisms ---- */
 
