@@ -172,7 +172,7 @@ static void login_on_pool(struct work *w) {
 /* Without the hold, the clients of one old password could take all slots while their refusals are delayed. */
 static void login_submit(struct access_login *l) {
     struct access *a = l->access;
-    if (a->settings.source->is_remote) {
+    if (a->settings.source->is_remote && !l->by_certificate) {
         pthread_mutex_lock(&a->lock);
         peers_hold(&a->peers, l->address, name_to_block(l), now_ms(l));
         pthread_mutex_unlock(&a->lock);
