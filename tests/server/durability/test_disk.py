@@ -247,3 +247,18 @@ def read_equal(data, offset, sent):
         assert data[at : at + length][16:] == sent[base][16:], f"record {base} differs"
         at, offset = at + length, base + 1
     return offset
+
+
+def test_a_server_is_not_ready_while_writes_fail(preload, tmp_path):
+    faults = tmp_path / "faults"
+    with Server(str(tmp_path), HTTP_ADDR="127.0.0.1:0").start(preload("long/faults", DISK_FAULTS=faults)) as server:
+        create(server.bootstrap, "t", 1)
+        conn = Conn(server.bootstrap, timeout=PATIENCE_S)
+        faults.write_text(f"write {errno.EIO} 100\n")
+        assert produce(conn, "t", 0, numbered(0, 10))[0] == STORAGE_ERROR
+        status, text = ready(server.http_address)
+        assert status == 503 and "I/O error" in text
+
+        faults.unlink()
+        assert produce(conn, "t", 0, numbered(0, 10)) == (0, 0)
+        assert ready(server.http_address) == (200, "ready")
