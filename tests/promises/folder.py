@@ -250,7 +250,8 @@ def _read_topics(bootstrap, conn):
         records = reader.consume(count, SECONDS)
     assert [one.error() for one in records] == [None] * count
     for one in records:
-        content = one.leader_epoch(), one.timestamp(), _short(one.key()), _short(one.value()), one.headers()
+        epoch = one.leader_epoch() or 0  # the first release has only epoch 0, and omits it for Iggy messages
+        content = epoch, one.timestamp(), _short(one.key()), _short(one.value()), one.headers()
         yield f"record {one.offset()} of {one.topic()}-{one.partition()}", content
 
 
