@@ -294,7 +294,7 @@ TEST(what_was_set_for_a_topic_is_shown_with_its_source) {
 
 TEST(what_the_server_shows_of_itself_is_in_name_order_and_true) {
     static const struct backend_ops ops = {.name = "none", .controller = true};
-    struct backend backend = {&ops};
+    struct backend backend = {.ops = &ops};
     struct kafka k = {.settings = some_settings(), .node_id = 7};
     const struct kafka_listener listener = {.advertised_host = STR("h"), .advertised_port = 99};
     struct arena arena;
@@ -321,7 +321,7 @@ TEST(what_the_server_shows_of_itself_is_in_name_order_and_true) {
 
 TEST_OOM(settings_survive_running_out_of_memory) {
     struct kafka k = {.settings = some_settings()};
-    struct backend backend = {&(const struct backend_ops){.name = "none"}};
+    struct backend backend = {.ops = &(const struct backend_ops){.name = "none"}};
     struct arena arena;
     struct config_entry shown[ROOM], *server;
     struct backend_setting out[ROOM], wanted = {STR("retention.ms"), STR("abc")};
