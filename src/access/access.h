@@ -139,7 +139,7 @@ enum status access_may(const struct access_user *user, enum user_action action, 
 /* As users_decide. VERDICT_NO_RULE without a user of the embedded log. Any thread; does not block. */
 enum verdict access_verdict(const struct access_user *user, const struct question *q);
 
-/* Whether a user has this name, active or not. Any thread; does not block. */
+/* Whether a user has this name, which contains a dot. Inactive users count. Any thread; does not block. */
 bool access_name_is_taken(const struct access *a, struct str name);
 
 /* False: the user was deleted or deactivated after the login, so the connection must be closed. Any thread; does not block. */

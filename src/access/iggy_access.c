@@ -45,8 +45,9 @@ struct iggy_access {
     struct iggy_access_settings settings;
     struct budget *budget; /* owned; for responses */
 
-    pthread_rwlock_t lock; /* protects the next five; held for short computations only */
+    pthread_rwlock_t lock; /* protects the next six; held for short computations only */
     struct sorted users;   /* struct known_user, by id; owned */
+    struct sorted names;   /* owned texts: the names of users that contain a dot */
     uint32_t *stream_ids;  /* owned; index: topic_map_stream_number; or NO_STREAM. NULL: not known */
     uint32_t streams_count;
     bool refreshes;       /* false: users are only read when they log in */
@@ -118,6 +119,39 @@ static bool users_next(struct iggy_access *a, uint32_t *id, int64_t *used_ms_out
         *id = user->id;
         *used_ms_out = atomic_load(&user->used_ms);
     }
+    pthread_rwlock_unlock(&a->lock);
+    return found;
+}
+
+/* ---- names with a dot: the groups of alice.dev do not belong to alice ---- */
+
+static int name_compare(const void *name, const void *row) {
+    return str_compare(*(const struct str *)name, str_of(row));
+}
+
+/* Ignores other names, and those after the first USERS_KNOWN_MAX. ST_NO_MEMORY. */
+static enum status names_add(struct sorted *names, struct str name) {
+    if (name.len <= 0 || !memchr(name.ptr, '.', (size_t)name.len) || names->count == USERS_KNOWN_MAX ||
+        sorted_find(names, name_compare, &name))
+        return ST_OK;
+
+    char *copy = sorted_reserve(names, 1) ? NULL : mem_text(name);
+    if (!copy)
+        return ST_NO_MEMORY;
+    sorted_put(names, sorted_place(names, name_compare, &name), copy);
+    return ST_OK;
+}
+
+static void names_release(struct sorted *names) {
+    for (size_t i = 0; i < names->count; i++)
+        mem_free(names->rows[i]);
+    sorted_release(names);
+}
+
+static bool names_have(void *ctx, struct str name) {
+    struct iggy_access *a = ctx;
+    pthread_rwlock_rdlock(&a->lock);
+    bool found = sorted_find(&a->names, name_compare, &name) != NULL;
     pthread_rwlock_unlock(&a->lock);
     return found;
 }
@@ -272,7 +306,15 @@ static enum status user_check(void *ctx, struct access_login *l) {
         return st;
     l->user.id = user->id;
     l->user.created_us = user->created_us;
-    return user_put(a, user);
+    st = user_put(a, user);
+    if (st)
+        return st;
+
+    /* Without read_users, logins are the only source of names. */
+    pthread_rwlock_wrlock(&a->lock);
+    st = names_add(&a->names, l->name);
+    pthread_rwlock_unlock(&a->lock);
+    return st;
 }
 
 /* ---- permissions ---- */
@@ -346,8 +388,12 @@ static enum status user_find(void *ctx, const struct iggy_identifier *id, struct
     return st;
 }
 
-const struct access_source iggy_access = {
-    .is_remote = true, .check = user_check, .may = user_may, .is_active = user_is_active, .find = user_find};
+const struct access_source iggy_access = {.is_remote = true,
+                                          .check = user_check,
+                                          .may = user_may,
+                                          .has_user = names_have,
+                                          .is_active = user_is_active,
+                                          .find = user_find};
 
 /* ---- refresh ---- */
 
@@ -392,6 +438,37 @@ static enum status streams_read(struct iggy_access *a) {
     }
     mem_free(ids);
     return st;
+}
+
+/* Lists the users, page by page. After an error the old names stay. */
+static void names_read(struct iggy_access *a) {
+    struct iggy_list_req in = {.page.entries_max = IGGY_PAGE_ENTRIES_MAX};
+    struct iggy_get_users_res res = {0};
+    struct sorted names = {0};
+    struct arena memory;
+    enum status st;
+
+    arena_init(&memory, NULL, 0, ANSWER_BYTES_MAX);
+    do {
+        struct str cursor = arena_text(&memory, (struct str){(const char *)res.next.ptr, res.next.len});
+        in.page.cursor = (struct bytes){(const uint8_t *)cursor.ptr, cursor.len};
+        st = cursor.len < 0 ? ST_NO_MEMORY : ask(&a->server, IGGY_CMD_get_users, &in, clock_ms() + CALL_MS);
+        if (!st)
+            st = iggy_request_decode(&a->server.request, &memory, &res);
+        for (uint32_t i = 0; !st && i < res.users_count; i++)
+            st = names_add(&names, res.users[i].username);
+    } while (!st && res.next.len > 0);
+    arena_release(&memory);
+
+    if (st) {
+        names_release(&names);
+        return;
+    }
+    pthread_rwlock_wrlock(&a->lock);
+    struct sorted old = a->names;
+    a->names = names;
+    pthread_rwlock_unlock(&a->lock);
+    names_release(&old);
 }
 
 static enum status users_read(struct iggy_access *a) {
@@ -451,6 +528,8 @@ static void refresh(struct iggy_access *a) {
         st = rights_check(a);
     if (!st)
         st = users_read(a);
+    if (!st && a->settings.groups_have_owners)
+        names_read(a);
     pthread_rwlock_wrlock(&a->lock);
     if (!st)
         a->refreshed_ms = began_ms;
@@ -523,6 +602,7 @@ void iggy_access_free(struct iggy_access *a) {
         blocking_close(&a->finder);
     users_expire(a, INT64_MAX);
     sorted_release(&a->users);
+    names_release(&a->names);
     mem_free(a->stream_ids);
     budget_free(a->budget);
     pthread_mutex_destroy(&a->finder_lock);

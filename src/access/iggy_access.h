@@ -19,6 +19,7 @@ struct iggy_access_settings {
     struct iggy_cluster *cluster;      /* borrowed */
     const char *username, *password;   /* of the gateway's own user; NULL: it has none */
     const struct topic_map *topic_map; /* borrowed; its streams have the topics. NULL: there are no topics */
+    bool groups_have_owners;           /* GROUP_OWNERS=prefix: each refresh also lists the users */
 };
 
 /* Blocks for some seconds if the server does not answer. Warns if the gateway's own user lacks a permission. ST_NO_MEMORY. */

@@ -415,6 +415,7 @@ static enum status build_access(struct parts *p) {
         .username = bridge ? bridge->username : NULL,
         .password = bridge ? bridge->password : NULL,
         .topic_map = bridge ? bridge->topic_map : NULL,
+        .groups_have_owners = c->group_owners == OWNERS_PREFIX,
     };
     struct access_settings settings = {
         .source = &own_user,

@@ -302,12 +302,16 @@ void peer_send_login(struct peer *p, const char *name, const char *password) {
     p->session = session;
 }
 
-void peer_log_in(struct peer *p) {
+void peer_log_in_as(struct peer *p, const char *name, const char *password) {
     struct iggy_login_res res;
-    peer_send_login(p, "root", RIG_PASSWORD);
+    peer_send_login(p, name, password);
     CHECK(peer_read(p));
     CHECK_EQ(p->h.frame.kind, IGGY_REPLY);
     CHECK_EQ(p->code, 0);
     peer_decode(p, IGGY_CMD_login_password, &res);
     p->session = res.session;
+}
+
+void peer_log_in(struct peer *p) {
+    peer_log_in_as(p, "root", RIG_PASSWORD);
 }

@@ -46,6 +46,7 @@ struct peer {
 void peer_open(struct peer *p, const struct rig *rig, uint32_t version, uint8_t id);
 /* Logged in as root. */
 void peer_log_in(struct peer *p);
+void peer_log_in_as(struct peer *p, const char *name, const char *password);
 /* Send the login; what comes is for peer_read. */
 void peer_send_login(struct peer *p, const char *name, const char *password);
 void peer_close(struct peer *p);

@@ -30,7 +30,8 @@ bool api_is_served(const struct api *a, const struct request *r) {
     static void (*const about_users[])(struct request *) = {
         create_acls_handle, delete_acls_handle, describe_client_quotas_handle,
         describe_user_scram_credentials_handle, alter_user_scram_credentials_handle};
-    const struct access *access = r->listener->has_logins ? r->kafka->access : NULL;
+    const struct access *access =
+        r->listener->has_logins || r->listener->principals ? r->kafka->access : NULL;
     if (a->handle == delete_records_handle)
         return r->kafka->settings.backend->ops->trim != NULL;
     if (a->handle == describe_acls_handle)

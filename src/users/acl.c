@@ -6,18 +6,21 @@
 #include "base/address.h"
 
 #define IPV4_BITS 32
+#define IPV4_AT   12 /* bytes before an IPv4 address */
+
+static const struct acl_host ipv4_start = {.ip = {[10] = 0xff, [11] = 0xff}};
 
 /* ---- hosts ---- */
 
 /* Returns the bits of the address as it is written; 0: the text is no address, and out is unchanged. */
 static int host_parse(struct str from, struct acl_host *out) {
     char text[INET6_ADDRSTRLEN] = "";
-    struct acl_host host = {.ip = {[10] = 0xff, [11] = 0xff}};
+    struct acl_host host = ipv4_start;
     if (from.len <= 0 || from.len >= (int32_t)sizeof text || memchr(from.ptr, '\0', (size_t)from.len))
         return 0;
 
     memcpy(text, from.ptr, (size_t)from.len);
-    bool is_ipv4 = inet_pton(AF_INET, text, host.ip + 12) == 1;
+    bool is_ipv4 = inet_pton(AF_INET, text, host.ip + IPV4_AT) == 1;
     if (!is_ipv4 && inet_pton(AF_INET6, text, host.ip) != 1)
         return 0;
 
@@ -62,7 +65,8 @@ struct acl_network acl_network_of(struct str host) {
     const char *slash = find_byte(host, '/');
     int written = host_parse(slash ? (struct str){host.ptr, (int32_t)(slash - host.ptr)} : host, &address);
     int bits = slash ? bits_parse(slash + 1, host.ptr + host.len) : written;
-    if (written == 0 || bits < 0 || bits > written)
+    bool is_ipv4_as_ipv6 = written == ACL_HOST_BITS && memcmp(address.ip, ipv4_start.ip, IPV4_AT) == 0;
+    if (written == 0 || (slash && is_ipv4_as_ipv6) || bits < 0 || bits > written)
         return (struct acl_network){.bits = ACL_HOST_BITS + 1};
 
     return acl_network_around(address, (uint8_t)(ACL_HOST_BITS - written + bits));

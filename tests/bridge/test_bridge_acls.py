@@ -3,8 +3,9 @@
 import pytest
 from bridge import Bridge
 from kinds import APACHE
-from permissions import Root, log_in
-from server import ROOT_PASSWORD, ROOT_USER
+from kwire import mktopic, topic_id
+from permissions import USERS, Root, error, log_in, read_by_pattern
+from server import ROOT_PASSWORD, ROOT_USER, wait_until
 
 
 def described(conn):
@@ -25,3 +26,25 @@ def test_users_see_their_own_acls(kind):
             assert described(conn) == {(name, f"User:{user}", operation) for name, operation in everything}
         listed = {entry["key"] for entry in root.rq("ApiVersions", 0, {})["keys"]}
         assert listed & {29, 30, 31, 48, 50, 51} == {29}
+
+
+@pytest.mark.parametrize("kind", ["any", *APACHE])
+def test_groups_hide_forbidden_topics_and_belong_to_the_longest_name(kind):
+    with Bridge(kind, SASL_ENABLED="true", GROUP_OWNERS="prefix") as both:
+        admin, users = log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD), Root(both.server.iggy_address)
+        assert [mktopic(admin, topic) for topic in ("orders", "secret")] == [0, 0]
+        users.create("alice", users.rights_on("orders", USERS["poll"]))
+        alice = log_in(both.bootstrap, "alice")
+
+        def refusal(group):
+            return error(alice.rq("FindCoordinator", 4, {"keys": [group], "type": 0}))
+
+        wait_until(lambda: refusal("alice.dev.a") == 0)
+        users.create("alice.dev")  # who never logs in
+        wait_until(lambda: refusal("alice.dev.a") == 30)
+        assert refusal("alice.devs.a") == 0
+
+        assert topic_id(admin, "secret") in read_by_pattern(admin, "alice.all")
+        assert read_by_pattern(alice, "alice.own") == {topic_id(admin, "orders")}
+        groups = alice.rq("ConsumerGroupDescribe", 1, {"groups": ["alice.all", "alice.own"]})["groups"]
+        assert [(group["err"], len(group["members"])) for group in groups] == [(29, 0), (0, 1)]

@@ -1,4 +1,4 @@
-"""ACLs and SCRAM users, managed by Apache Kafka's command line tools and by librdkafka. The server keeps them as Iggy users and permissions."""
+"""ACLs and SCRAM users, managed by Apache Kafka's command line tools and by librdkafka."""
 
 import os
 import re
@@ -92,32 +92,30 @@ def test_a_user_is_made_and_gets_rights_by_the_tools(server, tool):
     assert "user-principal 'iggy'" in tool(CONFIGS, "--describe", "--entity-type", "users")
 
     allow = ("--allow-principal", "User:alice", "--topic", "orders")
-    tool(ACLS, "--add", *allow, "--consumer", "--group", "*")
+    tool(ACLS, "--add", *allow, "--consumer", "--group", "readers")
     tool(ACLS, "--add", *allow, "--producer")
-    mine = {("TOPIC", "orders", "User:alice", operation) for operation in ("READ", "WRITE", "DESCRIBE")}
-    assert listed(tool(ACLS, "--list", "--principal", "User:alice")) == mine | {("GROUP", "*", "User:alice", "READ")}
+    mine = {("TOPIC", "orders", "User:alice", operation) for operation in ("READ", "WRITE", "DESCRIBE", "CREATE")}
+    assert listed(tool(ACLS, "--list", "--principal", "User:alice")) == mine | {("GROUP", "readers", "User:alice", "READ")}
     assert listed(tool(ACLS, "--list", "--topic", "orders")) == mine
     exchange(server, "alice", "alice-secret", "SCRAM-SHA-256")
 
     tool(ACLS, "--remove", "--force", *allow, "--operation", "Write")
     assert listed(tool(ACLS, "--list", "--topic", "orders")) == {acl for acl in mine if acl[3] != "WRITE"}
-    tool(ACLS, "--remove", "--force", *allow, "--consumer", "--group", "*")
-    assert listed(tool(ACLS, "--list", "--principal", "User:alice")) == set()
+    tool(ACLS, "--remove", "--force", *allow, "--consumer", "--group", "readers")
+    assert listed(tool(ACLS, "--list", "--principal", "User:alice")) == {("TOPIC", "orders", "User:alice", "CREATE")}
 
     tool(CONFIGS, "--alter", *alice, "--delete-config", "SCRAM-SHA-256")
     assert "SCRAM" not in tool(CONFIGS, "--describe", *alice)
 
 
-def test_the_tools_say_what_cannot_be_expressed(tool):
-    read = ("--operation", "Read", "--topic", "orders")
-    for options, reason in {
-        ("--deny-principal", "User:iggy", *read): "only ALLOW",
-        ("--allow-principal", "User:iggy", *read, "--resource-pattern-type", "prefixed"): "no permission for a prefix",
-        ("--allow-principal", "User:iggy", *read, "--allow-host", "10.0.0.1"): "no permission for a host",
-        ("--allow-principal", "User:nobody", *read): "no such user",
-        ("--allow-principal", "User:iggy", *read): "root user cannot be changed",
-    }.items():
-        assert reason in tool(ACLS, "--add", *options, fails=True)
+def test_the_tools_manage_denials_prefixes_and_hosts(tool):
+    denial = ("--deny-principal", "User:*", "--operation", "Read", "--topic", "pay", "--resource-pattern-type", "prefixed")
+    matching = ("--list", "--topic", "payroll", "--resource-pattern-type", "match")
+    tool(ACLS, "--add", *denial, "--deny-host", "127.0.0.0/8")
+    assert "(principal=User:*, host=127.0.0.0/8, operation=READ, permissionType=DENY)" in tool(ACLS, *matching)
+    tool(ACLS, "--remove", "--force", *denial, "--deny-host", "127.0.0.0/8")
+    assert "Invalid CIDR notation" in tool(ACLS, "--add", *denial, "--deny-host", "127.0.0.0/33", fails=True)
+    assert "DENY" not in tool(ACLS, *matching)
 
 
 def binding(user, operation, topic="orders"):

@@ -65,39 +65,26 @@ def test_rights_are_given_shown_and_taken_back(root, version):
     answer = root.rq("DescribeAcls", version, everything)
     assert [(entry["type"], entry["name"], [one["op"] for one in entry["acls"]]) for entry in answer["resources"]] == [
         (TOPIC, "*", [READ, WRITE]),
+        (GROUP, "*", [READ]),
         (CLUSTER, "kafka-cluster", [DESCRIBE]),
     ]
     assert root.rq("DescribeAcls", version, everything | {"pattern": PREFIXED})["resources"] == []
     (result,) = root.rq("DeleteAcls", version, {"filters": [everything]})["results"]
-    assert result["err"] == 0 and sorted(one["op"] for one in result["acls"]) == [READ, WRITE, DESCRIBE]
+    assert result["err"] == 0 and sorted(one["op"] for one in result["acls"]) == [READ, READ, WRITE, DESCRIBE]
     assert root.rq("DescribeAcls", version, everything)["resources"] == []
 
 
 def test_each_acl_is_refused_for_itself(root):
-    root.rq("AlterUserScramCredentials", 0, {"upsertions": [credential("erin")]})
-    answer = root.rq(
-        "CreateAcls",
-        3,
-        {
-            "acls": [
-                acl("erin", READ, "*", perm=DENY),
-                acl("erin", READ, "ord", pattern=PREFIXED),
-                acl("erin", READ, "*", host="10.0.0.1"),
-                acl("erin", READ, "missing"),
-                acl("erin", DESCRIBE, "*", GROUP),
-                acl("erin", READ, "readers", GROUP),
-                acl("nobody", READ, "*"),
-                acl(ROOT_USER, READ, "*"),
-                acl("erin", 5, "*"),
-                acl("erin", WRITE, "*"),
-            ]
-        },
-    )
-    assert codes(answer) == [42, 42, 42, 42, 0, 42, 42, 42, 42, 0]
+    good = [{"perm": DENY}, {"pattern": PREFIXED}, {"host": "127.0.0.0/8"}, {"host": "::1"}, {"name": "n" * 255}, {"type": GROUP}, {"type": 5}]
+    bad = [{"name": ""}, {"name": "n" * 256}, {"type": CLUSTER}, {"principal": "erin"}, {"host": ""}, {"host": "127.0.0.0/33"}, {"pattern": MATCH}]
+    bad += [{field: value} for field in ("type", "pattern", "op", "perm") for value in (-1, 0, ANY, 16)]
+    answer = root.rq("CreateAcls", 3, {"acls": [acl("erin", READ) | change for change in good + bad + good]})
+    assert codes(answer) == [0] * len(good) + [42] * len(bad) + [0] * len(good)
     assert all(bool(result["msg"]) == bool(result["err"]) for result in answer["results"])
-    filters = [acl("erin", ANY, None, perm=DENY), acl("erin", ANY, None, pattern=PREFIXED), acl("erin", ANY, None, host="10.0.0.1"), acl("erin", ALL, "*")]
-    answer = root.rq("DeleteAcls", 3, {"filters": filters})
-    assert codes(answer) == [42, 42, 42, 0] and [one["op"] for one in answer["results"][3]["acls"]] == [WRITE]
+
+    everything = {"type": ANY, "pattern": ANY, "principal": "User:erin"}
+    answer = root.rq("DeleteAcls", 3, {"filters": [everything | {"op": 16}, everything | {"op": ALL}, everything, everything | {"perm": DENY}]})
+    assert [(result["err"], len(result["acls"])) for result in answer["results"]] == [(42, 0), (0, 0), (0, len(good)), (0, 1)]
 
 
 def test_credentials_are_checked_as_on_kafka(root):

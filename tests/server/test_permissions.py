@@ -5,7 +5,7 @@ import re
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 from kwire import APIS, batch, fetch, mktopic, pparts, topic_id
-from permissions import PASSWORD, ROWS, USER_ROWS, USERS, Root, error, log_in, topics
+from permissions import PASSWORD, ROWS, USER_ROWS, USERS, Root, error, log_in, read_by_pattern, topics
 from server import ROOT_PASSWORD, ROOT_USER, Server
 
 API_DEF = pathlib.Path(__file__).parents[2] / "src/kafka/api.def"
@@ -99,16 +99,6 @@ def test_permissions_end_to_end():
         assert "the user was deleted or deactivated" in server.log()
 
 
-def read_by_pattern(conn, group):
-    """The ids of the topics that the only member of a group gets for the pattern .* (KIP-848)."""
-    beat = {"group": group, "member": "m", "rebalance": 30000, "topics": None, "regex": ".*", "owned": []}
-    answer = conn.rq("ConsumerGroupHeartbeat", 1, beat | {"epoch": 0})
-    while not (answer["assigned"] and answer["assigned"]["parts"]):
-        assert answer["err"] == 0
-        answer = conn.rq("ConsumerGroupHeartbeat", 1, {"group": group, "member": "m", "epoch": answer["epoch"]})
-    return {topic["id"] for topic in answer["assigned"]["parts"]}
-
-
 def test_a_pattern_matches_only_topics_that_its_user_may_see():
     with with_logins() as server:
         root = Root(server.iggy_address)
@@ -119,6 +109,8 @@ def test_a_pattern_matches_only_topics_that_its_user_may_see():
         assert read_by_pattern(admin, "a") == {topic_id(admin, topic) for topic in ("orders", "secret")}
         assert read_by_pattern(reader, "b") == {topic_id(admin, "orders")}
         assert admin.rq("ConsumerGroupDescribe", 1, {"groups": ["b"]})["groups"][0]["members"][0]["regex"] == ".*"
+        groups = reader.rq("ConsumerGroupDescribe", 1, {"groups": ["a", "b"]})["groups"]
+        assert [(group["err"], len(group["members"])) for group in groups] == [(29, 0), (0, 1)]
 
 
 def test_groups_can_belong_to_users():
@@ -134,6 +126,11 @@ def test_groups_can_belong_to_users():
         for user, group in ((alice, "alice.a"), (admin, "bob.a")):
             assert error(user.rq("OffsetCommit", 8, {"group": group, "topics": [{"name": "orders", "parts": [{"p": 0, "off": 1}]}]})) == 0
         assert [[group["group"] for group in user.rq("ListGroups", 4, {})["groups"]] for user in (alice, admin)] == [["alice.a"], ["alice.a", "bob.a"]]
+
+        root.create("alice.dev", root.rights_on("orders", USERS["poll"]))
+        keys = ["alice.dev.a", "alice.dev", "alice.devs.a"]
+        for user, codes in ((alice, [30, 0, 0]), (log_in(server.bootstrap, "alice.dev"), [0, 30, 30])):
+            assert [one["err"] for one in user.rq("FindCoordinator", 4, {"keys": keys, "type": 0})["coords"]] == codes
 
 
 def test_the_gateway_can_decide_instead_of_users():

@@ -30,9 +30,9 @@ class Root:
         self.client = Connection(iggy_address, 60)
         self.client.login(ROOT_USER, ROOT_PASSWORD)
 
-    def rights_on(self, topic, rights):
-        stream, _ = stream_header(self.client.read(200, ident("kafka")))
-        found, _ = topic_header(self.client.read(300, ident("kafka") + ident(topic)))
+    def rights_on(self, topic, rights, stream_name="kafka"):
+        stream, _ = stream_header(self.client.read(200, ident(stream_name)))
+        found, _ = topic_header(self.client.read(300, ident(stream_name) + ident(topic)))
         return permissions(stream=stream["id"], topic=found["id"], rights=rights)
 
     def create(self, user, granted=None):
@@ -57,8 +57,8 @@ class Root:
                 self.create(user, rights and self.rights_on("elsewhere" if user == "other" else f"t-{user}", rights))
 
 
-def log_in(bootstrap, user, password=PASSWORD):
-    conn = Conn(bootstrap, timeout=60)
+def log_in(bootstrap, user, password=PASSWORD, source=None):
+    conn = Conn(bootstrap, timeout=60, source=source)
     conn.rq("SaslHandshake", 1, {"mech": "PLAIN"})
     assert conn.rq("SaslAuthenticate", 2, {"data": f"\0{user}\0{password}".encode()})["err"] == 0
     return conn
@@ -75,6 +75,16 @@ def error(answer):
 
 def topics(topic, **partition):
     return {"topics": [{"name": topic, "parts": [{"p": 0} | partition]}]}
+
+
+def read_by_pattern(conn, group):
+    """The ids of the topics that the only member of a group gets for the pattern .* (KIP-848)."""
+    beat = {"group": group, "member": "m", "rebalance": 30000, "topics": None, "regex": ".*", "owned": []}
+    answer = conn.rq("ConsumerGroupHeartbeat", 1, beat | {"epoch": 0})
+    while not (answer["assigned"] and answer["assigned"]["parts"]):
+        assert answer["err"] == 0
+        answer = conn.rq("ConsumerGroupHeartbeat", 1, {"group": group, "member": "m", "epoch": answer["epoch"]})
+    return {topic["id"] for topic in answer["assigned"]["parts"]}
 
 
 def described(kind, which=None):
@@ -95,7 +105,7 @@ NOBODY = {"type": 2, "name": "*", "principal": "User:nobody", "host": "*", "op":
 # As ROWS below, for the APIs about users. They are served where the users are the server's own.
 USER_ROWS = [
     ("DescribeAcls", 3, lambda t: {"type": 1, "pattern": 1}, (0, 2, 1, 1, 2, 7), lambda a: len(a["resources"])),
-    ("CreateAcls", 3, lambda t: {"acls": [NOBODY]}, (31, 31, 31, 31, 31, 42)),
+    ("CreateAcls", 3, lambda t: {"acls": [NOBODY]}, (31, 31, 31, 31, 31, 0)),
     ("DeleteAcls", 3, lambda t: {"filters": [NOBODY]}, (31, 31, 31, 31, 31, 0)),
     ("DescribeClientQuotas", 1, lambda t: {}, (0,) * 6),
     ("DescribeUserScramCredentials", 0, lambda t: {}, (1, 1, 1, 1, 1, 7), lambda a: len(a["results"])),

@@ -233,3 +233,31 @@ TEST(only_who_may_manage_servers_reads_changes) {
     peer_close(&reader);
     end();
 }
+
+TEST(a_topic_that_an_acl_hides_is_in_no_change_and_no_state) {
+    const struct iggy_create_user_req user = {
+        .username = STR("follower"), .password = STR("secret"), .status = IGGY_USER_ACTIVE};
+    const struct acl acls[] = {
+        {ACL_CLUSTER, ACL_LITERAL, ACL_CLUSTER_ACTION, ACL_ALLOW, STR(ACL_CLUSTER_NAME), STR("User:*"),
+         STR("*")},
+        {ACL_TOPIC, ACL_LITERAL, ACL_DESCRIBE, ACL_DENY, STR("payroll"), STR("User:*"), STR("*")}};
+    const struct store_topic_new hidden = {
+        .stream = STR("kafka"), .name = STR("payroll"), .partitions_count = 1};
+    struct iggy_get_metadata_changes_res res;
+    begin();
+    CHECK_EQ(peer_call(&peer, IGGY_CMD_create_user, &user, NULL), 0);
+    CHECK_EQ(users_add_acls(rig.users, acls, COUNT_OF(acls)), ST_OK);
+    peer_close(&peer);
+    peer_open(&peer, &rig, IGGY_0_12_3, 2);
+    peer_log_in_as(&peer, "follower", "secret");
+
+    struct iggy_change_cursor cursor = newest();
+    CHECK_EQ(store_topic_create(log_of_rig(), &hidden, NULL), ST_OK);
+    topic_unref(make_topic("payroll")); /* in a stream without ACLs */
+
+    follow(&cursor, (struct bytes){&topics_group, 1}, 0, &res);
+    CHECK_EQ(res.records_count, 1);
+    CHECK_EQ(ask((struct iggy_get_metadata_changes_req){.start = IGGY_CHANGES_STATE}, &res), 0);
+    CHECK_EQ(res.items_count, 4); /* two streams, one topic and its partitions */
+    end();
+}

@@ -54,6 +54,18 @@ def test_a_client_without_a_certificate_has_no_permissions(named, authority):
     assert conn.rq("Metadata", 9, {"topics": None})["topics"] == []
 
 
+def test_acls_hold_for_the_user_and_the_host_of_a_certificate(named, authority):
+    admin = connect(named, Trust(authority.ca, authority.issue(subject=f"/O=Shop/CN={ROOT_USER}")))
+    user = {"name": "till", "mech": 1, "iter": 4096, "salt": b"salt", "salted": b"p" * 32}
+    assert admin.rq("AlterUserScramCredentials", 0, {"upsertions": [user]})["results"][0]["err"] == 0
+    hosts = {"near": "127.0.0.1", "far": "127.0.0.2"}
+    admin.rq("CreateAcls", 3, {"acls": [{"type": 2, "name": topic, "principal": "User:till", "host": host, "op": 3} for topic, host in hosts.items()]})
+
+    till = connect(named, Trust(authority.ca, authority.issue(subject="/O=Shop/CN=till")))
+    topics = till.rq("Metadata", 9, {"topics": [{"name": topic} for topic in hosts]})["topics"]
+    assert {topic["name"]: topic["err"] for topic in topics} == {"near": 3, "far": 29}
+
+
 def test_java_logs_in_again_before_its_login_expires(authority, tmp_path):
     """KIP-368, by SASL_SSL."""
     settings = files_of(authority.issue()) | {"SASL_ENABLED": "true", "SASL_MAX_REAUTH_SECS": 1, "HTTP_ADDR": "127.0.0.1:0"}
