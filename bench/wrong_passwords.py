@@ -1,0 +1,117 @@
+"""wrong_passwords.py PROGRAM...   what wrong passwords cost another user at their address, and a guesser
+
+Prints one line for each program, backend and case. All cases run at the same time, each on servers of its own,
+because they mostly wait. Takes about a minute. Needs the Python of tests/peers.
+"""
+
+import contextlib
+import pathlib
+import random
+import statistics
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "tests" / folder) for folder in ("support", "iggy")]
+from kwire import CLOSED, Conn  # noqa: E402
+from permissions import PASSWORD, Root  # noqa: E402
+from server import ROOT_PASSWORD, ROOT_USER, Server  # noqa: E402
+
+SECONDS, RETRY_SECONDS, SAMPLES = 45, 0.2, 15
+ACCEPTED, REFUSED = 0, 58
+
+
+@contextlib.contextmanager
+def serve(program: str, backend: str) -> Iterator[str]:
+    """Yields the address of a Kafka listener with logins, and with SAMPLES users."""
+    with Server(program=program, iggy=True, SASL_ENABLED="true") as log:
+        root = Root(log.iggy_address)
+        for number in range(SAMPLES):
+            root.create(f"user-{number}")
+
+        if backend == "embedded":
+            yield log.bootstrap
+            return
+
+        iggy = {"BACKEND": "iggy", "IGGY_ADDR": log.iggy_address, "IGGY_PASSWORD": ROOT_PASSWORD}
+        with Server(program=program, SASL_ENABLED="true", **iggy) as gateway:
+            yield gateway.bootstrap
+
+
+def log_in(address: str, user: str, password: str) -> int | None:
+    """Kafka's error code; None if the server closed the connection."""
+    conn = Conn(address, timeout=60)
+    conn.rq("SaslHandshake", 1, {"mech": "PLAIN"})
+    answer = conn.rq("SaslAuthenticate", 2, {"data": f"\0{user}\0{password}".encode()})
+    return None if answer == CLOSED else int(answer["err"])
+
+
+@contextlib.contextmanager
+def repeating(address: str, logins: list[tuple[str, str]]) -> Iterator[list[int | None]]:
+    """Repeats each login in a thread of its own. Yields the growing list of results."""
+    results: list[int | None] = []
+    done = threading.Event()
+
+    def repeat(user: str, password: str) -> None:
+        time.sleep(random.uniform(0, RETRY_SECONDS))  # real clients are not in step
+        while not done.wait(RETRY_SECONDS):
+            results.append(log_in(address, user, password))
+
+    with ThreadPoolExecutor(len(logins)) as pool:
+        clients = [pool.submit(repeat, *login) for login in logins]
+        try:
+            yield results
+        finally:
+            done.set()
+        for client in clients:
+            client.result()
+
+
+def login_ms(address: str, user: str) -> float:
+    """With retries, for at most SECONDS."""
+    began = time.monotonic()
+    while log_in(address, user, PASSWORD) != ACCEPTED and time.monotonic() < began + SECONDS:
+        time.sleep(RETRY_SECONDS)
+    return (time.monotonic() - began) * 1000
+
+
+def neighbour(program: str, backend: str) -> str:
+    """Each user logs in once, so each password is hashed. Two servers take turns, to see the same load."""
+    with serve(program, backend) as quiet, serve(program, backend) as busy, repeating(busy, [(ROOT_USER, "old")] * 3):
+        end = time.monotonic() + SECONDS
+        time.sleep(SECONDS / 3)
+
+        times: list[tuple[float, float]] = []
+        while len(times) < SAMPLES and time.monotonic() < end:
+            user = f"user-{len(times)}"
+            times.append((login_ms(quiet, user), login_ms(busy, user)))
+            time.sleep(1)
+
+    alone, beside = (statistics.median(column) for column in zip(*times, strict=True))
+    return f"a login takes {alone:.0f} ms alone, {beside:.0f} ms beside three old passwords (median of {len(times)})"
+
+
+def guesses(connections: int, neighbours: int, program: str, backend: str) -> str:
+    logins = [(ROOT_USER, "guess")] * connections + [("user-0", PASSWORD)] * neighbours
+    with serve(program, backend) as address, repeating(address, logins) as results:
+        time.sleep(SECONDS)
+    return f"{results.count(REFUSED)} guesses in {SECONDS} s by {connections} connections, beside {neighbours} valid users"
+
+
+def main() -> None:
+    if len(sys.argv) == 1:
+        sys.exit(__doc__)
+
+    cases: list[Callable[[str, str], str]] = [neighbour]
+    cases += [partial(guesses, *clients) for clients in ((1, 0), (16, 0), (1, 1))]
+    runs = [(case, program, backend) for case in cases for backend in ("embedded", "iggy") for program in sys.argv[1:]]
+    with ThreadPoolExecutor(len(runs)) as pool:
+        for line in pool.map(lambda run: f"{run[1]}, {run[2]}: {run[0](run[1], run[2])}", runs):
+            print(line, flush=True)
+
+
+if __name__ == "__main__":
+    main()
