@@ -60,7 +60,7 @@ def test_check_config_refuses_what_a_start_refuses(tmp_path):
         checked, started = run(*options, "--check-config"), run("--bind-addr=127.0.0.1:0", *options)
         assert (checked.returncode, checked.stdout) == (2, ""), options
         assert problem in checked.stderr and len(checked.stderr.splitlines()) == 1
-        assert problem in started.stderr and started.returncode == 1
+        assert problem in started.stderr and started.returncode == (1 if problem.startswith("can't") else 2)
     good = run("--check-config", cert, key, f"--data-dir={tmp_path}/not/there/yet")
     assert good.returncode == 0 and not (tmp_path / "not").exists()
 
