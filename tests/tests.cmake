@@ -151,6 +151,8 @@ pytest(tsan server.many ${hostile}/test_iggy_many.py TIMEOUT 600 NEEDS setup.pyt
 pytest(release server.limits "${hostile}/test_slow.py ${hostile}/test_iggy_slow.py ${hostile}/test_iggy_large.py" TIMEOUT 600 NEEDS setup.python)
 pytest(release server.offsets_expire server/test_offsets_expire.py QUICK TIMEOUT 300 NEEDS setup.python)
 pytest(release promises promises TIMEOUT 600 NEEDS setup.python)
+pytest(release server.acls acls TIMEOUT 600 NEEDS setup.python)
+pytest(asan long.acls acls LONG TIMEOUT 1800 NEEDS setup.python)
 pytest(release server.durability server/durability TIMEOUT 600 NEEDS setup.python)
 on_build(release server.power-cuts TIMEOUT 600 NEEDS setup.peers COMMAND env POWER_SECONDS=10 POWER_CUTS=3 tests/pytest long/test_power_cuts.py)
 pytest(release long.server-marked "server -m long" LONG ALONE TIMEOUT 1800 NEEDS setup.python)
