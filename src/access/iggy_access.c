@@ -109,7 +109,7 @@ static enum status user_put(struct iggy_access *a, struct known_user *user) {
     return st;
 }
 
-/* Raises *id to the first id of a known user from there on. False: there is none. */
+/* Raises *id to the first id of a known user from there on. False: no such user is known. */
 static bool users_next(struct iggy_access *a, uint32_t *id, int64_t *used_ms_out) {
     pthread_rwlock_rdlock(&a->lock);
     size_t place = sorted_place(&a->users, user_by_id, id);
@@ -234,6 +234,7 @@ static enum status server_ask(struct iggy_access *a, const char *name, const cha
     client.username = name;
     client.password = password;
     client.quiet = true;
+    client.checks_password = true;
     enum status st = blocking_open(&server, &client);
     if (!st)
         st = blocking_connect(&server, deadline_ms);

@@ -91,9 +91,8 @@ static void connection_report(const struct iggy_connection *k, enum routing_resu
                          LTEXT("reason", why));
 }
 
-static void connection_report_refusal(const struct iggy_connection *k) {
+static void connection_report_refusal(const struct iggy_connection *k, uint32_t code) {
     struct iggy_client *c = k->client;
-    uint32_t code = k->session.end_code;
     char why[IGGY_FAILURE_BYTES];
     snprintf(why, sizeof why, "the login was refused: %s",
              code ? iggy_error_name(code) : "the user's name or password is not one that can be sent");
@@ -124,7 +123,10 @@ static void connection_report_end(const struct iggy_connection *k) {
     } else if (c->closed || is_first_change || (session_ended && !k->attempt.logs_in)) {
         connection_report(k, ROUTING_UNDECIDED, NULL);
     } else if (s->end == IGGY_END_REFUSED) {
-        connection_report_refusal(k);
+        connection_report_refusal(k, s->end_code);
+    } else if (s->end == IGGY_END_BROKEN && c->settings.checks_password) {
+        /* The server may have blocked this one name (L-12). A pause of the node would delay all users. */
+        connection_report_refusal(k, IGGY_ERR_CONNECTION_CLOSED);
     } else if (s->end == IGGY_END_BUSY || s->end == IGGY_END_VERSION) {
         snprintf(why, sizeof why, "the node takes no login now: %s", iggy_error_name(s->end_code));
         connection_report(k, ROUTING_BUSY, why);

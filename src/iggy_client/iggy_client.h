@@ -17,6 +17,7 @@ struct iggy_client_settings {
     struct budget *budget;               /* memory for responses */
     struct iggy_client_metrics *metrics; /* may be NULL */
     bool quiet;                          /* do not log failures: the caller does */
+    bool checks_password;                /* a close during the login is a refusal, not an outage */
 };
 
 /* Does not connect yet. ST_NO_MEMORY. */

@@ -30,8 +30,8 @@ def outcome(answer):
     return BLOCKED if answer == CLOSED else {0: ACCEPTED, 58: REFUSED}[answer["err"]]
 
 
-def by_plain(server, user, password):
-    conn = Conn(server.bootstrap, timeout=60)
+def by_plain(server, user, password, source=None):
+    conn = Conn(server.bootstrap, timeout=60, source=source)
     conn.rq("SaslHandshake", 1, {"mech": "PLAIN"})
     return outcome(conn.rq("SaslAuthenticate", 2, {"data": f"\0{user}\0{password}".encode()}))
 
@@ -164,3 +164,17 @@ def test_an_old_password_blocks_no_other_user_of_the_embedded_log():
 def test_an_old_password_blocks_no_other_user_of_the_bridge():
     with Bridge("0.12", MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as both:
         expect_no_block_beside_an_old_password(both.gateway, (by_plain, by_http))
+
+
+def test_a_name_that_the_iggy_server_blocks_is_no_outage():
+    """The Iggy server sees all clients of the bridge at one address."""
+    sources = (f"127.0.0.{number}" for number in range(2, 250))
+    with Bridge("0.12", **LOGINS) as both, ThreadPoolExecutor(8) as pool:
+
+        def some_are_blocked():
+            logins = [pool.submit(by_plain, both.gateway, "billing", "old-one", next(sources)) for _ in range(8)]
+            return BLOCKED in [login.result() for login in logins]
+
+        wait_until(some_are_blocked)
+        wait_until(lambda: "the login was refused: ConnectionClosed" in both.gateway.log())
+        assert by_plain(both.gateway, ROOT_USER, ROOT_PASSWORD) == ACCEPTED
