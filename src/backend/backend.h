@@ -12,6 +12,7 @@
  *   ST_UNAVAILABLE     not done; a retry is safe
  *   ST_TIMED_OUT       not finished at deadline_ms; a change may still have been made
  *   ST_NOT_CONTROLLER  this backend does not manage topics
+ *   ST_NOT_COORDINATOR, ST_LOADING  calls about a group whose place is not PLACE_HERE (coordination.h)
  *   ST_NO_SPACE, ST_READ_ONLY, ST_IO, ST_CORRUPT, ST_NO_MEMORY  not done, because the storage or this machine failed
  *   ST_AGAIN           a value has changed since the caller read it; nothing was changed. Read it and call again
  *   ST_INVALID, ST_BAD_..., ST_TOO_BIG, ST_POLICY, ST_OUT_OF_RANGE  refused; the call says why
@@ -39,6 +40,7 @@
 #include "net/op.h"
 
 struct access_user;
+struct coordination;
 
 /* The beginning of most calls. Its fields are fields of the call (-fms-extensions). */
 struct backend_call {
@@ -443,6 +445,7 @@ struct backend_ops {
 };
 struct backend {
     const struct backend_ops *ops;
+    struct coordination *coordination; /* coordination.h; NULL: the backend stores no members */
     int32_t leader_epoch; /* of all partitions; constant. Only the embedded log has another than 0 (D4-1) */
 };
 

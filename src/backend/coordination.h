@@ -1,0 +1,90 @@
+/*
+ * What a backend does for the group coordinator: it stores the members of groups and, with CLUSTER=on, knows
+ * the other gateways and which of them coordinates a group. The embedded log and the bridge with CLUSTER=on
+ * have a struct coordination (backend.h); other backends keep no members and coordinate all groups.
+ */
+#ifndef BACKEND_COORDINATION_H
+#define BACKEND_COORDINATION_H
+
+#include "base/base.h"
+#include "net/op.h"
+
+/* ---- members of groups ---- */
+
+enum group_place {
+    PLACE_HERE,
+    PLACE_LOADING,   /* Kafka's 14: this server loads the group, or cannot prove that it still owns it */
+    PLACE_ELSEWHERE, /* Kafka's 16 */
+};
+
+/*
+ * Store the members of groups, in the order of the calls. The state is the coordinator's export, which the
+ * backend does not look into. Parts are borrowed until done. op.status is ST_OK; the status of a part:
+ *
+ *   ST_OK               the state survives a crash
+ *   ST_NOT_COORDINATOR  another gateway owns the group
+ *   others              as in backend.h; the state may or may not be stored
+ */
+struct coordination_save_part {
+    struct str group;
+    struct bytes state; /* length 0: forget the members; committed offsets stay */
+    enum status status;
+};
+struct coordination_save {
+    struct op op;
+    struct coordination_save_part *parts;
+    int32_t parts_count;
+    int64_t deadline_ms; /* monotonic */
+};
+
+/* How the backend calls the coordinator: on the coordinator's loop, and never inside `save` or a commit. */
+struct coordination_events {
+    /* A stored group, while its place is PLACE_LOADING. Both arguments are borrowed for the call. */
+    void (*restore)(struct coordination_events *events, struct str group, struct bytes state);
+
+    /*
+     * The place of some groups has changed. The coordinator drops those at PLACE_ELSEWHERE. A group that is
+     * lost and won again passes through this call with PLACE_ELSEWHERE before it is restored.
+     */
+    void (*moved)(struct coordination_events *events);
+};
+
+/* ---- gateways ---- */
+
+struct gateway_listener {
+    struct str name, host; /* as advertised to clients */
+    int32_t port;
+};
+
+struct gateway {
+    int32_t node_id;
+    const struct gateway_listener *listeners;
+    int32_t listeners_count;
+};
+
+struct gateways {
+    const struct gateway *all; /* the live ones, by node id; at least one */
+    int32_t count;
+};
+
+/* ---- calls ---- */
+
+struct coordination {
+    /* Once, on the coordinator's loop. Restores groups, at once or later. events: borrowed until the stop. */
+    void (*attach)(struct coordination *c, struct coordination_events *events);
+
+    /* On the coordinator's loop. */
+    void (*save)(struct coordination *c, struct coordination_save *call);
+
+    /* Any thread; takes no lock. now_ms: monotonic. */
+    enum group_place (*place)(struct coordination *c, struct str group, int64_t now_ms);
+
+    /* The others are NULL without CLUSTER=on. On any loop. */
+
+    /* Valid until the caller returns to its loop. */
+    struct gateways (*gateways)(struct coordination *c);
+
+    /* The node id of the live gateway that coordinates the group; -1: no gateway does at present. */
+    int32_t (*owner)(struct coordination *c, struct str group);
+};
+#endif
