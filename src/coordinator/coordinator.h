@@ -23,8 +23,9 @@ struct group_member;
 /* The result of a call, with the names and numbers of Kafka's error codes. kafka/errors.c translates it. */
 enum group_outcome {
     GROUP_OK,                      /* 0 */
+    GROUP_LOADING,                 /* 14: the group is being loaded, or its owner is in doubt */
     GROUP_NOT_AVAILABLE,           /* 15: a limit of the whole server, or out of memory; the client retries */
-    GROUP_NOT_COORDINATOR,         /* 16: the server is stopping */
+    GROUP_NOT_COORDINATOR,         /* 16: the server is stopping, or another gateway owns the group */
     GROUP_ILLEGAL_GENERATION,      /* 22 */
     GROUP_INCONSISTENT_PROTOCOL,   /* 23 */
     GROUP_INVALID_ID,              /* 24 */

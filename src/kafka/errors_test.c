@@ -47,6 +47,8 @@ TEST(what_can_be_tried_again_with_offsets_is_14) {
     };
     for (size_t i = 0; i < COUNT_OF(table); i++)
         CHECK_EQ(kerr_of_offsets(table[i].st), table[i].code);
+    CHECK_EQ(kerr_of_offsets(ST_LOADING), 14);
+    CHECK_EQ(kerr_of_offsets(ST_NOT_COORDINATOR), 16);
 }
 
 /* The numbers that coordinator/coordinator.h names. */
@@ -56,6 +58,7 @@ TEST(the_coordinators_outcomes_have_their_codes) {
         int16_t code, number;
     } table[] = {
         {GROUP_OK, KERR_NONE, 0},
+        {GROUP_LOADING, KERR_COORDINATOR_LOAD_IN_PROGRESS, 14},
         {GROUP_NOT_AVAILABLE, KERR_COORDINATOR_NOT_AVAILABLE, 15},
         {GROUP_NOT_COORDINATOR, KERR_NOT_COORDINATOR, 16},
         {GROUP_ILLEGAL_GENERATION, KERR_ILLEGAL_GENERATION, 22},
