@@ -5,6 +5,7 @@
  *   produce/                                      Produce
  *   fetch/                                        Fetch and ListOffsets
  *   groups/                                       committed offsets
+ *   cluster/                                      the log of groups and gateways (CLUSTER=on)
  *   topics/                                       calls about topics, and their metadata on each loop
  *   connections.c                                 loops and requests
  *   testing/                                      a fake server for the unit tests
@@ -28,6 +29,7 @@
 
 struct prefetcher;
 struct bridge_loop;
+struct cluster_log;
 struct ends;
 struct feed;
 struct listings;
@@ -55,6 +57,7 @@ struct bridge {
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
     struct budget *answers;
     struct ends *ends;            /* owned; fetch/ends.h */
+    struct cluster_log *log;      /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
     struct bridge_loop *per_loop; /* owned; settings.loops_count of them */
     sem_t closed;                 /* posted by each loop that has closed its connections */
 };
