@@ -372,7 +372,7 @@ enum status config_load(char **argv, char **environment, struct config *out, str
         return l.status;
     if (report->count == 0) {
         config_apply_rules(out, report);
-        apache_check_brokers(out, environment, report);
+        apache_settle_cluster(out, environment, report);
     }
     return report->count == 0 ? ST_OK : ST_INVALID;
 }

@@ -43,8 +43,8 @@ enum { APACHE_UNKNOWN = -1, APACHE_TAKEN = -2 };
 int apache_variable_find(char *const *environment, const char *entry, size_t len,
                          struct config_report *report);
 
-/* config_apache.c: BROKERS may list only this node. c->node_id must be settled. */
-void apache_check_brokers(const struct config *c, char *const *environment, struct config_report *report);
+/* config_apache.c: settles c->cluster with BROKERS and COORDINATOR_LOG. c->node_id must be settled. */
+void apache_settle_cluster(struct config *c, char *const *environment, struct config_report *report);
 
 /* config_rules.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
 void config_settle_backend(struct config *c, struct config_report *report);

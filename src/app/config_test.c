@@ -369,7 +369,7 @@ TEST(the_variables_of_apaches_gateway_are_accepted) {
     CHECK_EQ(config.node_id, 9);
     CHECK_EQ(config.topic_durability, 1);
     config_notes(environment, &report);
-    CHECK_EQ(report.count, 2);
+    CHECK_EQ(report.count, 1);
     CHECK(reported("IGGY_KAFKA_FETCH_SLOTS has no effect: IGGY_KAFKA_MEMORY_BUDGET limits Fetch requests"));
 }
 
@@ -379,8 +379,8 @@ TEST(a_variable_of_apaches_gateway_that_asks_for_more_is_refused_with_the_way_ou
     CHECK(reported("IGGY_KAFKA_TOPIC_RETENTION_MS and IGGY_KAFKA_RETENTION_MS are the same setting, but have "
                    "different values"));
     CHECK_EQ(load_environment("IGGY_KAFKA_COORDINATOR_LOG=true"), ST_INVALID);
-    CHECK(reported("IGGY_KAFKA_COORDINATOR_LOG=\"true\": each gateway is a Kafka cluster with consumer "
-                   "groups of its own"));
+    CHECK(reported("IGGY_KAFKA_COORDINATOR_LOG=true needs IGGY_KAFKA_BACKEND=iggy: the gateways of a cluster "
+                   "share an Iggy server"));
     CHECK_EQ(load_option("--fetch-slots=4"), ST_INVALID);
 }
 
@@ -395,7 +395,7 @@ TEST(the_node_id_may_be_zero_and_follows_the_instance_id_only_when_unset) { /* D
     CHECK_EQ(load_environment("IGGY_KAFKA_NODE_ID=-1"), ST_INVALID);
 }
 
-TEST(brokers_may_list_only_this_node) { /* A-30 */
+TEST(brokers_must_list_this_node) { /* A-30 */
     CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS="), ST_OK);
     CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@a:9093"), ST_OK);
     CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@PLAINTEXT://a:9093, 1@SSL://[::1]:9094"), ST_OK);
@@ -407,9 +407,9 @@ TEST(brokers_may_list_only_this_node) { /* A-30 */
     CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=11@a:9093"), ST_INVALID);
     CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=a:9093"), ST_INVALID);
     CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@"), ST_INVALID);
-    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=1@a:1,2@b:1"), ST_INVALID);
-    CHECK(reported("IGGY_KAFKA_BROKERS=\"1@a:1,2@b:1\" may list only this node, as 1@HOST:PORT: each gateway "
-                   "is a Kafka cluster of its own, and its clients must name no other"));
+    CHECK_EQ(load_environment("IGGY_KAFKA_BROKERS=3@a:1,2@b:1"), ST_INVALID);
+    CHECK(reported("IGGY_KAFKA_BROKERS=\"3@a:1,2@b:1\" must be a list of ID@HOST:PORT that includes this "
+                   "gateway, whose IGGY_KAFKA_NODE_ID is 1"));
 }
 
 TEST(the_service_variables_of_kubernetes_are_ignored) { /* A-30 */

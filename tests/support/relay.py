@@ -1,0 +1,118 @@
+"""TCP relays on 127.0.0.1: the link of one gateway to all Iggy nodes, and a load balancer."""
+
+import contextlib
+import itertools
+import socket
+import struct
+import threading
+
+from faults import HEADER
+
+
+def port_of(address):
+    return int(address.rpartition(":")[2])
+
+
+def _shut(*sockets):
+    for one in sockets:
+        with contextlib.suppress(OSError):
+            one.shutdown(socket.SHUT_RDWR)
+
+
+def _pieces(source):
+    return iter(lambda: source.recv(1 << 18), b"")
+
+
+class Relay:
+    """Listens on `address` at once. Each connection goes to the next of the targets that accepts it.
+    replies: yields the bytes for the client from the target's socket."""
+
+    def __init__(self, targets, replies=_pieces):
+        self.ports, self.replies = [port_of(target) for target in targets], replies
+        self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
+        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.sockets, self.refuses = set(), False
+        self.flows = threading.Event()
+        self.flows.set()
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def _accept(self):
+        with self.listener, contextlib.suppress(OSError):
+            for turn in itertools.cycle(range(len(self.ports))):
+                client, _ = self.listener.accept()
+                threading.Thread(target=self._serve, args=(client, turn), daemon=True).start()
+
+    def _serve(self, client, turn):
+        with client:
+            for port in self.ports[turn:] + self.ports[:turn]:
+                with socket.socket() as target:
+                    if target.connect_ex(("127.0.0.1", port)) == 0:
+                        self._join(client, target)
+                        return
+
+    def _join(self, client, target):
+        self.sockets.update((client, target))
+        if not self.refuses:
+            back = threading.Thread(target=self._pump, args=(self.replies(target), client), daemon=True)
+            back.start()
+            self._pump(_pieces(client), target)
+            back.join()
+        self.sockets.difference_update((client, target))
+
+    def _pump(self, pieces, sink):
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for piece in pieces:
+                self.flows.wait()
+                sink.sendall(piece)
+        self.flows.wait()
+        _shut(sink)
+
+    def cut(self, silent=True):
+        """silent: bytes are held, and arrive after mend(). Otherwise old and new connections are closed."""
+        if silent:
+            self.flows.clear()
+        else:
+            self.refuses = True
+            _shut(*self.sockets.copy())
+
+    def mend(self):
+        self.refuses = False
+        self.flows.set()
+
+    def close(self):
+        _shut(self.listener)
+        self.cut(silent=False)
+        self.flows.set()
+
+
+class Link:
+    """A relay for each Iggy node. Replies that list the nodes name the relays, so no connection of the
+    gateway goes around them."""
+
+    def __init__(self, nodes):
+        self.relays = {node: Relay([node], self._replies) for node in nodes}
+        self.addresses = [relay.address for relay in self.relays.values()]
+
+    def _replies(self, source):
+        def listed(address):
+            return struct.pack("<I9sH", 9, b"127.0.0.1", port_of(address))
+
+        with source.makefile("rb") as frames:
+            while len(head := frames.read(HEADER)) == HEADER:
+                body = frames.read(struct.unpack_from("<I", head, 48)[0] - HEADER)
+                for node, relay in self.relays.items():
+                    body = body.replace(listed(node), listed(relay.address))
+                yield head + body
+
+    def cut(self, silent=True):
+        for relay in self.relays.values():
+            relay.cut(silent)
+
+    def mend(self):
+        for relay in self.relays.values():
+            relay.mend()
+
+    def close(self):
+        for relay in self.relays.values():
+            relay.close()
