@@ -3,12 +3,17 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "backend/coordination.h"
 #include "base/mem.h"
 #include "base/sorted.h"
 #include "kafka/groups/patterns.h"
 #include "kafka/topic_name.h"
 
-#define LOOKUP_BYTES_MAX ((size_t)8 << 20) /* GROUP_TOPICS_LOOKUP_MAX names with their topics */
+#define LOOKUP_BYTES_MAX ((size_t)8 << 20)  /* GROUP_TOPICS_LOOKUP_MAX names with their topics */
+#define LIST_BYTES_MAX   ((size_t)64 << 20) /* GROUP_TOPICS_MAX topics */
 
 struct topic_row {
     struct str name;          /* first, for compare_str; the text follows the struct */
@@ -28,6 +33,11 @@ struct group_topics {
     _Atomic int32_t changes;
     int32_t changes_seen;
     _Atomic bool is_stopped;
+
+    struct backend_topics list; /* of all topics, with CLUSTER=on */
+    struct arena list_arena;
+    int64_t list_ms;    /* no list before this time; INT64_MAX while one is read */
+    uint64_t list_hash; /* of the last one */
 
     bool is_looking_up; /* the rest is in use */
     struct backend_topics lookup;
@@ -60,6 +70,7 @@ void group_topics_free(struct group_topics *t) {
     sorted_release(&t->new_rows);
     group_patterns_free(t->patterns);
     arena_release(&t->arena);
+    arena_release(&t->list_arena);
     mem_free(t);
 }
 
@@ -193,6 +204,38 @@ void group_topics_put(struct group_topics *t, struct coordinator *c, const struc
         coordinator_topics_changed(c);
 }
 
+/* ---- changes through other gateways ---- */
+
+static void list_on_topics(struct op *op) {
+    struct group_topics *t = container_of(op, struct group_topics, list.op);
+    uint64_t hash = 0;
+    for (int32_t i = 0; i < t->list.topics_count; i++) {
+        const struct backend_topic *topic = &t->list.topics[i];
+        hash += XXH64(topic->id.b, sizeof topic->id.b, (uint64_t)topic->partitions_count);
+    }
+
+    if (!t->list.status && hash != t->list_hash) {
+        t->list_hash = hash;
+        group_topics_invalidate(t);
+    }
+    arena_release(&t->list_arena);
+    t->list_ms = t->now_ms + GROUP_TOPICS_LIST_MS;
+}
+
+/* One list costs less than a lookup of each name. */
+static void list_refresh(struct group_topics *t) {
+    const struct coordination *c = t->settings.backend->coordination;
+    if (!c || !c->gateways || t->now_ms < t->list_ms || group_topics_is_stopped(t))
+        return;
+
+    t->list_ms = INT64_MAX;
+    arena_init(&t->list_arena, NULL, 0, LIST_BYTES_MAX);
+    t->list = (struct backend_topics){
+        .arena = &t->list_arena, .all = true, .deadline_ms = t->now_ms + GROUP_TOPICS_WAIT_MS};
+    op_init(&t->list.op, t->settings.loop, list_on_topics);
+    backend_topics(t->settings.backend, &t->list);
+}
+
 /* ---- lookups ---- */
 
 static void lookup_put(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
@@ -232,6 +275,7 @@ void group_topics_refresh(struct group_topics *t, int64_t now_ms) {
     int32_t changes = group_topics_changes(t);
     t->now_ms = now_ms;
     group_patterns_refresh(t->patterns, now_ms);
+    list_refresh(t);
     if (t->is_looking_up || now_ms < t->refresh_ms || group_topics_is_stopped(t))
         return;
     t->refresh_ms = now_ms + GROUP_TOPICS_REFRESH_MS;

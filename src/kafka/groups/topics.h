@@ -20,6 +20,7 @@
 #define GROUP_TOPICS_UNUSED_MS \
     180000 /* a name that no group uses is removed; three times consumer_refresh_ms */
 #define GROUP_TOPICS_LOOKUP_MAX 1000 /* names in one lookup */
+#define GROUP_TOPICS_LIST_MS    2000 /* with CLUSTER=on: between two lists that show changed topics */
 #define GROUP_TOPICS_WAIT_MS    3000 /* time the backend has for a lookup */
 
 struct access;

@@ -108,14 +108,14 @@ static void lookups_continue(struct producer_call *c) {
 static void call_on_metadata(struct op *op) {
     struct producer_call *c = container_of(op, struct producer_call, lookup.op);
     struct producer_part *part = &c->parts[c->looked_up];
-    int64_t fresh_ms = now_of(c) - METADATA_FRESH_MS;
+    int64_t fresh_ms = c->source.arrived_ms - metadata_age_ms_max(c->producer->loop);
     enum status st = op->status;
     metadata_unref(part->metadata);
     part->metadata = st ? NULL : c->lookup.metadata;
 
     if (!st && (uint32_t)part->part->partition >= part->metadata->partitions_count) {
         if (part->part->partition >= 0 && c->lookup.newer_than_ms == 0 &&
-            part->metadata->requested_ms < fresh_ms) {
+            part->metadata->requested_ms <= fresh_ms) {
             call_look_up(c, fresh_ms); /* the partition may be new */
             return;
         }
@@ -170,6 +170,8 @@ void iggy_append_op(struct backend *backend, struct backend_append *a) {
             continue;
         c->parts[i] = (struct producer_part){.call = c, .part = &a->parts[i]};
         c->left++;
+        if (l->bridge->log)
+            sequence_gaps_arrive(&l->producers->sequence_gaps, a->connection, &a->parts[i]);
     }
 
     list_push_tail(&p->calls, &c->link);

@@ -10,8 +10,9 @@
 struct sequence_gap {
     struct gap_key key;
     int16_t epoch;
-    uint32_t first; /* the sequence number of the first missing batch */
-    uint32_t end;   /* the one after the last failed batch */
+    uint32_t first;   /* the sequence number of the first missing batch */
+    uint32_t end;     /* the one after the last failed batch */
+    uint32_t arrived; /* that of the batch that has arrived last */
     int64_t until_ms;
     UT_hash_handle hh;
 };
@@ -29,6 +30,7 @@ static bool gap_of(uint64_t connection, const struct backend_append_part *part, 
         .key = gap_key_of(connection, batch.producer_id, part),
         .epoch = batch.producer_epoch,
         .first = (uint32_t)batch.base_sequence,
+        .arrived = (uint32_t)batch.base_sequence,
         .end = ((uint32_t)batch.base_sequence + (uint32_t)batch.last_offset_delta + 1) & SEQUENCE_MASK};
     return true;
 }
@@ -85,6 +87,21 @@ void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const stru
             gap_free(g, gap);
         gap_add(g, &batch);
     }
+}
+
+void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
+                          const struct backend_append_part *part) {
+    struct sequence_gap batch;
+    if (!g->all || !gap_of(connection, part, &batch))
+        return;
+    struct sequence_gap *gap = gap_find(g, &batch);
+    if (!gap || gap->epoch != batch.epoch)
+        return;
+
+    bool begins_retry = !is_before(gap->arrived, batch.first);
+    if (begins_retry && is_before(gap->first, batch.first))
+        gap->first = batch.first;
+    gap->arrived = batch.first;
 }
 
 bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,

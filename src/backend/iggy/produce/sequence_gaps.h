@@ -27,6 +27,13 @@ struct sequence_gaps {
 void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const struct backend_append_part *part,
                         bool stored, int64_t now_ms);
 
+/*
+ * With CLUSTER=on, call this when a batch arrives. Another gateway may have stored the missing batches. A
+ * producer begins its retry with the oldest batch that is not acknowledged, so all before that one are stored.
+ */
+void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
+                          const struct backend_append_part *part);
+
 /* Whether a batch before this one is missing. */
 bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
                           const struct backend_append_part *part, int64_t now_ms);

@@ -49,6 +49,29 @@ static void close_gaps(void) {
     n = (struct numbered){0};
 }
 
+/* The batch arrives and fails. Returns whether the gap has held it back. */
+static bool fails(struct sequence_gaps *g, int32_t sequence) {
+    sequence_gaps_arrive(g, 1, ten_from(&n, 7, 0, sequence));
+    bool is_held = before(g, sequence);
+    note(g, sequence, false);
+    return is_held;
+}
+
+TEST(a_retry_that_begins_after_the_gap_shows_that_another_gateway_has_filled_it) {
+    struct sequence_gaps *g = open_gaps();
+    for (int retry = 0; retry < 3; retry++) {
+        CHECK(!fails(g, 10));
+        CHECK(fails(g, 20));
+        CHECK(fails(g, 30));
+    }
+
+    CHECK(fails(g, 70));
+    CHECK(fails(g, 80));
+    CHECK(!fails(g, 70));
+    CHECK(fails(g, 80));
+    close_gaps();
+}
+
 TEST(batches_after_a_failed_one_wait_until_it_is_stored) {
     struct sequence_gaps *g = open_gaps();
     note(g, 0, true);

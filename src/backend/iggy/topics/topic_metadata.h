@@ -39,6 +39,14 @@ struct topic_lookup {
 };
 void topic_look_up(struct bridge_loop *l, struct topic_lookup *lookup, op_fn *done);
 
+/*
+ * For how long cached metadata may show which topics and partitions exist. In a cluster, a client changes a
+ * topic through one gateway and uses it at once through another (D2-50).
+ */
+static inline int64_t metadata_age_ms_max(const struct bridge_loop *l) {
+    return l->bridge->log ? 0 : METADATA_FRESH_MS;
+}
+
 /* The cached metadata, however old, without a reference; NULL: none. Found as by a lookup. */
 struct topic_metadata *metadata_cached(struct bridge_loop *l, struct str name, const struct uuid *id);
 

@@ -112,7 +112,7 @@ static void part_look_up(struct topics_part *p, int64_t newer_than_ms) {
 
 void iggy_topics_op(struct backend *b, struct backend_topics *call) {
     struct bridge_loop *l = bridge_here(bridge_of(b));
-    int64_t newer_than_ms = loop_now_ms(l->loop) - METADATA_FRESH_MS;
+    int64_t newer_than_ms = loop_now_ms(l->loop) - metadata_age_ms_max(l);
     struct topics_job *job =
         arena_take(call->arena, sizeof *job + (size_t)call->parts_count * sizeof *job->parts);
     op_start(&call->op, NULL);
