@@ -394,6 +394,8 @@ struct backend_partition_usage {
 };
 struct backend_topic_usage {
     struct str name;
+    struct uuid id; /* only on the bridge, as replicas_count */
+    int32_t replicas_count;
     int64_t partitions_count;
     struct backend_partition_usage *partitions;
     int64_t size_bytes; /* of all partitions */

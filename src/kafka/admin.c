@@ -5,6 +5,7 @@
 
 #include "base/logging.h"
 #include "base/random.h"
+#include "kafka/brokers.h"
 #include "kafka/configs/configs.h"
 
 #define WAIT_MS_MIN   1000
@@ -21,14 +22,22 @@ void admin_allow_listing(struct request *r) {
     r->arena.bytes_max += LISTING_BYTES;
 }
 
-struct str admin_assignment_problem(const struct request *r, struct int32s brokers) {
+struct str admin_assignment_problem(const struct request *r, struct int32s brokers, int32_t replicas_count) {
+    struct broker found;
     if (brokers.count <= 0)
         return STR("The manual partition assignment includes an empty replica list.");
     for (int32_t i = 0; i < brokers.count; i++)
-        if (brokers.items[i] != r->kafka->node_id)
+        if (!broker_find(r, brokers.items[i], &found))
             return STR("The manual partition assignment includes a broker that is not registered.");
-    return brokers.count > 1 ? STR("The manual partition assignment includes a broker more than once.")
-                             : STR_NULL;
+
+    /* All ids are those of brokers, so a long list has a repetition near its start. */
+    for (int32_t i = 0; i < brokers.count; i++)
+        for (int32_t k = 0; k < i; k++)
+            if (brokers.items[k] == brokers.items[i])
+                return STR("The manual partition assignment includes a broker more than once.");
+    return brokers.count == replicas_count
+               ? STR_NULL
+               : STR("The manual partition assignment has partitions with different numbers of replicas.");
 }
 
 struct str admin_node_problem(struct request *r, struct str name, bool any) {

@@ -29,15 +29,10 @@ int64_t admin_deadline_ms(const struct request *r, int32_t timeout_ms);
 void admin_allow_listing(struct request *r);
 
 /*
- * The node ids of a partition's replicas, for Metadata. The replicas are on nodes of an Iggy cluster, which are no Kafka brokers. So each has this node's id,
- * and clients see the right replication factor.
+ * Error for a manual partition assignment, which must name replicas_count different brokers; len -1: no
+ * error. Static text.
  */
-static inline struct int32s admin_replicas(struct kafka *k, const struct backend_topic *topic) {
-    return (struct int32s){k->replicas, topic->replicas_count};
-}
-
-/* Error for a manual partition assignment, which can only name this node; len -1: no error. Static text. */
-struct str admin_assignment_problem(const struct request *r, struct int32s brokers);
+struct str admin_assignment_problem(const struct request *r, struct int32s brokers, int32_t replicas_count);
 
 /* The error_message for a status of a backend; null if Kafka sends none. Static text. */
 struct str admin_message(enum status st);

@@ -132,8 +132,6 @@ enum status kafka_new(const struct kafka_settings *settings, struct kafka **out,
     k->settings = *settings;
     k->memory_bytes = budget_free_bytes(settings->budget);
     k->node_id = settings->node_id;
-    for (int i = 0; i < BACKEND_REPLICAS_MAX; i++)
-        k->replicas[i] = k->node_id;
     char *cluster_id = mem_text(str_of(settings->cluster_id));
     k->cluster_id = cluster_id ? str_of(cluster_id) : STR_NULL;
     enum status st = cluster_id ? ST_OK : ST_NO_MEMORY;

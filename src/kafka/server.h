@@ -16,8 +16,7 @@ struct kafka {
     struct op *stopped;    /* of the caller of kafka_stop */
     struct access *access; /* from kafka_open on; borrowed; NULL: no listener has logins or principals */
     int32_t node_id;
-    int32_t replicas[BACKEND_REPLICAS_MAX]; /* node_id in each place */
-    struct str cluster_id;                  /* owned */
+    struct str cluster_id; /* owned */
     _Atomic bool stopping;
     struct op stop;
     atomic_int reading;                  /* loops that still read requests */

@@ -1,5 +1,5 @@
 /*
- * Metadata, v0-v13: this server as the only broker, which leads every partition (D4-1), and topics.
+ * Metadata, v0-v13: the brokers, and topics with the leaders of their partitions (D4-1, D4-10).
  *
  *   metadata_handle -> backend_topics (finds, lists, creates) -> metadata_on_topics: answer
  *
@@ -9,6 +9,7 @@
  * - v13 has an error for the whole response (KIP-1102).
  */
 #include "kafka/admin.h"
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
@@ -21,6 +22,7 @@
 struct metadata {
     struct request *request;
     struct backend_topics topics;
+    struct brokers brokers;
     struct metadata_res out;
 };
 
@@ -58,7 +60,6 @@ static int32_t operations_of(const struct request *r, struct str name, const str
 static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
     struct request *r = m->request;
     struct metadata_res_topic *out = &m->out.topics[m->out.topics_count++];
-    const struct int32s replicas = admin_replicas(r->kafka, topic);
     *out = (struct metadata_res_topic){
         .name = topic->name,
         .topic_id = topic->id,
@@ -67,13 +68,15 @@ static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
         .partitions = request_array(r, struct metadata_res_partition, topic->partitions_count),
         .partitions_count = topic->partitions_count,
     };
-    for (int32_t i = 0; out->partitions && i < topic->partitions_count; i++)
+    for (int32_t i = 0; out->partitions && i < topic->partitions_count; i++) {
+        const struct int32s replicas = brokers_replicas(&m->brokers, &topic->id, i, topic->replicas_count);
         out->partitions[i] =
             (struct metadata_res_partition){.partition_index = i,
-                                            .leader_id = r->kafka->node_id,
+                                            .leader_id = replicas.items[0],
                                             .leader_epoch = r->kafka->settings.backend->leader_epoch,
                                             .replica_nodes = replicas,
                                             .isr_nodes = replicas};
+    }
     return out->partitions != NULL;
 }
 
@@ -119,25 +122,26 @@ static void metadata_on_topics(struct op *op) {
     struct metadata *m = container_of(op, struct metadata, topics.op);
     struct request *r = m->request;
     const struct backend_topics *found = &m->topics;
-    const struct kafka_listener *listener = r->listener;
-    struct metadata_res_broker broker = {r->kafka->node_id, listener->advertised_host,
-                                         listener->advertised_port, STR_NULL};
     if (found->all && found->status) {
         /* an incomplete list would look like deleted topics (D4-7) */
         request_close(r, status_text(found->status));
         return;
     }
+    if (!brokers_list(r, &m->brokers))
+        return;
     m->out = (struct metadata_res){
-        .brokers = &broker,
-        .brokers_count = 1,
+        .brokers = request_array(r, struct metadata_res_broker, m->brokers.count),
         .cluster_id = r->kafka->cluster_id,
-        .controller_id = r->kafka->node_id,
+        .controller_id = m->brokers.all[0].node_id,
         .topics = request_array(r, struct metadata_res_topic, found->parts_count + found->topics_count),
         .cluster_authorized_operations = metadata_in(r)->include_cluster_authorized_operations
                                              ? operations_on_cluster(r)
                                              : OPERATIONS_NOT_ASKED};
-    if (!m->out.topics || !parts_add(m))
+    if (!m->out.brokers || !m->out.topics || !parts_add(m))
         return;
+    for (const struct broker *b = m->brokers.all; b < m->brokers.all + m->brokers.count; b++)
+        m->out.brokers[m->out.brokers_count++] =
+            (struct metadata_res_broker){b->node_id, b->host, b->port, STR_NULL};
     for (int32_t i = 0; i < found->topics_count; i++)
         if (!topic_add(m, &found->topics[i]))
             return;

@@ -1,17 +1,17 @@
 /*
- * FindCoordinator, v0-v6: this server is the coordinator of every group.
+ * FindCoordinator, v0-v6: the broker that coordinates a group, or 15 while no broker does (D11-1).
  *
  * - v4 asks for several keys at once (KIP-699). Repeated ones are answered repeatedly, as on Kafka.
  * - Transactions (key type 1) get 53, which no client retries. Share groups and other types get 42 (D11-2).
  */
-#include "kafka/request.h"
+#include "kafka/brokers.h"
 
 #define SEVERAL_KEYS_FROM 4
 
 enum key_type { KEY_GROUP = 0, KEY_TRANSACTION = 1 };
 
 static struct find_coordinator_res_coordinator coordinator_of(const struct request *r, struct str key) {
-    const struct kafka_listener *listener = r->listener;
+    struct broker broker;
     const int8_t type = find_coordinator_in(r)->key_type;
     struct find_coordinator_res_coordinator out = {.key = key, .node_id = -1, .port = -1};
     if (type == KEY_TRANSACTION) {
@@ -22,10 +22,13 @@ static struct find_coordinator_res_coordinator coordinator_of(const struct reque
         out.error_message = STR("Only groups have a coordinator here.");
     } else if ((out.error_code = request_refusal(r, key))) {
         out.error_message = refusal_text(out.error_code);
+    } else if (!broker_of_group(r, key, &broker)) {
+        out.error_code = KERR_COORDINATOR_NOT_AVAILABLE;
+        out.error_message = STR("The coordinator is not available.");
     } else {
-        out.node_id = r->kafka->node_id;
-        out.host = listener->advertised_host;
-        out.port = listener->advertised_port;
+        out.node_id = broker.node_id;
+        out.host = broker.host;
+        out.port = broker.port;
         out.error_message = r->version < SEVERAL_KEYS_FROM ? STR("NONE") : STR(""); /* as on Kafka */
     }
     return out;

@@ -43,7 +43,8 @@ static void check_configs(struct create_topics *c, int32_t i) {
         asked[s] = (struct backend_setting){topic->configs[s].name, topic->configs[s].value};
 
     struct kafka_settings settings = r->kafka->settings;
-    int32_t factor = topic->assignments_count > 0 ? 1 : topic->replication_factor;
+    int32_t factor =
+        topic->assignments_count > 0 ? topic->assignments[0].broker_ids.count : topic->replication_factor;
     if (factor > 0 && factor < settings.replicas_max)
         settings.replicas_max = factor;
     if (!st)
@@ -53,11 +54,11 @@ static void check_configs(struct create_topics *c, int32_t i) {
         topic_outcomes_refuse(&c->outcomes, i, st == ST_INVALID ? KERR_INVALID_CONFIG : kerr_of(st), problem);
 }
 
-/* Each index from 0 on must be there once, and on this node alone (D6-4). */
+/* Each index from 0 on must be there once, and all on equally many brokers (D6-4). */
 static void check_assignments(struct create_topics *c, int32_t i) {
     struct request *r = c->outcomes.request;
     const struct create_topics_req_topic *topic = &create_topics_in(r)->topics[i];
-    const int32_t count = topic->assignments_count;
+    const int32_t count = topic->assignments_count, factor = topic->assignments[0].broker_ids.count;
     bool *seen = arena_take_array(&r->arena, bool, count);
     if (!seen) {
         topic_outcomes_refuse(&c->outcomes, i, kerr_of(ST_NO_MEMORY), STR_NULL);
@@ -65,7 +66,7 @@ static void check_assignments(struct create_topics *c, int32_t i) {
     }
     for (int32_t a = 0; a < count; a++) {
         int32_t index = topic->assignments[a].partition_index;
-        struct str problem = admin_assignment_problem(r, topic->assignments[a].broker_ids);
+        struct str problem = admin_assignment_problem(r, topic->assignments[a].broker_ids, factor);
         if (problem.len < 0 && (index < 0 || index >= count))
             problem = STR("partitions should be a consecutive 0-based integer sequence");
         else if (problem.len < 0 && seen[index])
@@ -77,7 +78,7 @@ static void check_assignments(struct create_topics *c, int32_t i) {
         seen[index] = true;
     }
     c->create.parts[i].partitions_count = count;
-    c->create.parts[i].replicas_count = 1;
+    c->create.parts[i].replicas_count = factor;
 }
 
 /* The partition count is checked before the replication factor (K6-2). */

@@ -3,12 +3,14 @@
  *
  *   describe_log_dirs_handle -> backend_usage -> describe_log_dirs_on_usage: answer
  *
- * Topics and partitions that do not exist are left out, as on Kafka (D17-1).
+ * Topics and partitions that do not exist are left out, as on Kafka, and so are those whose replicas do
+ * not include this broker (D17-1).
  */
 #include <stdlib.h>
 
 #include "base/search.h"
 #include "kafka/admin.h"
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/topic_name.h"
 
@@ -19,15 +21,24 @@ struct describe_log_dirs {
     struct backend_usage usage;
 };
 
+static bool is_replica(const struct request *r, const struct brokers *brokers,
+                       const struct backend_topic_usage *t, int32_t partition) {
+    const struct int32s replicas = brokers_replicas(brokers, &t->id, partition, t->replicas_count);
+    bool found = brokers->count == 1;
+    for (int32_t i = 0; i < replicas.count; i++)
+        found |= replicas.items[i] == r->kafka->node_id;
+    return found;
+}
+
 /* asked: partitions; NULL: all. False: the request has been closed. */
-static bool topic_fill(struct request *r, const struct backend_topic_usage *t, const struct int32s *asked,
-                       struct describe_log_dirs_res_topic *out) {
+static bool topic_fill(struct request *r, const struct brokers *brokers, const struct backend_topic_usage *t,
+                       const struct int32s *asked, struct describe_log_dirs_res_topic *out) {
     int32_t count = asked ? asked->count : (int32_t)t->partitions_count;
     *out = (struct describe_log_dirs_res_topic){
         .name = t->name, .partitions = request_array(r, struct describe_log_dirs_res_partition, count)};
     for (int32_t i = 0; out->partitions && i < count; i++) {
         int32_t index = asked ? asked->items[i] : i;
-        if (index >= 0 && index < t->partitions_count)
+        if (index >= 0 && index < t->partitions_count && is_replica(r, brokers, t, index))
             out->partitions[out->partitions_count++] = (struct describe_log_dirs_res_partition){
                 .partition_index = index, .partition_size = t->partitions[index].size_bytes};
     }
@@ -47,7 +58,8 @@ static void describe_log_dirs_on_usage(struct op *op) {
                                                 request_array(r, struct describe_log_dirs_res_topic, count),
                                             .total_bytes = has_size ? u->disk_size_bytes : -1,
                                             .usable_bytes = has_size ? u->disk_free_bytes : -1};
-    if (!dir.topics)
+    struct brokers brokers;
+    if (!dir.topics || !brokers_list(r, &brokers))
         return;
     for (int32_t i = 0; i < count; i++) {
         const struct backend_topic_usage *t =
@@ -55,7 +67,7 @@ static void describe_log_dirs_on_usage(struct op *op) {
                    : search_find(&in->topics[i].topic, u->topics, (size_t)u->topics_count, sizeof *u->topics,
                                  compare_str);
         struct describe_log_dirs_res_topic *out = &dir.topics[dir.topics_count];
-        if (t && !topic_fill(r, t, u->all ? NULL : &in->topics[i].partitions, out))
+        if (t && !topic_fill(r, &brokers, t, u->all ? NULL : &in->topics[i].partitions, out))
             return;
         dir.topics_count += t && out->partitions_count > 0;
     }

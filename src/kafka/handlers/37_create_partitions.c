@@ -72,7 +72,8 @@ static void check_assignments(struct create_partitions *c, int32_t i, int32_t ad
             "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
             (int)added, (int)topic->assignments_count);
     for (int32_t a = 0; a < topic->assignments_count && !is_wrong; a++) {
-        problem = admin_assignment_problem(r, topic->assignments[a].broker_ids);
+        problem = admin_assignment_problem(r, topic->assignments[a].broker_ids,
+                                           topic->assignments[0].broker_ids.count);
         is_wrong = problem.len >= 0;
     }
     if (is_wrong)

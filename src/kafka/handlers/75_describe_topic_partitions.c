@@ -11,6 +11,7 @@
 
 #include "base/search.h"
 #include "kafka/admin.h"
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/topic_name.h"
 
@@ -20,6 +21,7 @@
 struct describe_topic_partitions {
     struct request *request;
     struct backend_topics topics; /* in name order; those of the request from the cursor on */
+    struct brokers brokers;
     struct describe_topic_partitions_res out;
     struct describe_topic_partitions_cursor next;
     int32_t room; /* partitions that still fit into the page */
@@ -64,17 +66,19 @@ static bool topic_add(struct describe_topic_partitions *d, struct str name, cons
         return true;
     int32_t first = cursor && str_equal(cursor->topic_name, name) ? cursor->partition_index : 0;
     int32_t left = first < topic->partitions_count ? topic->partitions_count - first : 0;
-    const struct int32s replicas = admin_replicas(r->kafka, topic);
     out->topic_id = topic->id;
     out->partitions_count = left < d->room ? left : d->room;
     out->partitions = request_array(r, struct describe_topic_partitions_res_partition, out->partitions_count);
-    for (int32_t i = 0; out->partitions && i < out->partitions_count; i++)
+    for (int32_t i = 0; out->partitions && i < out->partitions_count; i++) {
+        const struct int32s replicas =
+            brokers_replicas(&d->brokers, &topic->id, first + i, topic->replicas_count);
         out->partitions[i] = (struct describe_topic_partitions_res_partition){
             .partition_index = first + i,
-            .leader_id = r->kafka->node_id,
+            .leader_id = replicas.items[0],
             .leader_epoch = r->kafka->settings.backend->leader_epoch,
             .replica_nodes = replicas,
             .isr_nodes = replicas};
+    }
     d->room -= out->partitions_count;
     if (out->partitions_count < left)
         page_end(d, name, first + out->partitions_count);
@@ -92,7 +96,7 @@ static void describe_topic_partitions_on_topics(struct op *op) {
         return;
     }
     d->out.topics = request_array(r, struct describe_topic_partitions_res_topic, count);
-    if (!d->out.topics)
+    if (!d->out.topics || !brokers_list(r, &d->brokers))
         return;
     for (int32_t i = 0; i < count && !d->out.next_cursor; i++) {
         const struct backend_topics_part *part = found->all ? NULL : &found->parts[i];

@@ -57,6 +57,8 @@ static enum status usage_fill(struct bridge *b, struct arena *a, const struct to
                               struct backend_topic_usage *out) {
     *out = (struct backend_topic_usage){
         .name = arena_text(a, metadata->name),
+        .id = metadata->facts.id,
+        .replicas_count = (int32_t)metadata->facts.replicas_count,
         .partitions_count = metadata->partitions_count,
         .partitions = arena_take_array(a, struct backend_partition_usage, metadata->partitions_count)};
     if (out->name.len < 0 || !out->partitions)

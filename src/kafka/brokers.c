@@ -1,0 +1,93 @@
+#include "kafka/brokers.h"
+
+#include <strings.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "backend/coordination.h"
+#include "base/logging.h"
+
+/* Without CLUSTER=on the list is empty. */
+static struct gateways gateways_of(const struct request *r) {
+    struct coordination *c = r->kafka->settings.backend->coordination;
+    return c && c->gateways ? c->gateways(c) : (struct gateways){0};
+}
+
+static struct broker broker_here(const struct request *r) {
+    return (struct broker){r->kafka->node_id, r->listener->advertised_host, r->listener->advertised_port};
+}
+
+/* False: the gateway lacks the client's listener. */
+static bool broker_at(const struct request *r, const struct gateway *gateway, struct broker *out) {
+    const struct str name = r->listener->name;
+    for (int32_t i = 0; i < gateway->listeners_count; i++) {
+        const struct gateway_listener *l = &gateway->listeners[i];
+        if (l->name.len == name.len && strncasecmp(l->name.ptr, name.ptr, (size_t)name.len) == 0) {
+            *out = (struct broker){gateway->node_id, l->host, l->port};
+            return true;
+        }
+    }
+    return false;
+}
+
+bool brokers_list(struct request *r, struct brokers *out) {
+    const struct gateways live = gateways_of(r);
+    struct brokers b = {.all = request_array(r, struct broker, live.count + 1)};
+    b.ring = request_array(r, int32_t, live.count + BACKEND_REPLICAS_MAX);
+    if (!b.all || !b.ring)
+        return false;
+
+    for (int32_t i = 0; i < live.count; i++)
+        if (broker_at(r, &live.all[i], &b.all[b.count]))
+            b.count++;
+    if (b.count == 0)
+        b.all[b.count++] = broker_here(r);
+
+    for (int32_t i = 0; i < b.count - 1 + BACKEND_REPLICAS_MAX; i++)
+        b.ring[i] = b.all[i % b.count].node_id;
+    *out = b;
+    return true;
+}
+
+/* Rendezvous hashing: a broker that joins or leaves moves only its own partitions. */
+struct int32s brokers_replicas(const struct brokers *b, const struct uuid *topic, int32_t partition,
+                               int32_t replicas_count) {
+    assert(b->count > 0 && partition >= 0 && replicas_count <= BACKEND_REPLICAS_MAX);
+    int32_t leader = 0;
+    uint64_t greatest = 0;
+
+    for (int32_t i = 0; b->count > 1 && i < b->count; i++) {
+        const uint64_t seed = (uint64_t)partition << 32 | (uint32_t)b->all[i].node_id;
+        const uint64_t weight = XXH64(topic->b, sizeof topic->b, seed);
+        if (weight > greatest) {
+            greatest = weight;
+            leader = i;
+        }
+    }
+    return (struct int32s){&b->ring[leader], replicas_count};
+}
+
+bool broker_find(const struct request *r, int32_t node_id, struct broker *out) {
+    if (node_id == r->kafka->node_id) {
+        *out = broker_here(r);
+        return true;
+    }
+
+    const struct gateways live = gateways_of(r);
+    for (int32_t i = 0; i < live.count; i++) {
+        if (live.all[i].node_id != node_id)
+            continue;
+        if (broker_at(r, &live.all[i], out))
+            return true;
+
+        log_line_limited(LOG_WARN, "kafka", "another gateway has no listener with this name",
+                         LINT("node_id", node_id), LSTR("listener", r->listener->name));
+    }
+    return false;
+}
+
+bool broker_of_group(const struct request *r, struct str group, struct broker *out) {
+    struct coordination *c = r->kafka->settings.backend->coordination;
+    return broker_find(r, c && c->owner ? c->owner(c, group) : r->kafka->node_id, out);
+}
