@@ -1,7 +1,7 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin suites, and bench_sdk, which "all"
+# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady suites, and bench_sdk, which "all"
 # leaves out because only bench/run needs it, like bench_producer. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
 # groups test and clients.
@@ -9,7 +9,7 @@
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node iggy_rust standin rust go kafka java iggy_python c bench librdkafka nodejs python" # the longest ones start first
+ALL="suites node iggy_rust standin rust go kafka java steady iggy_python c bench librdkafka nodejs python" # the longest ones start first
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -98,6 +98,12 @@ do_go() {
     done
 }
 
+do_steady() { # with the version of franz-go that clients/matrix/go has
+    javac -nowarn -d "$H/steady" -cp "$H/kafka/libs/*" "$TESTS/clients/steady/Steady.java" || return 1
+    find_go && cd "$TESTS/clients/matrix/go" || return 1
+    CGO_ENABLED=0 go build -mod=readonly -trimpath -buildvcs=false -o "$H/bin/steady-franz" ../../steady/franz.go
+}
+
 cargo_build() { # FOLDER PROFILE NAME [OPTION...]: a locked program of tests/FOLDER, with these options for its linker. Programs share the crates that
     # both need. The lock file has no index address in the repository: cargo says which one it uses here.
     local index at="$H/src/$3"
@@ -160,6 +166,7 @@ needs() { # PART: the parts that must be there first
     case $1 in
         java) echo kafka ;;
         standin) echo iggy_rust ;;
+        steady) echo kafka go ;;
         nodejs | go | iggy_python) echo python ;;
         librdkafka) echo nodejs ;;
         node | rust | c | bench) echo librdkafka ;;
@@ -184,6 +191,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         iggy_python) echo peers/iggy ;;
         iggy_rust) echo iggy/rust ;;
         standin) echo standin/Cargo.toml standin/Cargo.lock.in standin/src ;;
+        steady) echo clients/steady/Steady.java clients/steady/franz.go ;;
     esac
 }
 

@@ -1,0 +1,92 @@
+// franz-go as a steady client (README.md): steady-franz BOOTSTRAP TOPIC
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func open(options ...kgo.Opt) *kgo.Client {
+	return must(kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(os.Args[1], ",")...))...))
+}
+
+func delivered(record *kgo.Record, err error) {
+	if err != nil {
+		fmt.Println("error producer", err)
+		return
+	}
+	fmt.Println("acked", record.Partition, record.Offset, string(record.Value))
+}
+
+func consume(membership context.Context, group, protocol string) {
+	assigned := func(context.Context, *kgo.Client, map[string][]int32) { fmt.Println("assigned", group) }
+
+	// Without BlockRebalanceOnPoll, the member could commit a partition that it no longer has.
+	options := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(os.Args[2]), kgo.DisableAutoCommit(),
+		kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(assigned)}
+	if protocol == "consumer" {
+		options = append(options, kgo.ServerSideBalancer())
+	}
+	client := open(options...)
+	defer client.CloseAllowingRebalance()
+
+	for {
+		fetches := client.PollFetches(membership)
+		if membership.Err() != nil {
+			return
+		}
+		fetches.EachError(func(_ string, _ int32, err error) { fmt.Println("error", group, err) })
+		readAndCommit(client, group, fetches.Records())
+		client.AllowRebalance()
+	}
+}
+
+func readAndCommit(client *kgo.Client, group string, records []*kgo.Record) {
+	ends := map[int32]int64{}
+	for _, record := range records {
+		fmt.Println("read", group, record.Partition, record.Offset, string(record.Value))
+		ends[record.Partition] = record.Offset + 1
+	}
+
+	if err := client.CommitRecords(context.Background(), records...); err != nil {
+		fmt.Println("error", group, err)
+		return
+	}
+	for partition, end := range ends {
+		fmt.Println("committed", group, partition, end)
+	}
+}
+
+func main() {
+	producer := open(kgo.DefaultProduceTopic(os.Args[2]), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	leave := map[string]context.CancelFunc{}
+
+	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		switch words := strings.Fields(in.Text()); words[0] {
+		case "send":
+			record := &kgo.Record{Partition: int32(must(strconv.Atoi(words[1]))), Value: []byte(words[2])}
+			producer.Produce(context.Background(), record, delivered)
+		case "join":
+			membership, cancel := context.WithCancel(context.Background())
+			leave[words[1]] = cancel
+			go consume(membership, words[2], words[3])
+		case "leave":
+			leave[words[1]]()
+		default:
+			panic(in.Text())
+		}
+	}
+}

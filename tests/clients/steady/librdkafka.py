@@ -1,0 +1,77 @@
+"""librdkafka as a steady client (README.md): librdkafka.py BOOTSTRAP TOPIC"""
+
+import os
+import sys
+import threading
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+BOOTSTRAP, TOPIC = sys.argv[1:]
+SETTINGS = {"bootstrap.servers": BOOTSTRAP}
+members = set()
+
+
+def say(*words):
+    os.write(1, f"{' '.join(map(str, words))}\n".encode())  # one write, so that threads do not mix lines
+
+
+def delivered(error, record):
+    if error:
+        say("error producer", error)
+    else:
+        say("acked", record.partition(), record.offset(), record.value().decode())
+
+
+def report_deliveries(producer):
+    while True:
+        producer.poll(1)
+
+
+def read_and_commit(consumer, group):
+    """One record at a time: a further poll could take away the partition before its commit."""
+    record = consumer.poll(1)
+    if record is None:
+        return
+    if record.error():
+        raise KafkaException(record.error())
+    say("read", group, record.partition(), record.offset(), record.value().decode())
+
+    end = TopicPartition(TOPIC, record.partition(), record.offset() + 1)
+    (result,) = consumer.commit(offsets=[end], asynchronous=False)
+    if result.error:
+        raise KafkaException(result.error)
+    say("committed", group, end.partition, end.offset)
+
+
+def consume(member, group, protocol):
+    manual = {"enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    consumer = Consumer(SETTINGS | manual | {"group.id": group, "group.protocol": protocol})
+    consumer.subscribe([TOPIC], on_assign=lambda *_: say("assigned", group))
+
+    while member in members:
+        try:
+            read_and_commit(consumer, group)
+        except KafkaException as error:
+            say("error", group, error)
+    consumer.close()
+
+
+def main():
+    producer = Producer(SETTINGS)
+    threading.Thread(target=report_deliveries, args=[producer], daemon=True).start()
+
+    for line in sys.stdin:
+        match line.split():
+            case "send", partition, value:
+                producer.produce(TOPIC, value, partition=int(partition), on_delivery=delivered)
+            case "join", member, group, protocol:
+                members.add(member)
+                threading.Thread(target=consume, args=[member, group, protocol], daemon=True).start()
+            case "leave", member:
+                members.remove(member)
+            case _:
+                raise ValueError(line)
+    os._exit(0)
+
+
+main()
