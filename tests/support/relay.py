@@ -23,12 +23,18 @@ def _pieces(source):
     return iter(lambda: source.recv(1 << 18), b"")
 
 
+def _frames(source):
+    with source.makefile("rb") as stream:
+        while len(head := stream.read(HEADER)) == HEADER:
+            yield head + stream.read(struct.unpack_from("<I", head, 48)[0] - HEADER)
+
+
 class Relay:
     """Listens on `address` at once. Each connection goes to the next of the targets that accepts it.
-    replies: yields the bytes for the client from the target's socket."""
+    replies: yields the bytes for the client from the target's socket. requests: the other direction."""
 
-    def __init__(self, targets, replies=_pieces):
-        self.ports, self.replies = [port_of(target) for target in targets], replies
+    def __init__(self, targets, replies=_pieces, requests=_pieces):
+        self.ports, self.replies, self.requests = [port_of(target) for target in targets], replies, requests
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
         self.sockets, self.refuses = set(), False
@@ -55,7 +61,7 @@ class Relay:
         if not self.refuses:
             back = threading.Thread(target=self._pump, args=(self.replies(target), client), daemon=True)
             back.start()
-            self._pump(_pieces(client), target)
+            self._pump(self.requests(client), target)
             back.join()
         self.sockets.difference_update((client, target))
 
@@ -91,19 +97,25 @@ class Link:
     gateway goes around them."""
 
     def __init__(self, nodes):
-        self.relays = {node: Relay([node], self._replies) for node in nodes}
+        self.marker = None  # bytes: a silent cut begins just before the request that has them, and resets this
+        self.relays = {node: Relay([node], self._replies, self._requests) for node in nodes}
         self.addresses = [relay.address for relay in self.relays.values()]
 
     def _replies(self, source):
         def listed(address):
             return struct.pack("<I9sH", 9, b"127.0.0.1", port_of(address))
 
-        with source.makefile("rb") as frames:
-            while len(head := frames.read(HEADER)) == HEADER:
-                body = frames.read(struct.unpack_from("<I", head, 48)[0] - HEADER)
-                for node, relay in self.relays.items():
-                    body = body.replace(listed(node), listed(relay.address))
-                yield head + body
+        for frame in _frames(source):
+            for node, relay in self.relays.items():
+                frame = frame.replace(listed(node), listed(relay.address))
+            yield frame
+
+    def _requests(self, source):
+        for frame in _frames(source):
+            if (marker := self.marker) and marker in frame:
+                self.cut()
+                self.marker = None
+            yield frame
 
     def cut(self, silent=True):
         for relay in self.relays.values():
