@@ -1,5 +1,6 @@
 # docker compose up                     a Kafka server that keeps its own log, on port 9093
 # docker compose --profile iggy up      also an Apache Iggy server, and a Kafka server in front of it, on port 9094
+# docker compose --profile cluster up   also three Iggy nodes, and two gateways that are one Kafka cluster, on ports 9095 and 9097
 #
 # Only this machine can connect, because the passwords are well known. docs/OPERATING.md says what to set for other machines.
 # The server warns of its password at each start: inside a container, it cannot see where its ports are published.
@@ -64,6 +65,104 @@ services:
     ulimits:
       memlock: -1
 
+  gateway-1: &gateway-1
+    profiles: [cluster]
+    build: *build
+    image: iggy-gateway-kafka
+    environment: &cluster-settings
+      IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
+      IGGY_KAFKA_BACKEND: iggy
+      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9095
+      IGGY_KAFKA_CLUSTER: "on"
+      IGGY_KAFKA_IGGY_ADDR: 172.30.90.10:8090,172.30.90.11:8090,172.30.90.12:8090
+      IGGY_KAFKA_IGGY_PASSWORD: iggy
+      IGGY_KAFKA_NODE_ID: "1"
+      # The three nodes share one machine, and lose their memory together.
+      IGGY_KAFKA_TOPIC_DURABILITY: persisted
+    depends_on: [iggy-0, iggy-1, iggy-2]
+    # A gateway waits one minute for Iggy's first election, and then ends.
+    restart: on-failure
+    networks: [cluster]
+    ports:
+      - 127.0.0.1:9095:9095
+    stop_grace_period: 40s
+
+  gateway-2:
+    <<: *gateway-1
+    environment:
+      <<: *cluster-settings
+      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9097
+      IGGY_KAFKA_NODE_ID: "2"
+    ports:
+      - 127.0.0.1:9097:9097
+
+  iggy-0: &iggy-0
+    profiles: [cluster]
+    image: docker.io/apache/iggy:0.10.0
+    environment:
+      IGGY_TCP_ADDRESS: 0.0.0.0:8090
+      IGGY_HTTP_ENABLED: "false"
+      IGGY_QUIC_ENABLED: "false"
+      IGGY_WEBSOCKET_ENABLED: "false"
+      IGGY_ROOT_USERNAME: iggy
+      IGGY_ROOT_PASSWORD: iggy
+      IGGY_CLUSTER_ENABLED: "true"
+      IGGY_CLUSTER_AUTH_ENABLED: "true"
+      IGGY_CLUSTER_AUTH_SHARED_SECRET: an-example-of-at-least-thirty-two-bytes
+      # Iggy's list of nodes takes IP addresses, not host names.
+      IGGY_CLUSTER_NODES_0_NAME: iggy-0
+      IGGY_CLUSTER_NODES_0_REPLICA_ID: "0"
+      IGGY_CLUSTER_NODES_0_IP: 172.30.90.10
+      IGGY_CLUSTER_NODES_0_PORTS_TCP: "8090"
+      IGGY_CLUSTER_NODES_0_PORTS_TCP_REPLICA: "9090"
+      IGGY_CLUSTER_NODES_1_NAME: iggy-1
+      IGGY_CLUSTER_NODES_1_REPLICA_ID: "1"
+      IGGY_CLUSTER_NODES_1_IP: 172.30.90.11
+      IGGY_CLUSTER_NODES_1_PORTS_TCP: "8090"
+      IGGY_CLUSTER_NODES_1_PORTS_TCP_REPLICA: "9090"
+      IGGY_CLUSTER_NODES_2_NAME: iggy-2
+      IGGY_CLUSTER_NODES_2_REPLICA_ID: "2"
+      IGGY_CLUSTER_NODES_2_IP: 172.30.90.12
+      IGGY_CLUSTER_NODES_2_PORTS_TCP: "8090"
+      IGGY_CLUSTER_NODES_2_PORTS_TCP_REPLICA: "9090"
+    command: [--replica-id=0]
+    networks:
+      cluster:
+        ipv4_address: 172.30.90.10
+    volumes:
+      - iggy-0:/app/local_data
+    cap_add: [SYS_NICE]
+    security_opt: [seccomp:unconfined]
+    ulimits:
+      memlock: -1
+
+  iggy-1:
+    <<: *iggy-0
+    command: [--replica-id=1]
+    networks:
+      cluster:
+        ipv4_address: 172.30.90.11
+    volumes:
+      - iggy-1:/app/local_data
+
+  iggy-2:
+    <<: *iggy-0
+    command: [--replica-id=2]
+    networks:
+      cluster:
+        ipv4_address: 172.30.90.12
+    volumes:
+      - iggy-2:/app/local_data
+
+networks:
+  cluster:
+    ipam:
+      config:
+        - subnet: 172.30.90.0/24
+
 volumes:
   log:
   iggy:
+  iggy-0:
+  iggy-1:
+  iggy-2:

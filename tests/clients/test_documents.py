@@ -7,7 +7,8 @@ A code block says what it is by its language:
     text     all that the commands of the block before it print; "..." stands for any text. Without such a block they print nothing
     others   a file; its name stands in the last `backticks` before the block, and a later command or file uses it
 
-Where the text before a block says "Ctrl-C", the servers are ended like that. Ports are replaced by free ones, so that tests can run beside other servers.
+Where the text before a block says "Ctrl-C", the servers are ended like that, or only the one "in the last terminal".
+Ports are replaced by free ones, so that tests can run beside other servers.
 A document that names port 9092 has an Apache Kafka broker there.
 """
 
@@ -35,6 +36,7 @@ PROVED_ELSEWHERE = {
     "./run --build-only": "tests/server/smoke and all others need its program",
     "docker compose up": "tools/clean_debian image builds the image",
     "docker compose --profile iggy up": "tools/clean_debian image builds the image",
+    "docker compose --profile cluster up": "tests/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",
     "sudo cp build/release/iggy-gateway-kafka /usr/local/bin/": "test_the_systemd_unit",
@@ -59,6 +61,8 @@ class Reader:
         self.ports = {"9092": 9092, "9093": first, "8090": first + 1}
         self.ports["9094"] = free_ports(taken=(first,))
         self.ports["9096"] = self.ports["9094"] + 1
+        self.ports["9095"] = free_ports(taken=(first, self.ports["9094"]))
+        self.ports["9097"] = self.ports["9095"] + 1
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("IGGY_KAFKA_")}
         self.environment |= {"PATH": f"{folder}/bin:{os.path.dirname(sys.executable)}:{os.environ['PATH']}", "PYTHONPATH": IGGY_SDK}
         (folder / "bin").mkdir()
@@ -73,7 +77,7 @@ class Reader:
 
     def here(self, text):
         """With the ports of this test."""
-        return re.sub(r"\b(9092|9093|9094|9096|8090)\b", lambda found: str(self.ports[found[0]]), text)
+        return re.sub(r"\b(909[2-7]|8090)\b", lambda found: str(self.ports[found[0]]), text)
 
     def place(self, settings=None):
         return {"cwd": self.folder, "env": self.environment | (settings or {}), "stdin": subprocess.DEVNULL}
@@ -120,9 +124,9 @@ class Reader:
     def logs(self):
         return "".join(f"\n{log.name}:\n{log.read_text()[-3000:]}" for _, log, _ in self.servers)
 
-    def interrupt(self):
+    def interrupt(self, keep=0):
         """Ctrl-C in the terminals of the servers, the last one first."""
-        while self.servers:
+        while len(self.servers) > keep:
             server, log, status = self.servers.pop()
             os.killpg(server.pid, signal.SIGINT)
             assert server.wait(60) == status, f"Ctrl-C ended a server with {server.returncode}\n{log.read_text()[-3000:]}"
@@ -158,6 +162,8 @@ def test_all_commands_of(document, old_cluster, reader):
     for number, (before, language, content) in enumerate(found):
         if "with Ctrl-C" in before:
             reader.interrupt()
+        if "Ctrl-C in the last terminal" in before:
+            reader.interrupt(keep=len(reader.servers) - 1)
         if language == "sh":
             printed = "".join(reader.do(command) for command in content.splitlines())
             behind = found[number + 1] if number + 1 < len(found) else ("", "", "")

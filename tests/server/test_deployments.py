@@ -3,6 +3,7 @@
 import re
 
 import pytest
+from compose import SERVICES, settings_of
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 from gateway import ROOT, run
@@ -10,11 +11,6 @@ from server import Server
 
 CONTAINERFILE = (ROOT / "Containerfile").read_text()
 IMAGE = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\S+)", CONTAINERFILE))
-SERVICES = dict(re.findall(r"^  (\w+):\n((?:    .*\n)+)", (ROOT / "compose.yaml").read_text(), re.M))
-
-
-def settings_of(service):
-    return dict(re.findall(r'IGGY_KAFKA_(\w+): "?([^"\n]+)', SERVICES[service]))
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
@@ -45,7 +41,7 @@ def test_clients_work_with_node_zero_in_a_pod_with_the_variables_of_apaches_gate
         consumer.close()
 
 
-@pytest.mark.parametrize("service", ["kafka", "gateway"])
+@pytest.mark.parametrize("service", ["kafka", "gateway", "gateway-1", "gateway-2"])
 def test_the_settings_of_compose_are_valid_and_have_an_effect(service):
     settings = settings_of(service)
     result = run("--check-config", **IMAGE | settings)
