@@ -161,7 +161,6 @@ struct cluster_slot cluster_slot(const struct cluster_state *c, int32_t slot);
  *
  *   ST_OK               the changes have counted and are in the table
  *   ST_POLICY           the table would exceed table_bytes_max; nothing is stored
- *   ST_NO_MEMORY        nothing is stored
  *   ST_NOT_COORDINATOR  the tenure has ended; the changes may have counted before the next claim
  *   ST_TIMED_OUT        the changes may still count, but never after those of a later write
  *   ST_CANCELED         by cluster_free

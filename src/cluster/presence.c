@@ -1,0 +1,243 @@
+#include "cluster/presence.h"
+
+#include "base/mem.h"
+
+#define TAIL_RECORDS 512 /* covers silence_ms with CLUSTER_GATEWAYS_MAX gateways */
+
+static bool is_admitted(const struct cluster_presence *p) {
+    return p->roster.self.state == ROSTER_LIVE;
+}
+
+static void end(struct cluster_presence *p, enum cluster_phase phase) {
+    p->phase = phase;
+    p->lease_until_ms = 0;
+    log_reader_rewind(&p->reader);
+}
+
+/* ---- records ---- */
+
+static void end_round(struct cluster_presence *p, const struct cluster_record *r) {
+    const struct cluster_context *x = p->reader.context;
+    if (r->serial <= p->round || p->reader.serial - r->serial >= PRESENCE_ROUNDS_MAX)
+        return;
+
+    /* While the own appends failed, those of the other gateways may have failed too. */
+    int64_t sent_ms = p->sent_ms[r->serial % PRESENCE_ROUNDS_MAX];
+    int64_t gap_ms = x->now_ms - p->round_ms, hello_ms = x->settings.hello_ms;
+    bool was_stalled = !p->is_current || gap_ms > 2 * hello_ms;
+    roster_expire(&p->roster, sent_ms, was_stalled ? MAX(gap_ms - hello_ms / 4, 0) : 0);
+
+    p->round = r->serial;
+    p->round_ms = x->now_ms;
+    p->is_current = true;
+    if (p->roster.self.joined < 0) {
+        p->roster.self.joined = r->mark.offset;
+        p->joined_ms = x->now_ms;
+    }
+
+    if (r->type == FORMAT_BYE) {
+        end(p, CLUSTER_STOPPED);
+    } else if (r->type == FORMAT_HELLO) {
+        if (x->now_ms >= p->lease_until_ms) {
+            p->news.has_lapsed = true;
+            p->lease_from_ms = x->now_ms;
+        }
+        p->lease_until_ms = sent_ms + x->settings.lease_ms;
+        p->is_era_shared = true;
+        if (p->phase == CLUSTER_JOINING)
+            p->phase = CLUSTER_SERVING;
+    }
+}
+
+/* A crashed twin's record can arrive late, but only a live twin can have read this gateway's JOIN. */
+static void judge_twin(struct cluster_presence *p, const struct roster_row *twin,
+                       const struct cluster_record *r) {
+    const struct roster_row *self = &p->roster.self;
+    bool is_later = roster_row_outranks(twin, self);
+
+    if (!is_admitted(p) && r->seen >= self->joined && (r->type == FORMAT_HELLO || !is_later)) {
+        context_report(p->reader.context, CLUSTER_ID_IN_USE,
+                       "node id %d is in use by a live gateway of this cluster; give each gateway its own NODE_ID",
+                       r->node_id);
+        end(p, CLUSTER_FAILED);
+    } else if (is_admitted(p) && r->type == FORMAT_HELLO && is_later) {
+        context_report(p->reader.context, CLUSTER_ID_TAKEN,
+                       "node id %d is in use by a gateway that started while this one was silent; give each "
+                       "gateway its own NODE_ID",
+                       r->node_id);
+        end(p, CLUSTER_FAILED);
+    }
+}
+
+/* Of gateways that start together, the first HELLO gives the era. Eras that still differ meet at the greater. */
+static void share_era(struct cluster_presence *p, uint64_t era, bool was_live) {
+    if (era != 0 && (!p->is_era_shared || (was_live && era > p->era))) {
+        p->era = era;
+        p->is_era_shared = true;
+    }
+}
+
+static void on_record(struct log_reader *reader, const struct cluster_record *r) {
+    struct cluster_presence *p = container_of(reader, struct cluster_presence, reader);
+    if (r->incarnation == p->roster.self.incarnation) {
+        end_round(p, r);
+        return;
+    }
+
+    struct roster_row *row = roster_row_of(&p->roster, r->incarnation);
+    if (!row || r->serial <= row->serial)
+        return;
+    bool was_live = row->state == ROSTER_LIVE;
+    roster_note(&p->roster, row, r, p->is_current);
+    if (!p->is_current || r->type == FORMAT_BYE)
+        return;
+
+    /* A gateway that starts waits for the answers of the live ones. */
+    p->is_urgent |= r->joined < 0;
+    p->news.contested |= r->held;
+    if (r->node_id == p->roster.self.gateway.node_id)
+        judge_twin(p, row, r);
+    else if (r->type == FORMAT_HELLO)
+        share_era(p, r->era, was_live);
+}
+
+/* Ends the wait of a start, once the gateways in the tail have answered or had the time for it. */
+static void try_admission(struct cluster_presence *p) {
+    const struct cluster_context *x = p->reader.context;
+    int32_t live = 0, unsure = 0;
+    for (int32_t i = 0; i < p->roster.rows_count; i++) {
+        const struct roster_row *row = &p->roster.rows[i];
+        if (row->state != ROSTER_GONE && row->gateway.node_id == x->settings.self.node_id)
+            return;
+        live += row->state == ROSTER_LIVE;
+        unsure += row->state == ROSTER_UNSURE;
+    }
+
+    if (live >= CLUSTER_GATEWAYS_MAX) {
+        context_report(x, CLUSTER_FULL, "the cluster has %d gateways already, which is the limit", live);
+        end(p, CLUSTER_FAILED);
+    } else if (!unsure || x->now_ms - p->joined_ms >= (live ? x->settings.hello_ms : x->settings.restart_ms)) {
+        p->roster.self.state = ROSTER_LIVE;
+        p->is_urgent = true;
+    }
+}
+
+static void on_outcome(struct log_reader *reader, enum log_outcome outcome) {
+    struct cluster_presence *p = container_of(reader, struct cluster_presence, reader);
+    bool is_round_open = p->round < reader->serial;
+
+    if (outcome == LOG_UNREADABLE) {
+        end(p, CLUSTER_FAILED);
+    } else if (outcome == LOG_CHANGED) {
+        log_reader_rewind(reader);
+        p->has_tail = p->is_current = false;
+        p->is_urgent = p->news.is_new_log = true;
+        p->lease_until_ms = 0;
+        if (!is_admitted(p))
+            p->roster.self.joined = -1;
+    } else if (outcome == LOG_FAILED) {
+        p->is_urgent |= is_round_open;
+    } else {
+        p->has_tail = true;
+        p->is_read_due = is_round_open && outcome != LOG_NO_NEWS;
+        p->read_ms = reader->context->now_ms;
+
+        /* An empty page is the normal answer to a poll, and must not delay an urgent record. */
+        if (!is_round_open && reader->missing_ms == 0)
+            reader->ready_ms = reader->pause_ms = 0;
+        if (p->phase == CLUSTER_JOINING && p->is_current && !is_admitted(p))
+            try_admission(p);
+    }
+}
+
+/* ---- requests ---- */
+
+static bool append(struct cluster_presence *p, struct cluster_request *out) {
+    const struct roster_row *self = &p->roster.self;
+    struct cluster_record r = {
+        .type = is_admitted(p) ? FORMAT_HELLO : FORMAT_JOIN,
+        .body = {p->listeners, p->listeners_bytes},
+        .joined = self->joined,
+        .seen = p->reader.last.offset,
+        .era = p->era,
+        .held = self->held,
+        .refused = self->refused,
+    };
+    if (p->phase == CLUSTER_STOPPING && !self->held)
+        r.type = FORMAT_BYE;
+
+    const uint8_t *record_end = log_reader_compose(&p->reader, r, 0);
+    if (!record_end)
+        return false;
+
+    p->sent_ms[p->reader.serial % PRESENCE_ROUNDS_MAX] = p->reader.context->now_ms;
+    p->is_urgent = false;
+    *out = log_reader_append(&p->reader, record_end);
+    return true;
+}
+
+bool presence_next(struct cluster_presence *p, struct cluster_request *out) {
+    struct cluster_context *x = p->reader.context;
+    if (p->phase == CLUSTER_STOPPING && p->reader.serial == 0)
+        end(p, CLUSTER_STOPPED);
+    if (p->phase >= CLUSTER_STOPPED || !log_reader_is_ready(&p->reader))
+        return false;
+
+    int64_t sent_ms = p->sent_ms[p->reader.serial % PRESENCE_ROUNDS_MAX];
+    int64_t due_ms = MIN(sent_ms + x->settings.hello_ms, roster_expiry_ms(&p->roster, sent_ms));
+    if (p->has_tail && !p->is_read_due && (p->is_urgent || context_is_due(x, due_ms)))
+        return append(p, out);
+
+    if (p->reader.last.offset < 0)
+        *out = log_reader_read_last(&p->reader, TAIL_RECORDS);
+    else if (p->round < p->reader.serial || context_is_due(x, p->read_ms + x->settings.poll_ms))
+        *out = log_reader_read(&p->reader, 0);
+    else
+        return false;
+    return true;
+}
+
+void presence_announce(struct cluster_presence *p, uint16_t held, uint16_t refused) {
+    struct roster_row *self = &p->roster.self;
+    p->is_urgent |= held != self->held || refused != self->refused;
+    self->held = held;
+    self->refused = refused;
+}
+
+uint64_t presence_ask_round(struct cluster_presence *p) {
+    p->is_urgent = true;
+    return p->reader.serial + 1;
+}
+
+/* ---- lifetime ---- */
+
+enum status presence_init(struct cluster_presence *p, struct cluster_context *x) {
+    const struct cluster_gateway *self = &x->settings.self;
+    p->reader =
+        (struct log_reader){.context = x, .on_record = on_record, .on_outcome = on_outcome, .last = MARK_NONE};
+    p->roster.context = x;
+    p->roster.self = (struct roster_row){
+        .gateway.node_id = self->node_id, .incarnation = x->settings.incarnation, .joined = -1};
+    p->era = x->settings.incarnation;
+    p->is_urgent = true;
+
+    for (int32_t i = 0; i < self->listeners_count; i++) {
+        int64_t bytes = format_listener_bytes(&self->listeners[i]);
+        if (bytes < 0 || i == CLUSTER_LISTENERS_MAX)
+            return ST_INVALID;
+        p->listeners_bytes += (int32_t)bytes;
+    }
+
+    uint8_t *at = p->listeners = mem_take((size_t)p->listeners_bytes + 1);
+    if (!at)
+        return ST_NO_MEMORY;
+    for (int32_t i = 0; i < self->listeners_count; i++)
+        at = format_put_listener(at, &self->listeners[i]);
+    return roster_row_describe(&p->roster.self, (struct bytes){p->listeners, p->listeners_bytes});
+}
+
+void presence_release(struct cluster_presence *p) {
+    log_reader_release(&p->reader);
+    roster_release(&p->roster);
+    mem_free(p->listeners);
+}
