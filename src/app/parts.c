@@ -62,8 +62,8 @@ static int64_t request_bytes_max(const struct config *c) {
 
 static enum status build_loops(struct parts *p) {
     const struct config *c = p->config;
-    /* Each loop of the bridge has its own connections to the Iggy server, so there is no further one. */
-    int count = (int)c->threads + (c->backend == BACKEND_EMBEDDED);
+    /* Each loop of the bridge has its own connections to the Iggy server, so only CLUSTER=on adds one. */
+    int count = (int)c->threads + (c->backend == BACKEND_EMBEDDED || c->cluster);
     enum status st = budget_new(c->memory_budget, &p->budget);
     if (st)
         return st;
@@ -76,7 +76,7 @@ static enum status build_loops(struct parts *p) {
         if (st)
             return st;
     }
-    p->large_loop = c->backend == BACKEND_EMBEDDED ? p->loops[count - 1] : NULL;
+    p->extra_loop = count > c->threads ? p->loops[count - 1] : NULL;
     return ST_OK;
 }
 
@@ -224,7 +224,8 @@ static enum status build_bridge(struct parts *p) {
         .start_user = p,
         .budget = p->budget,
         .loops = p->loops,
-        .loops_count = (int)c->threads,
+        .loops_count = p->loops_count,
+        .has_cluster_log = c->cluster,
     };
     enum status st = iggy_backend_new(&settings, &p->backend, reason);
     if (st == ST_CANCELED)
@@ -337,7 +338,8 @@ static enum status build_kafka(struct parts *p) {
         .budget = p->budget,
         .loops = p->loops,
         .loops_count = (int)c->threads,
-        .large_loop = p->large_loop,
+        .large_loop = keeps_log ? p->extra_loop : NULL, /* the bridge keeps a producer on one loop */
+        .groups_loop = p->extra_loop,
     };
     errno = 0;
     enum status st = kafka_new(&settings, &p->kafka, &failed);

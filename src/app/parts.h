@@ -18,10 +18,9 @@ struct parts {
 
     bool has_wrong_file; /* parts_build failed for the content of a TLS file or of the topic map */
     bool work_started;
-    struct loop **loops; /* owned, as all below */
-    int loops_count;     /* with large_loop */
-    struct loop *
-        large_loop; /* the last one, for large requests and the group coordinator; NULL without the embedded log */
+    struct loop **loops;     /* owned, as all below */
+    int loops_count;         /* with extra_loop */
+    struct loop *extra_loop; /* the last one, without connections; NULL: there is no such loop */
     struct budget *budget;
     struct listen_tls listen_tls;
     struct iggy_cluster *iggy_cluster; /* of IGGY_ADDR; NULL with the embedded log */

@@ -1,6 +1,6 @@
 /*
- * start: process limits -> health checks -> parts.c: threads, TLS files, backend, bound listeners -> run loops -> accept
- * stop:  signal -> drain listeners -> drain backend -> end health checks, work pool and loops -> free everything
+ * start: process limits -> health checks -> parts.c: threads, TLS files, backend, bound listeners -> run loops -> [join the cluster] -> accept
+ * stop:  signal -> drain listeners [and leave the cluster] -> drain backend -> end health checks, work pool and loops -> free everything
  */
 #include "app/server.h"
 
@@ -159,6 +159,42 @@ static void log_ready(const struct parts *p) { /* A-37 */
     }
 }
 
+static _Atomic bool is_expelled;
+
+static void server_on_expelled(void) {
+    atomic_store(&is_expelled, true);
+    kill(getpid(), SIGUSR2); /* wakes wait_for_stop */
+}
+
+static bool stop_is_pending(void) {
+    sigset_t pending;
+    return sigpending(&pending) == 0 && (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
+}
+
+static enum status join_cluster(struct parts *p) {
+    struct gateway_listener listeners[CONFIG_LISTENERS_MAX];
+    int count;
+    const struct kafka_listener *bound = kafka_listeners(p->kafka, &count);
+    for (int i = 0; i < count; i++)
+        listeners[i] =
+            (struct gateway_listener){bound[i].name, bound[i].advertised_host, bound[i].advertised_port};
+
+    const struct iggy_membership membership = {.self = {(int32_t)p->config->node_id, listeners, count},
+                                               .is_canceled = stop_is_pending,
+                                               .on_expelled = server_on_expelled};
+    char reason[512];
+    monitor_waits(p->monitor, "starting: joining the cluster");
+    enum status st = iggy_backend_join(p->backend, &membership, reason);
+
+    if (st == ST_CANCELED)
+        log_line(LOG_INFO, "app", "stopped before joining the cluster");
+    else if (st)
+        log_line(LOG_ERROR, "app", "can't join the cluster", LTEXT("reason", reason));
+    if (st)
+        iggy_backend_stop(p->backend);
+    return st;
+}
+
 static enum status server_open(struct parts *p) {
     const struct config *c = p->config;
     for (int i = 0; i < p->loops_count; i++) {
@@ -170,6 +206,9 @@ static enum status server_open(struct parts *p) {
     }
     if (c->backend == BACKEND_EMBEDDED)
         embedded_start(p->backend);
+    enum status st = c->cluster ? join_cluster(p) : ST_OK;
+    if (st)
+        return st;
     kafka_open(p->kafka, p->access);
     monitor_serving(p->monitor, p);
     log_ready(p);
@@ -189,7 +228,7 @@ static enum status server_open(struct parts *p) {
 
 /* ---- the end ---- */
 
-/* Blocks until SIGINT or SIGTERM. From then on, the next one of the two ends the process at once. */
+/* Blocks until SIGINT, SIGTERM or is_expelled. From then on, each of the two signals ends the process at once. */
 static int wait_for_stop(struct parts *p) {
     const struct timespec pause = {.tv_sec = listen_tls_pause_s(p->config)};
     sigset_t awaited, stopping;
@@ -197,6 +236,8 @@ static int wait_for_stop(struct parts *p) {
     awaited_signals(&awaited);
     while (signal_number != SIGINT && signal_number != SIGTERM) {
         signal_number = sigtimedwait(&awaited, NULL, &pause);
+        if (atomic_load(&is_expelled))
+            break;
         if (signal_number == SIGHUP || (signal_number < 0 && errno == EAGAIN))
             listen_tls_reload(&p->listen_tls, p->config, signal_number == SIGHUP);
         if (signal_number == SIGUSR1 || signal_number == SIGUSR2)
@@ -227,6 +268,8 @@ static void server_close(struct parts *p) { /* B-50 */
     op_init(&kafka_drain, p->loops[0], server_on_drained);
     op_init(&iggy_drain, p->loops[0], server_on_drained);
     kafka_stop(p->kafka, drain_ms, &kafka_drain);
+    if (p->config->cluster)
+        iggy_backend_leave(p->backend);
     if (p->iggy_server) {
         iggy_server_stop(p->iggy_server, drain_ms, &iggy_drain);
         uv_sem_wait(&drained);
@@ -245,18 +288,19 @@ int server_run(const struct config *config) {
     enum status st = uv_sem_init(&drained, 0) == 0 ? monitor_start(&monitor, config) : ST_NO_MEMORY;
     if (!st)
         st = parts_build(&p);
-    if (!st && server_open(&p))
-        _exit(1); /* no connection was accepted, so there is nothing to save */
+    if (!st && (st = server_open(&p)))
+        _exit(st != ST_CANCELED); /* no connection was accepted, so there is nothing to save */
     if (!st) {
         int signal_number = wait_for_stop(&p);
         log_line(LOG_INFO, "app", "stopping",
-                 LTEXT("signal", signal_number == SIGINT ? "SIGINT" : "SIGTERM"));
+                 atomic_load(&is_expelled) ? LTEXT("reason", "no longer a member of the cluster")
+                                           : LTEXT("signal", signal_number == SIGINT ? "SIGINT" : "SIGTERM"));
         server_close(&p);
     }
     monitor_release(&monitor);
     if (p.work_started)
         work_stop();
-    /* large_loop is the last one, because it frees the requests that it has run. */
+    /* extra_loop is the last one, because it frees the requests that it has run. */
     for (int i = 0; !st && i < p.loops_count; i++)
         loop_stop(p.loops[i]);
     parts_release(&p);
@@ -264,5 +308,5 @@ int server_run(const struct config *config) {
         log_line(LOG_INFO, "app", "stopped");
     if (p.has_wrong_file)
         return EXIT_SETTINGS;
-    return st && st != ST_CANCELED ? 1 : 0;
+    return (st && st != ST_CANCELED) || atomic_load(&is_expelled) ? 1 : 0;
 }

@@ -59,7 +59,8 @@ struct kafka_settings {
     struct budget *budget;
     struct loop **loops;
     int loops_count;
-    struct loop *large_loop; /* for large requests (request.h) and the group coordinator; NULL: none */
+    struct loop *large_loop;  /* for large requests (request.h); NULL: none */
+    struct loop *groups_loop; /* for the group coordinator; NULL: large_loop, or else the first loop */
 };
 
 /* Reads a list of SASL mechanisms, "PLAIN,SCRAM-SHA-256", for kafka_settings. 0: it is empty, or has an unknown one. */

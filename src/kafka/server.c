@@ -79,7 +79,7 @@ static void groups_times_find(void *ctx, struct str group, struct group_times *t
 static enum status kafka_init_groups(struct kafka *k) {
     const struct kafka_settings *s = &k->settings;
     /* Some calls of the coordinator take 10 ms and more, so it should not share a loop with connections. */
-    struct loop *loop = s->large_loop ? s->large_loop : s->loops[0];
+    struct loop *loop = s->groups_loop ? s->groups_loop : s->large_loop ? s->large_loop : s->loops[0];
     const struct group_topics_settings topics = {s->backend, loop, &k->groups, &k->access};
     struct coordinator_settings settings;
     coordinator_settings_default(&settings);

@@ -1,6 +1,7 @@
-/* Whether the Iggy server answers: a ping, and for a cluster also its quorum. */
+/* Whether the Iggy server answers: a ping, and for a cluster also its quorum. With CLUSTER=on also the lease. */
 #include <stdio.h>
 
+#include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/iggy_impl.h"
 #include "base/mem.h"
 
@@ -24,6 +25,9 @@ static void check_on_pong(struct op *op) {
         call->summary = "the Iggy server is not reachable";
         snprintf(call->problem, sizeof call->problem, "the Iggy server at %s is not reachable: %s",
                  iggy_cluster_addresses(cluster), why[0] ? why : status_text(op->status));
+    } else if (k->loop->bridge->log && !cluster_log_has_lease(k->loop->bridge->log)) {
+        call->summary = "no contact with the cluster log";
+        snprintf(call->problem, sizeof call->problem, "%s", call->summary);
     }
     iggy_request_release(&k->request);
     mem_free(k);

@@ -2,8 +2,7 @@
 
 #include <stdio.h>
 
-#include "backend/iggy/topics/topic_facts.h"
-#include "base/clock.h"
+#include "backend/iggy/meta_topic.h"
 #include "base/logging.h"
 #include "base/random.h"
 #include "base/utf8.h"
@@ -17,7 +16,7 @@ struct search {
     const struct bridge *bridge;
     struct blocking *server;
     int64_t deadline_ms;
-    char stream[256];
+    char stream[META_STREAM_BYTES];
     char *id; /* the caller's; "": none was found */
 };
 
@@ -74,48 +73,23 @@ static enum status send_id(struct search *f, const char *id) {
                                                      .partitioning = {.kind = IGGY_PARTITION_ID},
                                                      .messages_count = 1}};
     struct iggy_batch_builder b = {0};
-    uint64_t now_us = (uint64_t)clock_wall_us();
-    uint8_t *payload;
-    enum status st = iggy_batch_builder_init(&b, now_us, 0);
+    enum status st =
+        meta_batch_build(&b, (struct bytes){(const uint8_t *)id, (int32_t)strlen(id)}, &send.batch);
     if (!st)
-        st = iggy_batch_builder_add(&b, NULL, now_us, (int32_t)strlen(id), 0, &payload);
-    if (!st) {
-        memcpy(payload, id, strlen(id));
-        iggy_batch_builder_finish(&b, &send.batch);
         st = call(f, IGGY_CALL_SEND, IGGY_CMD_send_messages, &send);
-    }
     iggy_batch_builder_release(&b);
     return st;
 }
 
 /* ---- the topic ---- */
 
-static enum status request_topic(struct search *f) {
+static enum status create_topic(struct search *f) {
     static const struct backend_setting keep_all[] = {{{"retention.ms", 12}, {"-1", 2}},
                                                       {{"retention.bytes", 15}, {"-1", 2}},
                                                       {{"flush.messages", 14}, {"1", 1}}};
     struct topic_plan plan = {
         .settings = keep_all, .settings_count = COUNT_OF(keep_all), .partitions_count = 1};
-    uint8_t options[TOPIC_OPTIONS_BYTES_MAX] = {0};
-    struct iggy_create_topic_req topic = {
-        .stream = iggy_by_name(str_of(f->stream)), .partitions_count = 1, .name = TOPIC};
-    do {
-        topic.options = (struct bytes){options, topic_options_write(f->bridge, &plan, options)};
-        blocking_call(f->server, IGGY_CMD_create_topic, &topic, f->deadline_ms);
-    } while (topic_plan_adapt(&plan, &f->server->request));
-    return bridge_status(&f->server->request, IGGY_CALL_ADMIN);
-}
-
-/* Also creates the stream if it does not exist. Another gateway may create both at the same time. */
-static enum status create_topic(struct search *f) {
-    const struct iggy_create_stream_req stream = {.name = str_of(f->stream)};
-    enum status st = request_topic(f);
-    if (st == ST_NOT_FOUND) {
-        st = call(f, IGGY_CALL_ADMIN, IGGY_CMD_create_stream, &stream);
-        if (!st || st == ST_EXISTS)
-            st = request_topic(f);
-    }
-    return st == ST_EXISTS ? ST_OK : st;
+    return meta_topic_create(f->bridge, f->server, TOPIC, &plan, f->deadline_ms);
 }
 
 /* ---- the id ---- */
@@ -152,7 +126,7 @@ enum status cluster_id_find(const struct bridge *b, struct blocking *server, boo
     char derived[UUID_TEXT_BYTES], chosen[UUID_TEXT_BYTES];
     uuid_text(&b->cluster, derived);
     random_id(chosen);
-    snprintf(f.stream, sizeof f.stream, "%s.meta", b->settings.topic_map->default_stream.ptr);
+    meta_stream_name(b, f.stream);
     out[0] = '\0';
 
     enum status st = read_id(&f);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/fetch/long_waits.h"
 #include "backend/iggy/fetch/prefetch.h"
 #include "backend/iggy/groups/external_offsets.h"
@@ -140,6 +141,8 @@ static enum status bridge_build(struct bridge *b) {
         return ST_NO_MEMORY;
     for (int i = 0; !st && i < b->settings.loops_count; i++)
         st = loop_build(&b->per_loop[i], b, b->settings.loops[i]);
+    if (!st && b->settings.has_cluster_log)
+        st = cluster_log_new(&b->per_loop[b->settings.loops_count - 1], &b->log);
     return st;
 }
 
@@ -215,6 +218,7 @@ void iggy_backend_free(struct backend *backend) {
         feed_free(l->feed);
         iggy_router_free(l->router);
     }
+    cluster_log_free(b->log);
     mem_free(b->per_loop);
     ends_free(b->ends);
     budget_free(b->decoding);

@@ -6,6 +6,7 @@
 #define BACKEND_IGGY_IGGY_BACKEND_H
 
 #include "backend/backend.h"
+#include "backend/coordination.h"
 #include "mapping/topic_map.h"
 #include "net/budget.h"
 
@@ -40,6 +41,7 @@ struct iggy_backend_settings {
     struct budget *budget; /* borrowed */
     struct loop **loops;   /* borrowed */
     int loops_count;
+    bool has_cluster_log; /* CLUSTER=on. The last loop is the coordinator's, and serves no connections */
 
     /* The settings as they were typed, if that differs. Borrowed; each may be NULL. */
     const char *literal_username, *literal_password; /* used if the server refuses the login */
@@ -61,6 +63,28 @@ const struct iggy_backend_settings *iggy_backend_chosen(const struct backend *b)
 
 const char *iggy_backend_cluster_id(const struct backend *b); /* valid as long as the backend */
 uint32_t iggy_backend_version(const struct backend *b);       /* enum iggy_version, at the start */
+
+/* This gateway as a member of the cluster. */
+struct iggy_membership {
+    struct gateway self;
+    bool (*is_canceled)(void); /* called by iggy_backend_join while it waits */
+
+    /* On a loop, after an error line: the gateway is no longer a member, and the process should end. */
+    void (*on_expelled)(void);
+};
+
+/*
+ * With has_cluster_log: enter the list of gateways. Call it once, while the loops run and before clients can
+ * connect. Blocks, at most for start_ms. Slots are taken over afterwards. Copies membership.
+ * reason_out  on failure, except with ST_CANCELED: one sentence
+ * ST_REFUSED: the node id is in use, a permission is missing, or the list is unreadable; ST_TIMED_OUT;
+ * ST_CANCELED; ST_INVALID: the listeners do not fit into a record; ST_NO_MEMORY
+ */
+enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
+                              char reason_out[512]) MUST_USE;
+
+/* Once after a successful join: release all slots and leave the list. Blocks, at most for 4 s. */
+void iggy_backend_leave(struct backend *b);
 
 /* Log out and close all connections, within 5 s. Call it while the loops run, after the listener has drained. Blocks. */
 void iggy_backend_stop(struct backend *b);

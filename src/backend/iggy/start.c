@@ -1,4 +1,4 @@
-/* bridge_connect: log_in -> find_stream -> find_cluster_id. While the server does not answer, all steps are repeated after a pause. */
+/* bridge_connect: log_in -> find_stream -> [log_topic_find] -> find_cluster_id. While the server does not answer, all steps are repeated after a pause. */
 #include "backend/iggy/start.h"
 
 #include <stdio.h>
@@ -6,6 +6,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backend/iggy/cluster/log_topic.h"
 #include "backend/iggy/cluster_id.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "base/clock.h"
@@ -206,6 +207,8 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
             st = choose_topic_map(&s);
         if (!st)
             st = find_stream(&s);
+        if (!st && settings->has_cluster_log)
+            st = log_topic_find(b, &s.server, s.deadline_ms, reason_out);
         if (!st && !settings->cluster_id)
             st = find_cluster_id(&s);
         again = (st == ST_UNAVAILABLE || st == ST_TIMED_OUT) && settings->start_pause &&

@@ -15,6 +15,14 @@
 
 struct cluster_log;
 
+/* Before the loops run; iggy_backend_join starts the log. Sets the backend's coordination. ST_NO_MEMORY. */
+enum status cluster_log_new(struct bridge_loop *l, struct cluster_log **out) MUST_USE;
+void cluster_log_free(struct cluster_log *log); /* after the loops have stopped; takes NULL */
+
+/* Whether Iggy has confirmed this gateway's place in the list lately. Any thread, as the next function. */
+bool cluster_log_has_lease(const struct cluster_log *log);
+void cluster_log_write_metrics(const struct cluster_log *log, FILE *to);
+
 /* Any thread, as the next function. */
 struct bridge_loop *cluster_log_loop(const struct cluster_log *log);
 enum group_place cluster_log_place(const struct cluster_log *log, int32_t slot, int64_t now_ms);
@@ -33,8 +41,8 @@ uint64_t cluster_log_era(const struct cluster_log *log);
  * tenure, changes, changes_count and deadline_ms.
  */
 struct cluster_log_write {
-    struct op op;
     struct cluster_write;
+    struct op op;
 };
 void cluster_log_write(struct cluster_log *log, struct cluster_log_write *w);
 

@@ -8,15 +8,22 @@
 
 void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
                 uint32_t partition, op_fn *done) {
+    const struct iggy_place place = {metadata->stream, metadata->topic};
+    poll_start_at(p, l, &place, partition, &metadata->partitions[partition].context, done);
+}
+
+void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,
+                   uint32_t partition, const struct iggy_partition_context *context, op_fn *done) {
     int64_t deadline_ms = p->request.deadline_ms;
     iggy_request_release(&p->request);
-    p->request = (struct iggy_request){.context = metadata->partitions[partition].context,
+    p->request = (struct iggy_request){.context = context ? *context : (struct iggy_partition_context){0},
+                                       .writer = p->request.writer,
                                        .deadline_ms = deadline_ms,
                                        .for_offsets = p->request.for_offsets,
                                        .once = p->body.count > POLL_SAFE_MESSAGES};
     p->body.consumer = (struct iggy_consumer){.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(POLL_CONSUMER))};
-    p->body.stream = iggy_by_name(metadata->stream);
-    p->body.topic = iggy_by_name(metadata->topic);
+    p->body.stream = iggy_by_name(place->stream);
+    p->body.topic = iggy_by_name(place->topic);
     p->body.partition = (struct iggy_maybe_partition){.present = true, .id = partition};
     bridge_call(l, &p->request, IGGY_CMD_poll_messages, &p->body, done);
 }

@@ -15,7 +15,7 @@ struct message_page {
     int64_t asked_us;     /* monotonic; the page is not older */
 };
 
-/* in  body.strategy, body.count, request.deadline_ms, request.for_offsets */
+/* in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.writer */
 struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
@@ -24,6 +24,10 @@ struct poll_request {
 /* Sends the request, also if it was used before. metadata: borrowed until done. */
 void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
                 uint32_t partition, op_fn *done);
+
+/* The same for any Iggy topic. The names are borrowed until done. context NULL: of the present partition. */
+void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,
+                   uint32_t partition, const struct iggy_partition_context *context, op_fn *done);
 
 /*
  * A response that is too large breaks the connection. If that may have happened, this function reduces body.count and returns true:

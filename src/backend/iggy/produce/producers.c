@@ -138,8 +138,9 @@ enum status producers_new(struct bridge_loop *l, struct producers **out) {
     if (!ps)
         return ST_NO_MEMORY;
     int32_t number = (int32_t)(l - l->bridge->per_loop);
+    int32_t loops_count = s->loops_count - s->has_cluster_log; /* those that serve connections */
     ps->loop = l;
-    ps->count_max = s->produce_sessions / s->loops_count + (number < s->produce_sessions % s->loops_count);
+    ps->count_max = s->produce_sessions / loops_count + (number < s->produce_sessions % loops_count);
     random_fill(&ps->record_gaps.seed, sizeof ps->record_gaps.seed);
     for (int i = 0; i < LANE_BUCKETS; i++)
         list_init(&ps->lanes[i]);

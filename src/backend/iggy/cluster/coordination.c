@@ -1,0 +1,270 @@
+/*
+ * The bridge's struct coordination. Other threads read the place and the owner of a slot as atomic numbers.
+ * Each loop gets its own copy of the list of gateways, so that no request takes a lock.
+ */
+#include <stdio.h>
+
+#include "backend/iggy/cluster/log_impl.h"
+#include "base/mem.h"
+#include "net/loop.h"
+
+static const uint8_t members_kind = CLUSTER_LOG_MEMBERS;
+static const struct bytes members_key = {&members_kind, 1};
+
+static struct cluster_log *log_of(struct coordination *c) {
+    return container_of(c, struct cluster_log, coordination);
+}
+
+/* ---- gateways ---- */
+
+struct gateway_list {
+    struct op delivery;
+    struct gateway_list **place; /* in cluster_log.lists */
+    struct arena memory;
+    int32_t count;
+    struct gateway all[];
+};
+
+static void gateway_list_free(struct gateway_list *list) {
+    if (list)
+        arena_release(&list->memory);
+    mem_free(list);
+}
+
+static bool gateway_copy(const struct cluster_gateway *from, struct arena *a, struct gateway *out) {
+    struct gateway_listener *listeners =
+        arena_take_array(a, struct gateway_listener, (size_t)from->listeners_count + 1);
+    if (!listeners)
+        return false;
+
+    for (int32_t i = 0; i < from->listeners_count; i++) {
+        const struct cluster_listener *l = &from->listeners[i];
+        listeners[i] = (struct gateway_listener){arena_printf(a, "%.*s", l->name.len, l->name.ptr),
+                                                 arena_printf(a, "%.*s", l->host.len, l->host.ptr), l->port};
+        if (listeners[i].name.len < 0 || listeners[i].host.len < 0)
+            return false;
+    }
+    *out = (struct gateway){from->node_id, listeners, from->listeners_count};
+    return true;
+}
+
+/* NULL: no memory. */
+static struct gateway_list *gateway_list_new(const struct cluster_gateway *all, int32_t count) {
+    struct gateway_list *list = mem_take_zeroed(1, sizeof *list + (size_t)count * sizeof list->all[0]);
+    if (!list)
+        return NULL;
+
+    arena_init(&list->memory, NULL, 0, INT32_MAX);
+    for (; list->count < count; list->count++) {
+        if (!gateway_copy(&all[list->count], &list->memory, &list->all[list->count])) {
+            gateway_list_free(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+static void gateway_list_on_delivery(struct op *op) {
+    struct gateway_list *list = container_of(op, struct gateway_list, delivery);
+    gateway_list_free(*list->place);
+    *list->place = list;
+}
+
+/* Without memory, lists_are_old stays set, and the next step tries again. */
+static void publish_gateways(struct cluster_log *log) {
+    const struct bridge *b = log->loop->bridge;
+    struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
+    const int32_t count = cluster_gateways(log->state, all);
+
+    for (int i = 0; i < b->settings.loops_count; i++) {
+        struct gateway_list *list = gateway_list_new(all, count);
+        if (!list)
+            return;
+        list->place = &log->lists[i];
+        op_init(&list->delivery, b->per_loop[i].loop, gateway_list_on_delivery);
+        loop_post(&list->delivery);
+    }
+    log->lists_are_old = false;
+    counter_add(&log->metrics.gateways, count - counter_get(&log->metrics.gateways));
+
+    char ids[CLUSTER_GATEWAYS_MAX * sizeof ",2147483647"] = "";
+    for (int32_t i = 0, len = 0; i < count; i++)
+        len += snprintf(ids + len, sizeof ids - (size_t)len, "%s%d", i > 0 ? "," : "", all[i].node_id);
+    log_line(LOG_INFO, "cluster", "the live gateways have changed", LTEXT("node_ids", ids));
+}
+
+static struct gateways coordination_gateways(struct coordination *c) {
+    struct bridge *b = log_of(c)->loop->bridge;
+    const struct gateway_list *list = log_of(c)->lists[bridge_here(b) - b->per_loop];
+    assert(list); /* posted before the listeners open */
+    return (struct gateways){list->all, list->count};
+}
+
+/* The owner can be newer than this loop's list. */
+static int32_t coordination_owner(struct coordination *c, struct str group) {
+    const int32_t owner = atomic_load(&log_of(c)->slots[cluster_slot_of(group)].owner);
+    const struct gateways live = coordination_gateways(c);
+    for (int32_t i = 0; i < live.count; i++)
+        if (live.all[i].node_id == owner)
+            return owner;
+    return -1;
+}
+
+/* ---- places ---- */
+
+enum group_place cluster_log_place(const struct cluster_log *log, int32_t slot, int64_t now_ms) {
+    const int64_t until_ms = atomic_load(&log->slots[slot].here_until_ms);
+    if (until_ms == SLOT_ELSEWHERE)
+        return PLACE_ELSEWHERE;
+    return now_ms < until_ms ? PLACE_HERE : PLACE_LOADING;
+}
+
+static enum group_place coordination_place(struct coordination *c, struct str group, int64_t now_ms) {
+    return cluster_log_place(log_of(c), cluster_slot_of(group), now_ms);
+}
+
+void log_report_places(struct cluster_log *log) {
+    bool has_moved = false;
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++) {
+        const enum group_place place = cluster_log_place(log, i, loop_now_ms(log->loop->loop));
+        has_moved |= place != log->slots[i].reported;
+        log->slots[i].reported = place;
+    }
+
+    if (has_moved && log->coordinator)
+        log->coordinator->moved(log->coordinator);
+}
+
+void log_publish(struct cluster_log *log) {
+    if (log->lists_are_old && cluster_phase(log->state) == CLUSTER_SERVING)
+        publish_gateways(log);
+
+    /* A lease that ran out during a pause of the process is reported before its renewal. */
+    log_report_places(log);
+
+    int64_t bytes = 0;
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++) {
+        const struct cluster_slot from = cluster_slot(log->state, i);
+        struct log_slot *to = &log->slots[i];
+        const int64_t until_ms = from.tenure != 0 && log->coordinator ? from.lease_until_ms : SLOT_LOADING;
+
+        if (to->reported == PLACE_ELSEWHERE)
+            to->held_ms = loop_now_ms(log->loop->loop);
+        atomic_store(&to->here_until_ms, from.is_held ? until_ms : SLOT_ELSEWHERE);
+        atomic_store(&to->owner, from.owner);
+        if (from.table && slot_table_bytes(from.table) > bytes)
+            bytes = slot_table_bytes(from.table);
+    }
+    counter_add(&log->metrics.table_bytes, bytes - counter_get(&log->metrics.table_bytes));
+    log_report_places(log);
+}
+
+/* ---- members ---- */
+
+void log_restore(struct cluster_log *log, int32_t slot) {
+    const struct slot_table *table = cluster_log_table(log, slot);
+    if (!table || !log->coordinator)
+        return;
+    assert(atomic_load(&log->slots[slot].here_until_ms) == SLOT_LOADING);
+
+    for (size_t i = 0; i < slot_table_count(table); i++) {
+        const struct str group = slot_group_name(slot_table_at(table, i));
+        const struct bytes state = slot_table_get(table, group, members_key);
+        if (state.len > 0)
+            log->coordinator->restore(log->coordinator, group, state);
+    }
+}
+
+static void coordination_attach(struct coordination *c, struct coordination_events *events) {
+    struct cluster_log *log = log_of(c);
+    assert(loop_current() == log->loop->loop && !log->coordinator);
+
+    log->coordinator = events;
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
+        log_restore(log, i);
+    cluster_log_wake(log);
+}
+
+struct members_write {
+    struct cluster_log_write write;
+    struct slot_change change;
+    struct members_writes *all;
+};
+
+struct members_writes {
+    struct coordination_save *call;
+    int32_t open_count;
+    struct members_write parts[]; /* one for each part of the call */
+};
+
+static void save_on_written(struct op *op) {
+    const struct members_write *w = container_of(op, struct members_write, write.op);
+    struct members_writes *all = w->all;
+    all->call->parts[w - all->parts].status = op->status;
+    if (--all->open_count > 0)
+        return;
+
+    op_complete(&all->call->op, ST_OK);
+    mem_free(all);
+}
+
+static void save_part(struct cluster_log *log, const struct coordination_save_part *part,
+                      struct members_write *w) {
+    const bool is_empty = part->state.len == 0;
+    w->change =
+        (struct slot_change){is_empty ? SLOT_DELETE_KEY : SLOT_SET, part->group, members_key, part->state};
+    w->write.slot = cluster_slot_of(part->group);
+    w->write.tenure = cluster_log_tenure(log, w->write.slot);
+    w->write.changes = &w->change;
+    w->write.changes_count = 1;
+    w->write.deadline_ms = w->all->call->deadline_ms;
+
+    if (is_empty && w->write.tenure != 0 && log->hooks)
+        log->hooks->emptied(log->hooks, part->group);
+    op_init(&w->write.op, log->loop->loop, save_on_written);
+    cluster_log_write(log, &w->write);
+}
+
+static void coordination_save(struct coordination *c, struct coordination_save *call) {
+    const int32_t count = call->parts_count;
+    struct members_writes *all =
+        count > 0 ? mem_take_zeroed(1, sizeof *all + (size_t)count * sizeof all->parts[0]) : NULL;
+    op_start(&call->op, NULL);
+    if (!all) {
+        for (int32_t i = 0; i < count; i++)
+            call->parts[i].status = ST_NO_MEMORY;
+        op_complete(&call->op, ST_OK);
+        return;
+    }
+
+    all->call = call;
+    all->open_count = count;
+    for (int32_t i = 0; i < count; i++) {
+        all->parts[i].all = all;
+        save_part(log_of(c), &call->parts[i], &all->parts[i]);
+    }
+}
+
+/* ---- life ---- */
+
+enum status log_coordination_init(struct cluster_log *log) {
+    log->coordination = (struct coordination){.attach = coordination_attach,
+                                              .save = coordination_save,
+                                              .place = coordination_place,
+                                              .gateways = coordination_gateways,
+                                              .owner = coordination_owner};
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
+        log->slots[i] =
+            (struct log_slot){.here_until_ms = SLOT_ELSEWHERE, .owner = -1, .reported = PLACE_ELSEWHERE};
+
+    log->lists_are_old = true;
+    log->lists =
+        mem_take_zeroed((size_t)log->loop->bridge->settings.loops_count, sizeof(struct gateway_list *));
+    return log->lists ? ST_OK : ST_NO_MEMORY;
+}
+
+void log_coordination_release(struct cluster_log *log) {
+    for (int i = 0; log->lists && i < log->loop->bridge->settings.loops_count; i++)
+        gateway_list_free(log->lists[i]);
+    mem_free(log->lists);
+}

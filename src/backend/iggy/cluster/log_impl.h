@@ -1,0 +1,104 @@
+/*
+ * What the files of this folder share. They run the state machine of cluster/cluster.h on one loop:
+ *
+ *   log_topic.c     the topic, before the loops run
+ *   cluster_log.c   start, stop, and the steps and events of the machine
+ *   requests.c      appends and polls
+ *   coordination.c  struct coordination: members of groups, and what other loops read
+ *   health.c        /ready and metrics
+ */
+#ifndef BACKEND_IGGY_LOG_IMPL_H
+#define BACKEND_IGGY_LOG_IMPL_H
+
+#include "backend/iggy/cluster/cluster_log.h"
+#include "backend/iggy/cluster/log_topic.h"
+#include "backend/iggy/fetch/polls.h"
+#include "base/logging.h"
+
+/* Values of log_slot.here_until_ms that are no times. */
+#define SLOT_ELSEWHERE (-1)
+#define SLOT_LOADING   0
+
+struct log_slot {
+    _Atomic int64_t here_until_ms; /* the end of the lease; read by any thread, as owner */
+    _Atomic int32_t owner;         /* node id; -1: none */
+    enum group_place reported;     /* at the last call of `moved` */
+    int64_t held_ms;               /* when the load began */
+    bool is_leaving;
+};
+
+/* The one open request of a partition. An append uses poll.request, too. */
+struct log_partition {
+    struct cluster_log *log;
+    int32_t number;
+    struct poll_request poll;
+    struct iggy_send_messages_req send;
+    struct iggy_batch_builder batch;
+};
+
+struct log_metrics {
+    struct counter gateways, table_bytes; /* now; of the largest table */
+    struct counter won, deposed, lapses, failures, appended_bytes;
+    struct histogram loads, appends;
+};
+
+struct cluster_log {
+    struct bridge_loop *loop;
+    struct cluster_state *state; /* owned; NULL before the join and after the stop */
+    struct cluster_events events;
+    struct cluster_log_hooks *hooks; /* NULL: none */
+    struct log_slot slots[CLUSTER_SLOTS];
+    struct op step;
+    struct timer timer;
+    _Atomic int64_t lease_until_ms; /* cluster_lease_until_ms, for any thread */
+    bool has_lapsed;                /* the server's log says that the lease has run out */
+    struct log_metrics metrics;
+
+    /* The main thread waits for `joined` and `left`, which are posted once each. */
+    struct iggy_membership membership; /* self is valid only during the join */
+    struct op join, leave;
+    sem_t joined, left;
+    bool is_joining;
+    int64_t give_up_ms;            /* of the join or the stop */
+    enum status join_status;       /* constant after `joined`, as reason */
+    char reason[LOG_REASON_BYTES]; /* the last failure of the join */
+
+    /* requests.c. The list has its own session, so that a large page never delays the lease. */
+    char stream[META_STREAM_BYTES];
+    struct iggy_writer *list_session, *slots_session; /* owned */
+    struct log_partition partitions[CLUSTER_PARTITIONS];
+    int64_t reconnects;   /* of the loop, at the last answer */
+    uint64_t incarnation; /* of the list's partition; 0 with protocol 0.11 */
+    struct log_limit refusals;
+
+    /* coordination.c */
+    struct coordination coordination;
+    struct coordination_events *coordinator; /* NULL: not attached yet */
+    struct gateway_list **lists;             /* owned; each loop of the bridge uses only its own */
+    bool lists_are_old;
+};
+
+/* ---- cluster_log.c ---- */
+
+/* Runs the machine at the end of this iteration of the loop, so that many writes share one append. */
+void cluster_log_wake(struct cluster_log *log);
+
+/* ---- requests.c ---- */
+
+/* Starts the request, and passes its answer to the machine later. */
+void log_request_start(struct cluster_log *log, const struct cluster_request *request);
+
+/* ---- coordination.c ---- */
+
+enum status log_coordination_init(struct cluster_log *log) MUST_USE; /* ST_NO_MEMORY */
+void log_coordination_release(struct cluster_log *log);
+
+/* Passes the stored groups of a slot to the coordinator, if the slot has a tenure. */
+void log_restore(struct cluster_log *log, int32_t slot);
+
+/* Calls `moved` if the place of a slot has changed. */
+void log_report_places(struct cluster_log *log);
+
+/* Shows the machine's slots and gateways to all threads. */
+void log_publish(struct cluster_log *log);
+#endif

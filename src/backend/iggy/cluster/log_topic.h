@@ -1,0 +1,20 @@
+/* The Iggy topic that holds the cluster log. */
+#ifndef BACKEND_IGGY_LOG_TOPIC_H
+#define BACKEND_IGGY_LOG_TOPIC_H
+
+#include "backend/iggy/meta_topic.h"
+
+#define LOG_TOPIC        "cluster_log"
+#define LOG_REASON_BYTES 512
+
+/*
+ * Creates the topic if it does not exist, and checks that it keeps its records long enough. Blocks.
+ * reason_out  on failure: one sentence for the operator
+ * ST_UNAVAILABLE, ST_TIMED_OUT: a later call may succeed; ST_INVALID: the topic's settings; ST_DENIED ...
+ */
+enum status log_topic_find(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
+                           char reason_out[LOG_REASON_BYTES]) MUST_USE;
+
+/* One sentence about a request for the topic that has failed with st. command: enum iggy_command_code. */
+void log_topic_explain(const struct bridge *b, uint32_t command, enum status st, char out[LOG_REASON_BYTES]);
+#endif
