@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "backend/iggy/cluster/log_impl.h"
@@ -67,8 +68,6 @@ void cluster_log_flushed(struct cluster_log *log, int32_t slot) {
 
 static void log_on_won(struct cluster_events *events, int32_t slot) {
     struct cluster_log *log = container_of(events, struct cluster_log, events);
-    atomic_store(&log->slots[slot].here_until_ms, SLOT_LOADING);
-    log->slots[slot].reported = PLACE_LOADING;
     log->slots[slot].is_leaving = false;
     if (log->hooks)
         log->hooks->won(log->hooks, slot);
@@ -95,6 +94,7 @@ static void log_on_leaving(struct cluster_events *events, int32_t slot) {
 static void log_on_lost(struct cluster_events *events, int32_t slot) {
     struct cluster_log *log = container_of(events, struct cluster_log, events);
     atomic_store(&log->slots[slot].here_until_ms, SLOT_ELSEWHERE);
+    log->slots[slot].is_restored = false;
     log_report_places(log);
     if (log->hooks)
         log->hooks->lost(log->hooks, slot);
@@ -202,10 +202,6 @@ static void log_on_timer(struct timer *t) {
     cluster_log_wake(log);
 }
 
-static int64_t earlier(int64_t a_ms, int64_t b_ms) {
-    return a_ms < b_ms ? a_ms : b_ms;
-}
-
 static void log_on_step(struct op *op) {
     struct cluster_log *log = container_of(op, struct cluster_log, step);
     const int64_t now_ms = loop_now_ms(op->loop);
@@ -215,11 +211,12 @@ static void log_on_step(struct op *op) {
 
     while (cluster_next(log->state, now_ms, &request))
         log_request_start(log, &request);
-    const int64_t due_ms = earlier(cluster_wake_ms(log->state), check_lease(log, now_ms));
-    log_publish(log);
+    const int64_t wake_ms = cluster_wake_ms(log->state);
+    const int64_t lease_ms = check_lease(log, now_ms);
+    const int64_t publish_ms = log_publish(log);
 
     if (check_phase(log, now_ms))
-        log_wake_at(log, earlier(due_ms, log->give_up_ms));
+        log_wake_at(log, MIN(MIN(wake_ms, lease_ms), MIN(publish_ms, log->give_up_ms)));
     else
         log_close(log);
 }

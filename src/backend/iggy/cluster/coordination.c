@@ -1,12 +1,20 @@
 /*
  * The bridge's struct coordination. Other threads read the place and the owner of a slot as atomic numbers.
  * Each loop gets its own copy of the list of gateways, so that no request takes a lock.
+ *
+ * Clients keep asking the same gateway for brokers and coordinators. So a gateway that is cut off from Iggy
+ * sends them away once the other gateways may have taken over: it leaves itself out of the list, drops its
+ * groups, and names one of the others as their owner. A slot that it turns out to own still is restored again.
  */
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "backend/iggy/cluster/log_impl.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
+
+#define CUT_OFF_MS 2000 /* after the end of the lease */
 
 static const uint8_t members_kind = CLUSTER_LOG_MEMBERS;
 static const struct bytes members_key = {&members_kind, 1};
@@ -74,7 +82,11 @@ static void gateway_list_on_delivery(struct op *op) {
 static void publish_gateways(struct cluster_log *log) {
     const struct bridge *b = log->loop->bridge;
     struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
-    const int32_t count = cluster_gateways(log->state, all);
+    int32_t count = 0;
+    for (int32_t i = 0, live = cluster_gateways(log->state, all); i < live; i++)
+        if (!log->is_cut_off || all[i].node_id != log->membership.self.node_id)
+            all[count++] = all[i];
+    assert(count > 0);
 
     for (int i = 0; i < b->settings.loops_count; i++) {
         struct gateway_list *list = gateway_list_new(all, count);
@@ -100,14 +112,14 @@ static struct gateways coordination_gateways(struct coordination *c) {
     return (struct gateways){list->all, list->count};
 }
 
-/* The owner can be newer than this loop's list. */
+/* The owner can be newer than this loop's list. After a wrong guess, the client asks again. */
 static int32_t coordination_owner(struct coordination *c, struct str group) {
     const int32_t owner = atomic_load(&log_of(c)->slots[cluster_slot_of(group)].owner);
     const struct gateways live = coordination_gateways(c);
     for (int32_t i = 0; i < live.count; i++)
         if (live.all[i].node_id == owner)
             return owner;
-    return -1;
+    return log_of(c)->is_cut_off ? live.all[clock_us() % live.count].node_id : -1;
 }
 
 /* ---- places ---- */
@@ -135,7 +147,38 @@ void log_report_places(struct cluster_log *log) {
         log->coordinator->moved(log->coordinator);
 }
 
-void log_publish(struct cluster_log *log) {
+/* Returns when the result changes unless Iggy answers. */
+static int64_t check_contact(struct cluster_log *log, int64_t now_ms) {
+    struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
+    log->contact_ms = MAX(log->contact_ms, cluster_lease_until_ms(log->state));
+    const int64_t due_ms = log->contact_ms + CUT_OFF_MS;
+    const bool is_cut_off = log->contact_ms > 0 && now_ms >= due_ms && cluster_gateways(log->state, all) > 1;
+
+    log->lists_are_old |= is_cut_off != log->is_cut_off;
+    log->is_cut_off = is_cut_off;
+    return now_ms < due_ms ? due_ms : INT64_MAX;
+}
+
+static void publish_slot(struct cluster_log *log, int32_t slot, const struct cluster_slot *from,
+                         int64_t now_ms) {
+    struct log_slot *to = &log->slots[slot];
+    if (to->reported == PLACE_ELSEWHERE)
+        to->held_ms = now_ms;
+
+    if (!from->is_held || log->is_cut_off) {
+        to->is_restored = false;
+        atomic_store(&to->here_until_ms, SLOT_ELSEWHERE);
+    } else {
+        if (now_ms < from->lease_until_ms)
+            log_restore(log, slot);
+        atomic_store(&to->here_until_ms, to->is_restored ? from->lease_until_ms : SLOT_LOADING);
+    }
+    atomic_store(&to->owner, from->is_held && log->is_cut_off ? -1 : from->owner);
+}
+
+int64_t log_publish(struct cluster_log *log) {
+    const int64_t now_ms = loop_now_ms(log->loop->loop);
+    const int64_t due_ms = check_contact(log, now_ms);
     if (log->lists_are_old && cluster_phase(log->state) == CLUSTER_SERVING)
         publish_gateways(log);
 
@@ -145,28 +188,26 @@ void log_publish(struct cluster_log *log) {
     int64_t bytes = 0;
     for (int32_t i = 0; i < CLUSTER_SLOTS; i++) {
         const struct cluster_slot from = cluster_slot(log->state, i);
-        struct log_slot *to = &log->slots[i];
-        const int64_t until_ms = from.tenure != 0 && log->coordinator ? from.lease_until_ms : SLOT_LOADING;
-
-        if (to->reported == PLACE_ELSEWHERE)
-            to->held_ms = loop_now_ms(log->loop->loop);
-        atomic_store(&to->here_until_ms, from.is_held ? until_ms : SLOT_ELSEWHERE);
-        atomic_store(&to->owner, from.owner);
+        publish_slot(log, i, &from, now_ms);
         if (from.table && slot_table_bytes(from.table) > bytes)
             bytes = slot_table_bytes(from.table);
     }
     counter_add(&log->metrics.table_bytes, bytes - counter_get(&log->metrics.table_bytes));
     log_report_places(log);
+    return due_ms;
 }
 
 /* ---- members ---- */
 
 void log_restore(struct cluster_log *log, int32_t slot) {
-    const struct slot_table *table = cluster_log_table(log, slot);
+    struct log_slot *s = &log->slots[slot];
+    const struct slot_table *table = s->is_restored ? NULL : cluster_log_table(log, slot);
     if (!table || !log->coordinator)
         return;
-    assert(atomic_load(&log->slots[slot].here_until_ms) == SLOT_LOADING);
 
+    atomic_store(&s->here_until_ms, SLOT_LOADING);
+    s->reported = PLACE_LOADING;
+    s->is_restored = true;
     for (size_t i = 0; i < slot_table_count(table); i++) {
         const struct str group = slot_group_name(slot_table_at(table, i));
         const struct bytes state = slot_table_get(table, group, members_key);
@@ -180,8 +221,6 @@ static void coordination_attach(struct coordination *c, struct coordination_even
     assert(loop_current() == log->loop->loop && !log->coordinator);
 
     log->coordinator = events;
-    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
-        log_restore(log, i);
     cluster_log_wake(log);
 }
 
@@ -214,7 +253,7 @@ static void save_part(struct cluster_log *log, const struct coordination_save_pa
     w->change =
         (struct slot_change){is_empty ? SLOT_DELETE_KEY : SLOT_SET, part->group, members_key, part->state};
     w->write.slot = cluster_slot_of(part->group);
-    w->write.tenure = cluster_log_tenure(log, w->write.slot);
+    w->write.tenure = log->slots[w->write.slot].is_restored ? cluster_log_tenure(log, w->write.slot) : 0;
     w->write.changes = &w->change;
     w->write.changes_count = 1;
     w->write.deadline_ms = w->all->call->deadline_ms;

@@ -24,6 +24,7 @@ struct log_slot {
     _Atomic int32_t owner;         /* node id; -1: none */
     enum group_place reported;     /* at the last call of `moved` */
     int64_t held_ms;               /* when the load began */
+    bool is_restored;              /* the coordinator has the groups */
     bool is_leaving;
 };
 
@@ -55,7 +56,7 @@ struct cluster_log {
     struct log_metrics metrics;
 
     /* The main thread waits for `joined` and `left`, which are posted once each. */
-    struct iggy_membership membership; /* self is valid only during the join */
+    struct iggy_membership membership; /* the listeners are valid only during the join */
     struct op join, leave;
     sem_t joined, left;
     bool is_joining;
@@ -76,6 +77,8 @@ struct cluster_log {
     struct coordination_events *coordinator; /* NULL: not attached yet */
     struct gateway_list **lists;             /* owned; each loop of the bridge uses only its own */
     bool lists_are_old;
+    int64_t contact_ms; /* the end of the last lease */
+    _Atomic bool is_cut_off;
 };
 
 /* ---- cluster_log.c ---- */
@@ -93,12 +96,12 @@ void log_request_start(struct cluster_log *log, const struct cluster_request *re
 enum status log_coordination_init(struct cluster_log *log) MUST_USE; /* ST_NO_MEMORY */
 void log_coordination_release(struct cluster_log *log);
 
-/* Passes the stored groups of a slot to the coordinator, if the slot has a tenure. */
+/* Passes the stored groups of a slot to the coordinator, if the slot has a tenure and they are not there. */
 void log_restore(struct cluster_log *log, int32_t slot);
 
 /* Calls `moved` if the place of a slot has changed. */
 void log_report_places(struct cluster_log *log);
 
-/* Shows the machine's slots and gateways to all threads. */
-void log_publish(struct cluster_log *log);
+/* Shows the machine's slots and gateways to all threads. Returns when the next call is due. */
+int64_t log_publish(struct cluster_log *log);
 #endif
