@@ -8,7 +8,7 @@ import time
 from apache import reserve_port
 from bridge import Bridge, gateway
 from kwire import Conn, crc32c
-from relay import Link
+from relay import Link, Relay
 
 SLOTS = 16
 NOT_SERVED = (14, 15, 16)  # loading, no coordinator, another coordinator
@@ -79,6 +79,10 @@ class Gateways(Bridge):
         one = self.nodes[node] = gateway(",".join(addresses), self._folder(f"gateway-{node}"), **settings)
         one.port = self.cleanup.enter_context(reserve_port()).getsockname()[1]
         return self.cleanup.push(one)
+
+    def balancer(self):
+        """The address of a new load balancer in front of all gateways."""
+        return self.cleanup.enter_context(contextlib.closing(Relay(self.bootstrap.split(",")))).address
 
     def __exit__(self, *error):
         for node in self.paused | self.cut_off:
@@ -163,4 +167,5 @@ class Gateways(Bridge):
 
 
 def is_balanced(owners, nodes):
-    return set(owners) == set(nodes)
+    shares = [owners.count(node) for node in nodes]
+    return sum(shares) == SLOTS and max(shares) - min(shares) <= 1
