@@ -23,7 +23,11 @@ enum group_place {
  *
  *   ST_OK               the state survives a crash
  *   ST_NOT_COORDINATOR  another gateway owns the group
+ *   ST_TOO_BIG          the backend never stores a state of this size
  *   others              as in backend.h; the state may or may not be stored
+ *
+ * One call runs at a time. Without CLUSTER=on, no group is restored after a failed call until a later one has
+ * succeeded; that call has all groups that have changed meanwhile.
  */
 struct coordination_save_part {
     struct str group;
@@ -39,7 +43,7 @@ struct coordination_save {
 
 /* How the backend calls the coordinator: on the coordinator's loop, and never inside `save` or a commit. */
 struct coordination_events {
-    /* A stored group, while its place is PLACE_LOADING. Both arguments are borrowed for the call. */
+    /* A stored group, inside `attach` or while its place is PLACE_LOADING. The arguments are borrowed. */
     void (*restore)(struct coordination_events *events, struct str group, struct bytes state);
 
     /*

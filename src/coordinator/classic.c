@@ -19,6 +19,10 @@ static void window_set(struct group *g, int64_t due_ms) {
     deadline_set(&g->c->deadlines, &g->window, due_ms);
 }
 
+void classic_window_restart(struct group *g) {
+    window_set(g, g->c->now_ms + rebalance_ms_max(g));
+}
+
 void classic_rebalance(struct group *g) {
     for (size_t i = 0; i < g->members.count; i++) {
         member_at(g, i)->unsynced = false;
@@ -28,7 +32,7 @@ void classic_rebalance(struct group *g) {
     g->initial = g->state == GROUP_STATE_EMPTY;
     g->state = GROUP_STATE_PREPARING_REBALANCE;
     g->rebalance_ms = g->c->now_ms;
-    window_set(g, g->c->now_ms + rebalance_ms_max(g));
+    classic_window_restart(g);
 }
 
 void classic_extend(struct group *g) {
@@ -44,6 +48,7 @@ void classic_join_fill(struct group_member *m, struct group_join *join) {
     join->protocol_name = g->chosen ? g->chosen->name : STR_NULL;
     join->chosen_type = g->protocol_type;
     join->generation = g->epoch;
+    join->call.save_first = g->id;
     if (g->leader == m)
         join->members = (struct group_members){g, 0, (int32_t)g->members.count, false};
     m->id_unsent = false;
@@ -53,6 +58,7 @@ void classic_sync_answer(const struct group_member *m, struct group_sync *sync) 
     sync->chosen_type = m->group->protocol_type;
     sync->chosen_name = m->group->chosen ? m->group->chosen->name : STR_NULL;
     sync->assignment = m->assignment;
+    sync->call.save_first = m->group->id;
     group_call_end(m->group->c, &sync->call, GROUP_OK);
 }
 
@@ -60,7 +66,7 @@ void classic_sync_answer(const struct group_member *m, struct group_sync *sync) 
 static void generation_begin(struct group *g) {
     g->state = GROUP_STATE_COMPLETING_REBALANCE;
     chosen_set(g, protocols_choose(g));
-    window_set(g, g->c->now_ms + rebalance_ms_max(g));
+    classic_window_restart(g);
     for (size_t i = 0; i < g->members.count; i++) {
         struct group_member *m = member_at(g, i);
         m->unsynced = true;
@@ -85,10 +91,11 @@ static void rebalance_end(struct group *g) {
             member_remove(m, GROUP_UNKNOWN_MEMBER);
     }
     if (g->members.count > 0 && !joined) { /* only absent static members are left */
-        window_set(g, g->c->now_ms + rebalance_ms_max(g));
+        classic_window_restart(g);
         return;
     }
     g->epoch++;
+    group_changed(g);
     if (g->members.count == 0) {
         g->state = GROUP_STATE_EMPTY;
         chosen_set(g, NULL);
@@ -120,6 +127,7 @@ void classic_join_wait(struct group_member *m, struct group_join *join) {
 
 void classic_stable(struct group *g) {
     g->state = GROUP_STATE_STABLE;
+    group_changed(g);
     for (size_t i = 0; i < g->members.count; i++) {
         struct group_member *m = member_at(g, i);
         if (!list_empty(&m->waiting))

@@ -16,6 +16,7 @@ void classic_join_wait(struct group_member *m, struct group_join *join);
 void classic_extend(struct group *g);
 /* The leader's assignments are set: waiting SyncGroup calls get theirs. */
 void classic_stable(struct group *g);
+void classic_window_restart(struct group *g); /* the members get their largest rebalance timeout */
 void classic_window_due(struct group *g);
 /* Removes the member, and the others rebalance. */
 void classic_member_leave(struct group_member *m);

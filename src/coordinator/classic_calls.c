@@ -97,7 +97,7 @@ static enum group_outcome sync_start(const struct coordinator *c, struct group_s
 void coordinator_sync(struct coordinator *c, struct group_sync *sync, int64_t now_ms) {
     sync->chosen_type = sync->chosen_name = STR_NULL;
     sync->assignment = (struct bytes){NULL, 0};
-    if (!group_call_begin(c, &sync->call, now_ms))
+    if (!group_call_begin(c, &sync->call, sync->group, now_ms))
         return;
     enum group_outcome outcome = sync_start(c, sync);
     if (outcome)
@@ -111,7 +111,7 @@ void coordinator_heartbeat(struct coordinator *c, struct group_heartbeat *beat, 
     struct group *g;
     struct group_member *m = NULL;
     beat->session_ms = 0;
-    if (!group_call_begin(c, &beat->call, now_ms))
+    if (!group_call_begin(c, &beat->call, beat->group, now_ms))
         return;
     enum group_outcome outcome = find_group(c, beat->group, &g);
     if (!outcome)
@@ -151,7 +151,7 @@ static enum group_outcome leave(const struct coordinator *c, const struct group_
 }
 
 void coordinator_leave(struct coordinator *c, struct group_leave *l, int64_t now_ms) {
-    if (group_call_begin(c, &l->call, now_ms))
+    if (group_call_begin(c, &l->call, l->group, now_ms))
         group_call_finish(c, &l->call, leave(c, l));
 }
 
@@ -187,6 +187,6 @@ static enum group_outcome check_start(const struct coordinator *c, struct group_
 
 void coordinator_check(struct coordinator *c, struct group_check *check, int64_t now_ms) {
     check->session_ms = 0;
-    if (group_call_begin(c, &check->call, now_ms))
+    if (group_call_begin(c, &check->call, check->group, now_ms))
         group_call_finish(c, &check->call, check_start(c, check));
 }

@@ -215,7 +215,7 @@ void coordinator_join(struct coordinator *c, struct group_join *join, int64_t no
     join->generation = -1;
     join->skip_assignment = false;
     join->members = (struct group_members){0};
-    if (!group_call_begin(c, &join->call, now_ms))
+    if (!group_call_begin(c, &join->call, join->group, now_ms))
         return;
     enum group_outcome outcome = join_start(c, join);
     if (outcome)

@@ -69,6 +69,8 @@ static inline bool subscribed_names_equal(const struct subscribed_names *a,
 
 /* GROUP_OK, GROUP_INVALID_REGULAR_EXPRESSION, GROUP_NOT_AVAILABLE. */
 enum group_outcome consumer_pattern_check(const struct coordinator *c, struct str text) MUST_USE;
+/* A new pattern without subscribers, unchecked. NULL: out of memory. */
+struct consumer_pattern *consumer_pattern_add(struct group *g, struct str text) MUST_USE;
 /* The pattern for one more member. Also GROUP_MAX_SIZE_REACHED. */
 enum group_outcome consumer_pattern_ref(struct group *g, struct str text,
                                         struct consumer_pattern **out) MUST_USE;
@@ -85,6 +87,8 @@ struct subscribed_name *member_topics_next(struct member_topics *it); /* NULL: n
 bool consumer_refresh(struct group *g, bool *changed) MUST_USE;
 /* False: it is not known yet whether all topics exist that members subscribe to. */
 bool consumer_topics_known(const struct group *g);
+/* The topic with room for its partitions; new if necessary. NULL: out of memory. */
+struct consumer_topic *consumer_topic_open(struct group *g, const struct group_topic *found) MUST_USE;
 /* Frees topics without subscribers and owners. The members' targets must not have any of their partitions. */
 void consumer_topics_tidy(struct group *g);
 struct consumer_topic *consumer_topic_find(const struct group *g, const struct uuid *id); /* NULL: none */

@@ -35,7 +35,9 @@ void consumer_member_expire(struct group_member *m) {
 }
 
 void consumer_revoke_due(struct deadline *d) {
-    consumer_member_expire(container_of(d, struct group_member, revoke));
+    struct group_member *m = container_of(d, struct group_member, revoke);
+    if (!group_postpones(m->group, d))
+        consumer_member_expire(m);
 }
 
 enum group_state consumer_state(const struct group *g) {
@@ -113,6 +115,7 @@ static enum group_outcome check_request(const struct coordinator_settings *s,
 static void member_detach(struct group_member *m, int32_t epoch) {
     m->epoch = m->previous_epoch = epoch;
     m->step = STEP_STABLE;
+    group_changed(m->group);
     deadline_clear(&m->group->c->deadlines, &m->revoke);
     partitions_release(m->group, &m->revoking);
 }
@@ -133,6 +136,7 @@ static enum group_outcome leave(struct group *g, struct group_consumer_heartbeat
     if (outcome)
         return outcome;
     h->member_epoch = h->epoch;
+    h->call.save_first = h->group;
     if (h->epoch == EPOCH_LEAVE_STATIC)
         member_detach(m, EPOCH_LEAVE_STATIC);
     else
@@ -240,13 +244,21 @@ static bool retarget(struct group *g) {
     if (!consumer_assign(g))
         return false;
     g->target_epoch = g->epoch;
+    group_changed(g);
     consumer_topics_tidy(g);
     return true;
+}
+
+/* Compares the stored fields that a heartbeat can change without a new group epoch or assignment. */
+static bool member_differs(const struct group_member *a, const struct group_member *b) {
+    return a->epoch != b->epoch || a->step != b->step || a->assignor != b->assignor ||
+           a->session_ms != b->session_ms || a->rebalance_ms != b->rebalance_ms;
 }
 
 enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_heartbeat *h, bool is_new) {
     struct group *g = m->group;
     struct group_times times = consumer_times(g);
+    const struct group_member before = *m;
     bool changed = is_new, reassigned = false;
     enum group_outcome outcome = take_subscription(m, h, &changed);
     take_times(m, h, member_is_classic(m) ? m->session_ms : times.session_ms);
@@ -255,6 +267,9 @@ enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_
     g->epoch += changed;
     if (!outcome && (!retarget(g) || !consumer_reconcile(m, h->owned, h->owned_count, &reassigned)))
         outcome = GROUP_NOT_AVAILABLE;
+    changed = changed || reassigned || h->epoch == 0 || member_differs(&before, m);
+    if (changed)
+        group_changed(g);
     if (outcome)
         return outcome;
     h->member_id = m->names.id;
@@ -265,6 +280,9 @@ enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_
     h->has_assignment = h->epoch == 0 || has_all_fields || reassigned;
     if (h->has_assignment)
         h->assignment = partitions_view(g, &m->assigned);
+    /* A repeated request changes nothing, but the save for the first one may still run. */
+    if (changed || h->has_assignment || h->epoch != m->epoch)
+        h->call.save_first = h->group;
     return GROUP_OK;
 }
 
@@ -333,6 +351,6 @@ void coordinator_consumer_heartbeat(struct coordinator *c, struct group_consumer
     h->heartbeat_ms = 0;
     h->has_assignment = false;
     h->assignment = (struct group_parts){0};
-    if (group_call_begin(c, &h->call, now_ms))
+    if (group_call_begin(c, &h->call, h->group, now_ms))
         group_call_finish(c, &h->call, heartbeat(c, h));
 }

@@ -39,8 +39,7 @@ static void *pointers_grow(struct coordinator *c, void *old, int32_t old_count, 
     return grown;
 }
 
-/* The topic with room for its partitions; new if necessary. NULL: out of memory. */
-static struct consumer_topic *topic_open(struct group *g, const struct group_topic *found) {
+struct consumer_topic *consumer_topic_open(struct group *g, const struct group_topic *found) {
     struct consumer_topic *t = consumer_topic_find(g, &found->id);
     while (g->topics_full < g->topics_room && g->topics[g->topics_full])
         g->topics_full++;
@@ -170,6 +169,15 @@ enum group_outcome consumer_pattern_check(const struct coordinator *c, struct st
                                                   : GROUP_OK;
 }
 
+struct consumer_pattern *consumer_pattern_add(struct group *g, struct str text) {
+    struct consumer_pattern *p = sorted_reserve(&g->patterns, 1) ? NULL : named_new(g->c, sizeof *p, text);
+    if (p) {
+        named_put(&g->patterns, p);
+        g->roster_bytes += text.len;
+    }
+    return p;
+}
+
 enum group_outcome consumer_pattern_ref(struct group *g, struct str text, struct consumer_pattern **out) {
     struct consumer_pattern *p = named_find(&g->patterns, text);
     if (!p) {
@@ -178,11 +186,9 @@ enum group_outcome consumer_pattern_ref(struct group *g, struct str text, struct
             return outcome;
         if (!roster_fits(g, NULL, text.len))
             return GROUP_MAX_SIZE_REACHED;
-        p = sorted_reserve(&g->patterns, 1) ? NULL : named_new(g->c, sizeof *p, text);
+        p = consumer_pattern_add(g, text);
         if (!p)
             return GROUP_NOT_AVAILABLE;
-        named_put(&g->patterns, p);
-        g->roster_bytes += text.len;
     }
     p->subscribers_count++;
     *out = p;
@@ -226,7 +232,7 @@ static bool name_refresh(struct group *g, struct subscribed_name *n, bool *chang
         name_detach(n);
         return true;
     }
-    struct consumer_topic *t = topic_open(g, &found);
+    struct consumer_topic *t = consumer_topic_open(g, &found);
     if (!t)
         return false;
     if (n->topic == t && t->parts_count == found.parts_count)

@@ -143,6 +143,8 @@ void group_emptied(struct group *g) {
 
 static void group_window_due(struct deadline *d) {
     struct group *g = container_of(d, struct group, window);
+    if (group_postpones(g, d))
+        return;
     if (g->type == GROUP_CLASSIC && g->state != GROUP_STATE_EMPTY)
         classic_window_due(g);
     else if (g->members.count == 0 && g->unclaimed.count == 0 && !group_has_offsets(g))
@@ -151,23 +153,37 @@ static void group_window_due(struct deadline *d) {
         deadline_set(&g->c->deadlines, d, g->c->now_ms + g->c->settings.empty_keep_ms);
 }
 
+void group_changed(struct group *g) {
+    const struct coordinator_settings *s = &g->c->settings;
+    g->is_stored = true;
+    if (s->changed && !g->is_silent)
+        s->changed(s->ctx, g->id);
+}
+
+struct group *group_add(struct coordinator *c, struct str id) {
+    struct group *g = sorted_reserve(&c->groups, 1) ? NULL : named_new(c, sizeof *g, id);
+    if (!g)
+        return NULL;
+
+    g->c = c;
+    g->state = GROUP_STATE_EMPTY;
+    g->window.due = group_window_due;
+    named_put(&c->groups, g);
+    group_emptied(g);
+    return g;
+}
+
 enum group_outcome group_create(struct coordinator *c, struct str id, enum group_type type,
                                 struct group **out) {
     struct group *old = group_find(c, id);
     if (old)
         group_remove(old, GROUP_UNKNOWN_MEMBER);
-    if (sorted_reserve(&c->groups, 1) ||
-        (c->groups.count >= (size_t)c->settings.groups_max && !group_evict(c)))
+    if (c->groups.count >= (size_t)c->settings.groups_max && !group_evict(c))
         return GROUP_NOT_AVAILABLE;
-    struct group *g = named_new(c, sizeof *g, id);
+    struct group *g = group_add(c, id);
     if (!g)
         return GROUP_NOT_AVAILABLE;
-    g->c = c;
     g->type = type;
-    g->state = GROUP_STATE_EMPTY;
-    g->window.due = group_window_due;
-    named_put(&c->groups, g);
-    group_emptied(g);
     if (type == GROUP_CONSUMER && !protocol_type_set(g, STR(CONSUMER_TYPE))) {
         group_remove(g, GROUP_NOT_AVAILABLE);
         return GROUP_NOT_AVAILABLE;
@@ -178,6 +194,8 @@ enum group_outcome group_create(struct coordinator *c, struct str id, enum group
 
 void group_remove(struct group *g, enum group_outcome outcome) {
     struct coordinator *c = g->c;
+    if (g->is_stored)
+        group_changed(g);
     while (g->members.count > 0)
         member_remove(member_at(g, g->members.count - 1), outcome);
     while (g->unclaimed.count > 0)
@@ -196,6 +214,11 @@ void group_remove(struct group *g, enum group_outcome outcome) {
     counted_free(c, g);
 }
 
+void group_drop(struct group *g) {
+    g->is_silent = true;
+    group_remove(g, GROUP_NOT_COORDINATOR);
+}
+
 /* --- calls and time ------------------------------------------------------------------------------------------------------------ */
 
 static void handle_due(struct coordinator *c) {
@@ -212,11 +235,18 @@ static void enter(struct coordinator *c, int64_t now_ms) {
     handle_due(c);
 }
 
-bool group_call_begin(struct coordinator *c, struct group_call *call, int64_t now_ms) {
+bool group_call_begin(struct coordinator *c, struct group_call *call, struct str group, int64_t now_ms) {
     enter(c, now_ms);
-    if (c->stopped)
-        group_call_finish(c, call, GROUP_NOT_COORDINATOR);
-    return !c->stopped;
+    call->save_first = STR("");
+
+    enum group_outcome outcome = c->stopped ? GROUP_NOT_COORDINATOR : GROUP_OK;
+    if (!outcome && c->settings.place) {
+        struct group *g = group_find(c, group);
+        outcome = g ? group_place_check(g) : coordinator_place(c, group);
+    }
+    if (outcome)
+        group_call_finish(c, call, outcome);
+    return !outcome;
 }
 
 void group_call_return(struct coordinator *c) {
@@ -251,7 +281,7 @@ int64_t coordinator_due_ms(const struct coordinator *c) {
 
 static void remove_all(struct coordinator *c) {
     while (c->groups.count > 0)
-        group_remove(c->groups.rows[c->groups.count - 1], GROUP_NOT_COORDINATOR);
+        group_drop(c->groups.rows[c->groups.count - 1]);
 }
 
 void coordinator_shutdown(struct coordinator *c, int64_t now_ms) {
@@ -297,7 +327,7 @@ void coordinator_count(const struct coordinator *c, struct coordinator_counts *o
 }
 
 void coordinator_delete(struct coordinator *c, struct group_delete *del, int64_t now_ms) {
-    if (!group_call_begin(c, &del->call, now_ms))
+    if (!group_call_begin(c, &del->call, del->group, now_ms))
         return;
     struct group *g = group_find(c, del->group);
     enum group_outcome outcome = g || del->has_offsets ? GROUP_OK : GROUP_ID_NOT_FOUND;

@@ -13,7 +13,7 @@
 #ifndef COORDINATOR_COORDINATOR_H
 #define COORDINATOR_COORDINATOR_H
 
-#include "base/base.h"
+#include "base/arena.h"
 #include "base/list.h"
 
 struct coordinator;
@@ -107,6 +107,7 @@ struct coordinator_settings {
     int64_t bytes_max;        /* memory of all groups */
     bool can_upgrade;         /* classic groups with members may become consumer groups */
     bool can_downgrade;       /* and consumer groups classic ones */
+    bool omits_empty;         /* coordinator_export treats a group without members as unknown */
     int32_t consumer_session_ms, consumer_heartbeat_ms; /* consumer groups, unless times_find changes them */
     int32_t consumer_refresh_ms; /* consumer groups look up their topics again after this time */
 
@@ -120,6 +121,13 @@ struct coordinator_settings {
     enum group_pattern (*pattern_find)(void *ctx, struct str pattern, struct group_matches *out);
     /* Replaces the server's times by those that are configured for the group. Runs with each heartbeat and commit. */
     void (*times_find)(void *ctx, struct str group, struct group_times *times);
+    /*
+     * Whether this server coordinates the group: GROUP_OK, or else GROUP_LOADING or GROUP_NOT_COORDINATOR, with
+     * which the group's calls end. No member of such a group expires (D11-103).
+     */
+    enum group_outcome (*place)(void *ctx, struct str group, int64_t now_ms);
+    /* The group has changed or was removed, and must be exported again after this call of the coordinator. */
+    void (*changed)(void *ctx, struct str group);
     void *ctx; /* for all callbacks; borrowed */
 };
 
@@ -131,7 +139,7 @@ enum status coordinator_new(const struct coordinator_settings *settings, struct 
 /* Waiting calls end with GROUP_NOT_COORDINATOR. Takes NULL. */
 void coordinator_free(struct coordinator *c);
 
-/* Removes all groups. Waiting and later calls end with GROUP_NOT_COORDINATOR. */
+/* Drops all groups, which is no change to be saved. Waiting and later calls end with GROUP_NOT_COORDINATOR. */
 void coordinator_shutdown(struct coordinator *c, int64_t now_ms);
 
 /* Handles all deadlines that are due. Returns when it must be called next; INT64_MAX: never. */
@@ -140,12 +148,28 @@ int64_t coordinator_tick(struct coordinator *c, int64_t now_ms);
 /* When coordinator_tick must be called next, to set the timer again after a call. May be earlier than necessary, never later. */
 int64_t coordinator_due_ms(const struct coordinator *c);
 
+/* The group as versioned bytes in the arena; length 0: no such group. Not after the shutdown. ST_NO_MEMORY. */
+enum status coordinator_export(const struct coordinator *c, struct str group, struct arena *arena,
+                               struct bytes *out) MUST_USE;
+
+/*
+ * Creates or replaces a group from an export. Its members get a whole session. The limits on the numbers of
+ * groups and members do not apply. ST_CORRUPT; ST_UNSUPPORTED: a newer version; ST_NO_MEMORY, also at bytes_max.
+ */
+enum status coordinator_restore(struct coordinator *c, struct str group, struct bytes state,
+                                int64_t now_ms) MUST_USE;
+
+/* The results of `place` have changed. Drops the groups of other servers, and ends their waiting calls. */
+void coordinator_moved(struct coordinator *c, int64_t now_ms);
+
 /* The first field of each call. */
 struct group_call {
     void (*done)(struct group_call *call); /* set by the caller; container_of leads to its own struct */
     enum group_outcome outcome;            /* valid in done */
-    struct group_member *member;           /* private: the member whose call waits */
-    struct link link;                      /* private: in member->waiting */
+    struct str
+        save_first; /* valid in done: the group to be saved before the response leaves; length 0: none */
+    struct group_member *member; /* private: the member whose call waits */
+    struct link link;            /* private: in member->waiting */
 };
 
 /*
@@ -342,7 +366,7 @@ struct group_describe {
 };
 void coordinator_describe(struct coordinator *c, struct group_describe *describe, int64_t now_ms);
 
-/* ListGroups. D11-61. Inside done, group_list_next returns all groups, sorted by id. */
+/* ListGroups. D11-61. Inside done, group_list_next returns all groups except those of other servers, sorted by id. */
 struct group_list {
     struct group_call call;
     const struct str *with_offsets; /* groups with committed offsets, sorted by bytes, without repetitions */

@@ -117,6 +117,9 @@ struct group {
     int64_t empty_since_ms;  /* valid without members */
     int64_t roster_bytes;    /* sent_bytes of all members, and the patterns */
     bool committed;          /* a member has committed offsets */
+    bool is_paused;          /* its place was not GROUP_OK at the last check */
+    bool is_stored;          /* restored, or reported as changed: its removal is a change, too */
+    bool is_silent;          /* while it is restored or dropped, changes are not reported */
 
     /* classic groups */
     enum group_state state;
@@ -188,8 +191,9 @@ void *named_find(const struct sorted *table, struct str name); /* NULL: none */
 void named_put(struct sorted *table, void *row);               /* after sorted_reserve */
 void named_take(struct sorted *table, const void *row);
 
-/* Begins a call and handles deadlines. False: the coordinator has stopped, and the call has ended. */
-bool group_call_begin(struct coordinator *c, struct group_call *call, int64_t now_ms) MUST_USE;
+/* Begins a call and handles deadlines. False: the call has ended, because of a stop or the group's place. */
+bool group_call_begin(struct coordinator *c, struct group_call *call, struct str group,
+                      int64_t now_ms) MUST_USE;
 /* The last step after group_call_begin: handles deadlines that the call made due. */
 void group_call_return(struct coordinator *c);
 /* Runs done, whether the call waited or not. */
@@ -203,9 +207,23 @@ struct group *group_find(const struct coordinator *c, struct str id); /* NULL: n
 /* A new group; an Empty one with the same id is removed (D11-96). At groups_max, it takes the place of another Empty group (D11-21). */
 enum group_outcome group_create(struct coordinator *c, struct str id, enum group_type type,
                                 struct group **out) MUST_USE;
+/* An Empty classic group with an unused id, regardless of groups_max. NULL: out of memory. */
+struct group *group_add(struct coordinator *c, struct str id) MUST_USE;
 /* Removes the group with its members; waiting calls end with outcome. */
 void group_remove(struct group *g, enum group_outcome outcome);
 void group_emptied(struct group *g); /* the last member was removed */
+void group_drop(struct group *g);    /* as group_remove, but the stored state stays */
+void group_changed(struct group *g); /* calls coordinator_settings.changed */
+
+/* --- place.c ------------------------------------------------------------------------------------------- */
+
+/* As coordinator_settings.place. group_place_check also pauses or resumes the group's deadlines. */
+enum group_outcome coordinator_place(const struct coordinator *c, struct str group);
+enum group_outcome group_place_check(struct group *g);
+/* The first step of a deadline that is due. True: the group is or was paused, and the deadline is set again. */
+bool group_postpones(struct group *g, struct deadline *due);
+/* Each member gets its whole session and rebalance timeout. */
+void group_deadlines_restart(struct group *g);
 
 /* --- member.c ------------------------------------------------------------------------------------------------------------------ */
 

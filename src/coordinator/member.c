@@ -39,6 +39,8 @@ static bool names_copy(struct coordinator *c, const struct member_names *from, s
 
 static void session_due(struct deadline *d) {
     struct group_member *m = container_of(d, struct group_member, session);
+    if (group_postpones(m->group, d))
+        return;
     if (m->group->type == GROUP_CONSUMER)
         consumer_member_expire(m);
     else if (!list_empty(&m->waiting)) /* D11-17 */
@@ -74,6 +76,7 @@ struct group_member *member_add(struct group *g, const struct member_names *name
 
 void member_remove(struct group_member *m, enum group_outcome outcome) {
     struct group *g = m->group;
+    group_changed(g);
     named_take(&g->members, m);
     if (m->names.instance.len >= 0)
         named_take(&g->instances, &m->names.instance);
@@ -98,6 +101,7 @@ bool member_rename(struct group_member *m, const struct member_names *names, con
     named_take(&m->group->members, m);
     m->names = copy;
     named_put(&m->group->members, m);
+    group_changed(m->group);
     *old_texts = old;
     return true;
 }

@@ -199,6 +199,7 @@ enum group_outcome migrate_to_consumer(struct group *g) {
     while (g->unclaimed.count > 0)
         unclaimed_free(g->unclaimed.rows[0]);
     g->type = GROUP_CONSUMER;
+    group_changed(g);
     g->target_epoch = g->epoch > 0 ? g->epoch : 1;
     g->epoch = g->target_epoch + 1; /* a new assignment, even if the new member only replaces a static one */
     g->leader = NULL;
@@ -244,6 +245,7 @@ void migrate_to_classic(struct group *g) {
     }
     consumer_topics_tidy(g);
     g->type = GROUP_CLASSIC;
+    group_changed(g);
     g->state = GROUP_STATE_STABLE;
     classic_rebalance(g);
 }
@@ -321,6 +323,7 @@ enum group_outcome consumer_join(struct group *g, struct group_join *join) {
     expect_request(m);
     join->member_id = m->names.id;
     join->generation = m->epoch;
+    join->call.save_first = g->id;
     join->protocol_name = m->protocols.at[0].protocol->name;
     join->chosen_type = g->protocol_type;
     group_call_end(g->c, &join->call, GROUP_OK);
@@ -350,6 +353,7 @@ enum group_outcome consumer_sync(struct group_member *m, struct group_sync *sync
     sync->chosen_type = g->protocol_type;
     sync->chosen_name = name;
     sync->assignment = assignment;
+    sync->call.save_first = g->id;
     group_call_end(g->c, &sync->call, GROUP_OK);
     counted_free(g->c, assignment.ptr);
     return GROUP_OK;

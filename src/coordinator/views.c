@@ -118,7 +118,7 @@ void coordinator_describe(struct coordinator *c, struct group_describe *d, int64
     d->generation = d->target_epoch = -1;
     d->empty_since_ms = -1;
     d->members = (struct group_members){0};
-    if (group_call_begin(c, &d->call, now_ms))
+    if (group_call_begin(c, &d->call, d->group, now_ms))
         group_call_finish(c, &d->call, describe(c, d));
 }
 
@@ -128,12 +128,12 @@ void coordinator_list(struct coordinator *c, struct group_list *list, int64_t no
     list->coordinator = c->stopped ? NULL : c;
     list->at = 0;
     list->offsets_at = 0;
-    if (group_call_begin(c, &list->call, now_ms))
+    if (group_call_begin(c, &list->call, STR_NULL, now_ms))
         group_call_finish(c, &list->call, GROUP_OK);
 }
 
 /* Merges the known groups with those that only have offsets. */
-bool group_list_next(struct group_list *list, struct group_listed *out) {
+static bool list_merge_next(struct group_list *list, struct group_listed *out) {
     const struct coordinator *c = list->coordinator;
     const struct group *g = c && list->at < c->groups.count ? c->groups.rows[list->at] : NULL;
     const struct str *offsets =
@@ -149,4 +149,11 @@ bool group_list_next(struct group_list *list, struct group_listed *out) {
         *out = (struct group_listed){g->id,   protocol_type_of(g),       state_of(g),
                                      g->type, (int32_t)g->members.count, g->epoch};
     return true;
+}
+
+bool group_list_next(struct group_list *list, struct group_listed *out) {
+    while (list_merge_next(list, out))
+        if (coordinator_place(list->coordinator, out->group) != GROUP_NOT_COORDINATOR)
+            return true;
+    return false;
 }

@@ -1,5 +1,6 @@
 #include "kafka/server.h"
 
+#include "backend/coordination.h"
 #include "base/address.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -76,6 +77,17 @@ static void groups_times_find(void *ctx, struct str group, struct group_times *t
     group_configs_apply(k, &own, times);
 }
 
+static enum group_outcome groups_place(void *ctx, struct str group, int64_t now_ms) {
+    static const enum group_outcome outcomes[] = {
+        [PLACE_HERE] = GROUP_OK, [PLACE_LOADING] = GROUP_LOADING, [PLACE_ELSEWHERE] = GROUP_NOT_COORDINATOR};
+    struct coordination *c = ((struct kafka *)ctx)->settings.backend->coordination;
+    return c ? outcomes[c->place(c, group, now_ms)] : GROUP_OK;
+}
+
+static void groups_on_change(void *ctx, struct str group) {
+    groups_changed(((struct kafka *)ctx)->groups, group);
+}
+
 static enum status kafka_init_groups(struct kafka *k) {
     const struct kafka_settings *s = &k->settings;
     /* Some calls of the coordinator take 10 ms and more, so it should not share a loop with connections. */
@@ -92,6 +104,10 @@ static enum status kafka_init_groups(struct kafka *k) {
     settings.has_offsets = s->backend->ops->group_has_offsets ? groups_has_offsets : NULL;
     settings.pattern_find = groups_pattern_find;
     settings.times_find = groups_times_find;
+    /* A cluster stores when the members of a group were removed, for the expiry of its offsets. */
+    settings.omits_empty = s->backend->coordination && s->backend->coordination->gateways;
+    settings.place = groups_place;
+    settings.changed = groups_on_change;
     settings.ctx = k;
     enum status st = group_topics_new(&topics, &k->group_topics);
     if (!st)
@@ -185,6 +201,7 @@ const struct kafka_listener *kafka_listeners(const struct kafka *k, int *count_o
 
 void kafka_open(struct kafka *k, struct access *access) {
     k->access = access;
+    groups_attach(k->groups, k->settings.backend->coordination);
     offset_expiry_start(k->offset_expiry);
     for (int i = 0; i < k->listeners_count; i++)
         listener_open(k->listeners[i].listener);

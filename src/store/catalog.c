@@ -52,6 +52,8 @@ static const char *const steps[] = {
     ("CREATE TABLE acls (resource INTEGER NOT NULL, pattern INTEGER NOT NULL, name TEXT NOT NULL,"
      " principal TEXT NOT NULL, host TEXT NOT NULL, operation INTEGER NOT NULL, permission INTEGER NOT NULL,"
      " PRIMARY KEY (resource, pattern, name, principal, host, operation, permission)) WITHOUT ROWID;"),
+
+    "CREATE TABLE group_members (name BLOB NOT NULL PRIMARY KEY, state BLOB NOT NULL);",
 };
 #define SCHEMA_VERSION ((int)COUNT_OF(steps))
 

@@ -28,16 +28,20 @@ static enum status note_commit(void *store, const struct store_offset *o) {
     return ST_OK;
 }
 
-void rewind_all(struct store *s) {
+bool rewind_all(struct store *s) {
     for (const struct offset_owner *owner = s->offsets->table.owners; owner; owner = owner->hh.next)
         (void)!offset_owner_each(owner, note_commit, s);
 
     /* After an error the partition stays closed, and its next use tries again. */
+    bool has_moved = false;
     for (const struct topic *t = s->registry.by_number; t; t = t->by_number.next)
         for (int32_t i = 0; i < t->partitions_count; i++)
-            if (t->partitions[i]->committed_end > 0)
+            if (t->partitions[i]->committed_end > 0) {
                 (void)!partition_ensure_open(t->partitions[i]);
+                has_moved |= atomic_load(&t->partitions[i]->rewound_count) > 0;
+            }
     s->stale_commits_until_ms = clock_ms() + STALE_COMMITS_MS;
+    return has_moved;
 }
 
 struct lost_commits {

@@ -8,8 +8,11 @@
 
 #include "store/store.h"
 
-/* After a crash, before other threads use the store: set committed_end of all partitions, and open them. */
-void rewind_all(struct store *s);
+/*
+ * After a crash, before other threads use the store: set committed_end of all partitions, and open them.
+ * Returns whether commits were moved back.
+ */
+bool rewind_all(struct store *s);
 
 /* Move back the commits beyond the end of a partition that is being opened. Statuses as store_offsets_set. */
 enum status rewind_partition(struct partition *p) MUST_USE;

@@ -139,10 +139,10 @@ static enum status begin_run(struct store *s) {
     enum status st = s->run.state == RUN_NONE ? file_sync_parents(s->env.dir_fd) : ST_OK;
     if (!st)
         st = run_file_change(&s->run, s->env.dir_fd, (struct run_file){s->env.epoch, RUN_RUNNING});
+    if (!st && has_crashed && rewind_all(s))
+        st = store_members_drop(s);
     if (st)
         (void)!end_run(s, RUN_CRASHED);
-    else if (has_crashed)
-        rewind_all(s);
     return st;
 }
 
@@ -163,6 +163,9 @@ static enum status open_catalog(struct store *s, struct store_error *error) {
     enum status st = check_catalog_files(s, error);
     if (st)
         return st;
+    st = store_members_open(s);
+    if (st)
+        return refuse_folder(s, error, st, "can't remove members.boot");
     st = end_run(s, RUN_CRASHED);
     if (st)
         return refuse_folder(s, error, st, "can't write its epoch file");

@@ -34,7 +34,18 @@ struct store {
     int32_t leftovers_removed;
     struct run_file run;
     int64_t stale_commits_until_ms; /* see store_offset_check; 0: the last run has stopped in order */
+    struct {
+        bool are_valid; /* otherwise the next save deletes all rows first */
+        bool has_boot_file, were_dropped;
+    } members; /* of store_members.c; under catalog_lock */
 };
+
+/*
+ * store_members.c, during the start. store_members_open decides by the end of the last run whether the stored
+ * members are valid, so s->run must be as it was found. store_members_drop makes them invalid, durably.
+ */
+enum status store_members_open(struct store *s) MUST_USE;
+enum status store_members_drop(struct store *s) MUST_USE;
 
 /* Lock the catalog for one call. */
 static inline struct catalog *store_lock(struct store *s) {

@@ -92,6 +92,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     if (!b)
         goto fail;
     b->base.ops = &embedded_ops;
+    b->base.coordination = &b->stored_groups.coordination;
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
     configured_groups_init(&b->configured_groups);
     b->settings = *settings;
@@ -117,6 +118,8 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         st = cluster_id_settle(b, settings->cluster_id);
     if (!st)
         st = configured_groups_load(&b->configured_groups, b->store);
+    if (!st)
+        st = stored_groups_load(&b->stored_groups, b->store);
     if (st)
         goto fail;
     size_t id_bytes = strlen(b->cluster_id);
@@ -274,6 +277,7 @@ void embedded_free(struct backend *backend) {
     store_close(b->store);
     offset_changes_release(&b->offset_changes);
     configured_groups_release(&b->configured_groups);
+    arena_release(&b->stored_groups.arena);
     mem_free(b->cluster_id);
     mem_free((void *)(uintptr_t)b->stream.ptr);
     mem_free(b);

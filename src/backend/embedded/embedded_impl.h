@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "backend/coordination.h"
 #include "backend/embedded/embedded.h"
 #include "backend/embedded/producer_states.h"
 #include "backend/topic_use.h"
@@ -43,6 +44,13 @@ struct configured_groups {
     struct sorted rows;      /* struct configured_group *, by name; owned */
 };
 
+/* Members of groups (group_members.c). */
+struct stored_groups {
+    struct coordination coordination;
+    struct link loaded; /* struct loaded_group, in the arena, until the coordinator is attached */
+    struct arena arena;
+};
+
 struct embedded {
     struct backend base;
     struct store *store;
@@ -55,6 +63,7 @@ struct embedded {
     int disk_steps; /* of report_disk */
     struct offset_changes offset_changes;
     struct configured_groups configured_groups;
+    struct stored_groups stored_groups;
     _Atomic bool stopping, timers_stopped;
     _Atomic bool disk_was_full;                   /* the last write of records found no space */
     struct histogram syncs;                       /* of records */
@@ -187,6 +196,11 @@ void configured_groups_init(struct configured_groups *c);
 enum status configured_groups_load(struct configured_groups *c, struct store *s) MUST_USE;
 void configured_groups_change(struct embedded *b, void *call); /* backend_configure_groups. Blocks */
 void configured_groups_release(struct configured_groups *c);
+
+/* ---- group_members.c ---- */
+
+/* Read the groups of the store. The caller releases the arena, also after ST_NO_MEMORY, ST_CORRUPT, ST_IO. */
+enum status stored_groups_load(struct stored_groups *groups, struct store *s) MUST_USE;
 
 /* ---- group_offsets.c ---- */
 

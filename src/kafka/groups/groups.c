@@ -4,7 +4,9 @@
 #include <stdatomic.h>
 
 #include "base/clock.h"
+#include "base/logging.h"
 #include "base/mem.h"
+#include "kafka/groups/saves.h"
 #include "net/loop.h"
 #include "net/timer.h"
 
@@ -15,7 +17,9 @@ struct groups {
     atomic_int posted; /* jobs that were posted to the coordinator's loop and have not begun */
     struct loop *loop;
     struct timer timer;
-    struct op stop, retime;
+    struct group_saves saves;
+    struct coordination_events events;
+    struct op attach, stop, retime;
     bool retimes; /* under the lock: retime was posted */
 };
 
@@ -38,6 +42,7 @@ void groups_free(struct groups *g) {
     if (!g)
         return;
     coordinator_free(g->coordinator);
+    group_saves_release(&g->saves);
     pthread_mutex_destroy(&g->lock);
     mem_free(g);
 }
@@ -48,7 +53,8 @@ static void groups_on_time(struct timer *t);
 
 /* If the timer cannot be set, the next job tries again. */
 static void groups_unlock(struct groups *g) {
-    int64_t due_ms = coordinator_due_ms(g->coordinator);
+    int64_t due_ms = coordinator_due_ms(g->coordinator), save_ms = group_saves_due_ms(&g->saves);
+    due_ms = save_ms < due_ms ? save_ms : due_ms;
     pthread_mutex_unlock(&g->lock);
     if (due_ms == INT64_MAX) {
         timer_clear(loop_timers(g->loop), &g->timer);
@@ -63,6 +69,7 @@ static void groups_on_time(struct timer *t) {
     pthread_mutex_lock(&g->lock);
     int64_t ignored = coordinator_tick(g->coordinator, clock_ms());
     (void)ignored;
+    group_saves_begin(&g->saves, g->coordinator, clock_ms());
     groups_unlock(g);
 }
 
@@ -77,12 +84,66 @@ static void groups_on_stop(struct op *op) {
     struct groups *g = container_of(op, struct groups, stop);
     pthread_mutex_lock(&g->lock);
     coordinator_shutdown(g->coordinator, clock_ms());
+    group_saves_stop(&g->saves);
     groups_unlock(g);
 }
 
 void groups_stop(struct groups *g) {
     op_init(&g->stop, g->loop, groups_on_stop);
     loop_post(&g->stop);
+}
+
+void groups_changed(struct groups *g, struct str group) {
+    group_saves_note(&g->saves, group);
+}
+
+static void groups_on_saved(struct op *op) {
+    struct groups *g = container_of(op, struct groups, saves.call.op);
+    pthread_mutex_lock(&g->lock);
+    group_saves_end(&g->saves, clock_ms());
+    groups_unlock(g);
+}
+
+static void groups_on_restore(struct coordination_events *events, struct str group, struct bytes state) {
+    struct groups *g = container_of(events, struct groups, events);
+    pthread_mutex_lock(&g->lock);
+    enum status st = coordinator_restore(g->coordinator, group, state, clock_ms());
+    if (st == ST_CORRUPT) /* the next save removes the damaged state */
+        group_saves_note(&g->saves, group);
+    groups_unlock(g);
+
+    const char *cause = st == ST_UNSUPPORTED ? "stored by a newer version of this program" : status_text(st);
+    if (st)
+        log_line_limited(LOG_WARN, "kafka", "cannot restore a group; its members have to join again",
+                         LSTR("group", group), LTEXT("cause", cause));
+}
+
+static void groups_on_moved(struct coordination_events *events) {
+    struct groups *g = container_of(events, struct groups, events);
+    pthread_mutex_lock(&g->lock);
+    int64_t now_ms = clock_ms();
+    coordinator_moved(g->coordinator, now_ms);
+    group_saves_moved(&g->saves, now_ms);
+    groups_unlock(g);
+}
+
+static void groups_on_attach(struct op *op) {
+    struct groups *g = container_of(op, struct groups, attach);
+    g->saves.coordination->attach(g->saves.coordination, &g->events);
+    atomic_fetch_sub(&g->posted, 1);
+}
+
+void groups_attach(struct groups *g, struct coordination *coordination) {
+    if (!coordination)
+        return;
+
+    g->events = (struct coordination_events){.restore = groups_on_restore, .moved = groups_on_moved};
+    g->saves.coordination = coordination;
+    op_init(&g->saves.call.op, g->loop, groups_on_saved);
+
+    atomic_fetch_add(&g->posted, 1); /* no job runs before the groups are restored */
+    op_init(&g->attach, g->loop, groups_on_attach);
+    loop_post(&g->attach);
 }
 
 static void job_begin(struct op *op) {
@@ -101,6 +162,15 @@ void groups_job_end(struct groups_job *job) {
     job->is_ended = true;
     op_init(&job->post, job->op.loop, job_on_end);
     loop_post(&job->post);
+}
+
+void groups_job_end_saved(struct groups_job *job, struct str group) {
+    assert(!job->any_loop);
+    job->is_ended = true;
+    if (group.len > 0)
+        group_saves_wait(&job->groups->saves, group, job);
+    else
+        groups_job_end(job);
 }
 
 static void job_cancel_call(struct op *op) {

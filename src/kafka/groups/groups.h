@@ -9,6 +9,7 @@
 #include "coordinator/coordinator.h"
 #include "net/op.h"
 
+struct coordination;
 struct groups;
 struct groups_job;
 
@@ -16,6 +17,15 @@ struct groups_job;
 enum status groups_new(const struct coordinator_settings *settings, struct loop *loop,
                        struct groups **out) MUST_USE;
 void groups_free(struct groups *g); /* after the loops have stopped; takes NULL */
+
+/*
+ * Restores and saves groups through the backend from now on. coordination: borrowed; NULL: no effect. Once, on
+ * any thread, before the first job.
+ */
+void groups_attach(struct groups *g, struct coordination *coordination);
+
+/* For coordinator_settings.changed. */
+void groups_changed(struct groups *g, struct str group);
 
 /* Ends waiting calls, and all later ones, with GROUP_NOT_COORDINATOR. Any thread. */
 void groups_stop(struct groups *g);
@@ -31,10 +41,13 @@ struct groups_job {
     struct group_call *waits; /* the call that may wait, of a join or a sync; NULL: none */
     /* begin makes one call that never waits, reads no topics and makes nothing due earlier: it may run on the request's loop. */
     bool any_loop;
+    enum group_outcome
+        refusal; /* in done, after groups_job_end_saved: if not GROUP_OK, the response is this error */
 
     struct groups *groups; /* the rest is groups.c's */
     groups_begin_fn *begin;
-    bool is_ended; /* on the coordinator's loop; the next two on the request's loop */
+    struct link held; /* while the job waits for a save */
+    bool is_ended;    /* on the coordinator's loop; the next two on the request's loop */
     struct op post, cancel;
     bool is_canceled;
     int posts_count; /* of post and cancel: those that have not returned */
@@ -46,4 +59,7 @@ void groups_submit(struct groups *g, struct groups_job *job, groups_begin_fn *be
 
 /* Once for each job. What was written before is visible in done. */
 void groups_job_end(struct groups_job *job);
+
+/* The same, but done runs only after the group's changes are saved. Length 0: no group. Not with any_loop. */
+void groups_job_end_saved(struct groups_job *job, struct str group);
 #endif

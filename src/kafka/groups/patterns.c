@@ -93,6 +93,7 @@ void group_patterns_free(struct group_patterns *t) {
 #define USER_HOST    (USER_CREATED + (int32_t)sizeof(uint64_t))
 #define USER_NAME    (USER_HOST + (int32_t)sizeof(struct acl_host))
 #define USER_BYTES   (USER_NAME + ACCESS_NAME_BYTES)
+_Static_assert(USER_BYTES == 80, "patterns are stored with their group, so this layout must stay");
 
 static bool pattern_has_user(struct str pattern) {
     return pattern.len >= USER_BYTES && pattern.ptr[0] == USER_MARK;
@@ -109,7 +110,7 @@ struct str group_patterns_of(struct arena *a, const struct access_user *user, st
     memcpy(out + USER_CREATED, &user->created_us, sizeof user->created_us);
     if (access_has_users(user->access)) /* otherwise no ACL names a host, and all hosts share the pattern */
         memcpy(out + USER_HOST, &user->host, sizeof user->host);
-    memcpy(out + USER_NAME, user->name, sizeof user->name);
+    memcpy(out + USER_NAME, user->name, strnlen(user->name, sizeof user->name));
     memcpy(out + USER_BYTES, text.ptr, (size_t)text.len);
     return (struct str){out, USER_BYTES + text.len};
 }
@@ -249,7 +250,7 @@ static enum status row_match(const struct group_patterns *t, struct pattern_row 
         memcpy(&user.id, row->text.ptr + 1, sizeof user.id);
         memcpy(&user.created_us, row->text.ptr + USER_CREATED, sizeof user.created_us);
         memcpy(&user.host, row->text.ptr + USER_HOST, sizeof user.host);
-        memcpy(user.name, row->text.ptr + USER_NAME, sizeof user.name);
+        memcpy(user.name, row->text.ptr + USER_NAME, sizeof user.name - 1);
     }
     row->next_bits = mem_take_zeroed((size_t)list->count / 64 + 1, sizeof *row->next_bits);
     if (!row->next_bits)

@@ -64,7 +64,7 @@ static void join_done(struct group_call *call) {
         };
     if (a->no_memory)
         j->out = join_refused(KERR_COORDINATOR_NOT_AVAILABLE);
-    groups_job_end(&j->job);
+    groups_job_end_saved(&j->job, call->save_first);
 }
 
 static void join_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
@@ -77,6 +77,8 @@ static void join_begin(struct groups_job *job, struct coordinator *c, int64_t no
 static void join_on_back(struct op *op) {
     struct joining *j = container_of(op, struct joining, job.op);
     j->request->parked = NULL;
+    if (j->job.refusal)
+        j->out = join_refused(kerr_of_group(j->job.refusal));
     join_answer(j->request, &j->out);
 }
 

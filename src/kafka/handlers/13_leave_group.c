@@ -21,17 +21,23 @@ static void leave_done(struct group_call *call) {
 
 static void leave_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
     struct leaving *l = container_of(job, struct leaving, job);
+    struct str changed = STR("");
     for (int32_t i = 0; i < l->out.members_count; i++) {
         coordinator_leave(c, &l->leaves[i], now_ms);
         l->out.members[i].error_code = kerr_of_group(l->leaves[i].call.outcome);
+        if (l->leaves[i].call.outcome == GROUP_OK)
+            changed = l->leaves[i].group;
     }
-    groups_job_end(job);
+    groups_job_end_saved(job, changed);
 }
 
 static void leave_on_back(struct op *op) {
     struct leaving *l = container_of(op, struct leaving, job.op);
     int16_t first = l->out.members_count > 0 ? l->out.members[0].error_code : KERR_NONE;
-    bool is_for_group = first == KERR_INVALID_GROUP_ID || first == KERR_NOT_COORDINATOR;
+    if (l->job.refusal)
+        first = kerr_of_group(l->job.refusal);
+    bool is_for_group = l->job.refusal || first == KERR_INVALID_GROUP_ID ||
+                        first == KERR_COORDINATOR_LOAD_IN_PROGRESS || first == KERR_NOT_COORDINATOR;
     if (l->request->version < SEVERAL_FROM || is_for_group) {
         l->out.error_code = first;
         l->out.members_count = 0;

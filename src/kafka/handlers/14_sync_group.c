@@ -31,7 +31,7 @@ static void sync_done(struct group_call *call) {
     };
     if (s->answer.no_memory)
         s->out.error_code = KERR_COORDINATOR_NOT_AVAILABLE;
-    groups_job_end(&s->job);
+    groups_job_end_saved(&s->job, call->save_first);
 }
 
 static void sync_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
@@ -41,18 +41,25 @@ static void sync_begin(struct groups_job *job, struct coordinator *c, int64_t no
     frame_free(f); /* the coordinator has copied what it keeps, and may wait for minutes */
 }
 
+static void sync_refuse(struct request *r, int16_t code) {
+    sync_group_reply(r, &(struct sync_group_res){
+                            .error_code = code, .protocol_type = STR_NULL, .protocol_name = STR_NULL});
+}
+
 static void sync_on_back(struct op *op) {
     struct syncing *s = container_of(op, struct syncing, job.op);
     s->request->parked = NULL;
-    sync_group_reply(s->request, &s->out);
+    if (s->job.refusal)
+        sync_refuse(s->request, kerr_of_group(s->job.refusal));
+    else
+        sync_group_reply(s->request, &s->out);
 }
 
 void sync_group_handle(struct request *r) {
     const struct sync_group_req *in = sync_group_in(r);
     int16_t refusal = request_refusal(r, in->group_id);
     if (refusal) {
-        sync_group_reply(r, &(struct sync_group_res){
-                                .error_code = refusal, .protocol_type = STR_NULL, .protocol_name = STR_NULL});
+        sync_refuse(r, refusal);
         return;
     }
     struct syncing *s = request_array(r, struct syncing, 1);

@@ -119,6 +119,8 @@ static void heartbeat_on_back(struct op *op) {
     struct request *r = b->request;
     if (b->answer.no_memory)
         request_close(r, status_text(ST_NO_MEMORY));
+    else if (b->job.refusal)
+        heartbeat_refuse(r, kerr_of_group(b->job.refusal), STR_NULL);
     else if (b->out.error_code)
         heartbeat_refuse(r, b->out.error_code, error_text(r, b->out.error_code, b->pattern_problem));
     else
@@ -171,7 +173,7 @@ static void heartbeat_begin(struct groups_job *job, struct coordinator *c, int64
     coordinator_consumer_heartbeat(c, &b->heartbeat, now_ms);  /* never waits */
     group_patterns_prepare(patterns, STR_NULL, ST_OK, now_ms); /* the request's text is freed soon */
     group_topics_refresh(topics, now_ms);
-    groups_job_end(job);
+    groups_job_end_saved(job, b->heartbeat.call.save_first); /* the text is the request's */
 }
 
 /* ---- before ---- */
