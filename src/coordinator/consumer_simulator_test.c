@@ -1,12 +1,13 @@
 /*
  * Random histories of a consumer group (KIP-848) in virtual time: clients as Kafka's Java client behave, with heartbeats and answers
  * that are late or lost, revocations that take their time, deaths, static members that come back, topics that grow and are made again,
- * patterns whose topics are known late, and restarts. After every step no two members own one partition, by their own word or the coordinator's, and group epochs only grow; when
+ * patterns whose topics are known late, and restarts, empty or from the last save.
+ * After every step no two members own one partition, by their own word or the coordinator's, and group epochs only grow; when
  * the disturbances end the group is Stable and every partition is owned, by exactly one member that subscribes to it. Then nothing is left.
  *
  * The seed of a failure is printed; GROUP_SEED=n replays it alone, GROUP_HISTORIES=n runs so many.
  */
-#include "coordinator/rig_test.h"
+#include "coordinator/saved_rig_test.h"
 
 #include "testing/test.h"
 
@@ -79,6 +80,7 @@ static struct {
     int listed;           /* bits: the topics that patterns are matched with */
     int64_t list_version; /* 0: not yet */
     int32_t epoch;
+    int32_t sent; /* the greatest epoch in a response */
     bool calm;
     int64_t steps;
     /* as described */
@@ -232,6 +234,8 @@ static void beat_done(struct group_call *call) {
     SIM(++b->done == 1);
     b->outcome = call->outcome;
     b->epoch = b->h.member_epoch;
+    sim.sent = b->epoch > sim.sent ? b->epoch : sim.sent;
+    saved_answer(call);
     b->has_assignment = b->h.has_assignment;
     memset(&b->assignment, 0, sizeof b->assignment);
     struct group_part p;
@@ -394,8 +398,25 @@ static void answer(struct client *c) {
 static void restart(void) {
     coordinator_shutdown(sim.rig.c, sim.rig.now);
     coordinator_free(sim.rig.c);
+    saved_clear(&sim.rig);
     rig_start(&sim.rig);
-    sim.epoch = 0;
+    sim.epoch = sim.sent = 0;
+}
+
+static void look(void);
+
+/* No epoch is used twice, and no member that a client acts as is lost. */
+static void restart_saved(void) {
+    bool was_member[CLIENTS];
+    look();
+    memcpy(was_member, sim.member, sizeof was_member);
+    SIM(saved_is_current(&sim.rig));
+
+    saved_restart(&sim.rig);
+    sim.epoch = sim.sent;
+    look();
+    for (int i = 0; i < CLIENTS; i++)
+        SIM(sim.member[i] || !was_member[i]);
 }
 
 static void subscription_change(struct client *c) {
@@ -406,6 +427,8 @@ static void subscription_change(struct client *c) {
 static void mischief(void) {
     struct client *c = &sim.clients[dice(CLIENTS)];
     int topic = (int)dice(TOPICS);
+    if (chance(25))
+        restart_saved();
     switch (dice(8)) {
     case 0:
         if (chance(30))
@@ -489,6 +512,7 @@ static void check_readers(void) {
 }
 
 static void check_world(void) {
+    saved_sync(&sim.rig, chance(10));
     look();
     check_readers();
 }
@@ -561,6 +585,7 @@ static void begin(uint64_t seed) {
     sim.seed = seed;
     sim.state = seed * 0x9e3779b97f4a7c15u + 1;
     rig_settings(&sim.rig);
+    saved_clear(&sim.rig);
     sim.rig.settings.topic_find = find_topic;
     sim.rig.settings.pattern_find = find_pattern;
     sim.rig.settings.consumer_session_ms = 15000;

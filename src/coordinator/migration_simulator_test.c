@@ -2,10 +2,11 @@
  * Random histories of a group whose members change their protocol (KIP-848, online migration) in virtual time. Clients are of the classic protocol, eager
  * or cooperative, or of the consumer protocol, and come back as either after each death. After every step no two members own one partition by
  * their own word. When the disturbances end, the group has the protocol that its members ask for, and each partition is owned by exactly one.
+ * The coordinator restarts from its last save.
  *
  * The seed of a failure is printed; GROUP_SEED=n replays it alone, GROUP_HISTORIES=n runs so many.
  */
-#include "coordinator/rig_test.h"
+#include "coordinator/saved_rig_test.h"
 
 #include "testing/test.h"
 
@@ -132,7 +133,8 @@ static void join_again(struct client *c, bool lost) {
 static void refused(struct client *c, enum group_outcome outcome) {
     SIM(outcome != GROUP_INCONSISTENT_PROTOCOL && outcome != GROUP_ID_NOT_FOUND);
     bool lost = outcome != GROUP_REBALANCE_IN_PROGRESS && outcome != GROUP_NOT_AVAILABLE &&
-                outcome != GROUP_CANCELED && outcome != GROUP_MEMBER_ID_REQUIRED;
+                outcome != GROUP_CANCELED && outcome != GROUP_NOT_COORDINATOR &&
+                outcome != GROUP_MEMBER_ID_REQUIRED;
     if (outcome == GROUP_UNKNOWN_MEMBER || outcome == GROUP_FENCED_INSTANCE)
         c->id[0] = 0;
     join_again(c, lost);
@@ -142,7 +144,9 @@ static void joined(struct group_call *call) {
     struct client *c = container_of(call, struct client, join.call);
     struct group_members members = c->join.members;
     struct group_member_view m;
-    if (call->outcome != GROUP_CANCELED && c->join.member_id.len > 0)
+    saved_answer(call);
+    if (call->outcome != GROUP_CANCELED && call->outcome != GROUP_NOT_COORDINATOR &&
+        c->join.member_id.len > 0)
         snprintf(c->id, sizeof c->id, "%.*s", c->join.member_id.len, c->join.member_id.ptr);
     if (call->outcome) {
         refused(c, call->outcome);
@@ -189,6 +193,7 @@ static void join(struct client *c) {
 
 static void synced(struct group_call *call) {
     struct client *c = container_of(call, struct client, sync.call);
+    saved_answer(call);
     if (call->outcome) {
         refused(c, call->outcome);
         return;
@@ -248,7 +253,7 @@ static void classic_step(struct client *c) {
 /* --- a client of the consumer protocol ----------------------------------------------------------------------------------------- */
 
 static void beaten(struct group_call *call) {
-    (void)call;
+    saved_answer(call);
 }
 
 static void taken(struct client *c, const struct group_consumer_heartbeat *h) {
@@ -338,6 +343,7 @@ static void see(struct group_call *call) {
 }
 
 static void check_world(void) {
+    saved_sync(&sim.rig, chance(10));
     sim.members = 0;
     memset(sim.is_member, 0, sizeof sim.is_member);
     for (int type = GROUP_CLASSIC; type <= GROUP_CONSUMER; type++) {
@@ -389,6 +395,8 @@ static void step(void) {
             consumer_step(c);
     }
     mem_fail_at(0);
+    if (!sim.calm && chance(2))
+        saved_restart(&sim.rig);
     check_world();
 }
 
@@ -397,6 +405,7 @@ static void history(uint64_t seed) {
     sim.seed = seed;
     sim.state = seed * 0x9e3779b97f4a7c15u + 1;
     rig_settings(&sim.rig);
+    saved_clear(&sim.rig);
     sim.rig.seed = seed;
     sim.rig.settings.topic_find = find_topic;
     sim.rig.settings.consumer_session_ms = 10000;

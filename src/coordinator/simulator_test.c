@@ -1,14 +1,14 @@
 /*
  * Random histories of classic groups in virtual time: clients as Kafka's behave join, sync, send heartbeats, commit, leave, die, come back;
- * requests and answers are late, doubled and lost; the coordinator restarts. After every step:
+ * requests and answers are late, doubled and lost; the coordinator restarts, empty or from its last save. After every step:
  *   - every call is done exactly once, and none waits longer than the largest rebalance timeout;
  *   - a Stable group has given every partition to exactly one member, and only its generation is served;
- *   - generations only grow, limits hold;
+ *   - generations only grow, also across a restart from a save; limits hold;
  * and when the disturbances end all living clients are members of Stable groups, and nobody else is. Then nothing is left.
  *
  * The seed of a failure is printed; GROUP_SEED=n in the environment replays it alone, GROUP_HISTORIES=n runs so many.
  */
-#include "coordinator/rig_test.h"
+#include "coordinator/saved_rig_test.h"
 
 #include "testing/test.h"
 
@@ -94,6 +94,7 @@ static struct {
     int events_count;
     struct link ops;
     int32_t generations[GROUPS];
+    int32_t sent[GROUPS]; /* the latest generation in a response */
     enum group_state states[GROUPS];
     bool calm;  /* the disturbances are over */
     bool roomy; /* all clients fit in */
@@ -171,10 +172,13 @@ static void op_done(struct group_call *call) {
     struct op *op = container_of(call, struct op, call);
     SIM(++op->done == 1);
     op->outcome = call->outcome;
+    saved_answer(call);
     if (op->kind == OP_JOIN) {
         struct group_member_view m;
         text_of(op->new_id, op->join.member_id);
         op->generation = op->join.generation;
+        if (op->outcome == GROUP_OK)
+            sim.sent[op->group[1] - '0'] = op->generation;
         op->leads = op->outcome == GROUP_OK && str_equal(op->join.leader, op->join.member_id);
         op->skip = op->join.skip_assignment;
         SIM(op->join.members.count <= ROSTER_MAX);
@@ -421,9 +425,24 @@ static void give(struct op *op) {
 static void restart(void) {
     coordinator_shutdown(sim.rig.c, sim.rig.now);
     coordinator_free(sim.rig.c);
+    saved_clear(&sim.rig);
     rig_start(&sim.rig);
+    memset(sim.sent, 0, sizeof sim.sent);
     memset(sim.generations, 0, sizeof sim.generations);
     memset(sim.states, 0, sizeof sim.states);
+}
+
+static void look_at(int group);
+
+static void restart_saved(void) {
+    SIM(saved_is_current(&sim.rig));
+    saved_restart(&sim.rig);
+    for (int i = 0; i < GROUPS; i++) {
+        look_at(i);
+        SIM(sim.sent[i] == 0 || sim.seen.generation >= sim.sent[i]);
+        sim.generations[i] = sim.seen.generation;
+        sim.states[i] = sim.seen.state;
+    }
 }
 
 static void awake(struct client *c) {
@@ -457,6 +476,8 @@ static void mischief(void) {
     struct client *c = &sim.clients[dice(CLIENTS)];
     if (chance(6)) {
         restart();
+    } else if (chance(20)) {
+        restart_saved();
     } else if (chance(50)) {
         die(c, chance(50) ? dice(3000) : dice(40000)); /* without a word */
     } else {                                           /* a message from the past */
@@ -500,6 +521,7 @@ static void look_at(int group) {
 }
 
 static void check_world(void) {
+    saved_sync(&sim.rig, chance(10));
     struct coordinator_counts n = counts(&sim.rig);
     SIM(n.members <= sim.rig.settings.members_max && n.pending <= sim.rig.settings.members_max);
     for (int i = 0; i < GROUPS; i++) {
@@ -510,6 +532,8 @@ static void check_world(void) {
         SIM(sim.seen.state != GROUP_STATE_COMPLETING_REBALANCE || sim.states[i] == sim.seen.state ||
             sim.seen.generation > sim.generations[i]);
         sim.generations[i] = sim.seen.state == GROUP_STATE_DEAD ? 0 : sim.seen.generation;
+        if (sim.seen.state == GROUP_STATE_DEAD) /* evicted */
+            sim.sent[i] = 0;
         sim.states[i] = sim.seen.state;
         for (int part = 0; part < PARTS && sim.seen.state == GROUP_STATE_STABLE; part++)
             SIM(sim.seen.owners[part] == 1);
@@ -593,6 +617,7 @@ static void begin(uint64_t seed) {
     sim.state = seed * 0x9e3779b97f4a7c15u + 1;
     list_init(&sim.ops);
     rig_settings(&sim.rig);
+    saved_clear(&sim.rig);
     sim.rig.seed = seed;
     sim.roomy = chance(80);
     sim.rig.settings.members_per_group_max = sim.roomy ? 200 : 3;

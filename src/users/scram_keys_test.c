@@ -87,7 +87,7 @@ static void make_older(const char *dir) {
     CHECK_EQ(
         sqlite3_exec(db,
                      "ALTER TABLE users DROP COLUMN scram_keys; DELETE FROM meta WHERE key LIKE 'scram.%';"
-                     "DROP TABLE acls; PRAGMA user_version = 3",
+                     "DROP TABLE acls; DROP TABLE group_members; PRAGMA user_version = 3",
                      NULL, NULL, NULL),
         SQLITE_OK);
     CHECK_EQ(sqlite3_close(db), SQLITE_OK);

@@ -12,6 +12,7 @@ from pathlib import Path
 from asks import EARLIEST, LATEST, cluster_id, commit, offset_at, write
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
+from joins import described, join_classic, join_consumer
 from kwire import Conn, batch, fetch, mktopic, perr, produce
 from permissions import MANAGE_TOPICS, PASSWORD, Root, error, log_in, topics
 from server import ROOT_PASSWORD, ROOT_USER, Server
@@ -30,6 +31,7 @@ TOPICS = dict.fromkeys(CODECS) | {
     "recreated": None,
 }
 GROUP = "büro"
+JOINED = ("classic", "mixed")  # groups with members
 IGGY_READERS = {"consumer": consumer("reader"), "group": consumer("workers", 2)}
 
 USERS = ("poller", "manager", "granted", "bound")  # each is active, and has PASSWORD
@@ -58,6 +60,7 @@ BINDINGS = [
 def server_on(data, program=None):
     """Commits do not expire on this server, because a sample gets old."""
     settings = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1, "ACCEPT_COMPACT": "true", "AUTO_CREATE_TOPICS": "false"}
+    settings |= {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "GROUP_CONSUMER_SESSION_TIMEOUT_MS": 600_000}
     listeners = "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
     return Server(data=str(data), program=program, iggy=True, LISTENERS=listeners, **settings)
 
@@ -91,6 +94,8 @@ def formats(data):
     with _catalog(data) as catalog:
         found.add(f"catalog {catalog.execute('PRAGMA user_version').fetchone()[0]}")
         found |= {f"meta {key}" for (key,) in catalog.execute("SELECT key FROM meta")}
+        if "column group_members.state" in found:
+            found |= {f"group state {state[0]}" for (state,) in catalog.execute("SELECT state FROM group_members")}
 
     for path in filter(Path.is_file, Path(data).rglob("*")):
         kind, content = re.sub(r"\d+", "N", str(path.relative_to(data))), path.read_bytes()
@@ -195,6 +200,14 @@ def _store_users(server, root):
             _ask(conn, "CreateAcls", 2, acls=[acl | {"principal": f"User:{user}"}])
 
 
+def _store_members(server):
+    conn = log_in(server.listeners()["SASL_PLAINTEXT"], ROOT_USER, ROOT_PASSWORD)
+    for group in JOINED:
+        commit(conn, group, "lz4", 0)  # so that the group is listed also without members
+        join_classic(conn, group, "lz4", "first")
+    join_consumer(conn, "mixed", "m", topics=["lz4"], regex="gz.*", inst="second", rack="r", assignor="range")
+
+
 def store(parent, program=None):
     """Makes the folders ENDS in parent, with the same content. Returns an access token of the root user."""
     with server_on(parent / "stopped", program) as server:
@@ -208,6 +221,7 @@ def store(parent, program=None):
         root = Root(server.iggy_address)
         _store_by_iggy(root.client)
         _store_users(server, root)
+        _store_members(server)
         token, _ = short_text(root.client.call(146, name("token") + struct.pack("<Q", CENTURY_MS * 1000)), 0)
         server.kill()
 
@@ -260,6 +274,8 @@ def _read_groups(conn):
     yield "settings of the group", _settings(conn, GROUP_CONFIG, GROUP)
     commits = conn.rq("OffsetFetch", 7, {"group": GROUP, "topics": None})["topics"]
     yield "commits", sorted((one["name"], one["parts"]) for one in commits)
+    for group in JOINED:
+        yield f"members of {group}", described(conn, group)
 
 
 def _read_by_iggy(address, token):

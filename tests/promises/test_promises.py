@@ -30,6 +30,8 @@ def test_clients_see_in_a_sample_what_they_saw_when_it_was_made(sample, end, tmp
         if end == "stopped":  # the second start reads what the upgrade wrote
             assert server.stop() == 0
             server.start()
+        else:  # after another boot this folder looks like a power cut, which removes members
+            recorded["seen"] = {what: one for what, one in recorded["seen"].items() if not what.startswith("members of")}
 
         seen = folder.observe(server, recorded["token"])
         assert {what: seen.get(what) for what in recorded["seen"]} == recorded["seen"]

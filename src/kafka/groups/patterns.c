@@ -26,7 +26,8 @@ struct pattern_row {
     uint64_t *bits;  /* one for each topic of the list; NULL: not matched yet. Owned, as the next one */
     uint64_t *next_bits;
     bool is_refused, next_refused;
-    bool is_same; /* next_bits and bits stand for the same topics */
+    bool lacks_user; /* the permissions of its user were not known, so only regular rounds try again */
+    bool is_same;    /* next_bits and bits stand for the same topics */
 };
 
 struct group_patterns {
@@ -218,9 +219,9 @@ static bool matches_same(const struct topic_list *a, const uint64_t *a_bits, con
     return !x && !y;
 }
 
-/* Matches each topic that the user may see. ST_TOO_BIG: it takes too long. ST_NO_MEMORY. */
+/* Matches each topic that the user may see. ST_TOO_BIG: it takes too long. ST_NO_MEMORY. ST_UNAVAILABLE: as access_ask. */
 static enum status bits_fill(const struct group_patterns *t, const struct access_user *user,
-                             const struct pattern *p, uint64_t *bits) {
+                             const struct pattern *p, bool is_first, uint64_t *bits) {
     int32_t count = t->all.topics_count;
     int64_t until_us = clock_thread_us() + GROUP_PATTERNS_MATCH_US + count * GROUP_PATTERNS_MATCH_TOPIC_US;
     for (int32_t i = 0; i < count; i++) {
@@ -229,9 +230,12 @@ static enum status bits_fill(const struct group_patterns *t, const struct access
         if ((i & CLOCK_EACH_MASK) == 0 && clock_thread_us() > until_us)
             return ST_TOO_BIG;
         const struct question q = {ACTION_DESCRIBE_TOPIC, topic->stream_id, topic->topic_id, topic->name};
-        if (access_ask(user, &q) != ST_OK)
+        enum status st = access_ask(user, &q);
+        if (st == ST_UNAVAILABLE && is_first)
+            return st;
+        if (st)
             continue;
-        enum status st = pattern_match(p, topic->name, &matches);
+        st = pattern_match(p, topic->name, &matches);
         if (st)
             return st;
         bits[i / 64] |= (uint64_t)matches << i % 64;
@@ -257,8 +261,15 @@ static enum status row_match(const struct group_patterns *t, struct pattern_row 
         return ST_NO_MEMORY;
     enum status st = pattern_new(group_patterns_text(row->text), false, &p, &ignored);
     if (!st)
-        st = bits_fill(t, user.access ? &user : NULL, p, row->next_bits);
+        st = bits_fill(t, user.access ? &user : NULL, p, !row->bits, row->next_bits);
     pattern_free(p);
+    /* The member of a restored group keeps its topics until its user has logged in to this gateway. */
+    row->lacks_user = st == ST_UNAVAILABLE;
+    if (row->lacks_user) {
+        mem_free(row->next_bits);
+        row->next_bits = NULL;
+        return ST_OK;
+    }
     row->next_refused = st == ST_INVALID || st == ST_TOO_BIG;
     row->is_same = row->bits && matches_same(t->list, row->bits, list, row->next_bits);
     return row->next_refused ? ST_OK : st;
@@ -307,7 +318,7 @@ static void round_run(struct work *work) {
 /* ---- a round, on the coordinator's loop ---- */
 
 static bool row_is_new(const struct pattern_row *row) {
-    return !row->bits && !row->is_refused;
+    return !row->bits && !row->is_refused && !row->lacks_user;
 }
 
 /* Returns whether the pattern matches other topics than before. */

@@ -5,6 +5,7 @@
 #include <semaphore.h>
 #include <time.h>
 
+#include "access/access.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
@@ -26,6 +27,8 @@ static struct rig {
     int32_t known_count;
     enum status status;
     _Atomic int32_t lists;
+    struct access_user user; /* of the patterns, if it has an access */
+    _Atomic bool knows_user;
 } rig;
 
 static void fake_topics(struct backend *b, struct backend_topics *call) {
@@ -67,7 +70,7 @@ static void rig_open(const char *names) {
     CHECK_EQ(work_start(1), ST_OK);
     CHECK_EQ(loop_new(0, &rig.loop), ST_OK);
     CHECK_EQ(loop_start(rig.loop), ST_OK);
-    const struct group_topics_settings settings = {&rig.backend, rig.loop, &rig.groups, NULL};
+    const struct group_topics_settings settings = {&rig.backend, rig.loop, &rig.groups, &rig.user.access};
     CHECK_EQ(group_topics_new(&settings, &rig.topics), ST_OK);
     rig.patterns = group_topics_patterns(rig.topics);
     struct coordinator_settings groups;
@@ -100,8 +103,12 @@ struct visit {
 
 static void visit_find(struct visit *v) {
     struct group_matches matches = {.version = v->version, .count = -1};
-    group_patterns_prepare(rig.patterns, str_of(v->pattern), v->offered, START_MS);
-    v->found = group_patterns_find(rig.patterns, str_of(v->pattern), &matches);
+    struct arena arena;
+    arena_init(&arena, NULL, 0, SIZE_MAX);
+    struct str pattern = group_patterns_of(&arena, rig.user.access ? &rig.user : NULL, str_of(v->pattern));
+    group_patterns_prepare(rig.patterns, pattern, v->offered, START_MS);
+    v->found = group_patterns_find(rig.patterns, pattern, &matches);
+    arena_release(&arena);
     v->version = matches.version;
     strcpy(v->names, matches.count < 0 ? "-" : "");
     for (int32_t i = 0; i < matches.count; i++)
@@ -326,4 +333,31 @@ TEST_OOM(a_table_of_patterns_without_memory_says_so) {
           (a == GROUP_PATTERN_NOT_AVAILABLE && b == GROUP_PATTERN_NOT_AVAILABLE));
     group_patterns_free(t);
     group_patterns_free(NULL);
+}
+
+static enum status fake_may(void *ctx, const struct access_user *user, enum user_action action,
+                            uint32_t stream_id, uint32_t topic_id) {
+    (void)ctx, (void)user, (void)action, (void)stream_id, (void)topic_id;
+    return rig.knows_user ? ST_OK : ST_UNAVAILABLE;
+}
+
+TEST(the_pattern_of_a_user_who_has_not_logged_in_stays_unknown) {
+    const struct access_source source = {.may = fake_may};
+    rig_open("a,b");
+    CHECK_EQ(access_new(&(struct access_settings){.source = &source, .checks_max = 1}, &rig.user.access),
+             ST_OK);
+    CHECK_EQ(find("b.*", ST_OK, 0), GROUP_PATTERN_NOT_KNOWN_YET);
+
+    refresh(START_MS);
+    while (rig.lists < 2)
+        refresh(START_MS + GROUP_PATTERNS_LIST_MS * 20);
+    CHECK_EQ(find("b.*", ST_OK, 0), GROUP_PATTERN_NOT_KNOWN_YET);
+
+    rig.knows_user = true;
+    while (rig.lists < 3)
+        refresh(START_MS + GROUP_PATTERNS_LIST_MS * 30);
+    find_until("b.*", 0);
+    CHECK_TEXT(found.names, "b,");
+    rig_close();
+    access_free(rig.user.access);
 }

@@ -27,6 +27,7 @@ static void delete_done(struct group_call *call) {
 static void delete_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
     struct deleting_groups *d = container_of(job, struct deleting_groups, job);
     int16_t problem = committed_groups_error(d->request, &d->listed);
+    struct str deleted = STR(""); /* the groups share one save */
     for (int32_t i = 0; i < d->out.results_count; i++) {
         struct delete_groups_res_group *out = &d->out.results[i];
         struct group_delete deletion = {.call.done = delete_done,
@@ -39,8 +40,10 @@ static void delete_begin(struct groups_job *job, struct coordinator *c, int64_t 
             continue;
         coordinator_delete(c, &deletion, now_ms);
         out->error_code = kerr_of_group(deletion.call.outcome);
+        if (!out->error_code)
+            deleted = out->group_id;
     }
-    groups_job_end(job);
+    groups_job_end_saved(job, deleted);
 }
 
 /* Deletes the offsets of the next deleted group. Answers after the last one. */

@@ -51,8 +51,8 @@ class Course:
         for group in self.groups:
             group.ledger.outages += 1
 
-    def interrupted(self, server, end, keeps_groups=False):
-        """server ends (stop, or kill) and starts again. keeps_groups: it is not the one that knows the groups."""
+    def interrupted(self, server, end, keeps_groups=True):
+        """server ends (stop, or kill) and starts again. keeps_groups: the members need not join again."""
         marks = {group: group.marks() for group in self.groups}
         self._outage()
         getattr(server, end)()

@@ -22,10 +22,10 @@ def plans():
 def test_nothing_is_skipped_when_either_side_restarts(generation, tmp_path):
     with Bridge(generation, str(tmp_path), **SETTINGS) as bridge, course(plans(), bridge.bootstrap, str(tmp_path)) as groups:
         groups.act()
-        groups.interrupted(bridge.gateway, "stop")
-        groups.interrupted(bridge.gateway, "kill")
-        groups.interrupted(bridge.server, "stop", keeps_groups=True)
-        groups.interrupted(bridge.server, "kill", keeps_groups=True)
+        groups.interrupted(bridge.gateway, "stop", keeps_groups=False)
+        groups.interrupted(bridge.gateway, "kill", keeps_groups=False)
+        groups.interrupted(bridge.server, "stop")
+        groups.interrupted(bridge.server, "kill")
         groups.finish()
     if failed := [text for text in groups.outcomes.values() if text]:
         pytest.fail("\n".join(failed))
