@@ -11,7 +11,7 @@ struct cluster_state {
     struct cluster_presence presence;
     struct slot_holder holders[CLUSTER_SLOTS];
 
-    bool is_plan_due; /* the list has answered since the last plan */
+    bool is_plan_due;                 /* the list has answered since the last plan */
     int64_t listed_ms;                /* when the live gateways last changed */
     uint16_t vacant;                  /* at the last plan */
     int64_t vacant_ms[CLUSTER_SLOTS]; /* since when */
@@ -79,7 +79,8 @@ static void announce(struct cluster_state *c) {
         const struct slot_holder *h = &c->holders[slot];
         if (h->step != HOLDER_IDLE)
             held |= slot_bit(slot);
-        if (h->is_unreadable || c->context.now_ms < h->refused_until_ms || c->presence.phase == CLUSTER_STOPPING)
+        if (h->is_unreadable || c->context.now_ms < h->refused_until_ms ||
+            c->presence.phase == CLUSTER_STOPPING)
             refused |= slot_bit(slot);
     }
     presence_announce(&c->presence, held, refused);

@@ -21,8 +21,8 @@ static inline bool context_is_due(struct cluster_context *x, int64_t at_ms) {
 }
 
 /* Calls the event `problem`. */
-__attribute__((format(printf, 3, 4))) void context_report(const struct cluster_context *x,
-                                                          enum cluster_problem problem, const char *format, ...);
+__attribute__((format(printf, 3, 4))) void
+context_report(const struct cluster_context *x, enum cluster_problem problem, const char *format, ...);
 
 /* A slot in the sets `held` and `refused`. */
 static inline uint16_t slot_bit(int32_t slot) {

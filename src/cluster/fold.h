@@ -41,6 +41,7 @@ struct fold_search {
     bool is_partial;         /* keys from before the start may be lost */
 };
 
-enum status fold_search_step(struct fold_search *s, const struct cluster_record *r) MUST_USE; /* ST_NO_MEMORY */
+enum status fold_search_step(struct fold_search *s,
+                             const struct cluster_record *r) MUST_USE; /* ST_NO_MEMORY */
 void fold_search_release(struct fold_search *s);
 #endif

@@ -204,8 +204,8 @@ static bool is_claim_due(const struct slot_holder *h) {
 }
 
 static bool is_release_due(const struct slot_holder *h) {
-    return h->step == HOLDER_LEAVING &&
-           ((h->is_flushed && !writes_are_open(&h->writes)) || context_is_due(h->reader.context, h->release_ms));
+    return h->step == HOLDER_LEAVING && ((h->is_flushed && !writes_are_open(&h->writes)) ||
+                                         context_is_due(h->reader.context, h->release_ms));
 }
 
 void holder_tick(struct slot_holder *h) {
@@ -214,12 +214,14 @@ void holder_tick(struct slot_holder *h) {
         return;
 
     writes_expire(&h->writes);
-    if (is_release_due(h) || (is_claim_due(h) && roster_may_hold(&h->presence->roster, h->fold.owner, h->slot))) {
+    if (is_release_due(h) ||
+        (is_claim_due(h) && roster_may_hold(&h->presence->roster, h->fold.owner, h->slot))) {
         holder_drop(h);
     } else if (is_stuck(h)) {
-        context_report(x, CLUSTER_SLOT_STUCK,
-                       "partition %d of the cluster log has failed for %d ms; leaving its groups to another gateway",
-                       h->reader.partition, x->settings.stuck_ms);
+        context_report(
+            x, CLUSTER_SLOT_STUCK,
+            "partition %d of the cluster log has failed for %d ms; leaving its groups to another gateway",
+            h->reader.partition, x->settings.stuck_ms);
         h->refused_until_ms = x->now_ms + (int64_t)REFUSAL_TIMES * x->settings.stuck_ms;
         holder_drop(h);
     }
@@ -239,8 +241,9 @@ static bool append(struct slot_holder *h, struct cluster_request *out) {
         return false;
     }
 
-    struct cluster_record r = {
-        .type = h->tenure ? FORMAT_WRITE : FORMAT_CLAIM, .previous = h->fold.head, .base = fold_base(&h->fold)};
+    struct cluster_record r = {.type = h->tenure ? FORMAT_WRITE : FORMAT_CLAIM,
+                               .previous = h->fold.head,
+                               .base = fold_base(&h->fold)};
     ASSERT_ALWAYS(!h->reader.expects_more);
     uint8_t *at = log_reader_compose(&h->reader, r, body_bytes);
     if (!at) {

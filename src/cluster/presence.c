@@ -56,9 +56,10 @@ static void judge_twin(struct cluster_presence *p, const struct roster_row *twin
     bool is_later = roster_row_outranks(twin, self);
 
     if (!is_admitted(p) && r->seen >= self->joined && (r->type == FORMAT_HELLO || !is_later)) {
-        context_report(p->reader.context, CLUSTER_ID_IN_USE,
-                       "node id %d is in use by a live gateway of this cluster; give each gateway its own NODE_ID",
-                       r->node_id);
+        context_report(
+            p->reader.context, CLUSTER_ID_IN_USE,
+            "node id %d is in use by a live gateway of this cluster; give each gateway its own NODE_ID",
+            r->node_id);
         end(p, CLUSTER_FAILED);
     } else if (is_admitted(p) && r->type == FORMAT_HELLO && is_later) {
         context_report(p->reader.context, CLUSTER_ID_TAKEN,
@@ -116,7 +117,8 @@ static void try_admission(struct cluster_presence *p) {
     if (live >= CLUSTER_GATEWAYS_MAX) {
         context_report(x, CLUSTER_FULL, "the cluster has %d gateways already, which is the limit", live);
         end(p, CLUSTER_FAILED);
-    } else if (!unsure || x->now_ms - p->joined_ms >= (live ? x->settings.hello_ms : x->settings.restart_ms)) {
+    } else if (!unsure ||
+               x->now_ms - p->joined_ms >= (live ? x->settings.hello_ms : x->settings.restart_ms)) {
         p->roster.self.state = ROSTER_LIVE;
         p->is_urgent = true;
     }
@@ -213,8 +215,8 @@ uint64_t presence_ask_round(struct cluster_presence *p) {
 
 enum status presence_init(struct cluster_presence *p, struct cluster_context *x) {
     const struct cluster_gateway *self = &x->settings.self;
-    p->reader =
-        (struct log_reader){.context = x, .on_record = on_record, .on_outcome = on_outcome, .last = MARK_NONE};
+    p->reader = (struct log_reader){
+        .context = x, .on_record = on_record, .on_outcome = on_outcome, .last = MARK_NONE};
     p->roster.context = x;
     p->roster.self = (struct roster_row){
         .gateway.node_id = self->node_id, .incarnation = x->settings.incarnation, .joined = -1};

@@ -68,8 +68,8 @@ uint8_t *log_reader_compose(struct log_reader *reader, struct cluster_record r, 
 
 struct cluster_request log_reader_append(struct log_reader *reader, const uint8_t *end) {
     reader->sent_bytes = (int32_t)(end - reader->sent);
-    return begin(reader,
-                 (struct cluster_request){.verb = CLUSTER_APPEND, .record = {reader->sent, reader->sent_bytes}});
+    return begin(reader, (struct cluster_request){.verb = CLUSTER_APPEND,
+                                                  .record = {reader->sent, reader->sent_bytes}});
 }
 
 /* ---- answers ---- */

@@ -79,7 +79,7 @@ TEST(a_restored_group_does_not_change_before_or_after_its_topics_are_known) {
     saved_restart(&rig);
 
     for (int i = 0; i < 2; i++) {
-        CHECK_EQ(CBEAT(&rig, &beaten, .member = "a", .epoch = 1, .topics = "t"), GROUP_OK);
+        CHECK_EQ(CBEAT(&rig, &beaten, .member = "a", .instance = "i", .epoch = 1, .topics = "t"), GROUP_OK);
         CHECK_EQ(CBEAT(&rig, &beaten, .member = "b", .epoch = 2, .regex = "t.*"), GROUP_OK);
         CHECK_EQ(beaten.h.call.save_first.len, 0);
         CHECK_EQ(saved_sync(&rig, true), 0);
@@ -108,7 +108,7 @@ TEST(an_empty_group_is_stored_until_it_is_removed) {
         rig_wait(&rig, 20000);
         saved_sync(&rig, true);
         saved_restart(&rig);
-        CHECK_TEXT(listed(&rig, NULL), omits ? "" : "g Empty consumer classic;");
+        CHECK_TEXT(listed(&rig, NULL), omits ? "" : "g Empty 'consumer' classic;");
 
         rig_wait(&rig, rig.settings.empty_keep_ms);
         saved_sync(&rig, true);
@@ -152,7 +152,7 @@ TEST(a_group_of_another_server_is_dropped_and_refused) {
     CHECK_EQ(CBEAT(&rig, &beaten, .member = "a", .topics = "t"), GROUP_NOT_COORDINATOR);
     CHECK_EQ(CHECK_COMMIT(&rig, .fetch = true), GROUP_NOT_COORDINATOR);
     CHECK_EQ(deleted(&rig, "g", true), GROUP_NOT_COORDINATOR);
-    CHECK_TEXT(listed(&rig, (const char *[]){"g", "own", NULL}), "own Empty  classic;");
+    CHECK_TEXT(listed(&rig, (const char *[]){"g", "own", NULL}), "own Empty '' classic;");
     rig_end(&rig);
 }
 

@@ -58,9 +58,9 @@ def test_every_acknowledged_change_survives_a_kill(server):
         return result
 
     survives("g", lambda conn: join_classic(conn, "g", "t", "i"))
-    old = survives("g", lambda conn: join_classic(conn, "g", "t", "i"))
+    old = survives("g", lambda conn: join_classic(conn, "g", "t", "i"))["member"]
     new = survives("g", lambda conn: join_consumer(conn, "g", "m", topics=["t"], inst="j"))
-    assert survives("g", lambda conn: conn.rq("LeaveGroup", 1, old))["err"] == 0
+    assert survives("g", lambda conn: conn.rq("LeaveGroup", 1, {"group": "g", "member": old}))["err"] == 0
     assert survives("g", lambda conn: heartbeat(conn, new | {"epoch": -2, "inst": "j"})) == 0
     new = survives("g", lambda conn: join_consumer(conn, "g", "n", regex="t.*", inst="j"))
     assert survives("g", lambda conn: heartbeat(conn, new | {"epoch": -1})) == 0
@@ -73,6 +73,7 @@ def test_every_acknowledged_change_survives_a_kill(server):
 def test_members_survive_a_reboot_but_no_power_cut(server, preload, tmp_path):
     def boot(name):
         (tmp_path / name).write_text(name)
+        (tmp_path / "journal").unlink(missing_ok=True)
         server.start(preload("long/journal", DISK_JOURNAL=tmp_path / "journal", DISK_BOOT_ID=tmp_path / name))
 
     members = join_both(server)
@@ -112,7 +113,7 @@ def test_an_unreadable_group_gives_one_line_and_harms_no_other(server, state, ca
     server.start()
     assert (errors(server, [classic]), errors(server, [new])) == ({UNKNOWN_MEMBER}, {0})
     (line,) = (line for line in server.log().splitlines() if "cannot restore" in line)
-    assert "group=classic" in line and cause in line
+    assert 'group="classic"' in line and cause in line
     assert errors(server, join_both(server)) == {0}
 
 
