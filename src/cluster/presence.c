@@ -30,7 +30,9 @@ static void end_round(struct cluster_presence *p, const struct cluster_record *r
     p->round = r->serial;
     p->round_ms = x->now_ms;
     p->is_current = true;
-    if (p->roster.self.joined < 0) {
+
+    /* A later start must get a greater offset, also after the list has lost records. */
+    if (p->roster.self.joined < 0 || p->roster.self.joined > r->mark.offset) {
         p->roster.self.joined = r->mark.offset;
         p->joined_ms = x->now_ms;
     }
@@ -54,6 +56,8 @@ static void judge_twin(struct cluster_presence *p, const struct roster_row *twin
                        const struct cluster_record *r) {
     const struct roster_row *self = &p->roster.self;
     bool is_later = roster_row_outranks(twin, self);
+    if (MAX(r->seen, r->joined) >= r->mark.offset)
+        return; /* the record's offsets are from before the list lost records */
 
     if (!is_admitted(p) && r->seen >= self->joined && (r->type == FORMAT_HELLO || !is_later)) {
         context_report(
