@@ -133,7 +133,7 @@ REFUSALS = {
     "the user": ("SASL_PLAINTEXT", {"sasl.username": "nobody"}, "Invalid username or password", "SaslAuthenticationException", REFUSED),
     "the mechanism": ("SASL_PLAINTEXT", {"sasl.mechanism": "SCRAM-SHA-512"}, "Unsupported SASL mechanism", "UnsupportedSaslMechanismException", UNKNOWN_MECHANISM),
     "TLS to a port without": ("SASL_PLAINTEXT", {"security.protocol": "SASL_SSL"}, "in state SSL_HANDSHAKE", None, "the client uses TLS, and this listener does not"),
-    "no TLS to a port with": ("SASL_SSL", {}, "connecting to a SSL listener", None, "no TLS: "),
+    "no TLS to a port with": ("SASL_SSL", {}, "connecting to a SSL listener", None, "the client does not use TLS"),
     "an expired certificate": ("SASL_SSL", {"security.protocol": "SASL_SSL"}, "certificate verify failed", "CertificateExpiredException", "the TLS certificate has expired"),
 }
 
