@@ -15,6 +15,7 @@ if(KGW_FUZZ)
   target_link_libraries(fuzz_acl PRIVATE igk_users)
   target_link_libraries(fuzz_cluster_log PRIVATE igk_cluster)
   target_link_libraries(fuzz_group_state PRIVATE igk_coordinator)
+  target_link_libraries(fuzz_commit_entries PRIVATE igk_backend_iggy)
   target_link_libraries(fuzz_iggy_server PRIVATE igk_iggy_server)
   target_link_libraries(fuzz_offsets_table PRIVATE igk_backend_iggy)
   target_link_libraries(fuzz_pem PRIVATE igk_net)
@@ -217,6 +218,12 @@ foreach(build release asan)
   on_build(${build} long.bridge LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env FAULTS_SECONDS=30 tests/pytest bridge)
 endforeach()
 pytest(release long.bridge-released "bridge/test_released.py -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
+
+# Committed offsets with CLUSTER=on.
+foreach(name offsets switching)
+  pytest(asan cluster.${name} cluster/test_${name}.py TIMEOUT 600 NEEDS setup.peers)
+  pytest(release apache.${name} "cluster/test_${name}.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
+endforeach()
 
 # The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
 pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)

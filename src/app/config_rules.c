@@ -191,6 +191,8 @@ static bool has_logins(const struct config *c) {
 bool config_has_effect(const struct config *c, int v) {
     if (v == CONFIG_IGGY_ADDR && c->backend == BACKEND_STUB)
         return has_logins(c); /* the Iggy server checks them */
+    if (v == CONFIG_OFFSETS_RETENTION_MINUTES && c->cluster)
+        return true;
     switch (config_variables[v].used_by) {
     case LOG:
         return c->backend != BACKEND_STUB;

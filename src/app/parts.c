@@ -331,7 +331,7 @@ static enum status build_kafka(struct parts *p) {
         .retention_ms_max = c->backend == BACKEND_IGGY ? IGGY_RETENTION_MS_MAX : 0,
         .segment_bytes = keeps_log ? c->segment_bytes : 0,
         .segment_ms = keeps_log ? c->segment_ms : 0,
-        .offsets_retention_ms = keeps_log ? c->offsets_retention_minutes * MINUTE_MS : 0,
+        .offsets_retention_ms = keeps_log || c->cluster ? c->offsets_retention_minutes * MINUTE_MS : 0,
         .groups = &groups,
         .cluster_id = parts_cluster_id(p),
         .backend = p->backend,

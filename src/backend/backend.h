@@ -302,7 +302,7 @@ struct backend_trim {
 struct backend_commit_part {
     struct backend_part;
     int64_t offset; /* as the client sends it, without a range check; negative: delete the committed offset */
-    /* Stored by the embedded log only. */
+    /* Stored by the embedded log, and with CLUSTER=on. */
     int32_t leader_epoch;
     struct str metadata;
 };
@@ -311,7 +311,8 @@ struct backend_commit {
     struct str group;
     struct backend_commit_part *parts;
     int32_t parts_count;
-    /* Embedded log only. */
+    bool is_copy; /* bridge: the caller keeps the offsets, so a refusal is not logged */
+    /* Embedded log and CLUSTER=on only. */
     int64_t age_min_ms;     /* not 0: only delete offsets, and only those that are at least this old now */
     int32_t deleted_count;  /* out, with age_min_ms */
     int64_t keep_longer_ms; /* at least 0: the age of the offsets begins this much later */
@@ -322,7 +323,7 @@ struct backend_committed_part {
     struct backend_part;
     int32_t leader_epoch;
     int64_t offset;
-    int64_t age_ms; /* with all, embedded log: since the commit, at most since the start of this server */
+    int64_t age_ms; /* with all, for expiry: since the commit; embedded log: at most since the start */
     struct str metadata;
 };
 struct backend_committed {

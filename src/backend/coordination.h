@@ -91,4 +91,9 @@ struct coordination {
     /* The node id of the live gateway that coordinates the group; -1: no gateway does at present. */
     int32_t (*owner)(struct coordination *c, struct str group);
 };
+
+/* Whether CLUSTER is on. Takes NULL. */
+static inline bool coordination_is_cluster(const struct coordination *c) {
+    return c && c->gateways;
+}
 #endif

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "backend/iggy/cluster/cluster_log.h"
+#include "backend/iggy/commits/commits.h"
 #include "backend/iggy/fetch/long_waits.h"
 #include "backend/iggy/fetch/prefetch.h"
 #include "backend/iggy/groups/external_offsets.h"
@@ -127,6 +128,18 @@ static void settings_release(struct iggy_backend_settings *s) {
 
 /* ---- start and stop ---- */
 
+/* With a cluster log, the offset storage in iggy_ops becomes the mirror of that log. */
+static enum status bridge_choose_offsets(struct bridge *b) {
+    if (!b->log)
+        return ST_OK;
+
+    b->ops.commit = commits_commit_op;
+    b->ops.committed = commits_committed_op;
+    b->ops.groups = commits_groups_op;
+    b->ops.group_has_offsets = commits_group_has_offsets;
+    return commits_new(b->log, &b->commits);
+}
+
 static enum status bridge_build(struct bridge *b) {
     int64_t cap = b->settings.batch_bytes_max;
     enum status st = budget_new(cap * LARGE_BATCHES_MAX, &b->decoding);
@@ -143,7 +156,7 @@ static enum status bridge_build(struct bridge *b) {
         st = loop_build(&b->per_loop[i], b, b->settings.loops[i]);
     if (!st && b->settings.has_cluster_log)
         st = cluster_log_new(&b->per_loop[b->settings.loops_count - 1], &b->log);
-    return st;
+    return st ? st : bridge_choose_offsets(b);
 }
 
 enum status iggy_backend_new(const struct iggy_backend_settings *settings, struct backend **out,
@@ -153,7 +166,8 @@ enum status iggy_backend_new(const struct iggy_backend_settings *settings, struc
     reason_out[0] = '\0';
     if (!b)
         goto fail;
-    b->base.ops = &iggy_ops;
+    b->ops = iggy_ops;
+    b->base.ops = &b->ops;
     sem_init(&b->closed, 0, 0);
     st = settings_copy(b, settings);
     if (!st)
@@ -219,6 +233,7 @@ void iggy_backend_free(struct backend *backend) {
         iggy_router_free(l->router);
     }
     cluster_log_free(b->log);
+    commits_free(b->commits);
     mem_free(b->per_loop);
     ends_free(b->ends);
     budget_free(b->decoding);

@@ -4,6 +4,7 @@
  *   iggy_backend.c start.c cluster_id.c check.c   start, stop, health, and the table of the functions below
  *   produce/                                      Produce
  *   fetch/                                        Fetch and ListOffsets
+ *   commits/                                      committed offsets in the cluster log (CLUSTER=on)
  *   groups/                                       committed offsets
  *   cluster/                                      the log of groups and gateways (CLUSTER=on)
  *   topics/                                       calls about topics, and their metadata on each loop
@@ -30,6 +31,7 @@
 struct prefetcher;
 struct bridge_loop;
 struct cluster_log;
+struct commits;
 struct ends;
 struct feed;
 struct listings;
@@ -47,6 +49,7 @@ struct producer_ids {
 
 struct bridge {
     struct backend base;
+    struct backend_ops ops;
     struct iggy_backend_settings settings; /* texts owned */
     struct uuid cluster;                   /* what topic ids are derived from */
     uint32_t version;                      /* at the start */
@@ -58,6 +61,7 @@ struct bridge {
     struct budget *answers;
     struct ends *ends;            /* owned; fetch/ends.h */
     struct cluster_log *log;      /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
+    struct commits *commits;      /* owned; commits/commits.h. NULL without CLUSTER=on */
     struct bridge_loop *per_loop; /* owned; settings.loops_count of them */
     sem_t closed;                 /* posted by each loop that has closed its connections */
 };

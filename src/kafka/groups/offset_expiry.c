@@ -2,6 +2,7 @@
 
 #include <stdatomic.h>
 
+#include "backend/coordination.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "kafka/groups/expiry_rules.h"
@@ -169,6 +170,11 @@ static void group_read(struct offset_expiry *e) {
 
 static void check_begin(struct timer *t);
 
+static int64_t check_interval_ms(const struct offset_expiry *e) {
+    int64_t wait_ms = e->settings.retention_ms / CHECKS_MIN;
+    return wait_ms < 1 ? 1 : wait_ms < CHECK_MS_MAX ? wait_ms : CHECK_MS_MAX;
+}
+
 static void check_after(struct offset_expiry *e, int64_t wait_ms) {
     struct loop *loop = e->settings.loop;
     if (timer_set(loop_timers(loop), &e->timer, check_begin, loop_now_ms(loop) + wait_ms))
@@ -209,9 +215,8 @@ static void scan_on_end(struct op *op) {
             scan(e);
         return;
     }
-    int64_t wait_ms = e->settings.retention_ms / CHECKS_MIN;
     arena_release(&e->names);
-    check_after(e, wait_ms < 1 ? 1 : wait_ms < CHECK_MS_MAX ? wait_ms : CHECK_MS_MAX);
+    check_after(e, check_interval_ms(e));
 }
 
 static void scan(struct offset_expiry *e) {
@@ -242,7 +247,8 @@ static void check_begin(struct timer *t) {
 
 static void start_on_loop(struct op *op) {
     struct offset_expiry *e = container_of(op, struct offset_expiry, start);
-    check_after(e, e->settings.retention_ms);
+    check_after(e, coordination_is_cluster(e->settings.backend->coordination) ? check_interval_ms(e)
+                                                                              : e->settings.retention_ms);
 }
 
 void offset_expiry_start(struct offset_expiry *e) {

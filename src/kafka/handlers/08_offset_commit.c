@@ -3,6 +3,7 @@
  *
  *   offset_commit_handle -> [coordinator's loop] check_begin -> offset_commit_on_checked -> backend_commit -> offset_commit_on_stored: answer
  *
+ * - With CLUSTER=on backend_commit starts inside the check, so that the group cannot move between the two.
  * - The response has no error for the whole request, so such an error is set for every partition (D12-4).
  * - Each entry of the request has its own error code, in the same order. If a partition has several entries, only the last offset is stored (D12-6).
  * - A negative offset deletes the stored one. A retention time (v2-v4) can only keep an offset longer (D12-3).
@@ -11,12 +12,14 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backend/coordination.h"
 #include "base/random.h"
 #include "kafka/errors.h"
 #include "kafka/groups/groups.h"
 #include "kafka/metrics.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
+#include "net/loop.h"
 
 #define COMMIT_WAIT_MS     3000 /* D12-20 */
 #define METADATA_BYTES_MAX 4096 /* Kafka's offset.metadata.max.bytes */
@@ -28,6 +31,7 @@ struct offset_commit {
     struct groups_job job;
     struct group_check check;
     struct backend_commit commit;
+    bool is_in_cluster;
     int32_t *part_of_entry; /* for each entry of the request: its index in commit.parts */
     int32_t *latest;        /* by hash of topic and partition: 1 + index of the newest part; 0: none */
     uint32_t latest_mask;
@@ -126,18 +130,10 @@ static void parts_fill(struct offset_commit *o) {
     }
 }
 
-static void offset_commit_on_checked(struct op *op) {
-    struct offset_commit *o = container_of(op, struct offset_commit, job.op);
+/* False: the request has been closed. */
+static bool commit_prepare(struct offset_commit *o) {
     struct request *r = o->request;
     const struct offset_commit_req *in = offset_commit_in(r);
-    int16_t code = kerr_of_group(o->check.call.outcome);
-    /* A backend allows shorter group names than Kafka (D12-3). */
-    if (in->group_id.len < 1 || in->group_id.len > BACKEND_GROUP_BYTES_MAX)
-        code = KERR_INVALID_GROUP_ID;
-    if (code) {
-        offset_commit_answer(r, NULL, code);
-        return;
-    }
     int32_t count = 0;
     uint32_t places = 1;
     for (int32_t t = 0; t < in->topics_count; t++)
@@ -152,18 +148,48 @@ static void offset_commit_on_checked(struct op *op) {
     o->part_of_entry = request_array(r, int32_t, count);
     o->latest = request_array(r, int32_t, places);
     if (!o->latest)
-        return;
+        return false;
     o->latest_mask = places - 1;
     random_fill(&o->seed, sizeof o->seed);
     parts_fill(o);
-    op_init(&o->commit.op, r->loop, offset_commit_on_stored);
-    backend_commit(r->kafka->settings.backend, &o->commit);
+    return true;
+}
+
+static void commit_start(struct offset_commit *o, op_fn *done) {
+    op_init(&o->commit.op, loop_current(), done);
+    backend_commit(o->request->kafka->settings.backend, &o->commit);
+}
+
+static int16_t check_error(const struct offset_commit *o) {
+    /* A backend allows shorter group names than Kafka (D12-3). */
+    if (o->check.group.len < 1 || o->check.group.len > BACKEND_GROUP_BYTES_MAX)
+        return KERR_INVALID_GROUP_ID;
+    return kerr_of_group(o->check.call.outcome);
+}
+
+static void offset_commit_on_checked(struct op *op) {
+    struct offset_commit *o = container_of(op, struct offset_commit, job.op);
+    int16_t code = check_error(o);
+    if (code)
+        offset_commit_answer(o->request, NULL, code);
+    else if (o->is_in_cluster)
+        offset_commit_on_stored(&o->commit.op);
+    else if (commit_prepare(o))
+        commit_start(o, offset_commit_on_stored);
 }
 
 /* ---- on the coordinator's loop: whether the member may commit ---- */
 
+static void check_on_stored(struct op *op) {
+    groups_job_end(&container_of(op, struct offset_commit, commit.op)->job);
+}
+
 static void check_done(struct group_call *call) {
-    groups_job_end(&container_of(call, struct offset_commit, check.call)->job);
+    struct offset_commit *o = container_of(call, struct offset_commit, check.call);
+    if (o->is_in_cluster && !check_error(o))
+        commit_start(o, check_on_stored);
+    else
+        groups_job_end(&o->job);
 }
 
 static void check_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
@@ -189,5 +215,8 @@ void offset_commit_handle(struct request *r) {
         .generation = in->generation_id_or_member_epoch,
         .knows_epochs = r->version >= EPOCHS_FROM,
     };
+    o->is_in_cluster = coordination_is_cluster(r->kafka->settings.backend->coordination);
+    if (o->is_in_cluster && !commit_prepare(o))
+        return;
     groups_submit(r->kafka->groups, &o->job, check_begin, r->loop, offset_commit_on_checked);
 }

@@ -31,7 +31,7 @@ struct commit_job {
 
 void commit_complete(struct backend_commit *call, enum status st) {
     PARTS_FAIL(call, st);
-    for (int32_t i = 0; i < call->parts_count; i++) {
+    for (int32_t i = 0; !call->is_copy && i < call->parts_count; i++) {
         st = call->parts[i].status;
         if (st != ST_REFUSED && st != ST_POLICY && st != ST_LOGIN_REFUSED)
             continue;
@@ -149,8 +149,8 @@ static enum status part_add(struct committed_job *job, struct str topic, int32_t
     return ST_OK;
 }
 
-static int compare_parts(const void *left, const void *right) {
-    const struct external_offset *a = left, *b = right;
+int compare_parts(const void *left, const void *right) {
+    const struct backend_part *a = left, *b = right;
     int order = str_compare(a->topic, b->topic);
     return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
@@ -208,6 +208,7 @@ static enum status committed_give_all(struct committed_job *job) {
         if (name.len < 0)
             return ST_NO_MEMORY;
         call->parts[i] = (struct backend_committed_part){.topic = name,
+                                                         .id = listed_find(job->read.listing, name)->facts.id,
                                                          .partition = from->partition,
                                                          .leader_epoch = -1,
                                                          .offset = from->offset,
@@ -364,6 +365,7 @@ struct stored_groups_job {
     struct group_scan scan;
     struct bridge_loop *loop;
     struct backend_groups *call;
+    group_filter_fn *reads;
     struct offsets_topic_read read;
     struct offsets_message writer;
     struct offsets_topic_append append;
@@ -412,6 +414,9 @@ static void reader_on_read(struct op *op);
 /* Reads only the topics in which the scan has found the next group. */
 static void reader_next(struct group_reader *reader) {
     struct stored_groups_job *all = reader->job;
+    while (all->reads && all->next_group < all->call->groups_count &&
+           !all->reads(all->call, all->call->groups[all->next_group]))
+        all->next_group++;
     if (all->next_group == all->call->groups_count) {
         if (--all->readers_count == 0)
             groups_end(all, ST_OK);
@@ -513,7 +518,10 @@ static void groups_on_scanned(struct op *op) {
 }
 
 void iggy_groups_op(struct backend *backend, struct backend_groups *call) {
-    struct bridge_loop *l = bridge_here(bridge_of(backend));
+    iggy_groups_filtered(bridge_here(bridge_of(backend)), call, NULL);
+}
+
+void iggy_groups_filtered(struct bridge_loop *l, struct backend_groups *call, group_filter_fn *reads) {
     struct stored_groups_job *job = mem_take_zeroed(1, sizeof *job);
     op_start(&call->op, NULL);
     call->groups = NULL;
@@ -525,6 +533,7 @@ void iggy_groups_op(struct backend *backend, struct backend_groups *call) {
     }
     job->loop = l;
     job->call = call;
+    job->reads = reads;
     job->scan.group = call->to_delete;
     job->scan.delete_group = call->to_delete.len >= 0;
     job->scan.with_topics = call->with_offsets;

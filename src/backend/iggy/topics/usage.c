@@ -4,6 +4,7 @@
  *   iggy_usage_op -> [all topics: listing_get] -> usage_look_up, several at a time -> usage_on_metadata -> usage_look_up ..
  */
 #include "backend/iggy/cluster/cluster_log.h"
+#include "backend/iggy/commits/commits.h"
 #include "backend/iggy/fetch/ends.h"
 #include "backend/iggy/topics/listing.h"
 #include "backend/iggy/topics/topic_metadata.h"
@@ -158,6 +159,8 @@ void iggy_write_metrics(const struct backend *backend, FILE *to) {
     }
     write_durations(b, to);
     ends_write_metrics(b->ends, to);
+    if (b->commits)
+        commits_write_metrics(b->commits, to);
     if (b->log)
         cluster_log_write_metrics(b->log, to);
     metric_single(to, GATEWAY "iggy_reconnects_total", METRIC_COUNTER,

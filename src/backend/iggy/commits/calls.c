@@ -1,0 +1,496 @@
+/*
+ *   [any loop] job_submit -> [the log's loop] job_begin: queue at the slot -> look up the topics
+ *     -> in the order of the queue: read the log, or write it -> job_end
+ *
+ * The caller's loop does not touch a call or its arena until the call is done.
+ */
+#include <stdlib.h>
+
+#include "backend/iggy/commits/commits_impl.h"
+#include "backend/iggy/groups/group_offsets.h"
+#include "backend/iggy/topics/topic_metadata.h"
+#include "base/clock.h"
+#include "base/logging.h"
+#include "base/mem.h"
+#include "net/loop.h"
+
+struct commits_job {
+    struct commits *commits;
+    struct op *call;
+    void (*serve)(struct commits_job *job); /* in its turn */
+    struct str group;                       /* len -1: a list of groups, which has no slot */
+    int64_t deadline_ms;
+    struct topic_use use;
+    void *parts; /* each begins with a struct backend_part, which gets the id of its topic */
+    size_t part_bytes;
+    int32_t parts_count;
+    enum status *status; /* of a call without parts */
+    bool needs_listing;
+
+    struct op post;
+    struct link link;
+    struct commits_slot *slot;
+    uint64_t tenure;
+    int64_t begun_ms;
+    int32_t at; /* the part that is being looked up */
+    bool is_prepared;
+    struct topic_lookup topic;
+    struct listing_lookup topics;
+    struct entries_edit edit;
+};
+
+static void job_complete(const struct commits_job *job, enum status st) {
+    if (job->status)
+        *job->status = st;
+    parts_fail(job->parts, job->parts_count, job->part_bytes, st);
+    op_complete(job->call, ST_OK);
+}
+
+static void job_end(struct commits_job *job, enum status st) {
+    list_remove(&job->link);
+    listing_unref(job->topics.listing);
+    edit_release(&job->edit);
+    job_complete(job, st);
+    mem_free(job);
+}
+
+/* ---- turns ---- */
+
+/* ST_AGAIN: wait for the import. */
+static enum status slot_status(const struct commits *c, const struct commits_slot *s, int64_t now_ms) {
+    enum group_place place = cluster_log_place(c->log, s->index, now_ms);
+    if (place != PLACE_HERE)
+        return place == PLACE_LOADING ? ST_LOADING : ST_NOT_COORDINATOR;
+    if (s->state == COMMITS_IMPORTING)
+        return ST_AGAIN;
+    return s->state == COMMITS_READY ? ST_OK : ST_LOADING;
+}
+
+static enum status job_status(const struct commits_job *job, int64_t now_ms) {
+    const struct commits *c = job->commits;
+    if (job->slot)
+        return job->tenure == job->slot->tenure ? slot_status(c, job->slot, now_ms) : ST_NOT_COORDINATOR;
+
+    /* Without the groups of a slot that loads, a list would deny that they exist. */
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++) {
+        enum status st = slot_status(c, &c->slots[i], now_ms);
+        if (st && st != ST_NOT_COORDINATOR)
+            return st;
+    }
+    return ST_OK;
+}
+
+static void queue_run(struct link *queue) {
+    for (struct link *l = queue->next, *next; l != queue; l = next) {
+        struct commits_job *job = container_of(l, struct commits_job, link);
+        next = l->next;
+        if (!job->is_prepared)
+            return;
+
+        int64_t now_ms = clock_ms();
+        enum status st = job_status(job, now_ms);
+        if (st == ST_AGAIN && now_ms < job->deadline_ms)
+            continue;
+
+        if (st)
+            job_end(job, st == ST_AGAIN ? ST_LOADING : st);
+        else if (job->topics.op.status)
+            job_end(job, job->topics.op.status);
+        else
+            job->serve(job);
+    }
+}
+
+void commits_run_calls(struct commits *c) {
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
+        queue_run(&c->slots[i].waiting);
+    queue_run(&c->lists);
+}
+
+static struct link *job_queue(const struct commits_job *job) {
+    return job->slot ? &job->slot->waiting : &job->commits->lists;
+}
+
+/* ---- topics ---- */
+
+static struct backend_part *job_part(const struct commits_job *job) {
+    return (void *)((char *)job->parts + (size_t)job->at * job->part_bytes);
+}
+
+static void job_on_topic(struct op *op);
+
+/* at_leader: the cached metadata lacks the partition, which may be new. */
+static void job_prepare(struct commits_job *job, bool at_leader) {
+    while (job->at < job->parts_count && job_part(job)->status)
+        job->at++;
+    if (job->at == job->parts_count) {
+        job->is_prepared = true;
+        queue_run(job_queue(job));
+        return;
+    }
+
+    job->topic = (struct topic_lookup){.name = job_part(job)->topic,
+                                       .id = job_part(job)->id,
+                                       .newer_than_ms = job->begun_ms - (at_leader ? 0 : METADATA_FRESH_MS),
+                                       .deadline_ms = job->deadline_ms,
+                                       .at_leader = at_leader,
+                                       .any_counts = !at_leader,
+                                       .use = job->use};
+    topic_look_up(job->commits->loop, &job->topic, job_on_topic);
+}
+
+/* One lookup serves all neighbouring parts of the same topic. */
+static void job_on_topic(struct op *op) {
+    struct commits_job *job = container_of(op, struct commits_job, topic.op);
+    struct topic_metadata *m = job->topic.metadata;
+    bool asks_again = false;
+
+    for (; job->at < job->parts_count; job->at++) {
+        struct backend_part *part = job_part(job);
+        if (!str_equal(part->topic, job->topic.name) || !uuid_equal(&part->id, &job->topic.id))
+            break;
+        if (part->status)
+            continue;
+
+        bool exists = m && (uint32_t)part->partition < m->partitions_count;
+        asks_again = m && !exists && !job->topic.at_leader;
+        if (asks_again)
+            break;
+        if (exists)
+            part->id = m->facts.id;
+        else
+            part->status = m ? ST_NOT_FOUND : op->status;
+    }
+
+    /* Many unknown topics must not hold up the calls of other groups beyond the deadline. */
+    if (clock_ms() >= job->deadline_ms)
+        parts_fail(job->parts, job->parts_count, job->part_bytes, ST_UNAVAILABLE);
+    metadata_unref(m);
+    job_prepare(job, asks_again);
+}
+
+static void job_on_listing(struct op *op) {
+    job_prepare(container_of(op, struct commits_job, topics.op), false);
+}
+
+static void job_begin(struct op *op) {
+    struct commits_job *job = container_of(op, struct commits_job, post);
+    job->begun_ms = clock_ms();
+    if (job->group.len >= 0) {
+        job->slot = commits_slot_of(job->commits, job->group);
+        job->tenure = job->slot->tenure;
+    }
+    enum status st = job_status(job, job->begun_ms);
+    if (st && st != ST_AGAIN) {
+        job_end(job, st);
+        return;
+    }
+
+    list_push_tail(job_queue(job), &job->link);
+    if (!job->needs_listing) {
+        job_prepare(job, false);
+        return;
+    }
+
+    /* The listing must have the topic of each offset that was acknowledged before this call. */
+    int64_t fresh_ms = job->begun_ms - METADATA_FRESH_MS, added_ms = job->commits->added_ms;
+    job->topics = (struct listing_lookup){.newer_than_ms = added_ms > fresh_ms ? added_ms : fresh_ms,
+                                          .deadline_ms = job->deadline_ms,
+                                          .at_leader = true};
+    listing_get(job->commits->loop, &job->topics, job_on_listing);
+}
+
+static void job_submit(struct backend *b, const struct commits_job *plan) {
+    struct commits_job *job = mem_take(sizeof *job);
+    op_start(plan->call, NULL);
+    if (!job) {
+        job_complete(plan, ST_NO_MEMORY);
+        return;
+    }
+
+    *job = *plan;
+    job->commits = bridge_of(b)->commits;
+    op_init(&job->post, job->commits->loop->loop, job_begin);
+    if (loop_current() == job->post.loop)
+        job_begin(&job->post);
+    else
+        loop_post(&job->post);
+}
+
+/* ---- changes ---- */
+
+/* Clients do not retry the status that is returned (D12-4). */
+static enum status job_refuse(const struct commits_job *job) {
+    log_line_limited(LOG_ERROR, "cluster", "a commit was refused for good", LSTR("group", job->group),
+                     LTEXT("cause", "the group's slot of the log is full"));
+    return ST_POLICY;
+}
+
+static void job_on_written(struct op *op) {
+    struct commits_job *job = container_of(op, struct commits_job, edit.op);
+    if (job->edit.count > 0 && job->tenure == job->slot->tenure)
+        mirror_touch(job->commits, job->group);
+
+    job_end(job, op->status == ST_POLICY ? job_refuse(job) : op->status);
+}
+
+static void job_write(struct commits_job *job) {
+    list_remove(&job->link);
+    list_push_tail(&job->slot->writing, &job->link);
+    edit_start(&job->edit, job->commits->log, job->deadline_ms, job_on_written);
+}
+
+static bool group_is_being_written(const struct commits_slot *s, struct str group) {
+    for (const struct link *l = s->writing.next; l != &s->writing; l = l->next)
+        if (str_equal(container_of(l, struct commits_job, link)->group, group))
+            return true;
+    return false;
+}
+
+/* The log has only confirmed commits, so no offset expires while a commit of its group is in flight. */
+static void expiry_serve(struct commits_job *job) {
+    struct backend_commit *call = container_of(job->call, struct backend_commit, op);
+    bool is_quiet = !group_is_being_written(job->slot, job->group);
+    edit_init(&job->edit, job->tenure, job->group);
+
+    for (int32_t i = 0; is_quiet && i < call->parts_count; i++) {
+        const struct entry_key key = {ENTRY_OFFSET, call->parts[i].id, call->parts[i].partition};
+        struct commit_entry e;
+        if (!call->parts[i].status && entries_get(job->commits->log, job->group, key, &e) &&
+            clock_wall_ms() - e.logged.wall_ms >= call->age_min_ms)
+            edit_delete(&job->edit, key);
+    }
+    call->deleted_count = job->edit.count;
+    job_write(job);
+}
+
+static void commit_add(struct commits_job *job, struct backend_commit_part *part, int64_t wall_ms) {
+    struct commits *c = job->commits;
+    const struct commit_entry e = {
+        .key = {ENTRY_OFFSET, part->id, part->partition},
+        .logged = {part->offset, wall_ms, part->leader_epoch, part->topic, part->metadata}};
+    if (part->offset < 0) {
+        edit_delete(&job->edit, e.key);
+        return;
+    }
+
+    struct commit_entry old;
+    bool is_new = !entries_get(c->log, job->group, e.key, &old);
+    bool grows = is_new || e.logged.metadata.len > old.logged.metadata.len;
+    if (is_new)
+        c->added_ms = clock_ms();
+    if (grows && entries_are_crowded(c->log, job->slot->index))
+        part->status = job_refuse(job);
+    else
+        edit_set(&job->edit, &e);
+}
+
+static void commit_serve(struct commits_job *job) {
+    struct backend_commit *call = container_of(job->call, struct backend_commit, op);
+    int64_t wall_ms = clock_wall_ms() + call->keep_longer_ms;
+    edit_init(&job->edit, job->tenure, job->group);
+
+    for (int32_t i = 0; i < call->parts_count; i++)
+        if (!call->parts[i].status)
+            commit_add(job, &call->parts[i], wall_ms);
+    job_write(job);
+}
+
+void commits_commit_op(struct backend *b, struct backend_commit *call) {
+    job_submit(b, &(struct commits_job){.call = &call->op,
+                                        .serve = call->age_min_ms > 0 ? expiry_serve : commit_serve,
+                                        .group = call->group,
+                                        .deadline_ms = call->deadline_ms,
+                                        .use = {call->user, ACTION_POLL},
+                                        .parts = call->parts,
+                                        .part_bytes = sizeof *call->parts,
+                                        .parts_count = call->parts_count});
+}
+
+static void deletion_add(void *edit, struct str group, const struct commit_entry *e) {
+    (void)group;
+    if (e->key.kind == ENTRY_OFFSET) /* its note stays until the mirror has deleted the offset, too */
+        edit_delete(edit, e->key);
+}
+
+static void deletion_serve(struct commits_job *job) {
+    edit_init(&job->edit, job->tenure, job->group);
+    entries_of_group(job->commits->log, job->group, deletion_add, &job->edit);
+    if (job->edit.count == 0 && !job->edit.status)
+        job_end(job, ST_NO_GROUP);
+    else
+        job_write(job);
+}
+
+/* ---- offsets of a group ---- */
+
+static enum status part_fill(struct backend_committed_part *part, const struct logged_offset *o,
+                             struct arena *a) {
+    part->offset = o->offset;
+    part->leader_epoch = o->leader_epoch;
+    part->metadata = o->metadata.len > 0 ? arena_text(a, o->metadata) : STR("");
+    return part->metadata.len < 0 ? ST_NO_MEMORY : ST_OK;
+}
+
+static void named_serve(struct commits_job *job) {
+    struct backend_committed *call = container_of(job->call, struct backend_committed, op);
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        struct backend_committed_part *part = &call->parts[i];
+        const struct entry_key key = {ENTRY_OFFSET, part->id, part->partition};
+        struct commit_entry e;
+        if (part->status == ST_NOT_FOUND || part->status == ST_UNKNOWN_ID)
+            part->status = ST_OK; /* D12-12 */
+        else if (!part->status && entries_get(job->commits->log, job->group, key, &e))
+            part->status = part_fill(part, &e.logged, call->arena);
+    }
+    job_end(job, ST_OK);
+}
+
+struct commits_reading {
+    const struct commits_job *job;
+    struct backend_committed *out;
+    int64_t wall_ms, emptied_wall_ms;
+};
+
+static void reading_add(void *user, struct str group, const struct commit_entry *e) {
+    const struct commits_reading *r = user;
+    struct backend_committed *out = r->out;
+    (void)group;
+    if (e->key.kind != ENTRY_OFFSET || out->status)
+        return;
+
+    const struct listed_topic *t = entry_listed_topic(e, r->job->topics.listing);
+    enum status st = t ? facts_may(r->job->use, &t->facts) : ST_DENIED;
+    if (st) {
+        out->status = st == ST_DENIED ? ST_OK : st;
+        return;
+    }
+
+    int64_t since_ms = e->logged.wall_ms > r->emptied_wall_ms ? e->logged.wall_ms : r->emptied_wall_ms;
+    struct backend_committed_part *part = &out->parts[out->parts_count++];
+    bool is_same = out->parts_count > 1 && str_equal(part[-1].topic, t->name);
+    part->topic = is_same ? part[-1].topic : arena_text(out->arena, t->name);
+    part->id = e->key.topic_id;
+    part->partition = e->key.partition;
+    part->age_ms = r->wall_ms > since_ms ? r->wall_ms - since_ms : 0;
+    out->status = part->topic.len < 0 ? ST_NO_MEMORY : part_fill(part, &e->logged, out->arena);
+}
+
+static void group_read_all(const struct commits_job *job, struct backend_committed *out) {
+    const struct cluster_log *log = job->commits->log;
+    struct commit_entry emptied;
+    bool was_emptied = entries_get(log, out->group, (struct entry_key){.kind = ENTRY_EMPTIED}, &emptied);
+    struct commits_reading reading = {job, out, clock_wall_ms(), was_emptied ? emptied.number : 0};
+
+    int32_t room = entries_count_offsets(log, out->group);
+    out->parts = arena_take_array(out->arena, struct backend_committed_part, room);
+    out->status = out->parts ? ST_OK : ST_NO_MEMORY;
+    entries_of_group(log, out->group, reading_add, &reading);
+    assert(out->parts_count <= room);
+
+    if (out->status)
+        out->parts_count = 0;
+    else if (out->parts)
+        qsort(out->parts, (size_t)out->parts_count, sizeof *out->parts, compare_parts);
+}
+
+static void all_serve(struct commits_job *job) {
+    struct backend_committed *call = container_of(job->call, struct backend_committed, op);
+    group_read_all(job, call);
+    job_end(job, call->status);
+}
+
+void commits_committed_op(struct backend *b, struct backend_committed *call) {
+    if (call->all)
+        call->parts_count = 0;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        call->parts[i].offset = call->parts[i].leader_epoch = -1;
+        call->parts[i].metadata = STR("");
+    }
+
+    job_submit(b, &(struct commits_job){.call = &call->op,
+                                        .serve = call->all ? all_serve : named_serve,
+                                        .group = call->group,
+                                        .deadline_ms = call->deadline_ms,
+                                        .use = {call->user, ACTION_DESCRIBE_TOPIC},
+                                        .parts = call->parts,
+                                        .part_bytes = sizeof *call->parts,
+                                        .parts_count = call->parts_count,
+                                        .status = &call->status,
+                                        .needs_listing = call->all});
+}
+
+bool commits_group_has_offsets(struct backend *b, struct str group) {
+    struct commits *c = bridge_of(b)->commits;
+    return loop_current() != c->loop->loop || commits_slot_of(c, group)->state != COMMITS_READY ||
+           entries_count_offsets(c->log, group) > 0;
+}
+
+/* ---- the list of groups ---- */
+
+struct commits_names {
+    const struct listing *topics;
+    struct str *all; /* owned; the texts belong to the log */
+    int32_t count, room;
+    bool no_memory;
+};
+
+static void names_add(void *user, struct str group, const struct commit_entry *e) {
+    struct commits_names *n = user;
+    bool is_listed = n->count > 0 && str_equal(n->all[n->count - 1], group);
+    if (is_listed || e->key.kind != ENTRY_OFFSET || !entry_listed_topic(e, n->topics))
+        return;
+
+    if (MEM_RESERVE(n->all, n->room, n->count + 1))
+        n->all[n->count++] = group;
+    else
+        n->no_memory = true;
+}
+
+static enum status list_fill(const struct commits_job *job, const struct commits_names *names) {
+    struct backend_groups *call = container_of(job->call, struct backend_groups, op);
+    call->groups = arena_take_array(call->arena, struct str, names->count);
+    if (call->with_offsets)
+        call->offsets = arena_take_array(call->arena, struct backend_committed, names->count);
+    if (names->no_memory || !call->groups || (call->with_offsets && !call->offsets))
+        return ST_NO_MEMORY;
+
+    for (int32_t i = 0; i < names->count; i++) {
+        call->groups[i] = arena_text(call->arena, names->all[i]);
+        if (call->groups[i].len < 0)
+            return ST_NO_MEMORY;
+    }
+    call->groups_count = names->count;
+    qsort(call->groups, (size_t)names->count, sizeof *call->groups, compare_str);
+
+    for (int32_t i = 0; call->with_offsets && i < names->count; i++) {
+        call->offsets[i] =
+            (struct backend_committed){.arena = call->arena, .group = call->groups[i], .all = true};
+        group_read_all(job, &call->offsets[i]);
+    }
+    return ST_OK;
+}
+
+static void list_serve(struct commits_job *job) {
+    const struct commits *c = job->commits;
+    struct commits_names names = {.topics = job->topics.listing};
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
+        if (c->slots[i].state == COMMITS_READY)
+            entries_of_slot(c->log, i, names_add, &names);
+
+    job_end(job, list_fill(job, &names));
+    mem_free(names.all);
+}
+
+void commits_groups_op(struct backend *b, struct backend_groups *call) {
+    bool lists = call->to_delete.len < 0;
+    call->groups = NULL;
+    call->groups_count = 0;
+    job_submit(b, &(struct commits_job){.call = &call->op,
+                                        .serve = lists ? list_serve : deletion_serve,
+                                        .group = call->to_delete,
+                                        .deadline_ms = call->deadline_ms,
+                                        .use.action = ACTION_DESCRIBE_TOPIC,
+                                        .status = &call->status,
+                                        .needs_listing = lists});
+}

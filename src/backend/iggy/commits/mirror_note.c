@@ -1,0 +1,60 @@
+#include "backend/iggy/commits/mirror_note.h"
+
+bool note_is_blank(const struct mirror_note *n) {
+    return !note_is_due(n, NO_OFFSET, true);
+}
+
+bool note_is_due(const struct mirror_note *n, int64_t logged, bool repairs) {
+    return n->settled != logged || n->announced != NO_WRITE || (repairs && n->doubts_count > 0);
+}
+
+static uint64_t doubt_distance(const struct note_doubt *d, int64_t value) {
+    if (value < d->first)
+        return (uint64_t)d->first - (uint64_t)value;
+    return value > d->last ? (uint64_t)value - (uint64_t)d->last : 0;
+}
+
+static void doubt_add(struct mirror_note *n, int64_t value) {
+    struct note_doubt *nearest = NULL;
+    for (int32_t i = 0; i < n->doubts_count; i++)
+        if (!nearest || doubt_distance(&n->doubts[i], value) < doubt_distance(nearest, value))
+            nearest = &n->doubts[i];
+
+    if (!nearest || (n->doubts_count < NOTE_DOUBTS_MAX && doubt_distance(nearest, value) > 0))
+        n->doubts[n->doubts_count++] = (struct note_doubt){value, value};
+    else if (value < nearest->first)
+        nearest->first = value;
+    else if (value > nearest->last)
+        nearest->last = value;
+}
+
+void note_announce(struct mirror_note *n, int64_t value, int64_t wall_ms) {
+    ASSERT_ALWAYS(value >= NO_OFFSET);
+    if (n->announced != NO_WRITE) {
+        doubt_add(n, n->announced);
+        n->doubted_wall_ms = wall_ms;
+    }
+    n->announced = value;
+}
+
+void note_confirm(struct mirror_note *n, int64_t wall_ms) {
+    ASSERT_ALWAYS(n->announced != NO_WRITE);
+    n->settled = n->announced;
+    n->announced = NO_WRITE;
+    if (wall_ms - n->doubted_wall_ms > NOTE_DOUBT_MS)
+        n->doubts_count = 0;
+}
+
+bool note_doubts(const struct mirror_note *n, int64_t value) {
+    for (int32_t i = 0; i < n->doubts_count; i++)
+        if (doubt_distance(&n->doubts[i], value) == 0)
+            return true;
+    return value == n->announced;
+}
+
+int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored) {
+    ASSERT_ALWAYS(mirrored >= NO_OFFSET);
+    bool is_from_cluster = mirrored == n->settled || note_doubts(n, mirrored);
+    n->settled = mirrored;
+    return is_from_cluster ? logged : mirrored;
+}
