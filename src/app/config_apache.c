@@ -89,11 +89,19 @@ static bool read_brokers(const struct config *c, const char *brokers, struct con
 }
 
 static void settle_cluster(struct config *c, const char *cause, bool is_on, struct config_report *report) {
-    if (c->sources[CONFIG_CLUSTER] == FROM_DEFAULT)
-        c->cluster = is_on;
-    else if (c->cluster != is_on)
+    if (c->cluster == is_on)
+        return;
+
+    if (c->sources[CONFIG_CLUSTER] != FROM_DEFAULT) {
         report_add(report, CONFIG_PREFIX "%s and IGGY_KAFKA_CLUSTER=%s contradict each other: remove one",
                    cause, c->texts[CONFIG_CLUSTER]);
+        return;
+    }
+
+    assert(is_on && strcmp(c->texts[CONFIG_CLUSTER], "off") == 0);
+    c->cluster = true;
+    c->sources[CONFIG_CLUSTER] = FROM_ENVIRONMENT;
+    memcpy(c->texts[CONFIG_CLUSTER], "on", sizeof "on"); /* for --check-config */
 }
 
 void apache_settle_cluster(struct config *c, char *const *environment, struct config_report *report) {

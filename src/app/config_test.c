@@ -412,6 +412,30 @@ TEST(brokers_must_list_this_node) { /* A-30 */
                    "gateway, whose IGGY_KAFKA_NODE_ID is 1"));
 }
 
+/* 1: on, 0: off, -1: refused. */
+static int cluster_with(char *one, char *other) {
+    char *environment[] = {"IGGY_KAFKA_BACKEND=iggy", "IGGY_KAFKA_IGGY_PASSWORD=secret", one, other, NULL};
+    return load(NULL, environment) ? -1 : config.cluster;
+}
+
+TEST(several_brokers_or_a_coordinator_log_switch_the_cluster_on) { /* */
+    CHECK_EQ(cluster_with(NULL, NULL), 0);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_BROKERS=1@PLAINTEXT://a:1,1@SSL://a:2", NULL), 0);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_COORDINATOR_LOG=false", "IGGY_KAFKA_CLUSTER=off"), 0);
+
+    CHECK_EQ(cluster_with("IGGY_KAFKA_CLUSTER=on", "IGGY_KAFKA_BROKERS=1@a:1"), 1);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_COORDINATOR_LOG=true", NULL), 1);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_BROKERS=2@b:1,1@a:1", NULL), 1);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_BROKERS=2@b:1,1@a:1", "IGGY_KAFKA_COORDINATOR_LOG=false"), 1);
+
+    CHECK_EQ(load_option("--cluster=on"), ST_INVALID);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_COORDINATOR_LOG=maybe", NULL), -1);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_BROKERS=2@b:1,1@a:1", "IGGY_KAFKA_CLUSTER=off"), -1);
+    CHECK_EQ(cluster_with("IGGY_KAFKA_COORDINATOR_LOG=false", "IGGY_KAFKA_CLUSTER=on"), -1);
+    CHECK(reported(
+        "IGGY_KAFKA_COORDINATOR_LOG=false and IGGY_KAFKA_CLUSTER=on contradict each other: remove one"));
+}
+
 TEST(the_service_variables_of_kubernetes_are_ignored) { /* */
     static const char *const services[] = {"", "GATEWAY_", "GATEWAY_0_", "ADVERTISED_"};
     static const char *const links[] = {

@@ -2,7 +2,6 @@
 
 #include <strings.h>
 
-#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "backend/coordination.h"
