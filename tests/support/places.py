@@ -1,10 +1,11 @@
-"""Where a suite of client programs runs: on the embedded log, on the bridge in front of tests/standin, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
+"""Where a suite of client programs runs: on the embedded log, on one or three gateways in front of tests/standin, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
 
 import contextlib
 import os
 
 import pytest
 from bridge import Bridge
+from gateways import Gateways
 from permissions import MANAGE_TOPICS, PASSWORD, Root
 from server import Server, free_ports
 
@@ -12,23 +13,23 @@ GIVEN = os.environ.get("BOOTSTRAP")
 
 
 def places(name):
-    """All places, for a test that ./test runs in the place `name`, and ./test --long in the other one. So ./test has tests of Streams and Connect in
-    both places, and each test once."""
-    return ["given"] if GIVEN else [pytest.param(one, marks=[] if one == name else pytest.mark.long) for one in ("embedded", "bridge")]
+    """All places, for a test that ./test runs in the place `name`, and ./test --long in the other ones. So ./test has tests of Streams and Connect on
+    both backends, and each test once."""
+    return ["given"] if GIVEN else [pytest.param(one, marks=[] if one == name else pytest.mark.long) for one in ("embedded", "bridge", "gateways")]
 
 
 class Place:
-    """restart() ends the gateway and starts it again; a server that was given goes on. client: settings with which a Java client connects. On the embedded
+    """restart() ends each gateway in turn and starts it again; a server that was given goes on. client: settings with which a Java client connects. On the embedded
     log it logs in, and has only the permission that the documents name for Streams and Connect."""
 
-    def __init__(self, name, bootstrap, gateway=None, client=None):
-        self.name, self.bootstrap, self.gateway = name, bootstrap, gateway
+    def __init__(self, name, bootstrap, gateways=(), client=None):
+        self.name, self.bootstrap, self.gateways = name, bootstrap, gateways
         self.client = client or {"bootstrap.servers": bootstrap}
 
     def restart(self):
-        if self.gateway:
-            assert self.gateway.stop() == 0
-            self.gateway.start()
+        for gateway in self.gateways:
+            assert gateway.stop() == 0
+            gateway.start()
 
 
 def scram_login(user, password):
@@ -50,7 +51,10 @@ def place(name, folder, **settings):
         with Server(str(folder), iggy=True, LISTENERS=listeners, **settings) as server:
             Root(server.iggy_address).create("worker", MANAGE_TOPICS)
             sasl = scram_login("worker", PASSWORD)
-            yield Place(name, f"127.0.0.1:{port}", server, {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
+            yield Place(name, f"127.0.0.1:{port}", [server], {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
+    elif name == "gateways":
+        with Gateways("cluster", folder=str(folder), **settings) as gateways:
+            yield Place(name, gateways.balancer(), gateways.nodes.values())
     else:
         with Bridge("cluster", str(folder), **settings) as bridge:
-            yield Place(name, bridge.bootstrap, bridge.gateway)
+            yield Place(name, bridge.bootstrap, [bridge.gateway])

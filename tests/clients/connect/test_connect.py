@@ -15,7 +15,7 @@ def where(request, tmp_path):
         yield found
 
 
-@pytest.mark.parametrize("where", places("bridge"), indirect=True)
+@pytest.mark.parametrize("where", places("gateways"), indirect=True)
 def test_a_standalone_worker_goes_on_where_it_was_killed(where, tmp_path):
     pipe = Pipe(tmp_path, f"alone-{RUN}")
 

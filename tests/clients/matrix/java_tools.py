@@ -13,7 +13,7 @@ import tempfile
 
 from driver import Driver
 from records import FIRST_MS, pack, unpack
-from report import Report, eventually, expect, topic_name
+from report import BROKERS, Report, eventually, expect, topic_name
 
 BOOTSTRAP = sys.argv[1]
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -75,7 +75,9 @@ class JavaTools:
         text, factor = head.string, int(head[1])
         rows = re.findall(r"Partition: (\d)\s+Leader: (\d+)\s+Replicas: ([\d,]+)\s+Isr: ([\d,]+)", text)
         expect([row[0] for row in rows], ["0", "1", "2"], "rows")
-        expect(all(",".join([row[1]] * factor) == row[2] == row[3] for row in rows), True, "leader, replicas and isr")
+        for _, leader, replicas, isr in rows:
+            ids = replicas.split(",")
+            expect((ids[0], len(ids), len(set(ids)), isr), (leader, factor, min(factor, BROKERS), replicas), "leader, replicas and isr")
         unknown = self.topics("--describe", "--topic", self.topic + "-none", fails=True)
         self.report.saw("topics-describe", factor=factor, partitions=3, unknown="does not exist" in unknown)
 
@@ -126,8 +128,9 @@ class JavaTools:
 
     def log_dirs(self):
         text = with_server("LogDirsCommand", "--describe", "--topic-list", f"{self.topic},{self.topic}-none")
-        ((broker,),) = [json.loads(line)["brokers"] for line in text.splitlines() if line.startswith("{")]
-        (found,) = broker["logDirs"]
+        (brokers,) = [json.loads(line)["brokers"] for line in text.splitlines() if line.startswith("{")]
+        expect(len(brokers), BROKERS, "brokers")
+        (found,) = brokers[0]["logDirs"]
         sizes = {partition["partition"].replace(self.topic, "T"): partition["size"] for partition in found["partitions"]}
         expect(all(size > 5000 for size in sizes.values()), True, f"sizes {sizes}")
         others = sorted({(partition["offsetLag"], partition["isFuture"]) for partition in found["partitions"]})

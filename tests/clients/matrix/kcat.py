@@ -5,7 +5,7 @@ import json
 import subprocess
 import sys
 
-from report import SCENARIO_SECONDS, Report, eventually, expect, topic_name
+from report import BROKERS, SCENARIO_SECONDS, Report, eventually, expect, topic_name
 
 BOOTSTRAP = sys.argv[1]
 LINES = "".join(f"k{i}:value {i} " + "v" * (i % 50) + "\n" for i in range(500))
@@ -31,7 +31,7 @@ class Kcat:
 
     def metadata(self):
         text, listed = kcat("-L"), json.loads(kcat("-L", "-J"))
-        expect(len(listed["brokers"]), 1, "brokers")
+        expect(len(listed["brokers"]), BROKERS, "brokers")
         expect(listed["controllerid"] == listed["brokers"][0]["id"] or " (controller)" in text, True, "controller")
         self.report.saw("metadata", brokers=len(listed["brokers"]))
 

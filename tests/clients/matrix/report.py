@@ -11,6 +11,7 @@ import traceback
 # Limits only end what is stuck: a busy machine may need 20 s to start a client.
 SCENARIO_SECONDS = 180
 CHECK_SECONDS = 60
+BROKERS = int(os.environ.get("BROKERS_COUNT", "1"))  # of the server
 _print_lock = threading.Lock()
 # Topics of one run share this suffix, so that runs on one server do not meet.
 RUN = "%x" % (int(time.time() * 1000) & 0xFFFFFF)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from driver import ClientError
 from records import FIRST_MS, STEP_MS, Record, big_record, data_set
-from report import eventually, expect, topic_name
+from report import BROKERS, eventually, expect, topic_name
 
 
 def error_of(call, *arguments):
@@ -191,7 +191,7 @@ class Scenarios:
     def cluster(self):
         nodes, controller = self.driver.cluster()
         self.report.saw("cluster", nodes=nodes, controller=controller)
-        expect((nodes, controller), (1, True), "cluster")
+        expect((nodes, controller), (BROKERS, True), "cluster")
 
     def records(self, codec):
         self._produce_and_compare(f"records-{codec}", codec)

@@ -36,7 +36,7 @@ class Application:
 
     def restrict(self, where):
         """The instances log in as a user without Iggy permissions, who gets only prefixed bindings."""
-        Root(where.gateway.iggy_address).create("counter")
+        Root(where.gateways[0].iggy_address).create("counter")
         self.client = self.client | scram_login("counter", PASSWORD)
         address, admin = self.client["bootstrap.servers"], self.folder / "admin.properties"
         admin.write_text("\n".join(map("=".join, scram_login(ROOT_USER, ROOT_PASSWORD).items())))
@@ -86,7 +86,7 @@ def test_a_killed_application_goes_on_at_its_counts(where, tmp_path):
         assert "authoriz" not in instance.log().lower(), instance.log()
 
 
-@pytest.mark.parametrize("where", places("bridge"), indirect=True)
+@pytest.mark.parametrize("where", places("gateways"), indirect=True)
 def test_instances_share_the_work_and_survive_the_gateway(where, tmp_path):
     application = Application(where, f"shared-{RUN}", tmp_path)
     words = application.words
