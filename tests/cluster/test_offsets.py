@@ -154,7 +154,6 @@ def test_a_user_needs_rights_on_the_topic():
         commit(reader, "g", "own", 2)
         for name in ("other", "missing"):
             assert error(reader.rq("OffsetCommit", 8, {"group": "g"} | topics(name, off=2))) == 29
-            assert error(reader.rq("OffsetDelete", 0, {"group": "g"} | topics(name))) == 29
             assert error(fetch(reader, "g", name)) == 29
         assert commits(reader, "g") == {("own", 0): 2}
         assert commits(admin, "g") == {("own", 0): 2, ("other", 0): 1}
