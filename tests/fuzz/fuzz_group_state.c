@@ -1,4 +1,5 @@
 /* Any bytes as a stored group. A restored group serves its members, and its export can be restored again. */
+#include "base/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "coordinator/state.h"
