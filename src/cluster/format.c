@@ -58,7 +58,7 @@ bool format_next_listener(struct bytes *body, struct cluster_listener *out) {
 
 static bool decode_list_fields(struct bytes in, struct cluster_record *r) {
     r->joined = (int64_t)take_number(&in, 8);
-    r->seen = (int64_t)take_number(&in, 8);
+    r->twin = take_number(&in, 8);
     r->era = take_number(&in, 8);
     r->held = (uint16_t)take_number(&in, 2);
     r->refused = (uint16_t)take_number(&in, 2);
@@ -68,7 +68,7 @@ static bool decode_list_fields(struct bytes in, struct cluster_record *r) {
     int32_t count = 0;
     while (count < CLUSTER_LISTENERS_MAX && format_next_listener(&in, &listener))
         count++;
-    return in.len == 0 && r->type >= FORMAT_JOIN && r->type <= FORMAT_BYE && r->joined >= -1 && r->seen >= -1;
+    return in.len == 0 && r->type >= FORMAT_JOIN && r->type <= FORMAT_BYE && r->joined >= -1;
 }
 
 static bool decode_slot_fields(struct bytes in, struct cluster_record *r) {
@@ -141,7 +141,7 @@ uint8_t *format_put_record(uint8_t *at, const struct cluster_record *r) {
 
     if (r->type <= FORMAT_BYE) {
         at = put_number(at, 8, (uint64_t)r->joined);
-        at = put_number(at, 8, (uint64_t)r->seen);
+        at = put_number(at, 8, r->twin);
         at = put_number(at, 8, r->era);
         at = put_number(at, 2, r->held);
         at = put_number(at, 2, r->refused);

@@ -28,8 +28,8 @@ struct cluster_record {
     struct log_mark mark; /* set by format_decode */
 
     /* In the list. */
-    int64_t joined, seen;
-    uint64_t era;
+    int64_t joined;
+    uint64_t twin, era;
     uint16_t held, refused;
 
     /* In a slot. */

@@ -24,7 +24,7 @@ TEST(a_hello_has_its_golden_bytes) {
     struct cluster_listener listener;
     CHECK_EQ(decode(0, golden_hello, sizeof golden_hello - 1, &r), ST_OK);
     CHECK(r.type == FORMAT_HELLO && r.node_id == 7 && r.incarnation == 0x1122334455667788 && r.serial == 9);
-    CHECK(r.joined == 3 && r.seen == 258 && r.era == 0xabcd && r.held == 0x8001 && r.refused == 2);
+    CHECK(r.joined == 3 && r.twin == 258 && r.era == 0xabcd && r.held == 0x8001 && r.refused == 2);
     CHECK(format_next_listener(&r.body, &listener));
     CHECK(str_equal(listener.name, STR("IN")) && str_equal(listener.host, STR("host")) &&
           listener.port == 9092);

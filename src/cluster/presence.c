@@ -56,10 +56,11 @@ static void judge_twin(struct cluster_presence *p, const struct roster_row *twin
                        const struct cluster_record *r) {
     const struct roster_row *self = &p->roster.self;
     bool is_later = roster_row_outranks(twin, self);
-    if (MAX(r->seen, r->joined) >= r->mark.offset)
-        return; /* the record's offsets are from before the list lost records */
+    if (r->joined >= r->mark.offset)
+        return; /* the twin has not noticed yet that the list has lost records */
+    p->twin = r->incarnation;
 
-    if (!is_admitted(p) && r->seen >= self->joined && (r->type == FORMAT_HELLO || !is_later)) {
+    if (!is_admitted(p) && r->twin == self->incarnation && (r->type == FORMAT_HELLO || !is_later)) {
         context_report(
             p->reader.context, CLUSTER_ID_IN_USE,
             "node id %d is in use by a live gateway of this cluster; give each gateway its own NODE_ID",
@@ -93,13 +94,13 @@ static void on_record(struct log_reader *reader, const struct cluster_record *r)
     if (!row || r->serial <= row->serial)
         return;
     bool was_live = row->state == ROSTER_LIVE;
+    p->news.contested |= row->held | r->held;
     roster_note(&p->roster, row, r, p->is_current);
     if (!p->is_current || r->type == FORMAT_BYE)
         return;
 
     /* A gateway that starts waits for the answers of the live ones. */
     p->is_urgent |= r->joined < 0;
-    p->news.contested |= r->held;
     if (r->node_id == p->roster.self.gateway.node_id)
         judge_twin(p, row, r);
     else if (r->type == FORMAT_HELLO)
@@ -164,7 +165,7 @@ static bool append(struct cluster_presence *p, struct cluster_request *out) {
         .type = is_admitted(p) ? FORMAT_HELLO : FORMAT_JOIN,
         .body = {p->listeners, p->listeners_bytes},
         .joined = self->joined,
-        .seen = p->reader.last.offset,
+        .twin = p->twin,
         .era = p->era,
         .held = self->held,
         .refused = self->refused,

@@ -14,7 +14,7 @@
 struct presence_news {
     bool has_lapsed;    /* the lease was interrupted, so any slot may have a new owner */
     bool is_new_log;    /* the list has lost records */
-    uint16_t contested; /* slots that another gateway announced as held */
+    uint16_t contested; /* slots that another gateway holds, or held until now */
 };
 
 struct cluster_presence {
@@ -25,6 +25,7 @@ struct cluster_presence {
     uint8_t *listeners; /* owned; the body of each record */
     int32_t listeners_bytes;
     uint64_t era;
+    uint64_t twin; /* the incarnation of the twin that was read last; 0: none */
 
     bool has_tail;      /* the last records were read */
     bool is_current;    /* a round has ended since then */

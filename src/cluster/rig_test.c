@@ -5,6 +5,7 @@
 
 #include "base/le.h"
 
+/* The model allocates with cmocka, so that TEST_OOM fails only the allocations of the gateways. */
 struct sim_world sim;
 
 #define EACH_GATEWAY(g) \
@@ -121,7 +122,7 @@ static void check_lease(const struct sim_gateway *g, int32_t slot) {
 /* ---- the log ---- */
 
 static struct sim_row row_of(int64_t offset, int64_t stored_ms, struct bytes record) {
-    uint8_t *data = malloc((size_t)record.len);
+    uint8_t *data = test_malloc((size_t)record.len);
     SIM_CHECK(data);
     return (struct sim_row){offset, stored_ms, memcpy(data, record.ptr, (size_t)record.len), record.len};
 }
@@ -133,7 +134,7 @@ static int64_t stored_bytes(const struct sim_row *row) {
 int64_t sim_store(int32_t partition, struct bytes record) {
     struct sim_partition *p = &sim.partitions[partition];
     if (powerof2(p->count)) {
-        struct sim_row *rows = realloc(p->rows, (2 * (size_t)p->count + 1) * sizeof *rows);
+        struct sim_row *rows = test_realloc(p->rows, (2 * (size_t)p->count + 1) * sizeof *rows);
         SIM_CHECK(rows);
         p->rows = rows;
     }
@@ -158,13 +159,13 @@ void sim_lose(int32_t partition, int32_t count) {
     struct sim_partition *p = &sim.partitions[partition];
     for (; count > 0 && p->count > 0; count--) {
         p->bytes -= stored_bytes(&p->rows[--p->count]);
-        free(p->rows[p->count].data);
+        test_free(p->rows[p->count].data);
     }
     if (p->count == 0)
         p->bytes = p->first = 0;
 
     while (sim.late_count > 0)
-        free(sim.late[--sim.late_count].data);
+        test_free(sim.late[--sim.late_count].data);
 
     sim.has_lost_records = true;
     p->truth = (struct sim_truth){.head = -1};
@@ -290,7 +291,7 @@ void sim_run(int64_t for_ms) {
             if (row.stored_ms <= sim.now_ms) {
                 sim.late[i] = sim.late[--sim.late_count];
                 sim_store((int32_t)row.offset, (struct bytes){row.data, row.len});
-                free(row.data);
+                test_free(row.data);
             }
         }
         sim.now_ms = MAX(next_ms, sim.now_ms + 1);
@@ -397,7 +398,7 @@ static void on_written(struct cluster_write *write, enum status status) {
     sim.acks += status == ST_OK;
     sim.last_status = status;
     sim.open_writes--;
-    free(call);
+    test_free(call);
 }
 
 void sim_write(struct sim_gateway *g, int32_t slot) {
@@ -405,7 +406,7 @@ void sim_write(struct sim_gateway *g, int32_t slot) {
     if (!g->state || !g->tenures[slot] || sim.now_ms < g->paused_until_ms)
         return;
 
-    struct sim_call *call = calloc(1, sizeof *call);
+    struct sim_call *call = test_calloc(1, sizeof *call);
     SIM_CHECK(call && ++sim.writes < SIM_WRITES_MAX);
     le_set32(call->value, sim.writes);
     call->gateway = g;
@@ -509,6 +510,6 @@ void sim_end(void) {
 
     for (int32_t i = 0; i < CLUSTER_PARTITIONS; i++) {
         sim_lose(i, INT32_MAX);
-        free(sim.partitions[i].rows);
+        test_free(sim.partitions[i].rows);
     }
 }

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Takes one rule at a time out of src/cluster, and fails unless the module's tests notice.
+
+usage: cluster_mutants.py [PART OF A RULE'S NAME]
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+SRC = Path(__file__).resolve().parents[2] / "src"
+SUPPORT = [SRC / "testing/test_main.c"] + [
+    SRC / f"base/{name}.c" for name in ("base", "crash", "crc32c", "logging", "mem", "search", "sorted")
+]
+
+# rule: file, text, replacement
+MUTANTS = {
+    "fencing": ("fold.c", "mark_equal(r->previous, f->head)", "true"),
+    "base at the oldest key": ("fold.c", "return oldest ?", "return false ?"),
+    "copies": ("fold.c", "return entry &&", "return false &&"),
+    "search for a base": ("fold.c", "if (find_mark(s, r->base))", "if (true)"),
+    "overdue copies": ("writes.c", "return fold_is_old(", "return false && fold_is_old("),
+    "limit of the table": ("writes.c", "growth += slot", "growth += 0 * slot"),
+    "order of repeated writes": ("writes.c", "list_move_all(&w->chosen, &w->queued);", ""),
+    "reading up to the own append": ("reader.c", "offset - 1 == reader", "offset > reader"),
+    "reading back after a doubt": ("reader.c", "!reader->must_read_back &&", ""),
+    "overlap of pages": ("reader.c", "!mark_equal(r.mark, known)", "false"),
+    "reused offsets": ("reader.c", "is_reused ?", "false ?"),
+    "records that stay missing": ("reader.c", "is_missing ?", "false ?"),
+    "unknown versions": ("reader.c", "return LOG_UNREADABLE;", "continue;"),
+    "repetitions carry no writes": ("holder.c", "r->serial == h->attempt", "true"),
+    "a base must exist": ("holder.c", "!is_first ||", "true ||"),
+    "no claim against a live owner": ("holder.c", "&& roster_may_hold(", "&& false && roster_may_hold("),
+    "a round before the claim": ("holder.c", "h->presence->round >= h->round", "true"),
+    "stuck slots": ("holder.c", "if (is_stuck(h))", "if (false)"),
+    "proof after a lapse": ("cluster.c", "if (news.has_lapsed)", "if (false)"),
+    "release above the share": ("cluster.c", "= is_settled(c)", "= false"),
+    "the next gateway claims": ("cluster.c", "turn * x", "1000 * turn * x"),
+    "lease from the sending": ("presence.c", "sent_ms + x->settings.lease", "x->now_ms + x->settings.lease"),
+    "no silence in elections": ("presence.c", "was_stalled ?", "false ?"),
+    "node id in use": ("presence.c", "r->twin == self->incarnation", "false"),
+    "late HELLO after a crash": ("presence.c", "r->twin == self->incarnation", "true"),
+    "node id taken": ("presence.c", "FORMAT_HELLO && is_later", "FORMAT_HELLO && false"),
+    "late records in the list": ("presence.c", "r->serial <= row->serial", "false"),
+    "one era": ("presence.c", "p->era = era;", ""),
+}
+
+
+def compile_text(text, target):
+    """Without assertions, so that the checks of the tests must find the fault."""
+    command = ["cc", "-c", "-O1", "-w", "-DNDEBUG", "-D_GNU_SOURCE", '-DKGW_VERSION=""', f"-I{SRC}"]
+    subprocess.run([*command, "-xc", "-", "-o", target], input=text, text=True, check=True)
+    return target
+
+
+def failed_tests(objects, program):
+    subprocess.run(["cc", *objects.values(), "-lcmocka", "-lcrypto", "-o", program], check=True)
+    env = {**os.environ, "CLUSTER_HISTORIES": "300"}
+    result = subprocess.run([program], env=env, capture_output=True, text=True, timeout=600, check=False)
+    return re.findall(r"^FAILED: (.*)", result.stderr, re.MULTILINE)
+
+
+def main(folder, part):
+    sources = [*SRC.glob("cluster/*.c"), *SUPPORT]
+    objects = {path.name: compile_text(path.read_text(), folder / f"{path.name}.o") for path in sources}
+    assert not failed_tests(objects, folder / "tests")
+
+    survivors = []
+    for rule, (name, old, new) in MUTANTS.items():
+        text = (SRC / "cluster" / name).read_text()
+        assert text.count(old) == 1, f"{name} has changed: update the mutant '{rule}'"
+        if part in rule:
+            mutant = compile_text(text.replace(old, new), folder / "mutant.o")
+            failed = failed_tests({**objects, name: mutant}, folder / "tests")
+            print(f"{rule}: {len(failed)} tests fail", *failed[-1:], flush=True)
+            if not failed:
+                survivors.append(rule)
+    return f"no test needs these rules: {survivors}" if survivors else None
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        sys.exit(main(Path(temporary), "".join(sys.argv[1:])))
