@@ -239,6 +239,12 @@ foreach(build release tsan)
   pytest(${build} long.standin "standin -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
 endforeach()
 
+# Several gateways under random faults. The release build, because the checks include its memory.
+pytest(release cluster.faults "cluster/faults -s" TIMEOUT 900 NEEDS setup.peers)
+pytest(release long.cluster-faults "cluster/faults -s -m long -k hour" LONG TIMEOUT 4800 NEEDS setup.peers)
+pytest(release long.cluster-fencing "cluster/faults -s -m long -k fencing" LONG TIMEOUT 2400 NEEDS setup.peers)
+pytest(release apache.cluster-faults "cluster/faults -s -m apache" APACHE TIMEOUT 2400 NEEDS setup.peers)
+
 # ./test --apache only. Fault scenarios wait most of the time, so each is a suite, and several run at once.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/apache/test_scenarios.py)
 file(STRINGS tests/apache/test_scenarios.py scenarios REGEX "^def test_")

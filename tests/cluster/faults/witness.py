@@ -1,0 +1,117 @@
+"""Commits and asks for commits at every gateway, with single requests, whether it is the coordinator or not.
+
+A stock client leaves a deposed gateway, so it would seldom see an outdated answer.
+"""
+
+import contextlib
+import itertools
+import threading
+
+from gateways import NOT_SERVED, SLOTS, group_in
+from kwire import CLOSED, Conn, pparts
+
+TOPIC, PARTITIONS = "marks", 64
+GROUPS = [group_in(slot, "witness") for slot in range(SLOTS)]
+RETRIED = {7, *NOT_SERVED}
+PATIENCE = 240  # seconds for anything that must happen
+
+# Each partition of a group has one writer, so its offsets rise. The thread for node N has partition N.
+ONCE, LATE, BALLAST = 0, 9, range(10, PARTITIONS)
+BALLAST_BYTES = 4000  # of metadata in each of these partitions
+
+
+def mark(offset):
+    """The metadata of a commit. No two commits have the same offset, so this finds one in the log."""
+    return f"<mark {offset}>"
+
+
+class Witness:
+    def __init__(self, gateways, clients):
+        self.gateways, self.clients = gateways, clients
+        self.offsets = itertools.count(1)
+        self.floors = {}  # the last acknowledged offset, by (group, topic, partition)
+        self.acknowledged = {}  # the node that acknowledged it, by offset
+        self.reported = set()  # offsets that a gateway has given as committed
+        self.answers = 0
+        self.closing = threading.Event()
+
+    def _ask(self, node, *request):
+        """None: the gateway is down."""
+        with contextlib.suppress(ConnectionError):
+            with contextlib.closing(Conn(self.gateways[node].bootstrap, timeout=2 * PATIENCE)) as conn:
+                answer = conn.rq(*request)
+            if answer != CLOSED:
+                assert isinstance(answer, dict), f"gateway {node}, {request[0]}: {answer}"
+                return answer
+        return None
+
+    def commit(self, node, group, partitions, offset=None, size=0):
+        """Whether the commit was acknowledged."""
+        offset = offset or next(self.offsets)
+        parts = [{"p": p, "off": offset, "meta": mark(offset).ljust(size)} for p in partitions]
+        answer = self._ask(node, "OffsetCommit", 8, {"group": group, "topics": [{"name": TOPIC, "parts": parts}]})
+
+        errors = {part["err"] for part in pparts(answer).values()} if answer else set()
+        assert errors <= RETRIED | {0}, f"gateway {node} answers a commit of {group} with {errors}"
+        if errors != {0}:
+            return False
+
+        self.floors.update({(group, TOPIC, p): offset for p in partitions})
+        self.acknowledged[offset] = node
+        return True
+
+    def _floors(self):
+        """{group: {(topic, partition): offset}}, with the groups of the stock clients."""
+        floors = {group: {} for group in GROUPS}
+        for (group, *place), offset in self.floors.copy().items():
+            floors[group][tuple(place)] = offset
+        for client in self.clients:
+            for group in client.groups.values():
+                floors[group.name] = {(client.topic, p): end for p, end in group.commits.copy().items()}
+        return floors
+
+    def check(self, node):
+        """No answer may be older than a commit that was acknowledged before the question. Returns the groups
+        for which the gateway answers."""
+        floors = self._floors()
+        answer = self._ask(node, "OffsetFetch", 8, {"groups": [{"group": one, "topics": None} for one in floors]})
+
+        served = []
+        for group in answer["groups"] if answer else []:
+            name, found = group["group"], pparts(group)
+            errors = {group["err"], *(part["err"] for part in found.values())} - {0}
+            assert errors <= RETRIED, f"gateway {node} answers a question about {name} with {errors}"
+            if not errors:
+                self._compare(f"gateway {node}, group {name}", found, floors[name])
+                served.append(name)
+        return served
+
+    def _compare(self, where, found, floors):
+        for place, floor in floors.items():
+            offset = found[place]["off"] if place in found else -1
+            assert offset >= floor, f"a commit went back from {floor} to {offset}: {where}, {place}"
+
+        for (topic, _), part in found.items():
+            if topic == TOPIC:
+                assert part["meta"].rstrip() == mark(part["off"]), f"wrong metadata: {where}, {part}"
+                self.reported.add(part["off"])
+        self.answers += 1
+
+    def unserved(self):
+        """Checks all running gateways, and returns the groups for which none answers."""
+        return set(self._floors()).difference(*map(self.check, self.gateways.running()))
+
+    # ---- threads, which end with `closing` ----
+
+    def watch(self, node):
+        for turn in itertools.count():
+            if self.closing.wait(0.3):
+                return
+            if served := [group for group in self.check(node) if group in GROUPS]:
+                self.commit(node, served[turn % len(served)], [node])
+
+    def fill(self, group, bytes_per_second):
+        while not self.closing.wait(len(BALLAST) * BALLAST_BYTES / bytes_per_second):
+            for node in self.gateways.running():
+                if self.commit(node, group, BALLAST, size=BALLAST_BYTES):
+                    break
