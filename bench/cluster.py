@@ -1,0 +1,239 @@
+"""cluster.py REPEATS [TITLE]: the rows of `run --cluster`. Needs the Python of tests/peers/setup.sh.
+
+Three gateways stand in front of the stand-in for Iggy 0.10 or, with IGGY_SERVER, of three nodes of Apache's.
+"""
+
+import contextlib
+import itertools
+import os
+import re
+import statistics
+import sys
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+TESTS = Path(__file__).resolve().parent.parent / "tests"
+sys.path[:0] = [str(TESTS / folder) for folder in ("support", "iggy", "standin", "apache")]
+import kwire  # noqa: E402
+import nodes  # noqa: E402
+import raw  # noqa: E402
+import wire  # noqa: E402
+from gateways import PROBES, Gateways, group_in, slot_of  # noqa: E402
+from server import ROOT_PASSWORD, ROOT_USER  # noqa: E402
+from steady import LIBRARIES, PROTOCOLS, Group, Steady  # noqa: E402
+
+KIND = "apache-cluster" if os.environ.get("IGGY_SERVER") else "cluster"
+IDLE_SECONDS = 10
+WATCH_SECONDS = 6  # after a takeover: each member sends a heartbeat, which would start a rebalance
+GROUPS, TOPICS, PARTITIONS = 10_000, 10, 10
+NOT_COORDINATOR = 16
+
+Message = dict[str, Any]
+
+
+def show(title: str, value: float, unit: str, goal: float, detail: str = "") -> None:
+    verdict = "met" if value <= goal else "MISSED"
+    print(f"{title:48} {value:7.2f} {unit:2}  goal {goal:3} {verdict:6}  {detail}", flush=True)
+
+
+def until(what: str, condition: Callable[[], object]) -> float:
+    """The time at which the condition holds."""
+    deadline = time.monotonic() + 90
+    while not condition():
+        assert time.monotonic() < deadline, f"not within 90 s: {what}"
+        time.sleep(0.01)
+    return time.monotonic()
+
+
+def create(gateways: Gateways, topic: str, partitions: int) -> None:
+    with gateways.connect(1) as conn:
+        assert kwire.mktopic(conn, topic, partitions) == 0, f"{topic} was not created"
+
+
+# ---- idle ----
+
+
+def idle(_repeats: int) -> None:
+    def cpu_seconds(node: int) -> float:
+        threads = Path(f"/proc/{gateways[node].pid}/task").glob("*/schedstat")
+        return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
+
+    with Gateways(KIND) as gateways:
+        before = {node: cpu_seconds(node) for node in gateways.running()}
+        time.sleep(IDLE_SECONDS)
+        most = max(cpu_seconds(node) - seconds for node, seconds in before.items())
+    show("idle: share of a core", 100 * most / IDLE_SECONDS, "%", 2)
+
+
+# ---- commit ----
+
+
+def appender(gateways: Gateways) -> Callable[[], object]:
+    """Appends to the topic "t" at its primary, without a gateway."""
+    body = raw.send_body(0, bytes(100))
+    if gateways.cluster:
+        session = raw.Raw(gateways.cluster.address)
+        primary = raw.Raw(gateways.cluster.addresses[gateways.cluster.primary("t", 0)], like=session)
+        route = primary.route(0)
+        return lambda: primary.call(raw.SEND, body, context=route)
+
+    connection = wire.Connection(gateways.server.addresses[nodes.primaries(gateways.server, "t", 0)[0]])
+    connection.login(ROOT_USER, ROOT_PASSWORD)
+    return lambda: connection.call(raw.SEND, body)
+
+
+def median_ms(action: Callable[[], object]) -> float:
+    times = [time.perf_counter()]
+    for _ in range(50):
+        action()
+        times.append(time.perf_counter())
+    return 1000 * statistics.median(end - start for start, end in itertools.pairwise(times))
+
+
+def commit(repeats: int) -> None:
+    with Gateways(KIND, TOPIC_DURABILITY="persisted") as gateways, gateways.connect(1) as conn:
+        create(gateways, "t", 1)
+        append, group, offsets = appender(gateways), gateways.group_of(1), itertools.count()
+
+        def commit_next() -> None:
+            topics = [{"name": "t", "parts": [{"p": 0, "off": next(offsets)}]}]
+            answer = kwire.perr(conn.rq("OffsetCommit", 8, {"group": group, "topics": topics}))
+            assert answer["err"] == 0, answer
+
+        turns = [(median_ms(append), median_ms(commit_next)) for _ in range(4 * repeats)]
+
+    ratios = [ours / peer for peer, ours in turns]
+    append_ms, commit_ms = map(statistics.median, zip(*turns, strict=True))
+    detail = f"{min(ratios):.2f} to {max(ratios):.2f}; commit {commit_ms:.2f} ms, append {append_ms:.2f} ms"
+    show("commit: ratio to a durable append", statistics.median(ratios), "", 2, detail)
+
+
+# ---- takeover ----
+
+
+def wait_for_commits(groups: list[Group]) -> None:
+    after = time.monotonic() + 0.2  # the report of an earlier commit may be on its way
+    until("commits", lambda: all(group.commit_times and group.commit_times[-1] > after for group in groups))
+
+
+def interrupt(gateways: Gateways, groups: list[Group], end: Callable[[int], None]) -> list[tuple[float, int]]:
+    """Ends the coordinator. For each group: its longest time without a commit, and its rebalances."""
+    coordinator = gateways.owner(groups[0].name)
+    wait_for_commits(groups)
+    before = [(group, len(group.commit_times) - 1, group.assignments) for group in groups]
+
+    end(coordinator)
+    wait_for_commits(groups)
+    time.sleep(WATCH_SECONDS)
+    wait_for_commits(groups)
+    results = [
+        (max(b - a for a, b in itertools.pairwise(group.commit_times[first:])), group.assignments - assignments)
+        for group, first, assignments in before
+    ]
+
+    gateways.restart(coordinator)
+    gateways.settle()
+    return results
+
+
+def takeover(repeats: int) -> None:
+    with Gateways(KIND) as gateways, contextlib.ExitStack() as stack:
+        groups = {}
+        for library in LIBRARIES:
+            create(gateways, library, 6)
+            client = stack.enter_context(Steady(library, gateways.bootstrap, gateways.folder, 6, 0.05))
+            for protocol in PROTOCOLS:
+                name = group_in(0, f"{library}-{protocol}")  # one slot, so one coordinator
+                groups[f"{library}, {protocol}"] = client.join(name, protocol)
+
+        for signal, end, goal in (("SIGTERM", gateways.stop, 2), ("kill -9", gateways.kill, 10)):
+            runs = [interrupt(gateways, list(groups.values()), end) for _ in range(repeats)]
+            for title, *results in zip(groups, *runs, strict=True):
+                pauses, rebalances = zip(*results, strict=True)
+                detail = f"{min(pauses):.2f} to {max(pauses):.2f}; {sum(rebalances)} rebalances"
+                show(f"takeover: {signal}, {title}", statistics.median(pauses), "s", goal, detail)
+
+
+# ---- load ----
+
+
+def fill(gateways: Gateways, node: int, numbers: list[int]) -> None:
+    """Each group gets a member, which commits the group's number in all partitions of one topic."""
+    with gateways.connect(node) as conn:
+        for number in numbers:
+            member, topic = {"group": f"group-{number}", "member": f"member-{number}"}, f"t{number % TOPICS}"
+            join = {"epoch": 0, "rebalance": 300_000, "topics": [topic], "owned": []}
+            joined = conn.rq("ConsumerGroupHeartbeat", 1, member | join)
+            assert joined["err"] == 0, joined
+
+            topics = [{"name": topic, "parts": [{"p": p, "off": number} for p in range(PARTITIONS)]}]
+            answer = conn.rq("OffsetCommit", 9, member | {"gen": joined["epoch"], "topics": topics})
+            assert not any(part["err"] for part in kwire.pparts(answer).values()), answer
+
+
+def fetch(conn: kwire.Conn, groups: list[str]) -> list[Message]:
+    return conn.rq("OffsetFetch", 8, {"groups": [{"group": name, "topics": None} for name in groups]})["groups"]
+
+
+def load_seconds(conn: kwire.Conn, probes: list[str]) -> float:
+    """From the first sign that the gateway takes one of these groups, until it answers for all."""
+    began = until("a claim", lambda: any(one["err"] != NOT_COORDINATOR for one in fetch(conn, probes)))
+    return until("the load", lambda: not any(one["err"] for one in fetch(conn, probes))) - began
+
+
+def check_loaded(conn: kwire.Conn) -> None:
+    assert sum(group["state"] != "Empty" for group in conn.rq("ListGroups", 4)["groups"]) == GROUPS
+    for first in range(0, GROUPS, 100):
+        for group in fetch(conn, [f"group-{number}" for number in range(first, first + 100)]):
+            found = [f"group-{part['off']}" for part in kwire.pparts(group).values()]
+            assert found == [group["group"]] * PARTITIONS, group
+
+
+def peak_megabytes(gateways: Gateways) -> float:
+    status = "".join(Path(f"/proc/{gateways[node].pid}/status").read_text() for node in gateways.running())
+    return max(map(int, re.findall(r"VmHWM:\s+(\d+)", status))) * 1024 / 1e6
+
+
+def load(_repeats: int) -> None:
+    settings = {"GROUP_MAX_GROUPS": GROUPS, "GROUP_CONSUMER_SESSION_TIMEOUT_MS": 600_000}
+    with Gateways(KIND, **settings) as gateways:
+        for number in range(TOPICS):
+            create(gateways, f"t{number}", PARTITIONS)
+        owners = gateways.settle()
+        for slot, node in enumerate(owners):
+            numbers = [number for number in range(GROUPS) if slot_of(f"group-{number}") == slot]
+            with ThreadPoolExecutor(32) as pool:
+                for task in [pool.submit(fill, gateways, node, numbers[n::32]) for n in range(32)]:
+                    task.result()
+        peak = peak_megabytes(gateways)
+
+        gateways.kill(2)
+        gateways.kill(3)
+        with gateways.connect(1) as conn:
+            orphans = [probe for probe, node in zip(PROBES, owners, strict=True) if node != 1]
+            seconds = load_seconds(conn, orphans)
+            check_loaded(conn)
+
+        detail = f"{len(orphans)} of {len(PROBES)} slots"
+        show(f"load: {GROUPS:,} groups, {GROUPS * PARTITIONS:,} offsets", seconds, "s", 2, detail)
+        show("load: peak memory of a gateway", max(peak, peak_megabytes(gateways)), "MB", 200)
+        gateways.kill(1)
+
+
+def main(repeats: str, only: str = "") -> int:
+    rows = [row for row in (idle, commit, takeover, load) if only in row.__name__]
+    if not rows:
+        print(f"bench: no row has {only!r} in its title", file=sys.stderr)
+        return 2
+
+    print("in front of", "the stand-in" if KIND == "cluster" else "Apache's server", flush=True)
+    for row in rows:
+        row(int(repeats))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
