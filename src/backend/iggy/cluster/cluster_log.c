@@ -238,6 +238,12 @@ static enum status state_new(struct cluster_log *log) {
 
     struct cluster_settings settings = cluster_defaults();
     settings.self = (struct cluster_gateway){self->node_id, listeners, self->listeners_count};
+
+    /* A record has copies and writes, each of at most batch_bytes plus write_bytes_max. */
+    const int64_t send_bytes = log->loop->bridge->settings.send_bytes_max;
+    settings.write_bytes_max = (int32_t)MIN(settings.write_bytes_max, send_bytes / 4);
+    settings.batch_bytes = (int32_t)MIN(settings.batch_bytes, send_bytes / 8 + 1);
+
     while (settings.incarnation == 0)
         random_fill(&settings.incarnation, sizeof settings.incarnation);
     return cluster_new(&settings, &log->events, &log->state);
