@@ -239,7 +239,9 @@ struct members_writes {
 static void save_on_written(struct op *op) {
     const struct members_write *w = container_of(op, struct members_write, write.op);
     struct members_writes *all = w->all;
-    all->call->parts[w - all->parts].status = op->status;
+
+    /* A full slot may stay full, so the group goes on without stored members. */
+    all->call->parts[w - all->parts].status = op->status == ST_POLICY ? ST_TOO_BIG : op->status;
     if (--all->open_count > 0)
         return;
 

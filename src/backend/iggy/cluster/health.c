@@ -34,7 +34,7 @@ static void write_durations(FILE *to, const char *name, const char *help, const 
 
 void cluster_log_write_metrics(const struct cluster_log *log, FILE *to) {
     const struct log_metrics *m = &log->metrics;
-    metric_single(to, GATEWAY "cluster_gateways", METRIC_GAUGE, "Live gateways, including this one.",
+    metric_single(to, GATEWAY "cluster_gateways", METRIC_GAUGE, "Gateways that this one lists as brokers.",
                   counter_get(&m->gateways));
     metric_single(to, GATEWAY "cluster_lease", METRIC_GAUGE,
                   "Whether this gateway is in contact with the cluster log.", cluster_log_has_lease(log));
