@@ -230,6 +230,15 @@ foreach(name offsets switching)
   pytest(release apache.${name} "cluster/test_${name}.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 endforeach()
 
+# CLUSTER=on: the start of a gateway, and takeovers.
+foreach(name start takeover)
+  pytest(release cluster.${name} cluster/test_${name}.py TIMEOUT 900 NEEDS setup.peers)
+  pytest(release apache.cluster.${name} "cluster/test_${name}.py -m apache" APACHE TIMEOUT 1200 NEEDS setup.peers)
+  foreach(build asan tsan)
+    pytest(${build} long.cluster.${name} "cluster/test_${name}.py -m 'not apache'" LONG TIMEOUT 1800 NEEDS setup.peers)
+  endforeach()
+endforeach()
+
 # The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
 pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)
 foreach(name gateway outages load producers reads)

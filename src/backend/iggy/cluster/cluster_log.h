@@ -1,5 +1,5 @@
 /*
- * The log of groups in Iggy (CLUSTER=on), as a table: (group, key) -> value. Each group belongs to a slot, and
+ * The log of groups in Iggy (CLUSTER=on), as a table: (group, key) -> value. Each group is in a slot, and
  * one gateway at a time owns a slot. A tenure is one period in which this gateway owns a slot; its number is
  * never 0 and never used again. Call everything on cluster_log_loop, unless a comment says otherwise.
  */
@@ -27,7 +27,7 @@ void cluster_log_write_metrics(const struct cluster_log *log, FILE *to);
 struct bridge_loop *cluster_log_loop(const struct cluster_log *log);
 enum group_place cluster_log_place(const struct cluster_log *log, int32_t slot, int64_t now_ms);
 
-/* 0: this gateway does not own the slot, or still reads it. A lease that has run out does not end a tenure. */
+/* 0: this gateway does not own the slot, or still reads it. A tenure outlasts an expired lease. */
 uint64_t cluster_log_tenure(const struct cluster_log *log, int32_t slot);
 
 /* Has the confirmed writes. NULL: no tenure. Valid until the caller returns to its loop. */
@@ -37,8 +37,8 @@ const struct slot_table *cluster_log_table(const struct cluster_log *log, int32_
 uint64_t cluster_log_era(const struct cluster_log *log);
 
 /*
- * A cluster_write as an operation, with its statuses, and ST_TOO_BIG. The caller calls op_init, and sets slot,
- * tenure, changes, changes_count and deadline_ms.
+ * A cluster_write as an operation, with its statuses, and ST_TOO_BIG. The caller calls op_init, and sets
+ * slot, tenure, changes, changes_count and deadline_ms.
  */
 struct cluster_log_write {
     struct cluster_write;

@@ -4,7 +4,7 @@
  *
  * Clients keep asking the same gateway for brokers and coordinators. So a gateway that is cut off from Iggy
  * sends them away once the other gateways may have taken over: it leaves itself out of the list, drops its
- * groups, and names one of the others as their owner. A slot that it turns out to own still is restored again.
+ * groups, and names one of the others as their owner. A slot that no other gateway took is restored later.
  */
 #include <stdio.h>
 #include <sys/param.h>
