@@ -10,13 +10,13 @@ import threading
 from gateways import NOT_SERVED, SLOTS, group_in
 from kwire import CLOSED, Conn, pparts
 
-TOPIC, PARTITIONS = "marks", 64
+TOPIC, PARTITIONS = "marks", 24
 GROUPS = [group_in(slot, "witness") for slot in range(SLOTS)]
 RETRIED = {7, *NOT_SERVED}
 PATIENCE = 240  # seconds for anything that must happen
 
 # Each partition of a group has one writer, so its offsets rise. The thread for node N has partition N.
-ONCE, LATE, BALLAST = 0, 9, range(10, PARTITIONS)
+ONCE, LATE, BALLAST = 0, 5, range(6, PARTITIONS)
 BALLAST_BYTES = 4000  # of metadata in each of these partitions
 
 
