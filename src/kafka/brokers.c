@@ -10,7 +10,7 @@
 /* Without CLUSTER=on the list is empty. */
 static struct gateways gateways_of(const struct request *r) {
     struct coordination *c = r->kafka->settings.backend->coordination;
-    return c && c->gateways ? c->gateways(c) : (struct gateways){0};
+    return coordination_is_cluster(c) ? c->gateways(c) : (struct gateways){0};
 }
 
 static struct broker broker_here(const struct request *r) {
@@ -88,5 +88,5 @@ bool broker_find(const struct request *r, int32_t node_id, struct broker *out) {
 
 bool broker_of_group(const struct request *r, struct str group, struct broker *out) {
     struct coordination *c = r->kafka->settings.backend->coordination;
-    return broker_find(r, c && c->owner ? c->owner(c, group) : r->kafka->node_id, out);
+    return broker_find(r, coordination_is_cluster(c) ? c->owner(c, group) : r->kafka->node_id, out);
 }

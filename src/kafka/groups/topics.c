@@ -224,7 +224,7 @@ static void list_on_topics(struct op *op) {
 /* One list costs less than a lookup of each name. */
 static void list_refresh(struct group_topics *t) {
     const struct coordination *c = t->settings.backend->coordination;
-    if (!c || !c->gateways || t->now_ms < t->list_ms || group_topics_is_stopped(t))
+    if (!coordination_is_cluster(c) || t->now_ms < t->list_ms || group_topics_is_stopped(t))
         return;
 
     t->list_ms = INT64_MAX;
