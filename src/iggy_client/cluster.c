@@ -83,6 +83,13 @@ bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_b
     return has_quorum;
 }
 
+bool iggy_cluster_majority_answers(struct iggy_cluster *c) {
+    const struct routing *r = cluster_lock(c);
+    bool answers = routing_members_answering(r, clock_ms()) * 2 > r->members_count;
+    cluster_unlock(c);
+    return answers;
+}
+
 void iggy_cluster_failure(struct iggy_cluster *c, char out[IGGY_FAILURE_BYTES]) {
     (void)cluster_lock(c);
     memcpy(out, c->failure, IGGY_FAILURE_BYTES);

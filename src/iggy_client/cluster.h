@@ -35,6 +35,9 @@ int32_t iggy_cluster_nodes_count(struct iggy_cluster *c);
 /* False: the nodes have had no common leader for longer than an election takes; why_out says so in English. */
 bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) MUST_USE;
 
+/* Whether most nodes have answered lately, with or without a leader. False for a single server. */
+bool iggy_cluster_majority_answers(struct iggy_cluster *c);
+
 #define IGGY_FAILURE_BYTES 192
 
 /* Why the last connection has failed, in English; "": a later one has succeeded. */

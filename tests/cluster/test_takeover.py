@@ -1,6 +1,7 @@
 """Groups keep their members and commits when their gateway stops, crashes, pauses or is cut off from Iggy."""
 
 import contextlib
+import time
 
 import pytest
 from asks import write
@@ -97,6 +98,20 @@ def test_members_outlive_a_crash_of_iggy_and_a_stop_does_not_wait_for_it(kind):
             eventually("the gateway drops its groups", lambda: brokers(conn) == {2}, SECONDS)
 
         gateways.server.start()
+        go_on(gateways, members, 2)
+
+
+@pytest.mark.long
+def test_an_election_in_iggy_moves_no_client():
+    with Gateways("cluster", 2, **SETTINGS) as gateways, gateways.connect(1) as conn:
+        members = join_everywhere(gateways)
+        gateways.cluster.election()
+        eventually("the end of the lease", lambda: "no contact" in gateways[1].log(), SECONDS)
+        time.sleep(3)  # a gateway that is cut off leaves itself out after 2 s
+        assert brokers(conn) == {1, 2}
+        assert ready(gateways[1].http_address)[0] == 503
+
+        gateways.cluster.election(on=False)
         go_on(gateways, members, 2)
 
 

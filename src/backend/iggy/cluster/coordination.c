@@ -14,7 +14,9 @@
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define CUT_OFF_MS 2000 /* after the end of the lease */
+/* Both count from the end of the lease. An election in Iggy stops all gateways, so clients should stay. */
+#define CUT_OFF_MS  2000
+#define ELECTION_MS 16000 /* while most nodes of Iggy answer */
 
 static const uint8_t members_kind = CLUSTER_LOG_MEMBERS;
 static const struct bytes members_key = {&members_kind, 1};
@@ -147,16 +149,19 @@ void log_report_places(struct cluster_log *log) {
         log->coordinator->moved(log->coordinator);
 }
 
-/* Returns when the result changes unless Iggy answers. */
+/* Returns when the next check is due. */
 static int64_t check_contact(struct cluster_log *log, int64_t now_ms) {
     struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
     log->contact_ms = MAX(log->contact_ms, cluster_lease_until_ms(log->state));
     const int64_t due_ms = log->contact_ms + CUT_OFF_MS;
-    const bool is_cut_off = log->contact_ms > 0 && now_ms >= due_ms && cluster_gateways(log->state, all) > 1;
+
+    bool is_cut_off = log->contact_ms > 0 && now_ms >= due_ms && cluster_gateways(log->state, all) > 1;
+    if (is_cut_off && !log->is_cut_off && now_ms < log->contact_ms + ELECTION_MS)
+        is_cut_off = !iggy_cluster_majority_answers(log->loop->bridge->settings.cluster);
 
     log->lists_are_old |= is_cut_off != log->is_cut_off;
     log->is_cut_off = is_cut_off;
-    return now_ms < due_ms ? due_ms : INT64_MAX;
+    return now_ms < due_ms ? due_ms : now_ms + ROUTING_WATCH_MS;
 }
 
 static void publish_slot(struct cluster_log *log, int32_t slot, const struct cluster_slot *from,
