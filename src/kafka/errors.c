@@ -88,6 +88,10 @@ int16_t kerr_of_group(enum group_outcome outcome) {
     return group_codes[outcome];
 }
 
+int16_t kerr_of_member(enum group_outcome outcome) {
+    return outcome == GROUP_LOADING ? KERR_NOT_COORDINATOR : kerr_of_group(outcome);
+}
+
 static const int16_t offset_codes[] = {
     [ST_UNAVAILABLE] = KERR_COORDINATOR_LOAD_IN_PROGRESS, /* clients retry */
     [ST_TIMED_OUT] = KERR_COORDINATOR_LOAD_IN_PROGRESS,

@@ -13,6 +13,9 @@ int16_t kerr_of_read(enum status st);   /* Fetch: only codes that a Java consume
 int16_t kerr_of_offsets(enum status st);
 int16_t kerr_of_group(enum group_outcome outcome);
 
+/* For Heartbeat and SyncGroup, where Kafka never sends 14 and clients take it for fatal (D11-103). */
+int16_t kerr_of_member(enum group_outcome outcome);
+
 /* Checks the leader epoch in a request (KIP-320). asked -1: the client does not know it. */
 int16_t leader_epoch_error(int32_t asked, int32_t current);
 #endif

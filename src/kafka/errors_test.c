@@ -93,3 +93,8 @@ TEST(a_status_that_stands_in_no_table_is_an_unknown_error) {
     CHECK_EQ(kerr_of(ST_REFUSED), -1);
     CHECK_EQ(kerr_of((enum status)10000), -1);
 }
+
+TEST(a_member_of_a_loading_group_looks_for_its_coordinator_again) { /* D11-103 */
+    CHECK_EQ(kerr_of_member(GROUP_LOADING), 16);
+    CHECK_EQ(kerr_of_group(GROUP_LOADING), 14);
+}

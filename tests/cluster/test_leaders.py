@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 
 import clients
 import pytest
@@ -46,7 +47,9 @@ class Application:
         records = [Record(partition, b"key", value) for partition in range(PARTITIONS)]
         places = eventually("a write", lambda: self.attempt(self.driver.produce, self.topic, records))
         if "group" not in self.driver.can:
-            assert all(self.driver.consume(self.topic, *place, 1)[0].value == value for place in places)
+            for place in places:
+                read = functools.partial(self.attempt, self.driver.consume, self.topic, *place, 1)
+                assert eventually("a record", read)[0].value == value
             return
 
         missing = set(range(PARTITIONS))

@@ -20,7 +20,7 @@ static void heartbeat_begin(struct groups_job *job, struct coordinator *c, int64
 static void heartbeat_on_back(struct op *op) {
     struct beating *b = container_of(op, struct beating, job.op);
     heartbeat_reply(b->request,
-                    &(struct heartbeat_res){.error_code = kerr_of_group(b->heartbeat.call.outcome)});
+                    &(struct heartbeat_res){.error_code = kerr_of_member(b->heartbeat.call.outcome)});
 }
 
 void heartbeat_handle(struct request *r) {

@@ -24,7 +24,7 @@ struct syncing {
 static void sync_done(struct group_call *call) {
     struct syncing *s = container_of(call, struct syncing, sync.call);
     s->out = (struct sync_group_res){
-        .error_code = kerr_of_group(call->outcome),
+        .error_code = kerr_of_member(call->outcome),
         .protocol_type = group_answer_text(&s->answer, s->sync.chosen_type),
         .protocol_name = group_answer_text(&s->answer, s->sync.chosen_name),
         .assignment = group_answer_bytes(&s->answer, s->sync.assignment),
@@ -50,7 +50,7 @@ static void sync_on_back(struct op *op) {
     struct syncing *s = container_of(op, struct syncing, job.op);
     s->request->parked = NULL;
     if (s->job.refusal)
-        sync_refuse(s->request, kerr_of_group(s->job.refusal));
+        sync_refuse(s->request, kerr_of_member(s->job.refusal));
     else
         sync_group_reply(s->request, &s->out);
 }
