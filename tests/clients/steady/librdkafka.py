@@ -27,30 +27,33 @@ def report_deliveries(producer):
         producer.poll(1)
 
 
-def read_and_commit(consumer, group):
-    """One record at a time: a further poll could take away the partition before its commit."""
-    record = consumer.poll(1)
-    if record is None:
+def read_and_commit(consumer, group, ends):
+    """ends: the offsets to commit, by partition. A rebalance during a poll clears them."""
+    while (record := consumer.poll(0 if ends else 1)) is not None:
+        if record.error():
+            raise KafkaException(record.error())
+        say("read", group, record.partition(), record.offset(), record.value().decode())
+        ends[record.partition()] = record.offset() + 1
+    if not ends:
         return
-    if record.error():
-        raise KafkaException(record.error())
-    say("read", group, record.partition(), record.offset(), record.value().decode())
 
-    end = TopicPartition(TOPIC, record.partition(), record.offset() + 1)
-    (result,) = consumer.commit(offsets=[end], asynchronous=False)
-    if result.error:
-        raise KafkaException(result.error)
-    say("committed", group, end.partition, end.offset)
+    offsets = [TopicPartition(TOPIC, *end) for end in ends.items()]
+    ends.clear()
+    for result in consumer.commit(offsets=offsets, asynchronous=False):
+        if result.error:
+            raise KafkaException(result.error)
+        say("committed", group, result.partition, result.offset)
 
 
 def consume(member, group, protocol):
     manual = {"enable.auto.commit": False, "auto.offset.reset": "earliest"}
     consumer = Consumer(SETTINGS | manual | {"group.id": group, "group.protocol": protocol})
-    consumer.subscribe([TOPIC], on_assign=lambda *_: say("assigned", group))
+    ends = {}
+    consumer.subscribe([TOPIC], on_assign=lambda *_: say("assigned", group), on_revoke=lambda *_: ends.clear())
 
     while member in members:
         try:
-            read_and_commit(consumer, group)
+            read_and_commit(consumer, group, ends)
         except KafkaException as error:
             say("error", group, error)
     consumer.close()
