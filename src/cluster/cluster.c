@@ -115,12 +115,12 @@ static void follow_plan(struct cluster_state *c) {
             c->vacant_ms[slot] = x->now_ms;
 
         /*
-         * The planned gateway may have died. So the next ones follow, each hello_ms later, and a slot is
-         * released only to a gateway that was just heard.
+         * If the planned gateway does not act, the next ones follow, late enough not to overtake a slow one.
+         * A slot is released only to a gateway that was just heard.
          */
         int64_t turn = plan[slot] < 0 ? 1 + self : (self - plan[slot] + count) % count;
         if ((vacant & slot_bit(slot)) && !h->is_unreadable &&
-            x->now_ms >= c->vacant_ms[slot] + turn * x->settings.hello_ms)
+            x->now_ms >= c->vacant_ms[slot] + turn * x->settings.silence_ms)
             holder_take(h);
         else if (may_release && h->step == HOLDER_OWNING && plan[slot] != self &&
                  x->now_ms - live[plan[slot]]->heard_ms < x->settings.hello_ms)

@@ -89,15 +89,16 @@ TEST(a_lone_gateway_restarts_soon_and_begins_a_new_era) {
     end_calm();
 }
 
-TEST(the_next_gateway_claims_when_the_planned_one_has_died) {
-    begin_cluster(1, 3);
-    sim_kill(&gateways[1]);
-    const struct sim_gateway stopped = gateways[0];
-    sim_stop(gateways);
-    sim_run(2000);
-    for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++)
-        CHECK(!stopped.tenures[slot] || sim_owner(slot) == &gateways[2]);
-    end_calm();
+TEST(a_late_confirmation_does_not_lengthen_the_lease) {
+    begin_cluster(1, 1);
+    while (gateways->flights[0].state != SIM_SENT || gateways->flights[0].request.verb != CLUSTER_APPEND)
+        sim_run(1);
+    gateways->paused_until_ms = sim.now_ms + 2500;
+    sim_run(10);
+    sim_cut(gateways, 10000);
+    sim_run(4000);
+    CHECK(cluster_slot(gateways->state, 0).lease_until_ms < sim.now_ms);
+    sim_end();
 }
 
 TEST(an_election_in_any_partition_moves_no_slot) {
@@ -159,8 +160,8 @@ TEST(a_paused_gateway_whose_node_id_was_taken_ends) {
     }
 }
 
-static void store_hellos(uint64_t serial) {
-    for (int32_t node = 1; node <= CLUSTER_GATEWAYS_MAX; node++) {
+static void store_hellos(int32_t count, uint64_t serial) {
+    for (int32_t node = 1; node <= count; node++) {
         uint8_t data[100];
         struct cluster_record r = {
             .type = FORMAT_HELLO, .node_id = node, .incarnation = (uint64_t)node << 32, .serial = serial};
@@ -170,12 +171,26 @@ static void store_hellos(uint64_t serial) {
     }
 }
 
+TEST(a_released_slot_waits_5_seconds_for_a_slow_heir_and_is_then_claimed_again) {
+    begin_cluster(1, 1);
+    for (uint64_t second = 1; second <= 8; second++) {
+        store_hellos(1, second);
+        sim_run(1000);
+        if (second == 2)
+            sim.partitions[1].appends = 0;
+        if (second == 5)
+            CHECK(gateways->losses == CLUSTER_SLOTS / 2 && sim.partitions[1].appends == 0);
+    }
+    CHECK(sim.partitions[1].appends > 0);
+    sim_end();
+}
+
 TEST(a_full_cluster_ends_the_start) {
     sim_begin(1);
-    store_hellos(1);
+    store_hellos(CLUSTER_GATEWAYS_MAX, 1);
     sim_start(0, 0);
     sim_run(100);
-    store_hellos(2);
+    store_hellos(CLUSTER_GATEWAYS_MAX, 2);
     sim_run(500);
     CHECK(!gateways->state && gateways->problems[CLUSTER_FULL] == 1);
     sim_end();
