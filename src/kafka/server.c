@@ -105,7 +105,7 @@ static enum status kafka_init_groups(struct kafka *k) {
     settings.pattern_find = groups_pattern_find;
     settings.times_find = groups_times_find;
     /* A cluster stores when the members of a group were removed, for the expiry of its offsets. */
-    settings.omits_empty = s->backend->coordination && s->backend->coordination->gateways;
+    settings.omits_empty = coordination_is_cluster(s->backend->coordination);
     settings.place = groups_place;
     settings.changed = groups_on_change;
     settings.ctx = k;

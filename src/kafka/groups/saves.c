@@ -199,7 +199,7 @@ static void part_end(struct group_saves *s, struct save_row *row, enum status st
     if (st != ST_NOT_COORDINATOR && st != ST_LOADING)
         report(row->name, st);
     row->pause_until_ms = now_ms + GROUP_SAVE_PAUSE_MS_MAX;
-    s->is_failing = !s->coordination->gateways;
+    s->is_failing = !coordination_is_cluster(s->coordination);
     enum group_outcome refusal = st == ST_NOT_COORDINATOR ? GROUP_NOT_COORDINATOR : GROUP_LOADING;
     jobs_end(&row->running, s->is_failing ? GROUP_OK : refusal);
 }

@@ -112,7 +112,13 @@ await serve({
   async commit () {
     const offsets = [...given].map(([partition, offset]) => ({ topic, partition, offset }))
     given.clear()
-    if (offsets.length > 0) await member.commitOffsets(offsets)
+    if (offsets.length === 0) return offsets
+
+    // While a consumer restarts after a lost connection, commitOffsets returns without a commit or an error.
+    let confirmed = false
+    const unlisten = member.on(member.events.COMMIT_OFFSETS, () => { confirmed = true })
+    await member.commitOffsets(offsets).finally(unlisten)
+    if (!confirmed) throw new Error('the consumer is restarting')
     return offsets
   },
   rebalances: () => rebalances,
