@@ -62,9 +62,9 @@ _roots = {}
 @pytest.fixture
 def root(server, sdk, logs):
     """This SDK's client, logged in as root; it stays for the whole run unless it ended or lost its server."""
-    client = _roots.get(sdk)
+    client = _roots.get((server, sdk))
     if client is None or client.process.poll() is not None or not client.answers():
-        client = _roots[sdk] = Client(sdk, server.iggy_address, f"{logs}/{sdk}.err")
+        client = _roots[server, sdk] = Client(sdk, server.iggy_address, f"{logs}/{sdk}.err")
         client.login(user=USER, password=PASSWORD)
     return client
 

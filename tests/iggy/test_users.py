@@ -1,9 +1,24 @@
 """Users, permissions and tokens, and what they keep out."""
 
+import contextlib
+
 import pytest
-from sdk import USER, message, payloads
+from sdk import SDKS, USER, message, payloads
+from server import Server
 
 PASSWORD = "first-password"
+
+
+@pytest.fixture(scope="module")
+def servers():
+    with contextlib.ExitStack() as stack:
+        yield {sdk: stack.enter_context(Server(iggy=True)) for sdk in SDKS}
+
+
+@pytest.fixture
+def server(server, sdk, request):
+    """One for each SDK: the refused names of all SDKs together would block this address (D13-23)."""
+    return request.getfixturevalue("servers")[sdk] if isinstance(server, Server) else server
 
 
 @pytest.fixture
