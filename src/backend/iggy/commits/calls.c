@@ -10,6 +10,7 @@
 #include "backend/iggy/groups/group_offsets.h"
 #include "backend/iggy/topics/topic_metadata.h"
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"
@@ -31,6 +32,7 @@ struct commits_job {
     struct link link;
     struct commits_slot *slot;
     uint64_t tenure;
+    uint64_t group_bit; /* one bit, by a hash of the group; 0 for a list */
     int64_t begun_ms;
     int32_t at; /* the part that is being looked up */
     bool is_prepared;
@@ -80,12 +82,16 @@ static enum status job_status(const struct commits_job *job, int64_t now_ms) {
     return ST_OK;
 }
 
+/* A call waits only for earlier calls with its group_bit, so that a slow lookup delays few other groups. */
 static void queue_run(struct link *queue) {
+    uint64_t blocked = 0;
     for (struct link *l = queue->next, *next; l != queue; l = next) {
         struct commits_job *job = container_of(l, struct commits_job, link);
         next = l->next;
         if (!job->is_prepared)
-            return;
+            blocked |= job->group_bit;
+        if (!job->is_prepared || (blocked & job->group_bit))
+            continue;
 
         int64_t now_ms = clock_ms();
         enum status st = job_status(job, now_ms);
@@ -162,7 +168,7 @@ static void job_on_topic(struct op *op) {
             part->status = m ? ST_NOT_FOUND : op->status;
     }
 
-    /* Many unknown topics must not hold up the calls of other groups beyond the deadline. */
+    /* Many unknown topics must not hold up later calls beyond the deadline. */
     if (clock_ms() >= job->deadline_ms)
         parts_fail(job->parts, job->parts_count, job->part_bytes, ST_UNAVAILABLE);
     metadata_unref(m);
@@ -179,6 +185,7 @@ static void job_begin(struct op *op) {
     if (job->group.len >= 0) {
         job->slot = commits_slot_of(job->commits, job->group);
         job->tenure = job->slot->tenure;
+        job->group_bit = (uint64_t)1 << (crc32c(0, job->group.ptr, (size_t)job->group.len) >> 26);
     }
     enum status st = job_status(job, job->begun_ms);
     if (st && st != ST_AGAIN) {
