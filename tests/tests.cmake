@@ -229,6 +229,7 @@ foreach(name offsets switching)
   pytest(asan cluster.${name} cluster/test_${name}.py TIMEOUT 600 NEEDS setup.peers)
   pytest(release apache.${name} "cluster/test_${name}.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 endforeach()
+pytest(asan long.cluster.switching "cluster/test_switching.py -m long" LONG TIMEOUT 600 NEEDS setup.peers)
 
 # CLUSTER=on: the start of a gateway, and takeovers.
 foreach(name start takeover)

@@ -11,6 +11,7 @@ struct cluster_state {
     struct cluster_presence presence;
     struct slot_holder holders[CLUSTER_SLOTS];
 
+    int64_t stopped_ms;               /* when the stop began */
     bool is_plan_due;                 /* the list has answered since the last plan */
     int64_t listed_ms;                /* when the live gateways last changed */
     uint16_t vacant;                  /* at the last plan */
@@ -27,6 +28,7 @@ struct cluster_settings cluster_defaults(void) {
         .silence_ms = 5000,
         .restart_ms = 2500,
         .flush_ms = 1000,
+        .last_flush_ms = 20000,
         .stuck_ms = 20000,
         .table_bytes_max = 8 << 20,
         .write_bytes_max = 4 << 20,
@@ -57,8 +59,10 @@ enum status cluster_new(const struct cluster_settings *settings, struct cluster_
 }
 
 void cluster_stop(struct cluster_state *c) {
-    if (c->presence.phase < CLUSTER_STOPPING)
+    if (c->presence.phase < CLUSTER_STOPPING) {
         c->presence.phase = CLUSTER_STOPPING;
+        c->stopped_ms = c->context.now_ms;
+    }
 }
 
 void cluster_free(struct cluster_state *c) {
@@ -129,6 +133,24 @@ static void follow_plan(struct cluster_state *c) {
     c->vacant = vacant;
 }
 
+/* Without a next owner that would complete a flush, the flush gets more time while Iggy answers. */
+static void leave_all(struct cluster_state *c) {
+    const struct cluster_context *x = &c->context;
+    const struct cluster_roster *roster = &c->presence.roster;
+    const struct roster_row *live[CLUSTER_GATEWAYS_MAX];
+    bool has_heir = false;
+    for (int32_t i = roster_live(roster, live); i-- > 0;)
+        has_heir |= live[i] != &roster->self && live[i]->refused != UINT16_MAX;
+
+    int64_t until_ms = MIN(c->stopped_ms + x->settings.last_flush_ms, c->presence.lease_until_ms);
+    for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++) {
+        struct slot_holder *h = &c->holders[slot];
+        holder_leave(h);
+        if (!has_heir)
+            h->release_ms = MAX(h->release_ms, MIN(until_ms, x->now_ms + x->settings.flush_ms));
+    }
+}
+
 /* ---- requests ---- */
 
 bool cluster_next(struct cluster_state *c, int64_t now_ms, struct cluster_request *out) {
@@ -142,8 +164,8 @@ bool cluster_next(struct cluster_state *c, int64_t now_ms, struct cluster_reques
     }
     c->is_plan_due = false;
 
-    for (int32_t slot = 0; slot < CLUSTER_SLOTS && p->phase == CLUSTER_STOPPING; slot++)
-        holder_leave(&c->holders[slot]);
+    if (p->phase == CLUSTER_STOPPING)
+        leave_all(c);
     for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++)
         holder_tick(&c->holders[slot]);
     announce(c);

@@ -40,13 +40,14 @@ struct cluster_settings {
     struct cluster_gateway self; /* copied */
     uint64_t incarnation;        /* random for each start; not 0 */
 
-    int32_t hello_ms;   /* between two HELLO records */
-    int32_t poll_ms;    /* between two reads of the list */
-    int32_t lease_ms;   /* an owner answers for this long after it sent a HELLO that was confirmed */
-    int32_t silence_ms; /* after this time without a HELLO a gateway is dead; above lease_ms */
-    int32_t restart_ms; /* a start waits this long for an answer of a gateway with the same node id */
-    int32_t flush_ms;   /* at most, from the event `leaving` to the release */
-    int32_t stuck_ms;   /* a slot whose partition fails for this long is left to other gateways */
+    int32_t hello_ms;      /* between two HELLO records */
+    int32_t poll_ms;       /* between two reads of the list */
+    int32_t lease_ms;      /* an owner answers for this long after it sent a HELLO that was confirmed */
+    int32_t silence_ms;    /* after this time without a HELLO a gateway is dead; above lease_ms */
+    int32_t restart_ms;    /* a start waits this long for an answer of a gateway with the same node id */
+    int32_t flush_ms;      /* at most, from the event `leaving` to the release */
+    int32_t last_flush_ms; /* instead, at a stop that leaves no gateway to take over */
+    int32_t stuck_ms;      /* a slot whose partition fails for this long is left to other gateways */
 
     int32_t table_bytes_max; /* of one slot */
     int32_t write_bytes_max; /* of one write, as stored */

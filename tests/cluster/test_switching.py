@@ -9,7 +9,9 @@ from kwire import mktopic, perr
 from metrics import metrics
 from server import wait_until
 
+APACHE = pytest.param("apache", marks=pytest.mark.apache)
 ON, OFF = 1, 2  # nodes
+INVALID_COMMAND = 3  # an error of Iggy that ends a write at once
 OFF_PROGRAM = os.environ.get("OFF_PROGRAM")
 
 
@@ -36,7 +38,7 @@ class Switch:
         wait_until(lambda: metrics(self.gateways[ON])["cluster_unmirrored_groups"][()] == 0)
 
 
-@pytest.fixture(params=["cluster", "0.11", pytest.param("apache", marks=pytest.mark.apache)])
+@pytest.fixture
 def switch(request):
     with Gateways(request.param, count=0, links=True) as gateways:
         yield Switch(request.param, gateways)
@@ -55,6 +57,7 @@ def delete(conn, group):
     assert conn.rq("DeleteGroups", 2, {"groups": [group]})["groups"][0]["err"] == 0
 
 
+@pytest.mark.parametrize("switch", ["cluster", "0.11", APACHE], indirect=True)
 def test_commits_rewinds_and_deletions_pass_in_both_directions(switch):
     expected = dict.fromkeys(["same", "ahead", "back", "gone-on", "gone-off", "one-gone"], 50)
     for group in expected:
@@ -87,6 +90,17 @@ def test_commits_rewinds_and_deletions_pass_in_both_directions(switch):
     assert perr(switch.on.rq("OffsetFetch", 7, {"group": "same", "topics": None}))["meta"] == "text"
 
 
+@pytest.mark.parametrize("switch", ["cluster"], indirect=True)
+def test_the_last_gateway_retries_the_mirror_before_it_stops(switch):
+    switch.start("g")
+    switch.gateways.cluster.fault("consumer_offset.store", INVALID_COMMAND, count=3)
+    commit(switch.on, "g", "t", 5)
+    switch.gateways.stop(ON)
+    assert "cannot be mirrored yet" in switch.gateways[ON].log()
+    assert offsets(switch.off, ["g"]) == {"g": 5}
+
+
+@pytest.mark.parametrize("switch", ["cluster", pytest.param("0.11", marks=pytest.mark.long), APACHE], indirect=True)
 def test_a_crash_and_a_late_write_to_the_mirror_take_nothing_back(switch):
     gateways, groups = switch.gateways, ["late", "unmirrored", "deleted", "rewound"]
     for group in groups:

@@ -1,4 +1,4 @@
-/* Any bytes as a key and a value of the cluster log. An entry that is accepted is written as the same bytes. */
+/* Any bytes as a key and a value of the cluster log. An accepted entry is written as the same bytes. */
 #include "backend/iggy/commits/entries.h"
 #include "base/mem.h"
 

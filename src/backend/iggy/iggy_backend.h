@@ -83,7 +83,10 @@ struct iggy_membership {
 enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
                               char reason_out[512]) MUST_USE;
 
-/* Once after a successful join: release all slots and leave the list. Blocks, at most for 4 s. */
+/*
+ * Once after a successful join: release all slots and leave the list. Blocks for at most 4 s; 21 s while the
+ * last gateway flushes the mirror of offsets.
+ */
 void iggy_backend_leave(struct backend *b);
 
 /* Log out and close all connections, within 5 s. Call it while the loops run, after the listener has drained. Blocks. */

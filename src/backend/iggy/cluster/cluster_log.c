@@ -16,6 +16,7 @@
 #include "net/loop.h"
 
 #define LEAVE_MS     4000 /* a longer wait gains little: other gateways soon take over by themselves */
+#define BYE_MS       1000 /* at least, after the last slot was released */
 #define JOIN_WAIT_MS 100  /* between two calls of is_canceled */
 
 /* ---- tables ---- */
@@ -152,6 +153,11 @@ static void log_close(struct cluster_log *log) {
 /* Returns false when the log has to close. */
 static bool check_phase(struct cluster_log *log, int64_t now_ms) {
     const enum cluster_phase phase = cluster_phase(log->state);
+
+    /* The machine limits the time of a flush. */
+    for (int32_t slot = 0; phase == CLUSTER_STOPPING && slot < CLUSTER_SLOTS; slot++)
+        if (cluster_log_tenure(log, slot) != 0)
+            log->give_up_ms = MAX(log->give_up_ms, now_ms + BYE_MS);
     const bool is_late = now_ms >= log->give_up_ms;
 
     if (log->is_joining) {

@@ -84,7 +84,7 @@ void mirror_touch(struct commits *c, struct str group);
 /* Finds all offsets of the slot that the mirror may lack. */
 void mirror_scan(struct commits *c, struct commits_slot *s);
 
-/* Begins the writes that are due, and ends flushes that are complete. mirror_tick also renews the allowance. */
+/* Begins the writes that are due, and ends complete flushes. mirror_tick also renews the allowance. */
 void mirror_run(struct commits *c);
 void mirror_tick(struct commits *c);
 

@@ -43,6 +43,6 @@ void entry_key_write(const struct entry_key *key, uint8_t out[ENTRY_KEY_BYTES]);
 int32_t entry_value_bytes(const struct commit_entry *e);
 void entry_value_write(const struct commit_entry *e, uint8_t *out);
 
-/* The texts of `out` borrow from the value. False: the kind or version is unknown, or the bytes are damaged. */
+/* The texts of `out` borrow from the value. False: an unknown kind or version, or damaged bytes. */
 bool entry_parse(struct bytes key, struct bytes value, struct commit_entry *out) MUST_USE;
 #endif

@@ -1,5 +1,5 @@
 /*
- * While all gateways of the cluster were down, one without CLUSTER may have changed the mirror. So each slot is
+ * While all gateways were down, one without CLUSTER may have changed the mirror. So each slot is
  * compared with the mirror once in an era. In between, the log is complete and the mirror is never read.
  *
  *   import_run -> list the topics -> read the mirror -> for each slot: write the differences -> write the era

@@ -20,6 +20,7 @@ struct mirror_group {
     struct str name;  /* first, for compare_str */
     struct link link; /* in commits_slot.due, except during a round and while is_parked */
     bool is_parked;
+    bool has_failed; /* in its last round; then due_ms holds also in a flush */
     int64_t due_ms;
     bool is_touched; /* since the last round began */
     bool repairs;    /* for note_is_due */
@@ -123,11 +124,12 @@ static void round_end(struct mirror_round *r, enum status st) {
         log_line_limited(LOG_WARN, "cluster", "offsets are in the log, but cannot be mirrored yet",
                          LSTR("group", g->name), LTEXT("cause", status_text(st)));
 
-    /* After a refusal, and in a flush, which has no delay, the next scan or commit retries. */
-    if (g && st && !g->is_touched && (s->state == COMMITS_FLUSHING || st == ST_POLICY || st == ST_DENIED)) {
+    /* After a refusal, only the next scan or commit retries. */
+    if (g && !g->is_touched && (st == ST_POLICY || st == ST_DENIED)) {
         g->is_parked = true;
         s->parked_count++;
     } else if (g && (st || g->is_touched)) {
+        g->has_failed = st != ST_OK;
         group_queue(s, g);
     } else if (g) {
         sorted_take(&s->behind, sorted_place(&s->behind, compare_str, &g->name), 1);
@@ -232,8 +234,9 @@ static bool round_start(struct commits *c, struct commits_slot *s, int64_t now_m
 
     struct mirror_group *g = container_of(s->due.next, struct mirror_group, link);
     bool is_paced = s->state != COMMITS_FLUSHING;
-    if (is_paced && (g->due_ms > now_ms || c->allowance <= 0 ||
-                     cluster_log_place(c->log, s->index, now_ms) != PLACE_HERE))
+    if ((is_paced || g->has_failed) && g->due_ms > now_ms)
+        return false;
+    if (is_paced && (c->allowance <= 0 || cluster_log_place(c->log, s->index, now_ms) != PLACE_HERE))
         return false;
 
     struct mirror_round *r = mem_take(sizeof *r);
