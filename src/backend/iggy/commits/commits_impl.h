@@ -48,6 +48,7 @@ struct commits {
     int64_t import_after_ms;
 
     int32_t rounds_count, allowance, next_slot; /* mirror.c; allowance: offsets in this tick */
+    int32_t extra_rounds;                       /* that may run beyond MIRROR_ROUNDS_MIN */
     struct uuid gone_topics[GONE_TOPICS];       /* recently not found; by the last byte of the id */
     _Atomic int64_t behind_count;               /* groups, of all slots; read by other threads */
 };

@@ -13,7 +13,9 @@
 
 #define MIRROR_DELAY_MS           1000 /* before a round, so that it takes several commits; also to retry */
 #define MIRROR_OFFSETS_PER_SECOND 5000 /* except in a flush */
-#define MIRROR_ROUNDS_MAX         128
+#define MIRROR_ROUNDS_MIN         2
+#define MIRROR_ROUNDS_MAX         32
+#define MIRROR_SLOW_MS            100
 #define ROUND_WRITE_MS            4000 /* from the start of a round; no offset is sent later */
 
 struct mirror_group {
@@ -35,6 +37,7 @@ struct mirror_round {
     struct entries_edit announce, confirm;
     struct backend_commit write; /* its parts are owned */
     int32_t parts_room;
+    int64_t sent_ms; /* when `write` began */
     struct backend_groups wipe;
     enum status problem;
 };
@@ -173,6 +176,14 @@ static void round_confirm(struct mirror_round *r, const struct backend_commit_pa
     }
 }
 
+/* Writes that queue up at Iggy delay commits, so the number of rounds follows the time of a write. */
+static void rounds_adapt(struct commits *c, int64_t write_ms) {
+    if (write_ms > MIRROR_SLOW_MS)
+        c->extra_rounds -= c->extra_rounds > 0;
+    else if (c->rounds_count == MIRROR_ROUNDS_MIN + c->extra_rounds && c->rounds_count < MIRROR_ROUNDS_MAX)
+        c->extra_rounds++;
+}
+
 static void round_on_written(struct op *op) {
     struct mirror_round *r = container_of(op, struct mirror_round, write.op);
     struct commits *c = r->commits;
@@ -181,6 +192,7 @@ static void round_on_written(struct op *op) {
         return;
     }
 
+    rounds_adapt(c, clock_ms() - r->sent_ms);
     edit_init(&r->confirm, r->tenure, r->write.group);
     for (int32_t i = 0; i < r->write.parts_count; i++)
         round_confirm(r, &r->write.parts[i]);
@@ -205,6 +217,7 @@ static void round_on_announced(struct op *op) {
         return;
     }
 
+    r->sent_ms = clock_ms();
     op_init(&r->write.op, op->loop, round_on_written);
     iggy_commit_op(&r->commits->loop->bridge->base, &r->write);
 }
@@ -229,7 +242,7 @@ static void round_add(void *user, struct str group, const struct commit_entry *e
 
 /* False: no group of the slot can have a round now. */
 static bool round_start(struct commits *c, struct commits_slot *s, int64_t now_ms) {
-    if (list_empty(&s->due) || c->rounds_count == MIRROR_ROUNDS_MAX)
+    if (list_empty(&s->due) || c->rounds_count >= MIRROR_ROUNDS_MIN + c->extra_rounds)
         return false;
 
     struct mirror_group *g = container_of(s->due.next, struct mirror_group, link);
