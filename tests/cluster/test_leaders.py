@@ -43,9 +43,14 @@ class Application:
             print(self.library, call.__name__, error)
             return None
 
+    def write(self, records):
+        """kafkajs reports success without offsets for records that it has dropped (docs/CLUSTER.md)."""
+        places = self.attempt(self.driver.produce, self.topic, records) or []
+        return [] if self.library == "kafkajs" and any(offset < 0 for _, offset in places) else places
+
     def write_and_read(self, value):
         records = [Record(partition, b"key", value) for partition in range(PARTITIONS)]
-        places = eventually("a write", lambda: self.attempt(self.driver.produce, self.topic, records))
+        places = eventually("a write", lambda: self.write(records))
         if "group" not in self.driver.can:
             for place in places:
                 read = functools.partial(self.attempt, self.driver.consume, self.topic, *place, 1)
