@@ -90,6 +90,9 @@ struct coordination {
 
     /* The node id of the live gateway that coordinates the group; -1: no gateway does at present. */
     int32_t (*owner)(struct coordination *c, struct str group);
+
+    /* Whether the group is likely to get another owner within seconds: it has none, or a silent one. */
+    bool (*is_moving)(struct coordination *c, struct str group);
 };
 
 /* Whether CLUSTER is on. Takes NULL. */

@@ -252,9 +252,14 @@ struct cluster_slot cluster_slot(const struct cluster_state *c, int32_t slot) {
         .table = h->tenure ? &h->fold.table : NULL,
     };
 
-    for (int32_t i = 0; i < roster->rows_count && view.owner < 0; i++)
-        if (roster->rows[i].state == ROSTER_LIVE && (roster->rows[i].held & slot_bit(slot)))
-            view.owner = roster->rows[i].gateway.node_id;
+    const struct cluster_context *x = roster->context;
+    for (int32_t i = 0; i < roster->rows_count && view.owner < 0; i++) {
+        const struct roster_row *row = &roster->rows[i];
+        if (row->state == ROSTER_LIVE && (row->held & slot_bit(slot))) {
+            view.owner = row->gateway.node_id;
+            view.is_overdue = x->now_ms - row->heard_ms > x->settings.hello_ms * 3 / 2;
+        }
+    }
     return view;
 }
 

@@ -152,6 +152,7 @@ struct cluster_slot {
     uint64_t tenure;                /* from `won` to `lost` a number that never repeats; otherwise 0 */
     int64_t lease_until_ms;         /* clients get answers while now_ms is below this; 0: no lease */
     int32_t owner;                  /* node id of the live gateway that holds the slot; -1: none */
+    bool is_overdue;                /* the owner is another gateway, whose HELLO is late */
     const struct slot_table *table; /* only changes that have counted; NULL without a tenure */
 };
 struct cluster_slot cluster_slot(const struct cluster_state *c, int32_t slot);

@@ -38,6 +38,23 @@ static void restart_alone(void) {
 
 /* ---- takeovers ---- */
 
+TEST(only_the_slots_of_a_silent_gateway_are_overdue) {
+    begin_cluster(1, 3);
+    sim_kill(&gateways[1]);
+    sim_run(2500);
+
+    int32_t overdue = 0;
+    for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++) {
+        const struct cluster_slot view = cluster_slot(gateways[0].state, slot);
+        CHECK_EQ(view.is_overdue, view.owner == gateways[1].node_id);
+        overdue += view.is_overdue;
+    }
+    CHECK(overdue >= CLUSTER_SLOTS / 3);
+
+    sim_await_owners(3500);
+    end_calm();
+}
+
 TEST(after_a_crash_all_slots_have_owners_within_6_seconds_and_no_other_slot_moves) {
     for (int32_t i = 0; i < 20; i++) {
         int32_t count = 2 + i % 5;

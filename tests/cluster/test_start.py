@@ -3,6 +3,7 @@
 import contextlib
 import json
 import tarfile
+import time
 
 import pytest
 from gateways import SLOTS, Gateways, group_in
@@ -134,7 +135,12 @@ def test_a_record_of_an_unknown_version_is_left_alone(gateways, iggy):
     gateway = gateways.add(1).start()
 
     eventually("the other slots", lambda: gateway.log().count("took over a slot") == SLOTS - 1, SECONDS)
-    eventually("no owner", lambda: gateways.owner(group_in(3)) == -1, SECONDS)
+
+    def waits_in_vain():
+        began = time.monotonic()
+        return gateways.owner(group_in(3)) == -1 and time.monotonic() - began > 3
+
+    eventually("FindCoordinator waits for an owner, and finds none", waits_in_vain, SECONDS)
     gateways.stop(1)
     (line,) = errors(gateway)
     assert "partition 4" in line

@@ -3,10 +3,17 @@
  *
  * - v4 asks for several keys at once (KIP-699). Repeated ones are answered repeatedly, as on Kafka.
  * - Transactions (key type 1) get 53, which no client retries. Share groups and other types get 42 (D11-2).
+ * - A request for one group waits for a takeover that is under way. Otherwise the client would retry at the dead
+ *   gateway with growing pauses, and some clients give up their assignment after a few tries.
  */
+#include "backend/coordination.h"
 #include "kafka/brokers.h"
+#include "net/loop.h"
+#include "net/timer.h"
 
 #define SEVERAL_KEYS_FROM 4
+#define TAKEOVER_WAIT_MS  4000
+#define TAKEOVER_POLL_MS  25
 
 enum key_type { KEY_GROUP = 0, KEY_TRANSACTION = 1 };
 
@@ -34,7 +41,7 @@ static struct find_coordinator_res_coordinator coordinator_of(const struct reque
     return out;
 }
 
-void find_coordinator_handle(struct request *r) {
+static void find_coordinator_answer(struct request *r) {
     const struct find_coordinator_req *in = find_coordinator_in(r);
     const struct strs *keys = &in->coordinator_keys;
     struct find_coordinator_res out = {0};
@@ -53,4 +60,39 @@ void find_coordinator_handle(struct request *r) {
             out.coordinators[out.coordinators_count] = coordinator_of(r, keys->items[out.coordinators_count]);
     }
     find_coordinator_reply(r, &out);
+}
+
+/* ---- waiting for a takeover ---- */
+
+struct takeover_wait {
+    struct timer timer;
+    struct request *request;
+};
+
+static bool takeover_is_awaited(const struct request *r) {
+    const struct find_coordinator_req *in = find_coordinator_in(r);
+    struct coordination *c = r->kafka->settings.backend->coordination;
+    const bool has_list = r->version >= SEVERAL_KEYS_FROM;
+    if (!coordination_is_cluster(c) || in->key_type != KEY_GROUP ||
+        (has_list && in->coordinator_keys.count != 1))
+        return false;
+
+    return loop_now_ms(r->loop) < r->arrived_ms + TAKEOVER_WAIT_MS && request_has_client(r) &&
+           !request_must_end(r) && c->is_moving(c, has_list ? in->coordinator_keys.items[0] : in->key);
+}
+
+static void takeover_on_poll(struct timer *t) {
+    struct request *r = container_of(t, struct takeover_wait, timer)->request;
+    if (!takeover_is_awaited(r) ||
+        timer_set(loop_timers(r->loop), t, takeover_on_poll, loop_now_ms(r->loop) + TAKEOVER_POLL_MS))
+        find_coordinator_answer(r);
+}
+
+void find_coordinator_handle(struct request *r) {
+    struct takeover_wait *wait = request_array(r, struct takeover_wait, 1);
+    if (!wait)
+        return;
+
+    wait->request = r;
+    takeover_on_poll(&wait->timer);
 }

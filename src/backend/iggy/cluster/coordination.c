@@ -124,6 +124,10 @@ static int32_t coordination_owner(struct coordination *c, struct str group) {
     return log_of(c)->is_cut_off ? live.all[clock_us() % live.count].node_id : -1;
 }
 
+static bool coordination_is_moving(struct coordination *c, struct str group) {
+    return atomic_load(&log_of(c)->slots[cluster_slot_of(group)].is_moving);
+}
+
 /* ---- places ---- */
 
 enum group_place cluster_log_place(const struct cluster_log *log, int32_t slot, int64_t now_ms) {
@@ -179,6 +183,7 @@ static void publish_slot(struct cluster_log *log, int32_t slot, const struct clu
         atomic_store(&to->here_until_ms, to->is_restored ? from->lease_until_ms : SLOT_LOADING);
     }
     atomic_store(&to->owner, from->is_held && log->is_cut_off ? -1 : from->owner);
+    atomic_store(&to->is_moving, now_ms < log->contact_ms && (from->owner < 0 || from->is_overdue));
 }
 
 int64_t log_publish(struct cluster_log *log) {
@@ -298,7 +303,8 @@ enum status log_coordination_init(struct cluster_log *log) {
                                               .save = coordination_save,
                                               .place = coordination_place,
                                               .gateways = coordination_gateways,
-                                              .owner = coordination_owner};
+                                              .owner = coordination_owner,
+                                              .is_moving = coordination_is_moving};
     for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
         log->slots[i] =
             (struct log_slot){.here_until_ms = SLOT_ELSEWHERE, .owner = -1, .reported = PLACE_ELSEWHERE};

@@ -22,6 +22,7 @@
 struct log_slot {
     _Atomic int64_t here_until_ms; /* the end of the lease; read by any thread, as owner */
     _Atomic int32_t owner;         /* node id; -1: none */
+    _Atomic bool is_moving;        /* coordination.h */
     enum group_place reported;     /* at the last call of `moved` */
     int64_t held_ms;               /* when the load began */
     bool is_restored;              /* the coordinator has the groups */
