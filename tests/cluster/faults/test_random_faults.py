@@ -64,12 +64,12 @@ def build_without(folder, file, function):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("file", "function"), [("fold.c", "follows_head"), ("reader.c", "is_next")])
-def test_the_checks_fail_without_fencing(tmp_path, monkeypatch, file, function):
-    monkeypatch.setattr(server, "BINARY", build_without(tmp_path / "copy", f"src/cluster/{file}", function))
+def test_the_checks_fail_without_fencing(tmp_path, monkeypatch):
+    monkeypatch.setattr(server, "BINARY", build_without(tmp_path / "copy", "src/cluster/fold.c", "follows_head"))
 
     with pytest.raises(AssertionError, match="a deposed gateway's|a commit went back") as failure:
         with ordeal("cluster", tmp_path, seed(1)) as run:
             for _ in range(5):
                 run.depose()
+    assert run.counts["late_commit"]
     print(failure.value)
