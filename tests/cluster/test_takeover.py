@@ -3,6 +3,7 @@
 import contextlib
 import time
 
+import asks
 import pytest
 from asks import write
 from confluent_kafka import Consumer, KafkaException
@@ -215,3 +216,20 @@ def test_a_consumer_commits_its_batch_after_the_only_gateway_has_restarted(kind)
 
         read_a_batch()
         assert len(assigned) == len(consumers)
+
+
+def test_a_takeover_reads_past_the_end_of_a_segment():
+    """Our listener ends a poll there. The table of 1 MB is written until it lies across the end at 4 MiB."""
+    with Gateways("0.12", 2) as gateways:
+        slot = gateways.settle().index(2)
+        groups = [group_in(slot, f"large-{number}") for number in range(9)]
+        topics = [{"name": TOPIC, "parts": [{"p": p, "off": 7, "meta": "m" * 4000} for p in range(25)]}]
+        with gateways.connect(2) as conn:
+            assert mktopic(conn, TOPIC, 25) == 0
+            for group in 5 * groups:
+                assert perr(conn.rq("OffsetCommit", 8, {"group": group, "topics": topics}))["err"] == 0
+
+        gateways.stop(2)
+        gateways.settle()
+        with gateways.connect(1) as conn:
+            assert all(asks.commits(conn, group) == {(TOPIC, p): 7 for p in range(25)} for group in groups)

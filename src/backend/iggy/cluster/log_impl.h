@@ -36,6 +36,7 @@ struct log_partition {
     struct poll_request poll;
     struct iggy_send_messages_req send;
     struct iggy_batch_builder batch;
+    struct lone_message *lone; /* owned; only during the second poll of a read */
 };
 
 struct log_metrics {

@@ -86,8 +86,44 @@ static void append_start(struct log_partition *p, struct bytes record) {
 
 /* ---- reads ---- */
 
+/*
+ * A server may end a page early, for example with a segment. The state machine begins each read at a message
+ * that it has read, and would never get past such an end. So a second poll continues a page of one message.
+ */
+struct lone_message {
+    struct cluster_message message;
+    int64_t reconnects;
+    uint8_t record[];
+};
+
+/* True: the page's only message is kept, and the poll is ready for the following ones. */
+static bool page_keep_lone(struct log_partition *p, const struct message_page *page) {
+    struct page_iter iter = {.left = page->messages};
+    struct iggy_message m;
+    uint64_t offset;
+    if (p->lone || page->count != 1 || page_next(&iter, &m, &offset) || offset >= page->last_offset ||
+        offset > INT64_MAX / 2)
+        return false;
+
+    p->lone = mem_take(sizeof *p->lone + (size_t)m.payload.len);
+    if (!p->lone)
+        return false;
+    memcpy(p->lone->record, m.payload.ptr, (size_t)m.payload.len);
+    p->lone->message = (struct cluster_message){(int64_t)offset, {p->lone->record, m.payload.len}};
+    p->lone->reconnects = counter_get(&p->log->loop->metrics.clients.reconnects);
+
+    p->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, offset + 1};
+    iggy_request_release(&p->poll.request);
+    return true;
+}
+
 static enum status page_deliver(const struct log_partition *p, const struct message_page *page) {
-    const uint32_t room = page->count < p->poll.body.count ? page->count : p->poll.body.count;
+    /* A server that has restarted between the two polls may have another history. */
+    if (p->lone && p->lone->reconnects != counter_get(&p->log->loop->metrics.clients.reconnects))
+        return ST_UNAVAILABLE;
+
+    const uint32_t found = page->count + (p->lone ? 1 : 0);
+    const uint32_t room = found < p->poll.body.count ? found : p->poll.body.count;
     struct cluster_message *messages = mem_take_zeroed((size_t)room + 1, sizeof *messages);
     if (!messages)
         return ST_NO_MEMORY;
@@ -95,6 +131,10 @@ static enum status page_deliver(const struct log_partition *p, const struct mess
     struct page_iter iter = {.left = page->messages};
     int64_t last = -1;
     uint32_t count = 0;
+    if (p->lone) {
+        messages[count++] = p->lone->message;
+        last = p->lone->message.offset;
+    }
     for (; count < room; count++) {
         struct iggy_message m;
         uint64_t offset;
@@ -131,11 +171,17 @@ static void read_on_answer(struct op *op) {
     if (p->log->state) {
         struct message_page page;
         enum status st = poll_result(&p->poll, &page);
+        if (!st && page_keep_lone(p, &page)) {
+            read_send(p);
+            return;
+        }
         if (!st)
             st = page_deliver(p, &page);
         if (st)
             request_failed(p, IGGY_CMD_poll_messages, st);
     }
+    mem_free(p->lone);
+    p->lone = NULL;
     iggy_request_release(&p->poll.request);
     cluster_log_wake(p->log);
 }
