@@ -162,7 +162,9 @@ class Ordeal:
             if chance.random() < 0.5:
                 self._strike(stack, next(self.iggy_faults), chance.randrange(3))
 
-            if chance.random() < 0.5:
+            # While a node of Apache's is away, a partition can lack its quorum (tests/apache/README.md).
+            lacks_node = not self.gateways.cluster and self.gateways.server.away
+            if chance.random() < 0.5 or lacks_node:
                 self.wait(chance.uniform(0, 8))  # ends before, during or after the takeover
             else:
                 self.settle()
