@@ -85,12 +85,14 @@ def appender(gateways: Gateways) -> Callable[[], object]:
     return lambda: connection.call(raw.SEND, body)
 
 
-def median_ms(action: Callable[[], object]) -> float:
-    times = [time.perf_counter()]
-    for _ in range(50):
+def median_ms(action: Callable[[], object], count: int, pause_seconds: float) -> float:
+    times = []
+    for _ in range(count):
+        time.sleep(pause_seconds)
+        start = time.perf_counter()
         action()
-        times.append(time.perf_counter())
-    return 1000 * statistics.median(end - start for start, end in itertools.pairwise(times))
+        times.append(time.perf_counter() - start)
+    return 1000 * statistics.median(times)
 
 
 def commit(repeats: int) -> None:
@@ -103,12 +105,14 @@ def commit(repeats: int) -> None:
             answer = kwire.perr(conn.rq("OffsetCommit", 8, {"group": group, "topics": topics}))
             assert answer["err"] == 0, answer
 
-        turns = [(median_ms(append), median_ms(commit_next)) for _ in range(4 * repeats)]
+        # After a pause, a commit also has to look up its topic.
+        for title, pace in (("in a row", (50, 0.0)), ("after a pause", (3, 0.15))):
+            turns = [(median_ms(append, *pace), median_ms(commit_next, *pace)) for _ in range(4 * repeats)]
 
-    ratios = [ours / peer for peer, ours in turns]
-    append_ms, commit_ms = map(statistics.median, zip(*turns, strict=True))
-    detail = f"{min(ratios):.2f} to {max(ratios):.2f}; commit {commit_ms:.2f} ms, append {append_ms:.2f} ms"
-    show("commit: ratio to a durable append", statistics.median(ratios), "", 2, detail)
+            ratios = [ours / peer for peer, ours in turns]
+            append_ms, commit_ms = map(statistics.median, zip(*turns, strict=True))
+            detail = f"{min(ratios):.2f} to {max(ratios):.2f}; commit {commit_ms:.2f} ms, append {append_ms:.2f} ms"
+            show(f"commit {title}: ratio to a durable append", statistics.median(ratios), "", 2, detail)
 
 
 # ---- takeover ----
