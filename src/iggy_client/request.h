@@ -55,6 +55,7 @@ struct iggy_request {
     bool is_patient;  /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
     bool at_leader;   /* a read of metadata that no follower may answer; it waits as for a primary */
     bool for_offsets; /* a send or poll of committed offsets: it does not wait behind records */
+    int32_t copy;     /* 0.11: only the nth node of the cluster, from 1, may answer this read; 0: any node */
     struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
 
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */

@@ -83,6 +83,7 @@ enum status target_describe(struct iggy_request *r) {
         return ST_OK;
 
     *c = (struct routing_call){.writes = plane_of(r->wanted) != IGGY_PLANE_READ,
+                               .copy = r->copy,
                                .once = r->once,
                                .is_patient = r->is_patient,
                                .is_fetch = r->wanted == IGGY_CMD_fetch_messages};

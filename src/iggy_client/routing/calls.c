@@ -79,6 +79,14 @@ static bool call_reads_a_copy(const struct routing *r, const struct routing_call
     return c->target == ROUTING_TO_PRIMARY && !c->writes && r->version < IGGY_0_12_0;
 }
 
+/* The member that has the call's copy. ROUTING_NO_NODE: that member cannot be reached. */
+static int32_t node_of_copy(const struct routing *r, const struct routing_call *c) {
+    for (int32_t i = 0, copy = 0; i < r->nodes_count; i++)
+        if (r->nodes[i].is_member && ++copy == c->copy)
+            return routing_may_use(r, i) && r->nodes[i].failed_attempt <= c->attempts ? i : ROUTING_NO_NODE;
+    return ROUTING_NO_NODE;
+}
+
 static struct routing_step step_search(struct routing *r, struct routing_call *c, const struct route *route,
                                        uint64_t connected, int64_t now_ms) {
     if (call_reads_a_copy(r, c))
@@ -138,6 +146,8 @@ struct routing_step routing_next(struct routing *r, struct routing_call *c, uint
         c->asks_nodes = false;
         return step_anywhere(r, c, ROUTING_ASK_NODES, 0, connected, now_ms);
     }
+    if (c->copy > 0 && call_reads_a_copy(r, c))
+        return step_at(r, c, ROUTING_SEND, node_of_copy(r, c), connected, now_ms);
     if (!call_has_route(r, c))
         return step_anywhere(r, c, ROUTING_SEND, (uint32_t)c->pause.count, connected, now_ms);
 

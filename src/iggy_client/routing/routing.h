@@ -147,6 +147,7 @@ struct routing_call {
     enum routing_target target;
     uint64_t key; /* names the partition; not 0 */
     int32_t node; /* then that of the last step */
+    int32_t copy; /* as in struct iggy_request */
     bool writes;
     bool once;        /* a read that is not repeated after a loss */
     bool has_context; /* the caller has chosen the incarnation of the partition */

@@ -6,6 +6,46 @@
 #define COUNT_DIVISOR     16
 #define DECODED_BYTES_MAX 4096
 
+static void poll_on_answer(struct op *op);
+
+static void poll_send(struct poll_request *p) {
+    struct iggy_request *r = &p->request;
+    iggy_request_release(r);
+    *r = (struct iggy_request){.context = r->context,
+                               .writer = r->writer,
+                               .deadline_ms = r->deadline_ms,
+                               .for_offsets = r->for_offsets,
+                               .copy = p->repeats <= p->copies_count ? p->repeats : 0,
+                               .once = p->body.count > POLL_SAFE_MESSAGES};
+    bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);
+}
+
+/* Repeats 1 to copies_count ask one node each. A last one asks any node, and its answer counts. */
+static bool poll_needs_repeat(const struct poll_request *p) {
+    if (p->copies_count == 1 || p->repeats > p->copies_count || p->body.strategy.kind != IGGY_FROM_OFFSET ||
+        p->request.op.status == ST_CANCELED)
+        return false;
+
+    struct message_page page;
+    struct page_head head;
+    if (poll_result(p, &page) || !page_head(&page, &head))
+        return p->repeats > 0;
+    return (uint64_t)head.offset > p->body.strategy.value;
+}
+
+static void poll_on_answer(struct op *op) {
+    struct poll_request *p = container_of(op, struct poll_request, request.op);
+    if (p->repeats == 0 && p->request.version < IGGY_0_12_0)
+        p->copies_count = iggy_cluster_nodes_count(p->loop->bridge->settings.cluster);
+
+    if (poll_needs_repeat(p)) {
+        p->repeats++;
+        poll_send(p);
+    } else {
+        p->done(op);
+    }
+}
+
 void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
                 uint32_t partition, op_fn *done) {
     const struct iggy_place place = {metadata->stream, metadata->topic};
@@ -14,18 +54,17 @@ void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topi
 
 void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,
                    uint32_t partition, const struct iggy_partition_context *context, op_fn *done) {
-    int64_t deadline_ms = p->request.deadline_ms;
-    iggy_request_release(&p->request);
-    p->request = (struct iggy_request){.context = context ? *context : (struct iggy_partition_context){0},
-                                       .writer = p->request.writer,
-                                       .deadline_ms = deadline_ms,
-                                       .for_offsets = p->request.for_offsets,
-                                       .once = p->body.count > POLL_SAFE_MESSAGES};
+    p->loop = l;
+    p->done = done;
+    p->copies_count = 1;
+    p->repeats = 0;
+    p->request.context = context ? *context : (struct iggy_partition_context){0};
+
     p->body.consumer = (struct iggy_consumer){.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(POLL_CONSUMER))};
     p->body.stream = iggy_by_name(place->stream);
     p->body.topic = iggy_by_name(place->topic);
     p->body.partition = (struct iggy_maybe_partition){.present = true, .id = partition};
-    bridge_call(l, &p->request, IGGY_CMD_poll_messages, &p->body, done);
+    poll_send(p);
 }
 
 bool poll_reduce(struct poll_request *p) {
@@ -51,6 +90,8 @@ enum status poll_result(const struct poll_request *p, struct message_page *page_
     if (!st)
         *page_out =
             (struct message_page){res.batches, res.messages_count, res.current_offset, p->request.began_us};
+    if (!st && p->copies_count > 1)
+        page_cut_at_hole(page_out);
     return st;
 }
 
@@ -64,6 +105,27 @@ enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *o
     }
     *offset_out = i->batch.base_offset + out->offset_delta;
     return ST_OK;
+}
+
+void page_cut_at_hole(struct message_page *page) {
+    uint64_t next = 0;
+    uint32_t count = 0;
+    for (struct bytes left = page->messages; left.len > 0;) {
+        struct page_iter i = {.left = left};
+        struct iggy_message m;
+        uint64_t offset;
+        if (page_next(&i, &m, &offset))
+            return; /* the reader of the page reports the damage */
+
+        if (count > 0 && offset != next) {
+            page->messages.len -= left.len;
+            page->count = count;
+            return;
+        }
+        next = offset + i.batch.messages_count;
+        count += i.batch.messages_count;
+        left = i.left;
+    }
 }
 
 bool page_head(const struct message_page *page, struct page_head *out) {

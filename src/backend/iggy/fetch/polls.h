@@ -15,10 +15,21 @@ struct message_page {
     int64_t asked_us;     /* monotonic; the page is not older */
 };
 
-/* in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.writer */
+/*
+ * A node of Iggy 0.9 that catches up can store batches in a wrong order, so that its pages have holes. In a
+ * cluster with protocol 0.11, a page therefore ends before a hole, and a poll whose page lacks the requested
+ * offset asks the other nodes. If no node has that offset, the poll returns the later messages.
+ *
+ * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.writer
+ */
 struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
+
+    struct bridge_loop *loop; /* the rest is private */
+    op_fn *done;
+    int32_t copies_count; /* nodes that can answer the poll */
+    int32_t repeats;
 };
 
 /* Sends the request, also if it was used before. metadata: borrowed until done. */
@@ -46,6 +57,9 @@ struct page_iter {
 };
 /* ST_NOT_FOUND: there are no more. Any other error: the header of a batch is malformed. After a malformed message, the next batch follows. offset_out: of the message. */
 enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out) MUST_USE;
+
+/* Ends the page before the first batch that does not continue the offsets of the previous one. */
+void page_cut_at_hole(struct message_page *page);
 
 /* The first message of a page. */
 struct page_head {
