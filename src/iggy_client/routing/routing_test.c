@@ -77,6 +77,18 @@ TEST(with_0_11_reads_follow_the_node_that_took_a_write) {
     CHECK_EQ(sends_to(&read), 2);
 }
 
+TEST(a_read_of_one_copy_goes_to_that_node_or_fails) {
+    start(IGGY_0_11);
+    struct routing_call read = begin(false);
+    for (read.copy = 1; read.copy <= 3; read.copy++)
+        CHECK_EQ(sends_to(&read), read.copy - 1);
+    CHECK_EQ(routing_next(&r, &read, ALL, now).action, ROUTING_FAIL);
+
+    read.copy = 2;
+    routing_on_silence(&r, 1, now);
+    CHECK_EQ(routing_next(&r, &read, ALL, now).action, ROUTING_FAIL);
+}
+
 /* G-12 */
 TEST(a_request_does_not_wait_for_a_primary_whose_node_is_down) {
     start(IGGY_NEWEST);

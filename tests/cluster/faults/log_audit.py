@@ -78,6 +78,9 @@ class Audit:
     def _read(self, iggy, slot):
         while messages := iggy.poll(STREAM, TOPIC, slot.partition, value=slot.next, count=50)[-1]:
             for message in messages:
+                if message["offset"] != slot.next:
+                    return  # this node's copy is in the wrong order; the next read asks another node
+
                 node = slot.take(message["offset"], message["payload"])
                 for commit in map(int, MARK.findall(message["payload"])):
                     if node is None:
