@@ -61,10 +61,10 @@ struct cluster_log {
     struct iggy_membership membership; /* the listeners are valid only during the join */
     struct op join, leave;
     sem_t joined, left;
-    bool is_joining;
     int64_t give_up_ms;            /* of the join or the stop */
     enum status join_status;       /* constant after `joined`, as reason */
     char reason[LOG_REASON_BYTES]; /* the last failure of the join */
+    bool is_joining;
 
     /* requests.c. The list has its own session, so that a large page never delays the lease. */
     char stream[META_STREAM_BYTES];
@@ -78,8 +78,8 @@ struct cluster_log {
     struct coordination coordination;
     struct coordination_events *coordinator; /* NULL: not attached yet */
     struct gateway_list **lists;             /* owned; each loop of the bridge uses only its own */
+    int64_t contact_ms;                      /* the end of the last lease */
     bool lists_are_old;
-    int64_t contact_ms; /* the end of the last lease */
     _Atomic bool is_cut_off;
 };
 

@@ -10,7 +10,7 @@ enum { BATCHES = 4, BASE_OFFSET_AT = 8 };
 static int64_t end_after_cut(const uint64_t offsets[BATCHES]) {
     uint8_t memory[2048];
     struct message_page page = {.messages.ptr = memory, .count = BATCHES};
-    struct iggy_batch_builder builder;
+    struct iggy_batch_builder builder = {0};
     struct bytes batch;
     CHECK_EQ(meta_batch_build(&builder, (struct bytes){(const uint8_t *)"v", 1}, &batch), ST_OK);
 
