@@ -20,7 +20,7 @@ telemetry.enabled = false
 tcp.address = "{address}"
 system.path = "data-{node}"
 system.logging.file_enabled = false
-system.sharding = {{ cpu_allocation = {shards}, pin_cores = false }}
+system.sharding = {{ cpu_allocation = {shards}, pin_cores = false, inbox_capacity = {inbox} }}
 data_maintenance.messages.interval = "{cleaner}"
 cluster.enabled = {clustered}
 """
@@ -54,6 +54,7 @@ class Apache:
     nodes, so this class can take the place of a Server. cleaner: how often retention is applied."""
 
     def __init__(self, folder, nodes=1, cleaner="1 m"):
+        self.inbox = 1024  # messages that can wait in a node; the server's default
         self.program, self.folder, self.nodes, self.cleaner = program(), Path(folder), range(nodes), cleaner
         self.processes = {}
         self.away = set(self.nodes)  # not started, or ended or paused by the test
@@ -69,7 +70,7 @@ class Apache:
             address=self.addresses[node],
             node=node,
             shards=int(os.environ.get("SHARDS", "1")),
-            cleaner=self.cleaner,
+            cleaner=self.cleaner, inbox=self.inbox,
             clustered="true" if len(self.nodes) > 1 else "false",
         )
         return own + "".join(

@@ -1,8 +1,13 @@
 """The faults. Each is a context manager that takes the Ordeal and a node, and mends the fault at its end."""
 
 import time
-from contextlib import contextmanager
+from contextlib import closing, contextmanager, suppress
 
+import log_audit
+import wire
+from gateways import SLOTS
+from server import ROOT_PASSWORD, ROOT_USER
+from steady import LIBRARIES
 from witness import GROUPS, LATE, mark
 
 # ---- gateways ----
@@ -141,6 +146,40 @@ def election(run, node):
 # ---- Apache's nodes ----
 
 ELECTION_SECONDS = 15
+CATCH_UP_SECONDS = 3
+PARTITIONS = [
+    *((log_audit.STREAM, log_audit.TOPIC, number) for number in range(SLOTS + 1)),
+    *(("kafka", library, number) for library in LIBRARIES for number in range(3)),
+    ("kafka", "__kafka_offsets", 0),
+]
+
+
+def last_offsets(run, address):
+    offsets = []
+
+    def node_answers():
+        with suppress(OSError, wire.Refusal, wire.Silence), closing(wire.Connection(address, seconds=30)) as iggy:
+            iggy.login(ROOT_USER, ROOT_PASSWORD)
+            offsets[:] = [iggy.poll(*partition, kind=log_audit.FIRST, count=1)[1] for partition in PARTITIONS]
+        return offsets
+
+    run.until(f"the node at {address} answers", node_answers)
+    return offsets
+
+
+def restart_stuck_nodes(run):
+    """A node that has missed a write can stay behind until it is restarted. With a fault of another node,
+    that partition would have no quorum."""
+    server = run.gateways.server
+    goals = list(map(max, *(last_offsets(run, address) for address in server.addresses)))
+    run.wait(CATCH_UP_SECONDS)
+
+    for node, address in enumerate(server.addresses):
+        if any(offset < goal for offset, goal in zip(last_offsets(run, address), goals, strict=True)):
+            run.note("stuck_node_restarts", node)
+            server.stop(node)
+            server.start(node)
+            run.wait(ELECTION_SECONDS)
 
 
 @contextmanager
@@ -151,6 +190,7 @@ def node_is_away(run, node, leave, come_back):
     yield
     come_back(node)
     run.wait(ELECTION_SECONDS)
+    restart_stuck_nodes(run)
 
 
 def node_is_killed(run, node):

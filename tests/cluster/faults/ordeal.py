@@ -128,22 +128,22 @@ class Ordeal:
         self.spawn(self.witness.fill, GROUPS[slot_of("java-classic")], ballast)
         self.recover()
 
-    def _note(self, name, node):
+    def note(self, name, node):
         say(name, node)
         self.counts[name] += 1
 
     def _strike(self, stack, fault, node):
-        self._note(fault.__name__, node)
+        self.note(fault.__name__, node)
         stack.enter_context(fault(self, node))
 
     def _change_a_group(self):
         client = self.chance.choice(self.clients)
         group = self.chance.choice(list(client.groups.values()))
         if len(group.members) > 1:
-            self._note("member_leaves", group.name)
+            self.note("member_leaves", group.name)
             client.leave(group.name)
         else:
-            self._note("member_joins", group.name)
+            self.note("member_joins", group.name)
             client.join(group.name, group.protocol)
 
     def round(self):
@@ -182,7 +182,7 @@ class Ordeal:
         """Repeats late_commit until Iggy has stored the commit, which it may also refuse."""
         node = self.chance.choice(NODES)
         for _ in range(10):
-            self._note("late_commit", node)
+            self.note("late_commit", node)
             offset = blows.late_commit(self, node)
             self.recover()
             assert offset not in self.audit.counted, f"a deposed gateway's commit counts in the log: {offset}"
@@ -192,7 +192,7 @@ class Ordeal:
 
     def restart_all(self):
         """Afterwards every answer comes from what the log still has."""
-        self._note("kill_all", NODES)
+        self.note("kill_all", NODES)
         for node in NODES:
             self.end(node, self.gateways.kill)
         for node in NODES:
@@ -218,6 +218,8 @@ def ordeal(kind, folder, seed, ballast=20_000):
     gateways = Gateways(kind, folder=str(folder), links=True, TOPIC_DURABILITY="persisted")
     if kind == "cluster":
         gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the audit speaks protocol 0.11
+    else:
+        gateways.server.inbox = 65_536  # a node never gets back the writes that a full inbox drops
 
     # The pool ends last, because its threads may wait for a paused gateway.
     with ThreadPoolExecutor(8) as pool, gateways, contextlib.ExitStack() as stack:
