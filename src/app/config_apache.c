@@ -34,8 +34,7 @@ static const char *environment_value(char *const *environment, const char *name)
 }
 
 static bool is_same_value(const char *a, const char *b) {
-    const struct str one = text_clean(str_of(a)), other = text_clean(str_of(b));
-    return one.len == other.len && strncasecmp(one.ptr, other.ptr, (size_t)one.len) == 0;
+    return str_equal_ignoring_case(text_clean(str_of(a)), text_clean(str_of(b)));
 }
 
 int apache_variable_find(char *const *environment, const char *entry, size_t len,

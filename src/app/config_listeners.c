@@ -65,8 +65,7 @@ static bool has_text(const struct config *c, enum config_variable v) {
 }
 
 static bool is_named(struct str text, const char *name) {
-    text = str_trimmed(text);
-    return text.len == (int32_t)strlen(name) && strncasecmp(text.ptr, name, (size_t)text.len) == 0;
+    return str_equal_ignoring_case(str_trimmed(text), str_of(name));
 }
 
 /* The index in protocols, or -1. */

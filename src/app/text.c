@@ -28,7 +28,7 @@ static const char *const quotes[][2] = {
 
 static bool cut_start(struct str *s, const char *text) {
     const struct str part = str_of(text);
-    if (s->len < part.len || !str_equal((struct str){s->ptr, part.len}, part))
+    if (!str_begins_with(*s, part))
         return false;
 
     *s = (struct str){s->ptr + part.len, s->len - part.len};

@@ -71,7 +71,7 @@ static enum status clean_address(char **text) {
 const char *value_host_ip(struct str host) {
     if (host.len == 0)
         return "0.0.0.0";
-    return host.len == 9 && strncasecmp(host.ptr, "localhost", 9) == 0 ? "127.0.0.1" : NULL;
+    return str_equal_ignoring_case(host, STR("localhost")) ? "127.0.0.1" : NULL;
 }
 
 /* Earlier releases took paths, names and passwords literally. What they accepted must keep working. */

@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <strings.h>
 
 #define MUST_USE                        __attribute__((warn_unused_result))
 #define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
@@ -55,6 +56,12 @@ static inline struct str str_of(const char *text) {
 }
 static inline bool str_equal(struct str a, struct str b) {
     return a.len == b.len && (a.len <= 0 || memcmp(a.ptr, b.ptr, (size_t)a.len) == 0);
+}
+static inline bool str_equal_ignoring_case(struct str a, struct str b) {
+    return a.len == b.len && (a.len <= 0 || strncasecmp(a.ptr, b.ptr, (size_t)a.len) == 0);
+}
+static inline bool str_begins_with(struct str text, struct str prefix) {
+    return text.len >= prefix.len && str_equal((struct str){text.ptr, prefix.len}, prefix);
 }
 /* Compares bytes, as strcmp: the result is below, at or above 0. */
 static inline int str_compare(struct str a, struct str b) {

@@ -1,7 +1,5 @@
 #include "kafka/brokers.h"
 
-#include <strings.h>
-
 #include <xxhash.h>
 
 #include "backend/coordination.h"
@@ -22,7 +20,7 @@ static bool broker_at(const struct request *r, const struct gateway *gateway, st
     const struct str name = r->listener->name;
     for (int32_t i = 0; i < gateway->listeners_count; i++) {
         const struct gateway_listener *l = &gateway->listeners[i];
-        if (l->name.len == name.len && strncasecmp(l->name.ptr, name.ptr, (size_t)name.len) == 0) {
+        if (str_equal_ignoring_case(l->name, name)) {
             *out = (struct broker){gateway->node_id, l->host, l->port};
             return true;
         }

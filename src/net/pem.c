@@ -6,15 +6,11 @@
 
 /* Patterns may contain NUL, so they are literals with their length. */
 #define HAS(text, literal)    (memmem((text).ptr, (size_t)(text).len, literal, sizeof(literal) - 1) != NULL)
-#define BEGINS(text, literal) begins(text, literal, sizeof(literal) - 1)
+#define BEGINS(text, literal) str_begins_with(text, STR(literal))
 
 #define BEGIN_MARK "-----BEGIN "
 #define UTF8_BOM   "\xef\xbb\xbf"
 #define PKCS7_DATA "\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01" /* the object id in each PKCS#12 file */
-
-static bool begins(struct str text, const char *prefix, size_t len) {
-    return (size_t)text.len >= len && memcmp(text.ptr, prefix, len) == 0;
-}
 
 static const char *binary_problem(struct str content) {
     if (BEGINS(content, "\xfe\xed\xfe\xed") || BEGINS(content, "\xce\xce\xce\xce"))

@@ -112,13 +112,9 @@ const char *acl_problem(const struct acl *acl) {
 
 /* ---- comparing ---- */
 
-static bool begins_with(struct str text, struct str prefix) {
-    return text.len >= prefix.len && str_equal((struct str){text.ptr, prefix.len}, prefix);
-}
-
 struct str acl_user(struct str principal) {
     const struct str prefix = STR("User:");
-    bool is_user = principal.len > prefix.len && begins_with(principal, prefix);
+    bool is_user = principal.len > prefix.len && str_begins_with(principal, prefix);
     return is_user ? (struct str){principal.ptr + prefix.len, principal.len - prefix.len} : STR_NULL;
 }
 
@@ -131,7 +127,7 @@ static bool pattern_is_selected(const struct acl *filter, const struct acl *acl)
         return filter->pattern <= ACL_MATCH || filter->pattern == acl->pattern;
     if (filter->pattern != ACL_MATCH)
         return false;
-    return acl->pattern == ACL_PREFIXED ? begins_with(filter->name, acl->name)
+    return acl->pattern == ACL_PREFIXED ? str_begins_with(filter->name, acl->name)
                                         : str_equal(acl->name, STR("*"));
 }
 

@@ -168,7 +168,7 @@ static enum status check_list(const struct check *c) {
 }
 
 static bool is_text(struct str s, const char *text) {
-    return s.len == (int32_t)strlen(text) && strncasecmp(s.ptr, text, (size_t)s.len) == 0;
+    return str_equal_ignoring_case(s, str_of(text));
 }
 
 static enum status check_type(const struct check *c) {

@@ -27,7 +27,7 @@ struct listing_groups {
 static bool filter_matches(const struct strs *filter, const char *text) {
     for (int32_t i = 0; i < filter->count; i++) {
         struct str value = str_trimmed(filter->items[i]);
-        if ((size_t)value.len == strlen(text) && strncasecmp(value.ptr, text, (size_t)value.len) == 0)
+        if (str_equal_ignoring_case(value, str_of(text)))
             return true;
     }
     return filter->count <= 0;

@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/search.h"
 
 #define EDIT_BYTES_MAX ((size_t)64 << 20)
 #define PIECE_BYTES    (128 << 10) /* a larger edit takes several writes of the log */
@@ -73,8 +72,7 @@ bool entries_are_crowded(const struct cluster_log *log, int32_t slot) {
 
 const struct listed_topic *entry_listed_topic(const struct commit_entry *e, const struct listing *list) {
     assert(e->key.kind == ENTRY_OFFSET);
-    const struct listed_topic *t =
-        search_find(&e->logged.topic, list->topics, (size_t)list->topics_count, sizeof *t, compare_str);
+    const struct listed_topic *t = listing_find(list, e->logged.topic);
     bool is_same = t && uuid_equal(&t->facts.id, &e->key.topic_id);
     return is_same && (uint32_t)e->key.partition < t->facts.partitions_count ? t : NULL;
 }

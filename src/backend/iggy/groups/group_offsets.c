@@ -155,14 +155,10 @@ int compare_parts(const void *left, const void *right) {
     return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
-static const struct listed_topic *listed_find(const struct listing *list, struct str name) {
-    return search_find(&name, list->topics, (size_t)list->topics_count, sizeof *list->topics, compare_str);
-}
-
 /* The topic of an entry in the topic of offsets. NULL: the topic was deleted or recreated, or does not have the partition. */
 static const struct listed_topic *entry_topic(const struct listing *list,
                                               const struct topic_incarnation *topic, uint32_t partition) {
-    const struct listed_topic *t = listed_find(list, topic->name);
+    const struct listed_topic *t = listing_find(list, topic->name);
     bool same = t && t->facts.topic_id == topic->topic_id && t->facts.created_us == topic->created_us;
     return same && partition < t->facts.partitions_count ? t : NULL;
 }
@@ -207,12 +203,13 @@ static enum status committed_give_all(struct committed_job *job) {
         struct str name = same ? call->parts[i - 1].topic : arena_text(call->arena, from->topic);
         if (name.len < 0)
             return ST_NO_MEMORY;
-        call->parts[i] = (struct backend_committed_part){.topic = name,
-                                                         .id = listed_find(job->read.listing, name)->facts.id,
-                                                         .partition = from->partition,
-                                                         .leader_epoch = -1,
-                                                         .offset = from->offset,
-                                                         .metadata = STR("")};
+        call->parts[i] =
+            (struct backend_committed_part){.topic = name,
+                                            .id = listing_find(job->read.listing, name)->facts.id,
+                                            .partition = from->partition,
+                                            .leader_epoch = -1,
+                                            .offset = from->offset,
+                                            .metadata = STR("")};
     }
     return ST_OK;
 }
@@ -226,7 +223,7 @@ static void committed_fill(struct committed_job *job) {
         if (part->status || part->offset >= 0)
             continue;
         const struct listed_topic *t =
-            part->topic.len < 0 ? listing_find_id(list, &part->id) : listed_find(list, part->topic);
+            part->topic.len < 0 ? listing_find_id(list, &part->id) : listing_find(list, part->topic);
         if (t)
             part->status = facts_may(use, &t->facts);
         else if (part->topic.len >= 0)

@@ -11,6 +11,7 @@
 #include "backend/iggy/topics/feed.h"
 #include "backend/iggy/topics/topic_metadata.h"
 #include "base/mem.h"
+#include "base/search.h"
 #include "net/loop.h"
 
 #define LIST_BYTES_MAX   ((size_t)256 << 20) /* of names, and of one decoded answer */
@@ -279,6 +280,10 @@ static void run_confirm(struct listings *ls) {
 
 void listings_invalidate(struct listings *ls) {
     ls->last_invalid = ls->next_invalid = true;
+}
+
+const struct listed_topic *listing_find(const struct listing *list, struct str name) {
+    return search_find(&name, list->topics, (size_t)list->topics_count, sizeof *list->topics, compare_str);
 }
 
 const struct listed_topic *listing_find_id(const struct listing *list, const struct uuid *id) {

@@ -33,7 +33,8 @@ void listing_get(struct bridge_loop *l, struct listing_lookup *lookup, op_fn *do
 /* A topic was created, deleted or changed: later callers get a list that is requested after this call. */
 void listings_invalidate(struct listings *ls);
 
-/* NULL: no topic has this id. */
+/* NULL: no topic has this name or id. */
+const struct listed_topic *listing_find(const struct listing *list, struct str name);
 const struct listed_topic *listing_find_id(const struct listing *list, const struct uuid *id);
 
 void listing_unref(struct listing *list); /* takes NULL */
