@@ -75,7 +75,7 @@ struct cluster_events {
     /* The slot will be released. Its lease has ended; writes are accepted until cluster_flushed. */
     void (*leaving)(struct cluster_events *events, int32_t slot);
 
-    /* Once for each `won`. The tenure has ended, its writes are done, and the table is gone. */
+    /* Once for each `won`. The gateway no longer owns the slot: all writes have ended, the table is freed. */
     void (*lost)(struct cluster_events *events, int32_t slot);
 
     /* The result of cluster_gateways has changed. */

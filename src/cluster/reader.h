@@ -13,7 +13,7 @@ enum log_outcome {
     LOG_ADVANCED,   /* a page had new records */
     LOG_NO_NEWS,    /* a page had none, which proves nothing */
     LOG_FAILED,     /* a request has failed */
-    LOG_CHANGED,    /* records that were read are gone; reported already */
+    LOG_CHANGED,    /* the partition has lost records that were read; the reader has reported that */
     LOG_UNREADABLE, /* reported already */
 };
 

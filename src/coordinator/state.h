@@ -2,7 +2,7 @@
  * A group as bytes, written by export.c and read by restore.c. The layout of a version never changes.
  *
  * A number is an unsigned varint of its 32 bits. A text is its length plus 1 (0: null), then its bytes.
- * [x] is a count, then so many x. A reference is a position in a list plus 1 (0: none).
+ * [x] is a list: its length, then its elements. A reference is a list index plus 1, or 0 for NULL.
  *
  *   state       version (1 byte), CRC-32C of the rest (4 bytes, big-endian), type, epoch, protocol type,
  *               then classic or consumer

@@ -1,6 +1,6 @@
 /*
- * Names what is wrong with the form of a certificate or key file. OpenSSL reports "no start line" for most
- * wrong forms, and skips a part in a wrong form without an error, even a revocation list.
+ * Explains why a certificate or key file is not usable PEM. OpenSSL reports "no start line" for most
+ * other formats, and skips a malformed block without an error, even a revocation list.
  */
 #ifndef NET_PEM_H
 #define NET_PEM_H

@@ -1,4 +1,4 @@
-/* A library for LD_PRELOAD: the program's date is ahead by one minute for each byte of the file LATER_DATE. */
+/* A library for LD_PRELOAD: adds N minutes to the wall clock, where N is the size of the file LATER_DATE. */
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>

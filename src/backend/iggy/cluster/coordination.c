@@ -250,7 +250,7 @@ static void save_on_written(struct op *op) {
     const struct members_write *w = container_of(op, struct members_write, write.op);
     struct members_writes *all = w->all;
 
-    /* A full slot may stay full, so the group goes on without stored members. */
+    /* ST_POLICY: the slot is full. A retry may never succeed, so the group is served but not saved. */
     all->call->parts[w - all->parts].status = op->status == ST_POLICY ? ST_TOO_BIG : op->status;
     if (--all->open_count > 0)
         return;

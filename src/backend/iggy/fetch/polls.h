@@ -16,9 +16,9 @@ struct message_page {
 };
 
 /*
- * A node of Iggy 0.9 that catches up can store batches in a wrong order, so that its pages have holes. In a
- * cluster with protocol 0.11, a page therefore ends before a hole, and a poll whose page lacks the requested
- * offset asks the other nodes. If no node has that offset, the poll returns the later messages.
+ * A node of Iggy 0.9 that catches up can store batches in a wrong order, so that its answers skip offsets.
+ * In a cluster with protocol 0.11, a page is therefore cut at the first skipped offset. If the requested offset
+ * is skipped, the poll asks the other nodes; if no node has it, the poll returns the later messages.
  *
  * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.writer
  */
