@@ -212,13 +212,13 @@ static void listener_on_home_drain(struct op *op) {
 static void listener_on_drain(struct op *op) {
     struct listener *l = container_of(op, struct listener, drain);
     timer_clear(listener_timers(l), &l->pause);
+    if (l->handle_open) /* first, because libuv uses the descriptor's number once more */
+        uv_close((uv_handle_t *)&l->poll, listener_on_handle_closed);
     close(l->fd);
     l->fd = -1;
     for (int i = 0; i < l->homes_count; i++) /* runs after conn_new of all accepted connections */
         loop_post(&l->homes[i].drain);
-    if (l->handle_open)
-        uv_close((uv_handle_t *)&l->poll, listener_on_handle_closed);
-    else
+    if (!l->handle_open)
         listener_one_less(l);
 }
 
