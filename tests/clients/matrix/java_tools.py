@@ -153,11 +153,13 @@ class JavaTools:
         return self.neutral(self.groups("--describe", "--group", self.group, *options))
 
     def group_consume(self):
-        options = ["--group", self.group, "--timeout-ms", "20000"]
-        first = self.consume(*options, "--from-beginning", "--max-messages", "7")
+        # With several brokers the first consumer can end before it has a position in every partition.
+        options = ["--group", self.group, "--timeout-ms", "20000", "--from-beginning"]
+        first = self.consume(*options, "--max-messages", "7")
         rest = self.consume(*options, "--max-messages", "993")
         numbers = [line for line in first + rest if line.startswith("value ")]
         expect((len(numbers), len(set(numbers))), (1000, 200), "lines, values")  # 200 values with each of five codecs
+        expect({numbers.count(number) for number in numbers}, {5}, "reads of each value")
         self.report.saw("group-consume", records=len(numbers))
 
     def group_empty(self):
