@@ -26,13 +26,20 @@ if(NOT KGW_SUITES)
   return()
 endif()
 
-# suite(NAME [QUICK | LONG | APACHE] [ALONE] TIMEOUT seconds [NEEDS fixture...] COMMAND ...)
+# suite(NAME [QUICK | LONG | APACHE] [ALONE | IDLE] TIMEOUT seconds [NEEDS fixture...] COMMAND ...)
 # ALONE: no other test runs at the same time, because this one keeps both cores busy.
+# IDLE: a check that only computes. One of them at a time gets the CPU time that the other tests leave. ./test gives ctest an odd number of
+# places for that; an IDLE suite takes one, and every other test two.
 function(suite name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "QUICK;LONG;APACHE;ALONE" "TIMEOUT" "NEEDS;COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "QUICK;LONG;APACHE;ALONE;IDLE" "TIMEOUT" "NEEDS;COMMAND")
   list(POP_FRONT arg_COMMAND program)
   if(program MATCHES "/")
     cmake_path(ABSOLUTE_PATH program BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
+  endif()
+  set(places PROCESSORS 2)
+  if(arg_IDLE)
+    list(PREPEND program nice -n 19)
+    set(places PROCESSORS 1 RESOURCE_LOCK idle)
   endif()
   add_test(NAME ${name} COMMAND ${program} ${arg_COMMAND} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   if(arg_LONG)
@@ -45,7 +52,7 @@ function(suite name)
     set(labels full)
   endif()
   # pytest and other runners succeed with skipped tests; here a skipped test is a failure.
-  set_tests_properties(${name} PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${labels}"
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${labels}" ${places}
     FAIL_REGULAR_EXPRESSION "[1-9][0-9]* skipped;[1-9][0-9]* xfailed;skip=[1-9];\\[  SKIPPED \\]")
   if(arg_ALONE)
     set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
@@ -63,7 +70,7 @@ function(other_build preset)
     set(quick QUICK)
   endif()
   suite(build.${preset} ${quick} TIMEOUT 900 COMMAND tools/build ${preset} ${arg_UNPARSED_ARGUMENTS})
-  set_tests_properties(build.${preset} PROPERTIES FIXTURES_SETUP build.${preset} PROCESSORS 2)
+  set_tests_properties(build.${preset} PROPERTIES FIXTURES_SETUP build.${preset} PROCESSORS 4)
 endfunction()
 
 # ---- checks ----
@@ -73,9 +80,9 @@ foreach(check layers names size words headers format rules)
 endforeach()
 suite(check.tools QUICK TIMEOUT 180 NEEDS setup.python COMMAND tests/pytest tools --ignore=tools/test_lint.py)
 suite(check.tools-lint TIMEOUT 900 NEEDS setup.peers COMMAND tests/pytest tools/test_lint.py)
-suite(check.suites TIMEOUT 600 NEEDS build.release setup.peers COMMAND tools/check_suites)
-suite(check.lint TIMEOUT 900 NEEDS setup.peers COMMAND tools/check_lint)
-suite(check.cppcheck TIMEOUT 600 COMMAND tools/check_cppcheck)
+suite(check.suites IDLE TIMEOUT 3000 NEEDS build.release setup.peers COMMAND tools/check_suites)
+suite(check.lint IDLE TIMEOUT 3000 NEEDS setup.peers COMMAND tools/check_lint)
+suite(check.cppcheck IDLE TIMEOUT 3000 COMMAND tools/check_cppcheck)
 
 # ---- other builds ----
 
