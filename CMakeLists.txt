@@ -76,7 +76,9 @@ module(iggy_client igk_iggy igk_net PkgConfig::openssl)
 module(store igk_base PkgConfig::sqlite3 PkgConfig::libxxhash)
 module(users igk_store igk_iggy PkgConfig::libargon2 PkgConfig::openssl)
 module(access igk_users igk_iggy_client igk_mapping igk_net PkgConfig::libxxhash)
-add_library(igk_backend INTERFACE) # backend.h has struct members without a name, as the Linux kernel has
+add_library(igk_backend STATIC src/backend/topic_settings.c)
+target_link_libraries(igk_backend PUBLIC igk_wire)
+# backend.h has struct members without a name, as the Linux kernel has
 target_compile_options(igk_backend INTERFACE $<$<COMPILE_LANGUAGE:C>:-fms-extensions>
   $<$<COMPILE_LANG_AND_ID:C,Clang>:-Wno-microsoft-anon-tag>)
 module(backend/stub igk_backend igk_net)

@@ -319,7 +319,7 @@ static enum status build_kafka(struct parts *p) {
         .node_id = (int32_t)c->node_id,
         .auto_create_topics = c->auto_create_topics,
         .partitions_default = (int32_t)c->default_partitions,
-        .accept_compact = c->accept_compact,
+        .accept_compact = keeps_log || c->accept_compact,
         .accept_any_replication = c->accept_any_replication,
         .replicates = c->backend == BACKEND_IGGY,
         .replicas_max = p->iggy_cluster ? iggy_cluster_nodes_count(p->iggy_cluster) : 1,

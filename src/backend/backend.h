@@ -36,6 +36,7 @@
 
 #include <stdio.h>
 
+#include "backend/topic_settings.h"
 #include "base/arena.h"
 #include "net/op.h"
 
@@ -70,17 +71,11 @@ static inline void parts_fail(void *parts, int32_t count, size_t size_bytes, enu
 
 /* ---- topics ---- */
 
-struct backend_setting {
-    struct str key, value; /* value len -1: null */
-};
-
-#define BACKEND_REPLICAS_MAX 32
-
 struct backend_topic {
     struct str name;
     struct uuid id; /* zero: the backend has none */
     int32_t partitions_count;
-    int16_t replicas_count;       /* copies of each partition: 1 to BACKEND_REPLICAS_MAX */
+    int16_t replicas_count;       /* as accepted at its creation: 1 to BACKEND_REPLICAS_MAX */
     bool is_internal;             /* the backend's own: appends and changes get ST_BAD_NAME */
     uint32_t stream_id, topic_id; /* for access_may */
     /* Only with with_settings. settings: what clients have set. defaults: those of the storage that differ from this server's. */
@@ -163,6 +158,8 @@ struct backend_configure_part {
     struct backend_part;
     const struct backend_change *changes; /* each key once; borrowed until done */
     int32_t changes_count;
+    /* Change the list of backend_defaults instead of a topic. The caller has checked the user's right. */
+    bool is_defaults;
     const char *reason; /* static text, or NULL */
 };
 struct backend_configure {
@@ -179,9 +176,6 @@ enum backend_format {
     FORMAT_KAFKA, /* record batches, magic 2 */
     FORMAT_IGGY,  /* Iggy batches (iggy/batch.h); embedded log only */
 };
-
-/* A record whose time is later than now by more than this is refused: Kafka's message.timestamp.after.max.ms. */
-#define BACKEND_TIMESTAMP_AHEAD_MS ((int64_t)3600 * 1000)
 
 /*
  * Append one record batch for each part (Kafka Produce, Iggy SendMessages). Appends to a partition that were started on one loop are stored in the order
@@ -200,6 +194,7 @@ struct backend_append_part {
     int64_t start_offset; /* of the partition; -1: unknown, or refused before the records were read (K2-1) */
     int64_t append_ms;    /* time of all records with message.timestamp.type=LogAppendTime; otherwise -1 */
     const char *reason;   /* static text for error_message, or NULL */
+    int64_t timestamp_min, timestamp_max; /* with ST_BAD_TIMESTAMP: those of struct batch_limits */
 };
 struct backend_append {
     struct backend_call;
@@ -440,6 +435,7 @@ struct backend_ops {
 #undef CALL
     void (*read_release)(struct backend *b, struct backend_read *r);
     /* The others may be NULL. */
+    enum status (*defaults)(struct backend *b, struct arena *a, struct setting_list *out);
     bool (*group_has_offsets)(struct backend *b, struct str group);
     struct backend_group_settings (*group_settings)(struct backend *b, struct str group);
     enum status (*producer_id)(struct backend *b, int64_t *out);
@@ -466,6 +462,14 @@ static inline void backend_read_release(struct backend *b, struct backend_read *
 
 /* The functions below return at once and may be called on any thread. */
 
+/*
+ * Copy the settings that clients have set on brokers to the arena: `stored` of topic_rules_set_defaults.
+ * Changes through other gateways are included after a backend_topics with with_settings. ST_NO_MEMORY.
+ */
+static inline enum status backend_defaults(struct backend *b, struct arena *a, struct setting_list *out) {
+    *out = (struct setting_list){0};
+    return b->ops->defaults ? b->ops->defaults(b, a, out) : ST_OK;
+}
 /* Whether a group has committed offsets. Only if ops->group_has_offsets is set. */
 static inline bool backend_group_has_offsets(struct backend *b, struct str group) {
     return b->ops->group_has_offsets(b, group);

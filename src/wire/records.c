@@ -317,7 +317,7 @@ static enum status check_body(const struct batch_limits *limits, struct scratch 
 }
 
 /* Returns what is wrong with the records; NULL: nothing. */
-static const char *check_records(struct bytes body, struct batch_report *out) {
+static const char *check_records(struct bytes body, int64_t timestamp_min, struct batch_report *out) {
     const struct batch b = out->batch;
     const uint8_t *at = body.ptr, *end = body.ptr + body.len;
     int64_t max_timestamp = TIMESTAMP_NONE, slots = 0;
@@ -330,6 +330,8 @@ static const char *check_records(struct bytes body, struct batch_report *out) {
         slots += 1 + r.headers_count / 3; /* a slot holds three headers (D1-40) */
         int64_t timestamp = record_timestamp(&b, &r);
         max_timestamp = timestamp > max_timestamp ? timestamp : max_timestamp;
+        if (timestamp_is_early(timestamp, timestamp_min))
+            out->early = true;
     }
     out->used_slots = slots;
     out->max_timestamp = max_timestamp;
@@ -350,12 +352,12 @@ enum status batch_check(struct bytes records, const struct batch_limits *limits,
         st = check_body(limits, scratch, out);
     if (st)
         return st;
-    const char *reason = check_records(out->body, out);
+    const char *reason = check_records(out->body, limits->timestamp_min, out);
     if (reason)
         return refuse(out, ST_BAD_RECORD, reason);
     if (out->used_slots > limits->slots_max)
         return refuse(out, ST_TOO_BIG, "The records have more headers than are allowed for a partition.");
-    if (out->max_timestamp > limits->timestamp_max)
+    if (out->early || out->max_timestamp > limits->timestamp_max)
         return refuse(out, ST_BAD_TIMESTAMP,
                       "One or more records have been rejected due to invalid timestamp");
     if (out->keyless && limits->keys_required)

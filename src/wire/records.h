@@ -42,9 +42,14 @@ struct batch_limits {
     int64_t bytes_max;     /* records after decompression (D1-40, D1-42) */
     int64_t slots_max;     /* a record costs 1 + floor(headers / 3) (D1-40) */
     int64_t timestamp_max; /* a later record is refused; INT64_MAX: none is */
+    int64_t timestamp_min; /* an earlier record is refused, unless it has no time (-1); 0: none is */
     bool zstd_allowed;     /* false below Produce v7 */
     bool keys_required;
 };
+
+static inline bool timestamp_is_early(int64_t timestamp, int64_t timestamp_min) {
+    return timestamp < timestamp_min && timestamp_min != 0 && timestamp != -1;
+}
 
 struct batch_report {
     struct batch batch;
@@ -54,6 +59,7 @@ struct batch_report {
     int64_t used_bytes;    /* after decompression, also of a refused batch; at most bytes_max (D1-41) */
     int64_t used_slots;
     bool keyless; /* a record has no key */
+    bool early;   /* a record is before timestamp_min */
     bool framed;  /* the field is one whole batch with the right CRC */
 };
 
@@ -64,7 +70,7 @@ struct batch_report {
  *
  * ST_BAD_RECORD     not one well-formed batch; a base offset; a producer id without a sequence
  * ST_BAD_CRC        the CRC is wrong
- * ST_BAD_TIMESTAMP  a record is later than timestamp_max, or LogAppendTime is set without a time
+ * ST_BAD_TIMESTAMP  a record is outside timestamp_min and timestamp_max, or LogAppendTime is set without a time
  * ST_NO_KEY         keys are required, and a record has none
  * ST_BAD_CODEC      zstd is not allowed
  * ST_TRANSACTIONAL  a transactional or control batch (D1-9)

@@ -169,10 +169,13 @@ static enum status check_kafka(const struct partition_writer *w, struct append_i
     }
     struct batch_limits limits = {
         .slots_max = settings->slots_max,
-        .timestamp_max = w->rules.append_time ? INT64_MAX : clock_wall_ms() + BACKEND_TIMESTAMP_AHEAD_MS,
         .zstd_allowed = call->append->zstd_allowed,
         .keys_required = w->rules.keys_required,
     };
+    topic_rules_limit_times(&w->rules, clock_wall_ms(), &limits);
+    part->timestamp_min = limits.timestamp_min;
+    part->timestamp_max = limits.timestamp_max;
+
     struct batch_report report;
     struct scratch *scratch = scratch_of_thread();
     int64_t reserved;
@@ -320,29 +323,11 @@ static void items_written(struct partition_writer *w, struct append_item **items
         sync_soon(w->backend, w->write_topic, w->partition, &to_sync);
 }
 
-static void read_setting(void *user, const char *key, const char *value) {
-    struct topic_rules *rules = user;
-    if (strcmp(key, "cleanup.policy") == 0 && str_list_has(str_of(value), STR("compact")))
-        rules->keys_required = true;
-    if (strcmp(key, "message.timestamp.type") == 0 && strcmp(value, "LogAppendTime") == 0)
-        rules->append_time = true;
-    if (strcmp(key, "max.message.bytes") == 0)
-        rules->message_bytes_max = strtoll(value, NULL, 10);
-    if (strcmp(key, "compression.type") != 0)
-        return;
-    for (enum codec codec = CODEC_NONE; codec <= CODEC_ZSTD; codec++)
-        if (strcmp(value, codec == CODEC_NONE ? "uncompressed" : codec_name(codec)) == 0) {
-            rules->recodes = true; /* not for "producer", which is no codec */
-            rules->codec = codec;
-        }
-}
-
 static void write_round(struct partition_writer *w, struct append_item **items, int32_t count) {
     uint64_t version = topic_settings_version(w->write_topic);
-    if (version != w->rules.version) {
-        w->rules = (struct topic_rules){.version = version,
-                                        .message_bytes_max = w->backend->settings.message_bytes_max};
-        topic_settings_each(w->write_topic, read_setting, &w->rules);
+    if (version != w->rules_version) {
+        w->rules_version = version;
+        w->rules = rules_of_topic(w->backend, w->write_topic);
     }
     enum status opened = partition_open(w->partition, NULL);
     for (int32_t checked; count > 0; items += checked, count -= checked) {

@@ -149,26 +149,11 @@ struct uuid embedded_cluster(const struct backend *backend) {
 
 /* ---- in the background ---- */
 
-struct retention_settings {
-    struct store_retention keep;
-    bool deletes;
-};
-
-static void read_retention(void *user, const char *key, const char *value) {
-    struct retention_settings *r = user;
-    if (strcmp(key, "cleanup.policy") == 0)
-        r->deletes = str_list_has(str_of(value), STR("delete"));
-    if (strcmp(key, "retention.ms") == 0)
-        r->keep.ms = strtoll(value, NULL, 10);
-    if (strcmp(key, "retention.bytes") == 0)
-        r->keep.bytes = strtoll(value, NULL, 10);
-}
-
-/* Kafka would compact a topic without "delete" in its policy. This server does not compact, so it keeps all records (D6-13). */
-static struct store_retention topic_retention(const struct embedded *b, const struct topic *t) {
-    struct retention_settings r = {{b->settings.retention_ms, b->settings.retention_bytes}, true};
-    topic_settings_each(t, read_retention, &r);
-    return r.deletes ? r.keep : (struct store_retention){.ms = -1, .bytes = -1};
+/* Retention applies only to a topic with "delete" in its policy (D6-13). */
+static struct store_retention topic_retention(struct embedded *b, const struct topic *t) {
+    const struct topic_rules rules = rules_of_topic(b, t);
+    return rules.deletes ? (struct store_retention){.ms = rules.retention_ms, .bytes = rules.retention_bytes}
+                         : (struct store_retention){.ms = -1, .bytes = -1};
 }
 
 static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {

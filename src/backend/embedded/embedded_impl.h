@@ -110,17 +110,12 @@ void each_partition(struct embedded *b,
 /* The free and total bytes of the file system at path. False: unknown. */
 bool disk_measure(const char *path, int64_t *free_bytes_out, int64_t *size_bytes_out);
 
-/* ---- append.c ---- */
+/* ---- rules.c ---- */
 
-/* What a topic's settings demand of Kafka batches. */
-struct topic_rules {
-    uint64_t version;   /* of the settings; 0: not read yet */
-    bool keys_required; /* cleanup.policy (D6-15) */
-    bool append_time;   /* message.timestamp.type (D1-12) */
-    bool recodes;       /* compression.type (D1-16): store batches in codec */
-    enum codec codec;
-    int64_t message_bytes_max; /* max.message.bytes: of a batch as it is sent, and as it is stored */
-};
+/* What the settings of a topic and the defaults demand now. Any thread; allowed on a loop. */
+struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t);
+
+/* ---- append.c ---- */
 
 /* The writer of a partition, in the memory beside the struct partition (partition_user). */
 struct partition_writer {
@@ -138,6 +133,7 @@ struct partition_writer {
     /* Used only by the write job: */
     struct producer_states producers;
     struct topic_rules rules;
+    uint64_t rules_version;        /* 0: not read yet */
     struct log_limit damage_limit; /* of report_damage */
 };
 

@@ -8,7 +8,6 @@
  * - One record batch v2 for each partition (KIP-98). No transactions: a transactional id gets 35 for all partitions (D1-1).
  * - Versions 0-2 are listed but not served: the connection is closed (B-31, B-36). The stub is less strict.
  */
-#include "base/clock.h"
 #include "kafka/errors.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
@@ -71,7 +70,6 @@ static void produce_name_records(struct produce *p, const struct backend_append_
     struct bytes body;
     struct records_iter it;
     struct record record;
-    int64_t latest_ms = clock_wall_ms() + BACKEND_TIMESTAMP_AHEAD_MS;
     if (batch_read(part->records, &batch) || batch.records_count > NAMED_RECORDS_MAX - p->named_records ||
         p->named_bytes >= NAMED_BYTES_MAX)
         return;
@@ -86,10 +84,17 @@ static void produce_name_records(struct produce *p, const struct backend_append_
     if (!out->record_errors)
         goto done;
     records_iter_init(&it, body, batch.records_count);
-    for (int32_t i = 0; records_next(&it, &record) == ST_OK; i++)
-        if (part->status == ST_NO_KEY ? record.key.len < 0 : record_timestamp(&batch, &record) > latest_ms)
-            out->record_errors[out->record_errors_count++] =
-                (struct produce_res_record_error){.batch_index = i, .batch_index_error_message = complaint};
+    for (int32_t i = 0; records_next(&it, &record) == ST_OK; i++) {
+        const int64_t time = record_timestamp(&batch, &record);
+        struct str text = complaint;
+        if (part->status == ST_BAD_TIMESTAMP && timestamp_is_early(time, part->timestamp_min))
+            text = STR("Timestamp is too far behind the server's clock");
+        else if (part->status == ST_NO_KEY ? record.key.len >= 0 : time <= part->timestamp_max)
+            continue;
+
+        out->record_errors[out->record_errors_count++] =
+            (struct produce_res_record_error){.batch_index = i, .batch_index_error_message = text};
+    }
 
 done:
     scratch_release(&scratch);
