@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -175,6 +176,23 @@ enum status file_size(int fd, int64_t *size_out) {
         return file_status(errno);
     *size_out = st.st_size;
     return ST_OK;
+}
+
+enum status file_written_ms(int at_fd, const char *path, int64_t *out) {
+    struct stat file;
+    if (fstatat(at_fd, path, &file, AT_EMPTY_PATH) != 0)
+        return file_status(errno);
+    *out = (int64_t)file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1000000;
+    return ST_OK;
+}
+
+int64_t file_free_bytes(int fd) {
+    struct statvfs fs;
+    int64_t bytes;
+    if (fstatvfs(fd, &fs) != 0 || fs.f_blocks == 0 ||
+        __builtin_mul_overflow(fs.f_bavail, fs.f_frsize, &bytes))
+        return INT64_MAX;
+    return bytes;
 }
 
 enum status file_sync_folder(int at_fd, const char *path) {

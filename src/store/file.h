@@ -44,6 +44,12 @@ enum status file_cut(int fd, int64_t size) MUST_USE; /* ftruncate */
 enum status file_sync(int fd) MUST_USE;              /* fdatasync */
 enum status file_size(int fd, int64_t *size_out) MUST_USE;
 
+/* When a file was last written, by the wall clock. path "": the open file at_fd. */
+enum status file_written_ms(int at_fd, const char *path, int64_t *out) MUST_USE;
+
+/* The space that is available on the file system of an open file. INT64_MAX: not known. */
+int64_t file_free_bytes(int fd);
+
 /* Bring the names in the folder to stable storage. */
 enum status file_sync_folder(int at_fd, const char *path) MUST_USE;
 

@@ -7,6 +7,7 @@
 
 #include "base/le.h"
 #include "base/mem.h"
+#include "store/batch_header.h"
 #include "store/file.h"
 
 #define MAGIC         "IGKI"
@@ -27,6 +28,18 @@ enum status index_reserve(struct index *x, int32_t count) {
 void index_add(struct index *x, const struct index_entry *e) {
     ASSERT_ALWAYS(x->count < x->room);
     x->entries[x->count++] = *e;
+}
+
+void index_note_batch(struct index *x, int64_t base_offset, const struct store_batch *b,
+                      struct index_point *at) {
+    if (x->count == 0 || at->position - x->entries[x->count - 1].position >= INDEX_INTERVAL_BYTES)
+        index_add(x, &(struct index_entry){(uint32_t)(at->offset - base_offset), (uint32_t)at->position,
+                                           at->max_timestamp});
+
+    at->position += BATCH_HEADER_BYTES + b->payload.len;
+    at->offset += b->records_count;
+    if (b->max_timestamp > at->max_timestamp)
+        at->max_timestamp = b->max_timestamp;
 }
 
 void index_release(struct index *x) {

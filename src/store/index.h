@@ -40,6 +40,11 @@ enum status index_reserve(struct index *x, int32_t count) MUST_USE;
 void index_add(struct index *x, const struct index_entry *e); /* after index_reserve */
 void index_release(struct index *x);
 
+struct store_batch;
+/* Move *at past a batch of the segment at base_offset, and add an entry if one is due. After index_reserve. */
+void index_note_batch(struct index *x, int64_t base_offset, const struct store_batch *b,
+                      struct index_point *at);
+
 /* The last entry at or before an offset (relative to the segment) or a position, or before the first batch with a time. The first entry if there is none. */
 enum index_key { BY_OFFSET, BY_POSITION, BY_TIME };
 /* x is not empty. */

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "store/batch_header.h"
 #include "store/file.h"
+#include "store/merge.h"
 #include "store/rewind.h"
 #include "store/topic.h"
 
@@ -57,6 +58,7 @@ static void drop_segments(struct partition *p) {
     for (int32_t i = 0; i < count; i++)
         segment_unref(segments[i]);
     mem_free(segments);
+    clean_marks_release(&p->clean_marks);
 }
 
 void partition_free(struct partition *p) {
@@ -381,18 +383,9 @@ static enum status write_batches(struct partition *p, int fd, const struct store
 static void publish(struct partition *p, struct segment *active, const struct store_batch *batches,
                     int32_t count) {
     struct index_point at = p->marks.written;
-    struct index *x = &active->index;
     pthread_mutex_lock(&p->lock);
-    for (int32_t i = 0; i < count; i++) {
-        const struct store_batch *b = &batches[i];
-        if (x->count == 0 || at.position - x->entries[x->count - 1].position >= INDEX_INTERVAL_BYTES)
-            index_add(x, &(struct index_entry){(uint32_t)(at.offset - active->base_offset),
-                                               (uint32_t)at.position, at.max_timestamp});
-        at.position += BATCH_HEADER_BYTES + b->payload.len;
-        at.offset += b->records_count;
-        if (b->max_timestamp > at.max_timestamp)
-            at.max_timestamp = b->max_timestamp;
-    }
+    for (int32_t i = 0; i < count; i++)
+        index_note_batch(&active->index, active->base_offset, &batches[i], &at);
     atomic_store(&active->max_timestamp, at.max_timestamp);
     atomic_store(&active->size_bytes, at.position);
     atomic_store(&active->end_offset, at.offset);
@@ -593,6 +586,14 @@ bool partition_close(struct partition *p) {
 
 /* ---- the start of the log, with front_lock ---- */
 
+enum status partition_lock_front(struct partition *p) {
+    enum status st = partition_ensure_open(p);
+    pthread_mutex_lock(&p->front_lock);
+    if (!st)
+        st = atomic_load(&p->deleted) ? ST_NOT_FOUND : merge_finish(p);
+    return st;
+}
+
 /* Remove the oldest segment and its files, if it is still this one, and sealed. */
 static bool drop_first(struct partition *p, struct segment *oldest) {
     pthread_mutex_lock(&p->lock);
@@ -682,8 +683,7 @@ static enum status seal_if_due(struct partition *p, const struct store_retention
 enum status partition_retain(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
                              int32_t *segments_out) {
     int32_t dropped = 0;
-    enum status st = partition_ensure_open(p);
-    pthread_mutex_lock(&p->front_lock);
+    enum status st = partition_lock_front(p);
     if (!st)
         st = seal_if_due(p, keep, now_wall_ms);
     for (bool expired = true; !st && expired;) {
@@ -695,8 +695,8 @@ enum status partition_retain(struct partition *p, const struct store_retention *
     return st;
 }
 
-/* Seal all records, which end before *end_out. The name of the new segment is synced, for the same reason as in sync_new_names. */
-static enum status seal_all(struct partition *p, int64_t *end_out) {
+/* The name of the new segment is synced, for the same reason as in sync_new_names. */
+enum status partition_seal_all(struct partition *p, int64_t *end_out) {
     enum status st = ST_OK;
     pthread_mutex_lock(&p->write_lock);
     if (atomic_load(&p->deleted))
@@ -715,10 +715,9 @@ static enum status seal_all(struct partition *p, int64_t *end_out) {
 enum status partition_drop(struct partition *p, int32_t count, int32_t *segments_out) {
     int32_t dropped = 0;
     int64_t upto = INT64_MAX; /* records that are appended in the meantime stay */
-    enum status st = partition_ensure_open(p);
-    pthread_mutex_lock(&p->front_lock);
+    enum status st = partition_lock_front(p);
     if (!st)
-        st = count < 0 ? seal_all(p, &upto) : sync_new_names(p);
+        st = count < 0 ? partition_seal_all(p, &upto) : sync_new_names(p);
     while (!st && (count < 0 || dropped < count) && drop_before(p, upto))
         dropped++;
     if (dropped > 0)
@@ -774,8 +773,7 @@ static enum status move_start(struct partition *p, int64_t offset) {
 }
 
 enum status partition_trim(struct partition *p, int64_t offset, int64_t *start_out) {
-    enum status st = partition_ensure_open(p);
-    pthread_mutex_lock(&p->front_lock);
+    enum status st = partition_lock_front(p);
     if (!st) {
         pthread_mutex_lock(&p->write_lock);
         st = move_start(p, offset);

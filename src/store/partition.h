@@ -1,5 +1,5 @@
 /*
- * struct partition, for partition.c (open, append, sync, start of the log), recover.c and partition_read.c.
+ * struct partition, for partition.c (open, append, sync, start of the log), recover.c, partition_read.c and compaction.
  * Take locks in this order: open_lock, front_lock, write_lock, lock, then the store's idle_lock.
  */
 #ifndef STORE_PARTITION_H
@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "base/base.h"
+#include "store/clean_marks.h"
 #include "store/epochs.h"
 #include "store/segment.h"
 #include "store/store.h"
@@ -28,7 +29,7 @@ struct partition {
     int32_t index;                       /* in the topic */
     char folder[48];                     /* below the data folder */
     pthread_mutex_t open_lock;           /* held while the partition is opened */
-    pthread_mutex_t front_lock; /* held while the start moves: retention, partition_drop, partition_trim */
+    pthread_mutex_t front_lock;          /* held while the start moves, or sealed segments are replaced */
     pthread_mutex_t
         write_lock;       /* held while batches are written, but not during syncs. Readers do not take it */
     pthread_mutex_t lock; /* for segments, hints, damage and the active index; never held over I/O */
@@ -39,6 +40,10 @@ struct partition {
     int64_t noted_start; /* from the file with START_SUFFIX; 0: none. Under front_lock once it is open */
     _Atomic int64_t cut_bytes; /* by recovery; reset by partition_open */
     _Atomic int64_t unsynced_bytes;
+    _Atomic uint32_t merges_count; /* since the start; grows under lock */
+    /* under front_lock once the partition is open: */
+    bool merge_unfinished; /* merge_finish has files to delete */
+    struct clean_marks clean_marks;
     /* constant once the partition is open: */
     struct epochs epochs;
     int64_t committed_end; /* after a crash: the end that the log had, according to the commits */
@@ -80,6 +85,15 @@ void partition_delete(struct partition *p);
 
 /* Open it. ST_OK also if it is damaged but can be read partly. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY. */
 enum status partition_ensure_open(struct partition *p) MUST_USE;
+
+/* Open the partition, take front_lock (also with an error), and call merge_finish. Statuses of these calls. */
+enum status partition_lock_front(struct partition *p) MUST_USE;
+
+/* Seal all records of an open partition, which end before *end_out. Statuses as partition_drop. */
+enum status partition_seal_all(struct partition *p, int64_t *end_out) MUST_USE;
+
+/* With lock: the segment with the offset, also if the offset comes next. NULL: before the first segment. */
+struct segment *partition_segment_at(const struct partition *p, int64_t offset);
 
 /* recover.c: read the folder and check the end of the log. Under open_lock. After an error the caller drops the segments and epochs. */
 enum status partition_recover(struct partition *p) MUST_USE;

@@ -23,8 +23,7 @@ static void position_release(struct log_position *at) {
     segment_unref(at->segment);
 }
 
-/* The segment with the offset, also if the offset comes next. NULL: before the first segment. With the partition's lock, as the next two. */
-static struct segment *segment_at(const struct partition *p, int64_t offset) {
+struct segment *partition_segment_at(const struct partition *p, int64_t offset) {
     int32_t low = 0, high = p->segments_count;
     while (low < high) { /* the first that begins behind offset */
         int32_t mid = low + (high - low) / 2;
@@ -36,8 +35,9 @@ static struct segment *segment_at(const struct partition *p, int64_t offset) {
     return low > 0 ? p->segments[low - 1] : NULL;
 }
 
+/* With the partition's lock, as the next function. Hints are not valid in the file of a replaced segment. */
 static const struct read_hint *hint_find(const struct partition *p, const struct segment *s, int64_t offset) {
-    for (int i = 0; i < PARTITION_HINTS; i++) {
+    for (int i = 0; i < PARTITION_HINTS && !s->is_replaced; i++) {
         const struct read_hint *h = &p->hints[i];
         if (h->offset == offset && h->segment_base == s->base_offset)
             return h;
@@ -63,7 +63,7 @@ static void locate(const struct partition *p, const struct segment *s, int64_t o
 
 /* With the partition's lock. */
 static void hint_put(struct partition *p, const struct segment *s, int64_t offset, int64_t position) {
-    if (offset > 0 && !hint_find(p, s, offset))
+    if (offset > 0 && !s->is_replaced && !hint_find(p, s, offset))
         p->hints[p->hints_next++ % PARTITION_HINTS] = (struct read_hint){offset, s->base_offset, position};
 }
 
@@ -78,7 +78,7 @@ static void hint_put_end(struct partition *p, int64_t end) {
 
 static enum status position_find(struct partition *p, int64_t offset, bool wait, struct log_position *out) {
     pthread_mutex_lock(&p->lock);
-    struct segment *s = segment_at(p, offset);
+    struct segment *s = partition_segment_at(p, offset);
     if (s)
         segment_ref(s);
     pthread_mutex_unlock(&p->lock);
@@ -313,12 +313,15 @@ int64_t partition_bytes_after(struct partition *p, int64_t offset) {
     int64_t bytes = 0, base = INT64_MIN;
     if (offset >= atomic_load(&p->end))
         return 0;
+    const uint32_t merges_count = atomic_load(&p->merges_count);
     if (position_find(p, offset, false, &at) == ST_OK) {
         base = at.segment->base_offset;
         bytes -= at.position;
         position_release(&at);
     }
     pthread_mutex_lock(&p->lock);
+    if (merges_count != atomic_load(&p->merges_count)) /* the position may be one of a replaced file */
+        bytes = 0;
     for (int32_t i = p->segments_count - 1; i >= 0; i--) {
         const struct segment *s = p->segments[i];
         bytes += atomic_load(&s->size_bytes);
@@ -435,8 +438,8 @@ static enum status search(struct partition *p, struct time_search *q) {
     }
 }
 
-enum status partition_find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
-                                int64_t *base_offset_out, struct store_read *out) {
+static enum status find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
+                             int64_t *base_offset_out, struct store_read *out) {
     *out = (struct store_read){0};
     enum status st = partition_ensure_open(p);
     if (st)
@@ -457,4 +460,16 @@ enum status partition_find_time(struct partition *p, int64_t from, int64_t times
     if (!st)
         *base_offset_out = q.offset;
     return st;
+}
+
+/* A merge during the search can hide segments from the search, or remove the batch that was found. */
+enum status partition_find_time(struct partition *p, int64_t from, int64_t timestamp_ms,
+                                int64_t *base_offset_out, struct store_read *out) {
+    for (;;) {
+        const uint32_t merges_count = atomic_load(&p->merges_count);
+        enum status st = find_time(p, from, timestamp_ms, base_offset_out, out);
+        if (merges_count == atomic_load(&p->merges_count))
+            return st;
+        store_read_release(out);
+    }
 }

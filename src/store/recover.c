@@ -14,6 +14,7 @@
 
 #include "base/mem.h"
 #include "store/file.h"
+#include "store/merge.h"
 #include "store/partition.h"
 #include "store/scan.h"
 
@@ -200,30 +201,25 @@ fail:
     return st;
 }
 
-/* The offset in the name of a file with this suffix. -1: another name. */
-static int64_t offset_of_name(const char *name, const char *suffix) {
-    if (strspn(name, "0123456789") != 20 || strcmp(name + 20, suffix) != 0)
-        return -1;
-    errno = 0;
-    long long offset = strtoll(name, NULL, 10);
-    return errno ? -1 : offset;
-}
-
 static int compare_segments(const void *a, const void *b) {
     int64_t x = (*(struct segment *const *)a)->base_offset, y = (*(struct segment *const *)b)->base_offset;
     return x < y ? -1 : x > y;
 }
 
-/* Take a file of the partition's folder: a segment, the start of the log, or the start of an epoch. */
+/* Take a file of the partition's folder: a segment, the start of the log or an epoch, or one of compaction. */
 static enum status take_file(void *partition, int folder_fd, const char *name) {
     struct partition *p = partition;
     struct stat file;
-    int64_t base = offset_of_name(name, ".log");
-    int64_t start = offset_of_name(name, START_SUFFIX);
+    int64_t base = segment_offset_of_name(name, ".log");
+    int64_t start = segment_offset_of_name(name, START_SUFFIX);
     if (start > p->noted_start)
         p->noted_start = start;
-    if (base < 0)
-        return epochs_add_name(&p->epochs, name);
+    if (segment_offset_of_name(name, MERGE_SUFFIX) >= 0 || segment_offset_of_name(name, NEW_SUFFIX) >= 0)
+        p->merge_unfinished = true;
+    if (base < 0) {
+        enum status st = clean_marks_add_name(&p->clean_marks, name);
+        return st ? st : epochs_add_name(&p->epochs, name);
+    }
 
     /* If the segment were left out, its offsets would be used again. */
     if (fstatat(folder_fd, name, &file, 0) != 0)
@@ -243,9 +239,12 @@ enum status partition_recover(struct partition *p) {
     enum status st = file_each_name(p->env->dir_fd, p->folder, take_file, p);
     if (st == ST_NOT_FOUND)
         st = ST_OK;
+    if (!st && p->segments_count > 0) {
+        qsort(p->segments, (size_t)p->segments_count, sizeof(struct segment *), compare_segments);
+        st = merge_recover(p);
+    }
     int32_t count = p->segments_count;
     if (!st && count > 0) {
-        qsort(p->segments, (size_t)count, sizeof(struct segment *), compare_segments);
         for (int32_t i = 0; i + 1 < count; i++)
             atomic_store(&p->segments[i]->end_offset, p->segments[i + 1]->base_offset);
         st = recover_last(p, p->segments[count - 1]);
@@ -258,5 +257,8 @@ enum status partition_recover(struct partition *p) {
     if (start < p->noted_start)
         start = p->noted_start < end ? p->noted_start : end;
     atomic_store(&p->start, start);
+
+    clean_marks_cut(&p->clean_marks, p->env->dir_fd, p->folder, p->active ? p->active->base_offset : 0);
+    (void)!merge_finish(p); /* after an error the log can be read, and partition_lock_front tries again */
     return ST_OK;
 }

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <sys/stat.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -19,6 +19,7 @@ struct segment *segment_new(struct log_env *env, const char *folder, int64_t bas
     s->folder = folder;
     s->base_offset = base_offset;
     s->fd = -1;
+    pthread_mutex_init(&s->load_lock, NULL);
     atomic_init(&s->refs, 1);
     atomic_init(&s->end_offset, base_offset);
     atomic_init(&s->max_timestamp, INT64_MIN);
@@ -87,12 +88,21 @@ void segment_unref(struct segment *s) {
     pthread_mutex_unlock(&s->env->idle_lock);
     file_close(&s->fd);
     index_release(&s->index);
+    pthread_mutex_destroy(&s->load_lock);
     mem_free(s);
 }
 
+int64_t segment_offset_of_name(const char *name, const char *suffix) {
+    if (strspn(name, "0123456789") != 20 || strcmp(name + 20, suffix) != 0)
+        return -1;
+    errno = 0;
+    long long offset = strtoll(name, NULL, 10);
+    return errno ? -1 : offset;
+}
+
 void segment_path(const struct segment *s, enum segment_file file, char out[SEGMENT_PATH_BYTES]) {
-    snprintf(out, SEGMENT_PATH_BYTES, "%s/%020" PRId64 ".%s", s->folder, s->base_offset,
-             file == SEGMENT_LOG ? "log" : "idx");
+    static const char *const suffixes[] = {".log", ".idx", NEW_SUFFIX, MERGE_SUFFIX};
+    snprintf(out, SEGMENT_PATH_BYTES, "%s/%020" PRId64 "%s", s->folder, s->base_offset, suffixes[file]);
 }
 
 enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_only_out) {
@@ -127,6 +137,14 @@ void segment_seal(struct segment *s) {
     files_close(&closed);
 }
 
+void segment_save_index(const struct segment *s, const struct index *x, int64_t max_timestamp) {
+    struct index_point end = {atomic_load(&s->size_bytes), atomic_load(&s->end_offset), max_timestamp};
+    struct index_marks marks = {.boot = s->env->boot, .written = end, .synced = end, .sealed = true};
+    char path[SEGMENT_PATH_BYTES];
+    segment_path(s, SEGMENT_INDEX, path);
+    (void)!index_save(s->env->dir_fd, path, s->base_offset, x, 0, &marks, false);
+}
+
 /* Build the index from the log again. After damage it continues with the next whole batch. */
 static enum status rebuild(struct segment *s, int fd, struct index *x, int64_t *max_timestamp_out) {
     struct scan scan;
@@ -142,12 +160,7 @@ static enum status rebuild(struct segment *s, int fd, struct index *x, int64_t *
     scan_release(&scan);
     if (st != ST_NOT_FOUND)
         return st;
-    struct index_point end = {size, atomic_load(&s->end_offset), *max_timestamp_out};
-    struct index_marks marks = {.boot = s->env->boot, .written = end, .synced = end, .sealed = true};
-    char path[SEGMENT_PATH_BYTES];
-    segment_path(s, SEGMENT_INDEX, path);
-    /* After an error the index is built again next time. */
-    (void)!index_save(s->env->dir_fd, path, s->base_offset, x, 0, &marks, false);
+    segment_save_index(s, x, *max_timestamp_out);
     return ST_OK;
 }
 
@@ -211,11 +224,18 @@ static bool try_use(struct segment *s, struct segment_files *opened, bool *is_ac
 enum status segment_use(struct segment *s, bool wait) {
     struct segment_files opened = {.fd = -1};
     bool is_active = false, read_only;
+    if (try_use(s, &opened, &is_active))
+        return ST_OK;
+    if (!wait)
+        return ST_AGAIN;
+
     enum status st = ST_OK;
+    pthread_mutex_lock(&s->load_lock);
     while (!st && !try_use(s, &opened, &is_active)) {
         files_close(&opened);
-        st = !wait ? ST_AGAIN : is_active ? segment_open_log(s, &opened.fd, &read_only) : load(s, &opened);
+        st = is_active ? segment_open_log(s, &opened.fd, &read_only) : load(s, &opened);
     }
+    pthread_mutex_unlock(&s->load_lock);
     files_close(&opened);
     return st;
 }
@@ -249,12 +269,8 @@ enum status segment_max_timestamp(struct segment *s, int64_t *out) {
 
 enum status segment_written_ms(const struct segment *s, int64_t *out) {
     char path[SEGMENT_PATH_BYTES];
-    struct stat file;
     segment_path(s, SEGMENT_LOG, path);
-    if (fstatat(s->env->dir_fd, path, &file, 0) != 0)
-        return file_status(errno);
-    *out = (int64_t)file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1000000;
-    return ST_OK;
+    return file_written_ms(s->env->dir_fd, path, out);
 }
 
 enum status segment_age_timestamp(struct segment *s, int64_t *out) {

@@ -44,6 +44,11 @@ struct segment {
     _Atomic int64_t end_offset;    /* after the last record */
     _Atomic int64_t max_timestamp; /* INT64_MIN: no batch has one */
     _Atomic bool times_known;      /* max_timestamp is set; for a sealed segment it is read when needed */
+    /* Held while the files are opened. So no thread opens the path of a segment that is in use. */
+    pthread_mutex_t load_lock;
+    bool is_merged; /* the whole result of a merge: other files within its offsets are leftovers */
+    bool
+        is_replaced; /* by a merge, and in use from then on. The cleaner sets this under the partition's lock */
     /* under idle_lock: */
     int32_t users; /* calls between segment_use and segment_done */
     bool is_open, is_active;
@@ -58,7 +63,13 @@ struct segment *segment_new(struct log_env *env, const char *folder, int64_t bas
 struct segment *segment_ref(struct segment *s);
 void segment_unref(struct segment *s); /* takes NULL */
 
-enum segment_file { SEGMENT_LOG, SEGMENT_INDEX };
+#define NEW_SUFFIX   ".log.new" /* the replacement of a segment, while it is written */
+#define MERGE_SUFFIX ".merge"   /* empty; the segment may have replaced later ones, whose files still exist */
+
+/* The offset in the name of a file with this suffix. -1: another name. */
+int64_t segment_offset_of_name(const char *name, const char *suffix);
+
+enum segment_file { SEGMENT_LOG, SEGMENT_INDEX, SEGMENT_NEW, SEGMENT_MERGE };
 #define SEGMENT_PATH_BYTES 96
 void segment_path(const struct segment *s, enum segment_file file, char out[SEGMENT_PATH_BYTES]);
 
@@ -69,6 +80,8 @@ enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_on
 void segment_activate(struct segment *s, int fd, struct index *index);
 /* Make it a sealed segment. Its index file must be complete. */
 void segment_seal(struct segment *s);
+/* Write the index file of a sealed segment. After an error the index is built again when it is needed. */
+void segment_save_index(const struct segment *s, const struct index *x, int64_t max_timestamp);
 
 /*
  * Keep fd and index valid until segment_done. Opens a closed segment, and loads the index of a sealed one, or builds it from the log.
