@@ -310,6 +310,10 @@ int64_t request_rtt_us(const struct request *r) {
     return r->session->conn ? conn_rtt_us(r->session->conn) : 0;
 }
 
+struct fetch_turn *request_fetch_turn(const struct request *r) {
+    return &r->session->fetch_turn;
+}
+
 struct str request_client_host(struct request *r) {
     if (!r->session->conn)
         return STR("");

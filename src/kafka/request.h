@@ -20,6 +20,7 @@
 #include "wire/kerr.h"
 
 struct access_user;
+struct fetch_turn;
 struct loop_metrics;
 struct session;
 
@@ -94,6 +95,9 @@ bool request_has_turn(struct request *r, void (*on_turn)(struct request *r)) MUS
 struct loop_metrics *request_metrics(const struct request *r);
 
 int64_t request_rtt_us(const struct request *r); /* conn_rtt_us; 0 if the connection has closed */
+
+/* Of the request's connection; borrowed until the request is freed. */
+struct fetch_turn *request_fetch_turn(const struct request *r);
 
 /* The client's address without port, as Kafka shows it: "/127.0.0.1"; in the arena. */
 struct str request_client_host(struct request *r);

@@ -11,11 +11,13 @@
  *   earlier request may be waiting.
  * - It answers when min_bytes are there, when a partition has an error other than 6 and -1 (D2-40), or after max_wait_ms.
  * - No sessions: every request is a full one, and an epoch other than 0 and -1 gets 70 (D2-5, KIP-227).
+ * - Partitions take turns when a response has no room for all (D2-4).
  * - A repeated partition is answered once, by its last entry (D2-6).
  * - From v13 on, topics have ids (KIP-516).
  */
 #include "base/clock.h"
 #include "kafka/errors.h"
+#include "kafka/fetch_turn.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
@@ -56,6 +58,7 @@ struct fetch {
     struct fetch_res out;
     struct fetch_target *targets; /* in the order of the response */
     int32_t targets_count;
+    int32_t first_part;  /* the place in the request of read.parts[0] */
     int64_t deadline_ms; /* end of the wait */
     bool answer_now;     /* after this read, whatever it finds */
     /* By records: any that this read finds are enough, because limits may allow less than min_bytes. */
@@ -169,10 +172,12 @@ static void fetch_on_read(struct op *op) {
     bool is_urgent = fetch_take(f);
     fetch_set_room(f, f->read.bytes);
     bool is_enough = f->read.bytes >= fetch_in(r)->min_bytes || (f->is_woken && f->read.bytes > 0);
-    if (is_urgent || is_enough || f->answer_now || request_must_end(r))
+    if (is_urgent || is_enough || f->answer_now || request_must_end(r)) {
+        fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
         fetch_reply(r, &f->out);
-    else
+    } else {
         fetch_wait(f);
+    }
 }
 
 static void fetch_read(struct fetch *f) {
@@ -209,6 +214,7 @@ static int64_t fetch_bytes_max(struct fetch *f) {
     const struct fetch_req *in = fetch_in(f->request);
     if (f->worth_bytes == 0) {
         int64_t near = BYTES_PER_RTT * larger(request_rtt_us(f->request) / RTT_US, 1);
+        near = smaller(near, BYTES_MAX) * fetch_turn_shares(request_fetch_turn(f->request));
         f->worth_bytes = smaller(larger(near, in->min_bytes), BYTES_MAX);
     }
     int64_t room = larger(budget_free_bytes(f->request->kafka->fetches) / 4, BYTES_LEAST);
@@ -323,6 +329,28 @@ static bool fetch_fill(struct fetch *f) {
     return true;
 }
 
+/* Rotates the parts to read. The response keeps its order. False: the request has been closed. */
+static bool fetch_rotate(struct fetch *f) {
+    const int32_t count = f->read.parts_count;
+    f->first_part = fetch_turn_begin(request_fetch_turn(f->request), &f->read);
+    if (f->first_part == 0)
+        return true;
+
+    struct backend_read_part *parts = request_array(f->request, struct backend_read_part, count);
+    if (!parts)
+        return false;
+
+    for (int32_t i = 0, at = count - f->first_part; i < f->targets_count; i++) {
+        if (!f->targets[i].part)
+            continue;
+        struct backend_read_part *to = &parts[at++ % count];
+        *to = *f->targets[i].part;
+        f->targets[i].part = to;
+    }
+    f->read.parts = parts;
+    return true;
+}
+
 static void fetch_at_end(struct request *r) {
     struct fetch *f = r->state;
     backend_read_release(r->kafka->settings.backend, &f->read);
@@ -339,7 +367,7 @@ void fetch_handle(struct request *r) {
     if (!f)
         return;
     f->request = r;
-    if (!fetch_fill(f))
+    if (!fetch_fill(f) || !fetch_rotate(f))
         return;
     r->state = f;
     r->at_end = fetch_at_end;

@@ -1,0 +1,57 @@
+#include "kafka/fetch_turn.h"
+
+#include "base/crc32c.h"
+
+/* Batches are returned whole, so a response counts as full when less than an eighth of its limit is free. */
+#define FULL_DIVISOR 8
+
+static uint32_t topic_hash(const struct backend_read_part *part) {
+    if (part->topic.len < 0)
+        return crc32c(0, part->id.b, sizeof part->id.b);
+    return crc32c(0, part->topic.ptr, (size_t)part->topic.len);
+}
+
+int32_t fetch_turn_begin(struct fetch_turn *turn, const struct backend_read *read) {
+    for (int32_t i = 0; turn->is_owed && i < read->parts_count; i++) {
+        if (read->parts[i].partition == turn->partition && topic_hash(&read->parts[i]) == turn->topic_hash) {
+            turn->is_fixed = i == turn->place;
+            return i;
+        }
+    }
+    return 0;
+}
+
+int32_t fetch_turn_shares(const struct fetch_turn *turn) {
+    assert(!turn->is_fixed || turn->backlogs > 0);
+    return turn->is_fixed ? turn->backlogs : 1;
+}
+
+void fetch_turn_end(struct fetch_turn *turn, const struct backend_read *read, int32_t first,
+                    int64_t asked_bytes) {
+    struct fetch_turn next = {0};
+    int64_t bytes = 0;
+
+    /* Under the client's own limit, the order of the request decides (KIP-74). */
+    bool takes_turns = read->bytes_max < asked_bytes || turn->is_fixed;
+    for (int32_t i = 0; takes_turns && i < read->parts_count; i++) {
+        const struct backend_read_part *part = &read->parts[i];
+        if (part->status || (part->bytes == 0 && part->offset >= part->high_watermark))
+            continue;
+
+        bytes += part->bytes;
+        bool is_full = read->bytes_max - bytes < read->bytes_max / FULL_DIVISOR;
+        /* The first part has had its turn, even if its Iggy node has not answered. */
+        bool lacks_room = part->bytes == 0 ? i > 0 && read->bytes > 0 : is_full && bytes > part->bytes;
+
+        next.backlogs++;
+        if (lacks_room && !next.is_owed) {
+            next.is_owed = true;
+            next.topic_hash = topic_hash(part);
+            next.partition = part->partition;
+            next.place = (first + i) % read->parts_count;
+        }
+    }
+
+    next.is_fixed = turn->is_fixed && next.backlogs > 1;
+    *turn = next;
+}
