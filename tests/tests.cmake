@@ -186,6 +186,8 @@ pytest(release clients.acls clients/test_acls.py TIMEOUT 600 NEEDS setup.peers)
 pytest(release clients.logins clients/logins TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.members clients/test_members.py TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.backlog clients/test_backlog.py TIMEOUT 900 NEEDS setup.peers)
+pytest(asan clients.consumers clients/test_consumers.py TIMEOUT 600 NEEDS setup.peers)
+pytest(release apache.consumers "clients/test_consumers.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 pytest(release clients.streams clients/streams TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.connect clients/connect TIMEOUT 900 NEEDS setup.peers)
 # Tests marked `long` measure speed, or repeat another test where a difference is unlikely: with more data, an older version of a library, or the other

@@ -288,7 +288,7 @@ struct backend_trim {
 
 /* ---- committed offsets of consumer groups ---- */
 
-#define BACKEND_GROUP_BYTES_MAX 246 /* a group's name has 1 to this many bytes (D12-3) */
+#define BACKEND_GROUP_BYTES_MAX 32767 /* a group's name has 1 to this many bytes (D12-3) */
 
 /*
  * Commit offsets of one group. They are on stable storage when the call is done (bridge: as the Iggy server says). Commits of a group for one partition that

@@ -31,4 +31,15 @@ static inline bool utf8_is_valid(const void *ptr, size_t len) {
     }
     return true;
 }
+
+/* The beginning of s, with at most bytes_max bytes and no half character. Borrows from s; takes null. */
+static inline struct str utf8_cut(struct str s, int32_t bytes_max) {
+    if (s.len <= bytes_max)
+        return s;
+
+    int32_t len = bytes_max;
+    while (len > 0 && ((uint8_t)s.ptr[len] & 0xc0) == 0x80)
+        len--;
+    return (struct str){s.ptr, len};
+}
 #endif

@@ -173,7 +173,7 @@ static enum group_outcome check_start(const struct coordinator *c, struct group_
     struct group *g = group_find(c, check->group);
     if (check->fetch)
         return g && g->type == GROUP_CONSUMER ? consumer_check_fetch(g, check) : GROUP_OK;
-    if (check->group.len <= 0 || check->group.len > GROUP_ID_BYTES_MAX)
+    if (check->group.len <= 0 || check->group.len > GROUP_TEXT_BYTES_MAX)
         return GROUP_INVALID_ID;
     enum group_outcome outcome;
     if (!g || g->members.count == 0)

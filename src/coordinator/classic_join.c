@@ -7,7 +7,7 @@
 /* D11-20. The size limit of metadata is for each protocol, because clients send their topics once for each assignor. */
 static enum group_outcome check_request(const struct coordinator_settings *s, const struct group_join *join) {
     int32_t instance_max = GROUP_TEXT_BYTES_MAX - (join->member.len > 0 ? 0 : GROUP_UUID_TEXT_BYTES + 1);
-    if (join->group.len <= 0 || join->group.len > GROUP_ID_BYTES_MAX)
+    if (join->group.len <= 0 || join->group.len > GROUP_TEXT_BYTES_MAX)
         return GROUP_INVALID_ID;
     if (join->session_ms < s->session_min_ms || join->session_ms > s->session_max_ms)
         return GROUP_INVALID_SESSION_TIMEOUT;

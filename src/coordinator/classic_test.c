@@ -88,17 +88,17 @@ TEST(only_the_leader_is_told_the_members) {
 
 /* --- refusals: D11-20 to D11-24 ------------------------------------------------------------------------------------------------ */
 
-TEST(a_group_id_has_1_to_246_bytes) {
+TEST(a_group_id_has_1_to_32767_bytes) {
     struct rig r;
-    char id[248];
+    static char id[32769];
     rig_begin(&r);
     memset(id, 'x', sizeof id);
-    id[247] = 0;
+    id[32768] = 0;
     CHECK_EQ(JOIN(&r, &a, .group = ""), GROUP_INVALID_ID);
     CHECK_EQ(JOIN(&r, &a, .group = id), GROUP_INVALID_ID);
     CHECK_EQ(a.j.generation, -1);
     CHECK_EQ(a.j.protocol_name.len, -1);
-    id[246] = 0;
+    id[32767] = 0;
     CHECK_EQ(JOIN(&r, &a, .group = id, .v4 = true), GROUP_MEMBER_ID_REQUIRED);
     rig_end(&r);
 }

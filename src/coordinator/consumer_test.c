@@ -222,9 +222,9 @@ TEST(without_anybody_to_ask_there_are_no_topics) {
 
 TEST(a_heartbeat_that_makes_no_sense_is_refused) {
     struct rig r;
-    static char long_id[300], many[(1 << 20) + 10];
+    static char long_id[32769], many[(1 << 20) + 10];
     begin(&r);
-    memset(long_id, 'x', 247);
+    memset(long_id, 'x', 32768);
     CHECK_EQ(CBEAT(&r, &a, .group = "", .member = "a", .topics = "t"), GROUP_INVALID_REQUEST);
     CHECK_EQ(CBEAT(&r, &a, .group = long_id, .member = "a", .topics = "t"), GROUP_INVALID_REQUEST);
     CHECK_EQ(CBEAT(&r, &a, .member = "a", .topics = "t", .instance = ""), GROUP_INVALID_REQUEST);

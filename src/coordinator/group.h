@@ -6,8 +6,7 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/deadlines.h"
 
-#define GROUP_ID_BYTES_MAX    246 /* D11-20: with the prefix "kafka.cg." this is Iggy's limit for names, 255 */
-#define GROUP_TEXT_BYTES_MAX  32767 /* member id, instance id, protocol type: Kafka's limit for strings */
+#define GROUP_TEXT_BYTES_MAX  32767 /* ids and the protocol type: Kafka's limit for strings */
 #define GROUP_UUID_TEXT_BYTES 36
 #define MEMBER_ID_BYTES_MAX   (GROUP_TEXT_BYTES_MAX + 1 + GROUP_UUID_TEXT_BYTES)
 

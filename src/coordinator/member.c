@@ -1,4 +1,5 @@
 /* Members of both protocols: their place in the tables of the group, their ids, and their waiting calls. */
+#include "base/utf8.h"
 #include "coordinator/classic.h"
 #include "coordinator/consumer.h"
 
@@ -7,12 +8,7 @@
 #define CLIENT_TEXT_BYTES_MAX 255
 
 struct str text_cut(struct str s) {
-    if (s.len <= CLIENT_TEXT_BYTES_MAX)
-        return s;
-    int32_t len = CLIENT_TEXT_BYTES_MAX;
-    while (len > 0 && ((uint8_t)s.ptr[len] & 0xc0) == 0x80) /* inside a UTF-8 character */
-        len--;
-    return (struct str){s.ptr, len};
+    return utf8_cut(s, CLIENT_TEXT_BYTES_MAX);
 }
 
 /* Copies of all texts in one block, which begins with the id. False: out of memory. */

@@ -1,5 +1,6 @@
 #include "kafka/errors.h"
 
+#include "base/utf8.h"
 #include "kafka/server.h"
 
 /* The default for all APIs. Others: UNKNOWN_SERVER_ERROR. */
@@ -114,4 +115,8 @@ int16_t leader_epoch_error(int32_t asked, int32_t current) {
     if (asked == -1 || asked == current)
         return KERR_NONE;
     return asked > current ? KERR_UNKNOWN_LEADER_EPOCH : KERR_FENCED_LEADER_EPOCH;
+}
+
+struct str kerr_message_cut(struct str message) {
+    return utf8_cut(message, INT16_MAX);
 }

@@ -18,4 +18,7 @@ int16_t kerr_of_member(enum group_outcome outcome);
 
 /* Checks the leader epoch in a request (KIP-320). asked -1: the client does not know it. */
 int16_t leader_epoch_error(int32_t asked, int32_t current);
+
+/* An error message that quotes a client's texts, cut to the longest string of the protocol. Borrows. */
+struct str kerr_message_cut(struct str message);
 #endif

@@ -12,6 +12,7 @@
 #include "kafka/snapshot.h"
 
 #define LABELS_MAX            1000
+#define LABEL_BYTES_MAX       1024
 #define LAG_SAMPLES_MAX       10000 /* a group can read many topics */
 #define PARTITION_SAMPLES_MAX 100000
 #define STATES_COUNT          (GROUP_STATE_RECONCILING + 1)
@@ -24,7 +25,8 @@
 
 /* Whether a name has its own samples. Different names that are not UTF-8 could get the same label. */
 static bool has_label(struct str name, int32_t index) {
-    return index < LABELS_MAX && utf8_is_valid(name.ptr, (size_t)name.len) && !str_equal(name, STR("other"));
+    return index < LABELS_MAX && name.len <= LABEL_BYTES_MAX && utf8_is_valid(name.ptr, (size_t)name.len) &&
+           !str_equal(name, STR("other"));
 }
 
 static void write_topics(const struct backend_usage *u, FILE *to) {

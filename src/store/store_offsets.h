@@ -8,7 +8,7 @@
 #include "base/arena.h"
 #include "store/store.h"
 
-#define STORE_OWNER_BYTES_MAX    300
+#define STORE_OWNER_BYTES_MAX    32768
 #define STORE_METADATA_BYTES_MAX 65535
 
 /* How an offset relates to the log. A start after a crash moves it back if the log has become too short. */

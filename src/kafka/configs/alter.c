@@ -98,7 +98,7 @@ static void check_resource(struct alter *a, struct alter_resource *x, bool repea
     else if (is_topic && !topic_name_is_valid(x->name))
         set_outcome(x, KERR_INVALID_TOPIC_EXCEPTION, topic_name_problem(&r->arena, x->name));
     else if (is_group && x->name.len > BACKEND_GROUP_BYTES_MAX)
-        set_outcome(x, KERR_INVALID_GROUP_ID, STR("The group id has more than 246 bytes."));
+        set_outcome(x, KERR_INVALID_GROUP_ID, STR("The group id has more than 32767 bytes."));
 }
 
 /* ---- groups ---- */

@@ -13,7 +13,7 @@
 #define CHECKS_MIN      10                 /* in a retention time, so offsets stay at most 10 % longer */
 #define SCAN_GROUPS_MAX 256                /* in one job of the coordinator */
 #define PICK_MAX        4096               /* offsets in one call of the backend */
-#define ARENA_BYTES_MAX ((size_t)64 << 20) /* names of groups; offsets of one group */
+#define ARENA_BYTES_MAX ((size_t)64 << 20) /* offsets of one group */
 #define BACKEND_WAIT_MS ((int64_t)15000)   /* F-1 */
 
 struct offset_expiry {
@@ -238,7 +238,7 @@ static void check_begin(struct timer *t) {
     struct offset_expiry *e = container_of(t, struct offset_expiry, timer);
     if (atomic_load(&e->is_stopped))
         return;
-    arena_init(&e->names, NULL, 0, ARENA_BYTES_MAX);
+    arena_init(&e->names, NULL, 0, SIZE_MAX); /* the backend's limit for stored offsets includes the names */
     e->list =
         (struct backend_groups){.arena = &e->names, .to_delete = STR_NULL, .deadline_ms = deadline_ms(e)};
     op_init(&e->list.op, e->settings.loop, check_on_listed);

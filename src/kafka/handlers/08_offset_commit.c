@@ -161,7 +161,6 @@ static void commit_start(struct offset_commit *o, op_fn *done) {
 }
 
 static int16_t check_error(const struct offset_commit *o) {
-    /* A backend allows shorter group names than Kafka (D12-3). */
     if (o->check.group.len < 1 || o->check.group.len > BACKEND_GROUP_BYTES_MAX)
         return KERR_INVALID_GROUP_ID;
     return kerr_of_group(o->check.call.outcome);

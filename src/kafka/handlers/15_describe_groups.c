@@ -102,8 +102,8 @@ static void describe_on_back(struct op *op) {
     for (int32_t i = 0; i < d->out.groups_count; i++) {
         struct describe_groups_res_group *out = &d->out.groups[i];
         if (out->error_code == KERR_GROUP_ID_NOT_FOUND && r->version >= NOT_FOUND_FROM)
-            out->error_message =
-                arena_printf(&r->arena, "Group %.*s not found.", (int)out->group_id.len, out->group_id.ptr);
+            out->error_message = kerr_message_cut(
+                arena_printf(&r->arena, "Group %.*s not found.", (int)out->group_id.len, out->group_id.ptr));
         else if (out->error_code == KERR_GROUP_ID_NOT_FOUND)
             out->error_code = KERR_NONE;
         out->authorized_operations =

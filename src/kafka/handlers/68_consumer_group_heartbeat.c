@@ -107,9 +107,9 @@ static struct str error_text(struct request *r, int16_t code, const char *patter
 }
 
 static void heartbeat_refuse(struct request *r, int16_t code, struct str message) {
-    consumer_group_heartbeat_reply(r, &(struct consumer_group_heartbeat_res){.error_code = code,
-                                                                             .error_message = message,
-                                                                             .member_id = STR_NULL});
+    consumer_group_heartbeat_reply(
+        r, &(struct consumer_group_heartbeat_res){
+               .error_code = code, .error_message = kerr_message_cut(message), .member_id = STR_NULL});
 }
 
 /* ---- the answer ---- */

@@ -99,10 +99,10 @@ static void describe_done(struct group_call *call) {
     struct group_member_view member;
     out->error_code = kerr_of_group(call->outcome);
     if (call->outcome == GROUP_ID_NOT_FOUND)
-        out->error_message =
+        out->error_message = kerr_message_cut(
             arena_printf(&d->answer.arena,
                          group->other_type ? "Group %.*s is not a consumer group." : "Group %.*s not found.",
-                         (int)out->group_id.len, out->group_id.ptr);
+                         (int)out->group_id.len, out->group_id.ptr));
     if (call->outcome != GROUP_OK)
         return;
     out->group_state = str_of(group_state_text(group->state));

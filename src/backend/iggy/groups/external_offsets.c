@@ -12,6 +12,8 @@
 #define BUCKETS            256
 #define DECODED_BYTES_MAX  4096
 
+#define EXTERNAL_ID_BYTES_MAX (IGGY_NAME_BYTES_MAX - ((int32_t)sizeof EXTERNAL_GROUP_PREFIX - 1))
+
 struct offset_queue {
     struct link waiting;         /* external_offset */
     struct link flight[BUCKETS]; /* offset_request, by key */
@@ -54,15 +56,16 @@ static void request_on_answer(struct op *op);
 
 struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]) {
     const int32_t prefix = (int32_t)sizeof EXTERNAL_GROUP_PREFIX - 1;
-    if (group.len < 1 || group.len > IGGY_NAME_BYTES_MAX - prefix)
+    if (group.len < 1 || group.len > EXTERNAL_ID_BYTES_MAX)
         return (struct str){out, 0};
     memcpy(out, EXTERNAL_GROUP_PREFIX, (size_t)prefix);
     memcpy(out + prefix, group.ptr, (size_t)group.len);
     return (struct str){out, prefix + group.len};
 }
 
-bool external_offsets_supported(const struct bridge_loop *l) {
-    return iggy_cluster_version(l->bridge->settings.cluster) >= IGGY_0_12_0;
+bool external_offsets_supported(const struct bridge_loop *l, struct str group) {
+    return group.len <= EXTERNAL_ID_BYTES_MAX &&
+           iggy_cluster_version(l->bridge->settings.cluster) >= IGGY_0_12_0;
 }
 
 /* ---- calls ---- */

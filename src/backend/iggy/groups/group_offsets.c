@@ -3,7 +3,8 @@
  *   iggy_committed_op -> [all offsets: group_scan] -> external_offsets -> [some are missing: offsets_topic_read] -> done
  *   iggy_groups_op    -> group_scan -> offsets_topic_read -> [delete: offsets_topic_append; with_offsets: external_offsets] -> done
  *
- * Without external groups, the topic of offsets alone serves these calls (offsets_topic.h).
+ * Without external groups, and for an id that is too long for their names, the topic of offsets alone serves
+ * these calls (offsets_topic.h).
  */
 #include "backend/iggy/groups/group_offsets.h"
 
@@ -63,7 +64,7 @@ static void commit_on_stored(struct op *op) {
 void iggy_commit_op(struct backend *backend, struct backend_commit *call) {
     struct bridge_loop *l = bridge_here(bridge_of(backend));
     op_start(&call->op, NULL);
-    if (!external_offsets_supported(l)) {
+    if (!external_offsets_supported(l, call->group)) {
         offsets_topic_commit(l, call, false);
         return;
     }
@@ -316,7 +317,7 @@ static void committed_on_scanned(struct op *op) {
 
 void iggy_committed_op(struct backend *backend, struct backend_committed *call) {
     struct bridge_loop *l = bridge_here(bridge_of(backend));
-    bool external = external_offsets_supported(l);
+    bool external = external_offsets_supported(l, call->group);
     struct committed_job *job =
         mem_take_zeroed(1, call->all ? sizeof(struct committed_all_job) : sizeof *job);
     enum status st = job ? ST_OK : ST_NO_MEMORY;
@@ -536,7 +537,7 @@ void iggy_groups_filtered(struct bridge_loop *l, struct backend_groups *call, gr
     job->scan.with_topics = call->with_offsets;
     job->scan.arena = call->arena;
     job->scan.deadline_ms = call->deadline_ms;
-    if (!external_offsets_supported(l)) {
+    if (!external_offsets_supported(l, call->to_delete)) {
         groups_read_topic(job);
         return;
     }

@@ -10,7 +10,7 @@
 
 #define OFFSETS_TABLE_BYTES_MAX ((int64_t)256 << 20) /* of a table */
 #define TABLE_PARTITIONS_MAX    1000000              /* Iggy's limit */
-#define TABLE_GROUP_BYTES_MAX   246                  /* D12-3 */
+#define TABLE_GROUP_BYTES_MAX   32767                /* D12-3 */
 
 /* A topic that was recreated under the same name has another id or time. */
 struct topic_incarnation {

@@ -1,6 +1,6 @@
 /*
  * The topic __kafka_offsets: committed offsets of consumer groups, for Iggy servers without external groups (D12-9). A server that got
- * external groups later still has the older offsets in this topic.
+ * external groups later still has the older offsets in this topic, and those of groups with long ids.
  *
  * Each loop reads the whole topic at the first use, and afterwards only what is new. So several gateways and loops agree. Everything runs on
  * the loop.
