@@ -20,6 +20,7 @@ enum marker { VERSION, KEY, VALUE, TIME, ENVELOPE, MARKERS };
 /* The record that a message becomes. */
 struct mapped_record {
     struct bytes key, value;
+    struct bytes key_header; /* kafka.key of a message without kafka.v; ptr NULL: absent */
     int32_t headers_count; /* in message_map.headers */
     int64_t timestamp_ms;
 };
@@ -176,8 +177,10 @@ static enum status message_read(struct message_map *m, const struct iggy_batch *
     if (is_plain(in->headers))
         return ST_OK;
     enum status st = headers_read(m, in->headers, marks, &out->headers_count);
-    if (st || !marks[VERSION].key.ptr)
+    if (st || !marks[VERSION].key.ptr) {
+        out->key_header = marks[KEY].value;
         return st;
+    }
     return gateway_message_read(m, marks, in->payload, server_ms, out);
 }
 
@@ -205,6 +208,16 @@ enum status message_map_max_time(struct message_map *m, const struct iggy_batch 
     }
     *ms_out = greatest;
     return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+enum status message_map_summary(struct message_map *m, const struct iggy_batch *b,
+                                const struct iggy_message *in, struct message_summary *out) {
+    struct mapped_record p;
+    enum status st = message_read(m, b, in, &p);
+    if (!st)
+        *out = (struct message_summary){p.key_header.ptr ? p.key_header : p.key, p.timestamp_ms,
+                                        p.value.len < 0};
+    return st;
 }
 
 /* ---- the batch ---- */

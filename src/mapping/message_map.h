@@ -50,4 +50,15 @@ enum status message_map_time(struct message_map *m, const struct iggy_batch *b, 
 
 /* The latest of these times in a batch; INT64_MIN: it has no records. ST_BAD_RECORD: malformed; ST_NO_MEMORY. */
 enum status message_map_max_time(struct message_map *m, const struct iggy_batch *b, int64_t *ms_out) MUST_USE;
+
+/* What compaction needs of a message. */
+struct message_summary {
+    struct bytes key; /* of its record; without kafka.v the header kafka.key. Borrowed; len -1: no key */
+    int64_t timestamp_ms;
+    bool value_is_null;
+};
+
+/* m and the statuses as for message_map_time. */
+enum status message_map_summary(struct message_map *m, const struct iggy_batch *b,
+                                const struct iggy_message *in, struct message_summary *out) MUST_USE;
 #endif

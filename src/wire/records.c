@@ -121,6 +121,15 @@ enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec cod
     return ST_OK;
 }
 
+enum status batch_replace_records(const uint8_t *batch, struct bytes body, int32_t records_count,
+                                  int64_t max_timestamp, struct scratch *out) {
+    uint8_t header[BATCH_HEADER_BYTES];
+    memcpy(header, batch, sizeof header);
+    be_set(header + AT_RECORDS_COUNT, 4, (uint32_t)records_count);
+    be_set(header + AT_MAX_TIMESTAMP, 8, (uint64_t)max_timestamp);
+    return batch_recode(header, body, (enum codec)(be_get(header + AT_ATTRIBUTES, 2) & CODEC_MASK), out);
+}
+
 /* ---- records: a reader returns the place behind what it has read, or NULL: not well formed ---- */
 
 static const uint8_t *varint_read_slow(const uint8_t *at, const uint8_t *end, int bytes_max, uint64_t *out) {
@@ -396,6 +405,28 @@ static uint8_t *field_write(uint8_t *at, const void *ptr, int32_t len) {
         return at;
     memcpy(at, ptr, (size_t)len);
     return at + len;
+}
+
+enum status record_copy(struct bytes record, int32_t offset_delta, struct scratch *out) {
+    if (scratch_reserve(out, out->len + (size_t)record.len + VARINT_BYTES_MAX))
+        return ST_NO_MEMORY;
+
+    /* length | head: attributes, timestamp delta | offset delta | tail */
+    int64_t skipped;
+    const uint8_t *end = record.ptr + record.len;
+    const uint8_t *head = varint_read(record.ptr, end, VARINT_BYTES_MAX, &skipped);
+    const uint8_t *delta = head ? varint_read(head + 1, end, VARLONG_BYTES_MAX, &skipped) : NULL;
+    const uint8_t *tail = delta ? varint_read(delta, end, VARINT_BYTES_MAX, &skipped) : NULL;
+    ASSERT_ALWAYS(tail);
+
+    size_t head_bytes = (size_t)(delta - head), tail_bytes = (size_t)(end - tail);
+    size_t size = head_bytes + varint_bytes(offset_delta) + tail_bytes;
+    uint8_t *at = varint_write(out->ptr + out->len, (int64_t)size);
+    memcpy(at, head, head_bytes);
+    at = varint_write(at + head_bytes, offset_delta);
+    memcpy(at, tail, tail_bytes);
+    out->len = (size_t)(at - out->ptr) + tail_bytes;
+    return ST_OK;
 }
 
 enum status batch_builder_init(struct batch_builder *b, struct scratch *out, int64_t base_timestamp) {

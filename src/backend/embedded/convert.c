@@ -28,7 +28,7 @@ enum status any_batch_read(struct bytes bytes, uint8_t format, struct any_batch 
         out->numbered = (struct numbered_batch){(uint64_t)k->producer_id,
                                                 k->producer_epoch,
                                                 (uint32_t)k->base_sequence,
-                                                k->records_count,
+                                                (int32_t)(out->next_offset - out->base_offset),
                                                 true,
                                                 k->base_offset};
     } else { /* messages have at least 48 bytes, so their count fits into an int32_t */
@@ -41,6 +41,20 @@ enum status any_batch_read(struct bytes bytes, uint8_t format, struct any_batch 
             false,          out->base_offset};
     }
     return ST_OK;
+}
+
+enum status any_batch_read_stored(struct bytes bytes, uint8_t format, struct any_batch *out) {
+    enum status st = any_batch_read(bytes, format, out);
+    if (st || out->is_kafka)
+        return st;
+
+    struct iggy_messages_iter it;
+    struct iggy_message m;
+    iggy_messages_init(&it, &out->iggy);
+    while ((st = iggy_messages_next(&it, &m)) == ST_OK)
+        out->next_offset = out->base_offset + m.offset_delta + 1;
+    out->numbered.count = (int32_t)(out->next_offset - out->base_offset);
+    return st == ST_NOT_FOUND ? ST_OK : ST_CORRUPT;
 }
 
 /* ---- slices ---- */
@@ -235,6 +249,20 @@ bool read_is_of(const struct store_read *data, enum backend_format format) {
     return true;
 }
 
+bool read_has_records(const struct store_read *data) {
+    for (int32_t i = 0; i < data->runs_count; i++) {
+        if (data->runs[i].format != STORE_FORMAT_KAFKA)
+            return true;
+
+        struct batch b;
+        for (struct bytes left = data->runs[i].bytes; left.len > 0;
+             left = (struct bytes){left.ptr + b.size_bytes, left.len - b.size_bytes})
+            if (batch_read(left, &b) || b.records_count > 0)
+                return true;
+    }
+    return false;
+}
+
 enum status convert_read(struct convert *c, const struct store_read *data, struct read_out *out) {
     enum status st = ST_OK;
     for (int32_t i = 0; i < data->runs_count && !st; i++) {
@@ -244,7 +272,7 @@ enum status convert_read(struct convert *c, const struct store_read *data, struc
         else
             st = c->format == FORMAT_KAFKA ? run_to_kafka(c, run, out) : run_to_iggy(c, run, out);
     }
-    if (out->count > 0)
+    if (out->count > 0 || !st)
         return ST_OK; /* the next read returns the rest, or this error */
     return st == ST_UNMAPPABLE || st == ST_NO_MEMORY ? st : ST_CORRUPT;
 }

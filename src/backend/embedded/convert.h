@@ -22,6 +22,8 @@ struct any_batch {
 };
 /* Read the header at the start of bytes. format: STORE_FORMAT_*. ST_CORRUPT: there is no whole batch. */
 enum status any_batch_read(struct bytes bytes, uint8_t format, struct any_batch *out) MUST_USE;
+/* The same for a batch that compaction may have changed: the end of an Iggy batch is in its last message. */
+enum status any_batch_read_stored(struct bytes bytes, uint8_t format, struct any_batch *out) MUST_USE;
 
 /* Slices of batches in one format, and their memory. Zeroed is empty. */
 struct read_out {
@@ -39,6 +41,9 @@ void read_out_release(struct read_out *out);
 /* Whether all runs of a read have this format already. */
 bool read_is_of(const struct store_read *data, enum backend_format format) MUST_USE;
 
+/* Whether a read has a batch with records. Compaction leaves some Kafka batches empty. */
+bool read_has_records(const struct store_read *data) MUST_USE;
+
 struct convert {
     enum backend_format format; /* to convert to */
     int32_t partition;
@@ -49,6 +54,10 @@ struct convert {
     int64_t skipped_count; /* out */
 };
 
-/* Convert a read into an empty out. ST_UNMAPPABLE: the first message cannot be a record, and skip is false; ST_CORRUPT: the first batch; ST_NO_MEMORY. */
+/*
+ * Convert a read into an empty out, which stays empty if compaction has left no record from c->offset on.
+ * ST_UNMAPPABLE: the first message cannot be a record, and skip is false; ST_CORRUPT: the first batch;
+ * ST_NO_MEMORY.
+ */
 enum status convert_read(struct convert *c, const struct store_read *data, struct read_out *out) MUST_USE;
 #endif
