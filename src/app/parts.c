@@ -124,6 +124,7 @@ static enum status build_embedded(struct parts *p) {
     const struct config *c = p->config;
     const struct embedded_settings settings = {
         .data_dir = c->data_dir,
+        .compaction_bytes = c->compaction_memory,
         .segment_bytes = c->segment_bytes,
         .segment_ms = c->segment_ms,
         .files_max = p->store_files_max,

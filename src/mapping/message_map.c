@@ -21,7 +21,7 @@ enum marker { VERSION, KEY, VALUE, TIME, ENVELOPE, MARKERS };
 struct mapped_record {
     struct bytes key, value;
     struct bytes key_header; /* kafka.key of a message without kafka.v; ptr NULL: absent */
-    int32_t headers_count; /* in message_map.headers */
+    int32_t headers_count;   /* in message_map.headers */
     int64_t timestamp_ms;
 };
 

@@ -3,12 +3,15 @@
 
 #include <pthread.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/crash.h"
 #include "base/mem.h"
 
 #define ADMIN_THREADS    4 /* so that the deletion of a large topic does not delay all other changes */
 #define PASSWORD_THREADS 4
+/* A tenth of a busy core. With less, a loaded server would fill its disk, and wait for the thread's locks. */
+#define COMPACTION_NICENESS 10
 
 struct kind {
     const char *name;    /* of its threads */
@@ -34,7 +37,7 @@ static struct {
     .lock = PTHREAD_MUTEX_INITIALIZER,
     .kinds = {KIND(WORK_RECORDS, "records", 0), KIND(WORK_SYNCS, "syncs", 0),
               KIND(WORK_OPENINGS, "openings", 0), KIND(WORK_ADMIN, "admin", ADMIN_THREADS),
-              KIND(WORK_PASSWORDS, "passwords", PASSWORD_THREADS)},
+              KIND(WORK_PASSWORDS, "passwords", PASSWORD_THREADS), KIND(WORK_COMPACTION, "compaction", 1)},
 };
 
 /* NULL: the thread must end. With the lock. */
@@ -57,6 +60,8 @@ static void wake_all(void) {
 static void *work_main(void *arg) {
     struct kind *kind = arg;
     crash_setup_thread();
+    if (kind == &pool.kinds[WORK_COMPACTION])
+        (void)!nice(COMPACTION_NICENESS); /* on Linux, of this thread alone */
     pthread_mutex_lock(&pool.lock);
     for (struct work *w; (w = work_next(kind));) {
         work_fn *run = w->run;

@@ -9,11 +9,12 @@ struct work;
 typedef void work_fn(struct work *w);
 
 enum work_kind {
-    WORK_RECORDS,   /* for producers and consumers; never waits for a sync or the catalog */
-    WORK_SYNCS,     /* waits for stable storage */
-    WORK_OPENINGS,  /* the first write to a partition since the start, which may read much of it */
-    WORK_ADMIN,     /* changes to topics, users or settings, and reports about all of them */
-    WORK_PASSWORDS, /* hashes a password, which takes a core and 20 MB */
+    WORK_RECORDS,    /* for producers and consumers; never waits for a sync or the catalog */
+    WORK_SYNCS,      /* waits for stable storage */
+    WORK_OPENINGS,   /* the first write to a partition since the start, which may read much of it */
+    WORK_ADMIN,      /* changes to topics, users or settings, and reports about all of them */
+    WORK_PASSWORDS,  /* hashes a password, which takes a core and 20 MB */
+    WORK_COMPACTION, /* one thread, with a low priority */
     WORK_KINDS_COUNT
 };
 

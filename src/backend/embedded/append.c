@@ -352,6 +352,8 @@ static void write_round(struct partition_writer *w, struct append_item **items, 
         atomic_store(&w->failure, st);
         if (!st)
             watchers_wake(w, false);
+        if (!st && w->rules.compacts)
+            cleaner_wake(&w->backend->cleaner, w->write_topic, w->partition);
         if (atomic_load(&w->backend->disk_was_full) != (st == ST_NO_SPACE))
             atomic_store(&w->backend->disk_was_full, st == ST_NO_SPACE);
         items_written(w, items, checked, st);

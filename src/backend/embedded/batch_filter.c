@@ -10,7 +10,8 @@ static enum status filter_add(struct batch_filter *f, const struct message_summa
         f->records_count > 0 ? f->records[f->records_count - 1].offset + 1 : f->header.base_offset;
     if (offset < offset_min || offset >= f->header.next_offset)
         return ST_CORRUPT;
-    if (f->records_count == f->records_room && !MEM_RESERVE(f->records, f->records_room, f->records_count + 1))
+    if (f->records_count == f->records_room &&
+        !MEM_RESERVE(f->records, f->records_room, f->records_count + 1))
         return ST_NO_MEMORY;
 
     bool has_key = record->key.len >= 0;

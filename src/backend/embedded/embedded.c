@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define UPKEEP_MS      ((int64_t)60 * 1000) /* between two looks at the disk and at retention */
 #define CLUSTER_ID_KEY "cluster.id"
 #define WAIT_STEP_US   1000
 
@@ -96,8 +95,13 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
     configured_groups_init(&b->configured_groups);
     b->settings = *settings;
-    b->upkeep = (struct background){.backend = b, .run = upkeep_run, .period_ms = UPKEEP_MS};
-    b->sync = (struct background){.backend = b, .run = sync_run, .period_ms = settings->fsync_interval_ms};
+    b->upkeep =
+        (struct background){.backend = b, .kind = WORK_SYNCS, .run = upkeep_run, .period_ms = UPKEEP_MS};
+    b->sync = (struct background){
+        .backend = b, .kind = WORK_SYNCS, .run = sync_run, .period_ms = settings->fsync_interval_ms};
+    b->compaction = (struct background){
+        .backend = b, .kind = WORK_COMPACTION, .run = cleaner_run, .period_ms = CLEANER_PERIOD_MS};
+    cleaner_init(&b->cleaner);
     const struct store_settings store = {
         .data_dir = settings->data_dir,
         .segment_bytes = settings->segment_bytes,
@@ -189,6 +193,9 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
     if (dropped > 0)
         log_line(LOG_INFO, "store", "segments dropped by retention", LSTR("topic", topic_info(t)->name_str),
                  LINT("partition", partition_index(p)), LINT("segments", dropped));
+
+    if (partition_end(p) > partition_start(p) && rules_of_topic(b, t).compacts)
+        cleaner_wake(&b->cleaner, t, p);
 }
 
 static void upkeep_run(struct embedded *b) {
@@ -218,15 +225,17 @@ static void background_on_time(struct timer *t) {
     struct background *g = container_of(t, struct background, timer);
     struct loop *home = g->backend->settings.home;
     if (!atomic_exchange(&g->busy, true))
-        work_submit(WORK_SYNCS, &g->work, background_run);
+        work_submit(g->kind, &g->work, background_run);
     if (!atomic_load(&g->backend->stopping) &&
         timer_set(loop_timers(home), t, background_on_time, loop_now_ms(home) + g->period_ms))
-        log_line(LOG_ERROR, "store", "no memory for a timer: retention and interval syncs stop");
+        log_line(LOG_ERROR, "store", "no memory for a timer: retention, compaction or interval syncs stop");
 }
 
 static void timers_begin(struct op *op) {
     struct embedded *b = container_of(op, struct embedded, start_op);
     background_on_time(&b->upkeep.timer);
+    if (b->settings.compaction_bytes > 0)
+        background_on_time(&b->compaction.timer);
     if (b->settings.fsync == FSYNC_INTERVAL)
         background_on_time(&b->sync.timer);
 }
@@ -235,6 +244,7 @@ static void timers_end(struct op *op) {
     struct embedded *b = container_of(op, struct embedded, stop_op);
     timer_clear(loop_timers(b->settings.home), &b->upkeep.timer);
     timer_clear(loop_timers(b->settings.home), &b->sync.timer);
+    timer_clear(loop_timers(b->settings.home), &b->compaction.timer);
     atomic_store(&b->timers_stopped, true);
 }
 
@@ -249,7 +259,8 @@ void embedded_stop(struct backend *backend) {
     atomic_store(&b->stopping, true);
     op_init(&b->stop_op, b->settings.home, timers_end);
     loop_post(&b->stop_op);
-    while (!atomic_load(&b->timers_stopped) || atomic_load(&b->upkeep.busy) || atomic_load(&b->sync.busy))
+    while (!atomic_load(&b->timers_stopped) || atomic_load(&b->upkeep.busy) || atomic_load(&b->sync.busy) ||
+           atomic_load(&b->compaction.busy))
         usleep(WAIT_STEP_US);
     /* Several threads sync at the same time. store_close would sync one partition after the other. */
     sync_run(b);
@@ -259,6 +270,7 @@ void embedded_free(struct backend *backend) {
     if (!backend)
         return;
     struct embedded *b = embedded_of(backend);
+    cleaner_release(&b->cleaner);
     store_close(b->store);
     offset_changes_release(&b->offset_changes);
     configured_groups_release(&b->configured_groups);

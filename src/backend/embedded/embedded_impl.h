@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "backend/coordination.h"
+#include "backend/embedded/cleaner.h"
 #include "backend/embedded/embedded.h"
 #include "backend/embedded/producer_states.h"
 #include "backend/topic_use.h"
@@ -16,11 +17,14 @@
 #include "net/work.h"
 #include "wire/compress.h"
 
+#define UPKEEP_MS ((int64_t)60 * 1000) /* between two looks at the disk, retention and compaction */
+
 /* Periodic work on all partitions, one run at a time. */
 struct background {
     struct work work;
     struct timer timer; /* on the home loop */
     int64_t period_ms;
+    enum work_kind kind;
     struct embedded *backend;
     void (*run)(struct embedded *b);
     _Atomic bool busy; /* queued or running */
@@ -59,7 +63,8 @@ struct embedded {
     char *cluster_id;            /* owned */
     struct uuid cluster;         /* topic ids are derived from it */
     struct op start_op, stop_op; /* start and stop the timers on the home loop */
-    struct background upkeep, sync;
+    struct background upkeep, sync, compaction;
+    struct cleaner cleaner;
     int disk_steps; /* of report_disk */
     struct offset_changes offset_changes;
     struct configured_groups configured_groups;
@@ -130,6 +135,7 @@ struct partition_writer {
     struct topic *write_topic, *sync_topic; /* held while is_writing, is_syncing */
     _Atomic int failure;                    /* enum status of the last append, for embedded_check */
     _Atomic int64_t failure_ms;             /* when an append last failed */
+    struct cleaner_entry cleaning;
     /* Used only by the write job: */
     struct producer_states producers;
     struct topic_rules rules;

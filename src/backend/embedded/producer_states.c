@@ -97,6 +97,22 @@ static enum status sequence_check(const struct producer_state *p, const struct n
     return ST_EXISTS;
 }
 
+/* Whether the batch is ahead of a state whose later batches compaction may have removed. */
+static bool follows_gap(const struct producer_states *ps, const struct producer_state *p,
+                        const struct numbered_batch *b) {
+    uint32_t behind = (p->next_sequence - b->base_sequence) & SEQUENCE_MASK;
+    return p->batches[p->newest].base_offset < ps->gap_end &&
+           (b->producer_epoch > p->epoch || behind >= SEQUENCE_HALF);
+}
+
+bool producer_states_have(struct producer_states *ps, const struct numbered_batch *b) {
+    const struct producer_state *p = state_find(ps, b->producer_id);
+    for (int i = 0; p && i < BATCHES_KEPT; i++)
+        if (p->batches[i].count > 0 && p->batches[i].base_offset == b->base_offset)
+            return true;
+    return false;
+}
+
 enum status producer_states_check(struct producer_states *ps, const struct numbered_batch *b,
                                   int64_t *offset_out) {
     struct producer_state *p = state_find(ps, b->producer_id);
@@ -108,6 +124,10 @@ enum status producer_states_check(struct producer_states *ps, const struct numbe
     }
     if (b->producer_epoch < p->epoch)
         return ST_FENCED;
+    if (follows_gap(ps, p, b)) {
+        state_update(p, b);
+        return ST_OK;
+    }
     if (b->producer_epoch == p->epoch && b->base_sequence != p->next_sequence)
         return sequence_check(p, b, offset_out);
     if (b->producer_epoch != p->epoch && b->base_sequence != 0)
@@ -116,10 +136,16 @@ enum status producer_states_check(struct producer_states *ps, const struct numbe
     return ST_OK;
 }
 
-static void load_run(struct producer_states *ps, const struct store_run *run) {
+/* *offset: the end of the previous batch; moves on. */
+static void load_run(struct producer_states *ps, const struct store_run *run, int64_t *offset) {
     struct any_batch b;
-    for (struct bytes left = run->bytes; left.len > 0 && any_batch_read(left, run->format, &b) == ST_OK;
+    for (struct bytes left = run->bytes;
+         left.len > 0 && any_batch_read_stored(left, run->format, &b) == ST_OK;
          left = (struct bytes){left.ptr + b.size_bytes, left.len - b.size_bytes}) {
+        if (b.base_offset > *offset)
+            ps->gap_end = b.base_offset;
+        *offset = b.next_offset;
+
         struct producer_state *p = b.is_numbered ? state_find(ps, b.numbered.producer_id) : NULL;
         if (p)
             state_update(p, &b.numbered);
@@ -160,7 +186,7 @@ enum status producer_states_load(struct producer_states *ps, struct partition *p
         if (st)
             break;
         for (int32_t i = 0; i < data.runs_count; i++)
-            load_run(ps, &data.runs[i]);
+            load_run(ps, &data.runs[i], &offset);
         next = data.runs_count > 0 ? data.next_offset : end;
         store_read_release(&data);
     }

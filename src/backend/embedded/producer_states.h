@@ -16,6 +16,7 @@
 struct producer_states {
     struct producer_state *by_id; /* owned */
     struct link recent;           /* the longest inactive producer first */
+    int64_t gap_end; /* of the last gap that loading has passed; compaction removed batches there */
     bool is_loaded;
 };
 
@@ -43,5 +44,9 @@ enum status producer_states_load(struct producer_states *ps, struct partition *p
  */
 enum status producer_states_check(struct producer_states *ps, const struct numbered_batch *batch,
                                   int64_t *offset_out) MUST_USE;
+
+/* Whether a stored batch is among the remembered ones. */
+bool producer_states_have(struct producer_states *ps, const struct numbered_batch *batch);
+
 void producer_states_release(struct producer_states *ps); /* empty afterwards */
 #endif

@@ -168,4 +168,5 @@ void embedded_write_metrics(const struct backend *backend, FILE *to) {
                   counter_get(&b->damaged_reads));
     metric_single(to, GATEWAY "retention_deleted_bytes_total", METRIC_COUNTER,
                   "Bytes that were deleted because of retention.", store_retired_bytes(b->store));
+    cleaner_write_metrics(&b->cleaner, to);
 }
