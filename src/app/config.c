@@ -385,4 +385,5 @@ void config_release(struct config *c) {
     }
     mem_free(c->file);
     c->file = NULL;
+    arena_release(&c->arena);
 }

@@ -5,7 +5,9 @@
 #include <stdio.h>
 
 #include "app/value.h"
+#include "backend/topic_settings.h"
 #include "base/address.h"
+#include "base/arena.h"
 #include "base/base.h"
 
 /* Where the value of a setting comes from. A later source in this list overrides an earlier one. */
@@ -70,7 +72,9 @@ struct config {
     char listener_texts[2][CONFIG_LISTENERS_BYTES]; /* what the texts of kafka point into */
     char listener_addresses[CONFIG_LISTENERS_MAX][ADDRESS_TEXT_BYTES]; /* the same, after a lookup */
     char host_name[ADDRESS_TEXT_BYTES];                                /* the same, for an empty host */
-    bool skips_controller; /* LISTENERS has Kafka's listener CONTROLLER */
+    bool skips_controller;        /* LISTENERS has Kafka's listener CONTROLLER */
+    struct setting_list defaults; /* TOPIC_DEFAULTS; in the arena */
+    struct arena arena;
     enum config_action action;
     enum setting_source sources[CONFIG_COUNT];
     char *texts[CONFIG_COUNT];    /* owned; the clean values */

@@ -169,6 +169,21 @@ static void check_backend(const struct config *c, struct config_report *report) 
                    c->topic_map_path);
 }
 
+static void settle_topic_defaults(struct config *c, struct config_report *report) {
+    const bool is_bridge = c->backend == BACKEND_IGGY;
+    const struct kafka_settings accepted = {.accept_compact = !is_bridge || c->accept_compact,
+                                            .accept_any_replication = c->accept_any_replication,
+                                            .retention_ms_max = is_bridge ? IGGY_RETENTION_MS_MAX : 0};
+    struct str problem = STR_NULL;
+    if (!c->topic_defaults || !config_has_effect(c, CONFIG_TOPIC_DEFAULTS))
+        return;
+
+    arena_init(&c->arena, NULL, 0, SIZE_MAX);
+    enum status st = kafka_topic_defaults(&accepted, &c->arena, c->topic_defaults, &c->defaults, &problem);
+    if (st)
+        report_add(report, "IGGY_KAFKA_TOPIC_DEFAULTS: %s", problem.ptr ? problem.ptr : status_text(st));
+}
+
 void config_apply_rules(struct config *c, struct config_report *report) {
     settle_auto(c);
     config_settle_listeners(c, report);
@@ -178,6 +193,7 @@ void config_apply_rules(struct config *c, struct config_report *report) {
     check_client_certificates(c, report);
     check_groups(c, report);
     check_backend(c, report);
+    settle_topic_defaults(c, report);
 }
 
 /* Also before the listeners are settled. */

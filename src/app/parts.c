@@ -115,7 +115,7 @@ static int64_t batch_bytes_max(const struct config *c) {
     return c->backend == BACKEND_IGGY && c->iggy_max_message_size < bytes ? c->iggy_max_message_size : bytes;
 }
 
-/* Largest record batch as clients send it, in topics without max.message.bytes, which an Iggy server does not store. */
+/* Largest record batch as clients send it, in topics without max.message.bytes. */
 static int64_t message_bytes_max(const struct config *c) {
     return c->backend == BACKEND_IGGY ? c->iggy_max_message_size : MESSAGE_BYTES_MAX;
 }
@@ -127,6 +127,8 @@ static enum status build_embedded(struct parts *p) {
         .compaction_bytes = c->compaction_memory,
         .segment_bytes = c->segment_bytes,
         .segment_ms = c->segment_ms,
+        .topic_defaults = c->defaults,
+        .node_id = (int32_t)c->node_id,
         .files_max = p->store_files_max,
         .retention_ms = c->retention_ms,
         .retention_bytes = c->retention_bytes,
@@ -325,8 +327,8 @@ static enum status build_kafka(struct parts *p) {
         .replicates = c->backend == BACKEND_IGGY,
         .replicas_max = p->iggy_cluster ? iggy_cluster_nodes_count(p->iggy_cluster) : 1,
         .groups_have_owners = c->group_owners == OWNERS_PREFIX,
-        .append_times = keeps_log,
-        .recodes = keeps_log,
+        .keeps_log = keeps_log,
+        .topic_defaults = c->defaults,
         .retention_ms = c->retention_ms,
         .retention_bytes = c->retention_bytes,
         .retention_ms_max = c->backend == BACKEND_IGGY ? IGGY_RETENTION_MS_MAX : 0,

@@ -104,14 +104,14 @@ void topic_rules_set_defaults(struct topic_rules *rules, struct setting_list sta
                               struct setting_list stored, int32_t node_id) {
     topic_rules_set_all(rules, start);
     topic_rules_set_all(rules, stored);
-    for (int32_t i = 0; i < stored.count; i++)
-        topic_rules_set(rules, setting_name_on_node(stored.items[i].key, node_id), stored.items[i].value);
-}
 
-struct str setting_name_on_node(struct str key, int32_t node_id) {
     char prefix[16];
-    const int len = snprintf(prefix, sizeof prefix, "%d/", (int)node_id);
-    return str_begins_with(key, str_of(prefix)) ? (struct str){key.ptr + len, key.len - len} : STR_NULL;
+    const int len = snprintf(prefix, sizeof prefix, SETTING_NODE_PREFIX, (int)node_id);
+    for (int32_t i = 0; i < stored.count; i++) {
+        const struct str key = stored.items[i].key;
+        if (str_begins_with(key, str_of(prefix)))
+            topic_rules_set(rules, (struct str){key.ptr + len, key.len - len}, stored.items[i].value);
+    }
 }
 
 struct str setting_value(struct setting_list settings, struct str key) {

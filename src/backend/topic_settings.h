@@ -64,8 +64,7 @@ void topic_rules_set_all(struct topic_rules *rules, struct setting_list settings
 void topic_rules_set_defaults(struct topic_rules *rules, struct setting_list start,
                               struct setting_list stored, int32_t node_id);
 
-/* The name in the key of a stored default, if that is for this node alone; otherwise len -1. */
-struct str setting_name_on_node(struct str key, int32_t node_id);
+#define SETTING_NODE_PREFIX "%d/" /* printf format of that start of a key */
 
 /* The value of a key; len -1: not set. */
 struct str setting_value(struct setting_list settings, struct str key);

@@ -22,6 +22,13 @@ void admin_allow_listing(struct request *r) {
     r->arena.bytes_max += LISTING_BYTES;
 }
 
+bool admin_defaults(struct request *r, struct setting_list *out) {
+    enum status st = backend_defaults(r->kafka->settings.backend, &r->arena, out);
+    if (st)
+        request_close(r, status_text(st));
+    return !st;
+}
+
 struct str admin_assignment_problem(const struct request *r, struct int32s brokers, int32_t replicas_count) {
     struct broker found;
     if (brokers.count <= 0)
@@ -56,13 +63,17 @@ struct str admin_node_problem(struct request *r, struct str name, bool any) {
     return problem.ptr ? problem : STR("Unexpected broker id.");
 }
 
-void admin_warn_of_settings(struct str topic, const struct backend_setting *settings, int32_t count) {
+void admin_warn_of_settings(const struct request *r, struct str topic, const struct backend_setting *settings,
+                            int32_t count) {
     static atomic_flag is_logged = ATOMIC_FLAG_INIT;
     for (const struct backend_setting *s = settings; s < settings + count; s++)
         if (str_equal(s->key, STR("min.insync.replicas")) && s->value.len > 0 &&
             !str_equal(s->value, STR("1")) && !atomic_flag_test_and_set(&is_logged))
             log_line(LOG_WARN, "kafka", "min.insync.replicas has no effect", LSTR("topic", topic));
-    if (topic_configs_ask_compaction(settings, count))
+
+    struct topic_rules rules = topic_rules_standard();
+    topic_rules_set_all(&rules, (struct setting_list){settings, count});
+    if (rules.compacts && !r->kafka->settings.keeps_log)
         log_line(LOG_WARN, "kafka", "cleanup.policy=compact is accepted, but this server does not compact",
                  LSTR("topic", topic));
 }

@@ -20,13 +20,17 @@ enum resource_type {
 struct str admin_node_problem(struct request *r, struct str name, bool any);
 
 /* Logs new settings that have no effect: compaction for each topic (D6-3), and min.insync.replicas above 1 once (D6-5). */
-void admin_warn_of_settings(struct str topic, const struct backend_setting *settings, int32_t count);
+void admin_warn_of_settings(const struct request *r, struct str topic, const struct backend_setting *settings,
+                            int32_t count);
 
 /* The deadline of a request with this timeout_ms: 1 s to 30 s after its arrival (D6-7). Monotonic. */
 int64_t admin_deadline_ms(const struct request *r, int32_t timeout_ms);
 
 /* Allows 64 MiB more for a request whose response does not depend on the size of the request. */
 void admin_allow_listing(struct request *r);
+
+/* backend_defaults, in the request's memory. False: the request has been closed. */
+bool admin_defaults(struct request *r, struct setting_list *out) MUST_USE;
 
 /*
  * Error for a manual partition assignment, which must name replicas_count different brokers; len -1: no

@@ -46,8 +46,8 @@ struct kafka_settings {
     bool accept_compact, accept_any_replication;
     bool replicates;      /* the backend keeps as many copies of a topic as its replication factor asks for */
     int32_t replicas_max; /* with replicates: the number of nodes */
-    bool append_times;    /* the backend supports message.timestamp.type=LogAppendTime */
-    bool recodes;         /* the backend supports compression.type */
+    bool keeps_log;       /* the backend is the embedded log */
+    struct setting_list topic_defaults;    /* from kafka_topic_defaults; borrowed */
     int64_t retention_ms, retention_bytes; /* defaults of topics; -1: unlimited */
     int64_t segment_bytes, segment_ms;     /* 0: the backend has no such settings */
     int64_t retention_ms_max;              /* of a topic; 0: no limit */
@@ -65,6 +65,14 @@ struct kafka_settings {
 
 /* Reads a list of SASL mechanisms, "PLAIN,SCRAM-SHA-256", for kafka_settings. 0: it is empty, or has an unknown one. */
 uint32_t kafka_sasl_mechanisms(const char *names);
+
+/*
+ * Reads defaults for all topics: "message.max.bytes=5000000,cleanup.policy=[compact,delete]". A name is that
+ * of a topic's or of a broker's setting. settings say which values are accepted. out is in the arena, and
+ * borrows from text. ST_INVALID: problem_out says why; ST_NO_MEMORY.
+ */
+enum status kafka_topic_defaults(const struct kafka_settings *settings, struct arena *a, const char *text,
+                                 struct setting_list *out, struct str *problem_out) MUST_USE;
 
 /*
  * Binds all listeners. Settings and their texts are copied; backend, tls, budget and loops are borrowed. Before the loops start.

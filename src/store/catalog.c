@@ -54,6 +54,10 @@ static const char *const steps[] = {
      " PRIMARY KEY (resource, pattern, name, principal, host, operation, permission)) WITHOUT ROWID;"),
 
     "CREATE TABLE group_members (name BLOB NOT NULL PRIMARY KEY, state BLOB NOT NULL);",
+
+    /* Up to version 6, a topic with the policy compact was promised to keep all records. */
+    ("INSERT OR IGNORE INTO topic_settings SELECT stream_id, topic_id, 'server.keeps.all', 'true'"
+     " FROM topic_settings WHERE key = 'cleanup.policy' AND value LIKE '%compact%';"),
 };
 #define SCHEMA_VERSION ((int)COUNT_OF(steps))
 

@@ -192,6 +192,13 @@ uint64_t topic_settings_version(const struct topic *t); /* at least 1; grows wit
 enum status store_topic_set(struct store *s, struct topic *t,
                             const struct store_topic_settings *settings) MUST_USE;
 
+/* Settings that belong to no topic. As the calls for a topic, but without a version. Both block. */
+enum status store_defaults_get(struct store *s, struct arena *a, int32_t more,
+                               struct store_topic_settings *out) MUST_USE;
+enum status store_defaults_set(struct store *s, const struct store_topic_settings *settings) MUST_USE;
+/* Replace segment_bytes and segment_ms of store_settings, also for existing topics. Blocks. */
+void store_segment_defaults(struct store *s, int64_t segment_bytes, int64_t segment_ms);
+
 /* ---- changes of streams and topics ---- */
 
 #define STORE_CHANGES_MAX 4096 /* that are kept: up to 1.5 MB of memory */

@@ -299,3 +299,33 @@ struct topic *store_topic_find(struct store *s, struct str stream, struct str na
     struct stream_info found;
     return store_stream_by_name(s, stream, &found) ? store_topic_in(s, found.id, name) : NULL;
 }
+
+/* ---- defaults ---- */
+
+/* Streams and topics are numbered from 1. */
+static const struct topic_number no_topic = {0, 0};
+
+enum status store_defaults_get(struct store *s, struct arena *a, int32_t more,
+                               struct store_topic_settings *out) {
+    struct store_setting *rows = NULL;
+    int32_t count = 0;
+    enum status st = store_unlock(s, catalog_settings_get(store_lock(s), no_topic, &rows, &count));
+    if (!st)
+        st = settings_copy(rows, count, a, more, out);
+    mem_free(rows);
+    return st;
+}
+
+enum status store_defaults_set(struct store *s, const struct store_topic_settings *settings) {
+    return store_unlock(s, catalog_topic_set(store_lock(s), no_topic, settings->items, settings->count));
+}
+
+void store_segment_defaults(struct store *s, int64_t segment_bytes, int64_t segment_ms) {
+    pthread_mutex_lock(&s->catalog_lock);
+    s->env.settings.segment_bytes = segment_bytes;
+    s->env.settings.segment_ms = segment_ms;
+
+    for (struct topic *t = s->registry.by_id; t; t = t->by_id.next)
+        topic_limits_update(t);
+    pthread_mutex_unlock(&s->catalog_lock);
+}

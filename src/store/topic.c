@@ -144,19 +144,24 @@ bool topic_setting_is(const struct topic *t, const char *key, const char *value)
     return is;
 }
 
-enum status topic_settings_copy(const struct topic *t, struct arena *a, int32_t more,
-                                struct store_topic_settings *out) {
-    pthread_rwlock_rdlock(lock_of(t));
-    const int32_t count = t->settings_count;
-    *out = (struct store_topic_settings){arena_take_array(a, struct store_setting, count + more), count,
-                                         atomic_load(&t->settings_version)};
+enum status settings_copy(const struct store_setting *from, int32_t count, struct arena *a, int32_t more,
+                          struct store_topic_settings *out) {
+    *out = (struct store_topic_settings){arena_take_array(a, struct store_setting, count + more), count, 0};
     enum status st = out->items ? ST_OK : ST_NO_MEMORY;
     for (int32_t i = 0; !st && i < count; i++) {
-        out->items[i].key = arena_text(a, str_of(t->settings[i].key)).ptr;
-        out->items[i].value = arena_text(a, str_of(t->settings[i].value)).ptr;
+        out->items[i].key = arena_text(a, str_of(from[i].key)).ptr;
+        out->items[i].value = arena_text(a, str_of(from[i].value)).ptr;
         if (!out->items[i].key || !out->items[i].value)
             st = ST_NO_MEMORY;
     }
+    return st;
+}
+
+enum status topic_settings_copy(const struct topic *t, struct arena *a, int32_t more,
+                                struct store_topic_settings *out) {
+    pthread_rwlock_rdlock(lock_of(t));
+    enum status st = settings_copy(t->settings, t->settings_count, a, more, out);
+    out->version = atomic_load(&t->settings_version);
     pthread_rwlock_unlock(lock_of(t));
     return st;
 }
@@ -179,15 +184,19 @@ static int64_t number_in(const struct store_setting *settings, int32_t count, co
     return value ? strtoll(value, NULL, 10) : otherwise;
 }
 
+void topic_limits_update(struct topic *t) {
+    atomic_store(&t->segment_limits.bytes,
+                 number_in(t->settings, t->settings_count, "segment.bytes", t->env->settings.segment_bytes));
+    atomic_store(&t->segment_limits.ms,
+                 number_in(t->settings, t->settings_count, "segment.ms", t->env->settings.segment_ms));
+}
+
 void topic_settings_replace(struct topic *t, struct store_setting *settings, int32_t count) {
     pthread_rwlock_wrlock(&t->lock);
     struct store_setting *old = t->settings;
     t->settings = settings;
     t->settings_count = count;
-    atomic_store(&t->segment_limits.bytes,
-                 number_in(settings, count, "segment.bytes", t->env->settings.segment_bytes));
-    atomic_store(&t->segment_limits.ms,
-                 number_in(settings, count, "segment.ms", t->env->settings.segment_ms));
+    topic_limits_update(t);
     atomic_fetch_add(&t->settings_version, 1);
     pthread_rwlock_unlock(&t->lock);
     mem_free(old);

@@ -93,6 +93,11 @@ struct topic_name *topic_name_new(const struct topic_info *info, struct str name
 struct topic *topic_new(struct log_env *env, const struct topic_info *info, struct str name) MUST_USE;
 /* Take over settings from settings_new, as the next version. */
 void topic_settings_replace(struct topic *t, struct store_setting *settings, int32_t count);
+/* Derive segment_limits from the settings of the topic and of the store. With the store's catalog_lock. */
+void topic_limits_update(struct topic *t);
+/* As topic_settings_copy, for any list. */
+enum status settings_copy(const struct store_setting *from, int32_t count, struct arena *a, int32_t more,
+                          struct store_topic_settings *out) MUST_USE;
 /* Create more partitions. They are visible after topic_partitions_show, or freed by topic_partitions_drop. ST_NO_MEMORY. */
 enum status topic_partitions_prepare(struct topic *t, int32_t partitions_count,
                                      struct partition ***out) MUST_USE;

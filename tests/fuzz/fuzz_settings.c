@@ -2,6 +2,7 @@
 #include "app/config_impl.h"
 #include "app/text.h"
 #include "base/utf8.h"
+#include "kafka/kafka.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -24,6 +25,21 @@ static void read_as(const struct variable *variable, const char *text) {
     text_free(clean);
 }
 
+static void read_as_topic_defaults(const char *text) {
+    struct arena a;
+    struct setting_list list;
+    struct str problem = STR_NULL;
+    struct topic_rules rules = topic_rules_standard();
+    arena_init(&a, NULL, 0, SIZE_MAX);
+
+    if (kafka_topic_defaults(&(struct kafka_settings){.accept_compact = true}, &a, text, &list, &problem))
+        ASSERT_ALWAYS(problem.len > 0);
+    else
+        topic_rules_set_all(&rules, list);
+    ASSERT_ALWAYS(rules.segment_bytes >= 1 << 20 && rules.retention_ms != 0 && rules.dirty_ratio_min <= 1);
+    arena_release(&a);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const char *why;
     char *text;
@@ -38,6 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     for (int v = 0; v < CONFIG_COUNT; v++)
         read_as(&config_variables[v], text);
+    read_as_topic_defaults(text);
     text_free(text);
     return 0;
 }

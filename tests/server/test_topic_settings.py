@@ -25,13 +25,13 @@ def alter(conn, key, verb, value):
 
 @pytest.mark.parametrize("codec", (None, "gzip"))
 def test_a_topic_that_is_to_be_compacted_refuses_records_without_keys_and_names_them(codec):  # D6-3, D6-15
-    with Server(ACCEPT_COMPACT="true") as server:
+    with Server() as server:
         conn = Conn(server.bootstrap)
         assert mktopic(conn, "orders") == 0
         records = batch(codec=codec, **KEYLESS)
         assert perr(produce(conn, [("orders", 0, records)], v=8))["err"] == 0
         assert alter(conn, "cleanup.policy", 2, "compact") == 0
-        assert "cleanup.policy=compact is accepted, but this server does not compact" in server.log()
+        assert "cleanup.policy=compact is accepted, but this server does not compact" not in server.log()
         refused = perr(produce(conn, [("orders", 0, records)], v=8))
         assert (refused["err"], refused["base"]) == (87, -1)
         assert [(error["i"], error["msg"]) for error in refused["recerr"]] == [(1, COMPLAINT), (3, COMPLAINT)]

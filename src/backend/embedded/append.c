@@ -324,7 +324,7 @@ static void items_written(struct partition_writer *w, struct append_item **items
 }
 
 static void write_round(struct partition_writer *w, struct append_item **items, int32_t count) {
-    uint64_t version = topic_settings_version(w->write_topic);
+    uint64_t version = rules_version(w->backend, w->write_topic);
     if (version != w->rules_version) {
         w->rules_version = version;
         w->rules = rules_of_topic(w->backend, w->write_topic);

@@ -25,6 +25,7 @@ static const struct backend_ops embedded_ops = {
     .delete = embedded_delete,
     .grow = embedded_grow,
     .configure = embedded_configure,
+    .defaults = embedded_defaults,
     .append = embedded_append,
     .read = embedded_read,
     .read_release = embedded_read_release,
@@ -94,6 +95,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     b->base.coordination = &b->stored_groups.coordination;
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
     configured_groups_init(&b->configured_groups);
+    defaults_init(&b->defaults);
     b->settings = *settings;
     b->upkeep =
         (struct background){.backend = b, .kind = WORK_SYNCS, .run = upkeep_run, .period_ms = UPKEEP_MS};
@@ -120,6 +122,10 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     st = stream_settle(b, settings);
     if (!st)
         st = cluster_id_settle(b, settings->cluster_id);
+    if (!st)
+        st = defaults_update(b, NULL, 0);
+    if (!st)
+        st = rules_report_kept(b);
     if (!st)
         st = configured_groups_load(&b->configured_groups, b->store);
     if (!st)
@@ -273,6 +279,7 @@ void embedded_free(struct backend *backend) {
     cleaner_release(&b->cleaner);
     store_close(b->store);
     offset_changes_release(&b->offset_changes);
+    defaults_release(&b->defaults);
     configured_groups_release(&b->configured_groups);
     arena_release(&b->stored_groups.arena);
     mem_free(b->cluster_id);

@@ -55,6 +55,16 @@ struct stored_groups {
     struct arena arena;
 };
 
+/* Settings that clients have set on brokers (rules.c). */
+struct stored_defaults {
+    pthread_mutex_t changes; /* held over a change of the catalog */
+    pthread_mutex_t lock;    /* for the next three; taken after `changes`, never held over I/O */
+    struct arena arena;
+    struct setting_list list; /* in the arena */
+    struct topic_rules rules; /* of a Kafka topic without settings */
+    _Atomic uint64_t version; /* grows after each change */
+};
+
 struct embedded {
     struct backend base;
     struct store *store;
@@ -69,6 +79,7 @@ struct embedded {
     struct offset_changes offset_changes;
     struct configured_groups configured_groups;
     struct stored_groups stored_groups;
+    struct stored_defaults defaults;
     _Atomic bool stopping, timers_stopped;
     _Atomic bool disk_was_full;                   /* the last write of records found no space */
     struct histogram syncs;                       /* of records */
@@ -119,6 +130,23 @@ bool disk_measure(const char *path, int64_t *free_bytes_out, int64_t *size_bytes
 
 /* What the settings of a topic and the defaults demand now. Any thread; allowed on a loop. */
 struct topic_rules rules_of_topic(struct embedded *b, const struct topic *t);
+/* At least 1, and grows when the rules change. Read the version before the rules. */
+uint64_t rules_version(const struct embedded *b, const struct topic *t);
+/* Log the topics that keeps_all excludes from compaction. ST_NO_MEMORY. */
+enum status rules_report_kept(struct embedded *b) MUST_USE;
+
+/* The texts stay borrowed. NULL: out of memory. */
+struct backend_setting *settings_to_backend(const struct store_topic_settings *from,
+                                            struct arena *a) MUST_USE;
+/* Make one change. s has room for an item that is added. ST_AGAIN: the value is not `before`; ST_NO_MEMORY. */
+enum status settings_change(struct store_topic_settings *s, struct arena *a,
+                            const struct backend_change *change) MUST_USE;
+
+void defaults_init(struct stored_defaults *d); /* on zeroed memory */
+void defaults_release(struct stored_defaults *d);
+/* Load the defaults, store all changes or none, and apply the result. Blocks. Statuses as store_topic_set. */
+enum status defaults_update(struct embedded *b, const struct backend_change *changes, int32_t count) MUST_USE;
+enum status embedded_defaults(struct backend *b, struct arena *a, struct setting_list *out);
 
 /* ---- append.c ---- */
 

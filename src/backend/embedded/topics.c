@@ -6,29 +6,26 @@
 
 /* ---- find ---- */
 
-static enum status topic_describe(const struct topic *t, const struct backend_topics *call,
-                                  struct backend_topic *out) {
+static enum status topic_describe(struct embedded *b, const struct topic *t,
+                                  const struct backend_topics *call, struct backend_topic *out) {
     const struct topic_info *info = topic_info(t);
-    *out = (struct backend_topic){.name = arena_text(call->arena, info->name_str),
-                                  .id = info->id,
-                                  .stream_id = info->stream_id,
-                                  .topic_id = info->topic_id,
-                                  .partitions_count = topic_partitions_count(t),
-                                  .replicas_count = 1};
+    const int64_t replicas = rules_of_topic(b, t).replicas_count;
+    *out = (struct backend_topic){
+        .name = arena_text(call->arena, info->name_str),
+        .id = info->id,
+        .stream_id = info->stream_id,
+        .topic_id = info->topic_id,
+        .partitions_count = topic_partitions_count(t),
+        .replicas_count = (int16_t)(replicas > 1 && replicas <= BACKEND_REPLICAS_MAX ? replicas : 1)};
     if (!out->name.ptr || !call->with_settings)
         return out->name.ptr ? ST_OK : ST_NO_MEMORY;
     struct store_topic_settings settings;
     enum status st = topic_settings_copy(t, call->arena, 0, &settings);
     if (st)
         return st;
-    out->settings = arena_take_array(call->arena, struct backend_setting, settings.count);
-    if (!out->settings)
-        return ST_NO_MEMORY;
-    for (; out->settings_count < settings.count; out->settings_count++) {
-        const struct store_setting *from = &settings.items[out->settings_count];
-        out->settings[out->settings_count] = (struct backend_setting){str_of(from->key), str_of(from->value)};
-    }
-    return ST_OK;
+    out->settings = settings_to_backend(&settings, call->arena);
+    out->settings_count = settings.count;
+    return out->settings ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Topics that Iggy clients have created with names that Kafka does not allow are left out. */
@@ -46,7 +43,7 @@ static void topics_list(struct embedded *b, struct backend_topics *call) {
         bool listed = topic_map_is_kafka_name(topic_info(found[i])->name_str) &&
                       topic_may(b, call->user, topic_use_of(call).action, found[i]) == ST_OK;
         if (!call->status && listed)
-            call->status = topic_describe(found[i], call, &call->topics[call->topics_count++]);
+            call->status = topic_describe(b, found[i], call, &call->topics[call->topics_count++]);
         topic_unref(found[i]);
     }
     mem_free(found);
@@ -56,7 +53,7 @@ static void topics_list(struct embedded *b, struct backend_topics *call) {
 static bool topic_find(struct embedded *b, struct backend_topics *call, struct backend_topics_part *part) {
     struct topic *t = part_topic(b, call->user, topic_use_of(call).action, part, NULL);
     if (t)
-        part->status = topic_describe(t, call, &part->found);
+        part->status = topic_describe(b, t, call, &part->found);
     topic_unref(t);
     return part->status != ST_NOT_FOUND || part->must_exist || call->create_max == 0;
 }
@@ -119,22 +116,22 @@ void embedded_topics(struct backend *backend, struct backend_topics *call) {
 
 /* ---- create ---- */
 
-/* There is room in items. */
-static enum status setting_add(struct store_topic_settings *to, struct arena *a, struct str key,
-                               struct str value) {
-    struct store_setting setting = {arena_text(a, key).ptr, arena_text(a, value).ptr};
-    to->items[to->count++] = setting;
-    return setting.key && setting.value ? ST_OK : ST_NO_MEMORY;
-}
-
 static enum status create_one(struct embedded *b, struct backend_create_part *part) {
     struct arena a;
     arena_init(&a, NULL, 0, SIZE_MAX);
     struct store_topic_settings settings = {
-        .items = arena_take_array(&a, struct store_setting, part->settings_count)};
+        .items = arena_take_array(&a, struct store_setting, part->settings_count + 1)};
     enum status st = settings.items ? ST_OK : ST_NO_MEMORY;
     for (int32_t i = 0; !st && i < part->settings_count; i++)
-        st = setting_add(&settings, &a, part->settings[i].key, part->settings[i].value);
+        st = settings_change(
+            &settings, &a,
+            &(struct backend_change){.key = part->settings[i].key, .value = part->settings[i].value});
+
+    char factor[16];
+    snprintf(factor, sizeof factor, "%d", (int)part->replicas_count);
+    if (!st && part->replicas_count > 1)
+        settings.items[settings.count++] = (struct store_setting){TOPIC_KEY_REPLICAS, factor};
+
     const struct store_topic_new topic = {.stream = b->stream,
                                           .name = part->topic,
                                           .partitions_count = part->partitions_count,
@@ -218,20 +215,6 @@ TOPIC_CALL(grow, ACTION_GROW_TOPIC)
 
 /* ---- configure ---- */
 
-/* Make one change. There is room for one more item. ST_AGAIN: the value is not `before`. */
-static enum status setting_change(struct store_topic_settings *s, struct arena *a,
-                                  const struct backend_change *change) {
-    int32_t i = 0;
-    while (i < s->count && !str_equal(str_of(s->items[i].key), change->key))
-        i++;
-    const struct str now = i < s->count ? str_of(s->items[i].value) : STR_NULL;
-    if (change->check_before && !str_equal(now, change->before))
-        return ST_AGAIN;
-    if (i < s->count)
-        s->items[i] = s->items[--s->count];
-    return change->value.len < 0 ? ST_OK : setting_add(s, a, change->key, change->value);
-}
-
 /* Change a copy of the settings, and store it unless another client has changed them: *raced_out, and the caller tries again. */
 static enum status configure_try(struct embedded *b, struct topic *t, const struct backend_configure *call,
                                  const struct backend_configure_part *part, bool *raced_out) {
@@ -239,8 +222,13 @@ static enum status configure_try(struct embedded *b, struct topic *t, const stru
     struct store_topic_settings settings;
     arena_init(&a, NULL, 0, SIZE_MAX);
     enum status st = topic_settings_copy(t, &a, part->changes_count, &settings);
-    for (int32_t i = 0; !st && i < part->changes_count; i++)
-        st = setting_change(&settings, &a, &part->changes[i]);
+    for (int32_t i = 0; !st && i < part->changes_count; i++) {
+        const struct backend_change *change = &part->changes[i];
+        const struct backend_change unmark = {.key = STR(TOPIC_KEY_KEEPS_ALL), .value = STR_NULL};
+        st = settings_change(&settings, &a, change);
+        if (!st && str_equal(change->key, STR(TOPIC_KEY_POLICY)) && change->value.len >= 0)
+            st = settings_change(&settings, &a, &unmark);
+    }
     if (!st && !call->validate_only && part->changes_count > 0) {
         st = store_topic_set(b->store, t, &settings);
         *raced_out = st == ST_AGAIN;
@@ -263,7 +251,42 @@ static enum status configure_one(struct embedded *b, struct topic *t, void *user
     return st;
 }
 
-TOPIC_CALL(configure, ACTION_CONFIGURE_TOPIC)
+static void wake_if_compacted(struct embedded *b, struct topic *t, struct partition *p, void *user) {
+    (void)user;
+    if (rules_of_topic(b, t).compacts)
+        cleaner_wake(&b->cleaner, t, p);
+}
+
+static enum status configure_defaults(struct embedded *b, const struct backend_configure *call,
+                                      const struct backend_configure_part *part) {
+    if (clock_ms() >= call->deadline_ms)
+        return ST_TIMED_OUT;
+    if (call->validate_only)
+        return ST_OK;
+
+    enum status st = defaults_update(b, part->changes, part->changes_count);
+    if (st)
+        return st;
+
+    log_line(LOG_INFO, "store", "defaults of topics changed", LINT("changes", part->changes_count));
+    each_partition(b, wake_if_compacted, NULL);
+    return ST_OK;
+}
+
+static void configure_run(struct embedded *b, void *user) {
+    struct backend_configure *call = user;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        struct backend_configure_part *part = &call->parts[i];
+        if (!part->is_defaults)
+            change_topics(b, call->user, ACTION_CONFIGURE_TOPIC, call, part, 1, sizeof *part, configure_one);
+        else if (!part->status)
+            part->status = configure_defaults(b, call, part);
+    }
+}
+
+void embedded_configure(struct backend *b, struct backend_configure *call) {
+    job_start(WORK_ADMIN, b, call, configure_run);
+}
 
 /* ---- trim ---- */
 
@@ -271,12 +294,12 @@ static enum status trim_one(struct embedded *b, struct topic *t, void *user, voi
     const struct backend_trim *call = user;
     struct backend_trim_part *part = part_of_call;
     struct partition *p = topic_partition(t, part->partition);
-    (void)b;
+    const struct topic_rules rules = rules_of_topic(b, t);
     if (clock_ms() >= call->deadline_ms)
         return ST_TIMED_OUT;
     if (!p)
         return ST_NOT_FOUND;
-    if (topic_setting_is(t, "cleanup.policy", "compact")) /* Kafka refuses, and clients rely on it (D16-3) */
+    if (rules.keys_required && !rules.deletes) /* Kafka refuses, and clients rely on it (D16-3) */
         return ST_POLICY;
     int64_t before = partition_start(p);
     enum status st = partition_trim(p, part->offset, &part->start_offset);

@@ -1,6 +1,8 @@
 #include "kafka/configs/alter.h"
 
+#include "base/search.h"
 #include "kafka/admin.h"
+#include "kafka/configs/defaults.h"
 #include "kafka/errors.h"
 #include "kafka/groups/configs.h"
 #include "kafka/names.h"
@@ -53,19 +55,17 @@ static struct str entries_problem(struct alter *a, const struct alter_resource *
     return STR_NULL;
 }
 
-/* All settings of this server are read-only. Deleting one is accepted, because none is set at run time. */
+/* A broker without an error stays open. */
 static void check_node(struct alter *a, struct alter_resource *x) {
     bool is_broker = x->type == RESOURCE_BROKER;
     struct str problem = admin_node_problem(a->request, x->name, is_broker);
-    set_outcome(x, problem.len >= 0 ? KERR_INVALID_REQUEST : KERR_NONE, problem);
-    for (int32_t i = 0; !x->error_code && i < x->entries_count; i++) {
-        struct str key = x->entries[i].key;
-        if (!is_broker)
-            print_outcome(a, x, KERR_INVALID_CONFIG, "Logger %.*s does not exist!", key.len, key.ptr);
-        else if (x->entries[i].verb != CONFIG_DELETE)
-            print_outcome(a, x, KERR_INVALID_REQUEST, "Cannot update these configs dynamically: [%.*s]",
-                          key.len, key.ptr);
-    }
+    if (problem.len >= 0)
+        set_outcome(x, KERR_INVALID_REQUEST, problem);
+    else if (!is_broker && x->entries_count > 0)
+        print_outcome(a, x, KERR_INVALID_CONFIG, "Logger %.*s does not exist!", x->entries[0].key.len,
+                      x->entries[0].key.ptr);
+    else if (!is_broker)
+        set_outcome(x, KERR_NONE, STR_NULL);
 }
 
 /* Topics and groups without an error stay open. Rights on topics are checked by the backend. */
@@ -158,7 +158,7 @@ static void alter_on_groups(struct op *op) {
     alter_groups(a);
 }
 
-/* ---- topics ---- */
+/* ---- topics and brokers ---- */
 
 static void alter_topics(struct alter *a);
 
@@ -182,12 +182,13 @@ static void alter_on_configured(struct op *op) {
     for (int32_t i = 0; i < a->resources_count; i++) {
         struct alter_resource *x = &a->resources[i];
         const struct backend_configure_part *part = &a->configure.parts[i];
-        if (!is_open_topic(x))
+        if (!x->is_open || x->type == RESOURCE_GROUP)
             continue;
         again |= part->status == ST_AGAIN;
         for (int32_t c = 0; !part->status && !a->validate_only && c < part->changes_count; c++)
-            admin_warn_of_settings(
-                x->name, &(struct backend_setting){part->changes[c].key, part->changes[c].value}, 1);
+            admin_warn_of_settings(a->request, x->name,
+                                   &(struct backend_setting){part->changes[c].key, part->changes[c].value},
+                                   1);
         if (part->status != ST_AGAIN)
             set_topic_outcome(a, x, part->status, part->reason ? str_of(part->reason) : STR_NULL);
     }
@@ -195,6 +196,22 @@ static void alter_on_configured(struct op *op) {
         alter_topics(a);
     else
         alter_groups(a);
+}
+
+static enum status check_together(struct alter *a, const struct backend_topic *topic,
+                                  const struct backend_configure_part *part, struct str *problem_out) {
+    struct topic_rules before = default_rules(a->request->kafka, a->stored), after = before;
+    for (int32_t i = 0; i < topic->settings_count; i++) {
+        const struct backend_setting *s = &topic->settings[i];
+        topic_rules_set(&before, s->key, s->value);
+        if (!search_find(&s->key, part->changes, (size_t)part->changes_count, sizeof *part->changes,
+                         compare_str))
+            topic_rules_set(&after, s->key, s->value);
+    }
+
+    for (int32_t i = 0; i < part->changes_count; i++)
+        topic_rules_set(&after, part->changes[i].key, part->changes[i].value);
+    return topic_rules_check(&a->request->arena, &before, &after, problem_out);
 }
 
 static enum status prepare_topic(struct alter *a, int32_t i, struct str *problem_out) {
@@ -207,22 +224,42 @@ static enum status prepare_topic(struct alter *a, int32_t i, struct str *problem
         return a->topics.parts[i].status;
     struct backend_change *changes = arena_take_array(arena, struct backend_change, topic_configs_count());
     *part = (struct backend_configure_part){.topic = x->name, .changes = changes};
-    if (!changes || topic_configs_show(k, arena, &a->topics.parts[i].found, a->shown))
+    if (!changes || topic_configs_show(k, arena, a->stored, &a->topics.parts[i].found, a->shown))
         return ST_NO_MEMORY;
-    return topic_configs_change(&k->settings, arena, a->shown, &edits, changes, &part->changes_count,
-                                problem_out);
+
+    enum status st = topic_configs_change(&k->settings, arena, a->shown, &edits, changes,
+                                          &part->changes_count, problem_out);
+    return st ? st : check_together(a, &a->topics.parts[i].found, part, problem_out);
+}
+
+/* Sets the outcome, unless the backend has something to do. The error codes are Kafka's (D9-5). */
+static void prepare_broker(struct alter *a, struct alter_resource *x, struct backend_configure_part *part) {
+    const struct broker_scope scope = {a->request->kafka, a->stored, x->name.len == 0};
+    const struct config_edits edits = {x->entries, x->entries_count, a->replaces};
+    struct str problem = STR_NULL;
+
+    enum status st = broker_configs_change(&scope, &a->request->arena, &edits, part, &problem);
+    if (problem.ptr)
+        set_outcome(x, st == ST_INVALID ? KERR_INVALID_REQUEST : KERR_INVALID_CONFIG, problem);
+    else if (st || part->changes_count == 0)
+        set_outcome(x, kerr_of(st), admin_message(st));
 }
 
 static void alter_on_topics(struct op *op) {
     struct alter *a = container_of(op, struct alter, topics.op);
     struct request *r = a->request;
+    if (!admin_defaults(r, &a->stored))
+        return;
+
     for (int32_t i = 0; i < a->resources_count; i++) {
         struct alter_resource *x = &a->resources[i];
         struct str problem = STR_NULL;
-        enum status st = is_open_topic(x) ? prepare_topic(a, i, &problem) : ST_INVALID;
-        a->configure.parts[i].status = st;
-        if (st && is_open_topic(x))
+        enum status st = is_open_topic(x) ? prepare_topic(a, i, &problem) : ST_OK;
+        if (st)
             set_topic_outcome(a, x, st, problem);
+        else if (x->is_open && x->type == RESOURCE_BROKER)
+            prepare_broker(a, x, &a->configure.parts[i]);
+        a->configure.parts[i].status = x->is_open && x->type != RESOURCE_GROUP ? ST_OK : ST_INVALID;
     }
     op_init(&a->configure.op, r->loop, alter_on_configured);
     backend_configure(r->kafka->settings.backend, &a->configure);

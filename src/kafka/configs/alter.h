@@ -35,6 +35,7 @@ struct alter {
     struct backend_topics topics; /* the rest is alter.c's. Each resource has the same index in all arrays */
     struct backend_configure configure;
     struct backend_configure_groups groups;
+    struct setting_list stored; /* backend_defaults */
     struct config_entry *shown; /* room for the settings of one topic */
 };
 

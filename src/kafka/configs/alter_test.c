@@ -112,7 +112,7 @@ TEST(duplicate_resources_and_keys_are_42) { /* D9-2 */
     call_close(&c);
 }
 
-TEST(the_settings_of_this_server_are_read_only) { /* D9-1, D9-5 */
+TEST(settings_of_this_server_that_are_no_defaults_of_topics_are_read_only) { /* D9-1, D9-5 */
     CHECK_ONE(BROKER, "5", "log.dirs", CONFIG_SET, STR("/x"), 42,
               "Cannot update these configs dynamically: [log.dirs]");
     CHECK_ONE(BROKER, "", "log.cleaner.threads", CONFIG_SET, STR("1"), 42,

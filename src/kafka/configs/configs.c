@@ -11,12 +11,10 @@
 #define NUMBER_BYTES_MAX 64    /* of the text of a number */
 #define LIST_BYTES_MAX   16384 /* room for an entry for each partition of a topic */
 
-/* The next four accept every valid value if the server's settings say so. */
+/* The next two accept every valid value if the server's settings say so. */
 enum config_rule {
     RULE_COMPACTION,
     RULE_REPLICATION,
-    RULE_APPEND_TIME,
-    RULE_COMPRESSION,
     RULE_KEPT,
     RULE_NOT_ZERO,     /* 0 is not valid */
     RULE_RETENTION_MS, /* the backend may have a lower limit */
@@ -28,22 +26,23 @@ struct config_row {
     int64_t min, max;
     const char *choices, *accepted; /* separated by |; NULL: all */
     const char *server_name;
-    struct str documentation;
+    const char *on_log, *on_bridge; /* what the setting does; on_bridge NULL: the same */
     enum config_type type;
     enum config_rule rule;
 };
 
 static const struct config_row rows[] = {
-#define CONFIG(name_, type_, default_, min_, max_, choices_, accepted_, rule_, server_name_, text_) \
-    {.name = STR(name_),                                                                            \
-     .default_value = STR(default_),                                                                \
-     .min = (min_),                                                                                 \
-     .max = (max_),                                                                                 \
-     .choices = (choices_),                                                                         \
-     .accepted = (accepted_),                                                                       \
-     .server_name = (server_name_),                                                                 \
-     .documentation = STR(text_),                                                                   \
-     .type = CONFIG_##type_,                                                                        \
+#define CONFIG(name_, type_, default_, min_, max_, choices_, accepted_, rule_, server_name_, log_, bridge_) \
+    {.name = STR(name_),                                                                                    \
+     .default_value = STR(default_),                                                                        \
+     .min = (min_),                                                                                         \
+     .max = (max_),                                                                                         \
+     .choices = (choices_),                                                                                 \
+     .accepted = (accepted_),                                                                               \
+     .server_name = (server_name_),                                                                         \
+     .on_log = (log_),                                                                                      \
+     .on_bridge = (bridge_),                                                                                \
+     .type = CONFIG_##type_,                                                                                \
      .rule = RULE_##rule_},
 #include "kafka/configs/configs.def"
 #undef CONFIG
@@ -56,6 +55,13 @@ int32_t topic_configs_count(void) {
 int32_t topic_config_find(struct str name) {
     const struct config_row *row = search_find(&name, rows, COUNT_OF(rows), sizeof rows[0], compare_str);
     return row ? (int32_t)(row - rows) : -1;
+}
+
+struct str topic_default_name(struct str name) {
+    for (const struct config_row *row = rows; row < rows + COUNT_OF(rows); row++)
+        if (row->server_name && (str_equal(name, row->name) || str_equal(name, str_of(row->server_name))))
+            return row->name;
+    return STR_NULL;
 }
 
 /* ---- is a value valid, and accepted by this server? The texts are Kafka's. ---- */
@@ -142,10 +148,10 @@ static bool is_replica(struct str s) {
 }
 
 /* Without the value, because it is long. */
-static enum status refuse_length(struct arena *a, const struct config_row *row, struct str *problem_out) {
+static enum status refuse_length(struct arena *a, struct str name, struct str *problem_out) {
     return config_refuse(a, problem_out,
-                         "Invalid value for configuration %s: The list must have no more than %d bytes",
-                         row->name.ptr, LIST_BYTES_MAX);
+                         "Invalid value for configuration %.*s: The list must have no more than %d bytes",
+                         name.len, name.ptr, LIST_BYTES_MAX);
 }
 
 static enum status check_list(const struct check *c) {
@@ -153,7 +159,7 @@ static enum status check_list(const struct check *c) {
     struct str rest = c->value;
     struct check part = *c;
     if (c->value.len > LIST_BYTES_MAX)
-        return refuse_length(c->arena, c->row, c->problem_out);
+        return refuse_length(c->arena, c->row->name, c->problem_out);
     if (c->value.len == 0 || (has_replicas && str_equal(c->value, STR("*"))))
         return ST_OK;
     while (str_next_part(&rest, ',', &part.value)) {
@@ -204,10 +210,8 @@ static enum status check_in_sync(const struct check *c) {
 static enum status check_accepted(const struct check *c) {
     const struct kafka_settings *s = c->settings;
     const struct config_row *row = c->row;
-    const bool accepts_all[] = {[RULE_COMPACTION] = s->accept_compact,
-                                [RULE_REPLICATION] = s->accept_any_replication,
-                                [RULE_APPEND_TIME] = s->append_times,
-                                [RULE_COMPRESSION] = s->recodes};
+    const bool accepts_all[] = {
+        [RULE_COMPACTION] = s->accept_compact, [RULE_REPLICATION] = s->accept_any_replication};
     if (!row->accepted || (row->rule < COUNT_OF(accepts_all) && accepts_all[row->rule]) ||
         is_one_of(c->value, row->accepted) ||
         (row->type == CONFIG_BOOLEAN && is_text(c->value, row->accepted)))
@@ -215,7 +219,8 @@ static enum status check_accepted(const struct check *c) {
     if (row->rule == RULE_REPLICATION && s->replicas_max > 1)
         return check_in_sync(c);
     if (row->rule == RULE_COMPACTION && str_list_has(c->value, STR("compact")))
-        return refuse(c, "this server compacts nothing; its setting ACCEPT_COMPACT takes it all the same");
+        return refuse(c,
+                      "an Iggy server does not compact; with ACCEPT_COMPACT, such a topic keeps all records");
     return refuse(c, "this server only does %s", row->accepted);
 }
 
@@ -229,6 +234,28 @@ enum status config_int_parse(struct arena *a, const struct backend_setting *from
     if (!st)
         *out = (int32_t)number;
     return st;
+}
+
+enum status config_rate_check(struct arena *a, const struct backend_setting *from, struct str *problem_out) {
+    const struct config_row row = {
+        .name = from->key, .max = INT64_MAX, .type = CONFIG_LONG, .rule = RULE_KEPT};
+    return check_type(&(struct check){NULL, a, &row, from->value, problem_out});
+}
+
+enum status topic_default_check(const struct kafka_settings *settings, struct arena *a, int32_t index,
+                                const struct backend_setting *from, struct str *problem_out) {
+    assert(index >= 0 && index < topic_configs_count());
+    struct config_row row = rows[index];
+    row.name = from->key;
+    const struct check c = {settings, a, &row, from->value, problem_out};
+
+    /* Kafka allows this only for a single topic. */
+    int64_t number;
+    if (row.rule == RULE_RETENTION_MS && number_parse(c.value, &number) && number == 0)
+        return refuse(&c, "Value must be -1 for no limit, or at least 1");
+
+    enum status st = check_type(&c);
+    return st ? st : check_accepted(&c);
 }
 
 enum status topic_configs_check(const struct kafka_settings *settings, struct arena *a,
@@ -308,6 +335,15 @@ static struct str list_change(struct arena *a, struct str old, struct str other,
     return (struct str){text, len};
 }
 
+enum status config_list_edit(struct arena *a, struct str old, const struct config_edit *edit, struct str *out,
+                             struct str *problem_out) {
+    if (old.len + edit->value.len > LIST_BYTES_MAX)
+        return refuse_length(a, edit->key, problem_out);
+
+    *out = list_change(a, old, edit->value, edit->verb == CONFIG_APPEND);
+    return out->ptr ? ST_OK : ST_NO_MEMORY;
+}
+
 enum status config_refuse_list(struct arena *a, const struct config_edit *edit, struct str *problem_out) {
     return config_refuse(a, problem_out, "Can't %s to key %.*s because its type is not LIST.",
                          edit->verb == CONFIG_APPEND ? "APPEND" : "SUBTRACT", edit->key.len, edit->key.ptr);
@@ -339,11 +375,9 @@ enum status topic_configs_change(const struct kafka_settings *settings, struct a
         if (e->verb == CONFIG_APPEND || e->verb == CONFIG_SUBTRACT) {
             if (row < 0 || rows[row].type != CONFIG_LIST)
                 return config_refuse_list(a, e, problem_out);
-            if (now[row].value.len + value.len > LIST_BYTES_MAX)
-                return refuse_length(a, &rows[row], problem_out);
-            value = list_change(a, now[row].value, value, e->verb == CONFIG_APPEND);
-            if (!value.ptr)
-                return ST_NO_MEMORY;
+            enum status edited = config_list_edit(a, now[row].value, e, &value, problem_out);
+            if (edited)
+                return edited;
             changes[row].check_before = true;
             changes[row].before = now[row].source == CONFIG_OF_TOPIC ? now[row].value : STR_NULL;
         }
@@ -361,52 +395,89 @@ enum status topic_configs_change(const struct kafka_settings *settings, struct a
     return st;
 }
 
-bool topic_configs_ask_compaction(const struct backend_setting *settings, int32_t count) {
-    for (int32_t i = 0; i < count; i++)
-        if (str_equal(settings[i].key, STR("cleanup.policy")))
-            return str_list_has(settings[i].value, STR("compact"));
-    return false;
-}
-
 /* ---- for DescribeConfigs ---- */
 
-enum status topic_configs_show(const struct kafka *k, struct arena *a, const struct backend_topic *topic,
-                               struct config_entry *out) {
-    const struct kafka_settings *s = &k->settings;
-    const struct { /* default values that are not Kafka's; 0: this backend has no such setting */
+void config_entry_layer(const struct kafka *k, struct setting_list stored, struct config_entry *entry) {
+    const struct str at_start = setting_value(k->settings.topic_defaults, entry->name);
+    if (at_start.ptr)
+        entry->server_value = at_start;
+    entry->cluster_value = setting_value(stored, entry->name);
+
+    char key[128];
+    snprintf(key, sizeof key, SETTING_NODE_PREFIX "%s", (int)k->node_id, entry->name.ptr);
+    entry->node_value = setting_value(stored, str_of(key));
+
+    const struct str values[] = {[CONFIG_OF_NODE] = entry->node_value,
+                                 [CONFIG_OF_CLUSTER] = entry->cluster_value,
+                                 [CONFIG_OF_SERVER] = entry->server_value,
+                                 [CONFIG_DEFAULT] = entry->default_value};
+    int source = CONFIG_OF_NODE;
+    while (source < CONFIG_DEFAULT && !values[source].ptr)
+        source++;
+    entry->value = values[source];
+    entry->source = (int8_t)source;
+}
+
+/* The values that follow from options of this server, and from its backend. */
+static enum status options_show(const struct kafka_settings *s, struct arena *a, struct config_entry *out) {
+    const struct {
         const char *name;
-        int64_t value;
+        int64_t value;  /* 0 without is_option: the backend has no such setting */
+        bool is_option; /* holds for all topics, like a line of Kafka's server.properties */
     } own[] = {
-        {"retention.ms", s->retention_ms},
-        {"retention.bytes", s->retention_bytes},
-        {"segment.bytes", s->segment_bytes},
-        {"segment.ms", s->segment_ms},
-        {"max.message.bytes", s->message_bytes_max},
-        {"max.decompressed.message.bytes", s->batch_bytes_max}, /* D1-40 */
+        {"retention.ms", s->retention_ms, s->keeps_log},
+        {"retention.bytes", s->retention_bytes, s->keeps_log},
+        {"segment.bytes", s->segment_bytes, s->keeps_log},
+        {"segment.ms", s->segment_ms, s->keeps_log},
+        {"max.message.bytes", s->message_bytes_max, false},
+        {"max.decompressed.message.bytes", s->batch_bytes_max, false},            /* D1-40 */
+        {"message.timestamp.after.max.ms", s->replicates ? INT64_MAX : 0, false}, /* D1-12 */
     };
-    for (size_t i = 0; i < COUNT_OF(rows); i++)
+
+    for (size_t i = 0; i < COUNT_OF(own); i++) {
+        struct config_entry *entry = &out[topic_config_find(str_of(own[i].name))];
+        const struct str value = arena_printf(a, "%" PRId64, own[i].value);
+        if (!value.ptr)
+            return ST_NO_MEMORY;
+
+        if (own[i].is_option && !str_equal(value, entry->default_value))
+            entry->server_value = value;
+        else if (own[i].value != 0)
+            entry->default_value = value;
+    }
+    return ST_OK;
+}
+
+enum status topic_configs_show(const struct kafka *k, struct arena *a, struct setting_list stored,
+                               const struct backend_topic *topic, struct config_entry *out) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        const bool as_on_log = k->settings.keeps_log || !rows[i].on_bridge;
         out[i] =
             (struct config_entry){.name = rows[i].name,
                                   .default_value = rows[i].default_value,
                                   .server_name = rows[i].server_name ? str_of(rows[i].server_name) : STR_NULL,
-                                  .documentation = rows[i].documentation,
-                                  .type = (int8_t)rows[i].type,
-                                  .source = CONFIG_DEFAULT};
-    for (size_t i = 0; i < COUNT_OF(own); i++) {
-        struct config_entry *entry = &out[topic_config_find(str_of(own[i].name))];
-        if (own[i].value != 0)
-            entry->default_value = arena_printf(a, "%" PRId64, own[i].value);
-        if (!entry->default_value.ptr)
-            return ST_NO_MEMORY;
+                                  .documentation = str_of(as_on_log ? rows[i].on_log : rows[i].on_bridge),
+                                  .type = (int8_t)rows[i].type};
     }
-    for (int32_t i = 0; i < topic->defaults_count; i++)
-        out[topic_config_find(topic->defaults[i].key)].default_value = topic->defaults[i].value;
+    if (options_show(&k->settings, a, out))
+        return ST_NO_MEMORY;
     for (size_t i = 0; i < COUNT_OF(rows); i++)
-        out[i].value = out[i].default_value;
+        config_entry_layer(k, stored, &out[i]);
+
+    /* Where the storage does not follow the defaults, its own value is the true one. */
+    for (int32_t i = 0; i < topic->defaults_count; i++) {
+        struct config_entry *entry = &out[topic_config_find(topic->defaults[i].key)];
+        if (str_equal(entry->value, topic->defaults[i].value))
+            continue;
+        entry->value = entry->default_value = topic->defaults[i].value;
+        entry->node_value = entry->cluster_value = entry->server_value = STR_NULL;
+        entry->source = CONFIG_DEFAULT;
+    }
+
     for (int32_t i = 0; i < topic->settings_count; i++) {
         int32_t row = topic_config_find(topic->settings[i].key);
         if (row < 0)
-            continue; /* set by a newer version */
+            continue; /* the backend's own, or set by a newer version */
         out[row].value = topic->settings[i].value;
         out[row].source = CONFIG_OF_TOPIC;
     }
@@ -417,7 +488,6 @@ enum status server_configs_show(const struct kafka *k, const struct kafka_listen
                                 struct config_entry **out, int32_t *count_out) {
     const struct kafka_settings *s = &k->settings;
     const int8_t set = CONFIG_OF_SERVER, fixed = CONFIG_DEFAULT;
-    const int8_t segments = s->segment_bytes > 0 ? set : 0; /* 0: the backend has no such settings */
     const struct str address = arena_printf(a, "%s://%.*s:%d", listener->has_tls ? "SSL" : "PLAINTEXT",
                                             listener->advertised_host.len, listener->advertised_host.ptr,
                                             (int)listener->advertised_port);
@@ -431,23 +501,13 @@ enum status server_configs_show(const struct kafka *k, const struct kafka_listen
         {"advertised.listeners", CONFIG_LIST, set, 0, address},
         {"auto.create.topics.enable", CONFIG_BOOLEAN, set, s->auto_create_topics, {0}},
         {"broker.id", CONFIG_INT, set, k->node_id, {0}},
-        {"compression.type", CONFIG_STRING, fixed, 0, STR("producer")},
         {"connections.max.idle.ms", CONFIG_LONG, set, s->idle_ms, {0}},
         {"default.replication.factor", CONFIG_INT, fixed, 1, {0}},
         {"delete.topic.enable", CONFIG_BOOLEAN, fixed, s->backend->ops->controller, {0}},
-        {"log.cleanup.policy", CONFIG_LIST, fixed, 0, STR("delete")},
-        {"log.message.timestamp.type", CONFIG_STRING, fixed, 0, STR("CreateTime")},
-        {"log.retention.bytes", CONFIG_LONG, segments, s->retention_bytes, {0}},
-        {"log.retention.ms", CONFIG_LONG, segments, s->retention_ms, {0}},
-        {"log.roll.ms", CONFIG_LONG, segments, s->segment_ms, {0}},
-        {"log.segment.bytes", CONFIG_INT, segments, s->segment_bytes, {0}},
         {"max.connections", CONFIG_INT, set, s->connections_max, {0}},
-        {"message.max.bytes", CONFIG_INT, set, s->message_bytes_max, {0}},
-        {"min.insync.replicas", CONFIG_INT, fixed, 1, {0}},
         {"node.id", CONFIG_INT, set, k->node_id, {0}},
         {"num.partitions", CONFIG_INT, set, s->partitions_default, {0}},
         {"socket.request.max.bytes", CONFIG_INT, set, s->request_bytes_max, {0}},
-        {"unclean.leader.election.enable", CONFIG_BOOLEAN, fixed, false, {0}},
     };
     *count_out = 0;
     *out = arena_take_array(a, struct config_entry, COUNT_OF(own));
@@ -455,21 +515,22 @@ enum status server_configs_show(const struct kafka *k, const struct kafka_listen
         return ST_NO_MEMORY;
     for (size_t i = 0; i < COUNT_OF(own); i++) {
         struct str name = str_of(own[i].name), value = own[i].text;
-        if (own[i].source == 0)
-            continue;
         if (!value.ptr && own[i].type == CONFIG_BOOLEAN)
             value = own[i].number ? STR("true") : STR("false");
         else if (!value.ptr)
             value = arena_printf(a, "%" PRId64, own[i].number);
         if (!value.ptr)
             return ST_NO_MEMORY;
-        (*out)[(*count_out)++] = (struct config_entry){.name = name,
-                                                       .value = value,
-                                                       .default_value = value,
-                                                       .server_name = name,
-                                                       .documentation = STR_NULL,
-                                                       .type = (int8_t)own[i].type,
-                                                       .source = own[i].source};
+        (*out)[(*count_out)++] =
+            (struct config_entry){.name = name,
+                                  .value = value,
+                                  .default_value = own[i].source == fixed ? value : STR_NULL,
+                                  .server_value = own[i].source == set ? value : STR_NULL,
+                                  .is_read_only = true,
+                                  .server_name = name,
+                                  .documentation = STR_NULL,
+                                  .type = (int8_t)own[i].type,
+                                  .source = own[i].source};
     }
     return ST_OK;
 }

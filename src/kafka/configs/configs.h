@@ -18,7 +18,9 @@ enum config_type { /* Kafka's numbers (KIP-569) */
 
 enum config_source { /* Kafka's numbers (KIP-226) */
                      CONFIG_OF_TOPIC = 1,
-                     CONFIG_OF_SERVER = 4, /* a start-up setting */
+                     CONFIG_OF_NODE = 2,    /* set by a client for this broker */
+                     CONFIG_OF_CLUSTER = 3, /* the same for all brokers */
+                     CONFIG_OF_SERVER = 4,  /* a start-up setting */
                      CONFIG_DEFAULT = 5,
                      CONFIG_OF_GROUP = 8,
 };
@@ -26,11 +28,15 @@ enum config_source { /* Kafka's numbers (KIP-226) */
 /* A setting with its value. Texts are static, in the arena, or the topic's. */
 struct config_entry {
     struct str name, value, default_value;
-    struct str server_name;  /* of the same setting of a Kafka broker; len -1: none */
-    struct str server_value; /* of groups: what the server was started with; ptr NULL: the default */
+    struct str server_name; /* of the same setting of a Kafka broker; len -1: none */
+    struct str node_value, cluster_value, server_value; /* of these sources; ptr NULL: not set */
     struct str documentation;
     int8_t type, source;
+    bool is_read_only;
 };
+
+/* Sets value, source and the values of all sources, by name and default_value. stored: backend_defaults. */
+void config_entry_layer(const struct kafka *k, struct setting_list stored, struct config_entry *entry);
 
 /* Sets the error_message of a response, with the arguments of printf. Returns ST_INVALID, or ST_NO_MEMORY. */
 static inline enum status config_refuse_text(struct str *problem_out, struct str problem) {
@@ -43,13 +49,24 @@ static inline enum status config_refuse_text(struct str *problem_out, struct str
 enum status config_int_parse(struct arena *a, const struct backend_setting *from, int32_t *out,
                              struct str *problem_out) MUST_USE;
 
+/* The same check for a LONG of at least 0. */
+enum status config_rate_check(struct arena *a, const struct backend_setting *from,
+                              struct str *problem_out) MUST_USE;
+
 /* The number of topic settings, and the index of one of them in name order; -1: it does not exist. */
 int32_t topic_configs_count(void);
 int32_t topic_config_find(struct str name);
 
+/* The topic's name for a setting that has a default, given by that name or the broker's; otherwise len -1. */
+struct str topic_default_name(struct str name);
+
+/* Checks a default for the topic setting with this index. Key and statuses as config_int_parse. */
+enum status topic_default_check(const struct kafka_settings *settings, struct arena *a, int32_t index,
+                                const struct backend_setting *from, struct str *problem_out) MUST_USE;
+
 /* All settings of a topic, in name order: out has room for topic_configs_count(). ST_NO_MEMORY. */
-enum status topic_configs_show(const struct kafka *k, struct arena *a, const struct backend_topic *topic,
-                               struct config_entry *out) MUST_USE;
+enum status topic_configs_show(const struct kafka *k, struct arena *a, struct setting_list stored,
+                               const struct backend_topic *topic, struct config_entry *out) MUST_USE;
 
 /*
  * Checks settings for a topic (D6-3). If a key is there twice, the last one counts.
@@ -95,10 +112,11 @@ enum status topic_configs_change(const struct kafka_settings *settings, struct a
 enum status config_refuse_list(struct arena *a, const struct config_edit *edit,
                                struct str *problem_out) MUST_USE;
 
-/* Whether the settings ask for compaction, which this server does not do (D6-3). */
-bool topic_configs_ask_compaction(const struct backend_setting *settings, int32_t count);
+/* A list after CONFIG_APPEND or CONFIG_SUBTRACT. ST_INVALID: too long, see problem_out; ST_NO_MEMORY. */
+enum status config_list_edit(struct arena *a, struct str old, const struct config_edit *edit, struct str *out,
+                             struct str *problem_out) MUST_USE;
 
-/* The settings of this server. All are read-only. ST_NO_MEMORY. */
+/* The read-only settings of this server; defaults.h has the others. ST_NO_MEMORY. */
 enum status server_configs_show(const struct kafka *k, const struct kafka_listener *listener, struct arena *a,
                                 struct config_entry **out, int32_t *count_out) MUST_USE;
 #endif

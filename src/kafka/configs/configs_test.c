@@ -47,13 +47,32 @@ TEST(the_settings_stand_in_name_order_and_are_all_found) {
     struct kafka k = {.settings = some_settings()};
     struct config_entry shown[ROOM];
     arena_init(&arena, NULL, 0, 1 << 20);
-    CHECK_EQ(topic_configs_show(&k, &arena, &(struct backend_topic){.settings_count = 0}, shown), ST_OK);
+    CHECK_EQ(topic_configs_show(&k, &arena, (struct setting_list){0},
+                                &(struct backend_topic){.settings_count = 0}, shown),
+             ST_OK);
     CHECK_EQ(topic_configs_count(), 37); /* as many as Kafka 4.4 has */
     for (int32_t i = 0; i < topic_configs_count(); i++)
         CHECK_EQ(topic_config_find(shown[i].name), i);
     CHECK_EQ(topic_config_find(STR("nonsense")), -1);
     CHECK_EQ(topic_config_find(STR("")), -1);
     CHECK_EQ(topic_config_find(STR("retention.m")), -1);
+    arena_release(&arena);
+}
+
+TEST(the_defaults_that_clients_see_are_those_that_backends_apply) {
+    struct arena arena;
+    struct config_entry shown[ROOM];
+    struct topic_rules rules = topic_rules_standard();
+    uint8_t before[sizeof rules];
+    memcpy(before, &rules, sizeof rules);
+    arena_init(&arena, NULL, 0, 1 << 20);
+    CHECK_EQ(topic_configs_show(&(struct kafka){0}, &arena, (struct setting_list){0},
+                                &(struct backend_topic){0}, shown),
+             ST_OK);
+
+    for (int32_t i = 0; i < topic_configs_count(); i++)
+        topic_rules_set(&rules, shown[i].name, shown[i].value);
+    CHECK(memcmp(before, &rules, sizeof rules) == 0);
     arena_release(&arena);
 }
 
@@ -76,7 +95,9 @@ TEST(every_standard_value_is_accepted) {
     struct str problem = STR_NULL;
     int32_t count;
     arena_init(&arena, NULL, 0, 1 << 20);
-    CHECK_EQ(topic_configs_show(&k, &arena, &(struct backend_topic){.settings_count = 0}, shown), ST_OK);
+    CHECK_EQ(topic_configs_show(&k, &arena, (struct setting_list){0},
+                                &(struct backend_topic){.settings_count = 0}, shown),
+             ST_OK);
     for (int32_t i = 0; i < topic_configs_count(); i++)
         wanted[i] = (struct backend_setting){shown[i].name, shown[i].value};
     CHECK_EQ(topic_configs_check(&k.settings, &arena, wanted, topic_configs_count(), out, &count, &problem),
@@ -137,18 +158,8 @@ TEST(a_list_has_a_length_that_ends_somewhere) {
 }
 
 TEST(values_that_promise_what_is_not_done_are_refused) {
-    check_refused(
-        "compression.type", "lz4", /* over the bridge */
-        "Invalid value lz4 for configuration compression.type: this server only does producer|uncompressed");
-    check_refused("message.timestamp.type", "LogAppendTime", /* over the bridge */
-                  "Invalid value LogAppendTime for configuration message.timestamp.type: this server only "
-                  "does CreateTime");
     check_refused("remote.storage.enable", "true",
                   "Invalid value true for configuration remote.storage.enable: this server only does false");
-    check_refused(
-        "message.timestamp.before.max.ms", "1000",
-        "Invalid value 1000 for configuration message.timestamp.before.max.ms: this server only does "
-        "9223372036854775807");
     check_refused("min.insync.replicas", "2",
                   "Invalid value 2 for configuration min.insync.replicas: this server only does 1");
 }
@@ -203,19 +214,17 @@ TEST(a_null_value_is_refused) {
 }
 
 /* D6-3 */
-TEST(times_of_appends_are_accepted_where_the_backend_puts_them_on_records) {
+TEST(times_of_appends_are_accepted) {
     struct kafka_settings settings = some_settings();
     char text[512];
-    settings.append_times = true;
     CHECK_EQ(set_one(&settings, "message.timestamp.type", STR("LogAppendTime"), text), ST_OK);
     CHECK_EQ(set_one(&settings, "message.timestamp.type", STR("NoTime"), text), ST_INVALID);
 }
 
 /* D6-3 */
-TEST(every_compression_is_accepted_if_the_backend_can_recompress) {
+TEST(every_compression_is_accepted) {
     struct kafka_settings settings = some_settings();
     char text[512];
-    settings.recodes = true;
     static const char *const types[] = {"gzip", "snappy", "lz4", "zstd", "uncompressed", "producer"};
     for (size_t i = 0; i < COUNT_OF(types); i++)
         CHECK_EQ(set_one(&settings, "compression.type", str_of(types[i]), text), ST_OK);
@@ -232,11 +241,6 @@ TEST(compaction_is_accepted_only_where_the_operator_says_so) {
     CHECK_EQ(set_one(&settings, "cleanup.policy", STR("compact"), text), ST_OK);
     CHECK_EQ(set_one(&settings, "cleanup.policy", STR("compact, delete"), text), ST_OK);
     CHECK_EQ(set_one(&settings, "cleanup.policy", STR("bogus"), text), ST_INVALID);
-
-    CHECK(topic_configs_ask_compaction(
-        &(struct backend_setting){STR("cleanup.policy"), STR("delete, compact")}, 1));
-    CHECK(!topic_configs_ask_compaction(&(struct backend_setting){STR("cleanup.policy"), STR("delete")}, 1));
-    CHECK(!topic_configs_ask_compaction(&(struct backend_setting){STR("retention.ms"), STR("compact")}, 1));
 }
 
 /* D6-5 */
@@ -277,7 +281,7 @@ TEST(what_was_set_for_a_topic_is_shown_with_its_source) {
     struct config_entry shown[ROOM];
     arena_init(&arena, NULL, 0, 1 << 20);
     k.settings.retention_ms = 1000;
-    CHECK_EQ(topic_configs_show(&k, &arena, &topic, shown), ST_OK);
+    CHECK_EQ(topic_configs_show(&k, &arena, (struct setting_list){0}, &topic, shown), ST_OK);
     const struct config_entry *set = &shown[topic_config_find(STR("retention.ms"))];
     CHECK(str_equal(set->value, STR("5")));
     CHECK(str_equal(set->default_value, STR("1000")));
@@ -329,7 +333,8 @@ TEST_OOM(settings_survive_running_out_of_memory) {
     int32_t count;
     k.settings.backend = &backend;
     arena_init(&arena, NULL, 0, 1 << 20);
-    enum status st = topic_configs_show(&k, &arena, &(struct backend_topic){.settings_count = 0}, shown);
+    enum status st = topic_configs_show(&k, &arena, (struct setting_list){0},
+                                        &(struct backend_topic){.settings_count = 0}, shown);
     CHECK(st == ST_OK || st == ST_NO_MEMORY);
     st = server_configs_show(&k, &(struct kafka_listener){.advertised_host = STR("h")}, &arena, &server,
                              &count);

@@ -14,7 +14,7 @@
 
 #include "base/search.h"
 #include "kafka/admin.h"
-#include "kafka/configs/configs.h"
+#include "kafka/configs/defaults.h"
 #include "kafka/errors.h"
 #include "kafka/topic_name.h"
 #include "kafka/topic_outcomes.h"
@@ -24,7 +24,8 @@
 struct create_topics {
     struct topic_outcomes outcomes;
     struct backend_create create;
-    bool *is_usable; /* a topic can have this name, and the request has it once */
+    struct setting_list stored; /* backend_defaults */
+    bool *is_usable;            /* a topic can have this name, and the request has it once */
 };
 
 /* ---- checks without the backend; the texts are Kafka's ---- */
@@ -50,6 +51,12 @@ static void check_configs(struct create_topics *c, int32_t i) {
     if (!st)
         st = topic_configs_check(&settings, &r->arena, asked, topic->configs_count, part->settings,
                                  &part->settings_count, &problem);
+    if (!st) {
+        const struct topic_rules before = default_rules(r->kafka, c->stored);
+        struct topic_rules after = before;
+        topic_rules_set_all(&after, (struct setting_list){part->settings, part->settings_count});
+        st = topic_rules_check(&r->arena, &before, &after, &problem);
+    }
     if (st)
         topic_outcomes_refuse(&c->outcomes, i, st == ST_INVALID ? KERR_INVALID_CONFIG : kerr_of(st), problem);
 }
@@ -102,7 +109,9 @@ static void check_counts(struct create_topics *c, int32_t i) {
             STR("The replication factor must be 1 or -1: copies are the matter of the storage behind "
                 "this server."));
     c->create.parts[i].partitions_count = partitions;
-    c->create.parts[i].replicas_count = !settings->replicates ? 1 : factor > 0 ? factor : 0;
+    if (factor > BACKEND_REPLICAS_MAX && settings->accept_any_replication)
+        factor = BACKEND_REPLICAS_MAX;
+    c->create.parts[i].replicas_count = factor > 0 ? factor : settings->replicates ? 0 : 1;
 }
 
 static void check_topic(struct create_topics *c, int32_t i) {
@@ -145,7 +154,7 @@ static bool configs_fill(struct create_topics *c, int32_t i, struct config_entry
     const struct backend_create_part *part = &c->create.parts[i];
     const struct backend_topic made = {.settings = part->settings, .settings_count = part->settings_count};
     int32_t count = topic_configs_count();
-    if (topic_configs_show(r->kafka, &r->arena, &made, shown) != ST_OK) {
+    if (topic_configs_show(r->kafka, &r->arena, c->stored, &made, shown) != ST_OK) {
         request_close(r, status_text(ST_NO_MEMORY));
         return false;
     }
@@ -209,7 +218,7 @@ static void create_topics_on_created(struct op *op) {
         else if (part->status == ST_POLICY && part->reason)
             topic_outcomes_refuse(&c->outcomes, i, KERR_POLICY_VIOLATION, str_of(part->reason));
         else if (!part->status && !c->create.validate_only)
-            admin_warn_of_settings(part->topic, part->settings, part->settings_count);
+            admin_warn_of_settings(c->outcomes.request, part->topic, part->settings, part->settings_count);
     }
     topic_outcomes_finish(&c->outcomes, c->create.validate_only);
     create_topics_answer(c);
@@ -299,7 +308,7 @@ void create_topics_handle(struct request *r) {
                                         .parts_count = count,
                                         .validate_only = in->validate_only,
                                         .deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
-    if (!topic_outcomes_init(&c->outcomes, r, parts, sizeof *parts, count))
+    if (!topic_outcomes_init(&c->outcomes, r, parts, sizeof *parts, count) || !admin_defaults(r, &c->stored))
         return;
     if (in->timeout_ms <= 0) {
         topic_outcomes_refuse_request(&c->outcomes, KERR_REQUEST_TIMED_OUT, STR_NULL);

@@ -5,19 +5,23 @@
  *
  * - Each resource has its own outcome: an unknown type or another broker is an error of this entry alone (D9-2).
  * - A null or empty list of keys asks for all settings; unknown keys are left out. Settings are in name order.
- * - cleanup.policy (D9-5) and all settings of the server are read-only.
+ * - The settings of the server are read-only, except those of configs/defaults.h (D9-5).
  * - A group does not have to exist (D9-14).
- * - The broker "" stands for the settings that all brokers got at run time: there are none.
+ * - The broker "" stands for the settings that all brokers got at run time.
  */
+#include <inttypes.h>
+#include <stdlib.h>
+
 #include "base/search.h"
 #include "kafka/admin.h"
-#include "kafka/configs/configs.h"
+#include "kafka/configs/defaults.h"
 #include "kafka/errors.h"
 #include "kafka/groups/configs.h"
 #include "kafka/names.h"
 #include "kafka/topic_name.h"
 
 #define DESCRIBE_WAIT_MS 20000 /* D9-2 */
+#define HOUR_MS          3600000
 
 /* All arrays have the order of the request. */
 struct describe_configs {
@@ -27,6 +31,8 @@ struct describe_configs {
     struct config_entry *shown; /* room for the settings of one topic */
     struct describe_configs_res_config
         *plain; /* all settings of a topic that has none of its own; made once */
+    const struct backend_topic *plain_topic;
+    struct setting_list stored; /* backend_defaults */
 };
 
 /* ---- checks without the backend ---- */
@@ -69,31 +75,50 @@ static int16_t resource_refusal(struct request *r, const struct describe_configs
 
 /* ---- the answer ---- */
 
-/* The value of the topic or group, then that of the server. False: the request has been closed. */
-static bool synonyms_fill(struct request *r, const struct config_entry *from,
-                          struct describe_configs_res_config *to) {
-    bool is_own = from->source == CONFIG_OF_TOPIC || from->source == CONFIG_OF_GROUP;
-    to->synonyms = request_array(r, struct describe_configs_res_synonym, 3);
-    if (!to->synonyms)
-        return false;
-    if (is_own)
-        to->synonyms[to->synonyms_count++] =
-            (struct describe_configs_res_synonym){from->name, from->value, from->source};
-    if (from->server_value.ptr)
-        to->synonyms[to->synonyms_count++] =
-            (struct describe_configs_res_synonym){from->server_name, from->server_value, CONFIG_OF_SERVER};
-    if (from->server_name.len >= 0)
-        to->synonyms[to->synonyms_count++] = (struct describe_configs_res_synonym){
-            from->server_name, from->default_value,
-            is_own || from->server_value.ptr ? CONFIG_DEFAULT : from->source};
-    return true;
+/* Kafka keeps four built-in defaults under other names, three of them in hours. */
+static struct describe_configs_res_synonym default_synonym(struct arena *a, const struct config_entry *from) {
+    static const struct {
+        const char *name, *other;
+        int64_t unit_ms;
+    } others[] = {{"log.flush.interval.ms", "log.flush.scheduler.interval.ms", 1},
+                  {"log.retention.ms", "log.retention.hours", HOUR_MS},
+                  {"log.roll.jitter.ms", "log.roll.jitter.hours", HOUR_MS},
+                  {"log.roll.ms", "log.roll.hours", HOUR_MS}};
+
+    for (size_t i = 0; from->default_value.ptr && i < COUNT_OF(others); i++) {
+        if (!str_equal(from->server_name, str_of(others[i].name)))
+            continue;
+
+        char text[24];
+        snprintf(text, sizeof text, "%.*s", from->default_value.len, from->default_value.ptr);
+        const int64_t ms = strtoll(text, NULL, 10);
+        const struct str value = arena_printf(a, "%" PRId64, ms < 0 ? ms : ms / others[i].unit_ms);
+        if (value.ptr && (ms < 0 || ms % others[i].unit_ms == 0))
+            return (struct describe_configs_res_synonym){str_of(others[i].other), value, CONFIG_DEFAULT};
+    }
+    return (struct describe_configs_res_synonym){from->server_name, from->default_value, CONFIG_DEFAULT};
 }
 
-/* D9-5, D9-19 */
-static bool is_read_only(const struct request *r, int8_t type, struct str name) {
-    if (type == RESOURCE_GROUP)
-        return !r->kafka->settings.backend->ops->configure_groups;
-    return type == RESOURCE_BROKER || str_equal(name, STR("cleanup.policy"));
+/* The values of all sources, the effective one first. False: the request has been closed. */
+static bool synonyms_fill(struct request *r, const struct config_entry *from,
+                          struct describe_configs_res_config *to) {
+    const bool is_own = from->source == CONFIG_OF_TOPIC || from->source == CONFIG_OF_GROUP;
+    struct describe_configs_res_synonym all[] = {{from->name, from->value, from->source},
+                                                 {from->server_name, from->node_value, CONFIG_OF_NODE},
+                                                 {from->server_name, from->cluster_value, CONFIG_OF_CLUSTER},
+                                                 {from->server_name, from->server_value, CONFIG_OF_SERVER},
+                                                 default_synonym(&r->arena, from)};
+    int32_t count = is_own ? 1 : 0;
+    for (size_t i = 1; from->server_name.len >= 0 && i < COUNT_OF(all); i++)
+        if (all[i].value.ptr)
+            all[count++] = all[i];
+
+    to->synonyms = request_array(r, struct describe_configs_res_synonym, count);
+    if (!to->synonyms)
+        return false;
+    memcpy(to->synonyms, all, (size_t)count * sizeof *all);
+    to->synonyms_count = count;
+    return true;
 }
 
 /* Those of the `count` settings for which resource i asks. False: the request has been closed. */
@@ -121,7 +146,7 @@ static bool outcome_fill(struct describe_configs *d, int32_t i, const struct con
         *to = (struct describe_configs_res_config){
             .name = from[c].name,
             .value = from[c].value,
-            .read_only = is_read_only(r, out->resource_type, from[c].name),
+            .read_only = from[c].is_read_only,
             .config_source = from[c].source,
             .config_type = from[c].type,
             .documentation = in->include_documentation ? from[c].documentation : STR_NULL};
@@ -131,14 +156,29 @@ static bool outcome_fill(struct describe_configs *d, int32_t i, const struct con
     return true;
 }
 
+/* Whether a topic has no settings that clients see, and the defaults of `other`, unless that is NULL. */
+static bool topic_is_plain(const struct backend_topic *topic, const struct backend_topic *other) {
+    for (int32_t i = 0; i < topic->settings_count; i++)
+        if (topic_config_find(topic->settings[i].key) >= 0)
+            return false;
+    if (!other)
+        return true;
+
+    const struct setting_list defaults = {other->defaults, other->defaults_count};
+    for (int32_t i = 0; i < topic->defaults_count; i++)
+        if (!str_equal(topic->defaults[i].value, setting_value(defaults, topic->defaults[i].key)))
+            return false;
+    return topic->defaults_count == other->defaults_count;
+}
+
 /* Topics without settings of their own share one list, because a client that describes all topics asks for thousands. */
 static bool outcome_fill_topic(struct describe_configs *d, int32_t i) {
     const struct backend_topic *topic = &d->topics.parts[i].found;
     struct describe_configs_res_resource *out = &d->outcomes[i];
-    bool is_plain = topic->settings_count == 0 &&
+    bool is_plain = topic_is_plain(topic, d->plain_topic) &&
                     describe_configs_in(d->request)->resources[i].configuration_keys.count <= 0;
     if (!is_plain || !d->plain) {
-        if (topic_configs_show(d->request->kafka, &d->request->arena, topic, d->shown) != ST_OK) {
+        if (topic_configs_show(d->request->kafka, &d->request->arena, d->stored, topic, d->shown) != ST_OK) {
             request_close(d->request, status_text(ST_NO_MEMORY));
             return false;
         }
@@ -148,6 +188,7 @@ static bool outcome_fill_topic(struct describe_configs *d, int32_t i) {
             d->plain = out->configs;
     }
     if (is_plain) {
+        d->plain_topic = topic;
         out->configs = d->plain;
         out->configs_count = topic_configs_count();
     }
@@ -166,9 +207,8 @@ static bool outcome_fill_other(struct describe_configs *d, int32_t i) {
             backend_group_settings(r->kafka->settings.backend, out->resource_name);
         st = group_configs_show(r->kafka, &r->arena, &own, group_configs);
     } else {
-        if (out->resource_name.len == 0)
-            return true;
-        st = server_configs_show(r->kafka, r->listener, &r->arena, &configs, &count);
+        const struct broker_scope scope = {r->kafka, d->stored, out->resource_name.len == 0};
+        st = broker_configs_show(&scope, r->listener, &r->arena, &configs, &count);
     }
     if (!st)
         return outcome_fill(d, i, configs, count);
@@ -179,6 +219,9 @@ static bool outcome_fill_other(struct describe_configs *d, int32_t i) {
 static void describe_configs_on_topics(struct op *op) {
     struct describe_configs *d = container_of(op, struct describe_configs, topics.op);
     struct describe_configs_res out = {.results = d->outcomes, .results_count = d->topics.parts_count};
+    if (!admin_defaults(d->request, &d->stored))
+        return;
+
     for (int32_t i = 0; i < out.results_count; i++) {
         struct describe_configs_res_resource *one = &d->outcomes[i];
         bool is_topic = one->resource_type == RESOURCE_TOPIC;
