@@ -425,7 +425,7 @@ TEST(known_keys_are_shown_once_with_value_source_and_synonyms) { /* D9-3, D9-4, 
                                              *retention = &out->results[0].configs[1];
     CHECK(str_equal(policy->name, STR("cleanup.policy")));
     CHECK(str_equal(policy->value, STR("delete")));
-    CHECK(policy->read_only);
+    CHECK(!policy->read_only);
     CHECK_EQ(policy->config_source, 5);
     CHECK_EQ(policy->config_type, 7);
     CHECK_EQ(policy->documentation.len, -1);

@@ -84,7 +84,7 @@ TEST(partition_counts_and_factors_have_their_limits) { /* D6-5, K6-2 */
     out = call_run(&c, CREATE_TOPICS, 5, CREATE(topics));
     CHECK_EQ(out->topics[4].error_code, KERR_INVALID_REPLICATION_FACTOR);
     CHECK_EQ(out->topics[5].error_code, 0);
-    CHECK_EQ(out->topics[5].replication_factor, 1);
+    CHECK_EQ(out->topics[5].replication_factor, 3);
     call_close(&c);
 }
 

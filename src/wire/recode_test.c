@@ -6,7 +6,7 @@
 
 #define HEADER_KEPT_BYTES 8 /* of what stands before the length */
 
-static const struct batch_limits wide = {1 << 20, 1 << 14, INT64_MAX, true, false};
+static const struct batch_limits wide = {1 << 20, 1 << 14, INT64_MAX, 0, true, false};
 static struct scratch built, packed, scratch, again, recoded;
 
 static struct bytes view(const char *text) {

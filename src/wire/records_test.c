@@ -12,7 +12,7 @@
 #define MIB          (1024 * 1024)
 #define FLIPPED_FROM 21 /* where the bytes begin that the CRC covers */
 
-static const struct batch_limits wide = {8 * MIB, 131072, INT64_MAX, true, false};
+static const struct batch_limits wide = {8 * MIB, 131072, INT64_MAX, 0, true, false};
 
 /* Memory of all tests here, used again by each. */
 static struct scratch built, packed, scratch;

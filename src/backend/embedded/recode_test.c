@@ -91,7 +91,7 @@ static enum codec stored_codec(int64_t offset) {
 
 /* The stored batch is what plain is, in the codec. */
 static void check_stored(int64_t offset, enum codec codec, struct bytes plain) {
-    const struct batch_limits limits = {RIG_MESSAGE_BYTES, 1 << 14, INT64_MAX, true, false};
+    const struct batch_limits limits = {RIG_MESSAGE_BYTES, 1 << 14, INT64_MAX, 0, true, false};
     struct batch b = stored_at(offset), want;
     struct batch_report report;
     CHECK_EQ(batch_read(plain, &want), ST_OK);

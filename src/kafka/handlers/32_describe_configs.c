@@ -75,7 +75,7 @@ static int16_t resource_refusal(struct request *r, const struct describe_configs
 
 /* ---- the answer ---- */
 
-/* Kafka keeps four built-in defaults under other names, three of them in hours. */
+/* Kafka keeps four built-in defaults under other names, and lists these only below a value of a broker. */
 static struct describe_configs_res_synonym default_synonym(struct arena *a, const struct config_entry *from) {
     static const struct {
         const char *name, *other;
@@ -88,6 +88,8 @@ static struct describe_configs_res_synonym default_synonym(struct arena *a, cons
     for (size_t i = 0; from->default_value.ptr && i < COUNT_OF(others); i++) {
         if (!str_equal(from->server_name, str_of(others[i].name)))
             continue;
+        if (!from->node_value.ptr && !from->cluster_value.ptr && !from->server_value.ptr)
+            return (struct describe_configs_res_synonym){0};
 
         char text[24];
         snprintf(text, sizeof text, "%.*s", from->default_value.len, from->default_value.ptr);
