@@ -103,27 +103,34 @@ static struct read_topic *topic_regroup(struct read_topic *t) {
     return long_wait_resume(t);
 }
 
-static bool topic_has_backlog(const struct read_topic *t) {
+/* The parts that are known to have messages. */
+static int32_t topic_backlogs(const struct read_topic *t) {
+    int32_t count = 0;
     for (int32_t i = 0; t->state != TOPIC_WAITING && i < t->parts_count; i++) {
         const struct read_part *p = &t->parts[i];
         if (read_part_exists(p) &&
             p->offset < ends_get(t->loop->bridge->ends, t->metadata, p->partition).offset)
-            return true;
+            count++;
     }
-    return false;
+    return count;
 }
 
 /* ---- a round ---- */
 
 /*
  * The groups that are known to have messages share the response. FetchMessages is sent for the others, too,
- * so it gets at most twice the equal share.
+ * so it gets at most twice the equal share. A group's weight is its number of parts with messages (D2-4).
  */
-static int64_t round_share(const struct reading *r, int32_t backlogs) {
+static int64_t round_share(const struct read_topic *t, int32_t backlogs, int32_t backlog_parts) {
+    const struct reading *r = t->reading;
     int32_t shares = r->loop->bridge->version >= IGGY_0_12_1 ? (r->topics_count + 1) / 2 : 1;
     shares = shares > backlogs ? shares : backlogs;
 
     int64_t share = r->call->bytes_max / (shares > 1 ? shares : 1);
+    int32_t weight = topic_backlogs(t); /* another loop may have raised an end since the count */
+    if (weight > 0 && weight <= backlog_parts)
+        share = share * backlogs * weight / backlog_parts;
+
     share = share > TOPIC_BYTES_MIN ? share : TOPIC_BYTES_MIN;
     return share < r->call->bytes_max ? share : r->call->bytes_max;
 }
@@ -170,12 +177,14 @@ static bool topic_is_served(const struct read_topic *t) {
 
 /* Starts all idle groups. The caller has added one to r->asking. */
 static void round_ask(struct reading *r) {
-    int32_t backlogs = 0;
+    int32_t backlogs = 0, backlog_parts = 0;
     bool is_served = false;
     for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
         if (t->state == TOPIC_IDLE)
             t = topic_regroup(t);
-        backlogs += topic_has_backlog(t);
+        int32_t parts = topic_backlogs(t);
+        backlogs += parts > 0;
+        backlog_parts += parts;
 
         /* A wait that the server has refused, and that is being repeated, shows nothing. */
         if (t->state == TOPIC_WAITING && t->request.code != 0) {
@@ -186,7 +195,7 @@ static void round_ask(struct reading *r) {
 
     for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
         if (t->state == TOPIC_IDLE) {
-            t->bytes_max = round_share(r, backlogs);
+            t->bytes_max = round_share(t, backlogs, backlog_parts);
             r->asking++;
             read_topic_begin(t);
         }
