@@ -4,6 +4,7 @@
  *   kbench create BOOTSTRAP TOPIC PARTITIONS
  *   kbench delete BOOTSTRAP TOPIC
  *   kbench produce BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS CODEC     as fast as possible: linger 5 ms, batches of 64 KiB
+ *   kbench update BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS KEYS       the same with keys of 8 bytes: each once, then at random
  *   kbench consume BOOTSTRAP TOPIC PARTITIONS COUNT                     COUNT records from the beginning of all partitions
  *   kbench latency BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS RATE      from produce to consume, RATE records per second, linger 0
  *   kbench single BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS            from produce to its response, one after the other, linger 0
@@ -29,6 +30,7 @@ struct load {
     const char *bootstrap, *topic, *acks, *codec;
     int partitions;
     long count;
+    long keys; /* 0: records have no key */
     size_t size_bytes;
     double rate;     /* records per second */
     bool one_by_one; /* linger 0 */
@@ -177,9 +179,9 @@ static rd_kafka_t *consumer_new(const struct load *l, int at_end) {
     return client;
 }
 
-static void send_one(rd_kafka_t *client, rd_kafka_topic_t *topic, int partition, void *value, size_t size,
-                     int flags) {
-    while (rd_kafka_produce(topic, partition, flags, value, size, NULL, 0, NULL) == -1) {
+static void send_one(rd_kafka_t *client, rd_kafka_topic_t *topic, int partition, const uint64_t *key,
+                     void *value, size_t size, int flags) {
+    while (rd_kafka_produce(topic, partition, flags, value, size, key, key ? sizeof *key : 0, NULL) == -1) {
         if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL)
             die(rd_kafka_err2str(rd_kafka_last_error()));
         rd_kafka_poll(client, 10);
@@ -195,7 +197,7 @@ static void send_stamped(rd_kafka_t *client, rd_kafka_topic_t *topic, const stru
     }
     int64_t sent_us = now_us();
     memcpy(value, &sent_us, sizeof sent_us);
-    send_one(client, topic, (int)(number % l->partitions), value, l->size_bytes, RD_KAFKA_MSG_F_COPY);
+    send_one(client, topic, (int)(number % l->partitions), NULL, value, l->size_bytes, RD_KAFKA_MSG_F_COPY);
     rd_kafka_poll(client, 0);
 }
 
@@ -211,8 +213,9 @@ static int produce(const struct load *l) {
     double cpu = cpu_seconds();
     int64_t start = now_us();
     for (long i = 0; i < l->count; i++) {
-        send_one(client, topic, (int)(i % l->partitions), values + (size_t)(i % VALUES_COUNT) * l->size_bytes,
-                 l->size_bytes, 0);
+        const uint64_t key = (uint64_t)(l->keys > 0 && i >= l->keys ? lrand48() % l->keys : i);
+        send_one(client, topic, (int)(key % (uint64_t)l->partitions), l->keys > 0 ? &key : NULL,
+                 values + (size_t)(i % VALUES_COUNT) * l->size_bytes, l->size_bytes, 0);
         if ((i & 63) == 0)
             rd_kafka_poll(client, 0);
     }
@@ -292,7 +295,7 @@ static int single(const struct load *l) {
         if (i == 0)
             cpu = cpu_seconds();
         int64_t sent_us = now_us();
-        send_one(client, topic, (int)((i + WARM_UP) % l->partitions), value, l->size_bytes, 0);
+        send_one(client, topic, (int)((i + WARM_UP) % l->partitions), NULL, value, l->size_bytes, 0);
         while (d.ok + d.failed <= i + WARM_UP && now_us() - start < LIMIT_US)
             rd_kafka_poll(client, 100);
         if (i >= 0)
@@ -315,7 +318,7 @@ static int latency(const struct load *l) {
         usleep(1000);
     usleep(700000);
     for (int i = 0; i < 200; i++) { /* to warm up: a stamp of 0 is not counted */
-        send_one(client, topic, i % l->partitions, value, l->size_bytes, RD_KAFKA_MSG_F_COPY);
+        send_one(client, topic, i % l->partitions, NULL, value, l->size_bytes, RD_KAFKA_MSG_F_COPY);
         rd_kafka_poll(client, 0);
         usleep(1000);
     }
@@ -347,7 +350,8 @@ int main(int count, char **a) {
     int settings = settings_find(count, a);
     count -= settings;
     if (count < 4) {
-        fprintf(stderr, "usage: kbench create|delete|produce|consume|latency|single BOOTSTRAP TOPIC ...\n");
+        fprintf(stderr,
+                "usage: kbench create|delete|produce|update|consume|latency|single BOOTSTRAP TOPIC ...\n");
         return 2;
     }
     struct load l = {.bootstrap = a[2],
@@ -376,6 +380,9 @@ int main(int count, char **a) {
         l.rate = atof(a[8]);
         return latency(&l);
     }
-    l.codec = a[8];
+    if (!strcmp(a[1], "update"))
+        l.keys = atol(a[8]);
+    else
+        l.codec = a[8];
     return produce(&l);
 }
