@@ -219,6 +219,8 @@ static enum status build_bridge(struct parts *p) {
         .skip_unmappable = c->unmappable == UNMAPPABLE_SKIP,
         .retention_ms = c->retention_ms,
         .retention_bytes = c->retention_bytes,
+        .node_id = (int32_t)c->node_id,
+        .topic_defaults = c->defaults,
         .persist_topics = c->topic_durability == DURABILITY_PERSISTED,
         .accept_any_replication = c->accept_any_replication,
         .cluster_id = c->cluster_id,

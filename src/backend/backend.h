@@ -93,6 +93,7 @@ struct backend_topics {
     struct backend_call;
     bool all;           /* list topics; there are no parts */
     bool with_settings; /* fill in settings and defaults */
+    bool with_replicas; /* replicas_count must be current, also for a new topic of another gateway */
     bool for_change;    /* the caller will add partitions, or with with_settings change the settings */
     bool for_delete;    /* the caller will delete the topics */
     int32_t

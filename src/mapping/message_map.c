@@ -15,7 +15,7 @@
 #define HEADERS_ROOM_MIN 16
 #define HEADERS_KEPT_MAX 4096 /* memory for more headers is freed after each batch */
 
-enum marker { VERSION, KEY, VALUE, TIME, ENVELOPE, MARKERS };
+enum marker { VERSION, KEY, VALUE, TIME, APPENDED, ENVELOPE, MARKERS };
 
 /* The record that a message becomes. */
 struct mapped_record {
@@ -23,6 +23,7 @@ struct mapped_record {
     struct bytes key_header; /* kafka.key of a message without kafka.v; ptr NULL: absent */
     int32_t headers_count;   /* in message_map.headers */
     int64_t timestamp_ms;
+    bool is_append_time;
 };
 
 void message_map_init(struct message_map *m, struct scratch *out, int64_t from_offset, bool skip) {
@@ -31,6 +32,7 @@ void message_map_init(struct message_map *m, struct scratch *out, int64_t from_o
     m->next_offset = from_offset;
     m->skip = skip;
     m->begun = false;
+    m->earlier.len = 0;
 }
 
 static enum status headers_reserve(struct message_map *m, size_t count) {
@@ -50,8 +52,9 @@ static enum status headers_reserve(struct message_map *m, size_t count) {
 
 /* Keeps the entry if it is a marker. Markers have keys of the kind "string". */
 static void marker_keep(struct tlv_entry marks[MARKERS], const struct tlv_entry *e) {
-    static const struct str names[MARKERS] = {STR(MARKER_VERSION), STR(MARKER_KEY), STR(MARKER_VALUE),
-                                              STR(MARKER_TIME), STR(MARKER_ENVELOPE)};
+    static const struct str names[MARKERS] = {STR(MARKER_VERSION),  STR(MARKER_KEY),
+                                              STR(MARKER_VALUE),    STR(MARKER_TIME),
+                                              STR(MARKER_APPENDED), STR(MARKER_ENVELOPE)};
     for (int i = 0; i < MARKERS && e->key_kind == TLV_STRING; i++)
         if (str_equal((struct str){(const char *)e->key.ptr, e->key.len}, names[i]))
             marks[i] = *e;
@@ -146,6 +149,7 @@ static enum status gateway_message_read(struct message_map *m, const struct tlv_
     if (!value_is(&marks[VERSION], &mapping_version, 1) ||
         (marks[TIME].key.ptr && time_take(&marks[TIME], server_ms, out)))
         return ST_UNMAPPABLE;
+    out->is_append_time = m->marks_append_times && marks[APPENDED].key.ptr;
     if (marks[ENVELOPE].key.ptr)
         return value_is(&marks[ENVELOPE], &envelope_version, 1) ? envelope_take(m, payload, out)
                                                                 : ST_UNMAPPABLE;
@@ -229,12 +233,44 @@ static enum status record_add(struct message_map *m, const struct mapped_record 
     size_t len = m->out->len;
     enum status st =
         batch_builder_add(&m->batch, p->timestamp_ms, delta, p->key, p->value, m->headers, p->headers_count);
-    if (st == ST_TOO_BIG || (!st && before.records_count > 0 && (int64_t)m->out->len > bytes_max)) {
+    bool is_first = before.records_count == 0 && m->earlier.len == 0;
+    if (st == ST_TOO_BIG || (!st && !is_first && (int64_t)(m->earlier.len + m->out->len) > bytes_max)) {
         m->batch = before;
         m->out->len = len;
         return ST_OVER_BUDGET;
     }
     return st;
+}
+
+static bool batch_has_offsets(const struct message_map *m) {
+    return m->begun && m->next_offset > m->base_offset;
+}
+
+static enum status batch_finish(struct message_map *m, struct bytes *batch_out) {
+    m->batch.last_offset_delta = (int32_t)(m->next_offset - 1 - m->base_offset); /* skipped ones too */
+    return batch_builder_finish(&m->batch, m->base_offset, CODEC_NONE, NULL, batch_out);
+}
+
+/* Moves the batch to the earlier ones. */
+static enum status batch_set_aside(struct message_map *m) {
+    if (batch_has_offsets(m)) {
+        struct bytes batch;
+        size_t len = m->earlier.len + m->out->len;
+        if ((len > m->earlier.room && scratch_reserve(&m->earlier, len + len / 2)) || batch_finish(m, &batch))
+            return ST_NO_MEMORY;
+
+        memcpy(m->earlier.ptr + m->earlier.len, batch.ptr, (size_t)batch.len);
+        m->earlier.len = len;
+    }
+    m->begun = false;
+    return ST_OK;
+}
+
+/* All records of a batch with LogAppendTime have the same time. */
+static bool batch_suits(const struct batch_builder *batch, const struct mapped_record *p) {
+    return batch->attributes & BATCH_LOG_APPEND_TIME
+               ? p->is_append_time && p->timestamp_ms == batch->base_timestamp
+               : !p->is_append_time;
 }
 
 static enum status message_add(struct message_map *m, const struct iggy_batch *b,
@@ -244,10 +280,13 @@ static enum status message_add(struct message_map *m, const struct iggy_batch *b
     if (st && (st != ST_UNMAPPABLE || !m->skip))
         return st;
     bool skipped = st == ST_UNMAPPABLE;
+    if (m->begun && !skipped && !batch_suits(&m->batch, &p) && batch_set_aside(m))
+        return ST_NO_MEMORY;
     if (!m->begun) {
         st = batch_builder_init(&m->batch, m->out, p.timestamp_ms);
         if (st)
             return st;
+        m->batch.attributes = p.is_append_time ? BATCH_LOG_APPEND_TIME : 0;
         m->begun = true;
         m->base_offset = offset;
     }
@@ -286,13 +325,20 @@ enum status message_map_finish(struct message_map *m, struct bytes *batch_out) {
         m->headers = NULL;
         m->headers_room = 0;
     }
-    if (!m->begun || m->next_offset <= m->base_offset)
-        return ST_NOT_FOUND;
-    m->batch.last_offset_delta = (int32_t)(m->next_offset - 1 - m->base_offset); /* skipped ones too */
-    return batch_builder_finish(&m->batch, m->base_offset, CODEC_NONE, NULL, batch_out);
+    if (m->earlier.len == 0)
+        return batch_has_offsets(m) ? batch_finish(m, batch_out) : ST_NOT_FOUND;
+    if (batch_set_aside(m))
+        return ST_NO_MEMORY;
+
+    scratch_release(m->out);
+    *m->out = m->earlier;
+    m->earlier = (struct scratch){0};
+    *batch_out = (struct bytes){m->out->ptr, (int32_t)m->out->len};
+    return ST_OK;
 }
 
 void message_map_release(struct message_map *m) {
     mem_free(m->headers);
+    scratch_release(&m->earlier);
     *m = (struct message_map){0};
 }

@@ -6,7 +6,7 @@
 #include "iggy/batch.h"
 #include "wire/records.h"
 
-/* Makes one Kafka batch of Iggy batches: init, add, finish. May be used again; release at the end. Fields are read-only, except skipped_count. */
+/* Makes one Kafka batch of Iggy batches: init, add, finish. May be used again; release at the end. Fields are read-only, except skipped_count and marks_append_times. */
 struct message_map {
     struct scratch *out; /* borrowed; holds the batch */
     struct batch_builder batch;
@@ -15,6 +15,9 @@ struct message_map {
     int64_t skipped_count; /* messages that are no records; init does not reset it */
     bool skip;
     bool begun;
+    /* Messages with LogAppendTime get a batch for each time, so the result can be several batches. */
+    bool marks_append_times;
+    struct scratch earlier;        /* owned; the batches before the one in out */
     struct record_header *headers; /* owned; of one record */
     size_t headers_room;
 };

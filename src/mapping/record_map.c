@@ -18,15 +18,10 @@ struct message_plan {
     uint64_t origin_us;
     int64_t timestamp_ms;
     bool keep_timestamp; /* in a user header, because origin_us is another time */
+    bool is_append_time;
     bool enveloped;
     int32_t payload_bytes, headers_bytes;
 };
-
-/* In ms. For an Iggy server it is the record's own time (E-4), from the log the one that Kafka clients read. */
-static int64_t map_timestamp(const struct records_map *m, const struct record *r) {
-    return m->stored ? record_timestamp(m->b, r)
-                     : (int64_t)((uint64_t)m->b->base_timestamp + (uint64_t)r->timestamp_delta);
-}
 
 static enum status refuse(enum status st, const char *reason, const char **reason_out) {
     *reason_out = reason;
@@ -41,7 +36,7 @@ static enum status map_init(struct records_map *m, struct bytes body, const char
     int64_t least = INT64_MAX, delta_before = -1;
     records_iter_init(&it, body, m->b->records_count);
     while ((st = records_next(&it, &r)) == ST_OK) {
-        int64_t ms = map_timestamp(m, &r);
+        int64_t ms = record_timestamp(m->b, &r);
         bool fits = ms >= TIMESTAMP_NONE && ms <= TIMESTAMP_MS_MAX;
         if (!fits && !m->stored)
             return refuse(ST_BAD_RECORD, "A record's timestamp can't be kept in microseconds.", reason_out);
@@ -89,7 +84,7 @@ static struct str value_marker(const struct record *r) {
 
 static enum status plan_record(const struct records_map *m, const struct record *r,
                                struct message_plan *out) {
-    int64_t ms = map_timestamp(m, r);
+    int64_t ms = record_timestamp(m->b, r);
     uint64_t us = us_of_ms(ms);
     out->timestamp_ms = ms;
     out->origin_us = us < m->start_us ? m->start_us : us > m->end_us ? m->end_us : us;
@@ -98,6 +93,9 @@ static enum status plan_record(const struct records_map *m, const struct record 
     size_t common = tlv_bytes(MARKER_BYTES(MARKER_VERSION), 1), markers = 0;
     if (out->keep_timestamp)
         common += tlv_bytes(MARKER_BYTES(MARKER_TIME), sizeof(int64_t));
+    out->is_append_time = m->b->log_append_time && !m->stored;
+    if (out->is_append_time)
+        common += tlv_bytes(MARKER_BYTES(MARKER_APPENDED), 1);
     if (r->key.len >= 0)
         markers += tlv_bytes(MARKER_BYTES(MARKER_KEY), (size_t)r->key.len);
     if (r->value.len <= 0)
@@ -135,6 +133,8 @@ static uint8_t *common_write(uint8_t *at, const struct message_plan *p) {
     le_set64(ms, (uint64_t)p->timestamp_ms);
     if (p->keep_timestamp)
         at = marker_write(at, STR(MARKER_TIME), TLV_I64, ms, sizeof ms);
+    if (p->is_append_time)
+        at = marker_write(at, STR(MARKER_APPENDED), TLV_RAW, &(uint8_t){1}, 1);
     return marker_write(at, STR(MARKER_VERSION), TLV_RAW, &version, 1);
 }
 
@@ -194,8 +194,18 @@ static size_t bytes_guess(const struct records_iter *it) {
 enum status records_to_messages(const struct batch *b, struct bytes body, bool with_producer,
                                 struct iggy_batch_builder *out, struct bytes *batch_out,
                                 const char **reason_out) {
+    return records_to_messages_at(b, body, with_producer, -1, out, batch_out, reason_out);
+}
+
+enum status records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer,
+                                   int64_t append_ms, struct iggy_batch_builder *out, struct bytes *batch_out,
+                                   const char **reason_out) {
+    struct batch timed = *b;
+    timed.log_append_time = append_ms >= 0; /* the producer's flag does not count (E-4) */
+    timed.max_timestamp = append_ms;
+
     struct record r;
-    struct records_map m = {.b = b};
+    struct records_map m = {.b = &timed};
     enum status st = map_init(&m, body, reason_out);
     if (st)
         return st;

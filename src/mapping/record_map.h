@@ -22,6 +22,11 @@ enum status records_to_messages(const struct batch *b, struct bytes body, bool w
                                 struct iggy_batch_builder *out, struct bytes *batch_out,
                                 const char **reason_out) MUST_USE;
 
+/* The same for a topic with LogAppendTime: all messages get append_ms, and a marker (E-4). -1: as above. */
+enum status records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer,
+                                   int64_t append_ms, struct iggy_batch_builder *out, struct bytes *batch_out,
+                                   const char **reason_out) MUST_USE;
+
 /*
  * Makes Iggy batches of a batch in the embedded log, as an Iggy server would store them. It accepts each batch that batch_check accepts:
  * times that messages cannot have are stored in kafka.ts, and offset deltas that do not ascend are replaced by the number of the record.

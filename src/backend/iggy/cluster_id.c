@@ -84,11 +84,7 @@ static enum status send_id(struct search *f, const char *id) {
 /* ---- the topic ---- */
 
 static enum status create_topic(struct search *f) {
-    static const struct backend_setting keep_all[] = {{{"retention.ms", 12}, {"-1", 2}},
-                                                      {{"retention.bytes", 15}, {"-1", 2}},
-                                                      {{"flush.messages", 14}, {"1", 1}}};
-    struct topic_plan plan = {
-        .settings = keep_all, .settings_count = COUNT_OF(keep_all), .partitions_count = 1};
+    struct topic_plan plan = meta_plan_keep_all();
     return meta_topic_create(f->bridge, f->server, TOPIC, &plan, f->deadline_ms);
 }
 

@@ -14,6 +14,7 @@
 #include "backend/iggy/iggy_impl.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "backend/iggy/produce/producers.h"
+#include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/start.h"
 #include "backend/iggy/topics/feed.h"
 #include "backend/iggy/topics/listing.h"
@@ -42,6 +43,7 @@ static const struct backend_ops iggy_ops = {
     .delete = iggy_delete_op,
     .grow = iggy_grow_op,
     .configure = iggy_configure_op,
+    .defaults = iggy_defaults_op,
     .append = iggy_append_op,
     .read = iggy_read_op,
     .read_release = iggy_read_release_op,
@@ -70,6 +72,7 @@ static void loop_on_stop(struct op *op) {
     producers_stop(l->producers);
     prefetcher_stop(l->prefetcher);
     long_waits_stop(l);
+    settings_log_stop(l->bridge->settings_log, l);
     op_init(&l->router_stopped, l->loop, loop_on_router_stopped);
     iggy_router_stop(l->router, &l->router_stopped);
 }
@@ -154,6 +157,8 @@ static enum status bridge_build(struct bridge *b) {
         return ST_NO_MEMORY;
     for (int i = 0; !st && i < b->settings.loops_count; i++)
         st = loop_build(&b->per_loop[i], b, b->settings.loops[i]);
+    if (!st)
+        st = settings_log_new(&b->per_loop[0], &b->settings_log);
     if (!st && b->settings.has_cluster_log)
         st = cluster_log_new(&b->per_loop[b->settings.loops_count - 1], &b->log);
     return st ? st : bridge_choose_offsets(b);
@@ -232,6 +237,7 @@ void iggy_backend_free(struct backend *backend) {
         feed_free(l->feed);
         iggy_router_free(l->router);
     }
+    settings_log_free(b->settings_log);
     cluster_log_free(b->log);
     commits_free(b->commits);
     mem_free(b->per_loop);

@@ -28,9 +28,11 @@ struct iggy_backend_settings {
     int64_t beyond_end_ms; /* until a read beyond the end is out of range (D2-26) */
     bool read_below_start; /* a read before the start of the log begins at the start (FETCH_BELOW_START) */
     bool skip_unmappable;
-    bool accept_compact; /* a topic without limits that a client has set counts as compacted (D6-14) */
+    bool accept_compact; /* a topic without limits and without stored settings counts as compacted (D6-14) */
     /* For new topics, where the client sets nothing. -1: the Iggy server's default. At most IGGY_RETENTION_MS_MAX; for one partition. */
     int64_t retention_ms, retention_bytes;
+    struct setting_list topic_defaults; /* borrowed; with node_id, for topic_rules_set_defaults */
+    int32_t node_id;
     bool persist_topics;         /* new topics are created with durability=persisted */
     bool accept_any_replication; /* a replication factor that the server refuses is replaced by its default */
     const char *cluster_id;      /* NULL: the one that is stored on the Iggy server (cluster_id.h) */
@@ -63,6 +65,12 @@ const struct iggy_backend_settings *iggy_backend_chosen(const struct backend *b)
 
 const char *iggy_backend_cluster_id(const struct backend *b); /* valid as long as the backend */
 uint32_t iggy_backend_version(const struct backend *b);       /* enum iggy_version, at the start */
+
+/*
+ * Read the stored settings of topics. Call it once, while the loops run and before clients can connect.
+ * Blocks for at most 5 s. After a failure, which is logged, the requests of clients repeat the read.
+ */
+void iggy_backend_load_settings(struct backend *b);
 
 /* This gateway as a member of the cluster. */
 struct iggy_membership {

@@ -7,6 +7,7 @@
  *   commits/                                      committed offsets in the cluster log (CLUSTER=on)
  *   groups/                                       committed offsets
  *   cluster/                                      the log of groups and gateways (CLUSTER=on)
+ *   settings/                                     Kafka's settings of topics, in a log of their own
  *   topics/                                       calls about topics, and their metadata on each loop
  *   connections.c                                 loops and requests
  *   testing/                                      a fake server for the unit tests
@@ -39,6 +40,7 @@ struct external_offsets;
 struct offsets_topic;
 struct producers;
 struct metadata_cache;
+struct settings_log;
 
 /* producer_ids.h */
 struct producer_ids {
@@ -59,11 +61,12 @@ struct bridge {
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
     struct budget *answers;
-    struct ends *ends;            /* owned; fetch/ends.h */
-    struct cluster_log *log;      /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
-    struct commits *commits;      /* owned; commits/commits.h. NULL without CLUSTER=on */
-    struct bridge_loop *per_loop; /* owned; settings.loops_count of them */
-    sem_t closed;                 /* posted by each loop that has closed its connections */
+    struct ends *ends;                 /* owned; fetch/ends.h */
+    struct cluster_log *log;           /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
+    struct commits *commits;           /* owned; commits/commits.h. NULL without CLUSTER=on */
+    struct settings_log *settings_log; /* owned; settings/settings_log.h */
+    struct bridge_loop *per_loop;      /* owned; settings.loops_count of them */
+    sem_t closed;                      /* posted by each loop that has closed its connections */
 };
 
 struct bridge_metrics {
@@ -135,6 +138,7 @@ void iggy_create_op(struct backend *b, struct backend_create *c);
 void iggy_delete_op(struct backend *b, struct backend_delete *d);
 void iggy_grow_op(struct backend *b, struct backend_grow *g);
 void iggy_configure_op(struct backend *b, struct backend_configure *c);
+enum status iggy_defaults_op(struct backend *b, struct arena *a, struct setting_list *out) MUST_USE;
 void iggy_append_op(struct backend *b, struct backend_append *a);
 void iggy_read_op(struct backend *b, struct backend_read *r);
 void iggy_read_release_op(struct backend *b, struct backend_read *r);

@@ -8,6 +8,14 @@ void meta_stream_name(const struct bridge *b, char out[META_STREAM_BYTES]) {
     snprintf(out, META_STREAM_BYTES, "%s.meta", b->settings.topic_map->default_stream.ptr);
 }
 
+struct topic_plan meta_plan_keep_all(void) {
+    static const struct backend_setting keep_all[] = {{{"retention.ms", 12}, {"-1", 2}},
+                                                      {{"retention.bytes", 15}, {"-1", 2}},
+                                                      {{"flush.messages", 14}, {"1", 1}}};
+    return (struct topic_plan){
+        .settings = keep_all, .settings_count = COUNT_OF(keep_all), .partitions_count = 1};
+}
+
 static enum status request_topic(const struct bridge *b, struct blocking *server,
                                  struct iggy_create_topic_req topic, struct topic_plan *plan,
                                  int64_t deadline_ms) {

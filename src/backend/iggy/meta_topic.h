@@ -10,6 +10,9 @@
 
 void meta_stream_name(const struct bridge *b, char out[META_STREAM_BYTES]);
 
+/* One persisted partition without retention. */
+struct topic_plan meta_plan_keep_all(void);
+
 /*
  * Creates the topic, and the stream if that does not exist. Another gateway may create both at the same time.
  * Blocks. plan: changed by topic_plan_adapt. Statuses as bridge_status; ST_OK also if the topic exists.

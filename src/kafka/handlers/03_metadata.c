@@ -206,5 +206,6 @@ void metadata_handle(struct request *r) {
     }
     parts_fill(m);
     op_init(&m->topics.op, r->loop, metadata_on_topics);
+    m->topics.with_replicas = true;
     backend_topics(r->kafka->settings.backend, &m->topics);
 }

@@ -155,5 +155,6 @@ void describe_topic_partitions_handle(struct request *r) {
             .topic = name, .status = topic_name_is_valid(name) ? ST_OK : ST_BAD_NAME};
     }
     op_init(&d->topics.op, r->loop, describe_topic_partitions_on_topics);
+    d->topics.with_replicas = true;
     backend_topics(r->kafka->settings.backend, &d->topics);
 }

@@ -116,7 +116,7 @@ static void result_map(struct read_result *out, struct message_map *map, int64_t
 
 /* Any thread. The first records of the call are returned even if they exceed the limits (KIP-74). */
 static void reading_map(struct reading *r) {
-    struct message_map map = {0};
+    struct message_map map = {.marks_append_times = true};
     int64_t bytes = 0;
     for (int32_t i = 0; i < r->call->parts_count; i++) {
         struct read_result *out = &r->results[i];

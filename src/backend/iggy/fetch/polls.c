@@ -15,7 +15,9 @@ static void poll_send(struct poll_request *p) {
                                .writer = r->writer,
                                .deadline_ms = r->deadline_ms,
                                .for_offsets = r->for_offsets,
-                               .copy = p->repeats <= p->copies_count ? p->repeats : 0,
+                               .copy = p->repeats == 0                 ? p->copy
+                                       : p->repeats <= p->copies_count ? p->repeats
+                                                                       : 0,
                                .once = p->body.count > POLL_SAFE_MESSAGES};
     bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);
 }

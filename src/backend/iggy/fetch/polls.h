@@ -25,6 +25,7 @@ struct message_page {
 struct poll_request {
     struct iggy_request request;
     struct iggy_poll_messages_req body;
+    int32_t copy; /* in: the node to ask first, as request.copy */
 
     struct bridge_loop *loop; /* the rest is private */
     op_fn *done;

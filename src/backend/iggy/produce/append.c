@@ -1,6 +1,9 @@
 #include "backend/iggy/produce/lanes.h"
+#include "base/clock.h"
 #include "net/loop.h"
 #include "wire/records.h"
+
+#define REFUSAL_METADATA_MS 1000
 
 static void call_on_metadata(struct op *op);
 
@@ -37,6 +40,13 @@ void part_end(struct producer_part *part, enum status st) {
     part->part->status = st;
     if (st == ST_UNKNOWN_PRODUCER)
         part->part->start_offset = 0;
+    if (st)
+        part->part->append_ms = -1;
+
+    /* Iggy does not see a refused batch, so only a lookup can show that the topic was recreated. */
+    if ((part->is_too_big || st == ST_BAD_TIMESTAMP) &&
+        now_of(c) - part->metadata->requested_ms > REFUSAL_METADATA_MS)
+        metadata_invalidate(c->producer->loop->bridge, part->metadata->name);
 
     list_remove(&part->link);
     conversion_free(part->conversion);
@@ -99,10 +109,40 @@ static void lookups_continue(struct producer_call *c) {
         } else if (now_of(c) >= c->append->deadline_ms) {
             part_end(&c->parts[c->looked_up++], ST_TIMED_OUT);
         } else {
-            call_look_up(c, 0);
+            call_look_up(c, settings_topics_changed_ms(c->producer->loop->bridge->settings_log));
             return;
         }
     }
+}
+
+/* The times are taken here, in the order of the lane, because conversions can overtake each other. */
+static void part_apply_rules(struct producer_part *part) {
+    const struct topic_rules *rules =
+        settings_cached_rules(part->call->producer->loop->bridge->settings_log, part->metadata);
+    const int64_t wall_ms = clock_wall_ms();
+    struct batch_limits limits = {0};
+    topic_rules_limit_times(rules, wall_ms, &limits);
+
+    part->is_too_big = part->part->records.len > rules->message_bytes_max;
+    part->part->timestamp_min = limits.timestamp_min;
+    part->part->timestamp_max = limits.timestamp_max;
+    part->part->append_ms = rules->append_time ? wall_ms : -1;
+}
+
+static void call_end_lookup(struct producer_call *c, enum status st) {
+    struct producer_part *part = &c->parts[c->looked_up];
+    if (!st) {
+        part_apply_rules(part);
+        st = now_of(c) >= c->append->deadline_ms ? ST_TIMED_OUT : lane_add(part);
+    }
+    if (st)
+        part_end(part, st);
+    c->looked_up++;
+    lookups_continue(c);
+}
+
+static void call_on_settings(struct op *op) {
+    lookups_continue(container_of(op, struct producer_call, settings.op));
 }
 
 static void call_on_metadata(struct op *op) {
@@ -114,7 +154,7 @@ static void call_on_metadata(struct op *op) {
     part->metadata = st ? NULL : c->lookup.metadata;
 
     if (!st && (uint32_t)part->part->partition >= part->metadata->partitions_count) {
-        if (part->part->partition >= 0 && c->lookup.newer_than_ms == 0 &&
+        if (part->part->partition >= 0 && c->lookup.newer_than_ms < fresh_ms &&
             part->metadata->requested_ms <= fresh_ms) {
             call_look_up(c, fresh_ms); /* the partition may be new */
             return;
@@ -122,12 +162,12 @@ static void call_on_metadata(struct op *op) {
         st = ST_NOT_FOUND;
     }
 
-    if (!st)
-        st = now_of(c) >= c->append->deadline_ms ? ST_TIMED_OUT : lane_add(part);
-    if (st)
-        part_end(part, st);
-    c->looked_up++;
-    lookups_continue(c);
+    /* One read serves the whole call. It leaves half of the time to the send. */
+    if (st || c->settings.op.done || settings_are_recent(c->producer->loop, part->metadata))
+        call_end_lookup(c, st ? st : c->settings.op.status);
+    else
+        settings_read_start(c->producer->loop, &c->settings, SETTINGS_TO_APPLY,
+                            now_of(c) / 2 + c->append->deadline_ms / 2, call_on_settings);
 }
 
 /* ---- the call ---- */

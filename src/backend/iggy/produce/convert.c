@@ -28,8 +28,14 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
     struct batch_report report = {.reason = NULL};
     const struct batch_limits limits = {.bytes_max = settings->batch_bytes_max,
                                         .slots_max = settings->slots_max,
-                                        .timestamp_max = INT64_MAX,
+                                        .timestamp_min = part->timestamp_min,
+                                        .timestamp_max = part->timestamp_max,
                                         .zstd_allowed = c->part->call->append->zstd_allowed};
+
+    if (c->part->is_too_big) {
+        part->reason = "The batch is larger than max.message.bytes of the topic";
+        return ST_TOO_BIG;
+    }
 
     enum status st = batch_check(part->records, &limits, scratch, &report);
     part->reason = report.reason;
@@ -41,7 +47,8 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
     struct bytes body = report.batch.body;
     if (report.batch.codec != CODEC_NONE)
         body = (struct bytes){scratch->ptr, (int32_t)scratch->len};
-    st = records_to_messages(&report.batch, body, c->with_producer, &c->builder, &c->bytes, &part->reason);
+    st = records_to_messages_at(&report.batch, body, c->with_producer, part->append_ms, &c->builder,
+                                &c->bytes, &part->reason);
     if (st)
         return st;
 

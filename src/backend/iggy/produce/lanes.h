@@ -13,7 +13,7 @@
 #define BACKEND_IGGY_LANES_H
 
 #include "backend/iggy/produce/producers.h"
-#include "backend/iggy/topics/topic_metadata.h"
+#include "backend/iggy/settings/settings_log.h"
 #include "iggy/batch.h"
 
 #define JOINED_BYTES_MAX (512 << 10) /* of a write with several batches, which the loop copies */
@@ -30,6 +30,7 @@ struct producer_part {
     struct lane *lane;               /* NULL: not yet, or it has ended */
     struct conversion *conversion;   /* owned; NULL: not begun */
     struct record_marks marks;
+    bool is_too_big; /* for max.message.bytes */
 };
 
 /* One backend_append, in the arena of the request. */
@@ -40,6 +41,7 @@ struct producer_call {
     struct link link;        /* in producer->calls */
     struct link lookup_link; /* in producer->lookups, until all parts are in their lanes */
     struct topic_lookup lookup;
+    struct settings_read settings;
     int32_t looked_up; /* the number of parts */
     struct timer deadline;
     struct op ended;

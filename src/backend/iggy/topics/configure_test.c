@@ -106,18 +106,16 @@ TEST(settings_that_iggy_does_not_have_send_no_request) {
 }
 
 /* The size of segments is settled by the creation: 1 MiB here. */
-TEST(a_size_below_one_segment_is_refused_with_a_reason) {
+TEST(a_size_below_one_segment_becomes_one_segment) {
     struct backend_setting small[] = {{STR("retention.bytes"), STR("1048576")}};
     const struct backend_change smaller = change_of("retention.bytes", "1000000");
     const char *reason;
     rig_open(&rig, (struct rig_options){0});
     make("t", 1, small, 1);
     make("plain", 1, NULL, 0);
-    CHECK_EQ(configure("t", &smaller, 1, true, &reason), ST_INVALID);
-    CHECK(reason && strstr(reason, "retention.bytes"));
-    CHECK_EQ(configure_one("t", "retention.bytes", "0"), ST_INVALID);
-    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_update_resource), 0);
     CHECK_EQ(configure_one("t", "retention.bytes", "2000000"), ST_OK);
+    CHECK_EQ(configure_one("t", "retention.bytes", "0"), ST_OK);
+    CHECK(setting_is("t", "retention.bytes", "1048576"));
     fake_refuse(&rig.server, IGGY_CMD_update_resource, IGGY_ERR_INVALID_TOPIC_SIZE, 1);
     CHECK_EQ(configure("plain", &smaller, 1, false, &reason), ST_INVALID); /* a server that doesn't show it */
     CHECK(reason && strstr(reason, "retention.bytes"));

@@ -6,10 +6,14 @@
  *   iggy_grow_op       -> change_next -> topic_look_up -> write the request -> change_on_answer -> change_next ..
  *   iggy_configure_op
  *
+ * A call first reads the settings log, and a part ends with its record there (change_store). If another record
+ * for the topic came first, the part is done again on top of that one.
+ *
  * Iggy shares max_topic_size among the partitions, and would delete records when there are more of them. So:
  *
  *   grow_write: raise the size -> grow_on_raised: create_partitions -> grow_on_added: topic_look_up -> grow_on_counted: [correct the size]
  */
+#include "backend/iggy/settings/settings_view.h"
 #include "backend/iggy/topics/topic_create.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -20,6 +24,13 @@
     "Invalid value for configuration retention.bytes: the storage behind this server keeps at least " \
     "one segment of a topic, and the size of segments is settled when the topic is created"
 
+#define SETTINGS_FULL "The topic settings that are stored in Iggy have reached their size limit."
+#define NO_DEFAULTS \
+    "Defaults cannot be stored: the gateway's Iggy user may not write to the topic " SETTINGS_TOPIC
+
+#define PART_BYTES_MAX ((size_t)4 << 20) /* memory for the settings of one part */
+#define STORE_MS_MIN   5000 /* for the record of a change that Iggy has made, even after the deadline */
+
 struct change {
     struct op *call; /* of the backend */
     const struct access_user *user;
@@ -28,16 +39,23 @@ struct change {
     int32_t parts_count, next;
     int64_t deadline_ms;
     bool validate_only;
-    /* Writes the request for the current part into body. *command_out 0: there is nothing to change. NULL: the call creates topics. */
+    /* Writes the request for the current part into body. *command_out 0: only the settings log changes. NULL: the call creates topics. */
     enum status (*write)(struct change *c, uint32_t *command_out);
     const char *log_text;
+    bool stores; /* the call needs the settings log */
 
     struct bridge_loop *loop;
     struct backend_part *part;
+    struct arena memory; /* of the part */
+    struct op step;
+    struct settings_read read;
+    struct settings_write record;
+    struct topic_rules defaults;
+    bool keeps_entries; /* of deleted topics, after the settings log has failed once */
     struct topic_create create;
     struct topic_lookup lookup;
     struct topic_update update;
-    op_fn *on_answer;          /* of the request; write may change it */
+    op_fn *on_answer;          /* of the request; set by write */
     struct topic_facts before; /* of a topic that grows */
     enum status grown;
     union {
@@ -49,8 +67,12 @@ struct change {
     struct iggy_request request;
 };
 
+static enum status create_check(struct change *c);
 static void create_begin(struct change *c);
 static void change_on_metadata(struct op *op);
+static void configure_begin(struct change *c);
+static void configure_on_stored(struct op *op);
+static enum status configure_write(struct change *c, uint32_t *command_out);
 
 static void change_look_up(struct change *c, struct topic_use use, op_fn *done) {
     c->lookup = (struct topic_lookup){.name = c->part->topic,
@@ -68,11 +90,13 @@ static void change_next(struct change *c) {
         if (!c->part->status && loop_now_ms(c->loop->loop) >= c->deadline_ms)
             c->part->status = ST_TIMED_OUT;
         if (!c->part->status && !c->write)
-            c->part->status =
-                name_may(c->loop->bridge, (struct topic_use){c->user, ACTION_CREATE_TOPIC}, c->part->topic);
+            c->part->status = create_check(c);
         if (c->part->status)
             continue;
-        if (c->write)
+        arena_init(&c->memory, NULL, 0, PART_BYTES_MAX);
+        if (c->write == configure_write)
+            configure_begin(c);
+        else if (c->write)
             change_look_up(c, (struct topic_use){c->user, ACTION_MANAGE_TOPIC}, change_on_metadata);
         else
             create_begin(c);
@@ -88,6 +112,7 @@ static void change_end_part(struct change *c, enum status st) {
     metadata_unref(c->lookup.metadata);
     c->lookup.metadata = NULL;
     iggy_request_release(&c->request);
+    arena_release(&c->memory);
     change_next(c);
 }
 
@@ -101,9 +126,14 @@ static enum status change_result(struct change *c) {
     return st;
 }
 
-static void change_on_answer(struct op *op) {
-    struct change *c = container_of(op, struct change, request.op);
-    change_end_part(c, change_result(c));
+static struct settings_log *change_log(const struct change *c) {
+    return c->loop->bridge->settings_log;
+}
+
+static void change_store(struct change *c, op_fn *done) {
+    int64_t soonest_ms = loop_now_ms(c->loop->loop) + STORE_MS_MIN;
+    settings_write_start(c->loop, &c->record, c->deadline_ms > soonest_ms ? c->deadline_ms : soonest_ms,
+                         done);
 }
 
 static void change_send(struct change *c, uint32_t command, op_fn *done) {
@@ -134,12 +164,21 @@ static uint32_t change_write_update(struct change *c) {
 static void change_on_metadata(struct op *op) {
     struct change *c = container_of(op, struct change, lookup.op);
     uint32_t command = 0;
-    c->on_answer = change_on_answer;
     enum status st = op->status ? op->status : c->write(c, &command);
-    if (st || c->validate_only || command == 0)
+    if (st || c->validate_only)
         change_end_part(c, st);
+    else if (command == 0)
+        change_store(c, configure_on_stored);
     else
         change_send(c, command, c->on_answer);
+}
+
+/* Topics can grow and be deleted without their settings. */
+static void change_on_settings(struct op *op) {
+    struct change *c = container_of(op, struct change, read.op);
+    if (op->status && (c->stores || !c->write))
+        parts_fail(c->parts, c->parts_count, c->part_bytes, op->status);
+    change_next(c);
 }
 
 static void change_start(struct backend *b, const struct change *begin) {
@@ -152,7 +191,8 @@ static void change_start(struct backend *b, const struct change *begin) {
     }
     *c = *begin;
     c->loop = bridge_here(bridge_of(b));
-    change_next(c);
+    settings_read_start(c->loop, &c->read, c->stores ? SETTINGS_CURRENT : SETTINGS_TO_APPLY, c->deadline_ms,
+                        change_on_settings);
 }
 
 /* The first fields of a struct change for any of these calls. */
@@ -163,13 +203,102 @@ static void change_start(struct backend *b, const struct change *begin) {
 
 /* ---- create ---- */
 
+/* Settings that another client has stored since the creation are newer, and stay. */
+static enum status create_prepare_record(struct change *c, struct settings_entry entry) {
+    const struct backend_create_part *part = (void *)c->part;
+    struct backend_change *changes =
+        arena_take_array(&c->memory, struct backend_change, part->settings_count + 1);
+    const struct str replicas = arena_printf(&c->memory, "%d", (int)part->replicas_count);
+    if (!changes || replicas.len < 0)
+        return ST_NO_MEMORY;
+
+    int32_t count = 0;
+    for (int32_t i = 0; i < part->settings_count; i++)
+        if (setting_value(entry.settings, part->settings[i].key).len < 0)
+            changes[count++] =
+                (struct backend_change){.key = part->settings[i].key, .value = part->settings[i].value};
+    if (part->replicas_count > 0)
+        changes[count++] = (struct backend_change){.key = STR(TOPIC_KEY_REPLICAS), .value = replicas};
+
+    entry.revision++;
+    enum status st = settings_after(entry.settings, changes, count, &c->memory, &entry.settings);
+    return st ? st : settings_write_prepare(change_log(c), entry, &c->memory, &c->record);
+}
+
+/* The topic exists. st: of its record; ST_DENIED also if it needs no record. */
+static void create_end(struct change *c, enum status st) {
+    struct backend_create_part *part = (void *)c->part;
+    if (st || part->replicas_count == 0)
+        part->replicas_count = c->create.replicas_count;
+
+    const bool is_lost = st && st != ST_DENIED;
+    if (is_lost)
+        log_line(LOG_WARN, "iggy", "a topic was created, but its settings may not be stored; set them again",
+                 LSTR("topic", part->topic), LTEXT("reason", status_text(st)));
+    change_end_part(c, is_lost && c->stores ? ST_TIMED_OUT : ST_OK);
+}
+
+static void create_on_stored(struct op *op);
+
+static void create_store(struct change *c) {
+    struct settings_entry entry;
+    enum status st = settings_log_entry(change_log(c), &c->create.id, &c->memory, &entry);
+    if (!st)
+        st = create_prepare_record(c, entry);
+
+    if (st)
+        create_end(c, st);
+    else
+        change_store(c, create_on_stored);
+}
+
+static void create_on_stored(struct op *op) {
+    struct change *c = container_of(op, struct change, record.op);
+    if (op->status == ST_AGAIN)
+        create_store(c);
+    else
+        create_end(c, op->status);
+}
+
+/* Without a record, options that come from defaults would read back as the topic's own settings. */
+static bool create_needs_record(const struct change *c) {
+    const struct backend_create_part *part = (void *)c->part;
+    struct topic_plan plain = c->create.plan;
+    plain.defaults = NULL;
+    uint8_t options[TOPIC_OPTIONS_BYTES_MAX];
+    const int32_t len = topic_options_write(c->loop->bridge, &plain, options);
+
+    return part->settings_count > 0 ||
+           (part->replicas_count > 0 && part->replicas_count != c->create.replicas_count) ||
+           len != c->create.topic.options.len || memcmp(options, c->create.options, (size_t)len) != 0;
+}
+
 static void create_on_created(struct op *op) {
     struct change *c = container_of(op, struct change, create.op);
     struct backend_create_part *part = (void *)c->part;
     part->id = c->create.id;
-    part->replicas_count = c->create.replicas_count;
     part->reason = iggy_policy_reason(c->create.request.code);
-    change_end_part(c, op->status);
+
+    if (op->status)
+        change_end_part(c, op->status);
+    else if (create_needs_record(c))
+        create_store(c);
+    else
+        create_end(c, ST_DENIED);
+}
+
+/* The limits of the settings log are checked before the topic exists. */
+static enum status create_check(struct change *c) {
+    struct backend_create_part *part = (void *)c->part;
+    enum status st = name_may(c->loop->bridge, (struct topic_use){c->user, ACTION_CREATE_TOPIC}, part->topic);
+    if (st || part->settings_count == 0)
+        return st;
+
+    arena_init(&c->memory, NULL, 0, PART_BYTES_MAX);
+    st = create_prepare_record(c, (struct settings_entry){0});
+    arena_release(&c->memory);
+    part->reason = st == ST_POLICY ? SETTINGS_FULL : NULL;
+    return st;
 }
 
 /* Predicts the server's answer to a new topic. */
@@ -189,9 +318,11 @@ static void create_begin(struct change *c) {
         change_look_up(c, (struct topic_use){0}, create_on_validated);
         return;
     }
+    c->defaults = settings_log_rules(change_log(c), NULL);
     c->create = (struct topic_create){.name = part->topic,
                                       .plan = {.partitions_count = part->partitions_count,
                                                .replicas_count = part->replicas_count,
+                                               .defaults = &c->defaults,
                                                .settings = part->settings,
                                                .settings_count = part->settings_count},
                                       .deadline_ms = c->deadline_ms};
@@ -199,16 +330,43 @@ static void create_begin(struct change *c) {
 }
 
 void iggy_create_op(struct backend *b, struct backend_create *call) {
-    change_start(b, &(struct change){CHANGE_OF(call), .validate_only = call->validate_only});
+    bool stores = false;
+    for (int32_t i = 0; i < call->parts_count; i++)
+        stores |= !call->parts[i].status &&
+                  (call->parts[i].settings_count > 0 || call->parts[i].replicas_count > 1);
+    change_start(b,
+                 &(struct change){CHANGE_OF(call), .validate_only = call->validate_only, .stores = stores});
 }
 
 /* ---- delete ---- */
+
+/* An entry that stays only takes memory: no later topic has its id. */
+static void delete_on_stored(struct op *op) {
+    struct change *c = container_of(op, struct change, record.op);
+    c->keeps_entries = op->status != ST_OK;
+    change_end_part(c, ST_OK);
+}
+
+static void delete_on_answer(struct op *op) {
+    struct change *c = container_of(op, struct change, request.op);
+    const struct settings_entry removal = {.id = c->lookup.metadata->facts.id, .revision = REVISION_DELETED};
+    struct settings_entry entry;
+    enum status st = change_result(c);
+
+    if (st || c->keeps_entries || settings_log_entry(change_log(c), &removal.id, &c->memory, &entry) ||
+        entry.revision == 0 || settings_write_prepare(change_log(c), removal, &c->memory, &c->record))
+        change_end_part(c, st);
+    else
+        settings_write_start(c->loop, &c->record, loop_now_ms(c->loop->loop) + STORE_MS_MIN,
+                             delete_on_stored);
+}
 
 static enum status delete_write(struct change *c, uint32_t *command_out) {
     const struct topic_metadata *m = c->lookup.metadata;
     c->part->topic = arena_text(container_of(c->call, struct backend_delete, op)->arena, m->name);
     c->body.topic = (struct iggy_topic_req){iggy_by_name(m->stream), iggy_by_name(m->topic)};
     *command_out = IGGY_CMD_delete_topic;
+    c->on_answer = delete_on_answer;
     return c->part->topic.len < 0 ? ST_NO_MEMORY : ST_OK;
 }
 
@@ -300,21 +458,102 @@ void iggy_grow_op(struct backend *b, struct backend_grow *call) {
 
 /* ---- change settings ---- */
 
-/* Only the changed settings are sent, so changes of other clients are kept. Settings that the server does not know are ignored, as when a topic is created (D6-11). */
-static enum status configure_write(struct change *c, uint32_t *command_out) {
+static void configure_on_stored(struct op *op) {
+    struct change *c = container_of(op, struct change, record.op);
     struct backend_configure_part *part = (void *)c->part;
+    if (op->status == ST_AGAIN) {
+        c->next--;
+        change_end_part(c, ST_OK);
+    } else if (op->status == ST_DENIED) {
+        part->reason = NO_DEFAULTS;
+        change_end_part(c, part->is_defaults ? ST_INVALID : ST_OK);
+    } else {
+        change_end_part(c, op->status);
+    }
+}
+
+static void configure_on_answer(struct op *op) {
+    struct change *c = container_of(op, struct change, request.op);
+    enum status st = change_result(c);
+    ((struct backend_configure_part *)c->part)->reason = TOO_SMALL; /* the only cause of ST_INVALID */
+    if (st)
+        change_end_part(c, st);
+    else
+        change_store(c, configure_on_stored);
+}
+
+/* Applies the changes to the entry, and encodes the result. */
+static enum status configure_prepare_record(struct change *c, struct settings_entry *entry) {
+    struct backend_configure_part *part = (void *)c->part;
+    entry->revision++;
+    enum status st =
+        settings_after(entry->settings, part->changes, part->changes_count, &c->memory, &entry->settings);
+    if (!st)
+        st = settings_write_prepare(change_log(c), *entry, &c->memory, &c->record);
+
+    part->reason = SETTINGS_FULL;
+    return st == ST_POLICY ? ST_INVALID : st;
+}
+
+/* A topic without a record begins with the settings that were derived from Iggy's, and so keeps its meaning. */
+static enum status configure_write(struct change *c, uint32_t *command_out) {
+    const struct backend_configure_part *part = (void *)c->part;
     const struct topic_metadata *m = c->lookup.metadata;
-    const struct topic_changes changes = {part->changes, part->changes_count,
-                                          c->loop->bridge->settings.accept_compact};
-    struct topic_update *update = &c->update;
-    enum status st = topic_update_write(&m->facts, m->version, &changes, update);
-    part->reason = TOO_SMALL; /* the only cause of ST_INVALID */
-    if (update->options_len > 0 || update->reset_count > 0)
+    struct settings_entry entry;
+    struct backend_topic view;
+    enum status st = settings_log_entry(change_log(c), &m->facts.id, &c->memory, &entry);
+    if (!st)
+        st = settings_view(c->loop->bridge, &m->facts, &entry, &c->memory, &view);
+    if (st)
+        return st;
+
+    struct topic_changes changes = {part->changes, part->changes_count,
+                                    .shown = {view.settings, view.settings_count}};
+    if (entry.revision == 0)
+        entry.settings = changes.shown;
+    st = configure_prepare_record(c, &entry);
+    if (st)
+        return st;
+
+    changes.before = changes.after = settings_log_rules(change_log(c), NULL);
+    topic_rules_set_all(&changes.before, changes.shown);
+    topic_rules_set_all(&changes.after, entry.settings);
+    topic_update_write(&m->facts, m->version, &changes, &c->update);
+    c->on_answer = configure_on_answer;
+    if (c->update.options_len > 0 || c->update.reset_count > 0)
         *command_out = change_write_update(c);
-    return st;
+    return ST_OK;
+}
+
+/* Tools remove defaults that were never set. That needs no record, and so no permission. */
+static void configure_on_defaults(struct op *op) {
+    struct change *c = container_of(op, struct change, step);
+    const struct backend_configure_part *part = (void *)c->part;
+    struct settings_entry entry;
+    enum status st = settings_log_entry(change_log(c), &(struct uuid){{0}}, &c->memory, &entry);
+
+    bool differs = false;
+    for (int32_t i = 0; !st && i < part->changes_count; i++)
+        differs |= !str_equal(setting_value(entry.settings, part->changes[i].key), part->changes[i].value);
+    if (differs)
+        st = configure_prepare_record(c, &entry);
+
+    if (st || c->validate_only || !differs)
+        change_end_part(c, st);
+    else
+        change_store(c, configure_on_stored);
+}
+
+static void configure_begin(struct change *c) {
+    if (((struct backend_configure_part *)c->part)->is_defaults) {
+        op_init(&c->step, c->loop->loop, configure_on_defaults);
+        loop_post(&c->step);
+    } else {
+        change_look_up(c, (struct topic_use){c->user, ACTION_MANAGE_TOPIC}, change_on_metadata);
+    }
 }
 
 void iggy_configure_op(struct backend *b, struct backend_configure *call) {
-    change_start(b, &(struct change){CHANGE_OF(call), .validate_only = call->validate_only,
+    change_start(b, &(struct change){CHANGE_OF(call), .validate_only = call->validate_only, .stores = true,
                                      .write = configure_write, .log_text = "topic settings changed"});
 }

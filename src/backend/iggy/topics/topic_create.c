@@ -16,8 +16,9 @@ static void create_on_topic(struct op *op);
 
 static void create_end(struct topic_create *c, enum status st) {
     iggy_request_release(&c->request);
-    metadata_invalidate(c->loop->bridge, c->name);
-    if (!st)
+    if (c->name.len >= 0)
+        metadata_invalidate(c->loop->bridge, c->name);
+    if (!st && c->name.len >= 0)
         log_line(LOG_INFO, "iggy", "topic created", LSTR("topic", c->name),
                  LINT("partitions", c->plan.partitions_count));
     op_complete(&c->op, st);
@@ -47,7 +48,8 @@ void topic_create_start(struct bridge_loop *l, struct topic_create *c, op_fn *do
         op_complete(&c->op, ST_BAD_REPLICAS);
         return;
     }
-    topic_map_find(l->bridge->settings.topic_map, c->name, &c->place);
+    if (c->name.len >= 0)
+        topic_map_find(l->bridge->settings.topic_map, c->name, &c->place);
     create_request(c);
 }
 
@@ -108,7 +110,7 @@ static void create_on_topic(struct op *op) {
                c->loop->bridge->settings.accept_any_replication) {
         c->plan.replicas_count = 0;
         create_request(c);
-    } else if (st || create_read(c)) {
+    } else if (st || c->name.len < 0 || create_read(c)) {
         create_end(c, st);
     } else {
         c->lookup = (struct topic_lookup){

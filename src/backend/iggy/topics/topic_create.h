@@ -6,12 +6,14 @@
 
 /*
  * in   name (Kafka's), plan, deadline_ms; the rest is zeroed
+ *      place      only if name.len is -1: a topic that Kafka clients do not see. It has no results
  * out  op.status  ST_OK: id and replicas_count are set. ST_EXISTS; ST_BAD_PARTITIONS, ST_BAD_REPLICAS, ST_POLICY; ST_DENIED; ST_UNAVAILABLE;
  *                 ST_TIMED_OUT ...
  */
 struct topic_create {
     struct op op;
     struct str name;
+    struct iggy_place place;
     struct topic_plan plan;
     int64_t deadline_ms;
     struct uuid id;
@@ -19,7 +21,6 @@ struct topic_create {
 
     /* private */
     struct bridge_loop *loop;
-    struct iggy_place place;
     bool stream_created;
     uint8_t options[TOPIC_OPTIONS_BYTES_MAX];
     struct iggy_create_topic_req topic;

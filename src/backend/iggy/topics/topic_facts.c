@@ -1,7 +1,5 @@
 #include "backend/iggy/topics/topic_facts.h"
 
-#include <stdlib.h>
-
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -106,8 +104,6 @@ enum status name_may(const struct bridge *b, struct topic_use use, struct str na
 
 /* ---- Kafka's settings ---- */
 
-#define SETTINGS_MAX 5
-
 /* The largest segment_size that is not above bytes, or the smallest one. */
 static uint64_t segment_within(uint64_t bytes) {
     if (bytes >= SEGMENT_BYTES_MAX)
@@ -133,8 +129,8 @@ enum status topic_facts_settings(const struct topic_facts *f, bool accept_compac
                                  struct backend_topic *out) {
     uint64_t us = f->message_expiry_us, size = f->max_topic_size;
     enum status st = ST_OK;
-    out->settings = arena_take_array(a, struct backend_setting, SETTINGS_MAX);
-    out->defaults = arena_take_array(a, struct backend_setting, SETTINGS_MAX);
+    out->settings = arena_take_array(a, struct backend_setting, FACTS_SETTINGS_MAX);
+    out->defaults = arena_take_array(a, struct backend_setting, FACTS_SETTINGS_MAX);
     out->settings_count = out->defaults_count = 0;
     if (!out->settings || !out->defaults)
         return ST_NO_MEMORY;
@@ -161,23 +157,12 @@ enum status topic_facts_settings(const struct topic_facts *f, bool accept_compac
 
 /* ---- Iggy's options ---- */
 
-/* The number in a text that kafka/configs/configs.c has checked. False: the text is null. */
-static bool text_number(struct str value, int64_t *out) {
-    char text[24];
-    if (value.len < 1 || value.len >= (int32_t)sizeof text)
-        return false;
-    memcpy(text, value.ptr, (size_t)value.len);
-    text[value.len] = '\0';
-    *out = strtoll(text, NULL, 10);
-    return true;
-}
-
-/* len -1: it is not set. */
-static struct str setting_find(const struct topic_plan *plan, struct str key) {
-    for (int32_t i = 0; i < plan->settings_count; i++)
-        if (str_equal(plan->settings[i].key, key))
-            return plan->settings[i].value;
-    return STR_NULL;
+struct topic_rules bridge_rules(const struct bridge *b) {
+    struct topic_rules rules = topic_rules_standard();
+    rules.retention_ms = b->settings.retention_ms < 0 ? RETENTION_OF_IGGY : b->settings.retention_ms;
+    rules.retention_bytes = b->settings.retention_bytes < 0 ? RETENTION_OF_IGGY : b->settings.retention_bytes;
+    rules.segment_bytes = rules.message_bytes_max = rules.after_ms_max = INT64_MAX;
+    return rules;
 }
 
 static uint8_t *option_write(uint8_t *at, struct str key, uint8_t kind, const void *value, int32_t len) {
@@ -207,22 +192,41 @@ static uint64_t topic_size(int64_t retention_bytes, uint32_t partitions_count) {
                                                                       : (uint64_t)(retention_bytes * count);
 }
 
-/* Without "delete", Kafka would only compact the topic, so Iggy must keep all messages. */
-static bool policy_deletes(struct str policy) {
-    return policy.len < 0 || str_list_has(policy, STR("delete"));
+bool topic_expiry_follows(const struct topic_facts *f, const struct topic_rules *rules) {
+    if (rules->deletes && rules->retention_ms == RETENTION_OF_IGGY)
+        return !f->expiry_is_set;
+    return f->message_expiry_us == expiry_us(rules->deletes ? rules->retention_ms : -1);
 }
 
+/* Iggy refuses a size limit below one segment. */
+static uint64_t size_allowed(const struct topic_facts *f, uint64_t size) {
+    uint64_t segment = f->segment_size > 0 ? f->segment_size : SEGMENT_BYTES_MIN;
+    return size < segment ? segment : size;
+}
+
+/* A limit that was raised to one segment has grown with the partitions since. */
+bool topic_size_follows(const struct topic_facts *f, const struct topic_rules *rules) {
+    if (rules->deletes && rules->retention_bytes == RETENTION_OF_IGGY && !f->size_is_set)
+        return true;
+
+    uint64_t size = topic_size(rules->deletes ? rules->retention_bytes : -1, f->partitions_count);
+    if (size == IGGY_NEVER || f->partitions_count == 0)
+        return f->max_topic_size == size;
+    return f->max_topic_size >= size &&
+           f->max_topic_size / f->partitions_count <= size_allowed(f, (uint64_t)rules->retention_bytes);
+}
+
+/* Without "delete", Kafka would only compact the topic, so Iggy must keep all messages. */
 static uint8_t *options_write_unlimited(uint8_t *at) {
     at = option_write_uint(at, STR("message_expiry"), TLV_U64, IGGY_NEVER);
     return option_write_uint(at, STR("max_topic_size"), TLV_U64, IGGY_NEVER);
 }
 
-static uint8_t *options_write_retention(uint8_t *at, const struct bridge *b, const struct topic_plan *plan) {
-    int64_t ms = b->settings.retention_ms, bytes = b->settings.retention_bytes, wanted = INT64_MAX;
-    bool limits_time = text_number(setting_find(plan, STR("retention.ms")), &ms) || ms >= 0;
-    bool limits_size = text_number(setting_find(plan, STR("retention.bytes")), &bytes) || bytes >= 0;
-    bool has_segment = text_number(setting_find(plan, STR("segment.bytes")), &wanted);
-    bool deletes = policy_deletes(setting_find(plan, STR("cleanup.policy")));
+static uint8_t *options_write_retention(uint8_t *at, const struct topic_rules *rules,
+                                        const struct topic_plan *plan) {
+    int64_t ms = rules->retention_ms, bytes = rules->retention_bytes, wanted = rules->segment_bytes;
+    bool limits_time = ms != RETENTION_OF_IGGY, limits_size = bytes != RETENTION_OF_IGGY;
+    bool has_segment = wanted != INT64_MAX, deletes = rules->deletes;
 
     uint64_t segment = segment_within((uint64_t)(deletes && bytes >= 0 && bytes < wanted ? bytes : wanted));
     if (has_segment || segment < SEGMENT_BYTES_MAX)
@@ -239,11 +243,9 @@ static uint8_t *options_write_retention(uint8_t *at, const struct bridge *b, con
 }
 
 /* enforce_fsync only syncs what is saved, so each message must be saved, too. */
-static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_plan *plan) {
-    int64_t flush_messages = 0, flush_ms = -1;
-    (void)text_number(setting_find(plan, STR("flush.messages")), &flush_messages);
-    (void)text_number(setting_find(plan, STR("flush.ms")), &flush_ms);
-    bool persists = b->settings.persist_topics || flush_messages == 1 || flush_ms == 0;
+static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
+                                         const struct topic_plan *plan) {
+    bool persists = b->settings.persist_topics || rules->flush_messages == 1 || rules->flush_ms == 0;
 
     if (persists && plan->by_fsync)
         at = option_write(at, STR("enforce_fsync"), TLV_BOOL, &(uint8_t){1}, 1);
@@ -258,7 +260,10 @@ static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, co
 
 int32_t topic_options_write(const struct bridge *b, const struct topic_plan *plan,
                             uint8_t out[TOPIC_OPTIONS_BYTES_MAX]) {
-    uint8_t *at = options_write_durability(options_write_retention(out, b, plan), b, plan);
+    struct topic_rules rules = plan->defaults ? *plan->defaults : bridge_rules(b);
+    topic_rules_set_all(&rules, (struct setting_list){plan->settings, plan->settings_count});
+
+    uint8_t *at = options_write_durability(options_write_retention(out, &rules, plan), b, &rules, plan);
     if (plan->replicas_count > 0 && iggy_cluster_version(b->settings.cluster) >= IGGY_0_12_0)
         at = option_write_uint(at, STR("replication_factor"), TLV_U32, (uint64_t)plan->replicas_count);
     assert(at - out <= TOPIC_OPTIONS_BYTES_MAX);
@@ -287,36 +292,46 @@ static void update_reset(struct topic_update *out, uint32_t version, struct str 
         out->reset[out->reset_count++] = (struct iggy_reset_option){key};
 }
 
-enum status topic_update_write(const struct topic_facts *f, uint32_t version,
-                               const struct topic_changes *changes, struct topic_update *out) {
-    bool deletes = !changes->accept_compact || !is_unlimited(f);
+const struct backend_change *change_find(const struct backend_change *changes, int32_t count,
+                                         struct str key) {
+    for (int32_t i = 0; i < count; i++)
+        if (str_equal(changes[i].key, key))
+            return &changes[i];
+    return NULL;
+}
+
+/* The removal of a setting that the topic does not have changes nothing. */
+static bool changes_concern(const struct topic_changes *c, struct str key) {
+    const struct backend_change *change = change_find(c->changes, c->count, key);
+    for (int32_t i = 0; change && i < c->shown.count; i++)
+        if (str_equal(c->shown.items[i].key, key))
+            return true;
+    return !c->before.deletes || (change && change->value.len >= 0);
+}
+
+void topic_update_write(const struct topic_facts *f, uint32_t version, const struct topic_changes *changes,
+                        struct topic_update *out) {
+    const struct topic_rules *rules = &changes->after;
     *out = (struct topic_update){.options_len = 0};
-    for (int32_t i = 0; i < changes->count; i++)
-        if (str_equal(changes->changes[i].key, STR("cleanup.policy")))
-            deletes = policy_deletes(changes->changes[i].value);
-    if (!deletes) {
+    if (!rules->deletes) {
         if (!is_unlimited(f))
             out->options_len = (int32_t)(options_write_unlimited(out->options) - out->options);
-        return ST_OK;
+        return;
     }
-    for (int32_t i = 0; i < changes->count; i++) {
-        const struct backend_change *change = &changes->changes[i];
-        bool expiry = str_equal(change->key, STR("retention.ms"));
-        int64_t number;
-        if (!expiry && !str_equal(change->key, STR("retention.bytes")))
-            continue;
-        struct str key = expiry ? STR("message_expiry") : STR("max_topic_size");
-        if (!text_number(change->value, &number)) {
-            if (expiry ? f->expiry_is_set : f->size_is_set)
-                update_reset(out, version, key);
-            continue;
-        }
-        uint64_t value = expiry ? expiry_us(number) : topic_size(number, f->partitions_count);
-        if (!expiry && (value == 0 || value < f->segment_size))
-            return ST_INVALID;
-        update_set(out, key, value);
+
+    if (changes_concern(changes, KEY_RETENTION_MS)) {
+        if (rules->retention_ms == RETENTION_OF_IGGY)
+            update_reset(out, version, STR("message_expiry"));
+        else
+            update_set(out, STR("message_expiry"), expiry_us(rules->retention_ms));
     }
-    return ST_OK;
+    if (changes_concern(changes, KEY_RETENTION_BYTES)) {
+        if (rules->retention_bytes == RETENTION_OF_IGGY)
+            update_reset(out, version, STR("max_topic_size"));
+        else
+            update_set(out, STR("max_topic_size"),
+                       size_allowed(f, topic_size(rules->retention_bytes, f->partitions_count)));
+    }
 }
 
 uint64_t topic_size_for(const struct topic_facts *f, uint32_t partitions_count) {

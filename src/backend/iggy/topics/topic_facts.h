@@ -32,10 +32,22 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
 enum status facts_may(struct topic_use use, const struct topic_facts *f) MUST_USE;
 enum status name_may(const struct bridge *b, struct topic_use use, struct str name) MUST_USE;
 
+#define KEY_RETENTION_MS    STR("retention.ms")
+#define KEY_RETENTION_BYTES STR("retention.bytes")
+#define RETENTION_OF_IGGY   INT64_MIN /* in struct topic_rules: the Iggy server's default applies */
+#define FACTS_SETTINGS_MAX  5
+
+/* The rules of a topic without any settings or defaults. Sizes and times of records have no limit. */
+struct topic_rules bridge_rules(const struct bridge *b);
+
+/* Whether Iggy's limit is the one that results from these rules. */
+bool topic_expiry_follows(const struct topic_facts *f, const struct topic_rules *rules);
+bool topic_size_follows(const struct topic_facts *f, const struct topic_rules *rules);
+
 /*
- * Kafka's settings of the topic (D9-4): retention.ms, retention.bytes, segment.bytes, flush.messages, and with accept_compact cleanup.policy. A retention time that
+ * Iggy's values as Kafka's settings (D9-4): retention.ms, retention.bytes, segment.bytes, flush.messages, and with accept_compact cleanup.policy. A retention time that
  * is not a whole number of milliseconds has the value null.
- * out  settings and defaults, in the arena
+ * out  settings and defaults, in the arena, each with room for FACTS_SETTINGS_MAX
  * ST_NO_MEMORY
  */
 enum status topic_facts_settings(const struct topic_facts *f, bool accept_compact, struct arena *a,
@@ -44,6 +56,7 @@ enum status topic_facts_settings(const struct topic_facts *f, bool accept_compac
 /* A new topic. */
 struct topic_plan {
     const struct backend_setting *settings; /* Kafka's; borrowed */
+    const struct topic_rules *defaults;     /* borrowed; NULL: bridge_rules */
     int32_t settings_count, partitions_count;
     int32_t replicas_count; /* 0: the server chooses */
     bool save_at_once;      /* otherwise the server first collects a thousand messages in memory */
@@ -65,24 +78,26 @@ bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) MUS
  *   cleanup.policy without delete       neither time nor size is limited (D6-14)
  *   flush.messages=1, flush.ms=0        durability=persisted, or enforce_fsync for each message
  *
- * Iggy has no other settings of Kafka. Where the plan has none, the settings of b apply.
+ * Iggy has no other settings of Kafka. Where the plan has none, its defaults apply.
  */
 #define TOPIC_OPTIONS_BYTES_MAX 256
 int32_t topic_options_write(const struct bridge *b, const struct topic_plan *plan,
                             uint8_t out[TOPIC_OPTIONS_BYTES_MAX]);
 
+/* NULL: no change has this key. */
+const struct backend_change *change_find(const struct backend_change *changes, int32_t count, struct str key);
+
 /*
- * Write an update of a topic. Settings become options as above, but the size of segments cannot change. A setting that is removed gets the
- * server's default.
+ * Write an update of a topic. Settings become options as above, but the size of segments cannot change, and
+ * the size limit is at least one segment. Limits that the changes do not concern are left out.
  * f        the topic before the update
  * version  of the server's layouts
- * ST_INVALID: retention.bytes is less than one segment, which the server always keeps
  */
 struct topic_changes {
     const struct backend_change *changes;
     int32_t count;
-    bool
-        accept_compact; /* a topic without limits is a compacted one, and stays so when its retention changes (D6-14) */
+    struct setting_list shown; /* the topic's own settings before the changes */
+    struct topic_rules before, after;
 };
 struct topic_update {
     uint8_t options[TOPIC_OPTIONS_BYTES_MAX];
@@ -90,8 +105,8 @@ struct topic_update {
     struct iggy_reset_option reset[2]; /* none before 0.12 */
     uint32_t reset_count;
 };
-enum status topic_update_write(const struct topic_facts *f, uint32_t version,
-                               const struct topic_changes *changes, struct topic_update *out) MUST_USE;
+void topic_update_write(const struct topic_facts *f, uint32_t version, const struct topic_changes *changes,
+                        struct topic_update *out);
 
 /* The max_topic_size with which each of this many partitions keeps as much as one of f does. Never less than now. */
 uint64_t topic_size_for(const struct topic_facts *f, uint32_t partitions_count);

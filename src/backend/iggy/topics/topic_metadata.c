@@ -244,6 +244,10 @@ static struct topic_metadata *metadata_new(const struct topic_request *r,
     m->requested_ms = r->sent_ms;
     m->partitions_count = count;
     topic_facts_of(b, m->version, place.stream, &res->topic, &m->facts);
+    const struct topic_metadata *known = r->entry->metadata;
+    m->first_seen_ms = known && uuid_equal(&known->facts.id, &m->facts.id)
+                           ? known->first_seen_ms
+                           : loop_now_ms(r->cache->loop->loop);
     for (uint32_t i = 0; i < count; i++) {
         const struct iggy_partition *from = &res->partitions[i];
         if (from->id < count)

@@ -12,14 +12,17 @@ struct partition_metadata {
     struct iggy_partition_context context; /* 0.12, else zeros */
 };
 
-/* Never changes; a newer one replaces it in the cache. Counted. */
+/* Never changes, apart from the cached rules; a newer one replaces it in the cache. Counted. */
 struct topic_metadata {
     int32_t refs;
     struct str name;          /* Kafka's */
     struct str stream, topic; /* Iggy's */
     struct topic_facts facts;
-    uint32_t version;     /* of the server's layouts; 0.12 and newer: partitions have contexts */
-    int64_t requested_ms; /* monotonic; the data is not older */
+    uint32_t version;         /* of the server's layouts; 0.12 and newer: partitions have contexts */
+    int64_t requested_ms;     /* monotonic; the data is not older */
+    int64_t first_seen_ms;    /* monotonic; since when the cache has this topic id */
+    struct topic_rules rules; /* with rules_generation: of settings_cached_rules */
+    uint64_t rules_generation;
     uint32_t partitions_count;
     struct partition_metadata partitions[];
 };

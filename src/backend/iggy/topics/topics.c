@@ -1,9 +1,10 @@
 /*
  * Finds topics.
  *
- *   iggy_topics_op -> topic_look_up for each part, and listing_get if all topics are wanted
+ *   iggy_topics_op -> [settings_read_start] -> topic_look_up for each part, and listing_get if all topics are wanted
  *                  -> create_missing: iggy_create_op (D4-5) -> topic_look_up for each new topic -> done
  */
+#include "backend/iggy/settings/settings_view.h"
 #include "backend/iggy/topics/listing.h"
 #include "backend/iggy/topics/topic_metadata.h"
 #include "net/loop.h"
@@ -22,6 +23,7 @@ struct topics_part {
 struct topics_job {
     struct bridge_loop *loop;
     struct backend_topics *call;
+    struct settings_read settings;
     struct listing_lookup listing;
     struct backend_create create;
     int32_t lookups_left; /* and one while they are begun */
@@ -32,18 +34,24 @@ static bool create_missing(struct topics_job *job);
 
 static enum status topic_fill(struct topics_job *job, struct str name, const struct topic_facts *facts,
                               struct backend_topic *out) {
+    const struct bridge *b = job->loop->bridge;
     *out = (struct backend_topic){.name = arena_text(job->call->arena, name),
                                   .id = facts->id,
                                   .partitions_count = (int32_t)facts->partitions_count,
-                                  .replicas_count = (int16_t)facts->replicas_count,
+                                  .replicas_count = (int16_t)settings_log_replicas(b->settings_log, facts),
                                   .is_internal = facts->is_internal,
                                   .stream_id = facts->stream,
                                   .topic_id = facts->topic_id};
     if (out->name.len < 0)
         return ST_NO_MEMORY;
-    return job->call->with_settings ? topic_facts_settings(facts, job->loop->bridge->settings.accept_compact,
-                                                           job->call->arena, out)
-                                    : ST_OK;
+    if (!job->call->with_settings)
+        return ST_OK;
+
+    struct settings_entry entry;
+    enum status st = job->settings.op.status;
+    if (!st)
+        st = settings_log_entry(b->settings_log, &facts->id, job->call->arena, &entry);
+    return st ? st : settings_view(b, facts, &entry, job->call->arena, out);
 }
 
 static void topics_end_one(struct topics_job *job) {
@@ -104,26 +112,17 @@ static void part_look_up(struct topics_part *p, int64_t newer_than_ms) {
                                       .id = p->part->id,
                                       .newer_than_ms = newer_than_ms,
                                       .deadline_ms = deadline_ms,
-                                      .any_counts = true,
+                                      .at_leader = p->job->call->with_settings,
+                                      .any_counts = !p->job->call->with_settings,
                                       .use = topic_use_of(p->job->call)};
     p->job->lookups_left++;
     topic_look_up(l, &p->lookup, topics_on_part);
 }
 
-void iggy_topics_op(struct backend *b, struct backend_topics *call) {
-    struct bridge_loop *l = bridge_here(bridge_of(b));
-    int64_t newer_than_ms = loop_now_ms(l->loop) - metadata_age_ms_max(l);
-    struct topics_job *job =
-        arena_take(call->arena, sizeof *job + (size_t)call->parts_count * sizeof *job->parts);
-    op_start(&call->op, NULL);
-    call->status = job ? ST_OK : ST_NO_MEMORY;
-    if (!job) {
-        PARTS_FAIL(call, ST_NO_MEMORY);
-        op_complete(&call->op, ST_OK);
-        return;
-    }
-    job->loop = l;
-    job->call = call;
+static void topics_look_up(struct topics_job *job) {
+    struct bridge_loop *l = job->loop;
+    struct backend_topics *call = job->call;
+    int64_t newer_than_ms = loop_now_ms(l->loop) - (call->with_settings ? 0 : metadata_age_ms_max(l));
     job->lookups_left = 1;
     for (int32_t i = 0; i < call->parts_count; i++) {
         job->parts[i] = (struct topics_part){.job = job, .part = &call->parts[i]};
@@ -137,6 +136,31 @@ void iggy_topics_op(struct backend *b, struct backend_topics *call) {
         listing_get(l, &job->listing, topics_on_listing);
     }
     topics_end_one(job);
+}
+
+static void topics_on_settings(struct op *op) {
+    topics_look_up(container_of(op, struct topics_job, settings.op));
+}
+
+void iggy_topics_op(struct backend *b, struct backend_topics *call) {
+    struct topics_job *job =
+        arena_take(call->arena, sizeof *job + (size_t)call->parts_count * sizeof *job->parts);
+    op_start(&call->op, NULL);
+    call->status = job ? ST_OK : ST_NO_MEMORY;
+    if (!job) {
+        PARTS_FAIL(call, ST_NO_MEMORY);
+        op_complete(&call->op, ST_OK);
+        return;
+    }
+    job->loop = bridge_here(bridge_of(b));
+    job->call = call;
+
+    if (call->with_settings || (call->with_replicas && (call->all || call->parts_count > 0)))
+        settings_read_start(job->loop, &job->settings,
+                            call->with_settings ? SETTINGS_TO_SHOW : SETTINGS_TO_APPLY, call->deadline_ms,
+                            topics_on_settings);
+    else
+        topics_look_up(job);
 }
 
 /* ---- topics that are missing ---- */

@@ -6,6 +6,7 @@
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/commits.h"
 #include "backend/iggy/fetch/ends.h"
+#include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/topics/listing.h"
 #include "backend/iggy/topics/topic_metadata.h"
 #include "net/loop.h"
@@ -60,7 +61,7 @@ static enum status usage_fill(struct bridge *b, struct arena *a, const struct to
     *out = (struct backend_topic_usage){
         .name = arena_text(a, metadata->name),
         .id = metadata->facts.id,
-        .replicas_count = (int32_t)metadata->facts.replicas_count,
+        .replicas_count = settings_log_replicas(b->settings_log, &metadata->facts),
         .partitions_count = metadata->partitions_count,
         .partitions = arena_take_array(a, struct backend_partition_usage, metadata->partitions_count)};
     if (out->name.len < 0 || !out->partitions)

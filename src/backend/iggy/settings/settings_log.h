@@ -1,0 +1,94 @@
+/*
+ * Kafka's settings of topics, in the Iggy topic `<default stream>.meta/topic_settings` (D9-30 to D9-33).
+ *
+ * The first loop does all I/O, and only when a caller needs it. All loops share one table, under a lock.
+ * Until iggy_backend_load_settings, the table is empty and writes end with ST_DENIED.
+ */
+#ifndef BACKEND_IGGY_SETTINGS_LOG_H
+#define BACKEND_IGGY_SETTINGS_LOG_H
+
+#include "backend/iggy/settings/settings_table.h"
+#include "backend/iggy/topics/topic_metadata.h"
+#include "iggy/batch.h"
+
+#define SETTINGS_TOPIC         "topic_settings"
+#define SETTINGS_LOG_BYTES_MAX ((int64_t)1 << 30) /* as Iggy stores the records */
+
+/* One record on its way to Iggy. Private. */
+struct settings_send {
+    struct iggy_batch_builder batch;
+    struct iggy_send_messages_req body;
+    struct iggy_request request;
+};
+
+/* How a read ends while Iggy does not answer. A table that was never loaded is no substitute. */
+enum settings_need {
+    SETTINGS_CURRENT,  /* with an error */
+    SETTINGS_TO_SHOW,  /* with the known table, after a few seconds */
+    SETTINGS_TO_APPLY, /* with the known table, after a second; at once if the outage is known */
+};
+
+/* The calls below start on any loop, and cannot be cancelled. Only op is public. */
+struct settings_read {
+    struct op op, begin;
+    struct settings_log *log;
+    enum settings_need need;
+    struct waiter waiter;
+};
+struct settings_write {
+    struct op op, begin;
+    struct settings_log *log;
+    struct link link;
+    struct bytes record;
+    uint64_t nonce;
+    int32_t sends_count;
+    enum status outcome;
+    struct settings_send send;
+    struct waiter waiter;
+};
+
+/* Adds all records to the table that were stored before the call. op.status: ST_UNAVAILABLE. */
+void settings_read_start(struct bridge_loop *l, struct settings_read *read, enum settings_need need,
+                         int64_t deadline_ms, op_fn *done);
+
+/*
+ * Encodes the record for settings_write_start, into an arena that stays until the write is done.
+ * ST_POLICY: the record, the table or the log would be too large; ST_NO_MEMORY.
+ */
+enum status settings_write_prepare(struct settings_log *log, struct settings_entry entry, struct arena *a,
+                                   struct settings_write *out) MUST_USE;
+
+/*
+ * Stores the record, and updates the table.
+ * op.status  ST_AGAIN: another record with this revision came first; ST_DENIED: the gateway may not store
+ *            settings, which is logged once; ST_TIMED_OUT: the record may have been stored
+ */
+void settings_write_start(struct bridge_loop *l, struct settings_write *write, int64_t deadline_ms,
+                          op_fn *done);
+
+/* Copies an entry as settings_table_find returns it. Any thread. ST_NO_MEMORY. */
+enum status settings_log_entry(struct settings_log *log, const struct uuid *id, struct arena *a,
+                               struct settings_entry *out) MUST_USE;
+
+/* The rules of a topic. id NULL: of a topic without own settings. Any thread. */
+struct topic_rules settings_log_rules(struct settings_log *log, const struct uuid *id);
+
+/* The replication factor that was accepted for a topic, or else the number of its copies. Any thread. */
+int32_t settings_log_replicas(struct settings_log *log, const struct topic_facts *facts);
+
+/*
+ * When an entry was last added or removed; monotonic, 0: never. Older metadata may have the id of a topic
+ * that was recreated since. Any thread.
+ */
+int64_t settings_topics_changed_ms(struct settings_log *log);
+
+/* Whether a producer can use the table without a read. Renews an aging table in the background. On l. */
+bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *metadata);
+
+/* settings_log_rules, cached in the metadata. On the loop of the metadata; valid until the next call. */
+const struct topic_rules *settings_cached_rules(struct settings_log *log, struct topic_metadata *metadata);
+
+enum status settings_log_new(struct bridge_loop *l, struct settings_log **out) MUST_USE; /* ST_NO_MEMORY */
+void settings_log_stop(struct settings_log *log, const struct bridge_loop *l);           /* on each loop */
+void settings_log_free(struct settings_log *log);                                        /* takes NULL */
+#endif

@@ -1,0 +1,161 @@
+#include "backend/iggy/settings/settings_table.h"
+
+#include "base/le.h"
+#include "base/mem.h"
+#include "base/rbuf.h"
+#include "base/utf8.h"
+
+#define LENGTH_BYTES   2
+#define TEXT_BYTES_MAX INT16_MAX /* of a string in Kafka's protocol */
+
+enum { AT_VERSION = 3, AT_ID = 4, AT_REVISION = 20, AT_NONCE = 28, AT_COUNT = 36, HEAD_BYTES = 38 };
+
+static const uint8_t magic[AT_ID] = {'k', 't', 's', 1};
+
+/* The texts follow the items. */
+struct settings_row {
+    struct settings_entry entry;
+    size_t bytes;
+    struct backend_setting items[];
+};
+
+/* ---- records ---- */
+
+static uint8_t *text_write(uint8_t *at, struct str text) {
+    ASSERT_ALWAYS(text.len >= 0);
+    le_set(at, LENGTH_BYTES, (uint64_t)text.len);
+    if (text.len > 0)
+        memcpy(at + LENGTH_BYTES, text.ptr, (size_t)text.len);
+    return at + LENGTH_BYTES + text.len;
+}
+
+enum status settings_record_write(const struct settings_entry *e, struct arena *a, struct bytes *out) {
+    const struct backend_setting *items = e->settings.items;
+    int64_t bytes = HEAD_BYTES;
+    for (int32_t i = 0; i < e->settings.count; i++) {
+        if (items[i].key.len > TEXT_BYTES_MAX || items[i].value.len > TEXT_BYTES_MAX)
+            return ST_TOO_BIG;
+        bytes += 2 * LENGTH_BYTES + items[i].key.len + items[i].value.len;
+    }
+    if (bytes > SETTINGS_RECORD_BYTES_MAX || e->settings.count > SETTINGS_RECORD_KEYS_MAX)
+        return ST_TOO_BIG;
+
+    uint8_t *record = arena_take(a, (size_t)bytes);
+    if (!record)
+        return ST_NO_MEMORY;
+    memcpy(record, magic, sizeof magic);
+    memcpy(record + AT_ID, e->id.b, sizeof e->id.b);
+    le_set64(record + AT_REVISION, e->revision);
+    le_set64(record + AT_NONCE, e->nonce);
+    le_set(record + AT_COUNT, LENGTH_BYTES, (uint64_t)e->settings.count);
+
+    uint8_t *at = record + HEAD_BYTES;
+    for (int32_t i = 0; i < e->settings.count; i++)
+        at = text_write(text_write(at, items[i].key), items[i].value);
+    ASSERT_ALWAYS(at == record + bytes);
+    *out = (struct bytes){record, (int32_t)bytes};
+    return ST_OK;
+}
+
+static bool text_read(struct rbuf *in, struct str *out) {
+    if (rbuf_left(in) < LENGTH_BYTES)
+        return false;
+    const size_t len = le_get(in->at, LENGTH_BYTES);
+    if (len > TEXT_BYTES_MAX || len > rbuf_left(in) - LENGTH_BYTES)
+        return false;
+
+    *out = (struct str){(const char *)in->at + LENGTH_BYTES, (int32_t)len};
+    in->at += LENGTH_BYTES + len;
+    return utf8_is_valid(out->ptr, len);
+}
+
+static bool items_read(struct rbuf in, int32_t count, struct backend_setting *out) {
+    for (int32_t i = 0; i < count; i++)
+        if (!text_read(&in, &out[i].key) || !text_read(&in, &out[i].value) || out[i].key.len == 0 ||
+            setting_value((struct setting_list){out, i}, out[i].key).len >= 0)
+            return false;
+    return rbuf_left(&in) == 0;
+}
+
+static enum status row_new(struct bytes record, struct settings_row **out) {
+    if (record.len < AT_ID || memcmp(record.ptr, magic, AT_VERSION) != 0)
+        return ST_INVALID;
+    if (record.ptr[AT_VERSION] != magic[AT_VERSION])
+        return ST_UNSUPPORTED;
+    if (record.len < HEAD_BYTES || record.len > SETTINGS_RECORD_BYTES_MAX)
+        return ST_INVALID;
+    const size_t count = le_get(record.ptr + AT_COUNT, LENGTH_BYTES), len = (size_t)record.len - HEAD_BYTES;
+    if (count > SETTINGS_RECORD_KEYS_MAX)
+        return ST_INVALID;
+
+    const size_t bytes = sizeof(struct settings_row) + count * sizeof(struct backend_setting) + len;
+    struct settings_row *row = mem_take(bytes);
+    if (!row)
+        return ST_NO_MEMORY;
+    row->bytes = bytes;
+    row->entry = (struct settings_entry){.revision = le_get64(record.ptr + AT_REVISION),
+                                         .nonce = le_get64(record.ptr + AT_NONCE),
+                                         .settings = {row->items, (int32_t)count}};
+    memcpy(row->entry.id.b, record.ptr + AT_ID, sizeof row->entry.id.b);
+
+    const uint8_t *texts = memcpy(row->items + count, record.ptr + HEAD_BYTES, len);
+    if (!items_read((struct rbuf){texts, texts + len}, (int32_t)count, row->items)) {
+        mem_free(row);
+        return ST_INVALID;
+    }
+    *out = row;
+    return ST_OK;
+}
+
+/* ---- the table ---- */
+
+/* A row begins with its id. */
+static int compare_id(const void *a, const void *b) {
+    return memcmp(a, b, sizeof(struct uuid));
+}
+
+static enum status table_admit(struct settings_table *t, const struct settings_row *row,
+                               const struct settings_row *old) {
+    if (row->entry.revision <= (old ? old->entry.revision : REVISION_MARK))
+        return ST_AGAIN;
+    if (t->bytes - (old ? old->bytes : 0) + row->bytes > SETTINGS_TABLE_BYTES_MAX)
+        return ST_POLICY;
+    return sorted_reserve(&t->rows, 1);
+}
+
+enum status settings_table_apply(struct settings_table *t, struct bytes record, uint64_t *nonce_out) {
+    struct settings_row *row = NULL;
+    enum status st = row_new(record, &row);
+    if (st)
+        return st;
+    *nonce_out = row->entry.nonce;
+
+    const size_t place = sorted_place(&t->rows, compare_id, &row->entry.id);
+    struct settings_row *old = sorted_find(&t->rows, compare_id, &row->entry.id);
+    st = table_admit(t, row, old);
+    if (!st && old) {
+        sorted_take(&t->rows, place, 1);
+        t->bytes -= old->bytes;
+        mem_free(old);
+    }
+
+    if (st || row->entry.revision == REVISION_DELETED) {
+        mem_free(row);
+    } else {
+        sorted_put(&t->rows, place, row);
+        t->bytes += row->bytes;
+    }
+    return st;
+}
+
+struct settings_entry settings_table_find(const struct settings_table *t, const struct uuid *id) {
+    const struct settings_row *row = sorted_find(&t->rows, compare_id, id);
+    return row ? row->entry : (struct settings_entry){.id = *id};
+}
+
+void settings_table_release(struct settings_table *t) {
+    for (size_t i = 0; i < t->rows.count; i++)
+        mem_free(t->rows.rows[i]);
+    sorted_release(&t->rows);
+    *t = (struct settings_table){0};
+}

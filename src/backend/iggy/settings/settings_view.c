@@ -1,0 +1,58 @@
+#include "backend/iggy/settings/settings_view.h"
+
+/* Whether Iggy has another value than the gateway would give it, for example from an Iggy client. */
+static bool is_overruled(struct str key, const struct topic_facts *f, const struct topic_rules *rules) {
+    return (str_equal(key, KEY_RETENTION_MS) && !topic_expiry_follows(f, rules)) ||
+           (str_equal(key, KEY_RETENTION_BYTES) && !topic_size_follows(f, rules));
+}
+
+enum status settings_view(const struct bridge *b, const struct topic_facts *f,
+                          const struct settings_entry *entry, struct arena *a, struct backend_topic *out) {
+    const enum status st =
+        topic_facts_settings(f, b->settings.accept_compact && entry->revision == 0, a, out);
+    if (st || entry->revision == 0)
+        return st;
+
+    const struct setting_list derived = {out->settings, out->settings_count}, stored = entry->settings;
+    out->settings = arena_take_array(a, struct backend_setting, derived.count + stored.count);
+    out->settings_count = 0;
+    if (!out->settings)
+        return ST_NO_MEMORY;
+
+    struct topic_rules rules = settings_log_rules(b->settings_log, NULL);
+    topic_rules_set_all(&rules, stored);
+    for (int32_t i = 0; i < stored.count; i++)
+        if (!is_overruled(stored.items[i].key, f, &rules) &&
+            !str_equal(stored.items[i].key, STR(TOPIC_KEY_REPLICAS)))
+            out->settings[out->settings_count++] = stored.items[i];
+
+    for (int32_t i = 0; i < derived.count; i++) {
+        if (is_overruled(derived.items[i].key, f, &rules))
+            out->settings[out->settings_count++] = derived.items[i];
+        else if (setting_value(stored, derived.items[i].key).len < 0)
+            out->defaults[out->defaults_count++] = derived.items[i];
+    }
+    assert(out->defaults_count <= FACTS_SETTINGS_MAX);
+    return ST_OK;
+}
+
+enum status settings_after(struct setting_list before, const struct backend_change *changes, int32_t count,
+                           struct arena *a, struct setting_list *out) {
+    struct backend_setting *items = arena_take_array(a, struct backend_setting, before.count + count);
+    int32_t kept = 0;
+    if (!items)
+        return ST_NO_MEMORY;
+
+    for (int32_t i = 0; i < before.count; i++)
+        if (before.items[i].value.len >= 0 && !change_find(changes, count, before.items[i].key))
+            items[kept++] = before.items[i];
+
+    for (int32_t i = 0; i < count; i++) {
+        if (changes[i].check_before && !str_equal(setting_value(before, changes[i].key), changes[i].before))
+            return ST_AGAIN;
+        if (changes[i].value.len >= 0)
+            items[kept++] = (struct backend_setting){changes[i].key, changes[i].value};
+    }
+    *out = (struct setting_list){items, kept};
+    return ST_OK;
+}

@@ -1,0 +1,21 @@
+/* The settings of a topic as Kafka clients see them: the stored ones, corrected by Iggy's own values. */
+#ifndef BACKEND_IGGY_SETTINGS_VIEW_H
+#define BACKEND_IGGY_SETTINGS_VIEW_H
+
+#include "backend/iggy/settings/settings_log.h"
+
+/*
+ * Sets settings and defaults of out, in the arena (D9-31). Any thread. ST_NO_MEMORY.
+ * entry  of the topic, borrowed by out. With revision 0, all settings are derived from Iggy's
+ */
+enum status settings_view(const struct bridge *b, const struct topic_facts *f,
+                          const struct settings_entry *entry, struct arena *a,
+                          struct backend_topic *out) MUST_USE;
+
+/*
+ * The list after changes, without nulls. The new array is in the arena, and borrows all texts.
+ * ST_AGAIN: a change expects another value before it; ST_NO_MEMORY.
+ */
+enum status settings_after(struct setting_list before, const struct backend_change *changes, int32_t count,
+                           struct arena *a, struct setting_list *out) MUST_USE;
+#endif

@@ -1,0 +1,270 @@
+"""Kafka's topic settings are stored in Iggy, and all gateways show and apply them (D9-30 to D9-33)."""
+
+import contextlib
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from asks import offset_at, setting
+from bridge import Bridge, gateway
+from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, Consumer, TopicPartition
+from kinds import APACHE
+from kwire import topic_id
+from permissions import error
+from sdk import Client, eventually
+from server import ROOT_PASSWORD, ROOT_USER
+from stored_settings import BROKER, LOG, Admin, record
+from wire import Connection, to_partition
+
+SECONDS = 90
+HOUR_MS = 3_600_000
+TOO_LARGE, INVALID_TIMESTAMP, INVALID_CONFIG = 10, 32, 40
+IGGY_NOT_READY = 58
+ACCEPTS = {"ACCEPT_COMPACT": "true", "ACCEPT_ANY_REPLICATION": "true"}
+SMALL = {"max.message.bytes": "1000"}
+ENDLESS = {"retention.ms": "-1", "retention.bytes": "-1"}
+
+
+@contextlib.contextmanager
+def another(bridge, **settings):
+    address = bridge.proxy.address if bridge.proxy else bridge.server.iggy_address
+    with gateway(address, **(bridge.settings | settings)) as running:
+        yield Admin(running)
+
+
+@contextlib.contextmanager
+def iggy_client(bridge):
+    with contextlib.closing(Client("python-0.11", bridge.server.iggy_address)) as client:
+        client.login(user=ROOT_USER, password=ROOT_PASSWORD)
+        yield client
+
+
+def soon(check):
+    eventually("the gateway follows", check, SECONDS)
+
+
+@pytest.fixture(scope="module", params=["0.11", "cluster", *APACHE])
+def bridge(request):
+    with Bridge(request.param, **ACCEPTS) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def one(bridge):
+    return Admin(bridge.gateway)
+
+
+@pytest.fixture(scope="module")
+def two(bridge):
+    with another(bridge) as admin:
+        yield admin
+
+
+# ---- what was accepted reads back ----
+
+
+def test_settings_read_back_through_another_gateway(one, two):
+    usual = {"cleanup.policy": "delete", "segment.ms": "3600000", "min.insync.replicas": "1"} | SMALL
+    histories = [
+        [usual, {"segment.ms": None, "compression.type": "lz4"}],
+        [ENDLESS, {"retention.ms": "60000"}, {"retention.ms": None}],
+        [{}, {"retention.bytes": "500000000"}, {"retention.bytes": "0", "retention.ms": "0"}],
+        [{"segment.bytes": "5000000", "flush.ms": "0"}, {"segment.bytes": None, "flush.ms": None}],
+        [{"cleanup.policy": "compact", "retention.ms": "9000"}, {"cleanup.policy": "compact,delete"}],
+    ]
+    for number, (first, *later) in enumerate(histories):
+        topic, wanted = f"history-{number}", first
+        one.create(topic, first)
+        assert two.own(topic) == first
+        for changes in later:
+            assert one.alter(topic, changes) == 0
+            wanted = {key: value for key, value in (wanted | changes).items() if value is not None}
+            assert two.own(topic) == wanted
+
+
+def test_the_factor_and_a_small_size_limit_outlive_more_partitions(one, two):
+    limit = {"retention.bytes": "500000000"}
+    one.create("grown", {}, factor=5)
+    assert two.alter("grown", limit) == 0
+    grow = {"topics": [{"name": "grown", "count": 3}], "timeout": 60_000}
+    assert error(one.conn.rq("CreatePartitions", 1, grow)) == 0
+    assert (two.own("grown"), two.factor("grown")) == (limit, 5)
+
+
+def test_a_recreated_topic_inherits_nothing(one, two):
+    one.create("again", SMALL, factor=5)
+    assert two.own("again") == SMALL
+    assert two.send("again", 2000)["err"] == TOO_LARGE
+    assert error(one.conn.rq("DeleteTopics", 3, {"names": ["again"], "timeout": 60_000})) == 0
+
+    one.create("again", {}, factor=1)
+    soon(lambda: two.send("again", 2000)["err"] == 0)
+    assert (two.own("again"), two.factor("again")) == ({}, 1)
+
+
+def test_a_producer_alone_makes_a_gateway_notice_a_recreated_topic(one, two):
+    one.create("swapped", {})
+    assert two.send("swapped", 2000)["err"] == 0
+    assert error(one.conn.rq("DeleteTopics", 3, {"names": ["swapped"], "timeout": 60_000})) == 0
+    one.create("swapped", SMALL)
+    soon(lambda: two.send("swapped", 2000)["err"] == TOO_LARGE)
+
+
+def test_changes_of_different_keys_at_the_same_time_are_both_kept(one, two):
+    one.create("shared", {})
+    with ThreadPoolExecutor(2) as pool:
+        for number in range(10):
+            changes = [{key: str(HOUR_MS + number)} for key in ("segment.ms", "retention.ms")]
+            assert list(pool.map(Admin.alter, (one, two), ["shared"] * 2, changes)) == [0, 0]
+            assert one.own("shared") == changes[0] | changes[1]
+
+
+# ---- effects ----
+
+
+def test_the_size_limit_applies_on_every_gateway(bridge, one, two):
+    one.create("sized", SMALL)
+    assert [one.send("sized", size)["err"] for size in (900, 1000)] == [0, TOO_LARGE]
+    with another(bridge, CLUSTER="on") as fresh:
+        assert fresh.send("sized", 1000)["err"] == TOO_LARGE
+        soon(lambda: two.send("sized", 1000)["err"] == TOO_LARGE)
+        assert fresh.alter("sized", {"max.message.bytes": None}) == 0
+    soon(lambda: two.send("sized", 1000)["err"] == 0)
+
+
+def test_times_are_limited_only_where_a_topic_says_so(one):
+    def errors():
+        return [one.send("timed", ts=int(time.time() * 1000) + hours * HOUR_MS)["err"] for hours in (-8, 1, 8)]
+
+    one.create("timed", {})
+    assert errors() == [0, 0, 0]
+    bounds = {f"message.timestamp.{side}.max.ms": str(2 * HOUR_MS) for side in ("before", "after")}
+    assert one.alter("timed", bounds) == 0
+    assert errors() == [INVALID_TIMESTAMP, 0, INVALID_TIMESTAMP]
+
+
+def test_consumers_and_seeks_get_the_time_of_the_append(one, two):
+    one.create("stamped", {})
+    began, wanted = int(time.time() * 1000), []
+    for kind in ("CreateTime", "LogAppendTime", "LogAppendTime", "LogAppendTime", "CreateTime"):
+        assert one.alter("stamped", {"message.timestamp.type": kind}) == 0
+        stamp = one.send("stamped", ts=1000)["lat"]
+        assert stamp == -1 if kind == "CreateTime" else stamp >= began
+        wanted.append((TIMESTAMP_CREATE_TIME, 1000) if stamp == -1 else (TIMESTAMP_LOG_APPEND_TIME, stamp))
+
+    settings = {"bootstrap.servers": two.gateway.bootstrap, "group.id": "g", "enable.auto.commit": False}
+    with contextlib.closing(Consumer(settings | {"check.crcs": True})) as consumer:
+        consumer.assign([TopicPartition("stamped", 0, 0)])
+        assert [message.timestamp() for message in consumer.consume(len(wanted), SECONDS)] == wanted
+    for stamped in wanted[1:4]:
+        assert offset_at(one.conn, "stamped", stamped[1]) == wanted.index(stamped)
+
+
+def test_defaults_apply_on_every_gateway_and_their_retention_to_new_topics(one, two):
+    defaults = {"message.max.bytes": "1000", "log.retention.ms": str(HOUR_MS)}
+    one.create("older", {})
+    assert one.alter("", defaults, BROKER) == 0
+    assert setting(two.conn, "older", "max.message.bytes") == "1000"
+    assert setting(two.conn, "older", "retention.ms") == "-1"
+    assert two.send("older", 2000)["err"] == TOO_LARGE
+
+    two.create("newer", {})
+    assert (one.own("newer"), setting(one.conn, "newer", "retention.ms")) == ({}, str(HOUR_MS))
+    assert two.alter("", dict.fromkeys(defaults), BROKER) == 0
+    assert two.send("older", 2000)["err"] == 0
+    assert setting(one.conn, "newer", "retention.ms") == str(HOUR_MS)
+
+
+# ---- Iggy's own clients ----
+
+
+@pytest.mark.parametrize("kind", ["0.11", APACHE[0]])
+def test_iggy_clients_change_retention_and_the_log(kind):
+    with Bridge(kind) as bridge, iggy_client(bridge) as iggy:
+        admin = Admin(bridge.gateway)
+        admin.create("t", SMALL | {"retention.ms": "9000"})
+        iggy.update_topic(stream="kafka", topic="t", name="t", expiry_us=HOUR_MS * 1000)
+        retention = {"retention.ms": str(HOUR_MS)}
+        assert admin.alter("t", {"segment.ms": "5"}) == 0
+        assert admin.own("t") == SMALL | retention | {"segment.ms": "5"}
+
+        known = bytes.fromhex(topic_id(admin.conn, "t"))
+        good, late = (record(known, 9, {"segment.ms": value}) for value in "67")
+        payloads = [b"garbage", good[:-1], *[record(known, 10, {}, version=2)] * 300, good, late]
+        with contextlib.closing(Connection(bridge.server.iggy_address, SECONDS)) as raw:
+            raw.login(ROOT_USER, ROOT_PASSWORD)
+            raw.send_messages(*LOG, to_partition(0), [(0, 1, payload, b"") for payload in payloads])
+        assert admin.own("t") == retention | {"segment.ms": "6"}
+        soon(lambda: admin.lines("in an unknown version") == admin.lines("are not topic settings") == 1)
+
+        iggy.delete_topic(stream=LOG[0], topic=LOG[1])
+        soon(lambda: admin.alter("t", SMALL) == 0)
+        assert admin.own("t") == retention | SMALL
+        soon(lambda: admin.lines("has lost topic settings") == 1)
+
+
+@pytest.mark.parametrize("kind", ["any", APACHE[0]])
+def test_a_gateway_that_may_not_store_settings_derives_them_and_its_topics_keep_their_meaning(kind):
+    compacted = ENDLESS | {"cleanup.policy": "compact"}
+    with Bridge(kind, IGGY_STREAM="other", **ACCEPTS) as bridge, iggy_client(bridge) as iggy:
+        iggy.create_stream(name="shop")
+        rights = {"global": {"read_streams": True, "manage_topics": True}}
+        iggy.create_user(name="limited", password=ROOT_PASSWORD, permissions=rights)
+
+        with another(bridge, IGGY_STREAM="shop", IGGY_USERNAME="limited") as limited:
+            limited.create("table", SMALL | {"cleanup.policy": "compact"})
+            limited.create("events", {})
+            assert limited.alter("events", SMALL | {"retention.ms": "9000"}) == 0
+            assert (limited.own("table"), limited.own("events")) == (compacted, {"retention.ms": "9000"})
+            assert limited.send("table", 2000)["err"] == 0
+            assert limited.alter("", {"message.max.bytes": "1000"}, BROKER) == INVALID_CONFIG
+            soon(lambda: limited.lines("may not store") == 1)
+
+            with another(bridge, IGGY_STREAM="shop") as root:
+                before = iggy.topic(stream="shop", topic="table")
+                assert root.alter("table", {"retention.ms": "1"}) == 0
+                assert limited.own("table") == compacted | {"retention.ms": "1"}
+                assert iggy.topic(stream="shop", topic="table") == before
+
+
+# ---- outages ----
+
+
+def test_producers_go_on_with_the_known_settings_while_the_log_has_no_primary():
+    with Bridge("cluster") as bridge:
+        admin = Admin(bridge.gateway)
+        admin.create("t", SMALL)
+        bridge.cluster.move("t", 0, 0)
+        bridge.cluster.move(LOG[1], 0, 2, stream=LOG[0])
+        assert admin.send("t")["err"] == 0
+        bridge.cluster.stop(2, failover=False)
+
+        def is_noticed():
+            assert [admin.send("t", size)["err"] for size in (1, 2000)] == [0, TOO_LARGE]
+            return admin.lines("the known ones stay in effect")
+
+        soon(is_noticed)
+        assert is_noticed() == 1
+        assert admin.own("t") == SMALL
+
+        bridge.cluster.start(2)
+        soon(lambda: admin.alter("t", {"max.message.bytes": None}) == 0)
+        assert admin.send("t", 2000)["err"] == 0
+        for fault in ("lost", "unknown", IGGY_NOT_READY):
+            bridge.cluster.fault("message.send", fault)
+            change = {"segment.ms": str(len(str(fault)))}
+            assert (admin.alter("t", change), admin.own("t")) == (0, change)
+
+
+@pytest.mark.parametrize("kind", APACHE)
+def test_settings_outlive_the_kill_of_a_node(kind):
+    with Bridge(kind) as bridge:
+        admin = Admin(bridge.gateway)
+        admin.create("t", SMALL)
+        bridge.server.kill(0)
+        bridge.server.start(0)
+
+        soon(lambda: admin.alter("t", {"segment.ms": "5"}) == 0)
+        with another(bridge) as fresh:
+            assert fresh.send("t", 2000)["err"] != 0
+            soon(lambda: fresh.own("t") == SMALL | {"segment.ms": "5"})
