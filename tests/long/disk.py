@@ -5,6 +5,7 @@ that folder are. Everything newer may be on the disk, or missing, or there in pa
 order. Disk replays it and then chooses, with a seeded random generator, what happened to everything that was not synced.
 """
 
+import itertools
 import os
 import struct
 
@@ -108,6 +109,16 @@ class Disk:
             else:
                 self.files.setdefault(inode, File()).changes.append((position, kind, argument, data[start:end]))
             position = end
+
+    def each_after_power_cut(self, folder):
+        """{name: content} of a folder of files, for each subset of the unsynced changes of its names.
+        The files have only what was synced, or everything."""
+        synced, current = self.folders[os.stat(folder).st_ino], list_folder(folder)
+        names = sorted(synced | current)
+        for entries in itertools.product(*({synced.get(name), current.get(name)} for name in names)):
+            files = {name: self.files.get(entry[0], File()) for name, entry in zip(names, entries) if entry}
+            yield {name: bytes(file.synced) for name, file in files.items()}
+            yield {name: bytes(file.latest()) for name, file in files.items()}
 
     def write_after_power_cut(self, target, random):
         """Makes `target` a folder as the disk may have it now."""
