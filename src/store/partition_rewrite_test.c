@@ -123,10 +123,6 @@ static void check_no_leftovers(struct log *l) {
     CHECK(files_count(l, ".idx") <= files_count(l, ".log"));
 }
 
-static void check_old_or_new(struct log *l) {
-    check_log(l, partition_segments_count(l->p) == 4 ? 0 : SEALED_END - KEYS);
-}
-
 TEST(sealed_segments_become_one_file_whose_headers_cover_the_gaps) {
     struct log l = filled_log();
     for (int64_t offset = 0; offset < PER_SEGMENT; offset++) /* leaves hints */
@@ -409,7 +405,8 @@ TEST(recovery_of_a_merge_and_a_pass_survive_any_failed_allocation) {
         log_close(&oom_log);
         oom_log = log_open(oom_log.dir, SEGMENT_BYTES);
         test_oom(pass_without_memory);
-        check_old_or_new(&oom_log);
+        CHECK_EQ(clean(&oom_log), ST_OK);
+        check_log(&oom_log, SEALED_END - KEYS);
         check_no_leftovers(&oom_log);
         log_close(&oom_log);
     }

@@ -12,7 +12,6 @@ import re
 import socket
 import threading
 import time
-from collections import defaultdict
 from pathlib import Path
 
 import pytest
@@ -103,6 +102,11 @@ def check_images(images):
             assert not leftovers(server, partition)
 
 
+def wait_for_idle_cleaner(server):
+    idle = "compaction_pending_partitions 0"
+    wait_until(lambda: idle in page(server.http_address, "/metrics")[1], "the cleaner stays busy")
+
+
 def wait_for_compaction(server, count):
     with connect(server) as conn:
         for partition in range(count):
@@ -110,7 +114,7 @@ def wait_for_compaction(server, count):
                 lambda p=partition: not leftovers(server, p) and read(conn, p) == COMPACTED,
                 f"partition {partition} is not compacted",
             )
-    wait_until(lambda: "compaction_pending_partitions 0" in page(server.http_address, "/metrics")[1], "busy")
+    wait_for_idle_cleaner(server)
 
 
 @contextlib.contextmanager
@@ -147,32 +151,27 @@ def stepping(server, preload, answer):
                 raise errors[0]
 
 
-def run_and_take_images(preload, image, skipped):
-    """Compacts a copy of the image for each of `skipped`, which is None, or (step, n): its nth call is left out.
-    Returns the steps and the images of each copy."""
-    server = server_with([image] * len(skipped), COMPACT)
-    disk_at_start = Disk(server.data)
-    steps, images = defaultdict(list), defaultdict(list)
+def run_and_take_images(preload, image, skipped=None):
+    """Compacts an image, and returns all steps and images. skipped: (step, n), whose nth call is left out."""
+    server = server_with([image], COMPACT)
+    disk_at_start, folder, steps, images = Disk(server.data), folder_of(server, 0), [], []
 
     def answer(partition, step):
-        if skipped[partition] and "create .clean" in steps[partition]:
-            return GO
-        if not skipped[partition]:
-            with connect(server) as conn:
-                check(conn, partition)
+        with connect(server) as conn:
+            check(conn, partition)
 
-        disk, folder = copy.deepcopy(disk_at_start), folder_of(server, partition)
+        disk = copy.deepcopy(disk_at_start)
         disk.replay(f"{server.folder}/journal")
         for one in (image_of(folder), *disk.each_after_power_cut(folder)):
-            if one not in images[partition]:
-                images[partition].append(one)
+            if one not in images:
+                images.append(one)
 
-        steps[partition].append(step)
-        return SKIP if (step, steps[partition].count(step)) == skipped[partition] else GO
+        steps.append(step)
+        return SKIP if (step, steps.count(step)) == skipped else GO
 
     with stepping(server, preload, answer):
-        wait_for_compaction(server, len(skipped))
-    return [(steps[partition], images[partition]) for partition in range(len(skipped))]
+        wait_for_compaction(server, 1)
+    return steps, images
 
 
 @pytest.fixture(scope="module")
@@ -191,39 +190,35 @@ def dirty():
     return image
 
 
-# What is taken out of the first replacement: the call, and its number among equal calls.
-SAFEGUARDS = {
-    "the sync of the new file": ("sync .log.new", 1),
-    "the marker": ("create .merge", 1),
-    "the sync before the rename": ("sync folder", 1),
-    "the sync after the rename": ("sync folder", 2),
-    "the sync before the marker is deleted": ("sync folder", 3),
-}
-
-
 @pytest.fixture(scope="module")
-def runs(preload, dirty):
-    """(steps, images) without each safeguard, and with all of them under the key None."""
-    return dict(zip([None, *SAFEGUARDS], run_and_take_images(preload, dirty, [None, *SAFEGUARDS.values()]), strict=True))
+def run(preload, dirty):
+    return run_and_take_images(preload, dirty)
 
 
-def test_a_crash_or_a_power_cut_at_each_step_keeps_the_state_of_every_key(runs):
-    steps, images = runs[None]
+def test_a_crash_or_a_power_cut_at_each_step_keeps_the_state_of_every_key(run):
+    steps, images = run
     print(f"{len(steps)} steps, {len(images)} images")
     assert steps.count("rename .log.new") == 4 and steps.count("delete .log") == 3
     check_images(images)
 
 
 @pytest.mark.long
-def test_compaction_completes_after_a_crash_or_a_power_cut_at_each_step(runs):
-    _, images = runs[None]
+def test_compaction_completes_after_a_crash_or_a_power_cut_at_each_step(run):
+    _, images = run
     with server_with(images, COMPACT).start() as server:
         wait_for_compaction(server, len(images))
 
 
-@pytest.mark.parametrize("safeguard", SAFEGUARDS)
-def test_the_check_fails_without(safeguard, runs):
-    images = [one for one in runs[safeguard][1] if one not in runs[None][1]]
+@pytest.mark.parametrize(
+    "skipped",
+    [
+        pytest.param(("create .merge", 1), id="the marker"),
+        pytest.param(("sync .log.new", 1), id="the sync of step 1", marks=pytest.mark.long),
+        *(pytest.param(("sync folder", n), id=f"the sync of step {2 * n}", marks=pytest.mark.long) for n in (1, 2, 3)),
+    ],
+)
+def test_the_check_fails_without(skipped, preload, dirty):
+    _, images = run_and_take_images(preload, dirty, skipped)
     with pytest.raises(AssertionError, match="cannot be read|old files are read"):
         check_images(images)
 
@@ -232,9 +227,9 @@ def test_the_check_fails_without(safeguard, runs):
     ("error", "is_whole"),
     [(errno.ENOSPC, False), *(pytest.param(one, True, marks=pytest.mark.long) for one in (errno.ENOSPC, errno.EIO))],
 )
-def test_a_disk_that_fails_from_each_step_on_loses_nothing_and_compaction_resumes(error, is_whole, preload, dirty, runs):
+def test_a_disk_that_fails_from_each_step_on_loses_nothing_and_compaction_resumes(error, is_whole, preload, dirty, run):
     """In partition n, step n and all later ones fail. The short form has the steps of the first replacement."""
-    steps, _ = runs[None]
+    steps, _ = run
     steps = [step for step in steps if not step.startswith("measure")]
     count = len(steps) if is_whole else steps.index("delete .merge") + 1
     server, done, repaired = server_with([dirty] * count, COMPACT), [0] * count, threading.Event()
@@ -247,10 +242,13 @@ def test_a_disk_that_fails_from_each_step_on_loses_nothing_and_compaction_resume
 
     with stepping(server, preload, answer), connect(server) as conn:
         wait_until(lambda: all(done[one] > one for one in range(count)), "a step is not reached")
-        wait_for_compaction(server, 0)
+        wait_for_idle_cleaner(server)
         for partition in range(count):
             check(conn, partition)
+
+        server.pause()  # upkeep finishes replacements too, and its calls do not fail
         images = [image_of(folder_of(server, partition)) for partition in range(count)]
+        server.resume()
 
         repaired.set()
         check_images(images)
