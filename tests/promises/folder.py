@@ -13,9 +13,9 @@ from asks import EARLIEST, LATEST, cluster_id, commit, offset_at, write
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from joins import described, join_classic, join_consumer
-from kwire import Conn, batch, fetch, mktopic, perr, produce
+from kwire import Conn, batch, batches, fetch, mktopic, perr, produce
 from permissions import MANAGE_TOPICS, PASSWORD, Root, error, log_in, topics
-from server import ROOT_PASSWORD, ROOT_USER, Server
+from server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
 from wire import Connection, consumer, ident, name, short_text, tlv, to_partition
 
 SAMPLES = Path(__file__).parent / "folders"
@@ -30,7 +30,9 @@ TOPICS = dict.fromkeys(CODECS) | {
     "segments": {"segment.bytes": "1048576", "retention.ms": str(CENTURY_MS), "max.message.bytes": "2000000"},
     "recreated": None,
 }
-GROUP = "büro"
+CLEANED = "cleaned"  # a topic that has been compacted
+CLEANED_OFFSETS = [0, 4, 6, 7, 9, 11, 12]  # of the records that are left
+GROUP, LONG_GROUP = "büro", "long" * 100
 JOINED = ("classic", "mixed")  # groups with members
 IGGY_READERS = {"consumer": consumer("reader"), "group": consumer("workers", 2)}
 
@@ -39,10 +41,12 @@ SCRAM = {"SCRAM-SHA-256": (1, "sha256"), "SCRAM-SHA-512": (2, "sha512")}
 
 # The numbers of Kafka's protocol.
 ANY, TOPIC, GROUP_ACL, CLUSTER, GROUP_CONFIG = 1, 2, 3, 4, 32
+BROKER_CONFIG = 4
 LITERAL, PREFIXED = 3, 4
 ALL, READ, WRITE, DESCRIBE = 2, 3, 4, 8
 DENY, ALLOW = 2, 3
 OWN_SETTING = (1, 8)  # the sources of a setting of one topic, and of one group
+SET_DEFAULT = (2, 3)  # of a default that was set for one broker, and for all
 
 GRANTS = [(TOPIC, "gzip", LITERAL, "*", READ, ALLOW), (TOPIC, "zstd", LITERAL, "*", WRITE, ALLOW)]
 BINDINGS = [
@@ -61,6 +65,7 @@ def server_on(data, program=None):
     """Commits do not expire on this server, because a sample gets old."""
     settings = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1, "ACCEPT_COMPACT": "true", "AUTO_CREATE_TOPICS": "false"}
     settings |= {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "GROUP_CONSUMER_SESSION_TIMEOUT_MS": 600_000}
+    settings |= {"ACCEPT_ANY_REPLICATION": "true"}
     listeners = "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
     return Server(data=str(data), program=program, iggy=True, LISTENERS=listeners, **settings)
 
@@ -119,6 +124,11 @@ def _ask(conn, api, version, **body):
     assert error(answer) == 0, answer
 
 
+def _set(conn, kind, resource, key, value):
+    setting = {"name": key, "op": 0, "value": str(value)}
+    _ask(conn, "IncrementalAlterConfigs", 1, res=[{"type": kind, "name": resource, "configs": [setting]}])
+
+
 def _store_with_codec(bootstrap, codec):
     keys, values = [None, b"", b"key", b"k" * 300], [None, b"", b"text " * 60]
     headers = [[], [("a", b"1")], [("b", None), ("a", b"1"), ("a", b"")]]
@@ -163,8 +173,7 @@ def _store_groups(conn):
     commit(conn, "deleted", "none", 1)
     _ask(conn, "DeleteGroups", 2, groups=["deleted"])
 
-    setting = {"name": "consumer.session.timeout.ms", "op": 0, "value": "50000"}
-    _ask(conn, "IncrementalAlterConfigs", 1, res=[{"type": GROUP_CONFIG, "name": GROUP, "configs": [setting]}])
+    _set(conn, GROUP_CONFIG, GROUP, "consumer.session.timeout.ms", 50000)
 
 
 def _store_by_iggy(iggy):
@@ -177,6 +186,38 @@ def _store_by_iggy(iggy):
     iggy.call(148, place + ident("workers"))  # join_group
     for offset, who in enumerate(IGGY_READERS.values(), 2):
         iggy.store_offset("kafka", "none", 0, offset, who)
+
+
+def _store_cleaned(server, conn, iggy):
+    """Compaction leaves a tombstone, an empty batch, and gaps between and within batches of both formats."""
+    assert mktopic(conn, CLEANED, 1, {"cleanup.policy": "compact", "delete.retention.ms": str(CENTURY_MS)}) == 0
+
+    def update(keys, value=b"value", **fields):
+        data = batch([(key.encode(), value) for key in keys], ts=FIRST_MS, **fields)
+        assert perr(produce(conn, [(CLEANED, 0, data)], timeout=SECONDS * 1000))["err"] == 0
+
+    update("ax", codec="zstd")
+    update("x", pid=conn.rq("InitProducerId", 1, {})["pid"], epoch=0, seq=0)
+    update("xb")
+    update("c")
+    update("c", None)
+    headers = [tlv([((2, b"kafka.key"), (1, key.encode()))]) for key in "dxex"]
+    iggy.send_messages("kafka", CLEANED, to_partition(0), [(8, FIRST_MS * 1000, b"Iggy", one) for one in headers])
+    update("xf")
+
+    _set(conn, TOPIC, CLEANED, "max.compaction.lag.ms", 1)
+    wait_until(lambda: "partition compacted" in server.log())
+    left = batches(perr(fetch(conn, [(CLEANED, 0, 0)]))["rec"])
+    assert [record.off for one in left for record in one["recs"]] == CLEANED_OFFSETS
+
+
+def _store_since_catalog_7(server, iggy):
+    conn = Conn(server.bootstrap, timeout=SECONDS)
+    _store_cleaned(server, conn, iggy)
+    _ask(conn, "CreateTopics", 4, topics=[{"name": "replicated", "n": 1, "rf": 3}])
+    _set(conn, BROKER_CONFIG, "", "log.retention.ms", CENTURY_MS)
+    _set(conn, BROKER_CONFIG, "1", "message.max.bytes", 3_000_000)
+    commit(conn, LONG_GROUP, CLEANED, 5)
 
 
 def _store_users(server, root):
@@ -220,6 +261,9 @@ def store(parent, program=None):
         write(Conn(server.bootstrap, timeout=SECONDS), "gzip", [b"after a crash"], ts=FIRST_MS)
         root = Root(server.iggy_address)
         _store_by_iggy(root.client)
+        with _catalog(server.data) as catalog:
+            if catalog.execute("PRAGMA user_version").fetchone()[0] >= 7:
+                _store_since_catalog_7(server, root.client)
         _store_users(server, root)
         _store_members(server)
         token, _ = short_text(root.client.call(146, name("token") + struct.pack("<Q", CENTURY_MS * 1000)), 0)
@@ -237,9 +281,9 @@ def _short(data):
     return data if data is None or len(data) < 30 else hashlib.sha256(data).hexdigest()[:16]
 
 
-def _settings(conn, kind, resource):
+def _settings(conn, kind, resource, sources=OWN_SETTING):
     (found,) = conn.rq("DescribeConfigs", 2, {"res": [{"type": kind, "name": resource}]})["res"]
-    return sorted((one["name"], one["value"]) for one in found["configs"] if one["source"] in OWN_SETTING)
+    return sorted((one["name"], one["value"]) for one in found["configs"] if one["source"] in sources)
 
 
 def _read_topics(bootstrap, conn):
@@ -247,6 +291,8 @@ def _read_topics(bootstrap, conn):
     listed = {one["name"]: one for one in listed if not one["internal"]}
     yield "cluster id", cluster_id(conn)
     yield "topics", sorted(listed)
+    yield "defaults", _settings(conn, BROKER_CONFIG, "1", SET_DEFAULT)
+    yield "replicas", sorted((topic, len(one["parts"][0]["replicas"])) for topic, one in listed.items())
 
     starts, count = [], 0
     for topic, one in sorted(listed.items()):
@@ -255,7 +301,7 @@ def _read_topics(bootstrap, conn):
             first, end, by_time = (offset_at(conn, topic, at, partition) for at in (EARLIEST, LATEST, FIRST_MS + 4))
             yield f"offsets of {topic}-{partition}", (first, end, by_time)
             starts.append(TopicPartition(topic, partition, first))
-            count += end - first
+            count += len(CLEANED_OFFSETS) if topic == CLEANED else end - first
 
     settings = {"group.id": "unused", "enable.auto.commit": False, "check.crcs": True, "fetch.wait.max.ms": 10}
     with contextlib.closing(Consumer(settings | {"bootstrap.servers": bootstrap})) as reader:
@@ -274,6 +320,7 @@ def _read_groups(conn):
     yield "settings of the group", _settings(conn, GROUP_CONFIG, GROUP)
     commits = conn.rq("OffsetFetch", 7, {"group": GROUP, "topics": None})["topics"]
     yield "commits", sorted((one["name"], one["parts"]) for one in commits)
+    yield "commits of a long group id", conn.rq("OffsetFetch", 7, {"group": LONG_GROUP, "topics": None})["topics"]
     for group in JOINED:
         yield f"members of {group}", described(conn, group)
 
