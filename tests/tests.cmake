@@ -177,6 +177,11 @@ foreach(build asan tsan)
   on_build(${build} server.sanitized ALONE TIMEOUT 300 NEEDS setup.python COMMAND tests/server/sanitized/run ${program_${build}})
 endforeach()
 
+# Settings and defaults of topics, on both backends.
+pytest(asan settings settings TIMEOUT 600 NEEDS setup.peers)
+on_build(release long.settings LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env SETTINGS_STEPS=1000 tests/pytest settings -m "not apache")
+pytest(release apache.settings "settings -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
+
 # Kafka clients.
 pytest(release documents clients/test_documents.py TIMEOUT 600 NEEDS setup.peers)
 # test_restart.py starts some 60 clients at once. On a slow machine their sessions end while they wait for a core, so it is marked long until it needs
