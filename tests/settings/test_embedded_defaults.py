@@ -41,8 +41,7 @@ def test_defaults_for_segments_and_retention_reach_an_existing_topic_and_survive
     with Server(RETENTION_BYTES=5_000_000) as server:
         conn = calls.connect(server)
         done(calls.create(conn, "orders", {}))
-        shown = calls.describe(conn, (TOPIC, "orders"))
-        assert calls.of_source(shown, calls.OF_START) == {"retention.bytes": "5000000"}
+        assert calls.describe(conn, (TOPIC, "orders"))["retention.bytes"]["value"] == "5000000"
 
         done(calls.alter(conn, CLUSTER, {"log.segment.bytes": "1048576", "log.retention.bytes": "1"}))
         for _ in range(2):

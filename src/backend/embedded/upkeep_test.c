@@ -14,7 +14,7 @@ TEST(a_lack_of_memory_does_not_apply_the_retention_of_the_server_to_a_topic_that
 
     struct embedded *b = embedded_of(rig.backend);
     struct topic *t = store_topic_find(b->store, b->stream, STR("orders"));
-    b->settings.retention_ms = 1;
+    b->defaults.rules.retention_ms = 1;
     atomic_store(&b->stopping, false);
     for (size_t i = 0; i < COUNT_OF(keep_all); i++) {
         const struct store_topic_settings own = {&keep_all[i], 1, topic_settings_version(t)};

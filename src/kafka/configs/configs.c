@@ -398,13 +398,12 @@ enum status topic_configs_change(const struct kafka_settings *settings, struct a
 /* ---- for DescribeConfigs ---- */
 
 void config_entry_layer(const struct kafka *k, struct setting_list stored, struct config_entry *entry) {
-    const struct str at_start = setting_value(k->settings.topic_defaults, entry->name);
-    if (at_start.ptr)
-        entry->server_value = at_start;
+    entry->server_value = setting_value(k->settings.topic_defaults, entry->name);
     entry->cluster_value = setting_value(stored, entry->name);
 
-    char key[128];
-    snprintf(key, sizeof key, SETTING_NODE_PREFIX "%s", (int)k->node_id, entry->name.ptr);
+    char key[128] = "";
+    if (stored.count > 0)
+        snprintf(key, sizeof key, SETTING_NODE_PREFIX "%s", (int)k->node_id, entry->name.ptr);
     entry->node_value = setting_value(stored, str_of(key));
 
     const struct str values[] = {[CONFIG_OF_NODE] = entry->node_value,
@@ -418,32 +417,28 @@ void config_entry_layer(const struct kafka *k, struct setting_list stored, struc
     entry->source = (int8_t)source;
 }
 
-/* The values that follow from options of this server, and from its backend. */
+/* Built-in defaults that follow from options of this server, and from its backend. */
 static enum status options_show(const struct kafka_settings *s, struct arena *a, struct config_entry *out) {
     const struct {
         const char *name;
-        int64_t value;  /* 0 without is_option: the backend has no such setting */
-        bool is_option; /* holds for all topics, like a line of Kafka's server.properties */
+        int64_t value;
+        bool applies;
     } own[] = {
-        {"retention.ms", s->retention_ms, s->keeps_log},
-        {"retention.bytes", s->retention_bytes, s->keeps_log},
-        {"segment.bytes", s->segment_bytes, s->keeps_log},
-        {"segment.ms", s->segment_ms, s->keeps_log},
-        {"max.message.bytes", s->message_bytes_max, false},
-        {"max.decompressed.message.bytes", s->batch_bytes_max, false},            /* D1-40 */
-        {"message.timestamp.after.max.ms", s->replicates ? INT64_MAX : 0, false}, /* D1-12 */
+        {"retention.ms", s->retention_ms, s->keeps_log || s->retention_ms != 0},
+        {"retention.bytes", s->retention_bytes, s->keeps_log || s->retention_bytes != 0},
+        {"segment.bytes", s->segment_bytes, s->segment_bytes > 0},
+        {"segment.ms", s->segment_ms, s->segment_ms > 0},
+        {"max.message.bytes", s->message_bytes_max, s->message_bytes_max > 0},
+        {"max.decompressed.message.bytes", s->batch_bytes_max, s->batch_bytes_max > 0}, /* D1-40 */
+        {"message.timestamp.after.max.ms", INT64_MAX, s->replicates},                   /* D1-12 */
     };
 
     for (size_t i = 0; i < COUNT_OF(own); i++) {
         struct config_entry *entry = &out[topic_config_find(str_of(own[i].name))];
-        const struct str value = arena_printf(a, "%" PRId64, own[i].value);
-        if (!value.ptr)
+        if (own[i].applies)
+            entry->default_value = arena_printf(a, "%" PRId64, own[i].value);
+        if (!entry->default_value.ptr)
             return ST_NO_MEMORY;
-
-        if (own[i].is_option && !str_equal(value, entry->default_value))
-            entry->server_value = value;
-        else if (own[i].value != 0)
-            entry->default_value = value;
     }
     return ST_OK;
 }

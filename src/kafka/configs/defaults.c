@@ -51,6 +51,12 @@ static struct config_entry *changeable(const struct broker_scope *scope, struct 
     return all;
 }
 
+/* Such a default is an option of the embedded log, like RETENTION_MS. Those of an Iggy server are unknown. */
+static bool is_of_storage(const struct config_entry *entry) {
+    return entry->source == CONFIG_DEFAULT &&
+           str_list_has(STR("retention.bytes,retention.ms,segment.bytes,segment.ms"), entry->name);
+}
+
 enum status broker_configs_show(const struct broker_scope *scope, const struct kafka_listener *listener,
                                 struct arena *a, struct config_entry **out, int32_t *count_out) {
     struct config_entry *fixed = NULL;
@@ -69,6 +75,10 @@ enum status broker_configs_show(const struct broker_scope *scope, const struct k
             entry.value = entry.cluster_value;
             entry.source = CONFIG_OF_CLUSTER;
             entry.node_value = entry.server_value = entry.default_value = STR_NULL;
+        } else if (is_of_storage(&all[i])) {
+            entry.value = entry.server_value = scope->kafka->settings.keeps_log ? entry.value : STR_NULL;
+            entry.source = CONFIG_OF_SERVER;
+            entry.default_value = STR_NULL;
         }
         if (entry.value.ptr)
             all[shown++] = entry;
