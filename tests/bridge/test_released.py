@@ -14,6 +14,7 @@ from kwire import Conn, fetch_all
 from released import COMMITS, NO_EXPIRY, RECORDING, RECORDS, observe, store
 from sdk import Client
 from server import ROOT_PASSWORD, ROOT_USER
+from stored_settings import Admin
 
 LISTENERS = [pytest.param(kind, marks=pytest.mark.long) for kind in (*GENERATIONS, *PINNED)]
 
@@ -61,6 +62,28 @@ def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
         after = observe(bridge.bootstrap)
         replace(bridge.gateway, program)
         assert observe(bridge.bootstrap) == after
+
+
+@pytest.mark.parametrize("kind", [*LISTENERS[:2], *APACHE])
+def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tmp_path):
+    """The release shows Iggy's own limits, and reads records with LogAppendTime."""
+    changes = {"retention.ms": "1", "message.timestamp.type": "LogAppendTime"}
+    with Bridge(kind, str(tmp_path), program=program, ACCEPT_COMPACT="true") as bridge:
+        admin = Admin(bridge.gateway)
+        admin.create("table", {"cleanup.policy": "compact"})
+        write(admin.conn, "table", [b"no key"], ts=1000)
+        before = admin.own("table")
+
+        replace(bridge.gateway, None)
+        admin = Admin(bridge.gateway)
+        assert admin.own("table") == before
+        assert (admin.alter("table", changes), admin.own("table")) == (0, before | changes)
+        stamp = admin.send("table")["lat"]
+
+        replace(bridge.gateway, program)
+        admin = Admin(bridge.gateway)
+        assert admin.own("table") == before
+        assert [one.ts for one in fetch_all(admin.conn, "table", t=60)] == [1000, stamp]
 
 
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.long), *APACHE])

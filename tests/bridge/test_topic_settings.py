@@ -18,7 +18,7 @@ from wire import Connection, to_partition
 
 SECONDS = 90
 HOUR_MS = 3_600_000
-TOO_LARGE, INVALID_TIMESTAMP, INVALID_CONFIG = 10, 32, 40
+NOT_LEADER, TOO_LARGE, INVALID_TIMESTAMP, INVALID_CONFIG = 6, 10, 32, 40
 IGGY_NOT_READY = 58
 ACCEPTS = {"ACCEPT_COMPACT": "true", "ACCEPT_ANY_REPLICATION": "true"}
 SMALL = {"max.message.bytes": "1000"}
@@ -254,6 +254,21 @@ def test_producers_go_on_with_the_known_settings_while_the_log_has_no_primary():
             bridge.cluster.fault("message.send", fault)
             change = {"segment.ms": str(len(str(fault)))}
             assert (admin.alter("t", change), admin.own("t")) == (0, change)
+
+
+def test_a_gateway_that_starts_without_the_log_stores_no_record_until_it_has_read_it():
+    with Bridge("cluster", CLUSTER_ID="given") as bridge:
+        Admin(bridge.gateway).create("t", SMALL)
+        bridge.cluster.move("t", 0, 0)
+        bridge.cluster.move(LOG[1], 0, 2, stream=LOG[0])
+        bridge.cluster.stop(2, failover=False)
+
+        with another(bridge) as fresh:
+            assert fresh.send("t", 2000)["err"] == NOT_LEADER
+            soon(lambda: fresh.lines("producers must wait") == 1)
+            bridge.cluster.start(2)
+            soon(lambda: fresh.send("t", 2000)["err"] == TOO_LARGE)
+            assert fresh.send("t")["base"] == 0
 
 
 @pytest.mark.parametrize("kind", APACHE)

@@ -294,6 +294,7 @@ void settings_log_stop(struct settings_log *log, const struct bridge_loop *l) {
 
     iggy_writer_close(log->session);
     log->session = NULL;
+    log->round.poll.request.writer = NULL; /* a poll that has just ended may still ask other nodes */
 }
 
 void settings_log_free(struct settings_log *log) {

@@ -173,10 +173,10 @@ static void change_on_metadata(struct op *op) {
         change_send(c, command, c->on_answer);
 }
 
-/* Topics can grow and be deleted without their settings. */
+/* Topics can grow and be deleted without their settings. change_next reports a deadline that has passed. */
 static void change_on_settings(struct op *op) {
     struct change *c = container_of(op, struct change, read.op);
-    if (op->status && (c->stores || !c->write))
+    if (op->status && (c->stores || !c->write) && loop_now_ms(op->loop) < c->deadline_ms)
         parts_fail(c->parts, c->parts_count, c->part_bytes, op->status);
     change_next(c);
 }
@@ -225,7 +225,7 @@ static enum status create_prepare_record(struct change *c, struct settings_entry
     return st ? st : settings_write_prepare(change_log(c), entry, &c->memory, &c->record);
 }
 
-/* The topic exists. st: of its record; ST_DENIED also if it needs no record. */
+/* The topic exists. st: of its record, if it needs one. */
 static void create_end(struct change *c, enum status st) {
     struct backend_create_part *part = (void *)c->part;
     if (st || part->replicas_count == 0)
@@ -284,7 +284,7 @@ static void create_on_created(struct op *op) {
     else if (create_needs_record(c))
         create_store(c);
     else
-        create_end(c, ST_DENIED);
+        create_end(c, ST_OK);
 }
 
 /* The limits of the settings log are checked before the topic exists. */
