@@ -27,12 +27,13 @@ def test_metrics_of_a_gateway(kind):
     with Bridge(kind, HTTP_ADDR="127.0.0.1:0") as both:
         conn = Conn(both.bootstrap)
         mktopic(conn, "letters")
+        sends = metrics(both.gateway)["iggy_request_duration_seconds_count"][(("command", "send_messages"),)]  # to the settings log
         produce(conn, [("letters", 0, batch([(b"k", b"v")]))])
         found = metrics(both.gateway)
         assert [dict(labels)["backend"] for labels in found["build_info"]] == ["iggy"]
         assert found["request_duration_seconds_count"][(("api", "produce"),)] == 1
         assert found["groups"][(("state", "Stable"),)] == 0
-        assert found["iggy_request_duration_seconds_count"][(("command", "send_messages"),)] == 1
+        assert found["iggy_request_duration_seconds_count"][(("command", "send_messages"),)] == sends + 1
         assert found["topic_size_bytes"][(("topic", "letters"),)] > 0
         assert "topic_written_bytes_total" not in found  # an Iggy server does not report it for each topic
 

@@ -3,9 +3,11 @@
 import confluent_kafka
 import pytest
 from apache import Apache
+from asks import setting
 from bridge import Bridge
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
 from kinds import ALL
+from kwire import Conn
 from permissions import Root
 from wire import ident, topic_header
 
@@ -50,7 +52,8 @@ def test_a_topic_that_was_created_automatically_has_the_settings_of_the_gateway(
 
 def test_the_client_decides_about_retention_and_durability(bridge):
     create(bridge, NewTopic("own", 2, 1, config={"retention.ms": "-1", "flush.messages": "1"}))
-    assert settings(bridge.bootstrap, "own") == {"retention.ms": "-1", "retention.bytes": "5000000000", "flush.messages": "1"}
+    assert settings(bridge.bootstrap, "own") == {"retention.ms": "-1", "flush.messages": "1"}
+    assert setting(Conn(bridge.bootstrap, timeout=SECONDS), "own", "retention.bytes") == "5000000000"
 
 
 def test_the_iggy_server_decides_about_the_replication_factor(bridge):
@@ -66,4 +69,4 @@ def test_the_iggy_server_decides_about_the_replication_factor(bridge):
 def test_any_replication_factor_can_be_accepted():
     with Bridge("0.12", ACCEPT_ANY_REPLICATION="true") as accepting:
         create(accepting, NewTopic("three", 1, 3))
-        assert len(admin(accepting.bootstrap).list_topics("three", SECONDS).topics["three"].partitions[0].replicas) == 1
+        assert len(admin(accepting.bootstrap).list_topics("three", SECONDS).topics["three"].partitions[0].replicas) == 3
