@@ -34,7 +34,7 @@ def test_metrics_of_a_gateway(kind):
         assert found["request_duration_seconds_count"][(("api", "produce"),)] == 1
         assert found["groups"][(("state", "Stable"),)] == 0
         assert found["iggy_request_duration_seconds_count"][(("command", "send_messages"),)] == sends + 1
-        assert found["topic_size_bytes"][(("topic", "letters"),)] > 0
+        wait_until(lambda: metrics(both.gateway)["topic_size_bytes"][(("topic", "letters"),)] > 0)
         assert "topic_written_bytes_total" not in found  # an Iggy server does not report it for each topic
 
 
