@@ -254,6 +254,7 @@ enum backend_offset_kind {
     OFFSET_BY_TIME,
     OFFSET_MAX_TIME,
     OFFSET_BY_APPEND, /* the first batch that was appended at append_us or later; embedded log only */
+    OFFSET_BY_COUNT,  /* where the last `count` records begin; embedded log only */
     OFFSET_EPOCH_END, /* the end of a leader epoch before the current one */
 };
 
@@ -264,6 +265,7 @@ struct backend_offset_part {
     int32_t leader_epoch; /* in for EPOCH_END, otherwise 0; out: of the offset */
     int64_t timestamp_ms; /* in for BY_TIME; out: of the record that was found, -1 for EARLIEST and LATEST */
     uint64_t append_us;   /* for BY_APPEND; wall clock */
+    int64_t count;        /* for BY_COUNT; at least 1 */
     int64_t offset;
 };
 struct backend_offsets {

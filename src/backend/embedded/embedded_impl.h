@@ -194,6 +194,11 @@ void read_drop_records(struct backend_read *r);
 /* The partition that a part was read from. NULL: the part has an error. */
 struct partition *read_partition(const struct backend_read *r, int32_t part);
 
+/* ---- last_records.c ---- */
+
+/* An offset from which an open partition has count records, or its start. Blocks. As partition_read. */
+enum status last_records_find(struct partition *p, int64_t count, int64_t *offset_out) MUST_USE;
+
 /* ---- report.c: log lines ---- */
 
 /* Log that something failed with st in this thread. At most one line a second for all partitions. */

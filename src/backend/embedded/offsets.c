@@ -131,7 +131,17 @@ static enum status offset_by_append(struct partition *p, struct backend_offset_p
     return ST_OK;
 }
 
-static enum status part_find(struct partition *p, struct backend_offset_part *part) {
+static enum status offset_by_count(struct partition *p, bool has_gaps, struct backend_offset_part *part) {
+    if (has_gaps)
+        return last_records_find(p, part->count, &part->offset);
+
+    int64_t start = partition_start(p), end = partition_end(p);
+    part->offset = end - start > part->count ? end - part->count : start;
+    return ST_OK;
+}
+
+static enum status part_find(struct embedded *b, const struct topic *t, struct partition *p,
+                             struct backend_offset_part *part) {
     enum status st = partition_open(p, NULL);
     if (st && st != ST_CORRUPT)
         return st;
@@ -147,6 +157,8 @@ static enum status part_find(struct partition *p, struct backend_offset_part *pa
     case OFFSET_EPOCH_END:
         part->offset = partition_epoch_end(p, part->leader_epoch);
         return ST_OK;
+    case OFFSET_BY_COUNT:
+        return offset_by_count(p, rules_of_topic(b, t).compacts, part);
     case OFFSET_BY_APPEND:
         return offset_by_append(p, part);
     }
@@ -161,7 +173,7 @@ static void offsets_run(struct embedded *b, void *user) {
         part->offset = -1;
         struct topic *t = part->status ? NULL : part_topic(b, call->user, ACTION_DESCRIBE_TOPIC, part, &p);
         if (t)
-            part->status = part_find(p, part);
+            part->status = part_find(b, t, p, part);
         if (t && !part->status)
             part->leader_epoch = partition_epoch_at(p, part->offset);
         if (t && part->status == ST_CORRUPT)

@@ -1,7 +1,7 @@
 /*
  * poll_messages 100, poll_messages_deferred 106, wait_for_messages 107, fetch_messages 109: one implementation for one and for many partitions.
  *
- *   command_poll_messages, .. -> poll_begin -> [by time, or a partition is not open: backend_offsets] poll_on_offsets
+ *   command_poll_messages, .. -> poll_begin -> [by time, the last messages, or a partition is not open: backend_offsets] poll_on_offsets
  *     -> poll_reserve -> [the client has not read earlier responses: poll_on_turn] -> [memory] poll_on_memory
  *              ^   -> backend_read -> poll_on_read -> poll_finish -> [auto commit: work pool] response
  *              |                             v
@@ -151,8 +151,8 @@ static uint64_t next_offset(const struct poll *p, uint32_t partition) {
     return st ? 0 : (uint64_t)stored.offset + 1;
 }
 
-/* by_time: the result of a search by time; -1: there is no message that late. */
-static void part_set_offset(const struct poll *p, struct poll_part *part, int64_t by_time) {
+/* found: the result of a search by time or count; -1: there is no message that late. */
+static void part_set_offset(const struct poll *p, struct poll_part *part, int64_t found) {
     uint64_t start = (uint64_t)partition_start(part->partition);
     uint64_t end = (uint64_t)partition_end(part->partition), offset = start;
     switch (part->strategy.kind) {
@@ -160,10 +160,8 @@ static void part_set_offset(const struct poll *p, struct poll_part *part, int64_
         offset = part->strategy.value;
         break;
     case IGGY_FROM_TIMESTAMP:
-        offset = by_time < 0 ? end : (uint64_t)by_time;
-        break;
     case IGGY_FROM_LAST:
-        offset = end > p->count ? end - p->count : 0;
+        offset = found < 0 ? end : (uint64_t)found;
         break;
     case IGGY_FROM_NEXT:
         offset = next_offset(p, part->partition_id);
@@ -184,13 +182,14 @@ static uint32_t poll_error(const struct poll *p) {
 
 static void poll_reserve(struct poll *p);
 
-/* Looks up offsets by time. Also opens partitions, because their ends are unknown before. */
+/* Looks up offsets by time or count. Also opens partitions, because their ends are unknown before. */
 static void poll_begin(struct poll *p) {
     struct command *cmd = p->cmd;
     bool look_up = false;
     for (int32_t i = 0; i < p->parts_count; i++) {
         struct poll_part *part = &p->parts[i];
         bool by_time = part->strategy.kind == IGGY_FROM_TIMESTAMP;
+        bool by_count = part->strategy.kind == IGGY_FROM_LAST;
         part->partition = topic_partition(cmd->topic, (int32_t)part->partition_id);
         if (!part->code && !part->partition)
             part->code = IGGY_ERR_PARTITION_NOT_FOUND;
@@ -199,11 +198,14 @@ static void poll_begin(struct poll *p) {
             .id = topic_info(cmd->topic)->id,
             .partition = (int32_t)part->partition_id,
             .status = part->code ? ST_CANCELED : ST_OK,
-            .kind = by_time ? OFFSET_BY_APPEND : OFFSET_EARLIEST,
+            .kind = by_time    ? OFFSET_BY_APPEND
+                    : by_count ? OFFSET_BY_COUNT
+                               : OFFSET_EARLIEST,
             .append_us = part->strategy.value,
+            .count = p->count,
             .offset = -1,
         };
-        look_up = look_up || (!part->code && (by_time || !partition_is_open(part->partition)));
+        look_up = look_up || (!part->code && (by_time || by_count || !partition_is_open(part->partition)));
     }
     if (poll_error(p)) {
         command_refuse(cmd, poll_error(p));
