@@ -30,6 +30,10 @@ static const uint8_t xerial_header[XERIAL_HEADER] = {0x82, 'S', 'N', 'A', 'P', '
                                                      0,    0,   0,   1,   0,   0,   0,   1};
 #define XERIAL_MAGIC_BYTES 8 /* the two version numbers after it may have any value */
 
+static bool is_xerial(struct bytes in) {
+    return in.len >= XERIAL_HEADER && memcmp(in.ptr, xerial_header, XERIAL_MAGIC_BYTES) == 0;
+}
+
 /* ---- memory ---- */
 
 static size_t smaller(size_t a, size_t b) {
@@ -201,7 +205,7 @@ static enum status snappy_block(const uint8_t *block, size_t len, size_t bytes_m
 static enum status snappy_inflate(struct contexts *c, struct bytes in, size_t bytes_max,
                                   struct scratch *out) {
     (void)c;
-    if (in.len < XERIAL_HEADER || memcmp(in.ptr, xerial_header, XERIAL_MAGIC_BYTES) != 0)
+    if (!is_xerial(in))
         return snappy_block(in.ptr, (size_t)in.len, bytes_max, out);
     struct rbuf left = {in.ptr + XERIAL_HEADER, in.ptr + in.len};
     enum status st = scratch_reserve_below(out, (size_t)in.len * 2, bytes_max);
@@ -380,6 +384,18 @@ enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out
     ASSERT_ALWAYS(codec > CODEC_NONE && codec < COUNT_OF(codecs));
     struct contexts *c = contexts_get();
     return c ? codecs[codec].deflate(c, in, out) : ST_NO_MEMORY;
+}
+
+enum status codec_deflate_like(enum codec codec, struct bytes like, struct bytes in, struct scratch *out) {
+    if (codec != CODEC_SNAPPY || is_xerial(like))
+        return codec_deflate(codec, in, out);
+
+    size_t len = snappy_max_compressed_length((size_t)in.len);
+    if (scratch_reserve(out, out->len + len) ||
+        snappy_compress((const char *)in.ptr, (size_t)in.len, (char *)out->ptr + out->len, &len) != SNAPPY_OK)
+        return ST_NO_MEMORY;
+    out->len += len;
+    return ST_OK;
 }
 
 const char *codec_name(enum codec codec) {

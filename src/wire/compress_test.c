@@ -533,3 +533,18 @@ TEST_OOM(inflating_what_grows_survives_any_failed_allocation) {
         scratch_release(&out);
     }
 }
+
+TEST(snappy_is_written_again_in_the_framing_that_it_had) {
+    const struct bytes text = {(const uint8_t *)"abc", 3}, raw = {(const uint8_t *)"\3\10abc", 5};
+    struct scratch framed = {0}, out = {0};
+    CHECK_EQ(codec_deflate(CODEC_SNAPPY, text, &framed), ST_OK);
+
+    const struct bytes forms[] = {raw, {framed.ptr, (int32_t)framed.len}};
+    for (size_t i = 0; i < COUNT_OF(forms); i++) {
+        CHECK_EQ(codec_deflate_like(CODEC_SNAPPY, forms[i], text, &out), ST_OK);
+        CHECK_EQ(out.len, forms[i].len);
+        CHECK_MEM(out.ptr, forms[i].ptr, out.len);
+        scratch_release(&out);
+    }
+    scratch_release(&framed);
+}

@@ -98,7 +98,9 @@ void batch_set_append_time(uint8_t *batch, int32_t size_bytes, int64_t append_ms
     batch_set_max_timestamp(batch, size_bytes, append_ms);
 }
 
-enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec codec, struct scratch *out) {
+/* like: as for codec_deflate_like; null: the usual form. */
+static enum status batch_pack(const uint8_t *batch, struct bytes body, enum codec codec, struct bytes like,
+                              struct scratch *out) {
     enum status st = scratch_reserve(out, BATCH_HEADER_BYTES + (codec == CODEC_NONE ? (size_t)body.len : 0));
     if (st)
         return st;
@@ -108,7 +110,7 @@ enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec cod
         memcpy(out->ptr + BATCH_HEADER_BYTES, body.ptr, (size_t)body.len);
         out->len += (size_t)body.len;
     } else {
-        st = codec_deflate(codec, body, out);
+        st = like.ptr ? codec_deflate_like(codec, like, body, out) : codec_deflate(codec, body, out);
     }
     if (st)
         return st;
@@ -121,13 +123,17 @@ enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec cod
     return ST_OK;
 }
 
-enum status batch_replace_records(const uint8_t *batch, struct bytes body, int32_t records_count,
+enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec codec, struct scratch *out) {
+    return batch_pack(batch, body, codec, BYTES_NULL, out);
+}
+
+enum status batch_replace_records(const struct batch *b, struct bytes body, int32_t records_count,
                                   int64_t max_timestamp, struct scratch *out) {
     uint8_t header[BATCH_HEADER_BYTES];
-    memcpy(header, batch, sizeof header);
+    memcpy(header, b->body.ptr - BATCH_HEADER_BYTES, sizeof header);
     be_set(header + AT_RECORDS_COUNT, 4, (uint32_t)records_count);
     be_set(header + AT_MAX_TIMESTAMP, 8, (uint64_t)max_timestamp);
-    return batch_recode(header, body, (enum codec)(be_get(header + AT_ATTRIBUTES, 2) & CODEC_MASK), out);
+    return batch_pack(header, body, b->codec, b->body, out);
 }
 
 /* ---- records: a reader returns the place behind what it has read, or NULL: not well formed ---- */

@@ -97,8 +97,8 @@ void batch_set_append_time(uint8_t *batch, int32_t size_bytes, int64_t append_ms
 enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec codec,
                          struct scratch *out) MUST_USE;
 
-/* As batch_recode, but with other records in the same codec. The offsets and the producer stay. */
-enum status batch_replace_records(const uint8_t *batch, struct bytes body, int32_t records_count,
+/* As batch_recode, for a batch from batch_read: other records, with the same codec, offsets and producer. */
+enum status batch_replace_records(const struct batch *b, struct bytes body, int32_t records_count,
                                   int64_t max_timestamp, struct scratch *out) MUST_USE;
 
 /* Append the bytes that one call of records_next has accepted, with this offset delta. ST_NO_MEMORY. */

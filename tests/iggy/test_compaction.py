@@ -13,7 +13,7 @@ SETTINGS = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1", "delete.r
 # The writer or codec of each batch, and its keys. A capital letter deletes its key, and "-" has no key.
 # Batches lose their beginning, their middle, their end, everything or nothing.
 BATCHES = [("none", "xxx"), ("gzip", "xaxbx"), ("iggy", "xc-xdxx"), ("lz4", "yz"), ("iggy", "xY"), ("zstd", "eZxx")]
-BATCHES += [("key header alone", "wwfx"), ("snappy", "gh"), ("iggy", "xxx")]
+BATCHES += [("key header alone", "wwfx"), ("snappy", "gxh"), ("none", "ij"), ("iggy", "xxx")]
 KEYS = "".join(keys for _, keys in BATCHES)
 KEPT = [at for at, key in enumerate(KEYS) if key == "-" or (key.islower() and key not in KEYS[at + 1 :].lower())]
 

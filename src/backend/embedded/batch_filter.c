@@ -86,7 +86,7 @@ static enum status write_records(struct batch_filter *f, int32_t count, int64_t 
     }
 
     const struct bytes body = {f->body.ptr, (int32_t)f->body.len};
-    return batch_replace_records(f->source.payload.ptr, body, count, max_timestamp, &f->rest);
+    return batch_replace_records(&f->header.kafka, body, count, max_timestamp, &f->rest);
 }
 
 static enum status write_messages(struct batch_filter *f, int32_t count) {

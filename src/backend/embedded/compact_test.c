@@ -187,7 +187,7 @@ static void take_messages(struct found_offsets *f, const struct iggy_batch *b) {
             f->offsets[f->count++] = (int64_t)b->base_offset + m.offset_delta;
 }
 
-/* Each read must bring the reader forward. */
+/* Each batch must have a wanted record, and each read must bring the reader forward. */
 static void read_once(struct found_offsets *f, enum backend_format format, int32_t bytes_max) {
     struct backend_read_part part = read_part("t", 0, f->from);
     struct backend_read call = read_of(&part, 1);
@@ -206,6 +206,7 @@ static void read_once(struct found_offsets *f, enum backend_format format, int32
                 take_records(f, &b.kafka);
             else
                 take_messages(f, &b.iggy);
+            CHECK(f->count > 0 && f->offsets[f->count - 1] >= b.base_offset);
             f->next = b.next_offset;
             left = (struct bytes){left.ptr + b.size_bytes, left.len - b.size_bytes};
         }
@@ -301,7 +302,7 @@ static void check_seeks(void) {
         greatest_ms = w->is_present && w->timestamp_ms > greatest_ms ? w->timestamp_ms : greatest_ms;
         count += w->is_present && offset >= from;
     }
-    CHECK_EQ(last_records_find(model.partition, count, &offset), ST_OK);
+    CHECK_EQ(gaps_find_last(model.partition, count, &offset), ST_OK);
     CHECK_EQ(first_present(offset, 0), first_present(from, 0));
 
     struct backend_offset_part parts[] = {{.topic = STR("t"), .kind = OFFSET_BY_TIME, .timestamp_ms = ms},
@@ -529,8 +530,7 @@ TEST(a_producer_continues_after_a_restart_when_compaction_has_removed_its_last_b
 TEST(retention_deletes_old_records_that_compaction_has_rewritten_with_new_ones) {
     model_begin();
     model.rules.retention_ms = HOUR_MS;
-    send_sealed("xx", model.now_ms - 3 * HOUR_MS); /* becomes a segment without records */
-    send_sealed("ab", model.now_ms - 2 * HOUR_MS);
+    send_sealed("xxab", model.now_ms - 2 * HOUR_MS);
     send_sealed("bx", model.now_ms);
     compact();
     CHECK_TEXT(letters(), "abx");

@@ -249,20 +249,6 @@ bool read_is_of(const struct store_read *data, enum backend_format format) {
     return true;
 }
 
-bool read_has_records(const struct store_read *data) {
-    for (int32_t i = 0; i < data->runs_count; i++) {
-        if (data->runs[i].format != STORE_FORMAT_KAFKA)
-            return true;
-
-        struct batch b;
-        for (struct bytes left = data->runs[i].bytes; left.len > 0;
-             left = (struct bytes){left.ptr + b.size_bytes, left.len - b.size_bytes})
-            if (batch_read(left, &b) || b.records_count > 0)
-                return true;
-    }
-    return false;
-}
-
 enum status convert_read(struct convert *c, const struct store_read *data, struct read_out *out) {
     enum status st = ST_OK;
     for (int32_t i = 0; i < data->runs_count && !st; i++) {

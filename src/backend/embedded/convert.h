@@ -41,9 +41,6 @@ void read_out_release(struct read_out *out);
 /* Whether all runs of a read have this format already. */
 bool read_is_of(const struct store_read *data, enum backend_format format) MUST_USE;
 
-/* Whether a read has a batch with records. Compaction leaves some Kafka batches empty. */
-bool read_has_records(const struct store_read *data) MUST_USE;
-
 struct convert {
     enum backend_format format; /* to convert to */
     int32_t partition;

@@ -194,10 +194,17 @@ void read_drop_records(struct backend_read *r);
 /* The partition that a part was read from. NULL: the part has an error. */
 struct partition *read_partition(const struct backend_read *r, int32_t part);
 
-/* ---- last_records.c ---- */
+/* ---- gaps.c ---- */
+
+/*
+ * As partition_read, but without the batches that compaction has left without a record from offset on. Some
+ * clients crash on those, or ask for them again and again. Only the last batch of the log always stays.
+ */
+enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+                      struct store_read *out) MUST_USE;
 
 /* An offset from which an open partition has count records, or its start. Blocks. As partition_read. */
-enum status last_records_find(struct partition *p, int64_t count, int64_t *offset_out) MUST_USE;
+enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_out) MUST_USE;
 
 /* ---- report.c: log lines ---- */
 

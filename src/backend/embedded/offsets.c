@@ -89,22 +89,15 @@ static uint64_t append_us(const struct any_batch *b) {
     return ms < INT64_MAX / 1000 ? (uint64_t)ms * 1000 : UINT64_MAX;
 }
 
-/* The header of the first batch with records that ends after offset; its body is not valid. ST_NOT_FOUND. */
+/* The header of the first batch with a record from offset on. Its body is not valid. */
 static enum status header_from(struct partition *p, int64_t offset, struct any_batch *out) {
-    while (offset < partition_end(p)) {
-        struct store_read data = {0};
-        enum status st = partition_read(p, offset, 0, true, &data);
-        if (!st)
-            st = data.runs_count > 0 ? any_batch_read_stored(data.runs[0].bytes, data.runs[0].format, out)
-                                     : ST_CORRUPT;
-
-        bool found = read_has_records(&data);
-        offset = data.next_offset;
-        store_read_release(&data);
-        if (st || found)
-            return st;
-    }
-    return ST_NOT_FOUND;
+    struct store_read data = {0};
+    enum status st = gaps_read(p, offset, 0, true, &data);
+    if (!st)
+        st = data.runs_count > 0 ? any_batch_read_stored(data.runs[0].bytes, data.runs[0].format, out)
+                                 : ST_CORRUPT;
+    store_read_release(&data);
+    return st;
 }
 
 /* Binary search, because append times ascend. Kafka batches store none, so theirs may be slightly out of order. */
@@ -115,11 +108,9 @@ static enum status offset_by_append(struct partition *p, struct backend_offset_p
         struct any_batch b;
         int64_t middle = low + (high - low) / 2;
         enum status st = header_from(p, middle, &b);
-        if (st == ST_NOT_FOUND && !partition_deleted(p)) {
-            high = middle;
-        } else if (st) {
+        if (st)
             return st;
-        } else if (append_us(&b) >= part->append_us) {
+        if (append_us(&b) >= part->append_us) {
             part->offset = b.base_offset;
             high = b.base_offset < middle ? b.base_offset : middle; /* the middle may be in a gap */
         } else {
@@ -133,7 +124,7 @@ static enum status offset_by_append(struct partition *p, struct backend_offset_p
 
 static enum status offset_by_count(struct partition *p, bool has_gaps, struct backend_offset_part *part) {
     if (has_gaps)
-        return last_records_find(p, part->count, &part->offset);
+        return gaps_find_last(p, part->count, &part->offset);
 
     int64_t start = partition_start(p), end = partition_end(p);
     part->offset = end - start > part->count ? end - part->count : start;

@@ -94,43 +94,13 @@ static enum status part_convert(struct read_state *state, struct backend_read_pa
     return ST_OK;
 }
 
-/* As partition_read, but past empty batches. Some clients do not advance after a response without records. */
-static enum status source_read(struct read_source *s, int64_t offset, int64_t room, bool wait) {
-    for (;;) {
-        enum status st = partition_read(s->partition, offset, room, wait, &s->data);
-        if (st || read_has_records(&s->data) || s->data.next_offset >= partition_end(s->partition))
-            return st;
-
-        offset = s->data.next_offset;
-        store_read_release(&s->data);
-        if (!wait)
-            return ST_AGAIN;
-    }
-}
-
-/* Convert, and read on while compaction has left no record from the part's offset on. Blocks. */
-static enum status part_convert_past_gaps(struct read_state *state, struct backend_read_part *part,
-                                          struct read_source *s, int64_t room) {
-    for (;;) {
-        int64_t next = s->data.next_offset;
-        enum status st = part_convert(state, part, s, room);
-        if (st || part->records_count > 0 || next >= partition_end(s->partition))
-            return st;
-
-        source_drop_data(s);
-        st = source_read(s, next, room, true);
-        if (st)
-            return st;
-    }
-}
-
 /* Read at most room bytes. The first batch of the whole call is returned in any case (KIP-74). */
 static enum status part_fill(struct read_state *state, struct backend_read_part *part, struct read_source *s,
                              int64_t room, bool wait) {
     bool first = state->call->bytes == 0;
     enum status st = ST_OK;
     if (s->data.runs_count == 0)
-        st = source_read(s, part->offset, room, wait);
+        st = gaps_read(s->partition, part->offset, room, wait, &s->data);
     if (!st && !first && s->data.bytes > room)
         source_drop_data(s);
     if (st || read_is_of(&s->data, state->call->format))
@@ -139,7 +109,7 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
         state->next_read = true;
         return ST_AGAIN;
     }
-    st = part_convert_past_gaps(state, part, s, room);
+    st = part_convert(state, part, s, room);
     if (!st && !first && part->bytes > room) {
         source_drop_data(s);
         part_drop_records(part);
