@@ -198,6 +198,8 @@ pytest(asan clients.consumers clients/test_consumers.py TIMEOUT 600 NEEDS setup.
 pytest(release apache.consumers "clients/test_consumers.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 pytest(release clients.streams clients/streams TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.connect clients/connect TIMEOUT 900 NEEDS setup.peers)
+pytest(release compaction.clients compaction/test_same_state.py TIMEOUT 600 NEEDS setup.peers)
+pytest(release long.compaction-clients "compaction/test_same_state.py -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
 # Tests marked `long` measure speed, or repeat another test where a difference is unlikely: with more data, an older version of a library, or the other
 # kind of storage.
 foreach(name groups streams connect)

@@ -1,4 +1,4 @@
-"""Where a suite of client programs runs: on the embedded log, on one or three gateways in front of tests/standin, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
+"""Where a suite of client programs runs: with the settings of ./run, on the embedded log with logins, on one or three gateways in front of tests/standin, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
 
 import contextlib
 import os
@@ -10,12 +10,13 @@ from permissions import MANAGE_TOPICS, PASSWORD, Root
 from server import Server, free_ports
 
 GIVEN = os.environ.get("BOOTSTRAP")
+RUN_SETTINGS = {"AUTO_CREATE_TOPICS": "true"}  # all that ./run sets, beside ports and the root password
 
 
 def places(name):
     """All places, for a test that ./test runs in the place `name`, and ./test --long in the other ones. So ./test has tests of Streams and Connect on
     both backends, and each test once."""
-    return ["given"] if GIVEN else [pytest.param(one, marks=[] if one == name else pytest.mark.long) for one in ("embedded", "bridge", "gateways")]
+    return ["given"] if GIVEN else [pytest.param(one, marks=[] if one == name else pytest.mark.long) for one in ("run", "embedded", "bridge", "gateways")]
 
 
 class Place:
@@ -40,11 +41,13 @@ def scram_login(user, password):
 
 
 @contextlib.contextmanager
-def place(name, folder, **settings):
-    """settings: the gateway's."""
-    settings = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "AUTO_CREATE_TOPICS": "false"} | settings
+def place(name, folder):
+    settings = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "AUTO_CREATE_TOPICS": "false"}
     if name == "given":
         yield Place(name, GIVEN)
+    elif name == "run":
+        with Server(str(folder), iggy=True, **RUN_SETTINGS) as server:
+            yield Place(name, server.bootstrap, [server])
     elif name == "embedded":
         port = free_ports()
         listeners = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{port + 1}"
@@ -53,8 +56,8 @@ def place(name, folder, **settings):
             sasl = scram_login("worker", PASSWORD)
             yield Place(name, f"127.0.0.1:{port}", [server], {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
     elif name == "gateways":
-        with Gateways("cluster", folder=str(folder), **settings) as gateways:
+        with Gateways("cluster", folder=str(folder), ACCEPT_COMPACT="true", **settings) as gateways:
             yield Place(name, gateways.balancer(), gateways.nodes.values())
     else:
-        with Bridge("cluster", str(folder), **settings) as bridge:
+        with Bridge("cluster", str(folder), ACCEPT_COMPACT="true", **settings) as bridge:
             yield Place(name, bridge.bootstrap, [bridge.gateway])

@@ -2,6 +2,7 @@
 committed is not copied again."""
 
 import pytest
+from flat import assert_stays_flat
 from places import place, places
 from report import RUN
 from workers import DISTRIBUTED, STANDALONE, Pipe, Worker
@@ -11,7 +12,7 @@ INTERNAL = [f"{kind}.storage" for kind in ("config", "offset", "status")]
 
 @pytest.fixture
 def where(request, tmp_path):
-    with place(request.param, tmp_path, ACCEPT_COMPACT="true", ACCEPT_ANY_REPLICATION="true") as found:
+    with place(request.param, tmp_path) as found:
         yield found
 
 
@@ -42,15 +43,14 @@ def test_a_standalone_worker_goes_on_where_it_was_killed(where, tmp_path):
 
 
 def distributed(where, folder, name, group):
-    """A worker of a group. Its three topics are made by the first: on the embedded log with a replication factor of 3, which is Connect's default."""
+    """A worker of a group. The first creates the three topics, as on a Kafka of one node."""
     settings = {"group.id": group, "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "scheduled.rebalance.max.delay.ms": 0}
     settings |= {f"{kind}.topic": f"{group}-{kind.split('.')[0]}" for kind in INTERNAL}
-    if where.name != "embedded":
-        settings |= {f"{kind}.replication.factor": 1 for kind in INTERNAL}
+    settings |= {f"{kind}.replication.factor": 1 for kind in INTERNAL}
     return Worker(folder, name, DISTRIBUTED, where.client, settings)
 
 
-@pytest.mark.parametrize("where", places("embedded"), indirect=True)
+@pytest.mark.parametrize("where", places("run"), indirect=True)
 def test_distributed_workers_share_connectors_and_take_them_over(where, tmp_path):
     group = f"workers-{RUN}"
     pipe = Pipe(tmp_path, group)
@@ -74,3 +74,23 @@ def test_distributed_workers_share_connectors_and_take_them_over(where, tmp_path
             two.kill()
             pipe.write(1000)
             three.until("all lines, by the worker that is left", pipe.at_least)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("where", ["run"], indirect=True)
+def test_the_offsets_stay_small_and_a_new_worker_goes_on_from_them(where, tmp_path):
+    group = f"flat-{RUN}"
+    pipe = Pipe(tmp_path, group)
+    # A file source commits about once a second. Each commit repeats the path, which the slashes make large.
+    pipe.source["file"] = "/" * 200_000 + str(pipe.input)
+    with distributed(where, tmp_path, "one", group) as one:
+        for connector in pipe.connectors:
+            one.create(connector)
+        assert_stays_flat(where.bootstrap, f"{group}-offset", one, lambda: pipe.write(20))
+        one.until("all lines", pipe.exact)
+        one.until("commits", lambda: pipe.committed(one))
+
+    where.restart()
+    pipe.write(1000)
+    with distributed(where, tmp_path, "two", group) as two:
+        two.until("the rest of the lines and no others", pipe.exact)

@@ -4,10 +4,11 @@ changelog."""
 import subprocess
 
 import pytest
+from flat import assert_stays_flat
 from java import Java
 from kwire import mktopic
 from permissions import PASSWORD, Root, log_in
-from places import place, places, scram_login
+from places import RUN_SETTINGS, place, places, scram_login
 from report import RUN
 from server import ROOT_PASSWORD, ROOT_USER, TESTS
 from words import PARTITIONS, Words
@@ -23,7 +24,7 @@ SETTINGS = {
 
 @pytest.fixture
 def where(request, tmp_path):
-    with place(request.param, tmp_path, ACCEPT_COMPACT="true") as found:
+    with place(request.param, tmp_path) as found:
         yield found
 
 
@@ -79,6 +80,9 @@ def test_a_killed_application_goes_on_at_its_counts(where, tmp_path):
             before = words.counts()["word0"]
             second.until("new counts", lambda: words.counts()["word0"] > before)
             second.kill()
+    if where.name == "embedded":  # so ./test has Streams without any option, and needs no further JVM
+        where.gateways[0].settings, application.client = RUN_SETTINGS, {"bootstrap.servers": where.bootstrap}
+        where.restart()
     words.send(20)
     with application.start("third", group_instance_id="static") as third:
         third.until("all words", words.counted)
@@ -108,3 +112,23 @@ def test_instances_share_the_work_and_survive_the_gateway(where, tmp_path):
         one.until("all words, without the other", words.counted)
         assert len(tasks(one)) == 2 * PARTITIONS
         one.until("commits", words.committed)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("where", ["run"], indirect=True)
+def test_the_changelog_stays_small_and_restores_the_counts(where, tmp_path):
+    application = Application(where, f"flat-{RUN}", tmp_path)
+    words = application.words
+
+    def update():
+        words.send(4000)
+        first.until("exact counts", words.exact)
+
+    with application.start("first", group_instance_id="static") as first:
+        assert_stays_flat(where.bootstrap, f"{words.application}-counts-changelog", first, update)
+        first.until("commits", words.committed)
+
+    where.restart()
+    words.send(200)
+    with application.start("second", group_instance_id="static") as second:
+        second.until("exact counts, by way of the changelog", words.exact)

@@ -1,0 +1,63 @@
+"""MirrorMaker copies from Apache Kafka, with the file of docs/MIGRATING.md. test_documents.py runs that page."""
+
+import contextlib
+import json
+import re
+from pathlib import Path
+
+import pytest
+from asks import LATEST, offset_at
+from flat import assert_stays_flat
+from java import TESTS, Java
+from kwire import Conn, batch, fetch_all, mktopic, pparts, produce
+from places import place
+from server import Kafka
+
+TOPIC = "orders".ljust(240, "s")  # each stored position repeats the name
+PARTITIONS = range(100)
+POSITIONS = "mm2-offsets.old.internal"
+FREQUENT_UPDATES = "new.offset.flush.interval.ms = 50\noffset.storage.partitions = 1\n"
+
+
+def start(folder, name, old, new):
+    text = re.search(r"```properties\n(.*?)```", Path(TESTS, "../docs/MIGRATING.md").read_text(), re.S)[1]
+    path = folder / "mirror.properties"
+    path.write_text(text.replace("127.0.0.1:9092", old).replace("127.0.0.1:9093", new) + FREQUENT_UPDATES)
+    return Java(folder, name, ["connect/libs/*"], "org.apache.kafka.connect.mirror.MirrorMaker", str(path))
+
+
+def connect(server):
+    return contextlib.closing(Conn(server.bootstrap, timeout=60))
+
+
+def positions(conn):
+    """The last offset that MirrorMaker has copied and committed, for each partition."""
+    last = {one.key: one.val for one in fetch_all(conn, POSITIONS, t=60) if TOPIC.encode() in one.key}
+    return [json.loads(value)["offset"] for value in last.values()]
+
+
+@pytest.mark.long
+def test_its_positions_stay_small_and_it_copies_nothing_twice_after_a_restart(tmp_path):
+    sent = []
+
+    def send():
+        sent.append(b"%d" % len(sent))
+        answer = produce(source, [(TOPIC, p, batch([(None, sent[-1])])) for p in PARTITIONS], timeout=60000)
+        assert {one["err"] for one in pparts(answer).values()} == {0}
+
+    def has_committed(conn):
+        return positions(conn) == [len(sent) - 1] * len(PARTITIONS)
+
+    with Kafka() as old, place("run", tmp_path) as new, connect(old) as source:
+        assert mktopic(source, TOPIC, len(PARTITIONS)) == 0
+        with start(tmp_path, "first", old.bootstrap, new.bootstrap) as first, connect(new) as conn:
+            assert_stays_flat(new.bootstrap, POSITIONS, first, send)
+            first.until("commits", lambda: has_committed(conn))
+
+        new.restart()
+        send()
+        with start(tmp_path, "second", old.bootstrap, new.bootstrap) as second, connect(new) as conn:
+            second.until("the last records", lambda: offset_at(conn, TOPIC, LATEST) >= len(sent))
+            second.until("commits", lambda: has_committed(conn))
+            for partition in PARTITIONS:
+                assert [one.val for one in fetch_all(conn, TOPIC, partition, t=60)] == sent
