@@ -30,7 +30,9 @@ static const struct {
     [FK_STRING] = {offsetof(struct span, len), 4},
     [FK_BYTES] = {offsetof(struct span, len), 4},
     [FK_RECORDS] = {offsetof(struct span, len), 4},
+    [FK_INT8S] = {offsetof(struct span, len), 4},
     [FK_INT32S] = {offsetof(struct span, len), 4},
+    [FK_INT64S] = {offsetof(struct span, len), 4},
     [FK_STRINGS] = {offsetof(struct span, len), 4},
     [FK_ARRAY] = {offsetof(struct span, len), 4},
     [FK_SLICES] = {offsetof(struct slices, len), 8},
@@ -88,7 +90,10 @@ static size_t element_bytes(const struct field *f, const struct schema **group_o
     *group_out = f->kind == FK_ARRAY ? f->group() : NULL;
     if (*group_out)
         return (*group_out)->size;
-    return f->kind == FK_STRINGS ? sizeof(struct str) : sizeof(int32_t);
+    return f->kind == FK_STRINGS  ? sizeof(struct str)
+           : f->kind == FK_INT8S  ? 1
+           : f->kind == FK_INT32S ? 4
+                                  : 8;
 }
 
 static void field_set_default(const struct field *f, uint8_t *msg) {
@@ -191,7 +196,7 @@ static enum status decode_slices(struct decoder *d, const struct field *f, struc
 static enum status decode_list(struct decoder *d, const struct field *f, uint8_t *at) {
     const struct schema *group;
     const size_t size = element_bytes(f, &group);
-    const size_t wire_bytes_min = f->kind == FK_INT32S ? 4 : f->kind == FK_STRINGS && !d->flexible ? 2 : 1;
+    const size_t wire_bytes_min = group ? 1 : f->kind != FK_STRINGS ? size : d->flexible ? 1 : 2;
     struct span list = {0};
     enum status st = decode_len(d, f, 4, &list.len);
     if (!st && list.len > 0) {
@@ -208,7 +213,7 @@ static enum status decode_list(struct decoder *d, const struct field *f, uint8_t
     for (int32_t i = 0; !st && i < list.len; i++, item += size)
         st = group                   ? decode_group(d, group, item)
              : f->kind == FK_STRINGS ? decode_span(d, &list_string, item)
-                                     : decode_int(d, sizeof(int32_t), item);
+                                     : decode_int(d, (unsigned)size, item);
     return st;
 }
 
@@ -254,7 +259,9 @@ static enum status decode_field(struct decoder *d, const struct field *f, uint8_
         return decode_span(d, f, at);
     case FK_SLICES:
         return decode_slices(d, f, (struct slices *)(void *)at);
+    case FK_INT8S:
     case FK_INT32S:
+    case FK_INT64S:
     case FK_STRINGS:
     case FK_ARRAY:
         return decode_list(d, f, at);
@@ -419,7 +426,7 @@ static enum status encode_list(struct encoder *e, const struct field *f, const u
     for (int32_t i = 0; !st && i < list.len; i++, item += size)
         st = group                   ? encode_group(e, group, item)
              : f->kind == FK_STRINGS ? encode_span(e, &list_string, item)
-                                     : put_be(e, (uint64_t)load(item, sizeof(int32_t)), sizeof(int32_t));
+                                     : put_be(e, (uint64_t)load(item, (unsigned)size), (unsigned)size);
     return st;
 }
 
@@ -449,7 +456,9 @@ static enum status encode_field(struct encoder *e, const struct field *f, const 
         return encode_span(e, f, at);
     case FK_SLICES:
         return encode_slices(e, f, (const struct slices *)(const void *)at);
+    case FK_INT8S:
     case FK_INT32S:
+    case FK_INT64S:
     case FK_STRINGS:
     case FK_ARRAY:
         return encode_list(e, f, at);

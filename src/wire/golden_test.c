@@ -151,6 +151,10 @@ static int64_t field_number(const struct field *f, const uint8_t *msg) {
         return ((const struct bytes *)aligned)->len;
     case FK_SLICES:
         return ((const struct slices *)aligned)->len;
+    case FK_INT8S:
+        return ((const struct int8s *)aligned)->count;
+    case FK_INT64S:
+        return ((const struct int64s *)aligned)->count;
     case FK_INT32S:
         return ((const struct int32s *)aligned)->count;
     case FK_STRINGS:
@@ -236,12 +240,27 @@ static void check_list(const struct field *f, const uint8_t *msg, const json_t *
         const json_t *element = json_array_get(json, i);
         if (f->kind == FK_INT32S)
             ROW_CHECK(((const struct int32s *)at)->items[i] == json_integer_value(element));
+        else if (f->kind == FK_INT8S)
+            ROW_CHECK(((const struct int8s *)at)->items[i] == json_integer_value(element));
+        else if (f->kind == FK_INT64S)
+            ROW_CHECK(((const struct int64s *)at)->items[i] == json_integer_value(element));
         else if (f->kind == FK_STRINGS)
             check_string(&((const struct strs *)at)->items[i], element);
         else
             check_group(f->group(), *(const uint8_t *const *)at + i * f->group()->size, element, version);
         current_field = f->name;
     }
+}
+
+/* The tables hold a float64, and a port of type uint16, as signed numbers with the same bits. */
+static int64_t number_of(const struct field *f, const json_t *json) {
+    const double real = json_real_value(json);
+    if (f->kind == FK_INT64 && json_is_real(json))
+        return number_at((const uint8_t *)&real, sizeof real);
+
+    ROW_CHECK(json_is_integer(json));
+    const int64_t number = json_integer_value(json);
+    return f->kind == FK_INT16 && strcmp(f->name, "port") == 0 ? (int16_t)number : number;
 }
 
 static void check_field(const struct field *f, const uint8_t *msg, const json_t *json, int16_t version) {
@@ -256,8 +275,7 @@ static void check_field(const struct field *f, const uint8_t *msg, const json_t 
     case FK_INT16:
     case FK_INT32:
     case FK_INT64:
-        ROW_CHECK(json_is_integer(json));
-        ROW_CHECK(field_number(f, msg) == json_integer_value(json));
+        ROW_CHECK(field_number(f, msg) == number_of(f, json));
         break;
     case FK_UUID:
         check_uuid(at, json);
@@ -272,7 +290,9 @@ static void check_field(const struct field *f, const uint8_t *msg, const json_t 
     case FK_SLICES: /* Java prints them as "" whatever they hold; encoding them again compares the content */
         ROW_CHECK(json_is_null(json) == (field_number(f, msg) == -1));
         break;
+    case FK_INT8S:
     case FK_INT32S:
+    case FK_INT64S:
     case FK_STRINGS:
     case FK_ARRAY:
         check_list(f, msg, json, version);
@@ -362,7 +382,7 @@ static void check_decode(const struct row *row) {
 }
 
 TEST(every_golden_body_decodes_to_its_values) {
-    CHECK_EQ(each_row(true, check_decode), 2657);
+    CHECK_EQ(each_row(true, check_decode), 2955);
 }
 
 static void check_encode_from(const struct row *row, struct bytes body) {
@@ -389,7 +409,7 @@ static void check_encode(const struct row *row) {
 }
 
 TEST(every_golden_body_encodes_to_its_bytes) {
-    CHECK_EQ(each_row(true, check_encode), 2657);
+    CHECK_EQ(each_row(true, check_encode), 2955);
 }
 
 static void check_cuts(const struct row *row) {
@@ -404,7 +424,7 @@ static void check_cuts(const struct row *row) {
 }
 
 TEST(every_cut_of_a_golden_body_is_refused) {
-    CHECK_EQ(each_row(true, check_cuts), 2657);
+    CHECK_EQ(each_row(true, check_cuts), 2955);
 }
 
 static void check_one_byte_more(const struct row *row) {
@@ -423,7 +443,7 @@ static void check_one_byte_more(const struct row *row) {
 
 /* B-40 */
 TEST(a_byte_after_a_golden_body_is_left_over) {
-    CHECK_EQ(each_row(true, check_one_byte_more), 2657);
+    CHECK_EQ(each_row(true, check_one_byte_more), 2955);
 }
 
 static int seen[2][128][32];
@@ -435,7 +455,7 @@ static void count_row(const struct row *row) {
 
 TEST(golden_bodies_cover_exactly_the_versions_of_the_tables) {
     memset(seen, 0, sizeof seen);
-    CHECK_EQ(each_row(true, count_row), 2657);
+    CHECK_EQ(each_row(true, count_row), 2955);
     for (int16_t key = 0; key < 128; key++)
         for (int dir = 0; dir < 2; dir++) {
             const struct schema *s = dir ? kmsg_response(key) : kmsg_request(key);

@@ -25,8 +25,18 @@
 
 #include "base/base.h"
 
+struct int8s {
+    int8_t *items;
+    int32_t count; /* -1: null */
+};
+
 struct int32s {
     int32_t *items;
+    int32_t count; /* -1: null */
+};
+
+struct int64s {
+    int64_t *items;
     int32_t count; /* -1: null */
 };
 
@@ -54,7 +64,9 @@ enum field_kind {
     FK_BYTES,
     FK_RECORDS,
     FK_SLICES,
+    FK_INT8S,
     FK_INT32S,
+    FK_INT64S,
     FK_STRINGS,
     FK_ARRAY,
     FK_STRUCT,
@@ -101,7 +113,9 @@ const struct schema *kmsg_response(int16_t api_key);
 #define C_BYTES   struct bytes
 #define C_RECORDS struct bytes
 #define C_SLICES  struct slices
+#define C_INT8S   struct int8s
 #define C_INT32S  struct int32s
+#define C_INT64S  struct int64s
 #define C_STRINGS struct strs
 
 /* clang-format off: macros that balance only together */
