@@ -27,7 +27,7 @@
  *   ACTION_CONFIGURE_TOPIC  configure
  *   ACTION_DELETE_RECORDS   trim
  *   ACTION_SEND             append
- *   ACTION_POLL             read, commit
+ *   ACTION_POLL             read, commit, producers
  *
  * deadline_ms is monotonic. Results are in the call's arena, which the caller keeps until done.
  */
@@ -289,6 +289,25 @@ struct backend_trim {
     int32_t parts_count;
 };
 
+/* An idempotent producer of a partition, after its latest batch. */
+struct backend_producer {
+    int64_t id;
+    int32_t epoch, last_sequence;
+    int64_t timestamp_ms; /* the greatest in that batch; -1: unknown */
+};
+
+/* List the idempotent producers that the backend remembers, in no order (Kafka DescribeProducers, D18-4). */
+struct backend_producers_part {
+    struct backend_part;
+    struct backend_producer *producers; /* set only with ST_OK, as the count */
+    int32_t producers_count;
+};
+struct backend_producers {
+    struct backend_call;
+    struct backend_producers_part *parts;
+    int32_t parts_count;
+};
+
 /* ---- committed offsets of consumer groups ---- */
 
 #define BACKEND_GROUP_BYTES_MAX 32767 /* a group's name has 1 to this many bytes (D12-3) */
@@ -424,7 +443,7 @@ struct backend_usage {
 /* clang-format off */
 #define BACKEND_CALLS(CALL) \
     CALL(topics) CALL(create) CALL(delete) CALL(grow) CALL(configure) \
-    CALL(append) CALL(read) CALL(watch) CALL(offsets) CALL(trim) \
+    CALL(append) CALL(read) CALL(watch) CALL(offsets) CALL(trim) CALL(producers) \
     CALL(commit) CALL(committed) CALL(groups) CALL(configure_groups) \
     CALL(check) CALL(usage)
 /* clang-format on */
@@ -441,6 +460,8 @@ struct backend_ops {
     enum status (*defaults)(struct backend *b, struct arena *a, struct setting_list *out);
     bool (*group_has_offsets)(struct backend *b, struct str group);
     struct backend_group_settings (*group_settings)(struct backend *b, struct str group);
+    enum status (*configured_groups)(struct backend *b, struct arena *a, struct str **out,
+                                     int32_t *count_out);
     enum status (*producer_id)(struct backend *b, int64_t *out);
     void (*write_metrics)(const struct backend *b, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
@@ -479,6 +500,12 @@ static inline bool backend_group_has_offsets(struct backend *b, struct str group
 }
 static inline struct backend_group_settings backend_group_settings(struct backend *b, struct str group) {
     return b->ops->group_settings ? b->ops->group_settings(b, group) : (struct backend_group_settings){0};
+}
+/* Copy the names of the groups that have settings into the arena. ST_NO_MEMORY. */
+static inline enum status backend_configured_groups(struct backend *b, struct arena *a, struct str **out,
+                                                    int32_t *count_out) {
+    *count_out = 0;
+    return b->ops->configured_groups ? b->ops->configured_groups(b, a, out, count_out) : ST_OK;
 }
 /* Get a producer id that is unique on the Iggy server. On a loop. ST_UNSUPPORTED: make a random one. ST_UNAVAILABLE: try again later. */
 static inline enum status backend_producer_id(struct backend *b, int64_t *out) {

@@ -4,16 +4,16 @@
 #include "kafka/request.h"
 
 static const struct api apis[] = {
-#define API(key_, name_, min, max, listed, unserved_, needs_) \
-    {.name = #name_,                                          \
-     .key = (key_),                                           \
-     .version_min = (min),                                    \
-     .version_max = (max),                                    \
-     .listed_min = (listed),                                  \
-     .request = name_##_req_schema,                           \
-     .response = name_##_res_schema,                          \
-     .handle = name_##_handle,                                \
-     .unserved = (unserved_),                                 \
+#define API(key_, name_, min, max, listed, unserved_, needs_, ...) \
+    {.name = #name_,                                               \
+     .key = (key_),                                                \
+     .version_min = (min),                                         \
+     .version_max = (max),                                         \
+     .listed_min = (listed),                                       \
+     .request = name_##_req_schema,                                \
+     .response = name_##_res_schema,                               \
+     .handle = name_##_handle,                                     \
+     .unserved = (unserved_),                                      \
      .needs = (needs_)},
 #include "kafka/api.def"
 #undef API
@@ -27,18 +27,14 @@ const struct api *api_find(int16_t key) {
 }
 
 bool api_is_served(const struct api *a, const struct request *r) {
-    static void (*const about_users[])(struct request *) = {
-        create_acls_handle, delete_acls_handle, describe_client_quotas_handle,
-        describe_user_scram_credentials_handle, alter_user_scram_credentials_handle};
     const struct access *access =
         r->listener->has_logins || r->listener->principals ? r->kafka->access : NULL;
     if (a->handle == delete_records_handle)
         return r->kafka->settings.backend->ops->trim != NULL;
     if (a->handle == describe_acls_handle)
         return access && access_shows_permissions(access);
-    for (size_t i = 0; i < COUNT_OF(about_users); i++)
-        if (a->handle == about_users[i])
-            return access && access_has_users(access);
+    if (a->handle == create_acls_handle || a->handle == delete_acls_handle)
+        return access && access_has_users(access);
     return true;
 }
 

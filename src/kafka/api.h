@@ -21,6 +21,6 @@ const struct api *api_all(int32_t *count_out); /* in key order */
 /* NULL: not served. */
 const struct api *api_find(int16_t key);
 
-/* False: the backend does not support it, or it is about users and the listener has no users. Then it is treated as an unknown API (B-30, B-34). */
+/* False: the backend does not support it, or it is about ACLs and the listener has no users. Then it is treated as an unknown API (B-30, B-34). */
 bool api_is_served(const struct api *a, const struct request *r);
 #endif

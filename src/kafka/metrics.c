@@ -8,7 +8,7 @@
 #define CODES_MAX    160
 
 enum api_index {
-#define API(key, name, min, max, listed, unserved, needs) API_##name,
+#define API(key, name, min, max, listed, unserved, needs, ...) API_##name,
 #include "kafka/api.def"
 #undef API
     API_COUNT

@@ -121,7 +121,7 @@ bool request_reserve(struct request *r, int64_t bytes) MUST_USE;
 void *request_take(struct request *r, size_t count, size_t size) MUST_USE;
 #define request_array(r, type, count) ((type *)request_take((r), (size_t)(count), sizeof(type)))
 
-#define API(key, name, min, max, listed, unserved, needs)                              \
+#define API(key, name, min, max, listed, unserved, needs, ...)                         \
     void name##_handle(struct request *r);                                             \
     static inline const struct name##_req *name##_in(const struct request *r) {        \
         return r->in;                                                                  \

@@ -25,6 +25,7 @@ enum right {
     RIGHT_READ_SERVER,
     RIGHT_READ_SERVER_SETTINGS,
     RIGHT_CHANGE_SERVER,
+    RIGHT_ALTER_CLUSTER, /* Kafka's Alter on the cluster, which also manages users */
     RIGHT_READ_USERS,
     RIGHT_MANAGE_USERS,
 };

@@ -25,7 +25,7 @@ def test_users_see_their_own_acls(kind):
         for user, conn in (("all", log_in(both.bootstrap, "all")), (ROOT_USER, root)):
             assert described(conn) == {(name, f"User:{user}", operation) for name, operation in everything}
         listed = {entry["key"] for entry in root.rq("ApiVersions", 0, {})["keys"]}
-        assert listed & {29, 30, 31, 48, 50, 51} == {29}
+        assert listed & {29, 30, 31, 48, 50, 51} == {29, 48, 50, 51}
 
 
 @pytest.mark.parametrize("kind", ["any", *APACHE])

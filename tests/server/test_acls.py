@@ -48,10 +48,14 @@ def test_they_are_listed_and_served_only_where_clients_log_in():
     first = free_ports()
     listeners = f"SASL_PLAINTEXT://127.0.0.1:{first},PLAINTEXT://127.0.0.1:{first + 1}"
     with Server(LISTENERS=listeners, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD):
-        for port, keys in ((first, set(ACLS.values())), (first + 1, set())):
+        for port, keys in ((first, set(ACLS.values())), (first + 1, {48, 50, 51})):
             conn = Conn(f"127.0.0.1:{port}")
             listed = {entry["key"] for entry in conn.rq("ApiVersions", 0, {})["keys"]}
             assert listed & set(ACLS.values()) == keys
+        assert conn.rq("DescribeUserScramCredentials", 0)["results"] == []  # D18-10
+        assert conn.rq("DescribeUserScramCredentials", 0, {"users": [{"name": ROOT_USER}]})["results"][0]["err"] == 91
+        keys = {"name": ROOT_USER, "mech": 1, "salt": b"salt", "salted": b"p" * 32}
+        assert conn.rq("AlterUserScramCredentials", 0, {"upsertions": [keys]})["results"][0]["err"] == 35
         conn.send("DescribeAcls", 1, {"type": ANY})
         assert conn.recv() == CLOSED
 

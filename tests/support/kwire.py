@@ -87,6 +87,9 @@ LAYOUT = """
 33 AlterConfigs 2
 > res:[type:y name:s configs:[name:s value:s]] validate:b
 < throttle:i res:[err:h msg:s type:y name:s]
+34 AlterReplicaLogDirs 2
+> dirs:[path:s topics:[name:s parts:*i]]
+< throttle:i topics:[name:s parts:[p:i err:h]]
 36 SaslAuthenticate 2
 > data:B
 < err:h msg:s data:B life:q@1+
@@ -99,30 +102,57 @@ LAYOUT = """
 42 DeleteGroups 2
 > groups:*s
 < throttle:i groups:[group:s err:h msg:s@3+]
+43 ElectLeaders 2
+> type:y@1+ topics:[name:s parts:*i] timeout:i=10000
+< throttle:i err:h@1+ topics:[name:s parts:[p:i err:h msg:s]]
 44 IncrementalAlterConfigs 1
 > res:[type:y name:s configs:[name:s op:y value:s]] validate:b
 < throttle:i res:[err:h msg:s type:y name:s]
+45 AlterPartitionReassignments 0
+> timeout:i=10000 resize:b@1+ topics:[name:s parts:[p:i replicas:*i]]
+< throttle:i resize:b@1+ err:h msg:s topics:[name:s parts:[p:i err:h msg:s]]
+46 ListPartitionReassignments 0
+> timeout:i=10000 topics:[name:s parts:*i]
+< throttle:i err:h msg:s topics:[name:s parts:[p:i replicas:*i adding:*i removing:*i]]
 47 OffsetDelete none
 > group:s topics:[name:s parts:[p:i]]
 < err:h throttle:i topics:[name:s parts:[p:i err:h]]
 48 DescribeClientQuotas 1
 > components:[entity:s match:y name:s=null] strict:b
 < throttle:i err:h msg:s entries:[entity:[type:s name:s] values:[key:s value:q]]
+49 AlterClientQuotas 1
+> entries:[entity:[type:s name:s] changes:[key:s value:q remove:b]] validate:b
+< throttle:i entries:[err:h msg:s entity:[type:s name:s]]
 50 DescribeUserScramCredentials 0
 > users:[name:s]=null
 < throttle:i err:h msg:s results:[user:s err:h msg:s keys:[mech:y iter:i]]
 51 AlterUserScramCredentials 0
 > deletions:[name:s mech:y] upsertions:[name:s mech:y iter:i=4096 salt:B salted:B]
 < throttle:i results:[user:s err:h msg:s]
+55 DescribeQuorum 0
+> topics:[name:s parts:[p:i]]
+< err:h msg:s@2+ topics:[name:s parts:[p:i err:h msg:s@2+ leader:i epoch:i hw:q voters:[id:i dir:u@2+ end:q fetched:q@1+ caught:q@1+] observers:[id:i dir:u@2+ end:q fetched:q@1+ caught:q@1+]]] nodes:[id:i listeners:[name:s host:s port:h]]@2+
+57 UpdateFeatures 0
+> timeout:i=10000 updates:[name:s level:h downgrade:b@0 how:y@1+=1] validate:b@1+
+< throttle:i err:h msg:s results:[name:s err:h msg:s]@0-1
 60 DescribeCluster 0
 > cops:b etype:y@1+=1 fenced:b@2+
 < throttle:i err:h msg:s etype:y@1+ cluster:s controller:i brokers:[id:i host:s port:i rack:s fenced:b@2+] cops:i
+61 DescribeProducers 0
+> topics:[name:s parts:*i]
+< throttle:i topics:[name:s parts:[p:i err:h msg:s producers:[producer:q epoch:i seq:i ts:q cepoch:i txstart:q]]]
+66 ListTransactions 0
+> states:*s pids:*q duration:q@1+=-1 pattern:s@2+=null
+< throttle:i err:h unknown:*s transactions:[txid:s pid:q state:s]
 68 ConsumerGroupHeartbeat 0
 > group:s member:s epoch:i inst:s=null rack:s=null rebalance:i=-1 topics:*s=null regex:s@1+=null assignor:s=null owned:[id:u parts:*i]=null
 < throttle:i err:h msg:s member:s epoch:i interval:i assigned:(?parts:[id:u parts:*i])
 69 ConsumerGroupDescribe 0
 > groups:*s ops:b
 < throttle:i groups:[err:h msg:s group:s state:s gepoch:i aepoch:i assignor:s members:[member:s inst:s rack:s epoch:i client:s host:s topics:*s regex:s assigned:(parts:[id:u name:s parts:*i]) target:(parts:[id:u name:s parts:*i]) type:y@1+] ops:i]
+74 ListConfigResources 0
+> types:*y@1+
+< throttle:i err:h res:[name:s type:y@1+]
 75 DescribeTopicPartitions 0
 > topics:[name:s] limit:i=2000 cursor:(?topic:s p:i)=null
 < throttle:i topics:[err:h name:s id:u internal:b parts:[err:h p:i leader:i epoch:i replicas:*i isr:*i elr:*i lastelr:*i offline:*i] ops:i] cursor:(?topic:s p:i)

@@ -107,7 +107,6 @@ USER_ROWS = [
     ("DescribeAcls", 3, lambda t: {"type": 1, "pattern": 1}, (0, 2, 1, 1, 2, 7), lambda a: len(a["resources"])),
     ("CreateAcls", 3, lambda t: {"acls": [NOBODY]}, (31, 31, 31, 31, 31, 0)),
     ("DeleteAcls", 3, lambda t: {"filters": [NOBODY]}, (31, 31, 31, 31, 31, 0)),
-    ("DescribeClientQuotas", 1, lambda t: {}, (0,) * 6),
     ("DescribeUserScramCredentials", 0, lambda t: {}, (1, 1, 1, 1, 1, 7), lambda a: len(a["results"])),
     ("AlterUserScramCredentials", 0, lambda t: {"deletions": [{"name": "nobody", "mech": 1}]}, (31, 31, 31, 31, 31, 91)),
 ]
@@ -158,6 +157,18 @@ ROWS = [
     ("ConsumerGroupHeartbeat", 0, lambda t: {"group": "consumers-" + t, "topics": [t]} | BEAT, (30, 29, 0, 30, 0, 0)),
     ("ConsumerGroupDescribe", 0, lambda t: {"groups": ["none"]}, (30, 69, 69, 30, 69, 69)),
     ("DescribeTopicPartitions", 0, lambda t: {"topics": [{"name": t}]}, (29, 29, 0, 0, 0, 0)),
+    ("AlterReplicaLogDirs", 2, lambda t: {"dirs": [{"path": "/", "topics": [{"name": t, "parts": [0]}]}]}, (31, 31, 31, 31, 31, 57)),
+    ("ElectLeaders", 0, lambda t: {"topics": [{"name": t, "parts": [0]}]}, (31, 31, 31, 31, 31, 84)),
+    ("ElectLeaders", 2, lambda t: {"topics": None}, (31, 31, 31, 31, 31, 0)),
+    ("AlterPartitionReassignments", 0, lambda t: topics(t, replicas=None), (31, 31, 31, 31, 31, 85)),
+    ("ListPartitionReassignments", 0, lambda t: {"topics": None}, (31, 31, 31, 31, 31, 0)),
+    ("DescribeClientQuotas", 1, lambda t: {}, (0,) * 6),
+    ("AlterClientQuotas", 1, lambda t: {"entries": [{"changes": [{"key": "producer_byte_rate"}]}]}, (31, 31, 31, 31, 31, 42)),
+    ("DescribeQuorum", 2, lambda t: topics("__cluster_metadata"), (31, 31, 31, 31, 31, 0)),
+    ("UpdateFeatures", 2, lambda t: {"updates": [{"name": "group.version", "level": 1}]}, (31, 31, 31, 31, 31, 0)),
+    ("DescribeProducers", 0, lambda t: {"topics": [{"name": t, "parts": [0]}]}, (29, 29, 0, 29, 0, 0)),
+    ("ListTransactions", 0, lambda t: {}, (0,) * 6),
+    ("ListConfigResources", 1, lambda t: {}, (31, 31, 31, 31, 31, 0)),
     ("DeleteTopics", 5, lambda t: {"names": ["missing"]}, (29, 29, 29, 29, 29, 3)),
     ("DeleteTopics", 5, lambda t: {"names": [t]}, (29, 29, 29, 29, 0, 0)),  # the last row, because the topics are gone
 ]

@@ -59,6 +59,7 @@ static void sync_run(struct work *work);
 void writer_init(void *memory) {
     struct partition_writer *w = memory;
     pthread_mutex_init(&w->lock, NULL);
+    pthread_mutex_init(&w->producers_lock, NULL);
     list_init(&w->queue);
     list_init(&w->unsynced);
     list_init(&w->watchers);
@@ -67,6 +68,7 @@ void writer_init(void *memory) {
 void writer_release(void *memory) {
     struct partition_writer *w = memory;
     producer_states_release(&w->producers);
+    pthread_mutex_destroy(&w->producers_lock);
     pthread_mutex_destroy(&w->lock);
 }
 
@@ -225,10 +227,13 @@ static enum status assign_offset(struct partition_writer *w, struct append_item 
     item->part->base_offset = base_offset;
     enum status st = any_batch_read((struct bytes){item->batch, item->size_bytes}, item_format(item), &b);
     if (!st && b.is_numbered) {
+        pthread_mutex_lock(&w->producers_lock);
         st = producer_states_load(&w->producers, w->partition);
+        w->has_producers = !st;
         b.numbered.base_offset = base_offset;
         if (!st)
             st = producer_states_check(&w->producers, &b.numbered, &item->part->base_offset);
+        pthread_mutex_unlock(&w->producers_lock);
     }
     if (st)
         return st;
@@ -241,6 +246,13 @@ static enum status assign_offset(struct partition_writer *w, struct append_item 
     b.iggy.base_timestamp_us = item->append_us;
     iggy_batch_write_header(item->batch, &b.iggy);
     return ST_OK;
+}
+
+static void producers_unload(struct partition_writer *w) {
+    pthread_mutex_lock(&w->producers_lock);
+    producer_states_release(&w->producers);
+    pthread_mutex_unlock(&w->producers_lock);
+    w->has_producers = false;
 }
 
 static enum status write_items(struct partition_writer *w, struct append_item **items, int32_t count) {
@@ -274,7 +286,7 @@ static enum status write_items(struct partition_writer *w, struct append_item **
     }
     enum status st = good > 0 ? partition_append(w->partition, batches, good) : ST_OK;
     if (st)
-        producer_states_release(&w->producers); /* they contain the batches that were not stored */
+        producers_unload(w); /* they contain the batches that were not stored */
     else
         topic_add_appended(w->write_topic, appended);
     return st;
@@ -440,8 +452,8 @@ static void sync_run(struct work *work) {
 static enum work_kind write_kind(const struct partition_writer *w, const struct append_item *item) {
     struct any_batch b;
     bool reads = !w->partition ||
-                 (!w->producers.is_loaded &&
-                  any_batch_read(item->part->records, item_format(item), &b) == ST_OK && b.is_numbered);
+                 (!w->has_producers && any_batch_read(item->part->records, item_format(item), &b) == ST_OK &&
+                  b.is_numbered);
     return reads ? WORK_OPENINGS : WORK_RECORDS;
 }
 

@@ -30,15 +30,20 @@ enum status any_batch_read(struct bytes bytes, uint8_t format, struct any_batch 
                                                 (uint32_t)k->base_sequence,
                                                 (int32_t)(out->next_offset - out->base_offset),
                                                 true,
-                                                k->base_offset};
+                                                k->base_offset,
+                                                k->max_timestamp};
     } else { /* messages have at least 48 bytes, so their count fits into an int32_t */
         out->size_bytes = i->size_bytes;
         out->base_offset = (int64_t)i->base_offset;
         out->next_offset = (int64_t)(i->base_offset + i->messages_count);
         out->is_numbered = i->producer.present;
-        out->numbered = (struct numbered_batch){
-            i->producer.id, i->producer.epoch, i->producer.base_sequence, (int32_t)i->messages_count,
-            false,          out->base_offset};
+        out->numbered = (struct numbered_batch){i->producer.id,
+                                                i->producer.epoch,
+                                                i->producer.base_sequence,
+                                                (int32_t)i->messages_count,
+                                                false,
+                                                out->base_offset,
+                                                -1};
     }
     return ST_OK;
 }

@@ -164,8 +164,10 @@ struct partition_writer {
     _Atomic int failure;                    /* enum status of the last append, for embedded_check */
     _Atomic int64_t failure_ms;             /* when an append last failed */
     struct cleaner_entry cleaning;
-    /* Used only by the write job: */
+    pthread_mutex_t producers_lock; /* held while the states are loaded, so only in the work pool */
     struct producer_states producers;
+    /* Used only by the write job: */
+    bool has_producers; /* they are loaded, so no thread holds their lock for long */
     struct topic_rules rules;
     uint64_t rules_version;        /* 0: not read yet */
     struct log_limit damage_limit; /* of report_damage */
@@ -228,6 +230,8 @@ BACKEND_CALLS(CALL)
 void embedded_read_release(struct backend *b, struct backend_read *r);
 bool embedded_group_has_offsets(struct backend *b, struct str group);
 struct backend_group_settings embedded_group_settings(struct backend *b, struct str group);
+enum status embedded_configured_groups(struct backend *b, struct arena *a, struct str **out,
+                                       int32_t *count_out);
 uint32_t embedded_stream_id(struct backend *b);
 void embedded_write_metrics(const struct backend *b, FILE *to);
 

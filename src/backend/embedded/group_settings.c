@@ -78,6 +78,26 @@ struct backend_group_settings embedded_group_settings(struct backend *backend, s
     return settings;
 }
 
+enum status embedded_configured_groups(struct backend *b, struct arena *a, struct str **out,
+                                       int32_t *count_out) {
+    struct configured_groups *c = &embedded_of(b)->configured_groups;
+    pthread_mutex_lock(&c->lock);
+    const size_t count = c->rows.count;
+    struct str *names = arena_take_array(a, struct str, count);
+    for (size_t i = 0; names && i < count; i++) {
+        names[i] = arena_text(a, ((const struct configured_group *)c->rows.rows[i])->name);
+        if (names[i].len < 0)
+            names = NULL;
+    }
+    pthread_mutex_unlock(&c->lock);
+    if (!names)
+        return ST_NO_MEMORY;
+
+    *out = names;
+    *count_out = (int32_t)count;
+    return ST_OK;
+}
+
 /* Change the copy in memory. new_row: for a group without settings until now; taken over. */
 static void rows_change(struct configured_groups *c, const struct backend_group_change *change,
                         struct configured_group *new_row) {

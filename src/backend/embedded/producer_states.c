@@ -27,6 +27,7 @@ struct producer_state {
     uint64_t id;
     int32_t epoch;
     uint32_t next_sequence;
+    int64_t timestamp_ms;
     int32_t newest; /* of batches */
     struct kept_batch batches[BATCHES_KEPT];
 };
@@ -58,6 +59,7 @@ static void state_update(struct producer_state *p, const struct numbered_batch *
     if (p->epoch != b->producer_epoch)
         memset(p->batches, 0, sizeof p->batches);
     p->epoch = b->producer_epoch;
+    p->timestamp_ms = b->timestamp_ms;
     p->next_sequence = (b->base_sequence + (uint32_t)b->count) & SEQUENCE_MASK;
     p->newest = (p->newest + 1) % BATCHES_KEPT;
     p->batches[p->newest] = (struct kept_batch){b->base_sequence, b->count, b->base_offset};
@@ -190,6 +192,21 @@ enum status producer_states_load(struct producer_states *ps, struct partition *p
         next = data.runs_count > 0 ? data.next_offset : end;
         store_read_release(&data);
     }
+    return ST_OK;
+}
+
+enum status producer_states_list(const struct producer_states *ps, struct arena *a,
+                                 struct backend_producer **out, int32_t *count_out) {
+    struct backend_producer *all = arena_take_array(a, struct backend_producer, HASH_COUNT(ps->by_id));
+    int32_t count = 0;
+    if (!all)
+        return ST_NO_MEMORY;
+
+    for (const struct producer_state *p = ps->by_id; p; p = p->hh.next)
+        all[count++] = (struct backend_producer){
+            (int64_t)p->id, p->epoch, (int32_t)((p->next_sequence - 1) & SEQUENCE_MASK), p->timestamp_ms};
+    *out = all;
+    *count_out = count;
     return ST_OK;
 }
 

@@ -1,11 +1,12 @@
 /*
  * The latest batches of the producers that number their records, for one partition. With them a batch that is sent twice is stored once, and a
  * batch is refused while an earlier one is missing: a client with several requests in flight sends a lost batch again after the later ones.
- * In memory, and loaded from the end of the log. Only the partition's writer uses them.
+ * In memory, and loaded from the end of the log. One thread at a time: partition_writer has the lock.
  */
 #ifndef BACKEND_EMBEDDED_PRODUCER_STATES_H
 #define BACKEND_EMBEDDED_PRODUCER_STATES_H
 
+#include "backend/backend.h"
 #include "base/list.h"
 #include "store/store.h"
 
@@ -28,6 +29,7 @@ struct numbered_batch {
     int32_t count;          /* of records or messages */
     bool kafka;             /* Kafka's rules, not Iggy's */
     int64_t base_offset;
+    int64_t timestamp_ms; /* the greatest of a Kafka batch; otherwise -1 */
 };
 
 /* Load the states from the last 32 MiB of an open partition, once. Blocks. Damage ends the loading. ST_IO, ST_NO_MEMORY. */
@@ -47,6 +49,10 @@ enum status producer_states_check(struct producer_states *ps, const struct numbe
 
 /* Whether a stored batch is among the remembered ones. */
 bool producer_states_have(struct producer_states *ps, const struct numbered_batch *batch);
+
+/* Copy all producers into the arena. ST_NO_MEMORY. */
+enum status producer_states_list(const struct producer_states *ps, struct arena *a,
+                                 struct backend_producer **out, int32_t *count_out) MUST_USE;
 
 void producer_states_release(struct producer_states *ps); /* empty afterwards */
 #endif

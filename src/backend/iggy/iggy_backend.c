@@ -14,6 +14,7 @@
 #include "backend/iggy/iggy_impl.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "backend/iggy/produce/producers.h"
+#include "backend/iggy/produce/seen_producers.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/start.h"
 #include "backend/iggy/topics/feed.h"
@@ -49,6 +50,7 @@ static const struct backend_ops iggy_ops = {
     .read_release = iggy_read_release_op,
     .watch = iggy_watch_op,
     .offsets = iggy_offsets_op,
+    .producers = iggy_producers_op,
     .commit = iggy_commit_op,
     .committed = iggy_committed_op,
     .groups = iggy_groups_op,
@@ -152,6 +154,8 @@ static enum status bridge_build(struct bridge *b) {
         st = budget_new(ANSWERS_BYTES, &b->answers);
     if (!st)
         st = ends_new(&b->ends);
+    if (!st)
+        st = seen_producers_new(&b->seen_producers);
     b->per_loop = mem_take_zeroed((size_t)b->settings.loops_count, sizeof *b->per_loop);
     if (!b->per_loop)
         return ST_NO_MEMORY;
@@ -242,6 +246,7 @@ void iggy_backend_free(struct backend *backend) {
     commits_free(b->commits);
     mem_free(b->per_loop);
     ends_free(b->ends);
+    seen_producers_free(b->seen_producers);
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);

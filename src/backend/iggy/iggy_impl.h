@@ -39,6 +39,7 @@ struct listings;
 struct external_offsets;
 struct offsets_topic;
 struct producers;
+struct seen_producers;
 struct metadata_cache;
 struct settings_log;
 
@@ -56,7 +57,8 @@ struct bridge {
     struct uuid cluster;                   /* what topic ids are derived from */
     uint32_t version;                      /* at the start */
     struct producer_ids producer_ids;
-    _Atomic uint64_t offsets_end; /* groups/offsets_topic.c */
+    struct seen_producers *seen_producers; /* owned; produce/seen_producers.h */
+    _Atomic uint64_t offsets_end;          /* groups/offsets_topic.c */
     _Atomic bool offsets_topic_logged;
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
@@ -144,6 +146,7 @@ void iggy_read_op(struct backend *b, struct backend_read *r);
 void iggy_read_release_op(struct backend *b, struct backend_read *r);
 void iggy_watch_op(struct backend *b, struct backend_watch *w);
 void iggy_offsets_op(struct backend *b, struct backend_offsets *o);
+void iggy_producers_op(struct backend *b, struct backend_producers *call);
 void iggy_check_op(struct backend *b, struct backend_check *c);
 void iggy_usage_op(struct backend *b, struct backend_usage *u);
 void iggy_write_metrics(const struct backend *b, FILE *to);

@@ -70,6 +70,12 @@ static void stub_offsets(struct backend *b, struct backend_offsets *o) {
     stub_done(&o->op);
 }
 
+static void stub_producers(struct backend *b, struct backend_producers *p) {
+    (void)b;
+    PARTS_FAIL(p, ST_NOT_FOUND);
+    stub_done(&p->op);
+}
+
 static void stub_trim(struct backend *b, struct backend_trim *t) {
     (void)b;
     for (int32_t i = 0; i < t->parts_count; i++)
@@ -124,6 +130,7 @@ enum status stub_backend_new(struct backend **out) {
         .watch = stub_watch,
         .offsets = stub_offsets,
         .trim = stub_trim,
+        .producers = stub_producers,
         .commit = stub_commit,
         .committed = stub_committed,
         .groups = stub_groups,

@@ -61,6 +61,10 @@ static void check_node(struct alter *a, struct alter_resource *x) {
     struct str problem = admin_node_problem(a->request, x->name, is_broker);
     if (problem.len >= 0)
         set_outcome(x, KERR_INVALID_REQUEST, problem);
+    else if (!is_broker && x->entries_count > 0 && str_equal(x->entries[0].key, STR("root")))
+        set_outcome(
+            x, KERR_INVALID_CONFIG,
+            admin_cannot(a->request, "The log level is set at the start, with IGGY_KAFKA_LOG_LEVEL."));
     else if (!is_broker && x->entries_count > 0)
         print_outcome(a, x, KERR_INVALID_CONFIG, "Logger %.*s does not exist!", x->entries[0].key.len,
                       x->entries[0].key.ptr);
@@ -90,6 +94,9 @@ static void check_resource(struct alter *a, struct alter_resource *x, bool repea
         set_outcome(x, KERR_INVALID_REQUEST, problem);
     else if (is_node)
         check_node(a, x);
+    else if (x->type == RESOURCE_CLIENT_METRICS)
+        set_outcome(x, KERR_INVALID_REQUEST,
+                    admin_cannot(r, "This server does not collect metrics of clients."));
     else if (!is_topic && !is_group)
         print_outcome(a, x, KERR_INVALID_REQUEST, "Unknown resource type %d", x->type);
     else if (x->name.len == 0)

@@ -22,6 +22,7 @@ enum config_source { /* Kafka's numbers (KIP-226) */
                      CONFIG_OF_CLUSTER = 3, /* the same for all brokers */
                      CONFIG_OF_SERVER = 4,  /* a start-up setting */
                      CONFIG_DEFAULT = 5,
+                     CONFIG_OF_LOGGER = 6,
                      CONFIG_OF_GROUP = 8,
 };
 

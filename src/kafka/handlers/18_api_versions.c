@@ -4,10 +4,11 @@
  * - An unsupported version gets 35 in a response of version 0, which every client can read, and the connection stays open (KIP-511, B-32).
  * - v3: an invalid name or version of the client's software gets 42 and no list, as on Kafka.
  * - v5: a client that expects another cluster or node must bootstrap again (KIP-1242).
- * - No features are listed. transaction.version must never be (B-35).
+ * - v3 lists the features of kafka/features.h (B-35).
  */
 #include <ctype.h>
 
+#include "kafka/features.h"
 #include "kafka/request.h"
 
 /* Letters and digits, and '-' and '.' between them (KIP-511). */
@@ -31,6 +32,25 @@ static int16_t api_versions_error(const struct request *r) {
     return is_other_cluster || is_other_node ? KERR_REBOOTSTRAP_REQUIRED : KERR_NONE;
 }
 
+/* False: the request has been closed. */
+static bool features_fill(struct request *r, struct api_versions_res *out) {
+    const int32_t count = COUNT_OF(kafka_features);
+    out->supported_features = request_array(r, struct api_versions_res_supported_feature, count);
+    out->finalized_features = request_array(r, struct api_versions_res_finalized_feature, count);
+    if (!out->finalized_features)
+        return false;
+
+    for (int32_t i = 0; i < count; i++) {
+        const struct str name = str_of(kafka_features[i].name);
+        const int16_t level = kafka_features[i].level;
+        out->supported_features[i] = (struct api_versions_res_supported_feature){name, level, level};
+        out->finalized_features[i] = (struct api_versions_res_finalized_feature){name, level, level};
+    }
+    out->supported_features_count = out->finalized_features_count = count;
+    out->finalized_features_epoch = 0;
+    return true;
+}
+
 void api_versions_handle(struct request *r) {
     struct api_versions_res out = {.error_code = api_versions_error(r), .finalized_features_epoch = -1};
     if (out.error_code == KERR_UNSUPPORTED_VERSION) {
@@ -45,7 +65,7 @@ void api_versions_handle(struct request *r) {
         int32_t count;
         const struct api *rows = api_all(&count);
         out.api_keys = request_array(r, struct api_versions_res_api, count);
-        if (!out.api_keys)
+        if (!out.api_keys || !features_fill(r, &out))
             return;
         for (const struct api *a = rows; a < rows + count; a++) {
             /* A client that sees the APIs of logins expects to log in. */

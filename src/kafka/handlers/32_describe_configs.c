@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/logging.h"
 #include "base/search.h"
 #include "kafka/admin.h"
 #include "kafka/configs/defaults.h"
@@ -57,12 +58,14 @@ static int16_t resource_refusal(struct request *r, const struct describe_configs
     struct str problem = STR_NULL;
     if (is_repeated)
         problem = STR("This resource stands more than once in the request.");
-    else if (asked->resource_type == RESOURCE_BROKER)
-        problem = admin_node_problem(r, name, true);
+    else if (asked->resource_type == RESOURCE_BROKER || asked->resource_type == RESOURCE_BROKER_LOGGER)
+        problem = admin_node_problem(r, name, asked->resource_type == RESOURCE_BROKER);
+    else if (asked->resource_type == RESOURCE_CLIENT_METRICS)
+        problem = name.len == 0 ? STR("The name of a subscription must not be empty.") : STR_NULL;
     else if (is_group && name.len == 0)
         problem = STR("Group name must not be empty");
     else if (!is_topic && !is_group)
-        problem = STR("Only topics, brokers and groups have settings here.");
+        problem = STR("The resource type is unknown.");
     if (problem.len >= 0) {
         *message = problem;
         return KERR_INVALID_REQUEST;
@@ -197,6 +200,22 @@ static bool outcome_fill_topic(struct describe_configs *d, int32_t i) {
     return true;
 }
 
+/* The log has one level, which is shown as that of Kafka's root logger (D18-9). */
+static bool outcome_fill_logger(struct describe_configs *d, int32_t i) {
+    const char *level = log_enabled(LOG_DEBUG)  ? "DEBUG"
+                        : log_enabled(LOG_INFO) ? "INFO"
+                        : log_enabled(LOG_WARN) ? "WARN"
+                                                : "ERROR";
+    const struct config_entry root = {.name = STR("root"),
+                                      .value = str_of(level),
+                                      .server_name = STR_NULL,
+                                      .documentation = STR("Log level."),
+                                      .type = CONFIG_STRING,
+                                      .source = CONFIG_OF_LOGGER,
+                                      .is_read_only = true};
+    return outcome_fill(d, i, &root, 1);
+}
+
 /* The settings of a group or of this server. */
 static bool outcome_fill_other(struct describe_configs *d, int32_t i) {
     struct request *r = d->request;
@@ -204,6 +223,10 @@ static bool outcome_fill_other(struct describe_configs *d, int32_t i) {
     struct config_entry group_configs[GROUP_CONFIGS_COUNT], *configs = group_configs;
     int32_t count = GROUP_CONFIGS_COUNT;
     enum status st;
+    if (out->resource_type == RESOURCE_CLIENT_METRICS)
+        return true;
+    if (out->resource_type == RESOURCE_BROKER_LOGGER)
+        return outcome_fill_logger(d, i);
     if (out->resource_type == RESOURCE_GROUP) {
         const struct backend_group_settings own =
             backend_group_settings(r->kafka->settings.backend, out->resource_name);

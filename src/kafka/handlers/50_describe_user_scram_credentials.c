@@ -1,9 +1,10 @@
 /*
- * DescribeUserScramCredentials, v0, on the embedded log (KIP-554): the SCRAM mechanisms with which users can log in. D13-40.
+ * DescribeUserScramCredentials, v0 (KIP-554): the SCRAM mechanisms with which users can log in. D13-40.
  *
  *   describe_user_scram_credentials_handle -> [work pool] describe_run -> describe_reply
  *
  * A user sees its own credentials, or those of all users with the right to read users.
+ * On the bridge, and on a listener without logins, nobody logs in with SCRAM: no user is shown (D18-10).
  */
 #include "kafka/logins/user_admin.h"
 #include "kafka/names.h"
@@ -53,7 +54,7 @@ static enum status describe_all(struct user_admin *u, struct describe_user_scram
 static void describe_named(struct user_admin *u, struct describe_user_scram_credentials_res_user *result) {
     if (result->error_code)
         return;
-    enum status st = user_fill(u, result);
+    enum status st = u->access ? user_fill(u, result) : ST_NOT_FOUND;
     result->error_code = user_admin_error(st, &result->error_message);
     if (st == ST_NOT_FOUND) {
         result->error_code = KERR_RESOURCE_NOT_FOUND;
@@ -103,6 +104,12 @@ void describe_user_scram_credentials_handle(struct request *r) {
     d->all = describe_user_scram_credentials_in(r)->users_count <= 0;
     if (!d->all && !names_take(r, &d->out))
         return;
+    if (!request_has_acls(r)) {
+        for (int32_t i = 0; i < d->out.results_count; i++)
+            describe_named(&d->admin, &d->out.results[i]);
+        describe_user_scram_credentials_reply(r, &d->out);
+        return;
+    }
     d->admin.run = describe_run;
     d->admin.reply = describe_reply;
     user_admin_start(r, &d->admin);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/logging.h"
+#include "kafka/admin.h"
 #include "kafka/logins/user_admin.h"
 
 #define ITERATIONS_MIN 4096 /* as Kafka */
@@ -140,6 +141,12 @@ static void alter_reply(struct user_admin *u) {
 void alter_user_scram_credentials_handle(struct request *r) {
     const struct alter_user_scram_credentials_req *in = alter_user_scram_credentials_in(r);
     int16_t refusal = request_refusal(r, STR_NULL);
+    struct str message = refusal_text(refusal);
+    if (!refusal && !request_has_acls(r)) { /* D18-10 */
+        refusal = KERR_UNSUPPORTED_VERSION;
+        message =
+            admin_cannot(r, "SCRAM credentials can be changed only on the embedded log, after a login.");
+    }
     int32_t count = in->deletions_count + in->upsertions_count;
     struct altering *a = request_array(r, struct altering, 1);
     struct scram_change *changes = request_array(r, struct scram_change, count);
@@ -165,6 +172,6 @@ void alter_user_scram_credentials_handle(struct request *r) {
     for (int32_t i = 0; i < a->count; i++)
         if (i == 0 || !str_equal(a->changes[i].name, a->changes[i - 1].name))
             a->out.results[a->out.results_count++] = (struct alter_user_scram_credentials_res_result){
-                .user = a->changes[i].name, .error_code = refusal, .error_message = refusal_text(refusal)};
+                .user = a->changes[i].name, .error_code = refusal, .error_message = message};
     alter_user_scram_credentials_reply(r, &a->out);
 }

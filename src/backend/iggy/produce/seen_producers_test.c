@@ -1,0 +1,51 @@
+/* D18-4 */
+#include "backend/iggy/produce/seen_producers.h"
+
+#include "testing/test.h"
+#include "wire/records.h"
+
+static const struct uuid topic = {{1}};
+
+/* Notes a batch of two records. */
+static void note(struct seen_producers *s, int32_t partition, int64_t id, int32_t sequence) {
+    struct scratch memory = {0};
+    struct batch_builder b;
+    struct backend_append_part part = {.partition = partition, .append_ms = -1};
+    CHECK_EQ(batch_builder_init(&b, &memory, 1000), ST_OK);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(batch_builder_add(&b, 1000, -1, BYTES_NULL, BYTES_NULL, NULL, 0), ST_OK);
+    b.producer_id = id;
+    b.base_sequence = sequence;
+    CHECK_EQ(batch_builder_finish(&b, 0, CODEC_NONE, NULL, &part.records), ST_OK);
+
+    seen_producers_note(s, &topic, &part);
+    scratch_release(&memory);
+}
+
+TEST(the_longest_inactive_producer_is_removed_at_the_limit) {
+    struct seen_producers *s;
+    CHECK_EQ(seen_producers_new(&s), ST_OK);
+    note(s, 1, 0, INT32_MAX - 2);
+    note(s, 1, 5, 0);
+    note(s, 1, 0, INT32_MAX);
+    for (int64_t id = 0; id < SEEN_PRODUCERS_MAX - 1; id++)
+        note(s, 2, id, 0);
+
+    struct arena a;
+    struct backend_producers_part part = {.partition = 1};
+    arena_init(&a, NULL, 0, (size_t)1 << 20);
+    CHECK_EQ(seen_producers_list(s, &topic, &a, &part), ST_OK);
+    CHECK_EQ(part.producers_count, 1);
+    CHECK_EQ(part.producers->id, 0);
+    CHECK_EQ(part.producers->last_sequence, 0); /* the sequence after INT32_MAX */
+
+    arena_release(&a);
+    seen_producers_free(s);
+}
+
+TEST_OOM(seen_producers_without_memory) {
+    struct seen_producers *s = NULL;
+    const enum status st = seen_producers_new(&s);
+    CHECK_EQ(st, s ? ST_OK : ST_NO_MEMORY);
+    seen_producers_free(s);
+}
