@@ -77,7 +77,7 @@ endfunction()
 
 # ---- checks ----
 
-foreach(check layers names size words headers format rules)
+foreach(check layers names size words headers format rules compatibility)
   suite(check.${check} QUICK TIMEOUT 60 COMMAND tools/check_${check})
 endforeach()
 suite(check.tools QUICK TIMEOUT 180 NEEDS setup.python COMMAND tests/pytest tools --ignore=tools/test_lint.py)
@@ -191,6 +191,9 @@ pytest(release clients.groups clients/groups ALONE TIMEOUT 900 NEEDS setup.peers
 pytest(release clients.tls "clients/tls --ignore=clients/tls/test_bridge.py" TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.tls-bridge clients/tls/test_bridge.py TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.acls clients/test_acls.py TIMEOUT 600 NEEDS setup.peers)
+pytest(asan clients.tools clients/tools TIMEOUT 900 NEEDS setup.peers)
+pytest(release long.tools "clients/tools -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
+pytest(tsan clients.tools clients/tools/test_state.py TIMEOUT 600 NEEDS setup.peers)
 pytest(release clients.logins clients/logins TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.members clients/test_members.py TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.backlog clients/test_backlog.py TIMEOUT 900 NEEDS setup.peers)

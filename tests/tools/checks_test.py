@@ -154,12 +154,24 @@ class Checks(unittest.TestCase):
         self.plant("src/net/x.c", "#define THREADS_MAX 64\n")
         self.passes("check_rules")
 
-    def test_rules_refuses_an_api_that_is_not_listed_as_it_is_served(self):
-        self.plant("src/kafka/api.def", "API( 1, fetch, 4, 18, 4, x)\nAPI(75, describe_all, 0, 0, 0, x)\n")
-        self.plant("docs/internals/BEHAVIOUR.md", CLEAN["docs/internals/BEHAVIOUR.md"] + "\n| 1 | Fetch | 4–17 | 12 |\n| 75 | DescribeAll | 0 | 0 |\n")
-        self.fails("check_rules", "without ('1', 'Fetch', '4–18')", "('1', 'Fetch', '4–17') is not what")
-        self.plant("src/kafka/api.def", "API( 1, fetch, 4, 17, 4, x)\nAPI(75, describe_all, 0, 0, 0, x)\n")
-        self.passes("check_rules")
+    def test_compatibility_refuses_a_row_that_is_not_documented_as_it_is_served(self):
+        api = 'API(75, describe_all, 0, 17, 0, x, x, "Yes.", NULL)\n'
+        config = '#define NONE "No effect."\nCONFIG("a.b", INT, "1", 0, 9, NULL, NULL, x, NULL, "A " "size.", NONE)\n'
+        sources = {"src/kafka/api.def": api, "src/kafka/configs/configs.def": config}
+        self.plant(
+            "docs/COMPATIBILITY.md",
+            "<!-- apis -->\n\n| key | API | versions | embedded log | in front of Iggy |\n| --- | --- | --- | --- | --- |\n"
+            "| 75 | DescribeAll | 0–17 | Yes. | The same. |\n\n<!-- end -->\n"
+            "<!-- settings -->\n\n| setting | embedded log | in front of Iggy |\n| --- | --- | --- |\n"
+            "| `a.b` | A size. | No effect. |\n\n<!-- end -->\n",
+        )
+        for path, text in sources.items():
+            self.plant(path, text)
+        for path, text in sources.items():
+            self.passes("check_compatibility")
+            self.plant(path, text.replace("17", "18").replace("size", "time"))
+            self.fails("check_compatibility", "the tables are not current")
+            self.plant(path, text)
 
 
 if __name__ == "__main__":

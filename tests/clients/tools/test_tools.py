@@ -1,0 +1,80 @@
+"""Kafka's own tools get the answers of commands.txt. With -m long, Apache Kafka must give them too."""
+
+import contextlib
+import json
+import pathlib
+import re
+import subprocess
+
+import pytest
+from bridge import Bridge
+from driver import Driver
+from gateways import Gateways
+from java import HOME, OPTIONS, TESTS
+from places import scram_login
+from records import pack, unpack
+from server import ROOT_PASSWORD, ROOT_USER, Kafka, Server
+
+HERE = pathlib.Path(__file__).parent
+NO_DELAY = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
+SERVERS = {
+    "embedded": lambda: Server(**NO_DELAY),
+    "bridge": lambda: Bridge("cluster", NODE_ID=1, **NO_DELAY),
+    "logins": lambda: Server(iggy=True, SASL_ENABLED="true", **NO_DELAY),
+    "gateways": lambda: Gateways("cluster", **NO_DELAY),
+    "kafka": Kafka,
+}
+LONG = [pytest.param(place, marks=pytest.mark.long) for place in ("logins", "gateways", "kafka")]
+FILES = {
+    "topics.json": {"version": 1, "topics": [{"topic": "tt"}]},
+    "records.json": {"version": 1, "partitions": [{"topic": "tt", "partition": 0, "offset": 1}]},
+}
+
+
+@pytest.fixture(scope="module")
+def jvm(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("classes")
+    path = ["-cp", f"{folder}:{HOME}/kafka/libs/*"]
+    sources = [HERE / "AdminCall.java", HERE.parent / "matrix/Tools.java"]
+    quick = [f"-J{option}" for option in OPTIONS]
+    subprocess.run(["javac", *quick, "-proc:none", *path, "-d", folder, *sources], check=True)
+
+    silent = ["-Dkll=OFF", f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"]
+    with contextlib.closing(Driver(["java", *OPTIONS, *silent, *path, "Tools"], folder / "log")) as driver:
+        yield driver
+
+
+def commands(place):
+    """Each command with its exit status and the pattern of its output."""
+    for command, block in re.findall(r"^(\w.*)\n((?: .*\n)+)", (HERE / "commands.txt").read_text(), re.M):
+        answers = re.findall(r"^ +(?:([a-z,]+) )?(\d) (.*)", block, re.M)
+        _, status, pattern = next((one for one in answers if place in one[0].split(",")), answers[0])
+        yield command, status, pattern
+
+
+def run(jvm, command):
+    tool, *options = command.split()
+    name = tool if tool == "AdminCall" else f"org.apache.kafka.tools.{tool}"
+    status, printed = jvm.ask("run", name, pack(b""), *options)
+    return status, " ".join(unpack(printed).decode().split())
+
+
+@pytest.mark.parametrize("place", ["embedded", "bridge", *LONG])
+def test_each_command_gets_its_answer(jvm, place, tmp_path):
+    client = scram_login(ROOT_USER, ROOT_PASSWORD) if place == "logins" else {}
+    client |= {"fetch.max.wait.ms": 20}  # a consumer's close waits for its last fetch
+    (tmp_path / "client").write_text("".join(f"{key}={value}\n" for key, value in client.items()))
+    for name, content in FILES.items():
+        (tmp_path / name).write_text(json.dumps(content))
+
+    wrong = []
+    with SERVERS[place]() as server:
+        options = f"--bootstrap-server {server.bootstrap} --command-config @F/client"
+        for command, expected, pattern in commands(place):
+            status, text = run(jvm, command.replace("@B", options).replace("@F", str(tmp_path)))
+            found = re.search(pattern, text)
+            if status != expected or not found:
+                wrong.append(f"{command}\n    {status} {text[:600]}")
+            elif found.lastgroup == "plan":
+                (tmp_path / "plan.json").write_text(found["plan"])
+    assert not wrong, "\n".join(wrong)
