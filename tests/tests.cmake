@@ -191,7 +191,7 @@ pytest(release clients.groups clients/groups ALONE TIMEOUT 900 NEEDS setup.peers
 pytest(release clients.tls "clients/tls --ignore=clients/tls/test_bridge.py" TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.tls-bridge clients/tls/test_bridge.py TIMEOUT 900 NEEDS setup.peers)
 pytest(release clients.acls clients/test_acls.py TIMEOUT 600 NEEDS setup.peers)
-pytest(asan clients.tools clients/tools TIMEOUT 900 NEEDS setup.peers)
+pytest(release clients.tools clients/tools TIMEOUT 900 NEEDS setup.peers)
 pytest(release long.tools "clients/tools -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
 pytest(tsan clients.tools clients/tools/test_state.py TIMEOUT 600 NEEDS setup.peers)
 pytest(release clients.logins clients/logins TIMEOUT 900 NEEDS setup.peers)

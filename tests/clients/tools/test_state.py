@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 from gateways import Gateways
-from kwire import Conn, batch, mktopic, perr, produce, rnd
+from kwire import Conn, batch, mktopic, produce, rnd
 from permissions import error
 from server import Server
 
@@ -40,7 +40,7 @@ def connect(server):
 
 def send(conn, topic, producer, sequence):
     records = batch(n=2, ts=TIME + sequence, pid=producer, epoch=0, seq=sequence)
-    assert perr(produce(conn, [(topic, 0, records)], timeout=60000)) == 0
+    assert error(produce(conn, [(topic, 0, records)], timeout=60000)) == 0
 
 
 def producers(conn, topic, partition=0):
