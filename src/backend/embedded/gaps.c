@@ -29,7 +29,7 @@ static enum status batch_reaches(const struct batch *b, int64_t offset, bool wai
 
 /* Remove the batches without a record from offset on, in place. end: of the log. */
 static enum status run_squeeze(struct bytes *run, int64_t offset, int64_t end, bool wait) {
-    uint8_t *kept = (uint8_t *)(uintptr_t)run->ptr;
+    uint8_t *kept = (uint8_t *)run->ptr; /* the read owns this memory */
     int32_t kept_bytes = 0;
     struct batch b;
     for (int32_t at = 0; at < run->len; at += b.size_bytes) {
