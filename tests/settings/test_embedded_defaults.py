@@ -3,6 +3,7 @@
 import runpy
 import subprocess
 import tarfile
+import time
 from pathlib import Path
 
 import pytest
@@ -73,6 +74,13 @@ def updates_in(conn, topic):
     return sum(one.key == b"again" for one in fetch_all(conn, topic, t=60))
 
 
+def wait_for_compaction(conn, topic):
+    deadline = time.monotonic() + 60
+    while updates_in(conn, topic) != 1:
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
 def test_a_default_policy_compacts_a_topic_that_nobody_writes_to():
     with Server() as server:
         conn = calls.connect(server)
@@ -80,7 +88,7 @@ def test_a_default_policy_compacts_a_topic_that_nobody_writes_to():
         update(conn, "quiet")
 
         done(calls.alter(conn, CLUSTER, {"log.cleanup.policy": "compact"}))
-        wait_until(lambda: updates_in(conn, "quiet") == 1)
+        wait_for_compaction(conn, "quiet")
 
 
 def released_folder(origin, parent):
@@ -113,12 +121,12 @@ def test_a_compacted_topic_of_the_release_keeps_all_records_until_its_policy_is_
 
         done(calls.create(conn, "new", {}))
         update(conn, "new")
-        wait_until(lambda: updates_in(conn, "new") == 1)
+        wait_for_compaction(conn, "new")
         assert server.stop() == 0
         conn = calls.connect(server.start())
         assert updates_in(conn, "compacted") == stored + UPDATES and KEPT_LINE in server.log()
 
         done(calls.alter(conn, topic, {"cleanup.policy": "compact"}))
-        wait_until(lambda: updates_in(conn, "compacted") == 1)
+        wait_for_compaction(conn, "compacted")
         assert server.stop() == 0
         assert KEPT_LINE not in server.start().log()
