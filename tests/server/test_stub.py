@@ -291,12 +291,16 @@ def test_this_node_coordinates_groups_and_no_transactions(conn, v):  # D11-1, D1
 @versions("ApiVersions")
 def test_api_versions_lists_what_is_served(conn, v):  # B-30, B-31, B-35, D5-1
     answer = conn.rq("ApiVersions", v, {"name": "probe", "ver": "1"})
-    assert answer["err"] == 0 and not any(tag.startswith("~") and answer[tag] and tag != "~fepoch" for tag in answer)
+    features = [{"name": "group.version", "min": 1, "max": 1}, {"name": "metadata.version", "min": 25, "max": 25}]
+    tags = {"~supported": features, "~fepoch": 0, "~finalized": features} if v >= 3 else {}
+    assert answer["err"] == 0 and {tag: answer[tag] for tag in answer if tag.startswith("~")} == tags
     keys = {"Produce": 0, "Fetch": 1, "ListOffsets": 2, "Metadata": 3, "OffsetCommit": 8, "OffsetFetch": 9, "FindCoordinator": 10, "JoinGroup": 11, "Heartbeat": 12,
             "LeaveGroup": 13, "SyncGroup": 14, "DescribeGroups": 15, "ListGroups": 16, "ApiVersions": 18, "CreateTopics": 19,
             "DeleteTopics": 20, "DeleteRecords": 21, "InitProducerId": 22, "OffsetForLeaderEpoch": 23, "DescribeConfigs": 32, "AlterConfigs": 33, "DescribeLogDirs": 35, "CreatePartitions": 37,
             "DeleteGroups": 42, "IncrementalAlterConfigs": 44, "OffsetDelete": 47, "DescribeCluster": 60, "ConsumerGroupHeartbeat": 68, "ConsumerGroupDescribe": 69, "DescribeTopicPartitions": 75}
     wanted = [(key, 0 if api == "Produce" else SERVED[api][0], SERVED[api][1]) for api, key in keys.items()]
+    of_tools = [(34, 1, 2), (43, 0, 2), (45, 0, 1), (46, 0, 0), (48, 0, 1), (49, 0, 1), (50, 0, 0), (51, 0, 0), (55, 0, 2), (57, 0, 2), (61, 0, 0), (66, 0, 2), (74, 0, 1)]
+    wanted = sorted(wanted + of_tools)
     assert [(entry["key"], entry["min"], entry["max"]) for entry in answer["keys"]] == wanted
 
 
