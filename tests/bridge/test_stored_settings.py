@@ -172,7 +172,7 @@ def test_defaults_apply_on_every_gateway_and_their_retention_to_new_topics(one, 
     assert (one.own("newer"), setting(one.conn, "newer", "retention.ms")) == ({}, str(HOUR_MS))
     assert two.alter("", dict.fromkeys(defaults), BROKER) == 0
     assert two.send("older", 2000)["err"] == 0
-    assert setting(one.conn, "newer", "retention.ms") == str(HOUR_MS)
+    assert (one.own("newer"), setting(one.conn, "newer", "retention.ms")) == ({}, str(HOUR_MS))
 
 
 # ---- Iggy's own clients ----

@@ -1,6 +1,18 @@
 #include "backend/iggy/settings/settings_view.h"
 
-/* Whether Iggy has another value than the gateway would give it, for example from an Iggy client. */
+#define HIDDEN_PREFIX   "server."
+#define KEY_GIVEN_MS    STR(HIDDEN_PREFIX "retention.ms")
+#define KEY_GIVEN_BYTES STR(HIDDEN_PREFIX "retention.bytes")
+
+/* The same rules, with the policy expressed by the two limits. */
+static struct topic_rules as_limits(struct topic_rules rules) {
+    if (!rules.deletes)
+        rules.retention_ms = rules.retention_bytes = -1;
+    rules.deletes = true;
+    return rules;
+}
+
+/* Whether Iggy has another value than a gateway gave it, for example from an Iggy client. */
 static bool is_overruled(struct str key, const struct topic_facts *f, const struct topic_rules *rules) {
     return (str_equal(key, KEY_RETENTION_MS) && !topic_expiry_follows(f, rules)) ||
            (str_equal(key, KEY_RETENTION_BYTES) && !topic_size_follows(f, rules));
@@ -21,9 +33,13 @@ enum status settings_view(const struct bridge *b, const struct topic_facts *f,
 
     struct topic_rules rules = settings_log_rules(b->settings_log, NULL);
     topic_rules_set_all(&rules, stored);
+    rules = as_limits(rules);
+    topic_rules_set(&rules, KEY_RETENTION_MS, setting_value(stored, KEY_GIVEN_MS));
+    topic_rules_set(&rules, KEY_RETENTION_BYTES, setting_value(stored, KEY_GIVEN_BYTES));
+
     for (int32_t i = 0; i < stored.count; i++)
         if (!is_overruled(stored.items[i].key, f, &rules) &&
-            !str_equal(stored.items[i].key, STR(TOPIC_KEY_REPLICAS)))
+            !str_begins_with(stored.items[i].key, STR(HIDDEN_PREFIX)))
             out->settings[out->settings_count++] = stored.items[i];
 
     for (int32_t i = 0; i < derived.count; i++) {
@@ -55,4 +71,21 @@ enum status settings_after(struct setting_list before, const struct backend_chan
     }
     *out = (struct setting_list){items, kept};
     return ST_OK;
+}
+
+enum status settings_note_limits(struct setting_list *list, const struct topic_rules *rules,
+                                 const struct topic_update *update, struct arena *a) {
+    const struct topic_rules limits = as_limits(*rules);
+    const struct str ms = arena_printf(a, "%lld", (long long)limits.retention_ms);
+    const struct str bytes = arena_printf(a, "%lld", (long long)limits.retention_bytes);
+    if (ms.len < 0 || bytes.len < 0)
+        return ST_NO_MEMORY;
+
+    struct backend_change notes[2] = {0};
+    int32_t count = 0;
+    if (!update || update->sets_expiry)
+        notes[count++] = (struct backend_change){.key = KEY_GIVEN_MS, .value = ms};
+    if (!update || update->sets_size)
+        notes[count++] = (struct backend_change){.key = KEY_GIVEN_BYTES, .value = bytes};
+    return settings_after(*list, notes, count, a, list);
 }

@@ -18,4 +18,11 @@ enum status settings_view(const struct bridge *b, const struct topic_facts *f,
  */
 enum status settings_after(struct setting_list before, const struct backend_change *changes, int32_t count,
                            struct arena *a, struct setting_list *out) MUST_USE;
+
+/*
+ * Notes in the list that Iggy gets the limits of these rules: those that `update` sets, or with NULL both.
+ * So the view can tell a value of an Iggy client from one that an earlier default gave. ST_NO_MEMORY.
+ */
+enum status settings_note_limits(struct setting_list *list, const struct topic_rules *rules,
+                                 const struct topic_update *update, struct arena *a) MUST_USE;
 #endif

@@ -222,6 +222,10 @@ static enum status create_prepare_record(struct change *c, struct settings_entry
 
     entry.revision++;
     enum status st = settings_after(entry.settings, changes, count, &c->memory, &entry.settings);
+    struct topic_rules rules = c->defaults;
+    topic_rules_set_all(&rules, entry.settings);
+    if (!st)
+        st = settings_note_limits(&entry.settings, &rules, NULL, &c->memory);
     return st ? st : settings_write_prepare(change_log(c), entry, &c->memory, &c->record);
 }
 
@@ -482,14 +486,10 @@ static void configure_on_answer(struct op *op) {
         change_store(c, configure_on_stored);
 }
 
-/* Applies the changes to the entry, and encodes the result. */
-static enum status configure_prepare_record(struct change *c, struct settings_entry *entry) {
+static enum status configure_prepare_record(struct change *c, struct settings_entry entry) {
     struct backend_configure_part *part = (void *)c->part;
-    entry->revision++;
-    enum status st =
-        settings_after(entry->settings, part->changes, part->changes_count, &c->memory, &entry->settings);
-    if (!st)
-        st = settings_write_prepare(change_log(c), *entry, &c->memory, &c->record);
+    entry.revision++;
+    enum status st = settings_write_prepare(change_log(c), entry, &c->memory, &c->record);
 
     part->reason = SETTINGS_FULL;
     return st == ST_POLICY ? ST_INVALID : st;
@@ -511,7 +511,7 @@ static enum status configure_write(struct change *c, uint32_t *command_out) {
                                     .shown = {view.settings, view.settings_count}};
     if (entry.revision == 0)
         entry.settings = changes.shown;
-    st = configure_prepare_record(c, &entry);
+    st = settings_after(entry.settings, part->changes, part->changes_count, &c->memory, &entry.settings);
     if (st)
         return st;
 
@@ -522,7 +522,9 @@ static enum status configure_write(struct change *c, uint32_t *command_out) {
     c->on_answer = configure_on_answer;
     if (c->update.options_len > 0 || c->update.reset_count > 0)
         *command_out = change_write_update(c);
-    return ST_OK;
+
+    st = settings_note_limits(&entry.settings, &changes.after, &c->update, &c->memory);
+    return st ? st : configure_prepare_record(c, entry);
 }
 
 /* Tools remove defaults that were never set. That needs no record, and so no permission. */
@@ -536,7 +538,9 @@ static void configure_on_defaults(struct op *op) {
     for (int32_t i = 0; !st && i < part->changes_count; i++)
         differs |= !str_equal(setting_value(entry.settings, part->changes[i].key), part->changes[i].value);
     if (differs)
-        st = configure_prepare_record(c, &entry);
+        st = settings_after(entry.settings, part->changes, part->changes_count, &c->memory, &entry.settings);
+    if (differs && !st)
+        st = configure_prepare_record(c, entry);
 
     if (st || c->validate_only || !differs)
         change_end_part(c, st);

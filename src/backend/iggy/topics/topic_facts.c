@@ -300,32 +300,38 @@ const struct backend_change *change_find(const struct backend_change *changes, i
     return NULL;
 }
 
-/* The removal of a setting that the topic does not have changes nothing. */
-static bool changes_concern(const struct topic_changes *c, struct str key) {
+/*
+ * The removal of a setting that the topic does not have changes nothing. An own limit is not in effect if the
+ * default policy was compact at the topic's last change.
+ */
+static bool changes_concern(const struct topic_changes *c, struct str key, bool is_in_effect) {
     const struct backend_change *change = change_find(c->changes, c->count, key);
-    for (int32_t i = 0; change && i < c->shown.count; i++)
-        if (str_equal(c->shown.items[i].key, key))
+    for (int32_t i = 0; i < c->shown.count; i++)
+        if (str_equal(c->shown.items[i].key, key) &&
+            (change || (!is_in_effect && c->shown.items[i].value.len >= 0)))
             return true;
-    return !c->before.deletes || (change && change->value.len >= 0);
+    return !c->before.deletes || !c->after.deletes || (change && change->value.len >= 0);
 }
 
 void topic_update_write(const struct topic_facts *f, uint32_t version, const struct topic_changes *changes,
                         struct topic_update *out) {
     const struct topic_rules *rules = &changes->after;
-    *out = (struct topic_update){.options_len = 0};
+    *out = (struct topic_update){
+        .sets_expiry = changes_concern(changes, KEY_RETENTION_MS, topic_expiry_follows(f, &changes->before)),
+        .sets_size = changes_concern(changes, KEY_RETENTION_BYTES, topic_size_follows(f, &changes->before))};
     if (!rules->deletes) {
         if (!is_unlimited(f))
             out->options_len = (int32_t)(options_write_unlimited(out->options) - out->options);
         return;
     }
 
-    if (changes_concern(changes, KEY_RETENTION_MS)) {
+    if (out->sets_expiry) {
         if (rules->retention_ms == RETENTION_OF_IGGY)
             update_reset(out, version, STR("message_expiry"));
         else
             update_set(out, STR("message_expiry"), expiry_us(rules->retention_ms));
     }
-    if (changes_concern(changes, KEY_RETENTION_BYTES)) {
+    if (out->sets_size) {
         if (rules->retention_bytes == RETENTION_OF_IGGY)
             update_reset(out, version, STR("max_topic_size"));
         else

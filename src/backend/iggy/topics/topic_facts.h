@@ -104,6 +104,7 @@ struct topic_update {
     int32_t options_len;
     struct iggy_reset_option reset[2]; /* none before 0.12 */
     uint32_t reset_count;
+    bool sets_expiry, sets_size; /* afterwards this limit follows from the rules */
 };
 void topic_update_write(const struct topic_facts *f, uint32_t version, const struct topic_changes *changes,
                         struct topic_update *out);
