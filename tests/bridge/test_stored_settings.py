@@ -91,6 +91,12 @@ def test_the_factor_and_a_small_size_limit_outlive_more_partitions(one, two):
     assert (two.own("grown"), two.factor("grown")) == (limit, 5)
 
 
+def test_a_removed_retention_is_no_longer_in_effect(one):
+    one.create("lifted", {"retention.ms": "9000", "retention.bytes": "5000000000"})
+    assert one.alter("lifted", dict.fromkeys(ENDLESS)) == 0
+    assert (one.own("lifted"), {key: setting(one.conn, "lifted", key) for key in ENDLESS}) == ({}, ENDLESS)
+
+
 def test_a_recreated_topic_inherits_nothing(one, two):
     one.create("again", SMALL, factor=5)
     assert two.own("again") == SMALL

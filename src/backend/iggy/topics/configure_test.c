@@ -60,7 +60,7 @@ static void check_retention(uint32_t version, uint32_t command) {
     CHECK(setting_is("t", "retention.bytes", "-1"));
     CHECK_EQ(configure_one("t", "retention.bytes", NULL), ST_OK);
     CHECK(setting_is("t", "retention.bytes", NULL));
-    CHECK_EQ(fake_seen(&rig.server, command), 5);
+    CHECK_EQ(fake_seen(&rig.server, command), version < IGGY_0_12_0 ? 7 : 5); /* a removal takes two */
     rig_close(&rig);
 }
 

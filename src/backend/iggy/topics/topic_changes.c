@@ -478,6 +478,11 @@ static void configure_on_stored(struct op *op) {
 
 static void configure_on_answer(struct op *op) {
     struct change *c = container_of(op, struct change, request.op);
+    if (!op->status && !c->request.code && topic_update_continue(&c->update, c->lookup.metadata->version)) {
+        change_send(c, change_write_update(c), configure_on_answer);
+        return;
+    }
+
     enum status st = change_result(c);
     ((struct backend_configure_part *)c->part)->reason = TOO_SMALL; /* the only cause of ST_INVALID */
     if (st)

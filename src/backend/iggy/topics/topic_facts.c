@@ -284,12 +284,21 @@ static void update_set(struct topic_update *out, struct str key, uint64_t value)
     out->options_len = (int32_t)(end - out->options);
 }
 
-/* Before 0.12, the value 0 stands for the default. */
 static void update_reset(struct topic_update *out, uint32_t version, struct str key) {
     if (version < IGGY_0_12_0)
-        update_set(out, key, 0);
-    else
-        out->reset[out->reset_count++] = (struct iggy_reset_option){key};
+        update_set(out, key, IGGY_NEVER);
+    out->reset[out->reset_count++] = (struct iggy_reset_option){key};
+}
+
+bool topic_update_continue(struct topic_update *update, uint32_t version) {
+    if (version >= IGGY_0_12_0 || update->reset_count == 0)
+        return false;
+
+    update->options_len = 0;
+    for (uint32_t i = 0; i < update->reset_count; i++)
+        update_set(update, update->reset[i].key, 0);
+    update->reset_count = 0;
+    return true;
 }
 
 const struct backend_change *change_find(const struct backend_change *changes, int32_t count,

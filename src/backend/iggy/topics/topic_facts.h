@@ -102,12 +102,18 @@ struct topic_changes {
 struct topic_update {
     uint8_t options[TOPIC_OPTIONS_BYTES_MAX];
     int32_t options_len;
-    struct iggy_reset_option reset[2]; /* none before 0.12 */
+    struct iggy_reset_option reset[2];
     uint32_t reset_count;
     bool sets_expiry, sets_size; /* afterwards this limit follows from the rules */
 };
 void topic_update_write(const struct topic_facts *f, uint32_t version, const struct topic_changes *changes,
                         struct topic_update *out);
+
+/*
+ * Before 0.12, the value 0 only marks an option as not set, and the old limit stays in effect. So an update
+ * first lifts the limit. True: the update now has the zeros; send it again.
+ */
+bool topic_update_continue(struct topic_update *update, uint32_t version) MUST_USE;
 
 /* The max_topic_size with which each of this many partitions keeps as much as one of f does. Never less than now. */
 uint64_t topic_size_for(const struct topic_facts *f, uint32_t partitions_count);
