@@ -86,6 +86,7 @@ module(backend/embedded igk_backend igk_access igk_store igk_mapping igk_wire ig
 module(backend/iggy igk_backend igk_access igk_cluster igk_iggy_client igk_mapping igk_wire igk_net)
 module(kafka igk_backend igk_access igk_coordinator igk_wire igk_net PkgConfig::libxxhash PkgConfig::openssl PkgConfig::re2)
 module(iggy_server igk_access igk_backend_embedded igk_users igk_store igk_iggy igk_net)
+include(cmake/console_page.cmake)
 module(app igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)
 
 add_executable(iggy-gateway-kafka src/app/main.c)
