@@ -79,19 +79,20 @@ static void report_unknown(struct loading *l, const char *what, const char *name
 
 /* ---- options ---- */
 
-static bool is_option(const char *argument) {
+bool config_is_option(const char *argument) {
     return argument && strncmp(argument, "--", 2) == 0;
 }
 
-/* --help and --version work even if other options are wrong. The first of the two wins. */
-static bool find_action(char **argv, struct config *c) {
-    for (int i = 1; argv[i]; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "--version") == 0) {
-            c->action = argv[i][2] == 'h' ? CONFIG_HELP : CONFIG_VERSION;
-            return true;
-        }
-    }
-    return false;
+int config_argument_width(char *const *argument) {
+    const bool lacks_value = config_is_option(argument[0]) && !strchr(argument[0], '=');
+    return lacks_value && argument[1] && !config_is_option(argument[1]) ? 2 : 1;
+}
+
+enum config_action config_asked_text(char *const *argv) {
+    for (int i = 1; argv[i]; i++)
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "--version") == 0)
+            return argv[i][2] == 'h' ? CONFIG_HELP : CONFIG_VERSION;
+    return CONFIG_RUN;
 }
 
 /* Take the option at *argument, and its value if that is the next argument. Returns the number of arguments taken. */
@@ -123,11 +124,9 @@ static int take_option(struct loading *l, char **argument) {
         return 1;
     }
     l->may_be_secret = !is_config && config_variables[v].type.kind == VALUE_SECRET;
-    int taken = 1;
-    if (!value && argument[1] && !is_option(argument[1])) {
+    int taken = config_argument_width(argument);
+    if (taken == 2)
         value = argument[1];
-        taken = 2;
-    }
     if (is_config && value)
         l->file = value;
     else if (value)
@@ -144,7 +143,7 @@ static int take_option(struct loading *l, char **argument) {
 
 static void take_options(struct loading *l, char **argv) {
     for (char **argument = argv + 1; *argument;) {
-        if (is_option(*argument)) {
+        if (config_is_option(*argument)) {
             argument += take_option(l, argument);
         } else {
             const char *shown = l->may_be_secret ? "***" : *argument;
@@ -358,7 +357,8 @@ enum status config_load(char **argv, char **environment, struct config *out, str
     struct loading l = {.config = out, .report = report};
     memset(out, 0, sizeof *out);
     memset(report, 0, sizeof *report);
-    if (find_action(argv, out))
+    out->action = config_asked_text(argv);
+    if (out->action != CONFIG_RUN)
         return ST_OK;
     for (int v = 0; v < CONFIG_COUNT; v++)
         if (config_variables[v].type.default_text)

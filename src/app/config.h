@@ -117,6 +117,9 @@ bool config_has_users(const struct config *c);
 
 void config_print_help(FILE *to);
 
+/* For -h: the commands and the usual settings. */
+void config_print_short_help(FILE *to);
+
 /* One line for each setting: IGGY_KAFKA_NAME=value (source). Secrets are shown as ***. */
 void config_print(const struct config *c, FILE *to);
 

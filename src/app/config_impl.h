@@ -1,4 +1,4 @@
-/* Shared by the files config*.c. */
+/* Shared by the files config*.c, and by the parser of commands. */
 #ifndef APP_CONFIG_IMPL_H
 #define APP_CONFIG_IMPL_H
 
@@ -17,6 +17,15 @@ struct variable {
 extern const struct variable config_variables[CONFIG_COUNT];
 
 void report_add(struct config_report *report, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Whether the argument begins with --. Takes NULL. */
+bool config_is_option(const char *argument);
+
+/* 2: *argument is an option whose value is the next argument. Otherwise 1. */
+int config_argument_width(char *const *argument);
+
+/* The first of --help and --version, which work even if other arguments are wrong. CONFIG_RUN: neither. */
+enum config_action config_asked_text(char *const *argv);
 
 /* The part of a value that output may show: an address loses a user name and password before its @. */
 const char *variable_public_part(const struct variable *variable, const char *text);

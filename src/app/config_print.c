@@ -1,4 +1,5 @@
-/* --help and --check-config. */
+/* -h, --help and --check-config. */
+#include "app/commands/commands.h"
 #include "app/config_impl.h"
 
 static void print_variable(const struct variable *variable, FILE *to) {
@@ -10,11 +11,55 @@ static void print_variable(const struct variable *variable, FILE *to) {
     fprintf(to, "\n      %s\n", variable->help);
 }
 
+static void print_usage(FILE *to) {
+    fputs("Usage: iggy-gateway-kafka [COMMAND] [--OPTION=VALUE]...\n"
+          "\n"
+          "A Kafka server. Without options it stores records in ./iggy-kafka-data.\n"
+          "\n"
+          "Commands (without one, the program serves)\n",
+          to);
+    commands_print(NULL, to);
+}
+
+void config_print_short_help(FILE *to) {
+    static const struct {
+        enum config_variable variable;
+        const char *summary;
+    } usual[] = {
+        {CONFIG_DATA_DIR, "folder of the records"},
+        {CONFIG_BIND_ADDR, "address for Kafka clients"},
+        {CONFIG_ADVERTISED_HOST, "host name by which clients reach the server"},
+        {CONFIG_AUTO_CREATE_TOPICS, "create a topic at its first use"},
+        {CONFIG_DEFAULT_PARTITIONS, "partitions of a new topic"},
+        {CONFIG_RETENTION_MS, "how long records stay: 7d; -1: no limit"},
+        {CONFIG_SASL_ENABLED, "clients must log in"},
+        {CONFIG_HTTP_ADDR, "console, health and metrics"},
+        {CONFIG_BACKEND, "own log, or an Iggy server"},
+        {CONFIG_IGGY_ADDR, "address of that server"},
+    };
+    print_usage(to);
+
+    fputs("\nUsual settings, with their defaults\n", to);
+    for (size_t i = 0; i < COUNT_OF(usual); i++) {
+        const struct variable *variable = &config_variables[usual[i].variable];
+        char option[CONFIG_NAME_BYTES];
+        variable_spell(variable->name, FROM_OPTION, option);
+
+        const int width = fprintf(to, "  %s=%s", option, value_placeholder(&variable->type));
+        fprintf(to, "%*s%s", 35 - width, "", usual[i].summary);
+        if (variable->type.default_text)
+            fprintf(to, " [%s]", variable->type.default_text);
+        fputc('\n', to);
+    }
+
+    fputs("\n--config=FILE reads settings from a file. --help lists all settings.\n"
+          "COMMAND --help explains a command.\n",
+          to);
+}
+
 void config_print_help(FILE *to) {
+    print_usage(to);
     fputs(
-        "Usage: iggy-gateway-kafka [--OPTION=VALUE]...\n"
-        "\n"
-        "A Kafka server. Without options it stores records in ./iggy-kafka-data.\n"
         "\n"
         "Each setting can be an option (--bind-addr), an environment variable (IGGY_KAFKA_BIND_ADDR) or a "
         "key\n"
@@ -29,7 +74,8 @@ void config_print_help(FILE *to) {
         "  --check-ready     ask it whether it can serve clients, print the reason if not, and exit with 0 "
         "or 1\n"
         "  --version         print the version and exit\n"
-        "  --help            print this help and exit\n",
+        "  -h                print the commands and the usual settings, and exit\n"
+        "  --help            print this help, or after a command the help of that command, and exit\n",
         to);
     int v = 0;
 #define GROUP(title)  fprintf(to, "\n%s\n", title);

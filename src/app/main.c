@@ -1,7 +1,8 @@
-/* Exit codes: 0: success. 1: the server could not start, or a health check failed. 2: a setting is not valid. */
+/* Exit codes: 0: success. 1: the server could not start, or a command or a check failed. 2: wrong use. */
 #include <stdio.h>
 #include <unistd.h>
 
+#include "app/commands/commands.h"
 #include "app/config.h"
 #include "app/monitor.h"
 #include "app/parts.h"
@@ -54,8 +55,13 @@ int main(int argc, char **argv) {
     static struct config config;
     char *none[] = {"iggy-gateway-kafka", NULL};
     int code = 0;
+    struct invocation call;
     crash_setup();
-    enum status st = config_load(argc > 0 ? argv : none, environ, &config, &report);
+    argv = argc > 0 ? argv : none;
+    if (!commands_parse(argv, &call, &code))
+        return code;
+
+    enum status st = config_load(argv, environ, &config, &report);
     if (st) {
         code = refuse(st, &report);
         if (config.action == CONFIG_CHECK_LIVE || config.action == CONFIG_CHECK_READY)
@@ -69,6 +75,8 @@ int main(int argc, char **argv) {
         code = check(&config, &report);
     } else if (config.action == CONFIG_CHECK_LIVE || config.action == CONFIG_CHECK_READY) {
         code = monitor_ask(&config, config.action == CONFIG_CHECK_LIVE ? "/live" : "/ready");
+    } else if (call.command) {
+        code = call.command->run(&config, &call);
     } else {
         code = run(&config, &report);
     }

@@ -1,0 +1,167 @@
+/* The table of commands. A refusal never shows a word after the command, which could be a password. */
+#include "app/commands/commands.h"
+
+#include <stdarg.h>
+
+#include "app/config_impl.h"
+
+static const struct app_command *const commands[] = {
+    NULL,
+};
+
+/* The arguments that are neither options nor their values. */
+struct command_words {
+    const char *at[3]; /* the first ones: two of a name, and an operand; then "" */
+    int count;
+    bool asks_help; /* -h, or "help" as the first word; neither is counted */
+};
+
+int commands_fail(int exit_code, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    fputs("iggy-gateway-kafka: ", stderr);
+    vfprintf(stderr, format, args);
+    fputc('\n', stderr);
+    va_end(args);
+    return exit_code;
+}
+
+/* The second word of the name, or "". NULL: the name does not begin with the word `first`. */
+static const char *name_after(const struct app_command *command, const char *first) {
+    const size_t len = strcspn(command->name, " ");
+    if (strlen(first) != len || memcmp(first, command->name, len) != 0)
+        return NULL;
+    return command->name + len + (command->name[len] == ' ');
+}
+
+static int print_synopsis(const struct app_command *command, FILE *to) {
+    return command->operand ? fprintf(to, "%s %s", command->name, command->operand)
+                            : fprintf(to, "%s", command->name);
+}
+
+void commands_print(const char *word, FILE *to) {
+    for (const struct app_command *const *each = commands; *each; each++) {
+        if (word && !name_after(*each, word))
+            continue;
+
+        fputs("  ", to);
+        const int width = print_synopsis(*each, to);
+        fprintf(to, "%*s%s\n", 20 - width, "", (*each)->summary);
+    }
+}
+
+static void print_help(const struct app_command *command) {
+    fputs("Usage: iggy-gateway-kafka ", stdout);
+    print_synopsis(command, stdout);
+    printf(" [--OPTION=VALUE]...\n\n%s\n", command->help);
+
+    for (int i = 0; i < COMMAND_OPTIONS_MAX && command->options[i].name; i++) {
+        const int width = printf("  %s=%s", command->options[i].name, command->options[i].value);
+        printf("%*s%s\n", 28 - width, "", command->options[i].help);
+    }
+    puts("  --config=FILE             the server's settings; its options and variables work, too\n\n"
+         "Exit codes: 0: done. 1: the command failed. 2: the command line or a setting is not valid.");
+}
+
+static struct command_words words_of(char **argv) {
+    struct command_words words = {.at = {"", "", ""}};
+    for (char **each = argv + 1; *each; each += config_argument_width(each)) {
+        if (config_is_option(*each))
+            continue;
+
+        if (strcmp(*each, "-h") == 0 || (words.count == 0 && strcmp(*each, "help") == 0))
+            words.asks_help = true;
+        else if (words.count++ < (int)COUNT_OF(words.at))
+            words.at[words.count - 1] = *each;
+    }
+    return words;
+}
+
+static int own_option(const struct app_command *command, struct str name) {
+    for (int i = 0; i < COMMAND_OPTIONS_MAX && command->options[i].name; i++)
+        if (str_equal(name, str_of(command->options[i].name)))
+            return i;
+    return -1;
+}
+
+/* Leaves only the options for config_load in argv. Returns an exit code. */
+static int take_arguments(char **argv, const struct command_words *words, struct invocation *call) {
+    const struct app_command *command = call->command;
+    const int name_words = strchr(command->name, ' ') ? 2 : 1;
+    if (command->operand && !words->at[name_words][0])
+        return commands_fail(EXIT_USAGE, "%s needs %s; see %s --help", command->name, command->operand,
+                             command->name);
+    if (words->count > name_words + (command->operand != NULL))
+        return commands_fail(EXIT_USAGE, "too many arguments for %s; see %s --help", command->name,
+                             command->name);
+    call->operand = command->operand ? words->at[name_words] : NULL;
+
+    char **kept = argv + 1;
+    for (char **each = argv + 1; *each;) {
+        const int width = config_argument_width(each);
+        const size_t len = strcspn(*each, "=");
+        const int own = own_option(command, (struct str){*each, (int32_t)len});
+
+        if (own >= 0) {
+            call->options[own] = width == 2 ? each[1] : *each + len + ((*each)[len] == '=');
+            if (!call->options[own][0])
+                return commands_fail(EXIT_USAGE, "option %s needs a value", command->options[own].name);
+        } else if (config_is_option(*each)) {
+            for (int i = 0; i < width; i++)
+                *kept++ = each[i];
+        }
+        each += width;
+    }
+    *kept = NULL;
+    return 0;
+}
+
+/* first: the known first word of several commands, or NULL if `typed` is unknown. */
+static int refuse_name(const char *typed, const char *first) {
+    if (first)
+        commands_fail(EXIT_USAGE, "%s needs a second word. The commands are:", first);
+    else
+        commands_fail(EXIT_USAGE,
+                      "unknown command \"%.*s\"; settings are written --name=value, see -h. The commands are:",
+                      (int)strcspn(typed, "= \t\r\n"), typed);
+
+    commands_print(first, stderr);
+    return EXIT_USAGE;
+}
+
+bool commands_parse(char **argv, struct invocation *out, int *exit_code_out) {
+    assert(argv[0]);
+    const struct command_words words = words_of(argv);
+    const enum config_action asked = config_asked_text(argv);
+    const char *first = NULL;
+    *out = (struct invocation){0};
+    *exit_code_out = 0;
+    if (asked == CONFIG_VERSION)
+        return true;
+
+    for (const struct app_command *const *each = commands; *each; each++) {
+        const char *second = name_after(*each, words.at[0]);
+        first = second ? words.at[0] : first;
+        if (second && (!second[0] || strcmp(second, words.at[1]) == 0))
+            out->command = *each;
+    }
+
+    if (asked == CONFIG_HELP && !first)
+        return true;
+    if (asked == CONFIG_HELP || words.asks_help) {
+        if (out->command)
+            print_help(out->command);
+        else if (first)
+            commands_print(first, stdout);
+        else
+            config_print_short_help(stdout);
+        return false;
+    }
+
+    /* An unknown word after an option can be a part of a password. config_load refuses and hides it. */
+    if (out->command)
+        *exit_code_out = take_arguments(argv, &words, out);
+    else if (first || words.at[0] == argv[1])
+        *exit_code_out = refuse_name(words.at[0], first);
+    return *exit_code_out == 0;
+}
