@@ -1,0 +1,64 @@
+"""A minimal Debian 12 without a compiler, in a folder. Only root can make one."""
+
+import fcntl
+import os
+import shutil
+import subprocess
+from contextlib import contextmanager
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "iggy-gateway-kafka" / "debian-12"
+
+
+class CleanRoot:
+    def __init__(self, path):
+        self.path = path
+
+    def run(self, script, network=False, check=True):
+        """Run a bash script as root, until its first error. Its processes and mounts end with the script.
+
+        Without `network` the script has a loopback interface of its own, so that all default ports are free.
+        """
+        enter = 'mount -t proc proc "$0/proc" && exec chroot "$0" bash -euo pipefail -c "$1"'
+        command = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
+        variables = {"PATH": "/usr/sbin:/usr/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
+        if network:
+            variables |= {name: value for name, value in os.environ.items() if name.endswith("_proxy")}
+        else:
+            command.append("--net")
+            enter = f"ip link set lo up && {enter}"
+
+        result = subprocess.run([*command, "sh", "-c", enter, self.path, script], env=variables, text=True,
+                                stdin=subprocess.DEVNULL, capture_output=True, timeout=900, check=False)
+        assert not check or result.returncode == 0, result.stdout + result.stderr
+        return result
+
+    def install(self, *packages):
+        """Install packages by their names, or by the paths of their files in the root."""
+        options = "-y --no-install-recommends -o DPkg::Options::=--force-unsafe-io"
+        return self.run(f"apt-get update && apt-get install {options} {' '.join(packages)}", network=True)
+
+
+def make_cache():
+    subprocess.run([ROOT / "tools/setup", "long"], check=True)
+    CACHE.parent.mkdir(parents=True, exist_ok=True)
+    with CACHE.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not CACHE.exists():
+            partial = CACHE.with_suffix(".partial")
+            shutil.rmtree(partial, ignore_errors=True)
+            subprocess.run([ROOT / "tools/debian_root", partial], check=True)
+            CleanRoot(partial).run("apt-get clean && apt-get update", network=True)
+            partial.rename(CACHE)
+
+
+@contextmanager
+def clean_root(path):
+    """A new root at `path`, which is deleted afterwards."""
+    make_cache()
+    try:
+        subprocess.run(["cp", "-aT", CACHE, path], check=True)
+        yield CleanRoot(path)
+    finally:
+        subprocess.run(["rm", "-rf", "--one-file-system", path], check=True)
