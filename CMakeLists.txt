@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(iggy-gateway-kafka VERSION 0.1.0 LANGUAGES C CXX)
+project(iggy-gateway-kafka VERSION 0.2.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON) # _GNU_SOURCE and __VA_OPT__
@@ -89,8 +89,11 @@ module(iggy_server igk_access igk_backend_embedded igk_users igk_store igk_iggy 
 include(cmake/console_page.cmake)
 module(app igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)
 
-add_executable(iggy-gateway-kafka src/app/main.c)
+add_custom_target(commit BYPRODUCTS commit.c VERBATIM
+  COMMAND ${CMAKE_COMMAND} -DOUTPUT=commit.c -P ${CMAKE_SOURCE_DIR}/cmake/commit.cmake)
+add_executable(iggy-gateway-kafka src/app/main.c ${CMAKE_BINARY_DIR}/commit.c)
 target_link_libraries(iggy-gateway-kafka PRIVATE igk_app)
+include(cmake/install.cmake)
 
 add_executable(bench-members bench/members.c) # the load of bench/run --members
 target_link_libraries(bench-members PRIVATE igk_wire PkgConfig::libuv)

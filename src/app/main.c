@@ -8,6 +8,7 @@
 #include "app/parts.h"
 #include "app/root_user.h"
 #include "app/server.h"
+#include "app/version.h"
 #include "base/crash.h"
 #include "base/logging.h"
 
@@ -69,8 +70,9 @@ int main(int argc, char **argv) {
     } else if (config.action == CONFIG_HELP) {
         config_print_help(stdout);
     } else if (config.action == CONFIG_VERSION) {
-        puts("iggy-gateway-kafka " KGW_VERSION
-             ": a Kafka server with its own log, or in front of Apache Iggy");
+        printf("iggy-gateway-kafka " KGW_VERSION
+               ": a Kafka server with its own log, or in front of Apache Iggy (commit %s)\n",
+               version_commit);
     } else if (config.action == CONFIG_CHECK) {
         code = check(&config, &report);
     } else if (config.action == CONFIG_CHECK_LIVE || config.action == CONFIG_CHECK_READY) {
