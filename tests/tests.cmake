@@ -183,6 +183,10 @@ pytest(asan settings settings TIMEOUT 600 NEEDS setup.peers)
 on_build(release long.settings LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env SETTINGS_STEPS=1000 tests/pytest settings -m "not apache")
 pytest(release apache.settings "settings -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 
+# The Python package.
+pytest(release packages.fixture packages/test_fixture.py TIMEOUT 600 NEEDS setup.python)
+suite(long.wheel LONG TIMEOUT 3600 NEEDS setup.python COMMAND tests/pytest packages/test_wheel.py -m long)
+
 # Kafka clients.
 pytest(release documents clients/test_documents.py TIMEOUT 600 NEEDS setup.peers)
 # test_restart.py starts some 60 clients at once. On a slow machine their sessions end while they wait for a core, so it is marked long until it needs

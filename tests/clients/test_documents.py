@@ -34,6 +34,11 @@ SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?!.* 
 PROVED_ELSEWHERE = {
     "./test --quick": "every change runs it",
     "./run --build-only": "tests/server/smoke and all others need its program",
+    "packaging/python/build_wheel": "tests/packages/test_wheel.py",
+    "pip install build/iggy_gateway_kafka-*.whl pytest kafka-python": "tests/packages/test_wheel.py",
+    'pip install "git+file://$PWD"': "tests/packages/test_wheel.py",
+    "pytest test_orders.py": "tests/packages/test_fixture.py",
+    "pytest test_servers.py": "tests/packages/test_fixture.py",
     "docker compose up": "tools/clean_debian image builds the image",
     "docker compose --profile iggy up": "tools/clean_debian image builds the image",
     "docker compose --profile cluster up": "tests/apache/test_compose.py runs its settings",
