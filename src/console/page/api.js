@@ -1,0 +1,83 @@
+// The client of /api/v1/ (docs/internals/CONSOLE_API.md). Offsets, lag and numbers of records are strings.
+
+import { queryText } from "./address.js";
+
+/**
+ * @template T
+ * @typedef {{total: number, skip: number, next: number | null, items: T[]}} List
+ */
+
+/**
+ * @typedef {{id: string, name: string, state: string | null, members: number | null, coordinator: number,
+ *     topics: number, lag: string | null}} GroupRow
+ * @typedef {{id: string, name: string, state: string | null, type: string | null, assignor: string | null,
+ *     coordinator: number, lag: string | null,
+ *     members: List<{id: string, instance: string | null, client: string, host: string,
+ *         partitions: number | null}> | null,
+ *     partitions: List<{topic: string, partition: number, committed: string | null, end: string | null,
+ *         lag: string | null, member: string | null, client: string | null}>}} Group
+ *
+ * @typedef {{name: string, partitions: number, records: string, size_bytes: number | null,
+ *     groups: number}} TopicRow
+ * @typedef {{name: string, records: string, size_bytes: number | null, may_read: boolean,
+ *     settings: {name: string, value: string | null, is_default: boolean}[] | null, groups: List<GroupRow>,
+ *     partitions: List<{partition: number, start: string | null, end: string | null,
+ *         size_bytes: number | null}>}} Topic
+ *
+ * @typedef {{size: number, text?: string, base64?: string, is_cut: boolean}} Bytes
+ * @typedef {{offset: string, timestamp: string | null, compression: string, key: Bytes | null,
+ *     value: Bytes | null, headers_count: number, headers: {key: string, value: Bytes | null}[]}} KafkaRecord
+ * @typedef {{partition: number, partitions: number, start: string, end: string, next: string,
+ *     records: KafkaRecord[]}} Records
+ *
+ * @typedef {{step_ms: number, end: number, records_in: number[], bytes_in: number[], bytes_out: number[],
+ *     latency_mean_ms: (number | null)[], latency_max_ms: (number | null)[]}} Traffic
+ * @typedef {{ready: boolean, problem: string | null, version: string, backend: string, user: string | null,
+ *     now: number, started_at: number, traffic: Traffic | null, greatest_lag: GroupRow[] | null,
+ *     totals: {topics: number, partitions: number, records: string, size_bytes: number | null,
+ *         groups: number} | null,
+ *     gateways: {node_id: number, address: string, is_this: boolean}[],
+ *     disk: {free_bytes: number, size_bytes: number} | null,
+ *     iggy_nodes: {address: string, state: string}[] | null,
+ *     refused: {at: number, count: number, peer: string, client: string | null, user: string | null,
+ *         reason: string}[] | null}} Overview
+ *
+ * @typedef {{overview: Overview, topics: {topics: List<TopicRow>}, topic: Topic, records: Records,
+ *     groups: {groups: List<GroupRow>}, group: Group}} Routes
+ */
+
+const TIMEOUT_MS = 30_000;
+
+export class ApiError extends Error {
+    /** @param {number} status of HTTP, or 0 without an answer @param {string} message */
+    constructor(status, message) {
+        super(message);
+        this.status = status;
+    }
+
+    /** Whether the same request can succeed later. A login is not repeated: each try opens a dialog. */
+    get isTemporary() {
+        return ![400, 401, 403].includes(this.status);
+    }
+}
+
+/**
+ * Asks the server. Every failure is an ApiError.
+ * @template {keyof Routes} Route
+ * @param {Route} route
+ * @param {import("./address.js").Values} values
+ * @returns {Promise<Routes[Route]>}
+ */
+export async function get(route, values = {}) {
+    // The page's own URL can hold a user name and password, which fetch refuses.
+    const url = new URL(`api/v1/${route}${queryText(values)}`, location.origin + location.pathname);
+    const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => {
+        throw new ApiError(0, "check that the server is running");
+    });
+
+    const body = await response.json().catch(() => null);
+    if (!response.ok || !body) {
+        throw new ApiError(response.status, body?.error ?? `the answer has HTTP status ${response.status}`);
+    }
+    return body;
+}

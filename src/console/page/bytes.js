@@ -1,0 +1,77 @@
+// Shows keys, values and headers as text, JSON or hex.
+
+import { el } from "./dom.js";
+
+/** @typedef {import("./api.js").Bytes} Bytes */
+
+const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g;
+const COLOURED_TOKENS_MAX = 20_000;
+const INDENT_LEVELS_MAX = 16;
+const HEX_ROW_BYTES = 8;
+
+/** @param {Bytes} bytes */
+function decode({ text, base64 = "" }) {
+    if (text !== undefined) return new TextEncoder().encode(text);
+    return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+}
+
+/** @param {Uint8Array} data */
+function hex(data) {
+    return Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+}
+
+/** @param {Uint8Array} data */
+function hexDump(data) {
+    const lines = [];
+    for (let at = 0; at < data.length; at += HEX_ROW_BYTES) {
+        const row = data.subarray(at, at + HEX_ROW_BYTES);
+        const text = String.fromCharCode(...row).replace(/[^ -~]/g, ".");
+        lines.push(`${at.toString(16).padStart(5, "0")}  ${hex(row).padEnd(HEX_ROW_BYTES * 3)} ${text}`);
+    }
+    return lines.join("\n");
+}
+
+/** Indents valid JSON token by token: parsed values would lose digits and repeated keys. @param {string} text */
+function indentedJson(text) {
+    const tokens = text.match(JSON_TOKEN) ?? [];
+    const isColoured = tokens.length <= COLOURED_TOKENS_MAX;
+    const newLine = (/** @type {number} */ level) => `\n${"  ".repeat(Math.min(level, INDENT_LEVELS_MAX))}`;
+
+    let depth = 0;
+    const pieces = tokens.map((token, index) => {
+        if (token === "{" || token === "[") return token + newLine(++depth);
+        if (token === "}" || token === "]") return newLine(--depth) + token;
+        if (token === ",") return token + newLine(depth);
+        if (token === ":") return ": ";
+        if (!isColoured || tokens[index + 1] === ":") return token;
+        return el(token.startsWith('"') ? "span.string" : "span.literal", {}, token);
+    });
+    return isColoured ? pieces : pieces.join("");
+}
+
+/** The formats that suit the bytes, the best one first. @param {Bytes} bytes */
+export function formatsOf({ text }) {
+    if (text === undefined) return ["hex", "text"];
+    try {
+        JSON.parse(text);
+        return ["json", "text", "hex"];
+    } catch {
+        return ["text", "hex"];
+    }
+}
+
+/** @param {Bytes} bytes @param {string} format one of formatsOf(bytes) */
+export function formatted(bytes, format) {
+    if (format === "hex") return hexDump(decode(bytes));
+
+    const text = bytes.text ?? new TextDecoder().decode(decode(bytes));
+    return format === "json" ? indentedJson(text) : text;
+}
+
+/** The bytes for one line of a table. @param {Bytes | null} bytes */
+export function inline(bytes) {
+    if (!bytes?.size) return el("i.muted", {}, bytes ? "empty" : "null");
+
+    const selector = bytes.text === undefined ? "code.literal" : "code";
+    return el(selector, {}, bytes.text ?? hex(decode(bytes)), bytes.is_cut && "…");
+}

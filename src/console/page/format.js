@@ -1,0 +1,60 @@
+// Numbers, sizes and times as text. An unknown value becomes a dash.
+
+export const UNKNOWN = "–";
+
+const EXACT = new Intl.NumberFormat("en-US");
+const ROUNDED = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
+const COMPACT = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3, notation: "compact" });
+const SIZE_UNITS = ["B", "kB", "MB", "GB", "TB", "PB"];
+
+/** An integer with all its digits. @param {string | number | bigint | null | undefined} value */
+export function count(value) {
+    return value == null ? UNKNOWN : EXACT.format(BigInt(value));
+}
+
+/** @param {number} value @param {string} noun */
+export function plural(value, noun) {
+    return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+}
+
+/** A measured value, to three digits. @param {number} value */
+export function rounded(value) {
+    return (value < 100_000 ? ROUNDED : COMPACT).format(value);
+}
+
+/** @param {number | null | undefined} bytes */
+export function size(bytes) {
+    if (bytes == null) return UNKNOWN;
+
+    let unit = 0;
+    for (; bytes >= 999.5 && unit < SIZE_UNITS.length - 1; unit++) bytes /= 1000;
+    return `${ROUNDED.format(bytes)} ${SIZE_UNITS[unit]}`;
+}
+
+/** @param {number} ms */
+export function duration(ms) {
+    if (ms < 1000) return `${ROUNDED.format(Math.max(ms, 0))} ms`;
+    if (ms < 60_000) return `${ROUNDED.format(ms / 1000)} s`;
+    if (ms < 7_200_000) return `${Math.floor(ms / 60_000)} min`;
+    if (ms < 172_800_000) return `${Math.floor(ms / 3_600_000)} h`;
+    return `${count(Math.floor(ms / 86_400_000))} days`;
+}
+
+/**
+ * "2026-01-31 14:05:09.250" in the browser's time zone. A timestamp beyond the calendar stays a number.
+ * @param {string | number | null} timestamp in ms since 1970; negative if a record has none
+ */
+export function dateTime(timestamp) {
+    if (timestamp === null || Number(timestamp) < 0) return UNKNOWN;
+
+    const date = new Date(Number(timestamp));
+    if (!(date.getFullYear() <= 9999)) return String(timestamp);
+
+    const shifted = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
+    return shifted.toISOString().slice(0, -1).replace("T", " ");
+}
+
+/** "14:05:09" @param {number} timestamp */
+export function clock(timestamp) {
+    return dateTime(timestamp).slice(11, 19);
+}

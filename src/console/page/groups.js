@@ -1,0 +1,109 @@
+// Groups: why is a consumer behind?
+
+import { get } from "./api.js";
+import { el } from "./dom.js";
+import { UNKNOWN, count, plural } from "./format.js";
+import {
+    PAGE_ROWS, badge, barColumn, card, command, empty, figures, heading, kcatCommand, link, muted, pager,
+    searchBox, table,
+} from "./parts.js";
+
+/** @typedef {import("./api.js").Group} Group */
+
+const REBALANCING = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
+const NO_NAME = "(empty name)";
+
+/** @param {{state: string | null, coordinator: number}} group */
+function stateBadge({ state, coordinator }) {
+    if (state === null) return badge(`On gateway ${coordinator}`, "");
+    if (REBALANCING.includes(state)) return badge(state, "warning");
+    return badge(state, state === "Stable" ? "good" : "");
+}
+
+/** @param {import("./api.js").GroupRow[]} rows @param {boolean} isSortable */
+export function groupTable(rows, isSortable = false) {
+    const [byName, byLag] = isSortable ? ["name", "lag"] : [];
+    return table(rows, (row) => row.id, [
+        { title: "Group", style: "name", sort: byName, cell: ({ id, name }) => link(name || NO_NAME, "group", { id }) },
+        { title: "State", cell: stateBadge },
+        { title: "Members", style: "number.wide", cell: (row) => count(row.members) },
+        { title: "Lag", style: "number", sort: byLag, cell: (row) => count(row.lag) },
+        barColumn(rows, (row) => row.lag, "lag"),
+    ]);
+}
+
+/** @type {import("./parts.js").View} */
+export async function groupsView({ search, topic, sort, skip }) {
+    const { groups } = await get("groups", { search, topic, sort, skip, limit: PAGE_ROWS });
+    const example = !groups.total && !search && await kcatCommand("-G readers greetings");
+
+    const subtitle = [plural(groups.total, "consumer group"), topic && ` of the topic ${topic}`];
+    const none = () => example
+        ? empty("No groups yet", "Start a consumer with a group id, and its lag appears here.", command(example))
+        : empty("No group matches", `No name contains “${search}”.`);
+
+    return () => [
+        heading("Groups", subtitle, searchBox("Search groups")),
+        el("section.card", {}, groups.total ? [groupTable(groups.items, true), pager(groups)] : none()),
+    ];
+}
+
+/** The reason for lag that the group's state shows, or false. @param {Group} group */
+function diagnosis({ state, coordinator, members, partitions, lag }) {
+    if (state === null) return `Gateway ${coordinator} coordinates this group. Its console shows the members.`;
+    if (REBALANCING.includes(state)) return "The group is rebalancing. Partitions that move are not read now.";
+    if (!Number(lag)) return false;
+    if (!members?.total) return "The group has unread records and no members. Check that its consumers run.";
+
+    const isUnread = partitions.items.some((row) => Number(row.lag) && row.member === null);
+    return isUnread && "Some partitions with lag have no member. Check which topics the members subscribe to.";
+}
+
+/** @param {Group["partitions"]} partitions */
+function lagTable(partitions) {
+    if (!partitions.total) return empty("No partitions", "The group has no commit and no assignment.");
+
+    return [table(partitions.items, (row) => `${row.topic} ${row.partition}`, [
+        { title: "Topic", style: "name", cell: (row) => link(row.topic, "topic", { name: row.topic }) },
+        { title: "Partition", style: "number", cell: (row) => String(row.partition) },
+        { title: "Read by", style: "name.wide", cell: ({ member, client }) =>
+            member === null ? muted(UNKNOWN) : el("span", { title: member }, client || member) },
+        { title: "Committed", style: "number", cell: ({ topic, partition, committed: offset }) =>
+            offset === null ? UNKNOWN : link(count(offset), "records", { topic, partition, offset }) },
+        { title: "End offset", style: "number.wide", cell: (row) => count(row.end) },
+        { title: "Lag", style: "number", cell: (row) => count(row.lag) },
+        barColumn(partitions.items, (row) => row.lag, "lag"),
+    ]), pager(partitions)];
+}
+
+/** @param {NonNullable<Group["members"]>} members */
+function memberTable(members) {
+    if (!members.total) return empty("No members", "No consumer is in this group now.");
+
+    return [table(members.items, (row) => row.id, [
+        { title: "Client", style: "name", cell: ({ client, instance }) =>
+            [client || UNKNOWN, instance && el("small", {}, `instance ${instance}`)] },
+        { title: "Member id", style: "name.wide", cell: (row) => el("code.muted", {}, row.id) },
+        { title: "Host", cell: (row) => el("code", {}, row.host.replace(/^\//, "")) },
+        { title: "Partitions", style: "number", cell: (row) => count(row.partitions) },
+    ]), pager(members, "members_skip")];
+}
+
+/** @type {import("./parts.js").View} */
+export async function groupView({ id, skip, members_skip }) {
+    const group = await get("group", { id, skip, members_skip, limit: PAGE_ROWS });
+    const reason = diagnosis(group);
+
+    return () => [
+        heading([el("bdi", {}, group.name || NO_NAME), stateBadge(group)], link("All groups", "groups")),
+        reason && el("p.notice.warning", {}, reason),
+        figures({
+            Lag: count(group.lag),
+            Members: count(group.members?.total),
+            Protocol: group.type || UNKNOWN,
+            Assignor: group.assignor || UNKNOWN,
+        }),
+        card("Lag by partition", lagTable(group.partitions)),
+        group.members && card("Members", memberTable(group.members)),
+    ];
+}

@@ -1,0 +1,185 @@
+// Shows the view of the current address, refreshes it, and handles the user's input.
+
+import { addressWith, currentAddress } from "./address.js";
+import { ApiError } from "./api.js";
+import { el, update } from "./dom.js";
+import { clock } from "./format.js";
+import { groupView, groupsView } from "./groups.js";
+import { overviewView } from "./overview.js";
+import { button, empty } from "./parts.js";
+import { watchPlots } from "./plot.js";
+import { addressOfField, recordsView } from "./records.js";
+import { topicView, topicsView } from "./topics.js";
+
+const REFRESH_MS = 2000;
+const TYPING_MS = 120;
+
+const VIEWS = new Map([
+    ["", { page: "Overview", load: overviewView }],
+    ["topics", { page: "Topics", load: topicsView }],
+    ["topic", { page: "Topics", load: topicView }],
+    ["records", { page: "Records", load: recordsView }],
+    ["groups", { page: "Groups", load: groupsView }],
+    ["group", { page: "Groups", load: groupView }],
+]);
+
+/** @type {Record<number, string>} */
+const ERROR_TITLES = {
+    0: "The server does not answer",
+    400: "This address is not valid",
+    401: "Log in to see this page",
+    403: "You may not see this",
+    404: "Not found",
+};
+
+/** @param {string} selector @returns {HTMLElement | null} */
+const find = (selector) => document.querySelector(selector);
+const [main, problem, live] = /** @type {HTMLElement[]} */ (["main", "#problem", "#live"].map(find));
+
+/** @type {() => import("./dom.js").Content} */
+let draw = () => null;
+let loadedAt = 0; // when the data of this address arrived; 0 without data
+let subject = ""; // the view with its topic or group
+let turn = 0; // only the answers of the latest turn are shown
+let timer = 0;
+let isPaused = false;
+
+/** Replaces all earlier work, including requests in flight. @param {() => void} work @param {number} delayMs */
+function schedule(work, delayMs) {
+    turn++;
+    clearTimeout(timer);
+    timer = window.setTimeout(work, delayMs);
+}
+
+/** Whether refreshes wait. A refresh could replace the text that the user has selected. */
+function isHeld() {
+    return isPaused || document.hidden || getSelection()?.isCollapsed === false;
+}
+
+function showLiveState() {
+    const state = isHeld() ? "Paused" : problem.firstChild ? "Retrying" : "Live";
+    update(live, state);
+    live.className = state.toLowerCase();
+}
+
+/** A temporary error leaves the last data on the screen. @param {ApiError} error */
+function showError({ status, message, isTemporary }) {
+    const title = ERROR_TITLES[status] ?? "The server cannot answer now";
+    if (loadedAt && isTemporary && status !== 404) {
+        update(problem, el("p.notice.bad", {}, `${title}: ${message}. These data are from ${clock(loadedAt)}.`));
+        return;
+    }
+
+    loadedAt = 0;
+    update(problem, null);
+    draw = () => el("section.card.error", { role: "alert" }, empty(title, message, el("div", {},
+        el("button.primary", { id: "retry" }, status === 401 ? "Log in" : "Try again"), " ",
+        status !== 401 && button("Overview", "#/"))));
+}
+
+/** Draws the view. The focus moves into a record's panel when it opens, and back to the row afterwards. */
+function redraw() {
+    const row = find("tbody [aria-current]");
+    update(main, el("div.stack", { "data-key": subject }, draw()));
+
+    if (row !== find("tbody [aria-current]")) (find("aside") ?? row)?.focus({ preventScroll: true });
+}
+
+/** @param {boolean} isRefresh */
+async function load(isRefresh) {
+    const { view, query } = currentAddress(), ownTurn = turn;
+    const loading = VIEWS.get(view)?.load(query, isRefresh);
+    const result = await loading?.catch((error) => {
+        if (error instanceof ApiError) return error;
+        throw error;
+    }) ?? new ApiError(400, "the console has no such page");
+    if (ownTurn !== turn) return;
+
+    if (!(result instanceof ApiError) || result.isTemporary) schedule(refresh, REFRESH_MS);
+    if (isRefresh && isHeld()) return;
+
+    if (result instanceof ApiError) {
+        showError(result);
+    } else {
+        [draw, loadedAt] = [result, Date.now()];
+        update(problem, null);
+    }
+
+    redraw();
+    showLiveState();
+    main.removeAttribute("aria-busy");
+}
+
+function refresh() {
+    if (isHeld()) schedule(refresh, REFRESH_MS / 4);
+    else load(true);
+}
+
+/** Loads the view of a new address. @param {number} delayMs */
+function navigate(delayMs = 0) {
+    const { view, query } = currentAddress();
+    const page = VIEWS.get(view)?.page, name = query.name ?? query.topic ?? query.id;
+
+    document.title = [name, page, "iggy-gateway-kafka"].filter(Boolean).join(" · ");
+    for (const tab of document.querySelectorAll("nav a")) {
+        tab.setAttribute("aria-current", tab.textContent === page ? "page" : "false");
+    }
+
+    if (subject !== `${view} ${name}`) {
+        if (main.contains(document.activeElement)) main.focus();
+        subject = `${view} ${name}`;
+        draw = () => el("p.loading", { role: "status" }, "Loading…");
+        redraw();
+    }
+
+    loadedAt = 0;
+    main.setAttribute("aria-busy", "true");
+    schedule(() => load(false), delayMs);
+}
+
+addEventListener("hashchange", () => navigate());
+document.addEventListener("selectionchange", showLiveState);
+document.addEventListener("visibilitychange", showLiveState);
+
+live.addEventListener("click", () => {
+    isPaused = !isHeld();
+    getSelection()?.removeAllRanges();
+    showLiveState();
+});
+
+main.addEventListener("click", ({ target }) => {
+    if (!(target instanceof Element)) return;
+
+    if (target.id === "retry") navigate();
+    if (target.matches("footer a[href]")) target.closest(".card")?.scrollIntoView();
+    if (!target.closest("a") && getSelection()?.isCollapsed) {
+        target.closest("tbody tr")?.querySelector("a")?.click();
+    }
+});
+
+main.addEventListener("input", ({ target }) => {
+    if (target instanceof HTMLSelectElement) location.hash = addressOfField(target);
+    if (target instanceof HTMLInputElement && target.type === "search") {
+        history.replaceState(null, "", addressWith({ search: target.value || null, skip: null }));
+        navigate(TYPING_MS);
+    }
+});
+
+main.addEventListener("submit", (event) => {
+    event.preventDefault();
+    const field = /** @type {Element} */ (event.target).querySelector("input");
+    if (field) location.hash = addressOfField(field);
+});
+
+addEventListener("keydown", (event) => {
+    if (event.key === "Escape") find("#close")?.click();
+
+    const search = find(".search input");
+    if (event.key === "/" && search && event.target !== search) {
+        event.preventDefault();
+        search.focus();
+    }
+});
+
+watchPlots(redraw);
+navigate();

@@ -1,0 +1,66 @@
+// The panel that shows one record in full.
+
+import { addressWith } from "./address.js";
+import { formatsOf, formatted, inline } from "./bytes.js";
+import { el } from "./dom.js";
+import { count, dateTime, size } from "./format.js";
+import { empty, muted } from "./parts.js";
+
+export const VALUE_BYTES_MAX = 524_288;
+
+const FORMAT_TITLES = { json: "JSON", text: "Text", hex: "Hex" };
+
+/** @param {[string, import("./dom.js").Content][]} lines */
+function pairs(lines) {
+    return el("dl.pairs", {}, lines.map(([name, value]) =>
+        el("div", {}, el("dt", {}, name), el("dd", {}, value))));
+}
+
+/** @param {import("./api.js").Bytes | null} value @param {string | undefined} chosen the user's format */
+function valueSection(value, chosen) {
+    if (!value?.size) return [pairs([["Value", [inline(value), !value && " (a tombstone)"]]])];
+
+    const formats = formatsOf(value);
+    const shown = formats.find((format) => format === chosen) ?? formats[0];
+    const choices = Object.entries(FORMAT_TITLES)
+        .filter(([format]) => formats.includes(format))
+        .map(([format, title]) => el("a", { href: addressWith({ format }), "aria-current": format === shown }, title));
+
+    return [
+        el("header", {}, el("h3", {}, "Value ", muted(size(value.size))), el("div.choices", {}, choices)),
+        value.is_cut && el("p.notice.warning", {}, "The value is too long. This is only its beginning."),
+        el("pre", {}, formatted(value, shown)),
+    ];
+}
+
+/** @param {import("./api.js").KafkaRecord} record @param {string | undefined} format */
+function contents({ key, value, timestamp, compression, headers, headers_count }, format) {
+    const omitted = headers.length < headers_count && muted(`the first ${headers.length} of ${count(headers_count)}`);
+    return [
+        pairs([
+            ["Key", inline(key)],
+            ["Time", el("span", { title: `timestamp ${timestamp}` }, dateTime(timestamp))],
+            ["Compression", compression],
+        ]),
+        headers_count > 0 && [
+            el("header", { "data-key": "headers" }, el("h3", {}, "Headers"), omitted),
+            pairs(headers.map((header) => [header.key, inline(header.value)])),
+        ],
+        valueSection(value, format),
+    ];
+}
+
+/**
+ * @param {import("./api.js").Records} answer read from the record's offset
+ * @param {string} offset
+ * @param {string | undefined} format
+ */
+export function recordPanel({ partition, records: [record] }, offset, format) {
+    const close = { id: "close", href: addressWith({ record: null }), "aria-keyshortcuts": "Escape" };
+    return el("aside.card", { "aria-label": "Record", tabindex: -1 },
+        el("header", {}, el("h2", {}, `Offset ${count(offset)} `, muted(`in partition ${partition}`)),
+            el("a.button", close, "Close")),
+        record?.offset === offset
+            ? contents(record, format)
+            : empty("No record at this offset", "The record was deleted or compacted, or is not written yet."));
+}

@@ -1,0 +1,104 @@
+// Topics: what is stored?
+
+import { addressOf } from "./address.js";
+import { get } from "./api.js";
+import { el } from "./dom.js";
+import { UNKNOWN, count, duration, plural, size } from "./format.js";
+import { groupTable } from "./groups.js";
+import {
+    PAGE_ROWS, barColumn, card, command, empty, figures, heading, kcatCommand, link, muted, pager, searchBox,
+    table,
+} from "./parts.js";
+
+/** @typedef {import("./api.js").Topic} Topic */
+
+/**
+ * Makes a view that lists the topics.
+ * @param {string} title
+ * @param {string} advice
+ * @param {(name: string) => Element} linkOf
+ * @returns {import("./parts.js").View}
+ */
+export function topicList(title, advice, linkOf) {
+    return async ({ search, sort, skip }) => {
+        const { topics } = await get("topics", { search, sort, skip, limit: PAGE_ROWS });
+        const example = !topics.total && !search && await kcatCommand("-P -t greetings", "echo hello");
+
+        const none = () => example
+            ? empty("No topics yet", "Send a record, and its topic appears here.", command(example))
+            : empty("No topic matches", `No name contains “${search}”.`);
+        const rows = () => table(topics.items, (row) => row.name, [
+            { title: "Topic", style: "name", sort: "name", cell: (row) => linkOf(row.name) },
+            { title: "Partitions", style: "number.wide", cell: (row) => count(row.partitions) },
+            { title: "Groups", style: "number.wide", cell: (row) => count(row.groups) },
+            { title: "Records", style: "number", sort: "records", cell: (row) => count(row.records) },
+            { title: "Size", style: "number", sort: "size", cell: (row) => size(row.size_bytes) },
+            barColumn(topics.items, (row) => row.size_bytes),
+        ]);
+
+        return () => [
+            heading(title, [plural(topics.total, "topic"), topics.total > 0 && advice], searchBox("Search topics")),
+            el("section.card", {}, topics.total ? [rows(), pager(topics)] : none()),
+        ];
+    };
+}
+
+export const topicsView = topicList("Topics", "", (name) => link(name, "topic", { name }));
+
+/** A long number of ms or bytes in a readable unit. @param {string} name @param {string | null} value */
+function settingHint(name, value) {
+    const number = Number(value);
+    if (name.includes("retention.") && number === -1) return "no limit";
+    if (!Number.isSafeInteger(number) || number < 1000) return "";
+    if (name.endsWith(".ms")) return duration(number);
+    return name.endsWith(".bytes") ? size(number) : "";
+}
+
+/** @param {Topic["settings"]} settings */
+function settingsCard(settings) {
+    if (!settings) return card("Settings", empty("Not allowed", "You may not read this topic's settings."));
+
+    const ownFirst = [...settings].sort((a, b) => Number(a.is_default) - Number(b.is_default));
+    const lines = ownFirst.map(({ name, value, is_default }) => el("div", { "data-key": name },
+        el("dt", {}, is_default ? name : el("strong", {}, name)),
+        el("dd", {}, muted(settingHint(name, value)), " ", el("code", {}, value || UNKNOWN))));
+    return card("Settings", el("dl.pairs", {}, lines), muted("bold: set for this topic"));
+}
+
+/** @param {Topic} topic */
+function partitionsCard({ name, partitions, may_read }) {
+    return card("Partitions", [table(partitions.items, (row) => row.partition, [
+        { title: "Partition", cell: ({ partition }) =>
+            may_read ? link(String(partition), "records", { topic: name, partition }) : String(partition) },
+        { title: "Start offset", style: "number", cell: (row) => count(row.start) },
+        { title: "End offset", style: "number", cell: (row) => count(row.end) },
+        { title: "Size", style: "number", cell: (row) => size(row.size_bytes) },
+        barColumn(partitions.items, (row) => row.size_bytes),
+    ]), pager(partitions)]);
+}
+
+/** @param {Topic} topic */
+function readersCard({ name, groups }) {
+    const none = empty("No consumer group", "A group appears here when it commits an offset in this topic.");
+    const all = groups.next !== null && link(`All ${count(groups.total)}`, "groups", { topic: name });
+    return card("Read by", groups.total ? groupTable(groups.items) : none, all);
+}
+
+/** @type {import("./parts.js").View} */
+export async function topicView({ name, skip }) {
+    const topic = await get("topic", { name, skip, limit: PAGE_ROWS });
+    const href = addressOf("records", { topic: name });
+
+    return () => [
+        heading(topic.name, link("All topics", "topics"),
+            topic.may_read && el("a.button.primary", { href }, "Show records")),
+        figures({
+            Records: count(topic.records),
+            Size: size(topic.size_bytes),
+            Partitions: count(topic.partitions.total),
+            Groups: count(topic.groups.total),
+        }),
+        el("div.columns.uneven", {},
+            el("div.stack", {}, partitionsCard(topic), readersCard(topic)), settingsCard(topic.settings)),
+    ];
+}
