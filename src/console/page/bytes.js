@@ -31,7 +31,7 @@ function hexDump(data) {
     return lines.join("\n");
 }
 
-/** Indents valid JSON token by token: parsed values would lose digits and repeated keys. @param {string} text */
+/** Indents valid JSON by its tokens: parsing would lose digits and repeated keys. @param {string} text */
 function indentedJson(text) {
     const tokens = text.match(JSON_TOKEN) ?? [];
     const isColoured = tokens.length <= COLOURED_TOKENS_MAX;

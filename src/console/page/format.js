@@ -33,6 +33,7 @@ export function size(bytes) {
 
 /** @param {number} ms */
 export function duration(ms) {
+    if (ms > 0 && ms < 0.1) return `${ROUNDED.format(ms * 1000)} µs`;
     if (ms < 1000) return `${ROUNDED.format(Math.max(ms, 0))} ms`;
     if (ms < 60_000) return `${ROUNDED.format(ms / 1000)} s`;
     if (ms < 7_200_000) return `${Math.floor(ms / 60_000)} min`;

@@ -4,8 +4,20 @@ import { get } from "./api.js";
 import { el } from "./dom.js";
 import { UNKNOWN, count, plural } from "./format.js";
 import {
-    PAGE_ROWS, badge, barColumn, card, command, empty, figures, heading, kcatCommand, link, muted, pager,
-    searchBox, table,
+    PAGE_ROWS,
+    badge,
+    barColumn,
+    card,
+    command,
+    empty,
+    figures,
+    heading,
+    kcatCommand,
+    link,
+    muted,
+    pager,
+    searchBox,
+    table,
 } from "./parts.js";
 
 /** @typedef {import("./api.js").Group} Group */
@@ -16,7 +28,7 @@ const NO_NAME = "(empty name)";
 /** @param {{state: string | null, coordinator: number}} group */
 function stateBadge({ state, coordinator }) {
     if (state === null) return badge(`On gateway ${coordinator}`, "");
-    if (REBALANCING.includes(state)) return badge(state, "warning");
+    if (REBALANCING.includes(state)) return el("span.badge.warning", { title: state }, "Rebalancing");
     return badge(state, state === "Stable" ? "good" : "");
 }
 
@@ -24,7 +36,12 @@ function stateBadge({ state, coordinator }) {
 export function groupTable(rows, isSortable = false) {
     const [byName, byLag] = isSortable ? ["name", "lag"] : [];
     return table(rows, (row) => row.id, [
-        { title: "Group", style: "name", sort: byName, cell: ({ id, name }) => link(name || NO_NAME, "group", { id }) },
+        {
+            title: "Group",
+            style: "name",
+            sort: byName,
+            cell: ({ id, name }) => link(name || NO_NAME, "group", { id }),
+        },
         { title: "State", cell: stateBadge },
         { title: "Members", style: "number.wide", cell: (row) => count(row.members) },
         { title: "Lag", style: "number", sort: byLag, cell: (row) => count(row.lag) },
@@ -35,12 +52,17 @@ export function groupTable(rows, isSortable = false) {
 /** @type {import("./parts.js").View} */
 export async function groupsView({ search, topic, sort, skip }) {
     const { groups } = await get("groups", { search, topic, sort, skip, limit: PAGE_ROWS });
-    const example = !groups.total && !search && await kcatCommand("-G readers greetings");
+    const example = !groups.total && !search && (await kcatCommand("-G readers greetings"));
 
     const subtitle = [plural(groups.total, "consumer group"), topic && ` of the topic ${topic}`];
-    const none = () => example
-        ? empty("No groups yet", "Start a consumer with a group id, and its lag appears here.", command(example))
-        : empty("No group matches", `No name contains “${search}”.`);
+    const none = () =>
+        example
+            ? empty(
+                  "No groups yet",
+                  "Start a consumer with a group id, and its lag appears here.",
+                  command(example),
+              )
+            : empty("No group matches", `No name contains “${search}”.`);
 
     return () => [
         heading("Groups", subtitle, searchBox("Search groups")),
@@ -50,43 +72,63 @@ export async function groupsView({ search, topic, sort, skip }) {
 
 /** The reason for lag that the group's state shows, or false. @param {Group} group */
 function diagnosis({ state, coordinator, members, partitions, lag }) {
-    if (state === null) return `Gateway ${coordinator} coordinates this group. Its console shows the members.`;
-    if (REBALANCING.includes(state)) return "The group is rebalancing. Partitions that move are not read now.";
+    if (state === null) return `Gateway ${coordinator} coordinates the group. Its console has the members.`;
+    if (REBALANCING.includes(state)) return "The group is rebalancing. Moving partitions are not read now.";
     if (!Number(lag)) return false;
     if (!members?.total) return "The group has unread records and no members. Check that its consumers run.";
 
     const isUnread = partitions.items.some((row) => Number(row.lag) && row.member === null);
-    return isUnread && "Some partitions with lag have no member. Check which topics the members subscribe to.";
+    return isUnread && "Some partitions with lag have no member. Check the members' subscriptions.";
 }
 
 /** @param {Group["partitions"]} partitions */
 function lagTable(partitions) {
     if (!partitions.total) return empty("No partitions", "The group has no commit and no assignment.");
 
-    return [table(partitions.items, (row) => `${row.topic} ${row.partition}`, [
-        { title: "Topic", style: "name", cell: (row) => link(row.topic, "topic", { name: row.topic }) },
-        { title: "Partition", style: "number", cell: (row) => String(row.partition) },
-        { title: "Read by", style: "name.wide", cell: ({ member, client }) =>
-            member === null ? muted(UNKNOWN) : el("span", { title: member }, client || member) },
-        { title: "Committed", style: "number", cell: ({ topic, partition, committed: offset }) =>
-            offset === null ? UNKNOWN : link(count(offset), "records", { topic, partition, offset }) },
-        { title: "End offset", style: "number.wide", cell: (row) => count(row.end) },
-        { title: "Lag", style: "number", cell: (row) => count(row.lag) },
-        barColumn(partitions.items, (row) => row.lag, "lag"),
-    ]), pager(partitions)];
+    return [
+        table(partitions.items, (row) => `${row.topic} ${row.partition}`, [
+            { title: "Topic", style: "name", cell: (row) => link(row.topic, "topic", { name: row.topic }) },
+            { title: "Partition", style: "number", cell: (row) => String(row.partition) },
+            {
+                title: "Read by",
+                style: "name.wide",
+                cell: ({ member, client }) =>
+                    member === null ? muted(UNKNOWN) : el("span", { title: member }, client || member),
+            },
+            {
+                title: "Committed",
+                style: "number",
+                cell: ({ topic, partition, committed: offset }) =>
+                    offset === null ? UNKNOWN : link(count(offset), "records", { topic, partition, offset }),
+            },
+            { title: "End offset", style: "number.wide", cell: (row) => count(row.end) },
+            { title: "Lag", style: "number", cell: (row) => count(row.lag) },
+            barColumn(partitions.items, (row) => row.lag, "lag"),
+        ]),
+        pager(partitions),
+    ];
 }
 
 /** @param {NonNullable<Group["members"]>} members */
 function memberTable(members) {
     if (!members.total) return empty("No members", "No consumer is in this group now.");
 
-    return [table(members.items, (row) => row.id, [
-        { title: "Client", style: "name", cell: ({ client, instance }) =>
-            [client || UNKNOWN, instance && el("small", {}, `instance ${instance}`)] },
-        { title: "Member id", style: "name.wide", cell: (row) => el("code.muted", {}, row.id) },
-        { title: "Host", cell: (row) => el("code", {}, row.host.replace(/^\//, "")) },
-        { title: "Partitions", style: "number", cell: (row) => count(row.partitions) },
-    ]), pager(members, "members_skip")];
+    return [
+        table(members.items, (row) => row.id, [
+            {
+                title: "Client",
+                style: "name",
+                cell: ({ client, instance }) => [
+                    client || UNKNOWN,
+                    instance && el("small", {}, `instance ${instance}`),
+                ],
+            },
+            { title: "Member id", style: "name.wide", cell: (row) => el("code.muted", {}, row.id) },
+            { title: "Host", cell: (row) => el("code", {}, row.host.replace(/^\//, "")) },
+            { title: "Partitions", style: "number", cell: (row) => count(row.partitions) },
+        ]),
+        pager(members, "members_skip"),
+    ];
 }
 
 /** @type {import("./parts.js").View} */

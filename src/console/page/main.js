@@ -44,16 +44,20 @@ let turn = 0; // only the answers of the latest turn are shown
 let timer = 0;
 let isPaused = false;
 
-/** Replaces all earlier work, including requests in flight. @param {() => void} work @param {number} delayMs */
+/** Replaces earlier work and requests in flight. @param {() => void} work @param {number} delayMs */
 function schedule(work, delayMs) {
     turn++;
     clearTimeout(timer);
     timer = window.setTimeout(work, delayMs);
 }
 
-/** Whether refreshes wait. A refresh could replace the text that the user has selected. */
+/** Whether refreshes wait. */
 function isHeld() {
-    return isPaused || document.hidden || getSelection()?.isCollapsed === false;
+    // A refresh could replace selected text. But a user who copies a command waits for its result.
+    const selection = getSelection();
+    const isSelecting =
+        selection?.isCollapsed === false && String(selection) !== find(".command")?.textContent;
+    return isPaused || document.hidden || isSelecting;
 }
 
 function showLiveState() {
@@ -66,15 +70,31 @@ function showLiveState() {
 function showError({ status, message, isTemporary }) {
     const title = ERROR_TITLES[status] ?? "The server cannot answer now";
     if (loadedAt && isTemporary && status !== 404) {
-        update(problem, el("p.notice.bad", {}, `${title}: ${message}. These data are from ${clock(loadedAt)}.`));
+        update(
+            problem,
+            el("p.notice.bad", {}, `${title}: ${message}. These data are from ${clock(loadedAt)}.`),
+        );
         return;
     }
 
     loadedAt = 0;
     update(problem, null);
-    draw = () => el("section.card.error", { role: "alert" }, empty(title, message, el("div", {},
-        el("button.primary", { id: "retry" }, status === 401 ? "Log in" : "Try again"), " ",
-        status !== 401 && button("Overview", "#/"))));
+    draw = () =>
+        el(
+            "section.card.error",
+            { role: "alert" },
+            empty(
+                title,
+                message,
+                el(
+                    "div",
+                    {},
+                    el("button.primary", { id: "retry" }, status === 401 ? "Log in" : "Try again"),
+                    " ",
+                    status !== 401 && button("Overview", "#/"),
+                ),
+            ),
+        );
 }
 
 /** Draws the view. The focus moves into a record's panel when it opens, and back to the row afterwards. */
@@ -87,12 +107,14 @@ function redraw() {
 
 /** @param {boolean} isRefresh */
 async function load(isRefresh) {
-    const { view, query } = currentAddress(), ownTurn = turn;
+    const { view, query } = currentAddress();
+    const ownTurn = turn;
     const loading = VIEWS.get(view)?.load(query, isRefresh);
-    const result = await loading?.catch((error) => {
-        if (error instanceof ApiError) return error;
-        throw error;
-    }) ?? new ApiError(400, "the console has no such page");
+    const result =
+        (await loading?.catch((error) => {
+            if (error instanceof ApiError) return error;
+            throw error;
+        })) ?? new ApiError(400, "the console has no such page");
     if (ownTurn !== turn) return;
 
     if (!(result instanceof ApiError) || result.isTemporary) schedule(refresh, REFRESH_MS);
@@ -118,7 +140,8 @@ function refresh() {
 /** Loads the view of a new address. @param {number} delayMs */
 function navigate(delayMs = 0) {
     const { view, query } = currentAddress();
-    const page = VIEWS.get(view)?.page, name = query.name ?? query.topic ?? query.id;
+    const page = VIEWS.get(view)?.page;
+    const name = query.name ?? query.topic ?? query.id;
 
     document.title = [name, page, "iggy-gateway-kafka"].filter(Boolean).join(" · ");
     for (const tab of document.querySelectorAll("nav a")) {

@@ -32,13 +32,17 @@ function totalFigures({ totals, disk }) {
         Groups: link(count(totals?.groups), "groups"),
         Records: count(totals?.records),
         Stored: size(totals?.size_bytes),
-        ...(disk && { "Free disk": [size(disk.free_bytes), el("small", {}, ` of ${size(disk.size_bytes)}`)] }),
+        ...(disk && {
+            "Free disk": [size(disk.free_bytes), el("small", {}, ` of ${size(disk.size_bytes)}`)],
+        }),
     });
 }
 
 /** @param {import("./api.js").Traffic} traffic */
 function plots(traffic) {
-    return el("div.plots", { "data-key": "plots" },
+    return el(
+        "div.plots",
+        { "data-key": "plots" },
         plot("Records per second", traffic, rounded, [{ name: "produced", values: traffic.records_in }]),
         plot("Throughput", traffic, (bytes) => `${size(bytes)}/s`, [
             { name: "in", values: traffic.bytes_in },
@@ -47,7 +51,8 @@ function plots(traffic) {
         plot("Produce latency", traffic, duration, [
             { name: "mean", values: traffic.latency_mean_ms },
             { name: "max", values: traffic.latency_max_ms },
-        ]));
+        ]),
+    );
 }
 
 /** @param {Overview["greatest_lag"]} groups */
@@ -64,41 +69,65 @@ function serversCard({ gateways, iggy_nodes }) {
     /** @param {string} name @param {string} address @param {Element | false} state */
     const line = (name, address, state) => el("li", {}, name, el("code", {}, address), state);
 
-    return card("Servers", el("ul.servers", {},
-        gateways.map(({ node_id, address, is_this }) =>
-            line(`Gateway ${node_id}`, address, is_this && muted("this one"))),
-        iggy_nodes?.map(({ address, state }) =>
-            line("Iggy node", address, badge(state, { up: "good", down: "bad" }[state] ?? "")))));
+    return card(
+        "Servers",
+        el(
+            "ul.servers",
+            {},
+            gateways.map(({ node_id, address, is_this }) =>
+                line(`Gateway ${node_id}`, address, is_this && gateways.length > 1 && muted("this one")),
+            ),
+            iggy_nodes?.map(({ address, state }) =>
+                line("Iggy node", address, badge(state, { up: "good", down: "bad" }[state] ?? "")),
+            ),
+        ),
+    );
 }
 
 /** @param {NonNullable<Overview["refused"]>} refused */
 function refusedCard(refused) {
     if (!refused.length) {
-        return card("Refused clients", empty("None so far", "A refused client appears here with the reason."));
+        return card(
+            "Refused clients",
+            empty("None so far", "A refused client appears here with the reason."),
+        );
     }
 
-    return card("Refused clients", table(refused, (row) => [row.peer, row.client, row.user, row.reason].join(), [
-        { title: "Reason and client", style: "name", cell: ({ reason, client, user, peer, at }) => [
-            reason,
-            el("small", {}, [client, user && `user ${user}`, peer].filter(Boolean).join(" · ")),
-            el("small", {}, dateTime(at).slice(0, 19)),
-        ] },
-        { title: "Times", style: "number", cell: (row) => count(row.count) },
-    ]));
+    return card(
+        "Refused clients",
+        table(refused, (row) => [row.peer, row.client, row.user, row.reason].join(), [
+            {
+                title: "Reason and client",
+                style: "name",
+                cell: ({ reason, client, user, peer, at }) => [
+                    reason,
+                    el("small", {}, [client, user && `user ${user}`, peer].filter(Boolean).join(" · ")),
+                    el("small", {}, dateTime(at).slice(0, 19)),
+                ],
+            },
+            { title: "Times", style: "number", cell: (row) => count(row.count) },
+        ]),
+    );
 }
 
 /** @type {import("./parts.js").View} */
 export async function overviewView() {
     const overview = await get("overview");
     const { totals, traffic, refused } = overview;
-    const example = totals?.topics === 0 && await kcatCommand("-P -t greetings", "echo hello");
+    const example = totals?.topics === 0 && (await kcatCommand("-P -t greetings", "echo hello"));
 
     return () => [
         summary(overview),
         example && el("p.notice.good", {}, "No topics yet. Send the first record:", command(example)),
         totalFigures(overview),
-        traffic ? plots(traffic) : el("p.notice", {}, "Plots and sizes need the right to describe the cluster."),
-        el("div.columns", {}, lagCard(overview.greatest_lag),
-            el("div.stack", {}, serversCard(overview), refused && refusedCard(refused))),
+        traffic
+            ? plots(traffic)
+            : el("p.notice", {}, "Plots and sizes need the right to describe the cluster."),
+        el(
+            "div.columns",
+            {},
+            lagCard(overview.greatest_lag),
+            el("div.stack", {}, serversCard(overview), refused && refusedCard(refused)),
+        ),
     ];
 }

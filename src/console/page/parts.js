@@ -53,8 +53,13 @@ export function card(title, content, action) {
 
 /** The main numbers of a view. @param {Record<string, Content>} values by their titles */
 export function figures(values) {
-    return el("dl.figures", {}, Object.entries(values).map(([title, value]) =>
-        el("div", { "data-key": title }, el("dt", {}, title), el("dd", {}, value))));
+    return el(
+        "dl.figures",
+        {},
+        Object.entries(values).map(([title, value]) =>
+            el("div", { "data-key": title }, el("dt", {}, title), el("dd", {}, value)),
+        ),
+    );
 }
 
 /** @param {string} title @param {Content} advice @param {Content} [action] */
@@ -102,11 +107,20 @@ export function barColumn(rows, valueOf, tone) {
 export function table(rows, keyOf, columns) {
     const order = currentAddress().query.sort ?? "name";
     const titles = columns.map(({ title, style = "", sort }) =>
-        el(`th.${style}`, { "aria-sort": sort === order && (sort === "name" ? "ascending" : "descending") },
-            sort ? el("a", { href: addressWith({ sort, skip: null }), title: "Sort" }, title) : title));
+        el(
+            `th.${style}`,
+            { "aria-sort": sort === order && (sort === "name" ? "ascending" : "descending") },
+            sort ? el("a", { href: addressWith({ sort, skip: null }), title: "Sort" }, title) : title,
+        ),
+    );
 
-    const lines = rows.map((row) => el("tr", { "data-key": keyOf(row) },
-        columns.map(({ cell, style = "" }) => el(`td.${style}`, {}, cell(row)))));
+    const lines = rows.map((row) =>
+        el(
+            "tr",
+            { "data-key": keyOf(row) },
+            columns.map(({ cell, style = "" }) => el(`td.${style}`, {}, cell(row))),
+        ),
+    );
 
     const head = el("thead", {}, el("tr", {}, titles));
     return el("div.table", {}, el("table", {}, head, el("tbody", {}, lines)));
@@ -118,15 +132,22 @@ export function pager({ total, skip, next, items }, parameter = "skip") {
 
     const previous = Math.max(Math.min(skip, total) - PAGE_ROWS, 0);
     const range = items.length ? `${count(skip + 1)}–${count(skip + items.length)}` : "None";
-    return el("footer", {}, muted(`${range} of ${count(total)}`),
+    return el(
+        "footer",
+        {},
+        muted(`${range} of ${count(total)}`),
         button("Previous", skip > 0 && addressWith({ [parameter]: previous || null })),
-        button("Next", next !== null && addressWith({ [parameter]: next })));
+        button("Next", next !== null && addressWith({ [parameter]: next })),
+    );
 }
 
 /** The field for the parameter "search". @param {string} label */
 export function searchBox(label) {
     const value = currentAddress().query.search ?? "";
-    return el("label.search", {},
+    return el(
+        "label.search",
+        {},
         el("input", { type: "search", value, placeholder: label, "aria-label": label, maxlength: 249 }),
-        el("kbd", { "aria-hidden": true }, "/"));
+        el("kbd", { "aria-hidden": true }, "/"),
+    );
 }

@@ -39,18 +39,25 @@ function timeLabels(end, spanMs) {
  * @param {Series["values"]} values @param {number} steps @param {number} top @param {number} colour
  */
 function curve(values, steps, top, colour) {
-    let line = "", area = "";
+    let line = "";
+    let area = "";
     values.forEach((value, index) => {
         if (value === null) return;
 
-        const x = steps - (values.length - 1 - index), y = (100 - (value / top) * 100).toFixed(2);
-        const begins = values[index - 1] == null, ends = values[index + 1] == null;
+        const x = steps - (values.length - 1 - index);
+        const y = (100 - (value / top) * 100).toFixed(2);
+        const begins = values[index - 1] == null;
+        const ends = values[index + 1] == null;
         line += begins ? `M${x} ${y}h0` : `L${x} ${y}`;
         area += `${begins ? `M${x} 100` : ""}L${x} ${y}${ends ? "V100Z" : ""}`;
     });
 
-    return el(`svg.series-${colour}`, { viewBox: `0 0 ${steps} 100`, preserveAspectRatio: "none" },
-        colour === 0 && el("path.area", { d: area }), el("path.line", { d: line }));
+    return el(
+        `svg.series-${colour}`,
+        { viewBox: `0 0 ${steps} 100`, preserveAspectRatio: "none" },
+        colour === 0 && el("path.area", { d: area }),
+        el("path.line", { d: line }),
+    );
 }
 
 /**
@@ -63,26 +70,47 @@ export function plot(title, { end, step_ms }, format, series) {
     const steps = Math.max(series[0].values.length - 1, STEPS_MIN);
     const ticks = valueTicks(Math.max(0, ...series.flatMap(({ values }) => values.map(Number))) || 4);
     const top = ticks[ticks.length - 1];
-    const back = Math.round((1 - (cursor ?? 1)) * steps), x = percent(1 - back / steps);
+    const back = Math.round((1 - (cursor ?? 1)) * steps);
+    const x = percent(1 - back / steps);
     const shown = series.map(({ values }) => values.at(-1 - back));
 
-    const legend = shown.map((value, index) => el(`div.series-${index}`, {},
-        el("dt", {}, series[index].name), el("dd", {}, value == null ? UNKNOWN : format(value))));
+    const legend = shown.map((value, index) =>
+        el(
+            `div.series-${index}`,
+            {},
+            el("dt", {}, series[index].name),
+            el("dd", {}, value == null ? UNKNOWN : format(value)),
+        ),
+    );
     const grid = ticks.map((tick) => {
         const y = percent(1 - tick / top);
         return [el("line", { x2: "100%", y1: y, y2: y }), el("text", { x: -8, y, dy: 4 }, format(tick))];
     });
-    const dots = shown.map((value, index) =>
-        value != null && el(`circle.series-${index}`, { cx: x, cy: percent(1 - value / top), r: 4 }));
+    const dots = shown.map(
+        (value, index) =>
+            value != null && el(`circle.series-${index}`, { cx: x, cy: percent(1 - value / top), r: 4 }),
+    );
 
     const label = `${title} over time. The arrow keys select a time.`;
-    return el("section.card", { "data-key": title },
+    return el(
+        "section.card",
+        { "data-key": title },
         el("header", {}, el("h2", {}, title), cursor !== null && el("time", {}, clock(end - back * step_ms))),
         el("dl.legend", {}, legend),
-        el("div.plot", { tabindex: 0, role: "img", "aria-label": label, "data-steps": steps },
-            el("svg", {}, grid, timeLabels(end, steps * step_ms),
+        el(
+            "div.plot",
+            { tabindex: 0, role: "img", "aria-label": label, "data-steps": steps },
+            el(
+                "svg",
+                {},
+                grid,
+                timeLabels(end, steps * step_ms),
                 series.map(({ values }, index) => curve(values, steps, top, index)).reverse(),
-                cursor !== null && el("line.cursor", { x1: x, x2: x, y2: "100%" }), dots)));
+                cursor !== null && el("line.cursor", { x1: x, x2: x, y2: "100%" }),
+                dots,
+            ),
+        ),
+    );
 }
 
 /** Lets the pointer and the arrow keys move the cursor. @param {() => void} redraw */

@@ -12,8 +12,11 @@ const FORMAT_TITLES = { json: "JSON", text: "Text", hex: "Hex" };
 
 /** @param {[string, import("./dom.js").Content][]} lines */
 function pairs(lines) {
-    return el("dl.pairs", {}, lines.map(([name, value]) =>
-        el("div", {}, el("dt", {}, name), el("dd", {}, value))));
+    return el(
+        "dl.pairs",
+        {},
+        lines.map(([name, value]) => el("div", {}, el("dt", {}, name), el("dd", {}, value))),
+    );
 }
 
 /** @param {import("./api.js").Bytes | null} value @param {string | undefined} chosen the user's format */
@@ -24,7 +27,9 @@ function valueSection(value, chosen) {
     const shown = formats.find((format) => format === chosen) ?? formats[0];
     const choices = Object.entries(FORMAT_TITLES)
         .filter(([format]) => formats.includes(format))
-        .map(([format, title]) => el("a", { href: addressWith({ format }), "aria-current": format === shown }, title));
+        .map(([format, title]) =>
+            el("a", { href: addressWith({ format }), "aria-current": format === shown }, title),
+        );
 
     return [
         el("header", {}, el("h3", {}, "Value ", muted(size(value.size))), el("div.choices", {}, choices)),
@@ -35,7 +40,8 @@ function valueSection(value, chosen) {
 
 /** @param {import("./api.js").KafkaRecord} record @param {string | undefined} format */
 function contents({ key, value, timestamp, compression, headers, headers_count }, format) {
-    const omitted = headers.length < headers_count && muted(`the first ${headers.length} of ${count(headers_count)}`);
+    const omitted =
+        headers.length < headers_count && muted(`the first ${headers.length} of ${count(headers_count)}`);
     return [
         pairs([
             ["Key", inline(key)],
@@ -57,10 +63,20 @@ function contents({ key, value, timestamp, compression, headers, headers_count }
  */
 export function recordPanel({ partition, records: [record] }, offset, format) {
     const close = { id: "close", href: addressWith({ record: null }), "aria-keyshortcuts": "Escape" };
-    return el("aside.card", { "aria-label": "Record", tabindex: -1 },
-        el("header", {}, el("h2", {}, `Offset ${count(offset)} `, muted(`in partition ${partition}`)),
-            el("a.button", close, "Close")),
+    return el(
+        "aside.card",
+        { "aria-label": "Record", tabindex: -1 },
+        el(
+            "header",
+            {},
+            el("h2", {}, `Offset ${count(offset)} `, muted(`in partition ${partition}`)),
+            el("a.button", close, "Close"),
+        ),
         record?.offset === offset
             ? contents(record, format)
-            : empty("No record at this offset", "The record was deleted or compacted, or is not written yet."));
+            : empty(
+                  "No record at this offset",
+                  "The record was deleted or compacted, or is not written yet.",
+              ),
+    );
 }

@@ -6,7 +6,18 @@ import { el } from "./dom.js";
 import { UNKNOWN, count, duration, plural, size } from "./format.js";
 import { groupTable } from "./groups.js";
 import {
-    PAGE_ROWS, barColumn, card, command, empty, figures, heading, kcatCommand, link, muted, pager, searchBox,
+    PAGE_ROWS,
+    barColumn,
+    card,
+    command,
+    empty,
+    figures,
+    heading,
+    kcatCommand,
+    link,
+    muted,
+    pager,
+    searchBox,
     table,
 } from "./parts.js";
 
@@ -22,22 +33,28 @@ import {
 export function topicList(title, advice, linkOf) {
     return async ({ search, sort, skip }) => {
         const { topics } = await get("topics", { search, sort, skip, limit: PAGE_ROWS });
-        const example = !topics.total && !search && await kcatCommand("-P -t greetings", "echo hello");
+        const example = !topics.total && !search && (await kcatCommand("-P -t greetings", "echo hello"));
 
-        const none = () => example
-            ? empty("No topics yet", "Send a record, and its topic appears here.", command(example))
-            : empty("No topic matches", `No name contains “${search}”.`);
-        const rows = () => table(topics.items, (row) => row.name, [
-            { title: "Topic", style: "name", sort: "name", cell: (row) => linkOf(row.name) },
-            { title: "Partitions", style: "number.wide", cell: (row) => count(row.partitions) },
-            { title: "Groups", style: "number.wide", cell: (row) => count(row.groups) },
-            { title: "Records", style: "number", sort: "records", cell: (row) => count(row.records) },
-            { title: "Size", style: "number", sort: "size", cell: (row) => size(row.size_bytes) },
-            barColumn(topics.items, (row) => row.size_bytes),
-        ]);
+        const none = () =>
+            example
+                ? empty("No topics yet", "Send a record, and its topic appears here.", command(example))
+                : empty("No topic matches", `No name contains “${search}”.`);
+        const rows = () =>
+            table(topics.items, (row) => row.name, [
+                { title: "Topic", style: "name", sort: "name", cell: (row) => linkOf(row.name) },
+                { title: "Partitions", style: "number.wide", cell: (row) => count(row.partitions) },
+                { title: "Groups", style: "number.wide", cell: (row) => count(row.groups) },
+                { title: "Records", style: "number", sort: "records", cell: (row) => count(row.records) },
+                { title: "Size", style: "number", sort: "size", cell: (row) => size(row.size_bytes) },
+                barColumn(topics.items, (row) => row.size_bytes),
+            ]);
 
         return () => [
-            heading(title, [plural(topics.total, "topic"), topics.total > 0 && advice], searchBox("Search topics")),
+            heading(
+                title,
+                [plural(topics.total, "topic"), topics.total > 0 && advice],
+                searchBox("Search topics"),
+            ),
             el("section.card", {}, topics.total ? [rows(), pager(topics)] : none()),
         ];
     };
@@ -59,22 +76,35 @@ function settingsCard(settings) {
     if (!settings) return card("Settings", empty("Not allowed", "You may not read this topic's settings."));
 
     const ownFirst = [...settings].sort((a, b) => Number(a.is_default) - Number(b.is_default));
-    const lines = ownFirst.map(({ name, value, is_default }) => el("div", { "data-key": name },
-        el("dt", {}, is_default ? name : el("strong", {}, name)),
-        el("dd", {}, muted(settingHint(name, value)), " ", el("code", {}, value || UNKNOWN))));
+    const lines = ownFirst.map(({ name, value, is_default }) =>
+        el(
+            "div",
+            { "data-key": name },
+            el("dt", {}, is_default ? name : el("strong", {}, name)),
+            el("dd", {}, muted(settingHint(name, value)), " ", el("code", {}, value || UNKNOWN)),
+        ),
+    );
     return card("Settings", el("dl.pairs", {}, lines), muted("bold: set for this topic"));
 }
 
 /** @param {Topic} topic */
 function partitionsCard({ name, partitions, may_read }) {
-    return card("Partitions", [table(partitions.items, (row) => row.partition, [
-        { title: "Partition", cell: ({ partition }) =>
-            may_read ? link(String(partition), "records", { topic: name, partition }) : String(partition) },
-        { title: "Start offset", style: "number", cell: (row) => count(row.start) },
-        { title: "End offset", style: "number", cell: (row) => count(row.end) },
-        { title: "Size", style: "number", cell: (row) => size(row.size_bytes) },
-        barColumn(partitions.items, (row) => row.size_bytes),
-    ]), pager(partitions)]);
+    return card("Partitions", [
+        table(partitions.items, (row) => row.partition, [
+            {
+                title: "Partition",
+                cell: ({ partition }) =>
+                    may_read
+                        ? link(String(partition), "records", { topic: name, partition })
+                        : String(partition),
+            },
+            { title: "Start offset", style: "number", cell: (row) => count(row.start) },
+            { title: "End offset", style: "number", cell: (row) => count(row.end) },
+            { title: "Size", style: "number", cell: (row) => size(row.size_bytes) },
+            barColumn(partitions.items, (row) => row.size_bytes),
+        ]),
+        pager(partitions),
+    ]);
 }
 
 /** @param {Topic} topic */
@@ -90,15 +120,22 @@ export async function topicView({ name, skip }) {
     const href = addressOf("records", { topic: name });
 
     return () => [
-        heading(topic.name, link("All topics", "topics"),
-            topic.may_read && el("a.button.primary", { href }, "Show records")),
+        heading(
+            topic.name,
+            link("All topics", "topics"),
+            topic.may_read && el("a.button.primary", { href }, "Show records"),
+        ),
         figures({
             Records: count(topic.records),
             Size: size(topic.size_bytes),
             Partitions: count(topic.partitions.total),
             Groups: count(topic.groups.total),
         }),
-        el("div.columns.uneven", {},
-            el("div.stack", {}, partitionsCard(topic), readersCard(topic)), settingsCard(topic.settings)),
+        el(
+            "div.columns.uneven",
+            {},
+            el("div.stack", {}, partitionsCard(topic), readersCard(topic)),
+            settingsCard(topic.settings),
+        ),
     ];
 }
