@@ -227,6 +227,7 @@ static enum status number_of(struct catalog *c, const char *sql, int64_t *out) {
 /* From version 0 (an empty file) or later to this one, in one transaction. */
 static enum status upgrade(struct catalog *c, int64_t version, const char **reason) {
     char pragma[64];
+    c->upgraded = (struct catalog_upgrade){version, SCHEMA_VERSION};
     enum status st = catalog_begin(c);
     for (; !st && version < SCHEMA_VERSION; version++)
         st = catalog_status(c, sqlite3_exec(c->db, steps[version], NULL, NULL, NULL));
@@ -309,6 +310,10 @@ enum status catalog_open(const char *path, struct catalog **out, bool *created_o
     }
     *out = c;
     return ST_OK;
+}
+
+struct catalog_upgrade catalog_upgraded(const struct catalog *c) {
+    return c->upgraded;
 }
 
 void catalog_keep_wal(struct catalog *c) {

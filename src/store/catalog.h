@@ -26,6 +26,12 @@ enum status catalog_open(const char *path, struct catalog **out, bool *created_o
 void catalog_keep_wal(struct catalog *c); /* catalog_close then leaves catalog.db-wal as it is */
 void catalog_close(struct catalog *c);    /* takes NULL */
 
+/* The versions before and after the upgrade by catalog_open. from is 0 if the file was new or current. */
+struct catalog_upgrade {
+    int64_t from, to;
+};
+struct catalog_upgrade catalog_upgraded(const struct catalog *c);
+
 /* Call fn for each row. Text is valid until fn returns. A status other than ST_OK from fn ends the iteration and is returned. */
 struct catalog_stream {
     uint32_t id, next_topic_id;

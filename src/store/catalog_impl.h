@@ -10,6 +10,7 @@
 struct catalog {
     sqlite3 *db;
     char failure[256]; /* why the upgrade failed */
+    struct catalog_upgrade upgraded;
 };
 
 /* The status of a result code of SQLite. ST_EXISTS: there is a row with this key. */

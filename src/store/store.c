@@ -174,6 +174,11 @@ static enum status open_catalog(struct store *s, struct store_error *error) {
     st = catalog_open(path, &s->catalog, &created, reason);
     if (st)
         return refuse(error, st, "%s: the catalog can't be used: %s", path, reason);
+
+    const struct catalog_upgrade upgraded = catalog_upgraded(s->catalog);
+    if (upgraded.from > 0 && s->env.settings.on_converted)
+        s->env.settings.on_converted(s->data_dir, upgraded.from, upgraded.to);
+
     if (file_sync_folder(s->env.dir_fd, "."))
         return refuse(error, ST_IO, "%s: can't be synced", s->data_dir);
     return ST_OK;

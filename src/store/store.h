@@ -29,6 +29,9 @@ struct store_settings {
     void (*user_gone)(void *user);    /* the partition was deleted. Short; any thread */
     void (*user_release)(void *user); /* before the memory is freed */
     int64_t (*now_wall_ms)(void);     /* tests: the clock for the age of segments; NULL: clock_wall_ms */
+
+    /* Optional. store_open calls it right after an upgrade of the catalog, and can still fail later. */
+    void (*on_converted)(const char *data_dir, int64_t from_version, int64_t to_version);
 };
 
 /* Why a store did not open: one sentence with the path and the cause. */

@@ -38,6 +38,17 @@ def test_clients_see_in_a_sample_what_they_saw_when_it_was_made(sample, end, tmp
         assert " error " not in server.log()
 
 
+def test_only_the_start_that_converts_a_folder_logs_a_conversion(tmp_path):
+    with folder.server_on(unpacked("9b780aa", tmp_path) / "stopped") as server:
+        (line,) = [line for line in server.log().splitlines() if "converted the data folder" in line]
+        assert " from_version=4 to_version=" in line
+        assert server.stop() == 0
+        assert "converted" not in server.start().log()
+
+    with folder.server_on(tmp_path / "new") as server:
+        assert "converted" not in server.log()
+
+
 def test_every_format_that_the_program_writes_has_a_sample(tmp_path):
     folder.store(tmp_path)
     empty = {column for column, count in folder.columns(tmp_path / "stopped").items() if count == 0}

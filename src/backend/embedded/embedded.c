@@ -115,6 +115,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         .user_init = writer_init,
         .user_gone = on_partition_deleted,
         .user_release = writer_release,
+        .on_converted = report_conversion,
     };
     st = store_open(&store, &b->store, error);
     if (st)

@@ -216,6 +216,9 @@ void report_failure(const struct topic *t, const struct partition *p, const char
 /* Count a call that returned ST_CORRUPT, and log the place of the damage, at most once a minute for each partition. */
 void report_damage(struct embedded *b, const struct topic *t, struct partition *p);
 
+/* Log that store_open has upgraded the catalog. */
+void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version);
+
 /* Log what store_open has repaired after a crash. */
 void report_recovery(const struct store *s);
 

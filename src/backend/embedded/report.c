@@ -12,6 +12,11 @@ void report_failure(const struct topic *t, const struct partition *p, const char
                      LTEXT("cause", store_cause(st)));
 }
 
+void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version) {
+    log_line(LOG_INFO, "store", "converted the data folder; older programs cannot open it",
+             LTEXT("folder", data_dir), LINT("from_version", from_version), LINT("to_version", to_version));
+}
+
 void report_recovery(const struct store *s) {
     if (store_leftovers_removed(s) > 0)
         log_line(LOG_INFO, "store", "folders of deleted topics and partitions were removed",
