@@ -1,0 +1,99 @@
+# Alert rules for Prometheus. Name the scrape job iggy-gateway-kafka, or change the first rule.
+# The gateways with the same labels job and namespace count as one cluster.
+groups:
+  - name: iggy-kafka-server
+    rules:
+      - alert: IggyKafkaDown
+        expr: up{job="iggy-gateway-kafka"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus cannot read the metrics. Check the process, HTTP_ADDR and the login.
+
+      - alert: IggyKafkaNotReady
+        expr: iggy_kafka_gateway_ready == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The server cannot serve clients. /ready has the reason.
+
+      - alert: IggyKafkaLogsErrors
+        expr: increase(iggy_kafka_gateway_log_lines_total{level="error"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The server has logged an error.
+
+      - alert: IggyKafkaConnectionsNearLimit
+        expr: iggy_kafka_gateway_connections_open / iggy_kafka_gateway_connections_limit > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A listener uses over 90 % of its connections. Check MAX_CONNECTIONS and open files.
+
+      - alert: IggyKafkaCertificateExpires
+        expr: iggy_kafka_gateway_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The TLS certificate has less than 14 days left.
+
+      - alert: IggyKafkaGroupFallsBehind
+        expr: >-
+          iggy_kafka_gateway_group_lag_records > 10000
+          and deriv(iggy_kafka_gateway_group_lag_records[10m]) >= 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A group is over 10,000 records behind, and does not catch up.
+
+  - name: iggy-kafka-embedded
+    rules:
+      - alert: IggyKafkaDiskAlmostFull
+        expr: iggy_kafka_gateway_disk_free_bytes / iggy_kafka_gateway_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Less than 10 % of the disk is free. Add space, or shorten the retention.
+
+      - alert: IggyKafkaWritesFail
+        expr: increase(iggy_kafka_gateway_append_failures_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Records could not be written or synced. The log has the cause.
+
+      - alert: IggyKafkaDamagedRecords
+        expr: increase(iggy_kafka_gateway_damaged_reads_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Stored records are damaged. The command verify names them.
+
+      - alert: IggyKafkaCompactionFails
+        expr: increase(iggy_kafka_gateway_compaction_failures_total[10m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Compaction keeps failing. The log has the cause.
+
+  - name: iggy-kafka-bridge
+    rules:
+      - alert: IggyKafkaIggyUnreachable
+        expr: iggy_kafka_gateway_iggy_reachable == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The Iggy server does not answer.
+
+      - alert: IggyKafkaGroupsWithoutCoordinator
+        expr: sum by (job, namespace) (iggy_kafka_gateway_cluster_slots{state="here"}) < 16
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Some of the 16 slots of groups have no gateway, or a gateway is not scraped.
+
+      - alert: IggyKafkaGatewayMissing
+        expr: >-
+          max by (job, namespace) (iggy_kafka_gateway_cluster_gateways)
+          < max by (job, namespace) (max_over_time(iggy_kafka_gateway_cluster_gateways[1h]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has fewer gateways than it had within the last hour.
