@@ -94,6 +94,7 @@ add_custom_target(commit BYPRODUCTS commit.c VERBATIM
 add_executable(iggy-gateway-kafka src/app/main.c ${CMAKE_BINARY_DIR}/commit.c)
 target_link_libraries(iggy-gateway-kafka PRIVATE igk_app)
 include(cmake/install.cmake)
+include(cmake/debian.cmake)
 
 add_executable(bench-members bench/members.c) # the load of bench/run --members
 target_link_libraries(bench-members PRIVATE igk_wire PkgConfig::libuv)

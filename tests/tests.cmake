@@ -178,6 +178,11 @@ foreach(build asan tsan)
   on_build(${build} server.sanitized ALONE TIMEOUT 300 NEEDS setup.python COMMAND tests/server/sanitized/run ${program_${build}})
 endforeach()
 
+# cmake --install, the files in contrib, and the Debian package.
+pytest(release packages.install "packages/test_install.py packages/test_alerts.py packages/test_kubernetes.py" TIMEOUT 600 NEEDS setup.peers)
+pytest(release apache.kubernetes "packages/test_kubernetes.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
+pytest(release long.debian "packages/test_debian.py -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
+
 # Settings and defaults of topics, on both backends.
 pytest(asan settings settings TIMEOUT 600 NEEDS setup.peers)
 on_build(release long.settings LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env SETTINGS_STEPS=1000 tests/pytest settings -m "not apache")

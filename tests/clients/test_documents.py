@@ -44,9 +44,9 @@ PROVED_ELSEWHERE = {
     "docker compose --profile cluster up": "tests/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",
-    "sudo cp build/release/iggy-gateway-kafka /usr/local/bin/": "test_the_systemd_unit",
-    "sudo cp iggy-gateway-kafka.service /etc/systemd/system/": "test_the_systemd_unit",
-    "sudo systemctl enable --now iggy-gateway-kafka": "test_the_systemd_unit",
+    "tools/make_deb": "tests/packages/test_debian.py",
+    "sudo apt install ./build/release/iggy-gateway-kafka_*.deb": "tests/packages/test_debian.py",
+    "sudo cmake --install build/release": "tests/packages/test_install.py",
 }
 
 
@@ -187,14 +187,6 @@ def test_all_commands_of(document, old_cluster, reader):
 def test_what_is_not_run_here_stands_in_a_document():
     commands = [line for document in DOCUMENTS for _, language, content in blocks(document) if language == "sh" for line in content.splitlines()]
     assert not set(PROVED_ELSEWHERE) - set(commands)
-
-
-def test_the_systemd_unit(reader):
-    unit = next(content for _, language, content in blocks("docs/OPERATING.md") if language == "ini")
-    lines = dict(re.findall(r"^(\w+)=(.*)$", unit, re.M))
-    assert f"--data-dir /var/lib/{lines['StateDirectory']} " in lines["ExecStart"]
-    reader.serve(lines["ExecStart"].replace("/usr/local/bin/", "build/release/").replace("/var/lib/", "./"))
-    reader.interrupt()
 
 
 def test_the_messages_of_the_server_are_in_its_sources():

@@ -1,0 +1,23 @@
+# cpack runs this script between installing and packing. It adds the files that only the Debian package has.
+set(name iggy-gateway-kafka)
+set(here ${CMAKE_CURRENT_LIST_DIR})
+set(root ${CPACK_TEMPORARY_DIRECTORY})
+set(doc ${root}/usr/share/doc/${name})
+
+file(READ ${doc}/examples/config.toml config)
+string(REGEX REPLACE "#data_dir = [^\n]*" "data_dir = \"/var/lib/${name}\"" config "${config}")
+string(REGEX REPLACE "#auto_create_topics = [^\n]*" "auto_create_topics = true" config "${config}")
+file(WRITE ${root}/etc/${name}/config.toml "${config}")
+
+file(COPY ${here}/${name}.service DESTINATION ${root}/lib/systemd/system)
+file(COPY ${here}/copyright DESTINATION ${doc})
+configure_file(${here}/../../CHANGELOG.md ${doc}/changelog COPYONLY)
+configure_file(${here}/lintian-overrides ${root}/usr/share/lintian/overrides/${name} COPYONLY)
+
+foreach(library libtomlplusplus uthash) # their headers are compiled into the program
+  file(COPY_FILE /usr/share/doc/${library}-dev/copyright ${doc}/copyright.${library})
+endforeach()
+
+execute_process(COMMAND gzip -9n ${doc}/changelog ${root}/usr/share/man/man1/${name}.1 COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND strip --strip-debug ${root}/usr/bin/${name} COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND chmod -R u=rwX,go=rX,g-s ${root} COMMAND_ERROR_IS_FATAL ANY) # for any umask
