@@ -262,6 +262,22 @@ uint32_t users_change_password(struct users *u, const struct iggy_identifier *id
     return code;
 }
 
+uint32_t users_reset_password(struct users *u, const struct iggy_identifier *id, struct str changed) {
+    struct password_secrets secrets;
+    if (!password_is_valid(changed))
+        return IGGY_ERR_INVALID_PASSWORD;
+
+    uint32_t code = users_code(password_secrets_make(changed, &secrets));
+    if (!code) {
+        pthread_mutex_lock(&u->changes);
+        struct user *old = user_find(u, id);
+        code = old ? secrets_store(u, old, STR_NULL, &secrets, 0) : IGGY_ERR_RESOURCE_NOT_FOUND;
+        pthread_mutex_unlock(&u->changes);
+    }
+    explicit_bzero(&secrets, sizeof secrets);
+    return code;
+}
+
 /* Applies the update to `secrets`, a copy of those of `old`, and stores the result. old NULL: a new user. */
 static uint32_t scram_update_apply(struct users *u, struct user *old, struct str name,
                                    const struct scram_update *update, struct password_secrets *secrets) {

@@ -174,6 +174,8 @@ uint32_t users_delete(struct users *u, const struct iggy_identifier *id) MUST_US
 /* 20; 42: `current` is wrong; 44. */
 uint32_t users_change_password(struct users *u, const struct iggy_identifier *id, struct str current,
                                struct str changed) MUST_USE;
+/* The same without the current password. 20; 44. */
+uint32_t users_reset_password(struct users *u, const struct iggy_identifier *id, struct str changed) MUST_USE;
 
 /*
  * Changes permissions atomically. `change` edits p, with memory from the arena, and must not block or call functions of this header. False: no change.

@@ -134,6 +134,24 @@ void command_change_password(struct command *cmd) {
     command_answer(cmd, code, NULL);
 }
 
+/* Needs the same right as AlterUserScramCredentials. The root user's password needs change_password. */
+void command_reset_password(struct command *cmd) {
+    const struct iggy_reset_password_req *in = reset_password_in(cmd);
+    struct iggy_user_details user;
+    uint32_t code = command_allowed(cmd, ACTION_MANAGE_USERS, 0);
+    if (!code)
+        code = user_find(cmd, &in->user, &user);
+    if (!code && user.user.id == USERS_ROOT_ID)
+        code = IGGY_ERR_CANNOT_MODIFY_ROOT_USER;
+
+    if (!code) {
+        const struct iggy_identifier by_id = iggy_by_id(user.user.id);
+        code = users_reset_password(cmd->server->users, &by_id, in->wanted);
+    }
+    wipe(in->wanted);
+    command_answer(cmd, code, NULL);
+}
+
 /* Options that are not texts are as wrong as an empty one. */
 static struct str text_of(const struct tlv_entry *e) {
     return e->value_kind == TLV_STRING ? (struct str){(const char *)e->value.ptr, e->value.len} : STR("");
