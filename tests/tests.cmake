@@ -183,6 +183,12 @@ pytest(release packages.install "packages/test_install.py packages/test_alerts.p
 pytest(release apache.kubernetes "packages/test_kubernetes.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 pytest(release long.debian "packages/test_debian.py -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
 
+# The command line, and the commands for users.
+pytest(release commands.users "commands/test_help.py commands/test_users.py" TIMEOUT 600 NEEDS setup.peers)
+pytest(asan long.commands "commands/test_help.py commands/test_users.py" LONG TIMEOUT 900 NEEDS setup.peers)
+pytest(release long.commands-users "commands/test_users.py -m long" LONG TIMEOUT 900 NEEDS setup.peers)
+pytest(release apache.users "commands/test_users.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
+
 # Settings and defaults of topics, on both backends.
 pytest(asan settings settings TIMEOUT 600 NEEDS setup.peers)
 on_build(release long.settings LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env SETTINGS_STEPS=1000 tests/pytest settings -m "not apache")

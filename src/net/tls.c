@@ -248,6 +248,15 @@ enum status tls_client_new(const char *ca_file, struct tls **out, char reason_ou
     return tls_new(&(struct tls_server_settings){.client_ca_file = ca_file}, out, reason_out);
 }
 
+enum status tls_pinned_client_new(const char *cert_file, struct tls **out,
+                                  char reason_out[TLS_REASON_BYTES]) {
+    assert(cert_file);
+    enum status st = tls_client_new(cert_file, out, reason_out);
+    if (!st)
+        SSL_CTX_set_cert_verify_callback((*out)->ctx, tls_accept_pinned, NULL);
+    return st;
+}
+
 enum status tls_server_new(const struct tls_server_settings *settings, struct tls **out,
                            char reason_out[TLS_REASON_BYTES]) {
     return tls_new(settings, out, reason_out);

@@ -16,6 +16,13 @@ struct tls;
  */
 enum status tls_client_new(const char *ca_file, struct tls **out, char reason_out[TLS_REASON_BYTES]) MUST_USE;
 
+/*
+ * As tls_client_new, but the server's own certificate must be in cert_file. Its names, dates and authority do
+ * not count. Not for tls_reload.
+ */
+enum status tls_pinned_client_new(const char *cert_file, struct tls **out,
+                                  char reason_out[TLS_REASON_BYTES]) MUST_USE;
+
 struct tls_server_settings {
     const char *cert_file, *key_file; /* PEM: the certificate with its chain, and its key */
     const char *client_ca_file;       /* as ca_file above, for clients; NULL: clients need no certificate */

@@ -22,6 +22,9 @@ int64_t tls_seconds_of(const ASN1_TIME *at);
 /* For SSL_CTX_set_verify: refuses a chain if a revocation list of the context has one of its certificates. */
 int tls_refuse_revoked(int is_good, X509_STORE_CTX *chain);
 
+/* For SSL_CTX_set_cert_verify_callback: accepts only a peer whose own certificate is in the context. */
+int tls_accept_pinned(X509_STORE_CTX *chain, void *unused);
+
 /* Call this once, before other threads use ctx. Returns the time for tls_lists_due_s. */
 int64_t tls_lists_prepare(SSL_CTX *ctx);
 

@@ -9,6 +9,19 @@ int64_t tls_seconds_of(const ASN1_TIME *at) {
     return at && ASN1_TIME_to_tm(at, &fields) == 1 ? (int64_t)timegm(&fields) : INT64_MAX;
 }
 
+int tls_accept_pinned(X509_STORE_CTX *chain, void *unused) {
+    (void)unused;
+    const X509 *shown = X509_STORE_CTX_get0_cert(chain);
+    STACK_OF(X509) *pinned = X509_STORE_CTX_get1_certs(chain, X509_get_subject_name(shown));
+    bool is_pinned = false;
+    for (int i = 0; i < sk_X509_num(pinned); i++)
+        is_pinned |= X509_cmp(sk_X509_value(pinned, i), shown) == 0;
+    sk_X509_pop_free(pinned, X509_free);
+
+    X509_STORE_CTX_set_error(chain, is_pinned ? X509_V_OK : X509_V_ERR_CERT_UNTRUSTED);
+    return is_pinned;
+}
+
 /* ---- revocation ---- */
 
 /*

@@ -291,7 +291,7 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     st = lock_folder(s, error);
     if (!st)
         st = open_catalog(s, error);
-    if (st)
+    if (st || s->env.settings.catalog_only)
         return st;
     st = catalog_each_stream(s->catalog, load_stream, s);
     if (!st)

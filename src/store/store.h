@@ -19,6 +19,7 @@ struct partition;
 
 struct store_settings {
     const char *data_dir;
+    bool catalog_only; /* for users and single values: no topic is loaded, and no crash is recovered */
     /* For topics without the settings segment.bytes and segment.ms: */
     int64_t segment_bytes; /* seal a segment before an append that would exceed this */
     int64_t segment_ms;    /* or when its first batch is older than this; <= 0: never */

@@ -3,10 +3,11 @@
 
 #include <stdarg.h>
 
+#include "app/commands/user_commands.h"
 #include "app/config_impl.h"
 
 static const struct app_command *const commands[] = {
-    NULL,
+    &users_list_command, &users_add_command, &users_passwd_command, &users_delete_command, NULL,
 };
 
 /* The arguments that are neither options nor their values. */
@@ -57,9 +58,9 @@ static void print_help(const struct app_command *command) {
 
     for (int i = 0; i < COMMAND_OPTIONS_MAX && command->options[i].name; i++) {
         const int width = printf("  %s=%s", command->options[i].name, command->options[i].value);
-        printf("%*s%s\n", 28 - width, "", command->options[i].help);
+        printf("%*s%s\n", 30 - width, "", command->options[i].help);
     }
-    puts("  --config=FILE             the server's settings; its options and variables work, too\n\n"
+    puts("  --config=FILE               the server's settings; its options and variables work, too\n\n"
          "Exit codes: 0: done. 1: the command failed. 2: the command line or a setting is not valid.");
 }
 
@@ -107,6 +108,11 @@ static int take_arguments(char **argv, const struct command_words *words, struct
             if (!call->options[own][0])
                 return commands_fail(EXIT_USAGE, "option %s needs a value", command->options[own].name);
         } else if (config_is_option(*each)) {
+            char nearest[CONFIG_NAME_BYTES];
+            if (!variable_nearest(*each, len, FROM_OPTION, nearest))
+                return commands_fail(EXIT_USAGE, "unknown option %.*s; see %s --help",
+                                     (int)strcspn(*each, "= \t\r\n"), *each, command->name);
+
             for (int i = 0; i < width; i++)
                 *kept++ = each[i];
         }
@@ -121,9 +127,10 @@ static int refuse_name(const char *typed, const char *first) {
     if (first)
         commands_fail(EXIT_USAGE, "%s needs a second word. The commands are:", first);
     else
-        commands_fail(EXIT_USAGE,
-                      "unknown command \"%.*s\"; settings are written --name=value, see -h. The commands are:",
-                      (int)strcspn(typed, "= \t\r\n"), typed);
+        commands_fail(
+            EXIT_USAGE,
+            "unknown command \"%.*s\"; settings are written --name=value, see -h. The commands are:",
+            (int)strcspn(typed, "= \t\r\n"), typed);
 
     commands_print(first, stderr);
     return EXIT_USAGE;

@@ -1,0 +1,305 @@
+#include "app/commands/user_commands.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#include "app/commands/admin_session.h"
+#include "app/commands/stopped_folder.h"
+#include "base/logging.h"
+#include "base/utf8.h"
+#include "users/users.h"
+
+#define LIST_BYTES_MAX ((size_t)64 << 20)
+
+/* The places in app_command.options. */
+enum user_option { OPTION_LOGIN, OPTION_LOGIN_FILE, OPTION_NEW_FILE, OPTION_OLD_FILE };
+
+struct user_job {
+    const struct config *config;
+    const struct invocation *call;
+    const char *name; /* of the user to change; NULL: users list */
+    struct admin_session session;
+    char old_password[PASSWORD_INPUT_BYTES], new_password[PASSWORD_INPUT_BYTES];
+};
+
+static int job_log_in(struct user_job *job) {
+    return admin_session_open(&job->session, job->config, job->call->options[OPTION_LOGIN],
+                              job->call->options[OPTION_LOGIN_FILE]);
+}
+
+static int job_read_password(struct user_job *job, enum user_option option) {
+    assert(option == OPTION_NEW_FILE || option == OPTION_OLD_FILE);
+    const bool is_new = option == OPTION_NEW_FILE;
+    const struct password_input input = {.label = is_new ? "New password" : "Old password",
+                                         .user = job->name,
+                                         .option = job->call->command->options[option].name,
+                                         .file = job->call->options[option],
+                                         .is_new = is_new};
+    return password_input_read(&input, is_new ? job->new_password : job->old_password);
+}
+
+static int job_run(const struct config *config, const struct invocation *call,
+                   int (*work)(struct user_job *)) {
+    struct user_job job = {.config = config, .call = call, .name = call->operand};
+    const size_t len = job.name ? strlen(job.name) : 0;
+    if (job.name &&
+        (len < IGGY_USERNAME_BYTES_MIN || len > IGGY_USERNAME_BYTES_MAX || !utf8_is_valid(job.name, len)))
+        return commands_fail(EXIT_USAGE, "a user name must have %d to %d bytes of UTF-8",
+                             IGGY_USERNAME_BYTES_MIN, IGGY_USERNAME_BYTES_MAX);
+
+    log_setup(config->log_level == LOG_DEBUG ? LOG_DEBUG : LOG_ERROR, false);
+    const int code = work(&job);
+
+    admin_session_close(&job.session);
+    explicit_bzero(&job, sizeof job);
+    return code;
+}
+
+/* ---- list ---- */
+
+static bool is_control(char c) {
+    return (uint8_t)c < ' ' || c == 0x7f;
+}
+
+/* The name comes last, because it can contain blanks. */
+static void print_user(const struct iggy_user *user) {
+    const time_t created = (time_t)(user->created_at_us / 1000000);
+    struct tm fields;
+    char date[32] = "?";
+    if (gmtime_r(&created, &fields))
+        strftime(date, sizeof date, "%Y-%m-%d", &fields);
+
+    printf("%-5u  %-8s  %-10s  ", user->id, user->status == IGGY_USER_ACTIVE ? "active" : "inactive", date);
+    for (int32_t i = 0; i < user->username.len; i++)
+        putchar(is_control(user->username.ptr[i]) ? '?' : user->username.ptr[i]);
+    putchar('\n');
+}
+
+/* Prints the page at in->page.cursor, and moves the cursor on. The new cursor is in the arena. */
+static int list_page(struct user_job *job, struct arena *memory, struct iggy_list_req *in) {
+    struct iggy_get_users_res res = {0};
+    const int code = admin_session_call(&job->session, IGGY_CMD_get_users, in, NULL);
+    if (code)
+        return code;
+
+    const enum status st = iggy_request_decode(&job->session.server.request, memory, &res);
+    const struct str next =
+        st ? STR_NULL : arena_text(memory, (struct str){(const char *)res.next.ptr, res.next.len});
+    if (next.len < 0)
+        return commands_fail(EXIT_FAILURE, "can't read the list of users: %s",
+                             status_text(st ? st : ST_NO_MEMORY));
+
+    if (in->page.cursor.len == 0)
+        puts("ID     STATUS    CREATED     NAME");
+    for (uint32_t i = 0; i < res.users_count; i++)
+        print_user(&res.users[i]);
+    in->page.cursor = (struct bytes){(const uint8_t *)next.ptr, next.len};
+    return 0;
+}
+
+static int list_users(struct user_job *job) {
+    struct iggy_list_req in = {.page.entries_max = IGGY_PAGE_ENTRIES_MAX};
+    struct arena memory;
+    int code = job_log_in(job);
+    if (code)
+        return code;
+
+    arena_init(&memory, NULL, 0, LIST_BYTES_MAX);
+    do
+        code = list_page(job, &memory, &in);
+    while (!code && in.page.cursor.len > 0);
+    arena_release(&memory);
+    return code;
+}
+
+/* ---- add ---- */
+
+static void print_how_to_grant(const struct user_job *job) {
+    if (job->config->backend != BACKEND_EMBEDDED) {
+        puts("Kafka clients log in with PLAIN. Grant rights with an Iggy client: the permissions\n"
+             "poll_messages to consume, and send_messages to produce.");
+        return;
+    }
+
+    printf("To let the user produce and consume, run this with a login that may change ACLs:\n"
+           "  kafka-acls.sh --bootstrap-server HOST:PORT --command-config admin.properties --add \\\n"
+           "    --allow-principal \"User:%s\" --producer --consumer --topic TOPIC --group GROUP\n",
+           job->name);
+    if (!job->config->sasl_enabled)
+        puts("Kafka clients log in only if the server has --sasl-enabled, or a SASL listener.");
+}
+
+static int add_user(struct user_job *job) {
+    for (const char *c = job->name; *c; c++)
+        if (is_control(*c))
+            return commands_fail(EXIT_USAGE, "the user name has a control character, such as a line end");
+
+    int code = job_log_in(job);
+    if (!code)
+        code = job_read_password(job, OPTION_NEW_FILE);
+    if (code)
+        return code;
+
+    const struct iggy_create_user_req in = {
+        .username = str_of(job->name), .password = str_of(job->new_password), .status = IGGY_USER_ACTIVE};
+    code = admin_session_call(&job->session, IGGY_CMD_create_user, &in, job->name);
+    if (code)
+        return code;
+
+    printf("Added the user %s at %s.\n", job->name, job->session.address);
+    print_how_to_grant(job);
+    return 0;
+}
+
+/* ---- passwd ---- */
+
+static int passwd_in_folder(struct user_job *job) {
+    const char *data_dir = job->config->data_dir;
+    fprintf(stderr, "No server uses %s, so the password is set in that folder.\n", data_dir);
+
+    int code = job_read_password(job, OPTION_NEW_FILE);
+    if (!code)
+        code = stopped_folder_set_password(data_dir, job->name, job->new_password);
+    if (!code)
+        printf("Changed the password of %s in %s.\n", job->name, data_dir);
+    return code;
+}
+
+/* Apache Iggy changes no password without the old one. */
+static int passwd_by_login(struct user_job *job) {
+    struct admin_session *session = &job->session;
+    int code = job_log_in(job);
+    if (code)
+        return code;
+
+    if (strcmp(job->name, session->user) == 0)
+        memcpy(job->old_password, session->password, sizeof job->old_password);
+    else if (job->config->backend != BACKEND_EMBEDDED || job->call->options[OPTION_OLD_FILE])
+        code = job_read_password(job, OPTION_OLD_FILE);
+    if (!code)
+        code = job_read_password(job, OPTION_NEW_FILE);
+    if (code)
+        return code;
+
+    const struct iggy_change_password_req change = {.user = iggy_by_name(str_of(job->name)),
+                                                    .current = str_of(job->old_password),
+                                                    .wanted = str_of(job->new_password)};
+    const struct iggy_reset_password_req reset = {.user = change.user, .wanted = change.wanted};
+    code = change.current.len > 0 ? admin_session_call(session, IGGY_CMD_change_password, &change, job->name)
+                                  : admin_session_call(session, IGGY_CMD_reset_password, &reset, job->name);
+    if (code)
+        return code;
+
+    printf("Changed the password of %s at %s.\n", job->name, session->address);
+    if (job->config->backend == BACKEND_IGGY && strcmp(job->name, job->config->iggy_username) == 0)
+        puts("The gateway logs in as this user: change IGGY_PASSWORD, and restart the gateway.");
+    return 0;
+}
+
+static int change_password(struct user_job *job) {
+    const struct config *c = job->config;
+    const bool names_folder = c->sources[CONFIG_DATA_DIR] != FROM_DEFAULT;
+    const bool names_only_server = !names_folder && c->sources[CONFIG_IGGY_LISTEN_ADDR] == FROM_OPTION;
+    if (c->backend != BACKEND_EMBEDDED || names_only_server || job->call->options[OPTION_LOGIN] ||
+        job->call->options[OPTION_LOGIN_FILE])
+        return passwd_by_login(job);
+
+    const enum folder_use use = stopped_folder_probe(c->data_dir);
+    if (use == FOLDER_ABSENT && names_folder)
+        return commands_fail(EXIT_FAILURE, "%s is not a data folder: it has no catalog.db", c->data_dir);
+    if (use == FOLDER_STOPPED)
+        return passwd_in_folder(job);
+
+    const int code = passwd_by_login(job);
+    if (code && !job->session.is_logged_in)
+        fputs("If the root password is lost, stop the server, and run this command with its --data-dir or\n"
+              "--config, as the owner of the data folder or as root.\n",
+              stderr);
+    return code;
+}
+
+/* ---- delete ---- */
+
+static int delete_user(struct user_job *job) {
+    const struct iggy_user_req in = {iggy_by_name(str_of(job->name))};
+    if (job->config->backend == BACKEND_IGGY && strcmp(job->name, job->config->iggy_username) == 0)
+        return commands_fail(EXIT_FAILURE, "%s: the gateway logs in as this user (IGGY_USERNAME)", job->name);
+
+    int code = job_log_in(job);
+    if (!code)
+        code = admin_session_call(&job->session, IGGY_CMD_delete_user, &in, job->name);
+    if (code)
+        return code;
+
+    printf("Deleted the user %s at %s.\n", job->name, job->session.address);
+    if (job->config->backend == BACKEND_EMBEDDED)
+        puts("ACLs stay, and hold for the next user with this name. kafka-acls.sh --remove removes them.");
+    return 0;
+}
+
+/* ---- the rows of the table ---- */
+
+static int run_list(const struct config *config, const struct invocation *call) {
+    return job_run(config, call, list_users);
+}
+
+static int run_add(const struct config *config, const struct invocation *call) {
+    return job_run(config, call, add_user);
+}
+
+static int run_passwd(const struct config *config, const struct invocation *call) {
+    return job_run(config, call, change_password);
+}
+
+static int run_delete(const struct config *config, const struct invocation *call) {
+    return job_run(config, call, delete_user);
+}
+
+#define LOGIN_HELP "The command logs in at IGGY_LISTEN_ADDR, or with BACKEND=iggy at IGGY_ADDR.\n"
+#define LOGIN_OPTIONS                                                                              \
+    [OPTION_LOGIN] = {"--login", "NAME", "log in as this user [ROOT_USERNAME, or IGGY_USERNAME]"}, \
+    [OPTION_LOGIN_FILE] = {LOGIN_FILE_OPTION, "FILE",                                              \
+                           "the password for the login [from the settings, or a prompt]"}
+#define NEW_FILE_OPTION \
+    [OPTION_NEW_FILE] = {"--password-file", "FILE", "the new password, in the first line [a prompt]"}
+
+const struct app_command users_list_command = {
+    .name = "users list",
+    .summary = "show the users",
+    .help = "Shows the users of a running server.\n" LOGIN_HELP,
+    .options = {LOGIN_OPTIONS},
+    .run = run_list,
+};
+
+const struct app_command users_add_command = {
+    .name = "users add",
+    .operand = "NAME",
+    .summary = "add a user",
+    .help = "Adds a user to a running server, and shows how to grant rights.\n" LOGIN_HELP,
+    .options = {LOGIN_OPTIONS, NEW_FILE_OPTION},
+    .run = run_add,
+};
+
+const struct app_command users_passwd_command = {
+    .name = "users passwd",
+    .operand = "NAME",
+    .summary = "set a password, also a lost root password",
+    .help =
+        "Sets the password of a user. The old password and its SCRAM keys end; open connections "
+        "stay.\n" LOGIN_HELP
+        "\nIf the root password is lost, stop the server. Without the two options for a login, the command\n"
+        "then writes to DATA_DIR. Run it as the owner of that folder, or as root.\n",
+    .options = {LOGIN_OPTIONS, NEW_FILE_OPTION,
+                [OPTION_OLD_FILE] = {"--old-password-file", "FILE",
+                                     "the old password, which Apache Iggy needs [a prompt]"}},
+    .run = run_passwd,
+};
+
+const struct app_command users_delete_command = {
+    .name = "users delete",
+    .operand = "NAME",
+    .summary = "delete a user",
+    .help = "Deletes a user of a running server. ACLs for the name stay.\n" LOGIN_HELP,
+    .options = {LOGIN_OPTIONS},
+    .run = run_delete,
+};
