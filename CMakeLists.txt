@@ -87,7 +87,8 @@ module(backend/iggy igk_backend igk_access igk_cluster igk_iggy_client igk_mappi
 module(kafka igk_backend igk_access igk_coordinator igk_wire igk_net PkgConfig::libxxhash PkgConfig::openssl PkgConfig::re2)
 module(iggy_server igk_access igk_backend_embedded igk_users igk_store igk_iggy igk_net)
 include(cmake/console_page.cmake)
-module(app igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)
+module(console igk_console_page igk_http igk_kafka PkgConfig::jansson)
+module(app igk_console igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)
 
 add_custom_target(commit BYPRODUCTS commit.c VERBATIM
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=commit.c -P ${CMAKE_SOURCE_DIR}/cmake/commit.cmake)

@@ -108,6 +108,8 @@ static void check_security(const struct config *c, struct config_report *report)
         report_add(report, "IGGY_KAFKA_TLS_CERT_FILE and IGGY_KAFKA_TLS_KEY_FILE must be set together");
     if (c->tls_client_ca_file && !c->tls_cert_file)
         report_add(report, "IGGY_KAFKA_TLS_CLIENT_CA_FILE needs IGGY_KAFKA_TLS_CERT_FILE");
+    if (c->http_tls && !c->tls_cert_file)
+        report_add(report, "IGGY_KAFKA_HTTP_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE");
     if (c->iggy_listen_tls && !c->tls_cert_file)
         report_add(report, "IGGY_KAFKA_IGGY_LISTEN_TLS=true needs IGGY_KAFKA_TLS_CERT_FILE");
 }
@@ -268,7 +270,7 @@ void config_warnings(const struct config *c, struct config_report *report) {
                                         [IGGY] = "IGGY_KAFKA_BACKEND=iggy",
                                         [SASL] = "IGGY_KAFKA_SASL_ENABLED=true"};
     memset(report, 0, sizeof *report);
-    bool is_open = false, has_tls = c->iggy_listen_tls, has_clear_logins = false;
+    bool is_open = false, has_tls = c->iggy_listen_tls || c->http_tls, has_clear_logins = false;
     bool has_certificate_users = false, has_mighty_certificates = false;
     for (int i = 0; i < c->kafka_count; i++) {
         const struct config_listener *l = &c->kafka[i];

@@ -109,7 +109,7 @@ static void reload_bridge(const struct listen_tls *t, const struct config *c) {
     warn_of_lists(t->bridge, c->iggy_tls_ca_file, 0, t->warned_s);
 }
 
-static void reload_listeners(const struct listen_tls *t, const struct config *c, bool by_signal) {
+static bool reload_listeners(const struct listen_tls *t, const struct config *c, bool by_signal) {
     char reason[TLS_REASON_BYTES] = "";
     /* The context for Iggy reads a subset of these files, so it does not fail alone. */
     enum status st = tls_reload(t->kafka, reason);
@@ -117,30 +117,30 @@ static void reload_listeners(const struct listen_tls *t, const struct config *c,
         st = tls_reload(t->iggy, reason);
     if (st) {
         log_failed("can't use the new TLS files, so the old certificate stays in use", c, reason);
-        return;
+        return false;
     }
     log_line(LOG_INFO, "app", "read the TLS files again for new connections",
              LTEXT("cause", by_signal ? "SIGHUP" : "changed files"),
              LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file));
     warn_of_dates(t->kafka, c, 0, t->warned_s);
+    return true;
 }
 
-void listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal) {
+bool listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal) {
     int64_t now_s = clock_wall_ms() / 1000, interval_ms = c->tls_reload_interval_secs * 1000;
     warn_of_dates(t->kafka, c, t->warned_s, now_s);
     warn_of_lists(t->bridge, c->iggy_tls_ca_file, t->warned_s, now_s);
     t->warned_s = now_s;
 
     if (!by_signal && (interval_ms == 0 || clock_ms() - t->looked_ms < interval_ms))
-        return;
+        return false;
     t->looked_ms = clock_ms();
 
     if (t->bridge && take_stamp(&t->bridge_stamp, c->iggy_tls_ca_file))
         reload_bridge(t, c);
     else if (by_signal && !t->kafka)
         log_line(LOG_INFO, "app", "signal ignored: TLS is off", LTEXT("signal", "SIGHUP"));
-    if (t->kafka && (take_stamps(t, c) || by_signal))
-        reload_listeners(t, c, by_signal);
+    return t->kafka && (take_stamps(t, c) || by_signal) && reload_listeners(t, c, by_signal);
 }
 
 int64_t listen_tls_pause_s(const struct config *c) {

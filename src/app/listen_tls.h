@@ -34,8 +34,9 @@ enum status listen_tls_build(struct listen_tls *t, const struct config *c) MUST_
  * Read the files again, for new connections, and log the result. On failure the old files stay in use. Repeats
  * the warnings about dates once a day. Blocks.
  * by_signal  after SIGHUP; false: after listen_tls_pause_s, and only changed files are read
+ * Returns whether the listeners use newly read files.
  */
-void listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal);
+bool listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal);
 
 /* Seconds between two calls of listen_tls_reload without a signal; at least 1. */
 int64_t listen_tls_pause_s(const struct config *c);

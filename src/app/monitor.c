@@ -1,7 +1,6 @@
 #include "app/monitor.h"
 
 #include <errno.h>
-#include <semaphore.h>
 
 #include "access/access.h"
 #include "app/listen.h"
@@ -10,9 +9,9 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/metrics.h"
+#include "console/console.h"
 #include "http/http.h"
 #include "kafka/kafka.h"
-#include "net/loop.h"
 
 #define TEXT     "text/plain; charset=utf-8"
 #define STARTING "the server is starting"
@@ -26,15 +25,17 @@ static int write_live(void *user, const struct http_request *r, FILE *to) {
     return 200;
 }
 
+static const char *phase_text(const struct monitor *m, enum monitor_phase phase) {
+    const char *waits_for = atomic_load(&m->waits_for);
+    return phase != MONITOR_STARTING ? "the server is shutting down" : waits_for ? waits_for : STARTING;
+}
+
 /* Returns why clients cannot be served now, and the details in problem. NULL: they are served. */
 static const char *find_problem(const struct monitor *m, char problem[BACKEND_PROBLEM_BYTES]) {
     enum monitor_phase phase = atomic_load(&m->phase);
     if (phase == MONITOR_SERVING)
         return kafka_check(m->parts->kafka, problem);
-    const char *waits_for = atomic_load(&m->waits_for);
-    const char *summary = phase != MONITOR_STARTING ? "the server is shutting down"
-                          : waits_for               ? waits_for
-                                                    : STARTING;
+    const char *summary = phase_text(m, phase);
     snprintf(problem, BACKEND_PROBLEM_BYTES, "%s", summary);
     return summary;
 }
@@ -74,39 +75,23 @@ static const struct http_page pages[] = {
     {"/metrics", METRICS_CONTENT_TYPE, false, write_metrics},
 };
 
+static int write_console(void *user, const struct http_request *r, const char *path, const char **type_out,
+                         FILE *to) {
+    const struct monitor *m = user;
+    const enum monitor_phase phase = atomic_load(&m->phase);
+    return console_answer(m->console, phase == MONITOR_SERVING ? NULL : phase_text(m, phase), r, path,
+                          type_out, to);
+}
+
 /* ---- logins ---- */
-
-struct monitor_login {
-    struct access_login in;
-    struct access *access;
-    struct op start;
-    sem_t ended;
-};
-
-static void login_on_start(struct op *op) {
-    struct monitor_login *l = container_of(op, struct monitor_login, start);
-    access_log_in(l->access, &l->in);
-}
-
-static void login_on_end(struct op *op) {
-    sem_post(&container_of(op, struct monitor_login, in.op)->ended);
-}
 
 /* Returns an HTTP status. Blocks. */
 static int check_user(const struct parts *p, const char *peer, struct str name, struct str password) {
-    struct monitor_login l = {.in = {.name = name, .password = password, .peer = peer}, .access = p->access};
-    sem_init(&l.ended, 0, 0);
-    op_init(&l.in.op, p->loops[0], login_on_end);
-    op_init(&l.start, p->loops[0], login_on_start);
-    loop_post(&l.start);
-    while (sem_wait(&l.ended) != 0 && errno == EINTR)
-        continue;
-    sem_destroy(&l.ended);
-    if (l.in.op.status == ST_LOGIN_REFUSED)
-        return 401;
-    if (l.in.op.status)
-        return l.in.op.status == ST_POLICY ? 429 : 503;
-    enum status may = access_may(&l.in.user, ACTION_READ_SERVER, 0, ACCESS_NO_TOPIC);
+    struct access_user user;
+    int status = console_log_in(p->kafka, peer, name, password, &user);
+    if (status != 200)
+        return status;
+    enum status may = access_may(&user, ACTION_READ_SERVER, 0, ACCESS_NO_TOPIC);
     return !may ? 200 : may == ST_DENIED ? 403 : 503;
 }
 
@@ -136,14 +121,26 @@ enum status monitor_start(struct monitor *m, const struct config *c) {
                                            .pages = pages,
                                            .pages_count = COUNT_OF(pages),
                                            .login = check_login,
-                                           .user = m};
+                                           .site = write_console,
+                                           .user = m,
+                                           .cert_file = c->http_tls ? c->tls_cert_file : NULL,
+                                           .key_file = c->tls_key_file};
     if (strcmp(c->http_addr, "off") == 0)
         return ST_OK;
     m->config = c;
     m->started_ms = clock_wall_ms();
     usage_cache_init(&m->usage);
     errno = 0;
-    enum status st = http_new(&settings, &m->http);
+    enum status st = console_new(&m->console);
+    if (!st)
+        st = http_new(&settings, &m->http);
+    if (st == ST_CORRUPT) {
+        log_line(LOG_ERROR, "app", "can't use the TLS files for IGGY_KAFKA_HTTP_TLS",
+                 LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file),
+                 LTEXT("IGGY_KAFKA_TLS_KEY_FILE", c->tls_key_file),
+                 LTEXT("solution", "--check-config shows the reason"));
+        return st;
+    }
     if (st) {
         listen_failed(c, LISTEN_HTTP, c->http_addr, st);
         return c->sources[CONFIG_HTTP_ADDR] == FROM_DEFAULT ? ST_OK : st;
@@ -151,6 +148,10 @@ enum status monitor_start(struct monitor *m, const struct config *c) {
     char bound[128];
     address_print(address_parse(c->http_addr).host, http_port(m->http), bound, sizeof bound);
     log_line(LOG_INFO, "app", "listening for health checks and metrics", LTEXT("address", bound));
+
+    if (address_is_wildcard(c->http_addr))
+        address_print(STR("localhost"), http_port(m->http), bound, sizeof bound);
+    snprintf(m->console_url, sizeof m->console_url, "%s://%s/", c->http_tls ? "https" : "http", bound);
     return ST_OK;
 }
 
@@ -158,7 +159,24 @@ void monitor_waits(struct monitor *m, const char *reason) {
     atomic_store(&m->waits_for, reason);
 }
 
+static bool kafka_checks_clients(const struct config *c) {
+    bool checks = false;
+    for (int i = 0; i < c->kafka_count; i++)
+        checks |= c->kafka[i].has_logins || (c->kafka[i].has_tls && c->tls_client_ca_file);
+    return checks;
+}
+
 void monitor_serving(struct monitor *m, const struct parts *parts) {
+    if (m->http) {
+        const struct console_settings settings = {
+            .kafka = parts->kafka,
+            .iggy = m->config->backend == BACKEND_IGGY ? parts->iggy_cluster : NULL,
+            .needs_login = kafka_checks_clients(m->config),
+            .started_wall_ms = m->started_ms};
+        console_start(m->console, &settings);
+        log_line(LOG_INFO, "app", "serving the console", LTEXT("url", m->console_url));
+    }
+
     m->parts = parts;
     atomic_store(&m->phase, MONITOR_SERVING);
 }
@@ -167,9 +185,22 @@ void monitor_stopping(struct monitor *m) {
     atomic_store(&m->phase, MONITOR_STOPPING);
 }
 
+void monitor_drain(struct monitor *m) {
+    if (m->http)
+        console_stop(m->console);
+}
+
+void monitor_reload_tls(struct monitor *m) {
+    if (m->http && m->config->http_tls && http_reload(m->http))
+        log_line(LOG_ERROR, "app",
+                 "can't use the new TLS files for HTTP, so the old certificate stays in use");
+}
+
 void monitor_release(struct monitor *m) {
     http_free(m->http);
     m->http = NULL;
+    console_free(m->console);
+    m->console = NULL;
     usage_cache_release(&m->usage);
 }
 
@@ -181,7 +212,7 @@ int monitor_ask(const struct config *c, const char *path) {
         printf("IGGY_KAFKA_HTTP_ADDR=%s: the server can only be asked at a fixed port\n", c->http_addr);
         return 1;
     }
-    int status = http_get(c->http_addr, path, answer, sizeof answer);
+    int status = (c->http_tls ? https_get : http_get)(c->http_addr, path, answer, sizeof answer);
     if (status == 0)
         printf("no answer from %s: %s\n", c->http_addr, answer);
     else

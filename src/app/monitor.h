@@ -1,4 +1,4 @@
-/* The HTTP listener for health checks and metrics: /live, /ready and /metrics. */
+/* The HTTP listener with /live, /ready, /metrics and the console. */
 #ifndef APP_MONITOR_H
 #define APP_MONITOR_H
 
@@ -7,6 +7,7 @@
 #include "app/config.h"
 #include "app/metrics.h"
 
+struct console;
 struct http;
 
 enum monitor_phase { MONITOR_STARTING, MONITOR_SERVING, MONITOR_STOPPING };
@@ -20,6 +21,8 @@ struct monitor {
     int64_t started_ms;              /* wall clock */
     const struct parts *parts;       /* borrowed; set before MONITOR_SERVING */
     struct usage_cache usage;
+    struct console *console; /* owned */
+    char console_url[144];   /* set with http */
 };
 
 /*
@@ -36,6 +39,12 @@ void monitor_serving(struct monitor *m, const struct parts *parts);
 
 /* From now on /ready says that the server stops. */
 void monitor_stopping(struct monitor *m);
+
+/* Wait until the console no longer uses the backend. After monitor_stopping. */
+void monitor_drain(struct monitor *m);
+
+/* With HTTP_TLS: use the present TLS files from now on. Logs a failure. */
+void monitor_reload_tls(struct monitor *m);
 
 /* Close the listener, after all responses. m may be zeroed, or released already. */
 void monitor_release(struct monitor *m);

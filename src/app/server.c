@@ -117,7 +117,7 @@ static void prepare_process(struct parts *p) {
 
 /* ---- the start ---- */
 
-/* Prints kcat commands with the address of this server. Only for a start in a terminal: a service would fill its log. */
+/* Prints the console's address, and kcat commands. Only for a start in a terminal: a service would fill its log. */
 static void print_first_steps(const struct parts *p) {
     const struct config *c = p->config;
     bool commands_work = c->backend != BACKEND_STUB && c->auto_create_topics && !c->kafka[0].has_tls &&
@@ -125,7 +125,11 @@ static void print_first_steps(const struct parts *p) {
     bool logs_text = c->log_format == 0;
     char address[ADDRESS_BYTES];
     int count;
-    if (!commands_work || !logs_text || !isatty(STDERR_FILENO))
+    if (!logs_text || !isatty(STDERR_FILENO))
+        return;
+    if (p->monitor->http)
+        fprintf(stderr, "\nThe console is at %s\n", p->monitor->console_url);
+    if (!commands_work)
         return;
     const struct kafka_listener *l = kafka_listeners(p->kafka, &count);
     address_print(l->advertised_host, l->advertised_port, address, sizeof address);
@@ -240,8 +244,9 @@ static int wait_for_stop(struct parts *p) {
         signal_number = sigtimedwait(&awaited, NULL, &pause);
         if (atomic_load(&is_expelled))
             break;
-        if (signal_number == SIGHUP || (signal_number < 0 && errno == EAGAIN))
-            listen_tls_reload(&p->listen_tls, p->config, signal_number == SIGHUP);
+        if ((signal_number == SIGHUP || (signal_number < 0 && errno == EAGAIN)) &&
+            listen_tls_reload(&p->listen_tls, p->config, signal_number == SIGHUP))
+            monitor_reload_tls(p->monitor);
         if (signal_number == SIGUSR1 || signal_number == SIGUSR2)
             log_line(LOG_INFO, "app", "signal ignored",
                      LTEXT("signal", signal_number == SIGUSR1 ? "SIGUSR1" : "SIGUSR2"));
@@ -277,6 +282,7 @@ static void server_close(struct parts *p) { /* B-50 */
         uv_sem_wait(&drained);
     }
     uv_sem_wait(&drained);
+    monitor_drain(p->monitor);
     if (p->config->backend == BACKEND_EMBEDDED)
         embedded_stop(p->backend);
     if (p->config->backend == BACKEND_IGGY)
@@ -288,6 +294,7 @@ int server_run(const struct config *config) {
     struct parts p = {.config = config, .monitor = &monitor};
     prepare_process(&p);
     enum status st = uv_sem_init(&drained, 0) == 0 ? monitor_start(&monitor, config) : ST_NO_MEMORY;
+    p.has_wrong_file = st == ST_CORRUPT;
     if (!st)
         st = parts_build(&p);
     if (!st && (st = server_open(&p)))

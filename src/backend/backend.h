@@ -416,7 +416,8 @@ struct backend_topic_usage {
     int32_t replicas_count;
     int64_t partitions_count;
     struct backend_partition_usage *partitions;
-    int64_t size_bytes; /* of all partitions */
+    int64_t size_bytes, records;  /* of all partitions; records: from start to end */
+    uint32_t stream_id, topic_id; /* for access_may */
     /* By clients of any kind since the start; only with counts_clients. */
     int64_t appended_records, appended_bytes, read_bytes;
 };
@@ -424,7 +425,9 @@ struct backend_topic_usage {
 /* Measure how much the topics contain now. */
 struct backend_usage {
     struct backend_call;
-    bool all;                /* topics; otherwise those with these names */
+    bool all; /* topics; otherwise those with these names */
+    bool
+        sums_only; /* with all: `partitions` may stay NULL, which saves the bridge a request for each topic */
     const struct str *names; /* in name order, each once */
     int32_t names_count;
     enum status status;

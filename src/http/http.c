@@ -2,6 +2,7 @@
 #include "http/http.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <microhttpd.h>
 #include <unistd.h>
 
@@ -15,10 +16,15 @@
 #define IDLE_SECONDS       5U
 #define TEXT               "text/plain; charset=utf-8"
 #define CHALLENGE          "Basic realm=\"iggy-gateway-kafka\", charset=\"UTF-8\""
+#define PEM_BYTES_MAX      ((size_t)1 << 20)
+#define TLS_VERSIONS       "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"
+#define POLICY                                                                                      \
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " \
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
 struct http {
     struct http_settings settings;
-    int port;
+    int fd, port; /* the daemon has a copy of fd */
     struct MHD_Daemon *daemon;
 };
 
@@ -45,11 +51,32 @@ const char *http_argument(const struct http_request *r, const char *name) {
     return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
 }
 
-static int check_login(const struct http *h, const struct http_request *r, struct MHD_Connection *c,
-                       FILE *to) {
-    char *password = NULL, *name = MHD_basic_auth_get_username_password(c, &password);
-    int status = h->settings.login(h->settings.user, r, name ? str_of(name) : STR_NULL,
-                                   password ? str_of(password) : STR(""), to);
+struct http_pairs {
+    struct http_pair *all;
+    int count, count_max;
+};
+
+static enum MHD_Result add_pair(void *user, enum MHD_ValueKind kind, const char *name, size_t name_bytes,
+                                const char *value, size_t value_bytes) {
+    struct http_pairs *pairs = user;
+    (void)kind;
+    if (pairs->count == pairs->count_max)
+        return MHD_NO;
+
+    pairs->all[pairs->count++] =
+        (struct http_pair){{name, (int32_t)name_bytes}, {value ? value : "", (int32_t)value_bytes}};
+    return MHD_YES;
+}
+
+int http_arguments(const struct http_request *r, struct http_pair *out, int count_max) {
+    struct http_pairs pairs = {out, 0, count_max};
+    MHD_get_connection_values_n(r->connection, MHD_GET_ARGUMENT_KIND, add_pair, &pairs);
+    return pairs.count;
+}
+
+int http_log_in(const struct http_request *r, http_login_fn *login, void *user, FILE *to) {
+    char *password = NULL, *name = MHD_basic_auth_get_username_password(r->connection, &password);
+    int status = login(user, r, name ? str_of(name) : STR_NULL, password ? str_of(password) : STR(""), to);
     if (password)
         explicit_bzero(password, strlen(password));
     MHD_free(password);
@@ -57,17 +84,20 @@ static int check_login(const struct http *h, const struct http_request *r, struc
     return status;
 }
 
-/* Returns the HTTP status. page: NULL if the path is unknown. */
+/* Returns the HTTP status. page: NULL if no page has the path. site_type_out: set if the site has answered. */
 static int write_body(const struct http *h, const struct http_page *page, struct MHD_Connection *c,
-                      const char *method, FILE *to) {
+                      const char *method, const char *path, const char **site_type_out, FILE *to) {
     const struct http_request r = read_request(c);
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         fputs("This server only answers GET and HEAD.\n", to);
         return MHD_HTTP_METHOD_NOT_ALLOWED;
     }
-    if (!page)
-        return write_pages(h, to);
-    int status = page->open || r.local ? MHD_HTTP_OK : check_login(h, &r, c, to);
+    if (!page) {
+        int status = h->settings.site ? h->settings.site(h->settings.user, &r, path, site_type_out, to) : 0;
+        return status ? status : write_pages(h, to);
+    }
+    int status =
+        page->open || r.local ? MHD_HTTP_OK : http_log_in(&r, h->settings.login, h->settings.user, to);
     return status == MHD_HTTP_OK ? page->write(h->settings.user, &r, to) : status;
 }
 
@@ -79,8 +109,8 @@ static const struct http_page *find_page(const struct http *h, const char *path)
 }
 
 /* Owns body, which malloc has returned. */
-static enum MHD_Result send_answer(struct MHD_Connection *c, int status, const char *content_type, char *body,
-                                   size_t body_bytes) {
+static enum MHD_Result send_answer(struct MHD_Connection *c, int status, const char *content_type,
+                                   bool of_site, char *body, size_t body_bytes) {
     struct MHD_Response *response = MHD_create_response_from_buffer(body_bytes, body, MHD_RESPMEM_MUST_FREE);
     if (!response) {
         mem_free(body);
@@ -88,15 +118,19 @@ static enum MHD_Result send_answer(struct MHD_Connection *c, int status, const c
     }
     const struct {
         const char *name, *value;
-        int only_with; /* this status; 0: always */
-    } headers[] = {{MHD_HTTP_HEADER_CONTENT_TYPE, content_type, 0},
-                   {MHD_HTTP_HEADER_CACHE_CONTROL, "no-store", 0},
-                   {"X-Content-Type-Options", "nosniff", 0},
-                   {MHD_HTTP_HEADER_ALLOW, "GET, HEAD", MHD_HTTP_METHOD_NOT_ALLOWED},
-                   {MHD_HTTP_HEADER_WWW_AUTHENTICATE, CHALLENGE, MHD_HTTP_UNAUTHORIZED}};
+        bool is_sent;
+    } headers[] = {{MHD_HTTP_HEADER_CONTENT_TYPE, content_type, true},
+                   {MHD_HTTP_HEADER_CACHE_CONTROL, "no-store", true},
+                   {"X-Content-Type-Options", "nosniff", true},
+                   {"Content-Security-Policy", POLICY, of_site},
+                   {"Cross-Origin-Resource-Policy", "same-origin", of_site},
+                   {"Referrer-Policy", "no-referrer", of_site},
+                   {MHD_HTTP_HEADER_CONNECTION, "close", of_site},
+                   {MHD_HTTP_HEADER_ALLOW, "GET, HEAD", status == MHD_HTTP_METHOD_NOT_ALLOWED},
+                   {MHD_HTTP_HEADER_WWW_AUTHENTICATE, CHALLENGE, status == MHD_HTTP_UNAUTHORIZED}};
     enum MHD_Result done = MHD_YES;
     for (size_t i = 0; i < COUNT_OF(headers) && done; i++)
-        if (headers[i].only_with == 0 || headers[i].only_with == status)
+        if (headers[i].is_sent)
             done = MHD_add_response_header(response, headers[i].name, headers[i].value);
     if (done)
         done = MHD_queue_response(c, (unsigned)status, response);
@@ -124,35 +158,80 @@ static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, cons
     FILE *to = open_memstream(&body, &body_bytes);
     if (!to)
         return MHD_NO;
-    int status = write_body(h, page, c, method, to);
+    const char *site_type = NULL;
+    int status = write_body(h, page, c, method, path, &site_type, to);
     if (fclose(to) != 0) {
         mem_free(body);
         return MHD_NO;
     }
-    return send_answer(c, status, page ? page->content_type : TEXT, body, body_bytes);
+    const char *type = page ? page->content_type : site_type ? site_type : TEXT;
+    return send_answer(c, status, type, site_type != NULL, body, body_bytes);
 }
 
 /* ---- life ---- */
 
+/* out: PEM_BYTES_MAX zeroed bytes. They stay empty if the file is not readable. */
+static void read_pem(const char *path, char *out) {
+    FILE *file = fopen(path, "re");
+    if (!file)
+        return;
+    (void)!fread(out, 1, PEM_BYTES_MAX - 1, file);
+    fclose(file);
+}
+
+/* cert, key: PEM, or NULL. Without MHD_USE_ITC, the stop of a daemon would shut down the shared socket. */
+static struct MHD_Daemon *start_daemon(struct http *h, char *cert, char *key) {
+    struct MHD_OptionItem tls[] = {{cert ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, 0, cert},
+                                   {MHD_OPTION_HTTPS_MEM_KEY, 0, key},
+                                   {MHD_OPTION_HTTPS_PRIORITIES, 0, TLS_VERSIONS},
+                                   {MHD_OPTION_END, 0, NULL}};
+    const unsigned flags = MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC |
+                           (cert ? MHD_USE_TLS : 0U);
+    const int fd = fcntl(h->fd, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0)
+        return NULL;
+
+    /* libmicrohttpd closes fd also when it refuses the certificate or gets no thread. */
+    return MHD_start_daemon(flags, 0, NULL, NULL, answer_request, h, MHD_OPTION_LISTEN_SOCKET, fd,
+                            MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+                            OF_ONE_ADDRESS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS,
+                            MHD_OPTION_THREAD_STACK_SIZE, THREAD_STACK_BYTES, MHD_OPTION_ARRAY, tls,
+                            MHD_OPTION_END);
+}
+
+enum status http_reload(struct http *h) {
+    char *cert = NULL, *key = NULL;
+    if (h->settings.cert_file) {
+        cert = mem_take_zeroed(2, PEM_BYTES_MAX);
+        if (!cert)
+            return ST_NO_MEMORY;
+        key = cert + PEM_BYTES_MAX;
+        read_pem(h->settings.cert_file, cert);
+        read_pem(h->settings.key_file, key);
+    }
+
+    struct MHD_Daemon *daemon = start_daemon(h, cert, key);
+    if (key)
+        explicit_bzero(key, strlen(key));
+    mem_free(cert);
+    errno = 0;
+    if (!daemon)
+        return h->settings.cert_file ? ST_CORRUPT : ST_IO;
+
+    if (h->daemon)
+        MHD_stop_daemon(h->daemon);
+    h->daemon = daemon;
+    return ST_OK;
+}
+
 enum status http_new(const struct http_settings *settings, struct http **out) {
-    int fd = -1;
     struct http *h = mem_take_zeroed(1, sizeof *h);
     if (!h)
         return ST_NO_MEMORY;
     h->settings = *settings;
-    enum status st = listener_socket(settings->address, &fd, &h->port);
-    if (!st) {
-        h->daemon = MHD_start_daemon(
-            MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION, 0, NULL, NULL, answer_request, h,
-            MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
-            MHD_OPTION_PER_IP_CONNECTION_LIMIT, OF_ONE_ADDRESS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-            IDLE_SECONDS, MHD_OPTION_THREAD_STACK_SIZE, THREAD_STACK_BYTES, MHD_OPTION_END);
-        if (!h->daemon) {
-            close(fd);
-            errno = 0;
-            st = ST_IO;
-        }
-    }
+    enum status st = listener_socket(settings->address, &h->fd, &h->port);
+    if (!st && (st = http_reload(h)))
+        close(h->fd);
     if (st)
         mem_free(h);
     else
@@ -168,5 +247,6 @@ void http_free(struct http *h) {
     if (!h)
         return;
     MHD_stop_daemon(h->daemon);
+    close(h->fd);
     mem_free(h);
 }

@@ -1,5 +1,5 @@
 /*
- * A small HTTP server for health checks and metrics. It only answers GET and HEAD. Pages may block, because the server has its own threads.
+ * A small HTTP server for health checks, metrics and the console. It only answers GET and HEAD. Pages may block, because the server has its own threads.
  *
  * A request is local if it comes from a loopback address and its Host header is an IP address or localhost. Other requests need a login, except for
  * open pages. Without the check of the Host header, a web page could point its own name to a loopback address, and read the pages through the browser of
@@ -24,6 +24,14 @@ struct http_request {
 /* An argument in the URL, as in "/metrics?detail=partitions"; valid as long as the request. NULL: there is none. */
 const char *http_argument(const struct http_request *r, const char *name);
 
+/* Decoded, and valid as long as the request. Both may contain any bytes. */
+struct http_pair {
+    struct str name, value;
+};
+
+/* The first count_max arguments in the URL. Returns how many were written. */
+int http_arguments(const struct http_request *r, struct http_pair *out, int count_max);
+
 struct http_page {
     const char *path;         /* "/live" */
     const char *content_type; /* of the body */
@@ -39,19 +47,36 @@ struct http_page {
 typedef int http_login_fn(void *user, const struct http_request *r, struct str name, struct str password,
                           FILE *to);
 
+/* Calls login with the request's name and password, and returns its result. */
+int http_log_in(const struct http_request *r, http_login_fn *login, void *user, FILE *to);
+
+/*
+ * As http_page.write, for all other paths; checks logins itself. Returns 0 for an unknown path, and otherwise
+ * sets type_out to a static text. The connection closes after the answer, because the idle connections of
+ * browsers would keep out health checks.
+ */
+typedef int http_site_fn(void *user, const struct http_request *r, const char *path, const char **type_out,
+                         FILE *to);
+
 struct http_settings {
     const char *address;           /* "IP:port"; port 0: any */
     const struct http_page *pages; /* borrowed as long as the server */
     int pages_count;
     http_login_fn *login;
+    http_site_fn *site; /* may be NULL */
     void *user;
+    const char *cert_file, *key_file; /* PEM; borrowed as long as the server; NULL: without TLS */
 };
 
 /*
  * Bind, and begin to answer.
  * ST_INVALID: not an address; ST_IN_USE; ST_IO (errno, or 0: no thread could be started); ST_NO_MEMORY
+ * ST_CORRUPT: the TLS files cannot be used
  */
 enum status http_new(const struct http_settings *settings, struct http **out) MUST_USE;
+
+/* Read the TLS files again, which closes open connections. Statuses as http_new; a failure changes nothing. */
+enum status http_reload(struct http *h) MUST_USE;
 
 int http_port(const struct http *h); /* the bound one */
 
@@ -64,4 +89,7 @@ void http_free(struct http *h);
  * body_out  the beginning of the body, terminated; without an answer, the reason
  */
 int http_get(const char *address, const char *path, char *body_out, size_t body_bytes) MUST_USE;
+
+/* The same with TLS. The certificate is not checked, because the request contains no secret. */
+int https_get(const char *address, const char *path, char *body_out, size_t body_bytes) MUST_USE;
 #endif

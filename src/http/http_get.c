@@ -1,5 +1,6 @@
 /* For health checks in containers that have no other HTTP client. */
 #include <errno.h>
+#include <openssl/ssl.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -33,14 +34,15 @@ static int connect_to(const char *address) {
     return fd;
 }
 
-/* Send the request, and read the answer until the server closes or text is full. False: errno. */
-static bool exchange(int fd, const char *address, const char *path, char *text, size_t text_bytes) {
+/* Send the request, and read the answer until the server closes or text is full. ssl may be NULL. False: errno. */
+static bool exchange(int fd, SSL *ssl, const char *address, const char *path, char *text, size_t text_bytes) {
     size_t used = 0;
     int len = snprintf(text, text_bytes, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, address);
-    if (send(fd, text, (size_t)len, MSG_NOSIGNAL) != len)
+    if ((ssl ? SSL_write(ssl, text, len) : send(fd, text, (size_t)len, MSG_NOSIGNAL)) != len)
         return false;
     while (used < text_bytes - 1) {
-        ssize_t got = recv(fd, text + used, text_bytes - 1 - used, 0);
+        size_t room = text_bytes - 1 - used;
+        ssize_t got = ssl ? SSL_read(ssl, text + used, (int)room) : recv(fd, text + used, room, 0);
         if (got < 0) {
             errno = errno == EAGAIN ? ETIMEDOUT : errno;
             return false;
@@ -53,10 +55,24 @@ static bool exchange(int fd, const char *address, const char *path, char *text, 
     return true;
 }
 
-int http_get(const char *address, const char *path, char *body_out, size_t body_bytes) {
+static bool exchange_by_tls(int fd, const char *address, const char *path, char *text, size_t text_bytes) {
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = context ? SSL_new(context) : NULL;
+    bool is_done = ssl && SSL_set_fd(ssl, fd) == 1 && SSL_connect(ssl) == 1 &&
+                   exchange(fd, ssl, address, path, text, text_bytes);
+    int err = errno ? errno : EPROTO;
+
+    SSL_free(ssl);
+    SSL_CTX_free(context);
+    errno = err;
+    return is_done;
+}
+
+static int get(bool has_tls, const char *address, const char *path, char *body_out, size_t body_bytes) {
     char text[HEAD_BYTES_MAX];
     int fd = connect_to(address);
-    if (fd < 0 || !exchange(fd, address, path, text, sizeof text)) {
+    if (fd < 0 || !(has_tls ? exchange_by_tls(fd, address, path, text, sizeof text)
+                            : exchange(fd, NULL, address, path, text, sizeof text))) {
         snprintf(body_out, body_bytes, "%s", strerror(errno));
         if (fd >= 0)
             close(fd);
@@ -70,4 +86,12 @@ int http_get(const char *address, const char *path, char *body_out, size_t body_
     }
     snprintf(body_out, body_bytes, "%s", body + 4);
     return (int)strtol(status, NULL, 10);
+}
+
+int http_get(const char *address, const char *path, char *body_out, size_t body_bytes) {
+    return get(false, address, path, body_out, body_bytes);
+}
+
+int https_get(const char *address, const char *path, char *body_out, size_t body_bytes) {
+    return get(true, address, path, body_out, body_bytes);
 }

@@ -70,6 +70,21 @@ int32_t iggy_cluster_nodes_count(struct iggy_cluster *c) {
     return count > 0 ? count : 1;
 }
 
+int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGGY_NODES_MAX]) {
+    const struct routing *r = cluster_lock(c);
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < r->nodes_count && count < IGGY_NODES_MAX; i++) {
+        const struct routing_node *n = &r->nodes[i];
+        if (r->members_count > 0 ? !n->is_member : !n->is_seed)
+            continue;
+        address_print(str_of(n->address.host), n->address.port, out[count].address, sizeof out->address);
+        out[count++].state = n->is_down ? "down" : n->is_member || i == r->last_node ? "up" : "unknown";
+    }
+    cluster_unlock(c);
+    return count;
+}
+
 bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) {
     int64_t now_ms = clock_ms();
     const struct routing *r = cluster_lock(c);

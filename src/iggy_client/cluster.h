@@ -5,7 +5,7 @@
 #ifndef IGGY_CLIENT_CLUSTER_H
 #define IGGY_CLIENT_CLUSTER_H
 
-#include "base/base.h"
+#include "base/address.h"
 
 #define IGGY_NODES_MAX 32 /* of a cluster, and addresses in the settings */
 
@@ -31,6 +31,14 @@ uint32_t iggy_cluster_version(struct iggy_cluster *c);
 
 /* Including nodes that are down; 1 for a single server. */
 int32_t iggy_cluster_nodes_count(struct iggy_cluster *c);
+
+struct iggy_node_view {
+    char address[ADDRESS_TEXT_BYTES];
+    const char *state; /* "up", "down", or "unknown" for an address of the settings that is not in use */
+};
+
+/* The members of a cluster, or else the addresses of the settings. Returns their number. */
+int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGGY_NODES_MAX]);
 
 /* False: the nodes have had no common leader for longer than an election takes; why_out says so in English. */
 bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) MUST_USE;

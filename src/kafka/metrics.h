@@ -4,12 +4,16 @@
 
 #include "base/counter.h"
 #include "kafka/request.h"
+#include "kafka/traffic.h"
 
 struct loop_metrics;
 
 /* NULL: no memory. */
 struct loop_metrics *metrics_new(void) MUST_USE;
 void metrics_free(struct loop_metrics *m); /* takes NULL */
+
+/* Borrowed from m. Any thread. */
+struct traffic *metrics_traffic(struct loop_metrics *m);
 
 /* The functions below run on the loop of m. change: +1 or -1. */
 void metrics_in_flight(struct loop_metrics *m, int change);
@@ -20,6 +24,6 @@ void metrics_request(struct loop_metrics *m, const struct request *r, int64_t no
 /* count: offsets of partitions that were committed. */
 void metrics_commits(struct loop_metrics *m, int64_t count);
 
-/* Counts the error codes in a response, also those of partitions. */
-void metrics_response(struct loop_metrics *m, const struct request *r, int16_t version, const void *response);
+/* Counts the error codes in a response, also those of partitions, and sets r->denial. */
+void metrics_response(struct loop_metrics *m, struct request *r, int16_t version, const void *response);
 #endif

@@ -11,6 +11,7 @@
 #include "kafka/metrics.h"
 #include "kafka/session.h"
 #include "net/loop.h"
+#include "net/refusals.h"
 #include "wire/codec.h"
 #include "wire/header.h"
 
@@ -224,6 +225,11 @@ static void request_finish(struct op *op) {
                                  });
     if (r->api)
         metrics_request(r->session->metrics, r, clock_us());
+    if (r->api && r->denial) {
+        char reason[96];
+        snprintf(reason, sizeof reason, "%s: %s", r->api->name, refusal_text(r->denial).ptr);
+        refusals_add(session_peer(r->session), r->session->name, r->user ? r->user->name : "", reason);
+    }
     r->parked = NULL;
     session_advance(r->session);
 }

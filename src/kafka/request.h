@@ -60,6 +60,7 @@ struct request {
     int64_t reserved_bytes; /* in the memory budget; at least own_bytes */
     bool over_budget;       /* quota has refused memory */
     bool is_last;           /* the connection closes after the response */
+    int16_t denial;         /* an error code of the response that means a missing right; or KERR_NONE */
     enum request_state outcome;
     enum request_state ended; /* the outcome, until the connection's loop knows it */
     const char *close_reason; /* with REQUEST_CLOSES */

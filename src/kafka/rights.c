@@ -70,6 +70,12 @@ int16_t right_refusal(const struct request *r, enum right right, struct str name
     return !st ? KERR_NONE : st == ST_DENIED ? rights[right].denied : rights[right].unknown;
 }
 
+enum status right_of_user(struct kafka *k, const struct access_user *user, enum right right,
+                          struct str name) {
+    const int16_t code = right_refusal(&(struct request){.kafka = k, .user = user}, right, name);
+    return !code ? ST_OK : code == rights[right].denied ? ST_DENIED : ST_UNAVAILABLE;
+}
+
 int16_t request_refusal(const struct request *r, struct str name) {
     return right_refusal(r, r->api->needs, name);
 }

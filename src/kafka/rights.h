@@ -7,7 +7,9 @@
 
 #include "base/base.h"
 
+struct access_user;
 struct backend_topic;
+struct kafka;
 struct request;
 
 /* The column `needs` of api.def. */
@@ -36,6 +38,10 @@ enum right {
  */
 int16_t request_refusal(const struct request *r, struct str name);
 int16_t right_refusal(const struct request *r, enum right right, struct str name); /* for any other right */
+
+/* The same decision without a request, for the console. Statuses as access_ask. */
+enum status right_of_user(struct kafka *k, const struct access_user *user, enum right right,
+                          struct str name) MUST_USE;
 
 /* Whether ACLs decide about the request: the client is a user of the embedded log. */
 bool request_has_acls(const struct request *r);

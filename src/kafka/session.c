@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "kafka/metrics.h"
 #include "net/loop.h"
+#include "net/refusals.h"
 
 #define REQUEST_BYTES_MIN 8      /* of a header */
 #define TLS_HANDSHAKE     0x1603 /* the first two bytes of a client that uses TLS */
@@ -24,6 +25,7 @@ void session_warn(struct session *s, const struct session_warning *w) {
         atomic_store(warned, key);
         level = LOG_WARN;
     }
+    refusals_add(session_peer(s), s->name, s->login.user.name, w->why);
     log_line(level, "kafka", "connection closes", LTEXT("why", w->why), LSTR("client", str_of(s->name)),
              LTEXT("peer", session_peer(s)), LTEXT("api", w->api ? w->api : "?"), LINT("version", w->version),
              LINT("bytes", w->bytes), LINT("suppressed", suppressed),

@@ -1,73 +1,21 @@
-/*
- * A thread that may block asks the backend and the coordinator, for a snapshot or a health check:
- *
- *   [any thread] ask: post begin, wait -> [loop 0] ask_begin: start the call -> ask_on_end: wake the thread
- */
 #include "kafka/snapshot.h"
 
-#include <errno.h>
-#include <semaphore.h>
+#include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/search.h"
+#include "kafka/ask.h"
 #include "kafka/server.h"
-#include "net/loop.h"
 
 #define MEMORY_MAX  ((size_t)256 << 20)
 #define SNAPSHOT_MS ((int64_t)5000) /* with CHECK_MS below the 10 s that Prometheus waits */
 #define CHECK_MS    ((int64_t)2000)
 
-/* One asynchronous call, for which a thread waits. All members of the union begin with op. */
-struct ask {
-    union {
-        struct op op;
-        struct backend_check check;
-        struct backend_usage usage;
-        struct backend_groups groups;
-        struct backend_committed committed;
-        struct groups_job job;
-    };
-    struct op begin;
-    void (*start)(struct kafka *k, struct ask *a);
-    struct kafka *kafka;
-    sem_t ended;
-};
-
-static void ask_on_end(struct op *op) {
-    sem_post(&container_of(op, struct ask, op)->ended);
-}
-
-static void ask_begin(struct op *op) {
-    struct ask *a = container_of(op, struct ask, begin);
-    op_init(&a->op, op->loop, ask_on_end);
-    a->start(a->kafka, a);
-}
-
-static void ask(struct kafka *k, struct ask *a, void (*start)(struct kafka *, struct ask *)) {
-    a->start = start;
-    a->kafka = k;
-    sem_init(&a->ended, 0, 0);
-    op_init(&a->begin, k->settings.loops[0], ask_begin);
-    loop_post(&a->begin);
-    while (sem_wait(&a->ended) != 0 && errno == EINTR)
-        continue;
-    sem_destroy(&a->ended);
-}
-
-#define START(call)                                            \
-    static void start_##call(struct kafka *k, struct ask *a) { \
-        backend_##call(k->settings.backend, &a->call);         \
-    }
-START(check)
-START(usage)
-START(groups)
-START(committed)
-
 /* ---- health ---- */
 
 const char *kafka_check(struct kafka *k, char problem[BACKEND_PROBLEM_BYTES]) {
     struct ask a = {.check.deadline_ms = clock_ms() + CHECK_MS};
-    ask(k, &a, start_check);
+    ask(k, &a, ask_check);
     memcpy(problem, a.check.problem, sizeof a.check.problem);
     return a.check.summary;
 }
@@ -86,13 +34,14 @@ static void listing_on_listed(struct group_call *call) {
     struct snapshot_group **last = &l->snapshot->groups;
     struct group_listed from;
 
+    l->snapshot->has_groups = call->outcome == GROUP_OK;
     while (call->outcome == GROUP_OK && group_list_next(&l->list, &from)) {
         struct snapshot_group *to = arena_take(&l->snapshot->memory, sizeof *to);
         struct str name = arena_text(&l->snapshot->memory, from.group);
         if (!to || name.len < 0)
             break;
 
-        *to = (struct snapshot_group){NULL, name, from.state, from.members_count, from.generation};
+        *to = (struct snapshot_group){NULL, name, from.state, from.type, from.members_count, from.generation};
         *last = to;
         last = &to->next;
     }
@@ -104,7 +53,7 @@ static void listing_begin(struct groups_job *job, struct coordinator *c, int64_t
 }
 
 static void start_listing(struct kafka *k, struct ask *a) {
-    groups_submit(k->groups, &a->job, listing_begin, a->op.loop, ask_on_end);
+    groups_submit(k->groups, &a->job, listing_begin, a->op.loop, a->op.done);
 }
 
 /* ---- the snapshot ---- */
@@ -121,7 +70,7 @@ static enum status take_offsets(struct kafka *k, struct backend_groups *stored) 
                                       .group = stored->groups[i],
                                       .all = true}};
         if (clock_ms() < stored->deadline_ms)
-            ask(k, &a, start_committed);
+            ask(k, &a, ask_committed);
         else
             a.committed.status = ST_TIMED_OUT;
         stored->offsets[i] = a.committed;
@@ -129,19 +78,27 @@ static enum status take_offsets(struct kafka *k, struct backend_groups *stored) 
     return ST_OK;
 }
 
-void snapshot_take(struct kafka *k, struct snapshot *out) {
-    int64_t deadline_ms = clock_ms() + SNAPSHOT_MS;
-    *out = (struct snapshot){.groups = NULL};
-    arena_init(&out->memory, NULL, 0, MEMORY_MAX);
+/* Returns the deadline. */
+static int64_t snapshot_init(struct snapshot *s) {
+    *s = (struct snapshot){.groups = NULL};
+    arena_init(&s->memory, NULL, 0, MEMORY_MAX);
+    return clock_ms() + SNAPSHOT_MS;
+}
 
-    struct ask a = {.usage = {.arena = &out->memory, .all = true, .deadline_ms = deadline_ms}};
-    ask(k, &a, start_usage);
-    out->usage = a.usage;
+/* s->usage says which topics. */
+static void take_usage(struct kafka *k, int64_t deadline_ms, struct snapshot *s) {
+    struct ask a = {.usage = s->usage};
+    a.usage.arena = &s->memory;
+    a.usage.deadline_ms = deadline_ms;
+    ask(k, &a, ask_usage);
+    s->usage = a.usage;
+}
 
-    a = (struct ask){
+static void take_groups(struct kafka *k, int64_t deadline_ms, struct snapshot *out) {
+    struct ask a = {
         .groups = {
             .arena = &out->memory, .to_delete = STR_NULL, .deadline_ms = deadline_ms, .with_offsets = true}};
-    ask(k, &a, start_groups);
+    ask(k, &a, ask_groups);
     out->stored = a.groups;
 
     struct groups_ask l = {.list = {.call.done = listing_on_listed,
@@ -152,6 +109,62 @@ void snapshot_take(struct kafka *k, struct snapshot *out) {
 
     if (!out->stored.status && !out->stored.offsets)
         out->stored.status = take_offsets(k, &out->stored);
+}
+
+void snapshot_take(struct kafka *k, struct snapshot *out) {
+    const int64_t deadline_ms = snapshot_init(out);
+    out->usage.all = true;
+    take_usage(k, deadline_ms, out);
+    take_groups(k, deadline_ms, out);
+}
+
+enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) {
+    const int64_t deadline_ms = snapshot_init(out);
+    out->usage.all = out->usage.sums_only = true;
+    take_usage(k, deadline_ms, out);
+    return out->usage.status;
+}
+
+/* Sets the names of s->usage to the topics with committed offsets. */
+static enum status name_committed_topics(struct snapshot *s) {
+    const struct backend_committed *offsets = s->stored.offsets;
+    size_t count = 0;
+    for (int32_t g = 0; g < s->stored.groups_count; g++) {
+        if (offsets[g].status)
+            return offsets[g].status;
+        count += (size_t)offsets[g].parts_count;
+    }
+    struct str *names = arena_take_array(&s->memory, struct str, count);
+    if (!names)
+        return ST_NO_MEMORY;
+
+    count = 0;
+    for (int32_t g = 0; g < s->stored.groups_count; g++)
+        for (int32_t i = 0; i < offsets[g].parts_count; i++)
+            if (count == 0 || !str_equal(names[count - 1], offsets[g].parts[i].topic))
+                names[count++] = offsets[g].parts[i].topic;
+    qsort(names, count, sizeof *names, compare_str);
+
+    s->usage.names = names;
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || !str_equal(names[i - 1], names[i]))
+            names[s->usage.names_count++] = names[i];
+    return ST_OK;
+}
+
+enum status snapshot_take_groups(struct kafka *k, struct snapshot *out) {
+    const int64_t deadline_ms = snapshot_init(out);
+    take_groups(k, deadline_ms, out);
+    if (!out->has_groups)
+        return ST_LOADING;
+    if (out->stored.status)
+        return out->stored.status == ST_UNSUPPORTED ? ST_OK : out->stored.status;
+
+    enum status st = name_committed_topics(out);
+    if (st)
+        return st;
+    take_usage(k, deadline_ms, out);
+    return out->usage.status;
 }
 
 void snapshot_release(struct snapshot *s) {

@@ -11,6 +11,7 @@ struct snapshot_group {
     struct snapshot_group *next;
     struct str name;
     enum group_state state;
+    enum group_type type;
     int64_t members_count, rebalances;
 };
 
@@ -20,10 +21,19 @@ struct snapshot {
     struct backend_usage usage;
     struct backend_groups stored; /* the groups with committed offsets; with ST_OK, offsets is set for each */
     struct snapshot_group *groups; /* a list of those, and of all that the coordinator has */
+    bool has_groups;               /* the coordinator has answered */
 };
 
 /* Blocks for about 5 s at most, so it must not run on a loop. The loops must run. */
 void snapshot_take(struct kafka *k, struct snapshot *out);
+
+/*
+ * Cheaper parts of a snapshot: the sums of all topics; or the groups, with the usage of only the topics that
+ * they have offsets in. Statuses as in backend.h. Release `out` after a failure, too.
+ */
+enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) MUST_USE;
+enum status snapshot_take_groups(struct kafka *k, struct snapshot *out) MUST_USE;
+
 void snapshot_release(struct snapshot *s);
 
 /* Records after a committed offset; 0 if the partition does not exist any more. */

@@ -10,6 +10,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/conn_impl.h"
+#include "net/refusals.h"
 #include "net/subject.h"
 #include "net/tls_impl.h"
 
@@ -94,9 +95,11 @@ static void handshake_log(const struct conn *c, const char *reason) {
     struct log_limit *limit = &limits[crc32c(0, reason, strlen(reason)) % COUNT_OF(limits)];
     const SSL *ssl = c->tls->ssl;
     int64_t suppressed = 0;
-    bool warns = SSL_is_server(ssl) && BIO_number_read(SSL_get_rbio(ssl)) > 0 &&
-                 log_limit_pass(limit, WARNING_PAUSE_MS, &suppressed);
+    bool is_refusal = SSL_is_server(ssl) && BIO_number_read(SSL_get_rbio(ssl)) > 0;
+    bool warns = is_refusal && log_limit_pass(limit, WARNING_PAUSE_MS, &suppressed);
 
+    if (is_refusal)
+        refusals_add(c->peer, "", "", reason);
     log_line(warns ? LOG_WARN : LOG_DEBUG, "net", "TLS handshake failed", LTEXT("peer", c->peer),
              LTEXT("reason", reason), LINT("suppressed", suppressed));
 }

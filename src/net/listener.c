@@ -16,6 +16,7 @@
 #include "net/conn_impl.h"
 #include "net/loop.h"
 #include "net/loop_impl.h"
+#include "net/refusals.h"
 
 #define ACCEPTS_MAX     64 /* for one event, so that many new connections do not block the loop */
 #define ACCEPT_PAUSE_MS 10 /* B-9 */
@@ -119,6 +120,8 @@ static void listener_take(struct listener *l, int fd, const struct sockaddr_stor
                          is_full ? "connection refused: too many"
                                  : "connection refused: too many from this IP address",
                          LINT("limit", is_full ? l->connections_max : l->per_ip_max), LTEXT("peer", peer));
+        refusals_add(peer, "", "",
+                     is_full ? "too many connections" : "too many connections from this IP address");
         counter_add(&l->refused, 1);
         close(fd);
         return;

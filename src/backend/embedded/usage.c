@@ -88,6 +88,8 @@ static enum status measure_topic(struct embedded *b, struct topic *t, struct bac
     *out = (struct backend_topic_usage){.name = arena_text(u->arena, topic_info(t)->name_str),
                                         .partitions =
                                             arena_take_array(u->arena, struct backend_partition_usage, count),
+                                        .stream_id = topic_info(t)->stream_id,
+                                        .topic_id = topic_info(t)->topic_id,
                                         .appended_records = appended.records,
                                         .appended_bytes = appended.bytes,
                                         .read_bytes = topic_read_bytes(t)};
@@ -102,6 +104,8 @@ static enum status measure_topic(struct embedded *b, struct topic *t, struct bac
             (void)!partition_open(p, NULL); /* upkeep logs errors */
         out->partitions[out->partitions_count] =
             (struct backend_partition_usage){partition_start(p), partition_end(p), partition_size_bytes(p)};
+        out->records +=
+            out->partitions[out->partitions_count].end - out->partitions[out->partitions_count].start;
         out->size_bytes += partition_size_bytes(p);
         u->segments_count += partition_segments_count(p);
         u->closed_partitions += partition_write_failed(p);

@@ -8,7 +8,9 @@
  * - One record batch v2 for each partition (KIP-98). No transactions: a transactional id gets 35 for all partitions (D1-1).
  * - Versions 0-2 are listed but not served: the connection is closed (B-31, B-36). The stub is less strict.
  */
+#include "base/clock.h"
 #include "kafka/errors.h"
+#include "kafka/metrics.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
 #include "wire/records.h"
@@ -100,6 +102,21 @@ done:
     scratch_release(&scratch);
 }
 
+static void produce_count(const struct produce *p) {
+    const int64_t now_us = clock_us(), took_us = now_us - p->request->started_us;
+    int64_t values[TRAFFIC_VALUES] = {
+        [TRAFFIC_PRODUCES] = 1, [TRAFFIC_PRODUCE_US] = took_us, [TRAFFIC_PRODUCE_US_MAX] = took_us};
+
+    for (int32_t i = 0; i < p->append.parts_count; i++) {
+        struct batch batch;
+        if (p->append.parts[i].status || batch_read(p->append.parts[i].records, &batch))
+            continue;
+        values[TRAFFIC_RECORDS_IN] += batch.records_count;
+        values[TRAFFIC_BYTES_IN] += batch.size_bytes;
+    }
+    traffic_add(metrics_traffic(request_metrics(p->request)), now_us, values);
+}
+
 static void produce_on_stored(struct op *op) {
     struct produce *p = container_of(op, struct produce, append.op);
     const struct backend_append_part *part = p->append.parts;
@@ -119,6 +136,7 @@ static void produce_on_stored(struct op *op) {
                 produce_name_records(p, part, out);
         }
     }
+    produce_count(p);
     /* The stub refuses everything, and keeps connections that expect no response. */
     produce_answer(p, has_failed && !request_has_stub(p->request));
 }

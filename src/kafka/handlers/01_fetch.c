@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "kafka/errors.h"
 #include "kafka/fetch_turn.h"
+#include "kafka/metrics.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
@@ -174,6 +175,8 @@ static void fetch_on_read(struct op *op) {
     bool is_enough = f->read.bytes >= fetch_in(r)->min_bytes || (f->is_woken && f->read.bytes > 0);
     if (is_urgent || is_enough || f->answer_now || request_must_end(r)) {
         fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
+        traffic_add(metrics_traffic(request_metrics(r)), clock_us(),
+                    (int64_t[TRAFFIC_VALUES]){[TRAFFIC_BYTES_OUT] = f->read.bytes});
         fetch_reply(r, &f->out);
     } else {
         fetch_wait(f);

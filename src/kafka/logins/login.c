@@ -4,6 +4,7 @@
 #include "base/scram_keys.h"
 #include "kafka/session.h"
 #include "net/loop.h"
+#include "net/refusals.h"
 
 /* In the order in which SaslHandshake lists them. */
 static const struct login_mechanism mechanisms[] = {
@@ -130,6 +131,11 @@ static void login_refuse(struct request *r, const struct access_login *ended, co
     log_line_limited(LOG_WARN, "kafka", "refused the login of a Kafka client", LSTR("user", ended->name),
                      LTEXT("peer", session_peer(r->session)), LTEXT("reason", reason),
                      LINT("address_blocked_ms", ended->blocked_ms));
+
+    /* An unknown name may be a password in the wrong field. */
+    struct access_user named;
+    bool exists = ended->name.len > 0 && access_find_active(r->kafka->access, ended->name, &named) == ST_OK;
+    refusals_add(session_peer(r->session), r->session->name, exists ? named.name : "", reason);
     request_reply_last(r, &out);
 }
 

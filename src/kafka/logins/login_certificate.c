@@ -8,6 +8,7 @@
 #include "kafka/logins/login.h"
 #include "kafka/principals.h"
 #include "kafka/session.h"
+#include "net/refusals.h"
 
 #define NO_USER "there is no active user with this name"
 
@@ -32,6 +33,7 @@ static const char *names_read(const struct session *s, struct certificate_names 
 }
 
 static void log_refusal(const struct session *s, const struct certificate_names *names, const char *reason) {
+    refusals_add(session_peer(s), s->name, names->user, reason);
     log_line_limited(LOG_WARN, "kafka", "refused the certificate of a Kafka client",
                      LTEXT("subject", names->subject), LTEXT("user", names->user),
                      LTEXT("peer", session_peer(s)), LTEXT("reason", reason));

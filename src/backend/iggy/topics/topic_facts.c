@@ -54,6 +54,8 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
                                 .stream = topic_map_stream_number(b->settings.topic_map, stream),
                                 .topic_id = t->id,
                                 .partitions_count = t->partitions_count,
+                                .messages_count = t->messages_count,
+                                .size_bytes = t->size_bytes,
                                 .created_us = t->created_at_us};
     bool ignored;
     out->message_expiry_us = option_uint(t, STR("message_expiry"), &out->expiry_is_set);

@@ -13,6 +13,7 @@ struct topic_facts {
     uint32_t stream; /* topic_map_stream_number */
     uint32_t topic_id, partitions_count;
     uint64_t created_us;
+    uint64_t messages_count, size_bytes;             /* of all partitions */
     uint64_t message_expiry_us, max_topic_size;      /* IGGY_NEVER: unlimited; 0: the server's default */
     uint64_t segment_size;                           /* 0: unknown */
     bool expiry_is_set, size_is_set, segment_is_set; /* by a client */

@@ -61,6 +61,8 @@ static enum status usage_fill(struct bridge *b, struct arena *a, const struct to
     *out = (struct backend_topic_usage){
         .name = arena_text(a, metadata->name),
         .id = metadata->facts.id,
+        .stream_id = metadata->facts.stream,
+        .topic_id = metadata->facts.topic_id,
         .replicas_count = settings_log_replicas(b->settings_log, &metadata->facts),
         .partitions_count = metadata->partitions_count,
         .partitions = arena_take_array(a, struct backend_partition_usage, metadata->partitions_count)};
@@ -70,6 +72,7 @@ static enum status usage_fill(struct bridge *b, struct arena *a, const struct to
         const struct partition_metadata *p = &metadata->partitions[i];
         int64_t end = ends_get(b->ends, metadata, (int32_t)i).offset;
         out->partitions[i] = (struct backend_partition_usage){metadata_start(p), end, (int64_t)p->size_bytes};
+        out->records += end - metadata_start(p);
         out->size_bytes += out->partitions[i].size_bytes;
     }
     return ST_OK;
@@ -89,6 +92,29 @@ static void usage_on_metadata(struct op *op) {
     usage_look_up(lookup);
 }
 
+/* With sums_only, the listing replaces the lookups. */
+static void usage_from_listing(struct usage_job *job) {
+    struct backend_usage *call = job->call;
+    for (; !call->status && job->next < call->topics_count; job->next++) {
+        const struct listed_topic *from = &job->listing.listing->topics[job->next];
+        struct backend_topic_usage *to = &call->topics[job->next];
+        *to = (struct backend_topic_usage){.name = arena_text(call->arena, from->name),
+                                           .partitions_count = from->facts.partitions_count,
+                                           .size_bytes = (int64_t)from->facts.size_bytes,
+                                           .records = (int64_t)from->facts.messages_count,
+                                           .stream_id = from->facts.stream,
+                                           .topic_id = from->facts.topic_id};
+
+        enum status st = to->name.len < 0
+                             ? ST_NO_MEMORY
+                             : facts_may((struct topic_use){call->user, ACTION_DESCRIBE_TOPIC}, &from->facts);
+        if (st == ST_DENIED)
+            to->name = STR_NULL;
+        else
+            call->status = st;
+    }
+}
+
 static void usage_begin(struct usage_job *job) {
     struct backend_usage *call = job->call;
     const struct listing *list = job->listing.listing;
@@ -100,6 +126,8 @@ static void usage_begin(struct usage_job *job) {
         call->status = ST_NO_MEMORY;
     for (int32_t i = 0; i < call->topics_count; i++)
         call->topics[i].name = call->all ? list->topics[i].name : call->names[i];
+    if (list && call->sums_only)
+        usage_from_listing(job);
     job->running = LOOKUPS_MAX;
     for (int32_t i = 0; i < LOOKUPS_MAX; i++) {
         job->lookups[i].job = job;

@@ -1,0 +1,260 @@
+/* One group: its present members from the coordinator, and its offsets from the shared snapshot. */
+#include <stdlib.h>
+
+#include "backend/coordination.h"
+#include "base/be.h"
+#include "base/mem.h"
+#include "console/groups.h"
+#include "coordinator/subscription.h"
+
+#define PARTITION_ROWS_MAX 500000
+
+struct member_row {
+    struct str id, instance, client, host;
+    int64_t partitions_count;
+};
+
+struct partition_row {
+    struct str topic;
+    int32_t partition;
+    int64_t committed, end, lag;     /* -1: none */
+    const struct member_row *member; /* NULL: not assigned */
+};
+
+struct group_page {
+    struct ask ask;
+    struct group_describe describe;
+    struct visit *visit; /* the coordinator's loop uses it while the visit's thread waits */
+    const struct snapshot *topics, *groups;
+    int32_t coordinator;
+    struct str assignor;
+    bool hides_members;
+    struct member_row *members;
+    struct partition_row *rows; /* owned */
+    int32_t members_count, rows_count, rows_room;
+    int64_t lag;
+};
+
+static void page_add(struct group_page *p, const struct partition_row *row) {
+    if (p->rows_count < PARTITION_ROWS_MAX && MEM_RESERVE(p->rows, p->rows_room, p->rows_count + 1))
+        p->rows[p->rows_count++] = *row;
+    else
+        visit_fail(p->visit, ST_NO_MEMORY, "group");
+}
+
+/* ---- members; on the coordinator's loop ---- */
+
+/* NULL: the topic is unknown or hidden. As in ConsumerGroupDescribe, a hidden topic hides all members. */
+static const struct backend_topic_usage *page_topic(struct group_page *p, struct str name) {
+    const struct backend_topic_usage *t = usage_find(&p->topics->usage, name);
+    if (visit_sees(p->visit, t))
+        return t;
+
+    const struct question missing = {
+        ACTION_DESCRIBE_TOPIC, backend_stream_id(p->visit->kafka->settings.backend), ACCESS_NO_TOPIC, name};
+    if (p->describe.type == GROUP_CONSUMER && name.len > 0 && (t || !visit_may_ask(p->visit, &missing)))
+        p->hides_members = true;
+    return NULL;
+}
+
+static void member_assign(struct group_page *p, struct member_row *member,
+                          const struct backend_topic_usage *t, int32_t partition) {
+    if (!t || partition < 0 || partition >= t->partitions_count)
+        return;
+    member->partitions_count++;
+    page_add(p, &(struct partition_row){t->name, partition, -1, -1, -1, member});
+}
+
+static void member_read_topics(struct group_page *p, struct member_row *member,
+                               struct group_member_view *from) {
+    if (p->describe.type == GROUP_CONSUMER) {
+        struct group_part part;
+        while (group_parts_next(&from->assigned, &part))
+            member_assign(p, member, page_topic(p, part.topic), part.part);
+        while (p->visit->user && group_parts_next(&from->target, &part))
+            page_topic(p, part.topic);
+        for (int32_t i = 0; p->visit->user && i < from->topics_count; i++)
+            page_topic(p, group_member_topic(from, i));
+    } else if (str_equal(p->describe.protocol_type, STR(CONSUMER_TYPE))) {
+        struct topic_parts assigned = assignment_of(from->assignment);
+        struct str name;
+        for (struct bytes parts; topic_parts_next(&assigned, &name, &parts);) {
+            const struct backend_topic_usage *t = page_topic(p, name);
+            for (int32_t at = 0; at + 4 <= parts.len; at += 4)
+                member_assign(p, member, t, (int32_t)be_get(parts.ptr + at, 4));
+        }
+    }
+}
+
+static struct str page_copy(struct group_page *p, struct str text) {
+    return text.len < 0 ? text : arena_text(&p->visit->arena, text);
+}
+
+static void page_on_described(struct group_call *call) {
+    struct group_page *p = container_of(call, struct group_page, describe.call);
+    if (call->outcome != GROUP_OK)
+        return;
+
+    struct group_members members = p->describe.members;
+    p->assignor = p->describe.protocol.len > 0 ? page_copy(p, p->describe.protocol) : STR_NULL;
+    p->members = visit_take(p->visit, members.count, sizeof *p->members);
+    for (struct group_member_view from; p->members && group_members_next(&members, &from);) {
+        struct member_row *to = &p->members[p->members_count++];
+        *to = (struct member_row){page_copy(p, from.id), page_copy(p, from.instance),
+                                  page_copy(p, from.client_id), page_copy(p, from.client_host), 0};
+        member_read_topics(p, to, &from);
+    }
+}
+
+static void page_describe(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
+    struct group_page *p = container_of(job, struct group_page, ask.job);
+    const struct group_describe request = p->describe;
+    coordinator_describe(c, &p->describe, now_ms);
+
+    if (p->describe.other_type) {
+        p->describe = request;
+        p->describe.type = GROUP_CONSUMER;
+        coordinator_describe(c, &p->describe, now_ms);
+    }
+    groups_job_end(job);
+}
+
+static void page_start(struct kafka *k, struct ask *a) {
+    struct group_page *p = container_of(a, struct group_page, ask);
+    struct coordination *c = k->settings.backend->coordination;
+    p->coordinator = coordination_is_cluster(c) ? c->owner(c, p->describe.group) : k->node_id;
+    groups_submit(k->groups, &a->job, page_describe, a->op.loop, a->op.done);
+}
+
+/* ---- partitions ---- */
+
+static int compare_partitions(const void *left, const void *right) {
+    const struct partition_row *a = left, *b = right;
+    const int order = str_compare(a->topic, b->topic);
+    return order ? order : a->partition - b->partition;
+}
+
+/* Adds the committed offsets, and leaves one row for each partition. */
+static void page_add_offsets(struct group_page *p, const struct backend_committed *offsets) {
+    for (int32_t i = 0; i < offsets->parts_count; i++) {
+        const struct backend_committed_part *part = &offsets->parts[i];
+        const struct backend_topic_usage *t = usage_find(&p->groups->usage, part->topic);
+        if (!visit_sees(p->visit, t) || part->partition >= t->partitions_count || part->offset < 0)
+            continue;
+
+        const int64_t lag = snapshot_lag(p->groups, part);
+        page_add(p, &(struct partition_row){t->name, part->partition, part->offset,
+                                            t->partitions[part->partition].end, lag, NULL});
+        p->lag += lag;
+    }
+    if (p->rows_count == 0)
+        return;
+
+    qsort(p->rows, (size_t)p->rows_count, sizeof *p->rows, compare_partitions);
+    struct partition_row *last = p->rows;
+    for (const struct partition_row *row = last + 1; row < p->rows + p->rows_count; row++) {
+        if (compare_partitions(last, row) != 0)
+            *++last = *row;
+        else if (row->member)
+            last->member = row->member;
+        else
+            *last = (struct partition_row){row->topic, row->partition, row->committed,
+                                           row->end,   row->lag,       last->member};
+    }
+    p->rows_count = (int32_t)(last - p->rows) + 1;
+}
+
+/* Measures the ends of the shown partitions that have no committed offset. */
+static void page_add_ends(struct group_page *p) {
+    const struct query *q = &p->visit->query;
+    const int64_t until = q->skip + q->limit < p->rows_count ? q->skip + q->limit : p->rows_count;
+    struct str *names = visit_take(p->visit, q->limit, sizeof *names);
+    int32_t count = 0;
+    for (int64_t i = q->skip; names && i < until; i++)
+        if (p->rows[i].end < 0 && (count == 0 || !str_equal(names[count - 1], p->rows[i].topic)))
+            names[count++] = p->rows[i].topic;
+
+    const struct backend_usage usage = visit_measure(p->visit, names, count);
+    for (int64_t i = q->skip; i < until; i++) {
+        struct partition_row *row = &p->rows[i];
+        const struct backend_topic_usage *t = usage_find(&usage, row->topic);
+        if (row->end < 0 && t && row->partition < t->partitions_count)
+            row->end = t->partitions[row->partition].end;
+    }
+}
+
+/* ---- the answer ---- */
+
+static json_t *member_show(const void *rows, int64_t index) {
+    const struct member_row *m = (const struct member_row *)rows + index;
+    return SHOWN_OBJECT({"id", shown_name(m->id)}, {"instance", shown_name(m->instance)},
+                        {"client", shown_name(m->client)}, {"host", shown_name(m->host)},
+                        {"partitions", shown_count(m->partitions_count)});
+}
+
+static json_t *partition_show(const void *rows, int64_t index) {
+    const struct partition_row *row = (const struct partition_row *)rows + index;
+    return SHOWN_OBJECT({"topic", shown_name(row->topic)}, {"partition", shown_count(row->partition)},
+                        {"committed", shown_exact(row->committed)}, {"end", shown_exact(row->end)},
+                        {"lag", shown_exact(row->lag)},
+                        {"member", shown_name(row->member ? row->member->id : STR_NULL)},
+                        {"client", shown_name(row->member ? row->member->client : STR_NULL)});
+}
+
+static json_t *page_show(const struct group_page *p) {
+    const struct query *q = &p->visit->query;
+    const struct group_describe *g = &p->describe;
+    const bool is_here = g->call.outcome == GROUP_OK, has_members = is_here && !p->hides_members;
+    char id[GROUP_ID_BYTES];
+
+    return SHOWN_OBJECT(
+        {"taken_at", visit_taken_at(p->visit)}, {"id", shown_name(group_id_of(g->group, id))},
+        {"name", shown_name(g->group)},
+        {"state", is_here ? json_string(group_state_text(g->state)) : json_null()},
+        {"type", is_here ? json_string(group_type_text(g->type)) : json_null()},
+        {"assignor", shown_name(has_members ? p->assignor : STR_NULL)},
+        {"coordinator", shown_count(p->coordinator)}, {"lag", shown_exact(is_here ? p->lag : -1)},
+        {"gateways", visit_gateways(p->visit)},
+        {"members", has_members
+                        ? shown_list(member_show, p->members, p->members_count, q->members_skip, q->limit)
+                        : json_null()},
+        {"partitions", shown_list(partition_show, p->rows, p->rows_count, q->skip, q->limit)});
+}
+
+static struct str name_of_group(struct visit *v, const struct snapshot *s, struct str id) {
+    char room[GROUP_ID_BYTES];
+    for (const struct snapshot_group *g = s->groups; g && id.ptr[0] == '~'; g = g->next)
+        if (str_equal(group_id_of(g->name, room), id) && visit_may(v, RIGHT_DESCRIBE_GROUPS, g->name))
+            return g->name;
+    return id;
+}
+
+json_t *route_group(struct visit *v) {
+    struct group_page p = {.visit = v, .topics = visit_snapshot(v, SURVEY_TOPICS, true)};
+    p.groups = visit_snapshot(v, SURVEY_GROUPS, true);
+    if (!p.topics || !p.groups)
+        return NULL;
+
+    const struct str name = name_of_group(v, p.groups, v->query.id);
+    if (!visit_may(v, RIGHT_DESCRIBE_GROUPS, name))
+        return visit_fail(v, ST_DENIED, "group");
+
+    const struct backend_committed *offsets = group_offsets_in(p.groups, name);
+    p.describe = (struct group_describe){.call.done = page_on_described,
+                                         .group = name,
+                                         .type = GROUP_CLASSIC,
+                                         .has_offsets = offsets->parts_count > 0};
+    ask(v->kafka, &p.ask, page_start);
+    const enum group_outcome outcome = p.describe.call.outcome;
+    if (outcome != GROUP_OK && p.coordinator == v->kafka->node_id)
+        return visit_fail(v, outcome == GROUP_ID_NOT_FOUND ? ST_NOT_FOUND : ST_LOADING, "group");
+
+    if (p.hides_members)
+        p.rows_count = 0;
+    if (outcome == GROUP_OK)
+        page_add_offsets(&p, offsets);
+    page_add_ends(&p);
+    json_t *answer = page_show(&p);
+    mem_free(p.rows);
+    return answer;
+}

@@ -1,0 +1,30 @@
+/* Checks and reads the parameters of the API's routes. Any thread. */
+#ifndef CONSOLE_QUERY_H
+#define CONSOLE_QUERY_H
+
+#include "http/http.h"
+
+#define QUERY_PAIRS_MAX    8 /* more than any route has */
+#define QUERY_REASON_BYTES 512
+
+/* The lists are separated by commas. */
+struct query_rules {
+    const char *names;    /* of the allowed parameters */
+    const char *required; /* one name, or NULL */
+    const char *sorts;    /* the values of `sort` */
+    int64_t limit_default, limit_max;
+};
+
+/* Texts are borrowed. A parameter that is absent and has no default is -1, or a text with len -1. */
+struct query {
+    struct str name, topic, id, search, sort;
+    int64_t skip, members_skip, limit, partition, offset, time, before, bytes;
+};
+
+/* False: reason_out says why; it may repeat bytes of the request. */
+bool query_read(const struct query_rules *rules, const struct http_pair *pairs, int pairs_count,
+                struct query *out, char reason_out[QUERY_REASON_BYTES]) MUST_USE;
+
+/* Whether a name contains q->search, with ASCII letters in any case. */
+bool query_matches(const struct query *q, struct str name);
+#endif

@@ -1,0 +1,68 @@
+/* One request to the API, on its own thread, and the routes that answer it. All functions may block. */
+#ifndef CONSOLE_VISIT_H
+#define CONSOLE_VISIT_H
+
+#include "console/console.h"
+#include "console/logins.h"
+#include "console/query.h"
+#include "console/survey.h"
+#include "console/values.h"
+#include "kafka/ask.h"
+#include "kafka/rights.h"
+#include "kafka/server.h"
+
+struct visit {
+    struct console_settings;
+    struct surveys *surveys;
+    struct recent_logins *logins;
+    struct survey *held[SURVEY_KINDS]; /* references; NULL: not asked for */
+    const struct access_user *user;    /* NULL: no login is needed, and everything is allowed */
+    struct access_user login;
+    struct query query;
+    struct arena arena;
+    int64_t deadline_ms;
+    int status; /* of HTTP; after a failure, reason is the answer, whatever the route returns */
+    char reason[QUERY_REASON_BYTES];
+};
+
+/* These record the first failure of a visit, and return NULL. subject: "topic", for ST_DENIED and ST_NOT_FOUND. */
+json_t *visit_refuse(struct visit *v, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+json_t *visit_fail(struct visit *v, enum status st, const char *subject);
+
+/* Zeroed memory of the visit. NULL: the visit has failed. */
+void *visit_take(struct visit *v, int64_t count, size_t size_bytes) MUST_USE;
+
+/* The decisions of the Kafka port. If the user's rights are not known, the visit fails. */
+bool visit_may(struct visit *v, enum right right, struct str name);
+bool visit_may_ask(struct visit *v, const struct question *q);
+bool visit_sees(struct visit *v, const struct backend_topic_usage *topic /* NULL: false */);
+
+/* Of all users; valid as long as the visit. NULL: not available, which with is_needed fails the visit. */
+const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bool is_needed);
+
+/* The time of the oldest snapshot that the visit has used. */
+json_t *visit_taken_at(const struct visit *v);
+
+/* Looks a topic up as the user, and never creates it. Statuses as in backend.h. */
+enum status visit_find_topic(struct visit *v, struct str name, bool with_settings,
+                             struct backend_topic *out) MUST_USE;
+
+/* Measures topics now, as the user. names: sorted, each once. After a failure of the visit it has no topics. */
+struct backend_usage visit_measure(struct visit *v, const struct str *names, int32_t count);
+
+/* The live gateways, each with the address of its first listener. */
+json_t *visit_gateways(struct visit *v);
+
+/* NULL: u has no such topic. */
+const struct backend_topic_usage *usage_find(const struct backend_usage *u, struct str name);
+
+/* ---- routes; NULL without a failure of the visit: no memory ---- */
+
+json_t *route_overview(struct visit *v);
+json_t *route_topics(struct visit *v);
+json_t *route_topic(struct visit *v);
+json_t *route_records(struct visit *v);
+json_t *route_groups(struct visit *v);
+json_t *route_group(struct visit *v);
+#endif
