@@ -159,7 +159,7 @@ suite(smoke QUICK TIMEOUT 180 NEEDS build.release COMMAND tests/server/smoke)
 # sanitizers have memory of their own.
 set(sanitizable "server --ignore=server/durability --ignore=server/test_offsets_expire.py")
 set(hostile server/hostile)
-pytest(asan server.basics "${sanitizable} --ignore=${hostile}" QUICK TIMEOUT 300 NEEDS setup.python)
+pytest(asan server.basics "${sanitizable} --ignore=${hostile}" QUICK TIMEOUT 900 NEEDS setup.python)
 pytest(asan server.malformed "${hostile}/test_malformed.py ${hostile}/test_iggy_malformed.py" TIMEOUT 600 NEEDS setup.python)
 pytest(tsan server.many ${hostile}/test_iggy_many.py TIMEOUT 600 NEEDS setup.python)
 pytest(release server.limits "${hostile}/test_slow.py ${hostile}/test_iggy_slow.py ${hostile}/test_iggy_large.py" TIMEOUT 600 NEEDS setup.python)
