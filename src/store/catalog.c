@@ -244,9 +244,9 @@ static enum status upgrade(struct catalog *c, int64_t version, const char **reas
     return catalog_finish(c, st);
 }
 
-static enum status check_sound(struct catalog *c, const char **reason) {
+static enum status check_sound(struct catalog *c, const char *pragma, const char **reason) {
     sqlite3_stmt *q = NULL;
-    enum status st = catalog_query(c, &q, "PRAGMA quick_check(1)", "");
+    enum status st = catalog_query(c, &q, pragma, "");
     if (!st)
         st = catalog_status(c, sqlite3_step(q));
     if (!st && !str_equal(catalog_column_str(q, 0), STR("ok"))) {
@@ -277,8 +277,24 @@ static enum status check_schema(struct catalog *c, bool *created, const char **r
         *reason = version < 1 ? "it is damaged" : "it was written by a newer version of this program";
         return ST_CORRUPT;
     }
-    st = check_sound(c, reason);
+    st = check_sound(c, "PRAGMA quick_check(1)", reason);
     return st || version == SCHEMA_VERSION ? st : upgrade(c, version, reason);
+}
+
+/* Set *out, or describe the error and close c, which may be NULL then. */
+static enum status end_opening(struct catalog *c, enum status st, const char *reason, struct catalog **out,
+                               char reason_out[256]) {
+    if (st) {
+        bool has_message = c && c->db && sqlite3_errcode(c->db) != SQLITE_OK;
+        snprintf(reason_out, 256, "%s",
+                 reason        ? reason
+                 : has_message ? sqlite3_errmsg(c->db)
+                               : status_text(st));
+        catalog_close(c);
+        return st;
+    }
+    *out = c;
+    return ST_OK;
 }
 
 enum status catalog_open(const char *path, struct catalog **out, bool *created_out, char reason_out[256]) {
@@ -299,17 +315,43 @@ enum status catalog_open(const char *path, struct catalog **out, bool *created_o
         st = catalog_run(c, "PRAGMA synchronous = FULL", "");
     if (!st)
         st = check_schema(c, created_out, &reason);
-    if (st) {
-        bool has_message = c->db && sqlite3_errcode(c->db) != SQLITE_OK;
-        snprintf(reason_out, 256, "%s",
-                 reason        ? reason
-                 : has_message ? sqlite3_errmsg(c->db)
-                               : status_text(st));
-        catalog_close(c);
-        return st;
+    return end_opening(c, st, reason, out, reason_out);
+}
+
+static enum status load_image(struct catalog *c, struct bytes image) {
+    enum { AT_WRITE_VERSION = 18, AT_READ_VERSION = 19, WITHOUT_WAL = 1, WITH_WAL = 2 };
+    if (image.len <= AT_READ_VERSION)
+        return ST_CORRUPT;
+    uint8_t *copy = sqlite3_malloc(image.len);
+    if (!copy)
+        return ST_NO_MEMORY;
+
+    /* A database in memory cannot have a write-ahead log. */
+    memcpy(copy, image.ptr, (size_t)image.len);
+    if (copy[AT_WRITE_VERSION] == WITH_WAL && copy[AT_READ_VERSION] == WITH_WAL)
+        copy[AT_WRITE_VERSION] = copy[AT_READ_VERSION] = WITHOUT_WAL;
+    return catalog_status(
+        c, sqlite3_deserialize(c->db, "main", copy, image.len, image.len,
+                               SQLITE_DESERIALIZE_FREEONCLOSE | SQLITE_DESERIALIZE_RESIZEABLE));
+}
+
+enum status catalog_open_image(struct bytes image, struct catalog **out, char reason_out[256]) {
+    const char *reason = NULL;
+    bool is_empty = false;
+    struct catalog *c = mem_take_zeroed(1, sizeof *c);
+    enum status st = c ? catalog_status(c, sqlite3_open(":memory:", &c->db)) : ST_NO_MEMORY;
+    if (!st)
+        st = load_image(c, image);
+
+    if (!st)
+        st = check_schema(c, &is_empty, &reason);
+    if (!st && is_empty) {
+        st = ST_CORRUPT;
+        reason = "it has no tables, so catalog.db-wal is missing or empty";
     }
-    *out = c;
-    return ST_OK;
+    if (!st)
+        st = check_sound(c, "PRAGMA integrity_check(1)", &reason);
+    return end_opening(c, st, reason, out, reason_out);
 }
 
 struct catalog_upgrade catalog_upgraded(const struct catalog *c) {

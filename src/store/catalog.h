@@ -8,6 +8,8 @@
 #include "base/base.h"
 #include "store/store.h"
 
+#define CATALOG_FILE "catalog.db"
+
 struct catalog;
 
 /* How Iggy identifies a topic. */
@@ -23,6 +25,8 @@ struct topic_number {
  */
 enum status catalog_open(const char *path, struct catalog **out, bool *created_out,
                          char reason_out[256]) MUST_USE;
+/* As catalog_open, for a copy in memory of a file's bytes. Also compares the tables with their indexes. */
+enum status catalog_open_image(struct bytes image, struct catalog **out, char reason_out[256]) MUST_USE;
 void catalog_keep_wal(struct catalog *c); /* catalog_close then leaves catalog.db-wal as it is */
 void catalog_close(struct catalog *c);    /* takes NULL */
 

@@ -321,11 +321,9 @@ static enum status find_synced(const struct offsets_file *f, struct file_window 
 
 static enum status judge_end(const struct offsets_file *f, struct file_window *w, int64_t synced,
                              struct offsets_load *load) {
-    int64_t size;
+    const int64_t size = w->limit;
     struct entry_read bad;
-    enum status st = file_size(f->fd, &size);
-    if (!st)
-        st = entry_read(f, w, f->end, &bad);
+    enum status st = entry_read(f, w, f->end, &bad);
     if (!st)
         st = find_synced(f, w, &bad, &synced);
     if (st)
@@ -346,7 +344,10 @@ enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load)
     load->torn_bytes = 0;
     load->ends_marked = false;
     f->end = OFFSETS_HEADER_BYTES;
-    enum status st = header_read(f, &w, &synced, load->reason);
+    /* Beside a server, entries that are appended during the read would make the end look like damage. */
+    enum status st = file_size(f->fd, &w.limit);
+    if (!st)
+        st = header_read(f, &w, &synced, load->reason);
     while (!st) {
         st = entry_read(f, &w, f->end, &e);
         if (st || !e.good)

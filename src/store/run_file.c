@@ -11,9 +11,15 @@
 #define PREFIX     "epoch-"
 #define NAME_BYTES 32
 
+#define CLOCK_EPOCH_ZERO_S 1735689600 /* 1 January 2025 */
+#define CLOCK_EPOCH_MAX    2000000000 /* leaves epochs for later crashes */
+
 static void name_of(struct run_file run, char out[NAME_BYTES]) {
-    static const char *const states[] = {
-        [RUN_STOPPED] = "stopped", [RUN_RUNNING] = "running", [RUN_CRASHED] = "crashed"};
+    static const char *const states[] = {[RUN_STOPPED] = "stopped",
+                                         [RUN_RUNNING] = "running",
+                                         [RUN_CRASHED] = "crashed",
+                                         [RUN_BACKUP] = "backup",
+                                         [RUN_INCOMPLETE] = "incomplete"};
     assert(run.state != RUN_NONE && run.epoch >= 0);
     snprintf(out, NAME_BYTES, PREFIX "%d.%s", run.epoch, states[run.state]);
 }
@@ -27,7 +33,7 @@ static enum status take_name(void *user, int folder_fd, const char *name) {
     if (epoch < found->epoch || epoch >= INT32_MAX)
         return ST_OK;
 
-    for (struct run_file run = {(int32_t)epoch, RUN_STOPPED}; run.state <= RUN_CRASHED; run.state++) {
+    for (struct run_file run = {(int32_t)epoch, RUN_STOPPED}; run.state <= RUN_INCOMPLETE; run.state++) {
         char expected[NAME_BYTES];
         name_of(run, expected);
         if (strcmp(name, expected) == 0 && (run.epoch > found->epoch || run.state > found->state))
@@ -39,6 +45,16 @@ static enum status take_name(void *user, int folder_fd, const char *name) {
 enum status run_file_find(int dir_fd, struct run_file *out) {
     *out = (struct run_file){0, RUN_NONE};
     return file_each_name(dir_fd, ".", take_name, out);
+}
+
+int32_t run_file_next_epoch(struct run_file run, int64_t now_wall_ms) {
+    assert(run.state != RUN_RUNNING && run.state != RUN_INCOMPLETE);
+    if (run.state != RUN_BACKUP)
+        return run.epoch + (run.state == RUN_CRASHED);
+
+    /* Clients may know later epochs than the copy does: from crashes of its source, or an earlier restore. */
+    const int64_t seconds = now_wall_ms / 1000 - CLOCK_EPOCH_ZERO_S;
+    return seconds > run.epoch && seconds <= CLOCK_EPOCH_MAX ? (int32_t)seconds : run.epoch + 1;
 }
 
 enum status run_file_change(struct run_file *run, int dir_fd, struct run_file to) {

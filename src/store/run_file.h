@@ -8,11 +8,16 @@
 #include "base/base.h"
 
 enum run_state {
-    RUN_NONE,    /* no file: the folder is new, or from a release without leader epochs */
-    RUN_STOPPED, /* all records were synced */
-    RUN_RUNNING, /* catalog.db-wal exists, and records may be unsynced */
-    RUN_CRASHED, /* the catalog is closed, and records may be lost */
+    RUN_NONE,       /* no file: the folder is new, or from a release without leader epochs */
+    RUN_STOPPED,    /* all records were synced */
+    RUN_RUNNING,    /* catalog.db-wal exists, and records may be unsynced */
+    RUN_CRASHED,    /* the catalog is closed, and records may be lost */
+    RUN_BACKUP,     /* a complete copy that was never started; its source may have had more records */
+    RUN_INCOMPLETE, /* a backup is writing the folder, or was interrupted */
 };
+
+#define RUN_FILE_INCOMPLETE "epoch-0.incomplete"
+#define RUN_INCOMPLETE_TEXT " is an incomplete backup. Delete it, and use another backup"
 
 struct run_file {
     int32_t epoch;
@@ -21,6 +26,9 @@ struct run_file {
 
 /* Find the file. Of several files, the one with the greatest epoch counts. Statuses as file_status. */
 enum status run_file_find(int dir_fd, struct run_file *out) MUST_USE;
+
+/* The leader epoch of a start that finds this file, in any state but RUN_RUNNING and RUN_INCOMPLETE. */
+int32_t run_file_next_epoch(struct run_file run, int64_t now_wall_ms);
 
 /* Rename or create the file, durably. *run has the file's name also after an error (file_status). */
 enum status run_file_change(struct run_file *run, int dir_fd, struct run_file to) MUST_USE;

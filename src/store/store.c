@@ -23,9 +23,7 @@
 
 /* ---- open and close ---- */
 
-static enum status refuse(struct store_error *error, enum status st, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-static enum status refuse(struct store_error *error, enum status st, const char *format, ...) {
+enum status store_refuse(struct store_error *error, enum status st, const char *format, ...) {
     va_list args;
     va_start(args, format);
     vsnprintf(error->text, sizeof error->text, format, args);
@@ -35,11 +33,11 @@ static enum status refuse(struct store_error *error, enum status st, const char 
 
 static enum status refuse_folder(struct store *s, struct store_error *error, enum status st,
                                  const char *doing) {
-    return refuse(error, st == ST_NOT_FOUND ? ST_IO : st, "%s: %s: %s", s->data_dir, doing, status_text(st));
+    return store_refuse(error, st == ST_NOT_FOUND ? ST_IO : st, "%s: %s: %s", s->data_dir, doing,
+                        status_text(st));
 }
 
-/* Identifies the boot of the machine; never 0. */
-static uint64_t boot_hash(void) {
+uint64_t store_boot_hash(void) {
     char id[64] = "";
     size_t got = 0;
     int fd;
@@ -63,12 +61,12 @@ static enum status lock_folder(struct store *s, struct store_error *error) {
         return refuse_folder(s, error, st, "can't write its lock file");
     if (flock(s->lock_fd, LOCK_EX | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK)
-            return refuse(error, ST_IO, "%s: can't be locked: %s", s->data_dir, strerror(errno));
+            return store_refuse(error, ST_IO, "%s: can't be locked: %s", s->data_dir, strerror(errno));
         if (file_read(s->lock_fd, pid, sizeof pid - 1, 0, &got))
             got = 0;
         pid[strspn(pid, "0123456789")] = '\0';
-        return refuse(error, ST_IN_USE, "%s: another process uses this data folder (process %s)", s->data_dir,
-                      pid[0] ? pid : "unknown");
+        return store_refuse(error, ST_IN_USE, "%s: another process uses this data folder (process %s)",
+                            s->data_dir, pid[0] ? pid : "unknown");
     }
     int len = snprintf(pid, sizeof pid, "%lld\n", (long long)getpid());
     st = file_cut(s->lock_fd, 0);
@@ -109,19 +107,24 @@ static enum status check_catalog_files(struct store *s, struct store_error *erro
     if (st)
         return refuse_folder(s, error, st, "can't be read");
 
+    if (s->run.state == RUN_INCOMPLETE)
+        return store_refuse(error, ST_CORRUPT, "%s" RUN_INCOMPLETE_TEXT, s->data_dir);
     if (catalog_bytes <= 0 && (has_records || (was_used && wal_bytes > 0)))
-        return refuse(error, ST_CORRUPT, "%s: catalog.db is %s, but there is data in %s", s->data_dir,
-                      catalog_bytes < 0 ? "missing" : "empty", has_records ? "topics/" : "catalog.db-wal");
+        return store_refuse(error, ST_CORRUPT, "%s: catalog.db is %s, but there is data in %s", s->data_dir,
+                            catalog_bytes < 0 ? "missing" : "empty",
+                            has_records ? "topics/" : "catalog.db-wal");
     if (was_used && catalog_bytes > 0 && catalog_bytes <= EMPTY_CATALOG_BYTES && wal_bytes <= 0)
-        return refuse(error, ST_CORRUPT,
-                      "%s: catalog.db-wal is missing or empty, and catalog.db alone has no topics and users. "
-                      "Copy the whole data folder",
-                      s->data_dir);
+        return store_refuse(
+            error, ST_CORRUPT,
+            "%s: catalog.db-wal is missing or empty, and catalog.db alone has no topics and users. "
+            "Copy the whole data folder",
+            s->data_dir);
     if (s->run.state == RUN_RUNNING && wal_bytes < 0)
-        return refuse(error, ST_CORRUPT,
-                      "%s: catalog.db-wal is missing, which has the latest changes of topics and users. Copy "
-                      "the whole data folder, or create that file empty to start without those changes",
-                      s->data_dir);
+        return store_refuse(
+            error, ST_CORRUPT,
+            "%s: catalog.db-wal is missing, which has the latest changes of topics and users. Copy "
+            "the whole data folder, or create that file empty to start without those changes",
+            s->data_dir);
     return ST_OK;
 }
 
@@ -133,8 +136,8 @@ static enum status end_run(struct store *s, enum run_state state) {
 }
 
 static enum status begin_run(struct store *s) {
-    bool has_crashed = s->run.state == RUN_CRASHED;
-    s->env.epoch = s->run.epoch + has_crashed;
+    bool has_crashed = s->run.state == RUN_CRASHED || s->run.state == RUN_BACKUP;
+    s->env.epoch = run_file_next_epoch(s->run, s->env.settings.now_wall_ms());
 
     enum status st = s->run.state == RUN_NONE ? file_sync_parents(s->env.dir_fd) : ST_OK;
     if (!st)
@@ -158,7 +161,7 @@ static enum status open_catalog(struct store *s, struct store_error *error) {
     char path[4096], reason[256];
     bool created = false;
     if (snprintf(path, sizeof path, "%s/catalog.db", s->data_dir) >= (int)sizeof path)
-        return refuse(error, ST_INVALID, "the name of the data folder is too long");
+        return store_refuse(error, ST_INVALID, "the name of the data folder is too long");
 
     enum status st = check_catalog_files(s, error);
     if (st)
@@ -173,14 +176,14 @@ static enum status open_catalog(struct store *s, struct store_error *error) {
     protect_catalog(s->env.dir_fd);
     st = catalog_open(path, &s->catalog, &created, reason);
     if (st)
-        return refuse(error, st, "%s: the catalog can't be used: %s", path, reason);
+        return store_refuse(error, st, "%s: the catalog can't be used: %s", path, reason);
 
     const struct catalog_upgrade upgraded = catalog_upgraded(s->catalog);
     if (upgraded.from > 0 && s->env.settings.on_converted)
         s->env.settings.on_converted(s->data_dir, upgraded.from, upgraded.to);
 
     if (file_sync_folder(s->env.dir_fd, "."))
-        return refuse(error, ST_IO, "%s: can't be synced", s->data_dir);
+        return store_refuse(error, ST_IO, "%s: can't be synced", s->data_dir);
     return ST_OK;
 }
 
@@ -281,8 +284,8 @@ static int32_t partitions_of(void *user, const struct uuid *id) {
 static enum status open_parts(struct store *s, struct store_error *error) {
     enum status st = file_make_folders(AT_FDCWD, s->data_dir);
     if (st == ST_EXISTS)
-        return refuse(error, ST_INVALID, "%s is not a folder, or lies below something that is none",
-                      s->data_dir);
+        return store_refuse(error, ST_INVALID, "%s is not a folder, or lies below something that is none",
+                            s->data_dir);
     if (st)
         return refuse_folder(s, error, st, "can't be made");
     st = file_open(AT_FDCWD, s->data_dir, O_RDONLY | O_DIRECTORY, &s->env.dir_fd);
@@ -303,7 +306,7 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     char reason[OFFSETS_REASON_BYTES];
     st = offsets_open(s->env.dir_fd, partitions_of, s, &s->offsets, reason);
     if (st)
-        return refuse(error, st, "%s: %s", s->data_dir, reason);
+        return store_refuse(error, st, "%s: %s", s->data_dir, reason);
 
     st = begin_run(s);
     return st ? refuse_folder(s, error, st, "can't write its epoch file") : ST_OK;
@@ -341,12 +344,12 @@ static void store_free(struct store *s) {
 enum status store_open(const struct store_settings *settings, struct store **out, struct store_error *error) {
     struct store *s = mem_take_zeroed(1, sizeof *s);
     if (!s)
-        return refuse(error, ST_NO_MEMORY, "%s: %s", settings->data_dir, status_text(ST_NO_MEMORY));
+        return store_refuse(error, ST_NO_MEMORY, "%s: %s", settings->data_dir, status_text(ST_NO_MEMORY));
     s->lock_fd = s->reserve_fd = s->env.dir_fd = -1;
     s->env.settings = *settings;
     if (!settings->now_wall_ms)
         s->env.settings.now_wall_ms = clock_wall_ms;
-    s->env.boot = boot_hash();
+    s->env.boot = store_boot_hash();
     pthread_mutex_init(&s->env.idle_lock, NULL);
     pthread_mutex_init(&s->catalog_lock, NULL);
     s->env.idle_sealed.max = SEALED_IDLE_MAX;
@@ -357,9 +360,9 @@ enum status store_open(const struct store_settings *settings, struct store **out
     change_list_init(&s->changes);
     s->data_dir = mem_text(str_of(settings->data_dir));
     s->env.settings.data_dir = s->data_dir;
-    enum status st =
-        s->data_dir ? open_parts(s, error)
-                    : refuse(error, ST_NO_MEMORY, "%s: %s", settings->data_dir, status_text(ST_NO_MEMORY));
+    enum status st = s->data_dir ? open_parts(s, error)
+                                 : store_refuse(error, ST_NO_MEMORY, "%s: %s", settings->data_dir,
+                                                status_text(ST_NO_MEMORY));
     if (st) {
         store_free(s);
         return st;

@@ -86,4 +86,11 @@ enum status store_topic_make(struct store *s, const struct catalog_topic *row, s
 /* Remove the folders of a topic's partitions from <= i < to, or the topic's folder (from -1), durably. any_out: whether there was one. */
 enum status store_files_remove(struct store *s, struct topic_number number, int32_t from, int32_t to,
                                bool *any_out) MUST_USE;
+
+/* Write the text of an error, and return st. */
+enum status store_refuse(struct store_error *error, enum status st, const char *format, ...)
+    __attribute__((format(printf, 3, 4))) MUST_USE;
+
+/* Identifies the boot of the machine; never 0. */
+uint64_t store_boot_hash(void);
 #endif

@@ -3,11 +3,18 @@
 
 #include <stdarg.h>
 
+#include "app/commands/backup.h"
 #include "app/commands/user_commands.h"
 #include "app/config_impl.h"
 
 static const struct app_command *const commands[] = {
-    &users_list_command, &users_add_command, &users_passwd_command, &users_delete_command, NULL,
+    &users_list_command,
+    &users_add_command,
+    &users_passwd_command,
+    &users_delete_command,
+    &backup_command,
+    &verify_command,
+    NULL,
 };
 
 /* The arguments that are neither options nor their values. */

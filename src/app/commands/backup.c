@@ -1,0 +1,95 @@
+#include "app/commands/backup.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "app/commands/progress.h"
+#include "store/store_inspect.h"
+
+#define OTHER_FILES_COUNT 32 /* open files that are not segments */
+
+/* Raise the limit on open files. Returns how many segments may be open. */
+static int32_t allow_open_segments(void) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return 0;
+
+    const bool is_raised = setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) == 0;
+    const rlim_t files = is_raised ? limit.rlim_max : limit.rlim_cur;
+    return (files < INT32_MAX ? (int32_t)files : INT32_MAX) - OTHER_FILES_COUNT;
+}
+
+static void show_progress(void *line, int64_t done_bytes, int64_t total_bytes) {
+    progress_show(line, done_bytes, total_bytes);
+}
+
+static void show_damage(void *line, const char *text) {
+    progress_clear(line);
+    puts(text);
+    fflush(stdout);
+}
+
+static const char *plural(int64_t count) {
+    return count == 1 ? "" : "s";
+}
+
+/* Both commands; only `backup` has an operand. */
+static int run(const struct config *config, const struct invocation *call) {
+    const char *target = call->operand;
+    if (config->backend != BACKEND_EMBEDDED)
+        return commands_fail(EXIT_USAGE, "%s is for the data folder of BACKEND=embedded. %s",
+                             call->command->name,
+                             config->backend == BACKEND_IGGY
+                                 ? "With BACKEND=iggy the Iggy server stores all data: use its tools"
+                                 : "BACKEND=stub stores nothing");
+
+    struct progress_line line = {.label = target ? "Copying" : "Checking"};
+    struct store_inspection work = {
+        .data_dir = config->data_dir,
+        .files_max = allow_open_segments(),
+        .user = &line,
+        .progress = show_progress,
+        .damage = show_damage,
+    };
+    signal(SIGXFSZ, SIG_IGN); /* the write then fails as on a full disk */
+    const enum status st = target ? store_backup(&work, target) : store_verify(&work);
+    progress_clear(&line);
+
+    if (st)
+        return commands_fail(EXIT_FAILURE, "%s", work.error.text);
+    if (work.damaged_count > 0)
+        return commands_fail(EXIT_FAILURE, "%s has %" PRId64 " damaged file%s", work.data_dir,
+                             work.damaged_count, plural(work.damaged_count));
+
+    char size[PROGRESS_SIZE_BYTES];
+    printf("%s %s: %" PRId64 " topic%s, %" PRId64 " partition%s, %s of records.\n",
+           target ? "Backup complete in" : "No damage found in", target ? target : work.data_dir,
+           work.topics_count, plural(work.topics_count), work.partitions_count, plural(work.partitions_count),
+           progress_size_text(work.log_bytes, size));
+    if (work.has_other_owner)
+        puts("The copy has another owner than the data folder. After a restore, give it to the server's "
+             "user.");
+    return EXIT_SUCCESS;
+}
+
+const struct app_command backup_command = {
+    .name = "backup",
+    .operand = "DIR",
+    .summary = "copy the data folder, also while the server runs",
+    .help =
+        "Copies DATA_DIR into DIR, which must be new or empty, and checks the records on the way. The copy\n"
+        "has everything that was acknowledged before the command began. To restore it, stop the server,\n"
+        "and put a copy of DIR in the place of the data folder.\n",
+    .run = run,
+};
+
+const struct app_command verify_command = {
+    .name = "verify",
+    .summary = "check all checksums of the data folder",
+    .help =
+        "Reads all of DATA_DIR, also while the server runs, and changes nothing. Prints a line for each\n"
+        "damaged file, with topic, partition and offset, and then fails. --data-dir=DIR checks a backup.\n",
+    .run = run,
+};
