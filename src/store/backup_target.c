@@ -9,7 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "store/catalog.h"
+#include "store/catalog_snapshot.h"
 #include "store/file.h"
 #include "store/partition.h"
 #include "store/store_impl.h"
@@ -105,7 +105,8 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
 
 /* The mark is removed last, so that no rest can be started. */
 static void remove_copy(struct backup_target *t) {
-    static const char *const files[] = {CATALOG_FILE, OFFSETS_FILE, OFFSETS_FILE_NEW, RUN_FILE_INCOMPLETE};
+    static const char *const files[] = {CATALOG_FILE, CATALOG_SUM_FILE, OFFSETS_FILE, OFFSETS_FILE_NEW,
+                                        RUN_FILE_INCOMPLETE};
     bool is_removed = !file_remove_tree(t->dir_fd, "topics");
     for (size_t i = 0; is_removed && i < COUNT_OF(files); i++)
         is_removed = unlinkat(t->dir_fd, files[i], 0) == 0 || errno == ENOENT;
@@ -267,7 +268,12 @@ enum status backup_target_finish(struct backup_target *t, const struct file_imag
     if (st)
         return st;
 
+    uint8_t sum[CATALOG_SUM_BYTES];
+    catalog_snapshot_sum(catalog, sum);
     st = write_file(t, ".", CATALOG_FILE, catalog);
+    if (!st)
+        st = write_file(t, ".", CATALOG_SUM_FILE, &(struct file_image){sum, sizeof sum});
+
     if (!st)
         st = hand_over(t, t->dir_fd, ".");
     if (!st)

@@ -8,7 +8,8 @@
 #include "base/base.h"
 #include "store/store.h"
 
-#define CATALOG_FILE "catalog.db"
+#define CATALOG_FILE     "catalog.db"
+#define CATALOG_SUM_FILE "catalog.sum" /* the checksum of CATALOG_FILE in a backup */
 
 struct catalog;
 

@@ -2,14 +2,20 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <unistd.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "base/le.h"
 #include "base/mem.h"
 #include "store/catalog_impl.h"
 #include "store/file.h"
 #include "store/run_file.h"
 
-#define WAL_FILE  CATALOG_FILE "-wal"
-#define READS_MAX 100
+#define WAL_FILE          CATALOG_FILE "-wal"
+#define READS_MAX         100
+#define DAMAGED_READS_MAX 5
 
 /* Read at most bytes_max of a file. The caller frees *out also after an error. */
 static enum status read_image(int dir_fd, const char *name, int64_t bytes_max, struct file_image *out) {
@@ -81,15 +87,42 @@ static enum status read_once(int dir_fd, struct catalog_snapshot *s) {
     return st;
 }
 
+void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SUM_BYTES]) {
+    le_set64(out, XXH3_64bits(image->bytes, image->len));
+}
+
+/* An older program leaves the checksum in a backup that it starts. Each program creates the lock file first. */
+static enum status check_sum(int dir_fd, struct catalog_snapshot *s) {
+    uint8_t sum[CATALOG_SUM_BYTES];
+    struct file_image stored = {0};
+    catalog_snapshot_sum(&s->image, sum);
+
+    enum status st = read_image(dir_fd, CATALOG_SUM_FILE, sizeof sum, &stored);
+    if (!st && (stored.len != sizeof sum || memcmp(stored.bytes, sum, sizeof sum) != 0))
+        st = ST_CORRUPT;
+    mem_free(stored.bytes);
+    if (!st || st == ST_NOT_FOUND || faccessat(dir_fd, "lock", F_OK, 0) == 0)
+        return ST_OK;
+
+    snprintf(s->reason, sizeof s->reason, "%s",
+             st == ST_CORRUPT ? "it does not match " CATALOG_SUM_FILE : store_cause(st));
+    return st;
+}
+
 enum status catalog_snapshot_take(int dir_fd, struct catalog_snapshot *out) {
     enum status st = ST_AGAIN;
     *out = (struct catalog_snapshot){0};
 
     /* A log also looks damaged if the server's writes have overtaken the read. */
-    for (int i = 0; i < READS_MAX && (st == ST_AGAIN || st == ST_CORRUPT); i++) {
+    for (int reads = 0, damaged = 0; st == ST_AGAIN && reads < READS_MAX; reads++) {
         catalog_snapshot_release(out);
         st = read_once(dir_fd, out);
+        if (st == ST_CORRUPT && ++damaged < DAMAGED_READS_MAX)
+            st = ST_AGAIN;
     }
+
+    if (!st)
+        st = check_sum(dir_fd, out);
     return st ? st
               : catalog_open_image((struct bytes){out->image.bytes, (int32_t)out->image.len}, &out->catalog,
                                    out->reason);

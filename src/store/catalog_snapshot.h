@@ -18,6 +18,10 @@ struct catalog_snapshot {
 enum status catalog_snapshot_take(int dir_fd, struct catalog_snapshot *out) MUST_USE;
 void catalog_snapshot_release(struct catalog_snapshot *s);
 
+/* The content of CATALOG_SUM_FILE for an image. */
+#define CATALOG_SUM_BYTES 8
+void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SUM_BYTES]);
+
 /* The number of a topic's partitions; -1: the topic does not exist. ST_NO_MEMORY. */
 enum status catalog_snapshot_partitions(const struct catalog_snapshot *s, struct topic_number topic,
                                         int32_t *count_out) MUST_USE;

@@ -173,6 +173,8 @@ static enum status open_catalog(struct store *s, struct store_error *error) {
     if (st)
         return refuse_folder(s, error, st, "can't write its epoch file");
 
+    if (s->run.state == RUN_BACKUP)
+        unlinkat(s->env.dir_fd, CATALOG_SUM_FILE, 0);
     protect_catalog(s->env.dir_fd);
     st = catalog_open(path, &s->catalog, &created, reason);
     if (st)

@@ -254,6 +254,12 @@ static enum status ignore_change(void *user, const struct offsets_change *change
     return ST_OK;
 }
 
+/* Whether no server has used the folder since an orderly stop, so that no write can be unfinished. */
+static bool is_stopped(const struct folder_walk *w) {
+    struct run_file now;
+    return w->run.state == RUN_STOPPED && !run_file_find(w->dir_fd, &now) && now.state == RUN_STOPPED;
+}
+
 static enum status walk_offsets(const struct folder_walk *w) {
     struct offsets_file file = {.fd = -1};
     struct offsets_load load = {.apply = ignore_change};
@@ -267,6 +273,9 @@ static enum status walk_offsets(const struct folder_walk *w) {
         st = report(w, OFFSETS_FILE ": %s", load.reason);
     else if (!st && w->target)
         st = backup_target_offsets(w->target, &file);
+    else if (!st && load.torn_bytes >= OFFSETS_ENTRY_HEADER_BYTES && is_stopped(w))
+        st = report(w, OFFSETS_FILE ": the end is damaged from byte %" PRId64 " on; a start cuts it off",
+                    file.end);
     file_close(&file.fd);
     return unreadable(w, st, OFFSETS_FILE);
 }
