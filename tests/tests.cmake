@@ -14,6 +14,7 @@ if(KGW_FUZZ)
   endforeach()
   target_link_libraries(fuzz_acl PRIVATE igk_users)
   target_link_libraries(fuzz_batch_filter PRIVATE igk_backend_embedded)
+  target_link_libraries(fuzz_catalog_wal PRIVATE igk_store)
   target_link_libraries(fuzz_cluster_log PRIVATE igk_cluster)
   target_link_libraries(fuzz_group_state PRIVATE igk_coordinator)
   target_link_libraries(fuzz_commit_entries PRIVATE igk_backend_iggy)
@@ -197,6 +198,13 @@ pytest(release apache.settings "settings -m apache" APACHE TIMEOUT 600 NEEDS set
 # The Python package.
 pytest(release packages.fixture packages/test_fixture.py TIMEOUT 600 NEEDS setup.python)
 suite(long.wheel LONG TIMEOUT 3600 NEEDS setup.python COMMAND tests/pytest packages/test_wheel.py -m long)
+
+# The commands backup and verify.
+pytest(asan commands.backup commands/test_backup.py TIMEOUT 600 NEEDS setup.peers)
+pytest(release commands.backup-load "commands/test_backup_load.py commands/test_verify.py" TIMEOUT 600 NEEDS setup.peers)
+pytest(release long.backup "commands/test_backup.py -m long" LONG ALONE TIMEOUT 1800 NEEDS setup.peers)
+on_build(asan long.backup-load LONG TIMEOUT 3600 NEEDS setup.peers
+         COMMAND env BACKUP_ROUNDS=40 VERIFY_FLIPS=200 tests/pytest commands/test_backup_load.py commands/test_verify.py)
 
 # Kafka clients.
 pytest(release documents clients/test_documents.py TIMEOUT 600 NEEDS setup.peers)

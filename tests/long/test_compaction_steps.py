@@ -10,6 +10,7 @@ import copy
 import errno
 import re
 import socket
+import subprocess
 import threading
 import time
 from pathlib import Path
@@ -18,7 +19,7 @@ import pytest
 from disk import Disk
 from kwire import Conn, batch, batches, mktopic, perr, produce
 from load import PATIENCE_S, fetch, wait_until
-from server import Server, page
+from server import BINARY, Server, page
 
 GO, SKIP = 0, 255  # answers to steps.c
 KEEP = {"retention.ms": "-1"}
@@ -200,6 +201,17 @@ def test_a_crash_or_a_power_cut_at_each_step_keeps_the_state_of_every_key(run):
     print(f"{len(steps)} steps, {len(images)} images")
     assert steps.count("rename .log.new") == 4 and steps.count("delete .log") == 3
     check_images(images)
+
+
+@pytest.mark.long
+def test_a_backup_at_each_step_keeps_the_state_of_every_key(run, tmp_path):
+    _, images = run
+    with server_with(images, KEEP) as source:
+        subprocess.run([BINARY, "backup", tmp_path / "copy", f"--data-dir={source.data}"], env={}, check=True)
+
+    with Server(data=str(tmp_path / "copy")) as server, connect(server) as conn:
+        for partition in range(len(images)):
+            check(conn, partition)
 
 
 @pytest.mark.long

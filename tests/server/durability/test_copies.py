@@ -2,13 +2,14 @@
 
 import os
 import re
+import shlex
 import subprocess
 from pathlib import Path
 
 import pytest
 from kwire import Conn, batch
 from load import PATIENCE_S, create, stored
-from server import TESTS, Server, ready
+from server import BINARY, TESTS, Server, ready
 from test_disk import STORAGE_ERROR, ends_badly, produce
 
 # Root may write every file, unless it gives up these capabilities.
@@ -27,7 +28,8 @@ def follow_the_manual(step, folder):
     """Runs a block of "Backup and restore" as a shell runs pasted lines, without the start. Its last status."""
     chapter = Path(TESTS, "../docs/OPERATING.md").read_text().split("## Backup and restore")[1]
     block = re.findall(r"```sh\n(.*?)```", chapter, re.S)[("backup", "restore").index(step)]
-    return subprocess.run(["sh", "-c", block.replace("./run\n", "")], cwd=folder, check=False).returncode
+    script = block.replace("./run\n", "").replace("./run", shlex.quote(BINARY))
+    return subprocess.run(["sh", "-c", script], cwd=folder, env={"PATH": os.environ["PATH"]}, check=False).returncode
 
 
 @pytest.mark.parametrize("is_link", [False, True])
