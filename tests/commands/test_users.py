@@ -175,13 +175,17 @@ def test_a_failed_prompt_restores_the_echo_and_adds_nobody(operator, keys, code)
     assert "nobody" not in operator.names()
 
 
-def test_with_tls_only_the_certificate_of_the_settings_is_trusted(tmp_path):
+def test_with_tls_the_settings_decide_which_certificate_is_trusted(tmp_path):
     authority = Authority(tmp_path, "root")
     own, other = (files_of(authority.issue("DNS:kafka.example", subject="/CN=kafka")) for _ in range(2))
 
     with Server(iggy=True, IGGY_LISTEN_TLS="true", LISTENERS="SASL_SSL://127.0.0.1:0", **own) as server:
         assert operator_of(server, tmp_path, IGGY_LISTEN_ADDR=f"0.0.0.0:{server.iggy_port}").names() == ["iggy"]
         assert "certificate" in operator_of(server, tmp_path, **other).run("list", 1)
+
+        bridge = {"BACKEND": "iggy", "IGGY_ADDR": server.iggy_address, "IGGY_PASSWORD": ROOT_PASSWORD}
+        tls = {"IGGY_TLS_ENABLED": "true", "IGGY_TLS_CA_FILE": authority.ca, "IGGY_TLS_DOMAIN": "kafka.example"}
+        assert Operator(tmp_path, **bridge, **tls).names() == ["iggy"]
 
 
 def test_a_server_that_does_not_run_is_named(tmp_path):
@@ -251,9 +255,10 @@ def test_a_lost_root_password_is_set_in_the_stopped_folder(tmp_path, end, mechan
 
 
 def test_a_wrong_folder_is_neither_created_nor_changed(operator, tmp_path):
-    empty = tmp_path / "empty"
-    empty.mkdir()
+    foreign = tmp_path / "foreign"
+    foreign.mkdir()
+    (foreign / "catalog.db").write_text("of another program")
 
-    for folder in (empty, empty / "missing"):
+    for folder in (foreign, foreign / "missing"):
         assert "not a data folder" in operator.run(f"passwd iggy --data-dir={folder}", 1, password="new one")
-    assert files_in(empty) == [empty]
+    assert os.listdir(foreign) == ["catalog.db"]

@@ -15,17 +15,19 @@
 #include "store/store_users.h"
 #include "users/users.h"
 
-static int stat_catalog(const char *data_dir, struct stat *out) {
+static bool find_file(const char *data_dir, const char *name, struct stat *out) {
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/catalog.db", data_dir);
-    return stat(path, out);
+    snprintf(path, sizeof path, "%s/%s", data_dir, name);
+    return stat(path, out) == 0;
 }
 
 enum folder_use stopped_folder_probe(const char *data_dir) {
-    struct stat catalog;
-    if (stat_catalog(data_dir, &catalog) != 0)
+    struct stat file;
+    if (!find_file(data_dir, "catalog.db", &file))
         return errno == EACCES ? FOLDER_CLOSED : FOLDER_ABSENT;
-    if (catalog.st_size == 0)
+
+    /* Other programs have files named catalog.db, too. */
+    if (!find_file(data_dir, "reserve", &file) && !find_file(data_dir, "offsets.log", &file))
         return FOLDER_ABSENT;
 
     char path[PATH_MAX];
@@ -42,7 +44,7 @@ enum folder_use stopped_folder_probe(const char *data_dir) {
 /* The server could not open files that another account has created. */
 static int become_owner(const char *data_dir) {
     struct stat catalog;
-    if (stat_catalog(data_dir, &catalog) != 0)
+    if (!find_file(data_dir, "catalog.db", &catalog))
         return commands_fail(EXIT_FAILURE, "%s: %s", data_dir, strerror(errno));
     if (catalog.st_uid == geteuid())
         return 0;

@@ -206,7 +206,7 @@ static int change_password(struct user_job *job) {
 
     const enum folder_use use = stopped_folder_probe(c->data_dir);
     if (use == FOLDER_ABSENT && names_folder)
-        return commands_fail(EXIT_FAILURE, "%s is not a data folder: it has no catalog.db", c->data_dir);
+        return commands_fail(EXIT_FAILURE, "%s is not a data folder of this server (DATA_DIR)", c->data_dir);
     if (use == FOLDER_STOPPED)
         return passwd_in_folder(job);
 
