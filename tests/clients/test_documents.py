@@ -28,7 +28,7 @@ REPOSITORY = os.path.dirname(TESTS)
 PEERS = os.environ["PEERS_HOME"]
 IGGY_SDK = f"{PEERS}/iggy-py-0.12/lib/python{sys.version_info[0]}.{sys.version_info[1]}/site-packages"
 DOCUMENTS = ["README.md", *sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/*.md"))]
-SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?!.* --(build-only|check-\w+))( [^|;&]+)?")
+SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?! [a-z])(?!.* --(build-only|check-\w+))( [^|;&]+)?")
 
 # Commands that are not run here, and what proves them.
 PROVED_ELSEWHERE = {
@@ -99,8 +99,9 @@ class Reader:
             self.start(command)
             return ""
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
+        settings = {"IGGY_KAFKA_IGGY_LISTEN_ADDR": self.here("127.0.0.1:8090")} if "iggy-gateway-kafka users " in command else None
         began = time.monotonic()
-        done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place())
+        done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")
         assert done.returncode == 0, f"{command}\nended with {done.returncode}\n{done.stdout}{self.logs()}"
         return done.stdout
