@@ -27,7 +27,8 @@ enum folder_use stopped_folder_probe(const char *data_dir) {
         return errno == EACCES ? FOLDER_CLOSED : FOLDER_ABSENT;
 
     /* Other programs have files named catalog.db, too. */
-    if (!find_file(data_dir, "reserve", &file) && !find_file(data_dir, "offsets.log", &file))
+    if (!find_file(data_dir, "reserve", &file) && !find_file(data_dir, "offsets.log", &file) &&
+        !find_file(data_dir, "topics", &file))
         return FOLDER_ABSENT;
 
     char path[PATH_MAX];

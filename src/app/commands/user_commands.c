@@ -17,7 +17,7 @@ enum user_option { OPTION_LOGIN, OPTION_LOGIN_FILE, OPTION_NEW_FILE, OPTION_OLD_
 struct user_job {
     const struct config *config;
     const struct invocation *call;
-    const char *name; /* of the user to change; NULL: users list */
+    const char *name; /* of the user to change; "" for users list */
     struct admin_session session;
     char old_password[PASSWORD_INPUT_BYTES], new_password[PASSWORD_INPUT_BYTES];
 };
@@ -40,9 +40,9 @@ static int job_read_password(struct user_job *job, enum user_option option) {
 
 static int job_run(const struct config *config, const struct invocation *call,
                    int (*work)(struct user_job *)) {
-    struct user_job job = {.config = config, .call = call, .name = call->operand};
-    const size_t len = job.name ? strlen(job.name) : 0;
-    if (job.name &&
+    struct user_job job = {.config = config, .call = call, .name = call->operand ? call->operand : ""};
+    const size_t len = strlen(job.name);
+    if (call->operand &&
         (len < IGGY_USERNAME_BYTES_MIN || len > IGGY_USERNAME_BYTES_MAX || !utf8_is_valid(job.name, len)))
         return commands_fail(EXIT_USAGE, "a user name must have %d to %d bytes of UTF-8",
                              IGGY_USERNAME_BYTES_MIN, IGGY_USERNAME_BYTES_MAX);
