@@ -8,25 +8,28 @@ import { queryText } from "./address.js";
  */
 
 /**
+ * @typedef {{node_id: number, address: string, is_this: boolean}} Gateway
  * @typedef {{id: string, name: string, state: string | null, members: number | null, coordinator: number,
  *     topics: number, lag: string | null}} GroupRow
  * @typedef {{id: string, name: string, state: string | null, type: string | null, assignor: string | null,
- *     coordinator: number, lag: string | null,
+ *     coordinator: number, lag: string | null, gateways: Gateway[],
  *     members: List<{id: string, instance: string | null, client: string, host: string,
  *         partitions: number | null}> | null,
  *     partitions: List<{topic: string, partition: number, committed: string | null, end: string | null,
  *         lag: string | null, member: string | null, client: string | null}>}} Group
  *
  * @typedef {{name: string, partitions: number, records: string, size_bytes: number | null,
- *     groups: number}} TopicRow
+ *     groups: number | null}} TopicRow
  * @typedef {{name: string, records: string, size_bytes: number | null, may_read: boolean,
- *     settings: {name: string, value: string | null, is_default: boolean}[] | null, groups: List<GroupRow>,
+ *     settings: {name: string, value: string | null, is_default: boolean}[] | null,
+ *     groups: List<GroupRow> | null, gateways: Gateway[],
  *     partitions: List<{partition: number, start: string | null, end: string | null,
  *         size_bytes: number | null}>}} Topic
  *
  * @typedef {{size: number, text?: string, base64?: string, is_cut: boolean}} Bytes
  * @typedef {{offset: string, timestamp: string | null, compression: string, key: Bytes | null,
- *     value: Bytes | null, headers_count: number, headers: {key: string, value: Bytes | null}[]}} KafkaRecord
+ *     value: Bytes | null, headers_count: number, headers: {key: string, value: Bytes | null}[],
+ *     problem?: string | null}} KafkaRecord
  * @typedef {{partition: number, partitions: number, start: string, end: string, next: string,
  *     records: KafkaRecord[]}} Records
  *
@@ -35,15 +38,15 @@ import { queryText } from "./address.js";
  * @typedef {{ready: boolean, problem: string | null, version: string, backend: string, user: string | null,
  *     now: number, started_at: number, traffic: Traffic | null, greatest_lag: GroupRow[] | null,
  *     totals: {topics: number, partitions: number, records: string, size_bytes: number | null,
- *         groups: number} | null,
- *     gateways: {node_id: number, address: string, is_this: boolean}[],
+ *         groups: number | null} | null,
+ *     gateways: Gateway[],
  *     disk: {free_bytes: number, size_bytes: number} | null,
  *     iggy_nodes: {address: string, state: string}[] | null,
  *     refused: {at: number, count: number, peer: string, client: string | null, user: string | null,
  *         reason: string}[] | null}} Overview
  *
  * @typedef {{overview: Overview, topics: {topics: List<TopicRow>}, topic: Topic, records: Records,
- *     groups: {groups: List<GroupRow>}, group: Group}} Routes
+ *     groups: {groups: List<GroupRow>, gateways: Gateway[]}, group: Group}} Routes
  */
 
 const TIMEOUT_MS = 30_000;

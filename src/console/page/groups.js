@@ -32,6 +32,12 @@ function stateBadge({ state, coordinator }) {
     return badge(state, state === "Stable" ? "good" : "");
 }
 
+/** In a cluster, a gateway has only a part of the groups. @param {import("./api.js").Gateway[]} gateways */
+export function clusterNotice(gateways) {
+    const text = `Only this gateway's groups are shown. Each of the ${gateways.length} gateways has its own.`;
+    return gateways.length > 1 && el("p.notice", { "data-key": "cluster" }, text);
+}
+
 /** @param {import("./api.js").GroupRow[]} rows @param {boolean} isSortable */
 export function groupTable(rows, isSortable = false) {
     const [byName, byLag] = isSortable ? ["name", "lag"] : [];
@@ -51,14 +57,14 @@ export function groupTable(rows, isSortable = false) {
 
 /** @type {import("./parts.js").View} */
 export async function groupsView({ search, topic, sort, skip }) {
-    const { groups } = await get("groups", { search, topic, sort, skip, limit: PAGE_ROWS });
+    const { groups, gateways } = await get("groups", { search, topic, sort, skip, limit: PAGE_ROWS });
     const example = !groups.total && !search && (await kcatCommand("-G readers greetings"));
 
     const subtitle = [plural(groups.total, "consumer group"), topic && ` of the topic ${topic}`];
     const none = () =>
         example
             ? empty(
-                  "No groups yet",
+                  "No groups to show",
                   "Start a consumer with a group id, and its lag appears here.",
                   command(example),
               )
@@ -66,16 +72,23 @@ export async function groupsView({ search, topic, sort, skip }) {
 
     return () => [
         heading("Groups", subtitle, searchBox("Search groups")),
+        clusterNotice(gateways),
         el("section.card", {}, groups.total ? [groupTable(groups.items, true), pager(groups)] : none()),
     ];
 }
 
+/** @param {Group} group */
+function otherGatewayCard({ coordinator, gateways }) {
+    const address = gateways.find((gateway) => gateway.node_id === coordinator)?.address ?? UNKNOWN;
+    const advice = `Open the console of gateway ${coordinator}, whose Kafka address is ${address}.`;
+    return el("section.card", {}, empty("Another gateway coordinates this group", advice));
+}
+
 /** The reason for lag that the group's state shows, or false. @param {Group} group */
-function diagnosis({ state, coordinator, members, partitions, lag }) {
-    if (state === null) return `Gateway ${coordinator} coordinates the group. Its console has the members.`;
-    if (REBALANCING.includes(state)) return "The group is rebalancing. Moving partitions are not read now.";
-    if (!Number(lag)) return false;
-    if (!members?.total) return "The group has unread records and no members. Check that its consumers run.";
+function diagnosis({ state, members, partitions, lag }) {
+    if (REBALANCING.includes(state ?? "")) return "The group is rebalancing. Moving partitions are not read.";
+    if (!Number(lag) || !members) return false;
+    if (!members.total) return "The group has unread records and no members. Check that its consumers run.";
 
     const isUnread = partitions.items.some((row) => Number(row.lag) && row.member === null);
     return isUnread && "Some partitions with lag have no member. Check the members' subscriptions.";
@@ -109,8 +122,9 @@ function lagTable(partitions) {
     ];
 }
 
-/** @param {NonNullable<Group["members"]>} members */
+/** @param {Group["members"]} members */
 function memberTable(members) {
+    if (!members) return empty("Not allowed", "The members read a topic that you may not see.");
     if (!members.total) return empty("No members", "No consumer is in this group now.");
 
     return [
@@ -134,10 +148,13 @@ function memberTable(members) {
 /** @type {import("./parts.js").View} */
 export async function groupView({ id, skip, members_skip }) {
     const group = await get("group", { id, skip, members_skip, limit: PAGE_ROWS });
-    const reason = diagnosis(group);
+    const title = () =>
+        heading([el("bdi", {}, group.name || NO_NAME), stateBadge(group)], link("All groups", "groups"));
+    if (group.state === null) return () => [title(), otherGatewayCard(group)];
 
+    const reason = diagnosis(group);
     return () => [
-        heading([el("bdi", {}, group.name || NO_NAME), stateBadge(group)], link("All groups", "groups")),
+        title(),
         reason && el("p.notice.warning", {}, reason),
         figures({
             Lag: count(group.lag),
@@ -146,6 +163,6 @@ export async function groupView({ id, skip, members_skip }) {
             Assignor: group.assignor || UNKNOWN,
         }),
         card("Lag by partition", lagTable(group.partitions)),
-        group.members && card("Members", memberTable(group.members)),
+        card("Members", memberTable(group.members)),
     ];
 }

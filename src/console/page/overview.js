@@ -3,9 +3,10 @@
 import { get } from "./api.js";
 import { el } from "./dom.js";
 import { count, dateTime, duration, rounded, size } from "./format.js";
-import { groupTable } from "./groups.js";
+import { clusterNotice, groupTable } from "./groups.js";
 import { badge, card, command, empty, figures, heading, kcatCommand, link, muted, table } from "./parts.js";
 import { plot } from "./plot.js";
+import { FIRST_TOPIC_ADVICE } from "./topics.js";
 
 /** @typedef {import("./api.js").Overview} Overview */
 
@@ -55,13 +56,13 @@ function plots(traffic) {
     );
 }
 
-/** @param {Overview["greatest_lag"]} groups */
-function lagCard(groups) {
+/** @param {Overview} overview */
+function lagCard({ greatest_lag: groups, gateways }) {
     const none = groups
         ? empty("No group is behind", "Consumer groups with unread records appear here.")
-        : empty("Lag is unknown", "The server cannot read the offsets now.");
+        : empty("Not known yet", "Lag appears when the server has read the offsets.");
     const all = link("All groups", "groups", { sort: "lag" });
-    return card("Greatest lag", groups?.length ? groupTable(groups) : none, all);
+    return card("Greatest lag", [clusterNotice(gateways), groups?.length ? groupTable(groups) : none], all);
 }
 
 /** @param {Overview} overview */
@@ -114,11 +115,12 @@ function refusedCard(refused) {
 export async function overviewView() {
     const overview = await get("overview");
     const { totals, traffic, refused } = overview;
-    const example = totals?.topics === 0 && (await kcatCommand("-P -t greetings", "echo hello"));
+    const example =
+        totals?.topics === 0 && !overview.user && (await kcatCommand("-P -t greetings", "echo hello"));
 
     return () => [
         summary(overview),
-        example && el("p.notice.good", {}, "No topics yet. Send the first record:", command(example)),
+        example && el("p.notice.good", {}, `No topics yet. ${FIRST_TOPIC_ADVICE}`, command(example)),
         totalFigures(overview),
         traffic
             ? plots(traffic)
@@ -126,7 +128,7 @@ export async function overviewView() {
         el(
             "div.columns",
             {},
-            lagCard(overview.greatest_lag),
+            lagCard(overview),
             el("div.stack", {}, serversCard(overview), refused && refusedCard(refused)),
         ),
     ];

@@ -69,9 +69,9 @@ export function empty(title, advice, action) {
 
 /** A kcat command for this server. @param {string} options @param {string} [input] a command before a pipe */
 export async function kcatCommand(options, input) {
-    const { gateways } = await get("overview");
+    const { gateways, user } = await get("overview");
     const address = gateways.find((gateway) => gateway.is_this)?.address ?? "HOST:PORT";
-    return `${input ? `${input} | ` : ""}kcat -b ${address} ${options}`;
+    return `${input ? `${input} | ` : ""}kcat -b ${address} ${options}${user ? " # add your login" : ""}`;
 }
 
 /** @param {string} text */

@@ -68,8 +68,9 @@ function curve(values, steps, top, colour) {
  */
 export function plot(title, { end, step_ms }, format, series) {
     const steps = Math.max(series[0].values.length - 1, STEPS_MIN);
-    const ticks = valueTicks(Math.max(0, ...series.flatMap(({ values }) => values.map(Number))) || 4);
-    const top = ticks[ticks.length - 1];
+    const greatest = Math.max(0, ...series.flatMap(({ values }) => values.map(Number)));
+    const ticks = greatest ? valueTicks(greatest) : [0];
+    const top = ticks.at(-1) || 1;
     const back = Math.round((1 - (cursor ?? 1)) * steps);
     const x = percent(1 - back / steps);
     const shown = series.map(({ values }) => values.at(-1 - back));
@@ -108,6 +109,7 @@ export function plot(title, { end, step_ms }, format, series) {
                 series.map(({ values }, index) => curve(values, steps, top, index)).reverse(),
                 cursor !== null && el("line.cursor", { x1: x, x2: x, y2: "100%" }),
                 dots,
+                !greatest && el("text.idle", { x: "50%", y: "50%" }, "No traffic in this time"),
             ),
         ),
     );

@@ -39,7 +39,9 @@ function valueSection(value, chosen) {
 }
 
 /** @param {import("./api.js").KafkaRecord} record @param {string | undefined} format */
-function contents({ key, value, timestamp, compression, headers, headers_count }, format) {
+function contents({ key, value, timestamp, compression, headers, headers_count, problem }, format) {
+    if (problem) return empty("Not a Kafka record", problem);
+
     const omitted =
         headers.length < headers_count && muted(`the first ${headers.length} of ${count(headers_count)}`);
     return [

@@ -5,7 +5,18 @@ import { get } from "./api.js";
 import { inline } from "./bytes.js";
 import { el } from "./dom.js";
 import { count, dateTime, size } from "./format.js";
-import { PAGE_ROWS, button, command, empty, heading, kcatCommand, link, muted, table } from "./parts.js";
+import {
+    PAGE_ROWS,
+    badge,
+    button,
+    command,
+    empty,
+    heading,
+    kcatCommand,
+    link,
+    muted,
+    table,
+} from "./parts.js";
 import { VALUE_BYTES_MAX, recordPanel } from "./record.js";
 import { topicList } from "./topics.js";
 
@@ -130,7 +141,11 @@ function recordTable(rows, open) {
         },
         { title: "Time", style: "muted.wide", cell: (row) => dateTime(row.timestamp).replace(today, "") },
         { title: "Key", style: "key", cell: (row) => inline(row.key) },
-        { title: "Value", style: "value", cell: (row) => inline(row.value) },
+        {
+            title: "Value",
+            style: "value",
+            cell: (row) => (row.problem ? badge("Not a Kafka record", "bad") : inline(row.value)),
+        },
         { title: "Size", style: "number.muted.wide", cell: (row) => size(row.value?.size) },
     ]);
 }

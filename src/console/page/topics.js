@@ -1,13 +1,14 @@
 // Topics: what is stored?
 
-import { addressOf } from "./address.js";
+import { addressOf, addressWith } from "./address.js";
 import { get } from "./api.js";
 import { el } from "./dom.js";
 import { UNKNOWN, count, duration, plural, size } from "./format.js";
-import { groupTable } from "./groups.js";
+import { clusterNotice, groupTable } from "./groups.js";
 import {
     PAGE_ROWS,
     barColumn,
+    button,
     card,
     command,
     empty,
@@ -23,6 +24,11 @@ import {
 
 /** @typedef {import("./api.js").Topic} Topic */
 
+export const FIRST_TOPIC_ADVICE = "With ./run or AUTO_CREATE_TOPICS=true, the first record creates its topic:";
+
+const MAIN_SETTINGS =
+    /^(cleanup\.policy|compression\.type|max\.message\.bytes|(retention|segment)\.(ms|bytes))$/;
+
 /**
  * Makes a view that lists the topics.
  * @param {string} title
@@ -37,7 +43,7 @@ export function topicList(title, advice, linkOf) {
 
         const none = () =>
             example
-                ? empty("No topics yet", "Send a record, and its topic appears here.", command(example))
+                ? empty("No topics to show", FIRST_TOPIC_ADVICE, command(example))
                 : empty("No topic matches", `No name contains “${search}”.`);
         const rows = () =>
             table(topics.items, (row) => row.name, [
@@ -71,11 +77,13 @@ function settingHint(name, value) {
     return name.endsWith(".bytes") ? size(number) : "";
 }
 
-/** @param {Topic["settings"]} settings */
-function settingsCard(settings) {
+/** @param {Topic["settings"]} settings @param {boolean} showsAll */
+function settingsCard(settings, showsAll) {
     if (!settings) return card("Settings", empty("Not allowed", "You may not read this topic's settings."));
 
-    const ownFirst = [...settings].sort((a, b) => Number(a.is_default) - Number(b.is_default));
+    const ownFirst = settings
+        .filter(({ name, is_default }) => showsAll || !is_default || MAIN_SETTINGS.test(name))
+        .sort((a, b) => Number(a.is_default) - Number(b.is_default));
     const lines = ownFirst.map(({ name, value, is_default }) =>
         el(
             "div",
@@ -84,7 +92,16 @@ function settingsCard(settings) {
             el("dd", {}, muted(settingHint(name, value)), " ", el("code", {}, value || UNKNOWN)),
         ),
     );
-    return card("Settings", el("dl.pairs", {}, lines), muted("bold: set for this topic"));
+
+    const footer = el(
+        "footer",
+        {},
+        muted(ownFirst.every((row) => row.is_default) ? "All are defaults" : "Bold: set for this topic"),
+        showsAll
+            ? button("Show fewer", addressWith({ settings: null }))
+            : button(`Show all ${settings.length}`, addressWith({ settings: "all" })),
+    );
+    return card("Settings", [el("dl.pairs", {}, lines), footer]);
 }
 
 /** @param {Topic} topic */
@@ -108,14 +125,16 @@ function partitionsCard({ name, partitions, may_read }) {
 }
 
 /** @param {Topic} topic */
-function readersCard({ name, groups }) {
+function readersCard({ name, groups, gateways }) {
+    if (!groups) return card("Read by", empty("Not known yet", "The server is reading the offsets."));
+
     const none = empty("No consumer group", "A group appears here when it commits an offset in this topic.");
     const all = groups.next !== null && link(`All ${count(groups.total)}`, "groups", { topic: name });
-    return card("Read by", groups.total ? groupTable(groups.items) : none, all);
+    return card("Read by", [clusterNotice(gateways), groups.total ? groupTable(groups.items) : none], all);
 }
 
 /** @type {import("./parts.js").View} */
-export async function topicView({ name, skip }) {
+export async function topicView({ name, skip, settings }) {
     const topic = await get("topic", { name, skip, limit: PAGE_ROWS });
     const href = addressOf("records", { topic: name });
 
@@ -129,13 +148,13 @@ export async function topicView({ name, skip }) {
             Records: count(topic.records),
             Size: size(topic.size_bytes),
             Partitions: count(topic.partitions.total),
-            Groups: count(topic.groups.total),
+            Groups: count(topic.groups?.total),
         }),
         el(
             "div.columns.uneven",
             {},
             el("div.stack", {}, partitionsCard(topic), readersCard(topic)),
-            settingsCard(topic.settings),
+            settingsCard(topic.settings, settings === "all"),
         ),
     ];
 }
