@@ -207,7 +207,7 @@ void monitor_release(struct monitor *m) {
 /* ---- health checks by this program ---- */
 
 int monitor_ask(const struct config *c, const char *path) {
-    char answer[1024];
+    char answer[1024] = "";
     if (address_parse(c->http_addr).port <= 0) {
         printf("IGGY_KAFKA_HTTP_ADDR=%s: the server can only be asked at a fixed port\n", c->http_addr);
         return 1;

@@ -24,7 +24,7 @@ void console_free(struct console *c); /* takes NULL; a started console must be s
 void console_start(struct console *c, const struct console_settings *settings);
 void console_stop(struct console *c);
 
-/* As http_site_fn. not_ready: why the server does not serve clients, or NULL. Blocks; any thread but a loop. */
+/* As http_site_fn. not_ready: why clients are not served, or NULL. Blocks; any thread but a loop. */
 int console_answer(struct console *c, const char *not_ready, const struct http_request *r, const char *path,
                    const char **type_out, FILE *to);
 

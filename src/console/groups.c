@@ -24,7 +24,7 @@ const struct backend_committed *group_offsets_in(const struct snapshot *s, struc
     return found ? &s->stored.offsets[found - s->stored.groups] : &none;
 }
 
-/* ConsumerGroupDescribe hides the members of a group with a hidden topic. A list does not look that closely. */
+/* ConsumerGroupDescribe hides the members of a group with a hidden topic. Any topic could be one. */
 static bool sees_all_topics(struct visit *v) {
     const struct snapshot *s = visit_snapshot(v, SURVEY_TOPICS, false);
     for (int32_t i = 0; s && i < s->usage.topics_count; i++)

@@ -7,10 +7,15 @@
 
 #define LAGGING_MAX 5
 
-static json_t *nodes_show(struct iggy_cluster *iggy) {
+/* A single server that hangs keeps its connections, so only the health check shows the fault. */
+static json_t *nodes_show(struct iggy_cluster *iggy, bool is_ready) {
     struct iggy_node_view nodes[IGGY_NODES_MAX];
+    const int32_t count = iggy_cluster_nodes(iggy, nodes);
+    if (count == 1 && !is_ready && strcmp(nodes[0].state, "up") == 0)
+        nodes[0].state = "unknown";
+
     json_t *shown = json_array();
-    for (int32_t i = 0, count = iggy_cluster_nodes(iggy, nodes); i < count; i++)
+    for (int32_t i = 0; i < count; i++)
         shown_append(&shown, SHOWN_OBJECT({"address", shown_name(str_of(nodes[i].address))},
                                           {"state", json_string(nodes[i].state)}));
     return shown;
@@ -112,7 +117,7 @@ json_t *route_overview(struct visit *v) {
         {"totals", topics ? totals_show(v, &topics->usage, rows.count, sees_server) : json_null()},
         {"greatest_lag", groups ? lagging_show(&rows) : json_null()}, {"gateways", visit_gateways(v)},
         {"disk", sees_server && topics ? disk_show(&topics->usage) : json_null()},
-        {"iggy_nodes", sees_server && v->iggy ? nodes_show(v->iggy) : json_null()},
+        {"iggy_nodes", sees_server && v->iggy ? nodes_show(v->iggy, !problem) : json_null()},
         {"traffic", sees_server ? traffic_show(v) : json_null()},
         {"refused", sees_clients ? refusals_show() : json_null()});
 }

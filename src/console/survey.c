@@ -9,7 +9,7 @@
 #define STALE_MS    60000 /* a snapshot that has not been fresh for so long is dropped */
 
 /* A larger snapshot stays fresh for longer, so that its share of the server's time does not grow. */
-#define FRESH_US_PER_ROW     200
+#define FRESH_US_PER_ROW     1000
 #define FRESH_US_PER_REQUEST 3000 /* to the Iggy server */
 
 void surveys_init(struct surveys *s, struct kafka *k) {

@@ -1,7 +1,7 @@
 /*
  * Snapshots of all topics or groups, which all requests and users share, so that many open pages cost the
- * backend no more than one. A thread takes a snapshot when a request finds the last one too old. If that takes
- * long, the request gets the old one. Any thread but a loop.
+ * backend no more than one. A thread takes a snapshot when a request finds the last one too old. If that
+ * takes long, the request gets the old one. Any thread but a loop.
  */
 #ifndef CONSOLE_SURVEY_H
 #define CONSOLE_SURVEY_H

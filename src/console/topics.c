@@ -97,6 +97,28 @@ static json_t *partition_show(const void *topic, int64_t index) {
                         {"size_bytes", shown_count(row->size_bytes < 0 ? -1 : p->size_bytes)});
 }
 
+/* The bridge's usage derives a start from Iggy's count of messages, which is wrong if offsets have gaps. */
+static void correct_starts(struct visit *v, const struct backend_topic_usage *t) {
+    const struct query *q = &v->query;
+    struct backend_offset_part *parts = visit_take(v, q->limit, sizeof *parts);
+    struct ask a = {
+        .offsets = {.user = v->user, .arena = &v->arena, .deadline_ms = v->deadline_ms, .parts = parts}};
+    for (int64_t i = q->skip; parts && i < t->partitions_count && i < q->skip + q->limit; i++)
+        if (t->partitions[i].start > 0)
+            parts[a.offsets.parts_count++] = (struct backend_offset_part){
+                .topic = t->name, .partition = (int32_t)i, .kind = OFFSET_EARLIEST};
+    if (!parts || a.offsets.parts_count == 0)
+        return;
+
+    ask(v->kafka, &a, ask_offsets);
+    for (int32_t i = 0; i < a.offsets.parts_count; i++) {
+        if (parts[i].status)
+            visit_fail(v, parts[i].status, "topic");
+        else
+            t->partitions[parts[i].partition].start = parts[i].offset;
+    }
+}
+
 json_t *route_topic(struct visit *v) {
     const struct query *q = &v->query;
     struct backend_topic found;
@@ -108,6 +130,8 @@ json_t *route_topic(struct visit *v) {
     const struct backend_topic_usage *t = usage_find(&usage, q->name);
     if (!t)
         return visit_fail(v, ST_NOT_FOUND, "topic");
+    if (v->iggy)
+        correct_starts(v, t);
 
     const struct topic_item row = {
         .usage = t, .size_bytes = visit_may(v, RIGHT_READ_SERVER, STR_NULL) ? t->size_bytes : -1};

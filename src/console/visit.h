@@ -25,7 +25,7 @@ struct visit {
     char reason[QUERY_REASON_BYTES];
 };
 
-/* These record the first failure of a visit, and return NULL. subject: "topic", for ST_DENIED and ST_NOT_FOUND. */
+/* These record the first failure of a visit, and return NULL. subject: a noun, such as "topic". */
 json_t *visit_refuse(struct visit *v, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 json_t *visit_fail(struct visit *v, enum status st, const char *subject);
@@ -48,7 +48,7 @@ json_t *visit_taken_at(const struct visit *v);
 enum status visit_find_topic(struct visit *v, struct str name, bool with_settings,
                              struct backend_topic *out) MUST_USE;
 
-/* Measures topics now, as the user. names: sorted, each once. After a failure of the visit it has no topics. */
+/* Measures topics now, as the user. names: sorted, each once. A failure gives no topics. */
 struct backend_usage visit_measure(struct visit *v, const struct str *names, int32_t count);
 
 /* The live gateways, each with the address of its first listener. */

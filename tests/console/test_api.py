@@ -1,0 +1,245 @@
+"""The console's numbers and records equal what librdkafka sees, on each backend."""
+
+import base64
+import time
+
+import pytest
+from api_client import HTTP, Api, Clients, eventually, serving
+from bridge import Bridge
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import ConfigResource
+from kwire import Conn, batch, produce
+from permissions import error, topics
+from server import ROOT_PASSWORD, ROOT_USER
+from wire import Connection, to_partition
+
+BEGIN = int(time.time() * 1000) - 60_000
+ODD_GROUPS = ["a/b?c=d&e+f %2F", "<b>é</b>", "~tilde", "long" * 100]
+KINDS = ["embedded", "0.12", pytest.param("apache", marks=pytest.mark.apache)]
+
+
+@pytest.fixture(scope="module", params=KINDS)
+def servers(request):
+    with serving(request.param) as both:
+        yield both
+
+
+@pytest.fixture(scope="module")
+def kafka(servers):
+    clients = Clients(servers[0])
+    clients.create("orders", 3, {"retention.ms": "86400000"})
+    clients.create("orders-empty")
+    records = [{"value": f"v{n}", "partition": n % 2, "timestamp": BEGIN + n} for n in range(201)]
+    clients.send("orders", records)
+    clients.commit("billing", ("orders", 0, 90), ("orders", 1, 2**62 + 1))
+    for group in ODD_GROUPS:
+        clients.commit(group, ("orders", 0, 100))
+    Api(servers[0]).refresh()
+    return clients
+
+
+@pytest.fixture
+def api(servers):
+    return Api(servers[0])
+
+
+def bytes_of(shown):
+    return shown and (shown["text"].encode() if "text" in shown else base64.b64decode(shown["base64"]))
+
+
+def offsets(answer):
+    return [int(record["offset"]) for record in answer["records"]]
+
+
+def walk(api, topic, **query):
+    """All records of partition 0, which must be the same forwards and backwards."""
+    forwards, backwards, at = [], [], 0
+    while (answer := api.get("records", topic=topic, offset=at, **query))["records"]:
+        forwards, at = forwards + answer["records"], answer["next"]
+    while found := api.get("records", topic=topic, before=at, **query)["records"]:
+        backwards, at = found + backwards, found[0]["offset"]
+    assert forwards == backwards
+    return forwards
+
+
+def assert_as_consumed(shown, messages):
+    for record, message in zip(shown, messages, strict=True):
+        assert (int(record["offset"]), int(record["timestamp"])) == (message.offset(), message.timestamp()[1])
+        assert (bytes_of(record["key"]), bytes_of(record["value"])) == (message.key(), message.value())
+        assert [(h["key"], bytes_of(h["value"])) for h in record["headers"]] == (message.headers() or [])
+
+
+def test_a_topic_has_the_offsets_and_settings_that_clients_see(api, kafka):
+    topic = api.get("topic", name="orders")
+    with kafka.consumer() as consumer:
+        marks = [consumer.get_watermark_offsets(TopicPartition("orders", n), 60) for n in range(3)]
+    assert [(int(p["start"]), int(p["end"])) for p in topic["partitions"]["items"]] == marks
+
+    (described,) = kafka.admin.describe_configs([ConfigResource("topic", "orders")]).values()
+    wanted = {name: (entry.value, entry.source != 1) for name, entry in described.result().items()}
+    assert {s["name"]: (s["value"], s["is_default"]) for s in topic["settings"]} == wanted
+
+    (row,) = api.items("topics", search="ORDERS", sort="records", limit=1)
+    assert (row["name"], row["partitions"], row["records"], row["groups"]) == ("orders", 3, "201", 5)
+    assert row["size_bytes"] == topic["size_bytes"] > 0
+
+
+def test_the_pages_of_the_list_have_each_topic_once(api, kafka):
+    api.refresh()
+    names, skip = [], 0
+    while skip is not None:
+        found = api.get("topics", skip=skip, limit=1)["topics"]
+        names, skip = names + [row["name"] for row in found["items"]], found["next"]
+    assert names == sorted(kafka.admin.list_topics(timeout=60).topics)
+    assert api.get("overview")["totals"]["topics"] == len(names)
+
+
+def test_lag_is_exact_and_every_group_can_be_opened(api, kafka):
+    with kafka.consumer("billing") as consumer:
+        committed = consumer.committed([TopicPartition("orders", n) for n in range(2)], 60)
+    rows = api.get("group", id="billing")["partitions"]["items"]
+    assert [row["committed"] for row in rows] == [str(one.offset) for one in committed]
+    assert [row["lag"] for row in rows] == ["11", "0"]
+
+    groups = api.items("groups", topic="orders", sort="lag")
+    assert [group["name"] for group in groups] == ["billing", *sorted(name[:255] for name in ODD_GROUPS)]
+    assert [api.get("group", id=group["id"])["lag"] for group in groups] == ["11", "1", "1", "1", "1"]
+    assert api.get("overview")["greatest_lag"] == groups
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_members_are_those_that_an_admin_client_sees(api, kafka, protocol):
+    with kafka.consumer(protocol, {"group.protocol": protocol, "client.id": "<i>app"}) as consumer:
+        consumer.subscribe(["orders"])
+        eventually(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3)
+        described = kafka.admin.describe_consumer_groups([protocol])[protocol].result()
+        group = api.get("group", id=protocol)
+
+    (m,) = described.members
+    assert (group["state"], group["type"]) == ("Stable", protocol)
+    assert group["assignor"] == described.partition_assignor
+    member = {"id": m.member_id, "instance": None, "client": m.client_id, "host": m.host, "partitions": 3}
+    assert group["members"]["items"] == [member]
+    rows = [(row["end"], row["committed"], row["member"]) for row in group["partitions"]["items"]]
+    assert rows == [(end, None, m.member_id) for end in ("101", "100", "0")]
+
+
+def test_records_are_found_by_offset_by_time_and_at_the_end(api, kafka):
+    assert offsets(api.get("records", topic="orders", limit=2)) == [99, 100]
+    assert offsets(api.get("records", topic="orders", partition=1, offset=7, limit=2)) == [7, 8]
+    assert api.get("records", topic="orders", offset=2**63 - 1)["next"] == "101"
+    assert offsets(api.get("records", topic="orders", time=2**63 - 1)) == []
+    assert offsets(api.get("records", topic="orders-empty")) == []
+    with kafka.consumer() as consumer:
+        (found,) = consumer.offsets_for_times([TopicPartition("orders", 0, BEGIN + 31)], 60)
+    assert offsets(api.get("records", topic="orders", time=BEGIN + 31, limit=1)) == [found.offset]
+
+
+def test_records_of_every_kind_equal_those_of_a_consumer(api, kafka, servers):
+    kafka.create("kinds")
+    values = [None, b"", b"\xff\x00", 'é"\n<b>'.encode(), b"x" * 4096]
+    for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
+        kafka.send("kinds", [{"key": v, "value": v, "headers": [("h", v)]} for v in values], codec)
+    if servers[0] is servers[1]:
+        iggy = Connection(servers[1].iggy_address, 60)
+        iggy.login(ROOT_USER, ROOT_PASSWORD)
+        iggy.send_messages("kafka", "kinds", to_partition(0), [(1, BEGIN * 1000, b"from Iggy", b"")])
+        iggy.close()
+
+    shown = walk(api, "kinds", limit=7)
+    assert len(shown) == 25 + (servers[0] is servers[1])
+    assert_as_consumed(shown, kafka.read("kinds"))
+
+
+def test_huge_records_are_cut_and_paged(api, kafka):
+    kafka.create("huge")
+    values = [b'"' * 600_000, b"\xff" * 600_000, "€".encode() * 200_000]
+    headers = [("\x01" * 300, b'"' * 5000)] * 40
+    kafka.send("huge", [{"key": b'"' * 5000, "value": value, "headers": headers} for value in values])
+
+    for record, value in zip(walk(api, "huge", bytes=524288), values, strict=True):
+        assert (record["value"]["size"], record["value"]["is_cut"]) == (600_000, True)
+        assert value.startswith(bytes_of(record["value"]))
+        assert (record["headers_count"], len(record["headers"])) == (40, 32)
+
+
+def test_missing_things_get_404_and_are_not_created(api, kafka):
+    for route in (
+        "topic?name=no",
+        "records?topic=no",
+        "records?topic=orders&partition=3",
+        "group?id=no",
+        "no",
+    ):
+        assert api.ask(route)[0] == 404, route
+    assert "no" not in kafka.admin.list_topics(timeout=60).topics
+
+
+def test_bad_parameters_get_400_with_the_reason(api):
+    for route, reason in {
+        "overview?x=1": "unknown parameter 'x'",
+        "topics?%ff=1": "unknown parameter '\ufffd'",
+        "topics?limit=0": "limit must be a number from 1 to 1000",
+        "topics?limit": "limit must be",
+        "topics?limit=1%00": "limit must be",
+        "topics?skip=-1": "skip must be",
+        "topics?skip=1&skip=1": "more than once",
+        "topics?sort=lag": "sort must be one of: name, size, records",
+        "topic": "name is missing",
+        "topic?name=a/b": "name must be a topic's name",
+        "group?id=": "id must have 1 to",
+        "records?topic=a&offset=9223372036854775808": "offset must be",
+        "records?topic=a&limit=501": "from 1 to 500",
+        "records?topic=a&offset=1&time=1": "only one of",
+    }.items():
+        status, answer = api.ask(route)
+        assert (status, reason in answer["error"]) == (400, True), answer
+
+
+def test_gaps_of_compaction_are_crossed_and_the_plot_counts_every_record():
+    with serving("embedded") as (server, _):
+        api, kafka, conn = Api(server), Clients(server), Conn(server.bootstrap, timeout=60)
+        kafka.create(
+            "t", 1, {"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}
+        )
+        kafka.send("t", [{"key": str(min(n, 3000)), "value": "v"} for n in range(12_000)], "lz4")
+
+        def is_compacted():
+            produce(conn, [("t", 0, batch([(str(time.time()).encode(), b"v", [])]))])
+            return offsets(api.get("records", topic="t", offset=3000, limit=1)) == [11_999]
+
+        eventually(is_compacted)
+        assert_as_consumed(walk(api, "t", limit=500), kafka.read("t"))
+
+        sent = int(api.get("topic", name="t")["records"])
+        eventually(lambda: sum(api.get("overview")["traffic"]["records_in"]) * 2 == sent)
+        conn.close()
+
+
+def test_group_names_that_are_not_utf8_stay_apart():
+    with serving("embedded") as (server, _):
+        api, conn = Api(server), Conn(server.bootstrap, timeout=60)
+        Clients(server).create("t")
+        for offset, name in enumerate([b"a\0b", b"a\xfe", b"a\xff"]):
+            assert error(conn.rq("OffsetCommit", 8, {"group": name} | topics("t", off=offset))) == 0
+        conn.close()
+
+        groups = [api.get("group", id=row["id"]) for row in api.items("groups")]
+        shown = [(group["name"], group["partitions"]["items"][0]["committed"]) for group in groups]
+        assert shown == [("a\0b", "0"), ("a\ufffd", "1"), ("a\ufffd", "2")]
+
+
+def test_an_iggy_cluster_shows_its_nodes_and_a_partition_with_a_gap():
+    with Bridge("cluster", **HTTP) as bridge:
+        api, kafka = Api(bridge.gateway), Clients(bridge)
+        kafka.create("t")
+        kafka.send("t", [{"value": "before"}] * 3)
+        bridge.cluster.gap("t", 0, 100_000)
+        kafka.send("t", [{"value": "after"}] * 3)
+
+        assert_as_consumed(walk(api, "t", limit=4), kafka.read("t"))
+        (partition,) = api.get("topic", name="t")["partitions"]["items"]
+        assert (partition["start"], partition["end"]) == ("0", "100006")
+        assert {node["address"] for node in api.get("overview")["iggy_nodes"]} == set(
+            bridge.cluster.addresses
+        )
