@@ -1,5 +1,6 @@
 /* The files of src/console/page/, compiled into the program by cmake/console_page.cmake. */
-#pragma once
+#ifndef CONSOLE_PAGE_FILES_H
+#define CONSOLE_PAGE_FILES_H
 
 #include <stddef.h>
 
@@ -13,3 +14,5 @@ struct page_file {
 
 extern const struct page_file page_files[];
 extern const size_t page_files_count;
+
+#endif
