@@ -16,6 +16,9 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from gateways import Gateways
 from server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
 
+SCREENSHOTS = os.environ.get("SCREENSHOTS")
+HEIGHT = 900 if SCREENSHOTS else 240  # painting a tall window costs CPU time
+
 MARKUP = """<img src=x onerror="window.injected=1"></td><b>&amp;'#?%41+"""
 JSON = '{"id":12345678901234567890123,"id":1.10,"a":[{},"x\\",:["],"html":"<b>"}'
 INDENTED = """{
@@ -44,11 +47,11 @@ VIEWS = [
     f"group?id={quote(MARKUP)}",
 ]
 
-# Makes the page's timers five times as fast, and counts them and the requests.
+# Makes the page's timers twice as fast, and counts them and the requests.
 PROBE = """{
     const { setTimeout: later, fetch: request } = window;
     window.timers = window.requests = 0;
-    window.setTimeout = (work, ms) => later(() => { timers++; work() }, ms / 5);
+    window.setTimeout = (work, ms) => later(() => { timers++; work() }, ms / 2);
     window.fetch = (...parameters) => { requests++; return request(...parameters) };
 }"""
 
@@ -62,12 +65,13 @@ def chromium():
 
 
 @pytest.fixture
-def tab(chromium):
+def tab(chromium, request):
     chromium.errors.clear()
-    chromium.screen(1400, "light")
+    chromium.screen(1400, "light", HEIGHT)
     yield chromium
     assert chromium.run("window.injected") is None
-    chromium.visit("about:blank")
+    if "shop" not in request.fixturenames:
+        chromium.visit("about:blank")  # the test's server has stopped
     assert chromium.errors == []
 
 
@@ -169,20 +173,21 @@ def pass_timers(tab, count):
 
 
 def check_layouts(tab, name):
+    tab.wait(text(".error"), None)
     for width, scheme in ((400, "light"), (400, "dark"), (1400, "dark"), (1400, "light")):
-        tab.screen(width, scheme)
+        tab.screen(width, scheme, HEIGHT)
         tab.wait(
             "[innerWidth, +getComputedStyle(document.body).backgroundColor.match(/\\d+/) < 128]",
             [width, scheme == "dark"],
         )
-        if folder := os.environ.get("SCREENSHOTS"):
-            tab.screenshot(f"{folder}/{re.sub(r'[^a-z0-9]+', '-', name)[:50]}-{width}-{scheme}.png")
+        if SCREENSHOTS:
+            tab.screenshot(f"{SCREENSHOTS}/{re.sub(r'[^a-z0-9]+', '-', name)[:50]}-{width}-{scheme}.png")
 
         too_wide = "$$('html, .card, .table, .figures').filter(box => box.scrollWidth > box.clientWidth)"
         assert tab.run(f"{too_wide}.map(box => box.innerText)") == [], (name, width)
 
     assert not re.search(r"undefined|NaN|\[object", tab.run(text("main"))), name
-    assert tab.run("$$('main img, main b, .error').length") == 0, name
+    assert tab.run("$$('main img, main b').length") == 0, name
 
 
 @pytest.mark.parametrize("backend", ["embedded", "bridge"])

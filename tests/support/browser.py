@@ -24,7 +24,10 @@ FLAGS = [
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
     "--hide-scrollbars",
     "--lang=en-US",
-    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,BackForwardCache",  # these only cost CPU time
+    # Fewer processes save CPU time.
+    "--disable-site-isolation-trials",
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,BackForwardCache,RenderDocument,"
+    "SpareRendererForSitePerProcess",
 ]
 KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowLeft": 37, "/": 191}
 TIMEOUT_SECONDS = 90
