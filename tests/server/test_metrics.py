@@ -108,8 +108,8 @@ def test_topics_and_groups_are_what_clients_see(server):
 
 def test_names_that_cannot_be_labels_are_summed(server):
     admin = Conn(server.bootstrap)
-    answer = admin.rq("CreateTopics", 4, {"topics": [{"name": f"t{number:04}", "n": 1, "rf": 1} for number in range(1002)]})
-    assert {topic["err"] for topic in answer["topics"]} == {0}
+    for number in range(1002):  # each needs a sync, so one request for all could time out
+        assert mktopic(admin, f"t{number:04}", 1) == 0
     produce(admin, [("t1000", 0, batch([(b"k", b"v")])), ("t1001", 0, batch([(b"k", b"v")]))])
     written = metrics(server)["topic_records_written_total"]
     assert len(written) == 1001
