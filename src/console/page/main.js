@@ -12,6 +12,7 @@ import { addressOfField, recordsView } from "./records.js";
 import { topicView, topicsView } from "./topics.js";
 
 const REFRESH_MS = 2000;
+const SOON_MS = 500;
 const TYPING_MS = 120;
 
 const VIEWS = new Map([
@@ -117,7 +118,9 @@ async function load(isRefresh) {
         })) ?? new ApiError(400, "the console has no such page");
     if (ownTurn !== turn) return;
 
-    if (!(result instanceof ApiError) || result.isTemporary) schedule(refresh, REFRESH_MS);
+    // The first answer can lack the numbers that the server is still measuring.
+    const delayMs = isRefresh ? REFRESH_MS : SOON_MS;
+    if (!(result instanceof ApiError) || result.isTemporary) schedule(refresh, delayMs);
     if (isRefresh && isHeld()) return;
 
     if (result instanceof ApiError) {
@@ -133,7 +136,7 @@ async function load(isRefresh) {
 }
 
 function refresh() {
-    if (isHeld()) schedule(refresh, REFRESH_MS / 4);
+    if (isHeld()) schedule(refresh, SOON_MS);
     else load(true);
 }
 
