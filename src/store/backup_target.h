@@ -22,7 +22,7 @@ struct backup_target {
     int64_t spare_bytes; /* stay free on the disk */
 };
 
-/* Create the folder, or take an empty one. Release *t also after an error. ST_EXISTS; ST_INVALID: in the source. */
+/* Take a new or empty folder. Release *t also after an error. ST_EXISTS; ST_INVALID: in the source. */
 enum status backup_target_init(struct backup_target *t, const char *path, int source_fd,
                                struct store_error *error) MUST_USE;
 
@@ -39,7 +39,7 @@ enum status backup_target_offsets(const struct backup_target *t, const struct of
 enum status backup_target_partition(const struct backup_target *t,
                                     const struct partition_snapshot *p) MUST_USE;
 
-/* Copy bytes of a segment; from 0 begins its file. ST_AGAIN, without a text: the source has become shorter. */
+/* Copy bytes of a segment; from 0 begins its file. ST_AGAIN, without a text: the source was cut. */
 enum status backup_target_append(struct backup_target *t, const struct segment_check *c, int64_t from,
                                  int64_t to) MUST_USE;
 

@@ -91,7 +91,7 @@ void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SU
     le_set64(out, XXH3_64bits(image->bytes, image->len));
 }
 
-/* An older program leaves the checksum in a backup that it starts. Each program creates the lock file first. */
+/* An older program leaves the checksum in a backup that it starts. Each start creates the lock file. */
 static enum status check_sum(int dir_fd, struct catalog_snapshot *s) {
     uint8_t sum[CATALOG_SUM_BYTES];
     struct file_image stored = {0};

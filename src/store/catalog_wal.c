@@ -78,7 +78,7 @@ enum status catalog_wal_apply(const struct file_image *wal, struct file_image *d
         return st;
 
     const size_t pages = number_at(wal->bytes + last + FRAME_DB_PAGES), len = pages * page_bytes;
-    if (len > INT32_MAX)
+    if (len > INT32_MAX || len > db->len + wal->len + PAGE_BYTES_MAX)
         return ST_CORRUPT;
     uint8_t *bytes = mem_grow(db->bytes, len);
     if (!bytes)
