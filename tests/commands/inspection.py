@@ -77,16 +77,23 @@ def consumer_of(server):
     return contextlib.closing(Consumer(settings | {"auto.offset.reset": "earliest"}))
 
 
-def read_all(consumer, topic):
-    """({offset: (key, value)}, end) of partition 0."""
-    consumer.list_topics(topic, timeout=PATIENCE_S)
-    consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
-    found = {}
-    while not (record := consumer.poll(PATIENCE_S)).error():
-        found[record.offset()] = record.key(), record.value()
+def read_topics(consumer, topics):
+    """{topic: ({offset: (key, value)}, end)} of the partitions 0."""
+    consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING) for topic in topics])
+    consumer.list_topics(timeout=PATIENCE_S)
+    found, ends = {topic: {} for topic in topics}, {}
+    while len(ends) < len(topics):
+        record = consumer.poll(PATIENCE_S)
+        if record.error():
+            assert record.error().code() == KafkaError._PARTITION_EOF
+            ends[record.topic()] = record.offset()
+        else:
+            found[record.topic()][record.offset()] = record.key(), record.value()
+    return {topic: (found[topic], ends[topic]) for topic in topics}
 
-    assert record.error().code() == KafkaError._PARTITION_EOF
-    return found, record.offset()
+
+def read_all(consumer, topic):
+    return read_topics(consumer, [topic])[topic]
 
 
 def state(records):

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from confluent_kafka import TopicPartition
 from fast_clock import fast_clock
-from inspection import append, commit, connect, consumer_of, read_all, state, succeeds
+from inspection import append, commit, connect, consumer_of, read_topics, state, succeeds
 from kwire import mktopic
 from load import PATIENCE_S, wait_until
 from server import Server
@@ -58,8 +58,7 @@ def check_copy(copy, due):
     succeeds(copy, "verify")
     with Server(data=str(copy)) as server, consumer_of(server) as consumer:
         brief = [name for name in consumer.list_topics(timeout=PATIENCE_S).topics if name.startswith("brief")]
-        for topic in (*TOPICS, *brief):
-            found, end = read_all(consumer, topic)
+        for topic, (found, end) in read_topics(consumer, [*TOPICS, *brief]).items():
             assert end >= due.get(("end", topic), 0)
             assert all(record == record_at(offset) for offset, record in found.items())
 
