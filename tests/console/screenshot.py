@@ -91,7 +91,7 @@ def trade(bootstrap, stop):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("picture", help="the PNG file to write")
-    parser.add_argument("--seconds", type=int, default=200, help="of traffic before the picture")
+    parser.add_argument("--seconds", type=int, default=320, help="of traffic before the picture")
     arguments = parser.parse_args()
 
     with Browser() as browser, Server(HTTP_ADDR="127.0.0.1:0") as server:
@@ -100,9 +100,9 @@ def main():
         shop = threading.Thread(target=trade, args=(server.bootstrap, stop))
         shop.start()
         try:
-            time.sleep(arguments.seconds)
             browser.screen(WIDTH, "dark")
             browser.open(server.http_address)
+            time.sleep(arguments.seconds)
             browser.wait("$$('tbody tr').length", len(GROUPS))
             browser.screen(WIDTH, "dark", browser.run("document.body.offsetHeight"), scale=1.5)
             browser.screenshot(arguments.picture)
