@@ -4,9 +4,11 @@ import os
 import pty
 import select
 import signal
+import sqlite3
 import subprocess
 import tempfile
 import termios
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -219,12 +221,18 @@ def test_the_bridge_changes_the_users_of_its_iggy_server(kind, tmp_path):
         assert "no such user" in operator.run("delete alice", 1)
 
 
-@pytest.mark.long
-def test_the_list_has_all_pages(server, operator):
-    root, names = Root(server.iggy_address), [f"user-{number}" for number in range(1001)]
-    for name in names:
-        root.create(name)
-    assert operator.names()[-len(names) :] == names
+def test_the_list_has_all_pages(tmp_path):
+    """The users are copies of root, because each new password takes a slow hash."""
+    names = [f"user-{number}" for number in range(2001)]
+    columns = "created_us, active, password_hash"
+    with Server(iggy=True) as server:
+        server.stop()
+        with closing(sqlite3.connect(Path(server.data, "catalog.db"))) as catalog, catalog:
+            copy = f"INSERT INTO users (name, {columns}) SELECT ?, {columns} FROM users WHERE user_id = 0"
+            catalog.executemany(copy, zip(names))
+
+        server.port = server.iggy_port = 0
+        assert operator_of(server.start(), tmp_path).names() == ["iggy", *names]
 
 
 def files_in(folder):
