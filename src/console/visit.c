@@ -7,6 +7,8 @@
 #include "base/clock.h"
 #include "base/search.h"
 
+#define FEW_TOPICS 1000 /* with at most so many, every route waits for the first snapshot of the groups */
+
 json_t *visit_refuse(struct visit *v, int status, const char *format, ...) {
     assert(status >= 400);
     if (v->status != 200)
@@ -59,8 +61,13 @@ bool visit_sees(struct visit *v, const struct backend_topic_usage *topic) {
 }
 
 const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bool is_needed) {
+    struct survey **topics = &v->held[SURVEY_TOPICS];
+    if (!*topics && v->status == 200 && (kind == SURVEY_TOPICS || !is_needed))
+        *topics = surveys_get(v->surveys, SURVEY_TOPICS, true);
+
+    const bool is_small = *topics && (*topics)->snapshot.usage.topics_count <= FEW_TOPICS;
     if (!v->held[kind] && v->status == 200)
-        v->held[kind] = surveys_get(v->surveys, kind, is_needed);
+        v->held[kind] = surveys_get(v->surveys, kind, is_needed || is_small);
 
     const enum status st = v->held[kind] ? v->held[kind]->status : ST_NO_MEMORY;
     if (st && is_needed)
