@@ -68,7 +68,7 @@ function lagCard({ greatest_lag: groups, gateways }) {
 /** @param {Overview} overview */
 function serversCard({ gateways, iggy_nodes }) {
     /** @param {string} name @param {string} address @param {Element | false} state */
-    const line = (name, address, state) => el("li", {}, name, el("code", {}, address), state);
+    const line = (name, address, state) => el("li", {}, name, state, el("code", {}, address));
 
     return card(
         "Servers",

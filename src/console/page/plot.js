@@ -41,6 +41,7 @@ function timeLabels(end, spanMs) {
 function curve(values, steps, top, colour) {
     let line = "";
     let area = "";
+    let lonePoints = "";
     values.forEach((value, index) => {
         if (value === null) return;
 
@@ -48,7 +49,8 @@ function curve(values, steps, top, colour) {
         const y = (100 - (value / top) * 100).toFixed(2);
         const begins = values[index - 1] == null;
         const ends = values[index + 1] == null;
-        line += begins ? `M${x} ${y}h0` : `L${x} ${y}`;
+        if (begins && ends) lonePoints += `M${x} ${y}h0`;
+        line += `${begins ? "M" : "L"}${x} ${y}`;
         area += `${begins ? `M${x} 100` : ""}L${x} ${y}${ends ? "V100Z" : ""}`;
     });
 
@@ -57,6 +59,7 @@ function curve(values, steps, top, colour) {
         { viewBox: `0 0 ${steps} 100`, preserveAspectRatio: "none" },
         colour === 0 && el("path.area", { d: area }),
         el("path.line", { d: line }),
+        el("path.line.points", { d: lonePoints }),
     );
 }
 
