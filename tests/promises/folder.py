@@ -6,6 +6,7 @@ import re
 import shutil
 import sqlite3
 import struct
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -272,6 +273,15 @@ def store(parent, program=None):
         shutil.copytree(server.data, parent / "killed")
         server.start()
     return token
+
+
+def back_up(parent, program):
+    """Copies the folders ENDS of parent with the command `backup`. Returns the parent of the copies."""
+    copies = parent / "backups"
+    copies.mkdir()
+    for end in ENDS:
+        subprocess.run([program, "backup", copies / end, f"--data-dir={parent / end}"], env={}, check=True)
+    return copies
 
 
 # ---- reading: each function yields (what, value) ----

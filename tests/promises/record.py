@@ -1,4 +1,4 @@
-"""record folder|release NAME PROGRAM: keeps what PROGRAM stores, or what it accepts and serves (README.md)."""
+"""record folder|backup|release NAME PROGRAM: keeps what PROGRAM stores, or accepts and serves (README.md)."""
 
 import json
 import sys
@@ -15,8 +15,7 @@ def without_owner(member):
     return member
 
 
-def record_folder(name, program, scratch):
-    token = folder.store(scratch, program)
+def keep_sample(name, program, scratch, token):
     with tarfile.open(folder.SAMPLES / f"{name}.tar.xz", "w:xz") as archive:
         for end in folder.ENDS:
             archive.add(scratch / end, end, filter=without_owner)
@@ -24,6 +23,15 @@ def record_folder(name, program, scratch):
     with folder.server_on(scratch / "stopped", program) as server:
         sample = {"token": token, "seen": folder.observe(server, token)}
     (folder.SAMPLES / f"{name}.json").write_text(json.dumps(sample, indent=1, sort_keys=True) + "\n")
+
+
+def record_folder(name, program, scratch):
+    keep_sample(name, program, scratch, folder.store(scratch, program))
+
+
+def record_backup(name, program, scratch):
+    token = folder.store(scratch, program)
+    keep_sample(name, program, folder.back_up(scratch, program), token)
 
 
 def record_release(name, program, scratch):
@@ -34,7 +42,7 @@ def record_release(name, program, scratch):
 
 
 if __name__ == "__main__":
-    kinds = {"folder": record_folder, "release": record_release}
+    kinds = {"folder": record_folder, "backup": record_backup, "release": record_release}
     if len(sys.argv) != 4 or sys.argv[1] not in kinds:
         sys.exit(__doc__)
     with tempfile.TemporaryDirectory() as temporary:

@@ -56,7 +56,7 @@ def test_every_format_that_the_program_writes_has_a_sample(tmp_path):
     assert not empty, "store() of folder.py must fill these columns"
 
     kept = {one for sample in SAMPLES for one in formats(unpacked(sample, tmp_path))}
-    new = sorted(formats(tmp_path) - kept)
+    new = sorted((formats(tmp_path) | formats(folder.back_up(tmp_path, BINARY))) - kept)
     assert not new, f"no sample has {new}: see tests/promises/README.md"
 
 
