@@ -23,6 +23,7 @@
 
 /* For the log, when a login ends with ST_POLICY. */
 #define ACCESS_BLOCKED_TEXT "wrong passwords from this address block this login for up to 30 s"
+#define WELL_KNOWN_PASSWORD "iggy" /* of ./run and compose.yaml */
 
 struct access;
 

@@ -1,10 +1,10 @@
 #include "app/root_user.h"
 
+#include "access/access.h"
 #include "base/address.h"
 #include "base/logging.h"
 
-#define WELL_KNOWN_PASSWORD "iggy"
-#define WELL_KNOWN_WARNING  "the root user has a well-known password, and other machines can connect"
+#define WELL_KNOWN_WARNING "the root user has a well-known password, and other machines can connect"
 
 /* The address of the first listener that other machines can reach. NULL: all are on loopback addresses. */
 static const char *public_address(const struct config *c) {

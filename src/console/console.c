@@ -101,14 +101,22 @@ static void console_leave(struct console *c) {
 static int visit_log_in(void *visit, const struct http_request *r, struct str name, struct str password,
                         FILE *to) {
     struct visit *v = visit;
-    const int status =
-        name.len < 0 ? 401 : recent_logins_check(v->logins, v->kafka, r->peer, name, password, &v->login);
     (void)to;
+
+    /* A web page that points its name to this machine (http.h) knows this password too. */
+    int status = 401;
+    if (!r->has_safe_host && str_equal(password, STR(WELL_KNOWN_PASSWORD)))
+        status = 403;
+    else if (name.len >= 0)
+        status = recent_logins_check(v->logins, v->kafka, r->peer, name, password, &v->login);
 
     if (status == 200)
         v->user = &v->login;
     else if (status == 401)
         visit_refuse(v, status, "the console needs the name and password of a user");
+    else if (status == 403)
+        visit_refuse(v, status,
+                     "this password is well known, so the URL must have localhost or an IP address");
     else if (status == 429)
         visit_refuse(v, status, ACCESS_BLOCKED_TEXT);
     else

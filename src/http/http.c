@@ -41,9 +41,9 @@ static struct http_request read_request(struct MHD_Connection *c) {
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
     const char *host = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_HOST);
     struct http_request r = {.peer = "?", .connection = c};
+    r.has_safe_host = http_host_is_safe(host ? str_of(host) : STR_NULL);
     if (info)
-        r.local = http_peer_is_loopback(info->client_addr, r.peer, sizeof r.peer) &&
-                  http_host_is_safe(host ? str_of(host) : STR_NULL);
+        r.local = http_peer_is_loopback(info->client_addr, r.peer, sizeof r.peer) && r.has_safe_host;
     return r;
 }
 

@@ -17,7 +17,8 @@ struct http;
 
 struct http_request {
     bool local;
-    char peer[64]; /* its IP address */
+    bool has_safe_host; /* an IP address or localhost */
+    char peer[64];      /* its IP address */
     struct MHD_Connection *connection;
 };
 

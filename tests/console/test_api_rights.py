@@ -128,6 +128,12 @@ def test_each_user_sees_what_the_kafka_port_shows(kind):
         eventually(lambda: Api(server, f"reader:{PASSWORD}").ask("topics")[0] == 401)
 
 
+def test_the_well_known_password_opens_nothing_under_a_foreign_host_name():
+    with Server(ROOT_PASSWORD="iggy", LISTENERS="SASL_PLAINTEXT://127.0.0.1:0", **HTTP) as server:
+        assert page(server.http_address, "/api/v1/topics", "iggy:iggy", Host="rebound.example")[0] == 403
+        assert page(server.http_address, "/api/v1/topics", "iggy:iggy")[0] == 200
+
+
 def test_a_foreign_host_name_needs_a_login_and_the_page_has_a_strict_policy():
     with serving("embedded") as (server, _):
         address = server.http_address
