@@ -41,6 +41,8 @@ def serve(root, clients):
     """Run the unit's command as the unit's user, until the clients are done. stderr has the server's log."""
     unit = dict(re.findall(r"^(\w+)=(.*)$", (root.path / UNIT).read_text(), re.MULTILINE))
     return root.run(f"""
+        mount --bind {DATA} {DATA}
+        for folder in /etc /usr /var; do mount -o rbind,ro $folder $folder; done # as ProtectSystem=strict
         cd {unit["WorkingDirectory"]}
         umask {unit["UMask"]}
         setpriv --reuid {unit["User"]} --regid {unit["User"]} --init-groups --no-new-privs {unit["ExecStart"]} >&2 &
@@ -88,6 +90,7 @@ def test_the_package_serves_and_is_removed_without_touching_the_data(root):
     assert root.run(f"find / -xdev -name '{NAME}*'").stdout == DATA + "\n"
 
     root.install("/new.deb")
+    root.run(f"echo forgotten > /password; {NAME} users passwd iggy --config {CONFIG} --password-file /password")
     assert serve(root, f"echo second | {WRITE}; {READ}").stdout == "second\n"
 
     root.install("systemd", "man-db")
@@ -119,3 +122,14 @@ def test_an_upgrade_keeps_records_commits_settings_and_a_disabled_service(root):
     assert new.stdout.startswith("second\n")
     assert "broker 7 at" in new.stdout
     assert "converted the data folder" in new.stderr
+
+
+def test_the_package_asks_a_running_systemd_to_restart_and_to_stop_the_service(root):
+    (root.path / "run/systemd/system").mkdir(parents=True)
+    systemctl = root.path / "usr/bin/systemctl"  # a stand-in that records its calls
+    systemctl.write_text('#!/bin/sh\necho "$*" >> /calls\necho enabled\n')
+    systemctl.chmod(0o755)
+
+    root.install("/new.deb")
+    calls = root.run(f"dpkg --install /new.deb >&2; dpkg --remove {NAME} >&2; cat /calls").stdout
+    assert re.findall(rf"\b(restart|stop) {NAME}", calls) == ["restart", "restart", "stop"]
