@@ -28,8 +28,8 @@
 static const struct {
     void (*handle)(struct command *cmd);
     int where; /* ON_LOOP, or an enum work_kind */
-} handlers[] = {
-#define HANDLER(name, where) [IGGY_CMD_##name] = {command_##name, (where)},
+} handlers[IGGY_COMMANDS_COUNT] = {
+#define HANDLER(name, where) [IGGY_PLACE_##name] = {command_##name, (where)},
 #include "iggy_server/handlers.def"
 #undef HANDLER
 };
@@ -331,17 +331,17 @@ static bool command_is_new(struct command *cmd) {
 
 static void run_in_pool(struct work *w) {
     struct command *cmd = container_of(w, struct command, work);
-    handlers[cmd->type->code].handle(cmd);
+    handlers[iggy_command_place(cmd->type)].handle(cmd);
 }
 
 static void command_handle(struct command *cmd) {
-    int where = handlers[cmd->type->code].where;
+    int where = handlers[iggy_command_place(cmd->type)].where;
     if (where != ON_LOOP || command_plane(cmd) == IGGY_PLANE_METADATA)
         client_run_alone(cmd->client, cmd);
     if (where != ON_LOOP)
         work_submit((enum work_kind)where, &cmd->work, run_in_pool);
     else
-        handlers[cmd->type->code].handle(cmd);
+        handlers[iggy_command_place(cmd->type)].handle(cmd);
 }
 
 static void command_run_logged_in(struct command *cmd) {
