@@ -114,9 +114,9 @@ def test_a_fetch_that_waits_outlives_the_server(bridge, conn):
     make(conn)
     assert send(conn)["err"] == 0
     waiting = Conn(bridge.bootstrap, timeout=CALL)
-    for address in bridge.server.addresses if bridge.is_cluster else ():  # a follower of Iggy 0.9 stores a record when it learns of the commit
-        node = Root(address).client
-        eventually("each node has the record", lambda: node.poll("kafka", TOPIC, 0)[3])
+    for node in bridge.server.nodes if bridge.is_cluster else ():  # a follower of Iggy 0.9 serves a record before it stores it
+        partition = bridge.server.folder / f"data-{node}/streams/0/topics/0/partitions/0"
+        eventually("each node has stored the record", lambda: any(file.stat().st_size for file in partition.glob("*.log")))
     ask_fetch(waiting, 1, 4000)
     time.sleep(0.3)
     bridge.server.kill()
