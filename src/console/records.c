@@ -13,7 +13,7 @@
 #define HEADERS_MAX       32
 #define READ_BYTES        (128 << 10)
 #define RECORDS_BYTES_MAX 1040000
-#define DROPPED_MAX       1000 /* a window with so many needless records is replaced by a smaller one */
+#define DROPPED_MAX       1000 /* surplus records, after which a smaller window is read instead */
 
 /* As JSON, a byte of a name takes at most 6 bytes, and a byte of a key or header at most 2. */
 static_assert(SHOWN_ENCODED_BYTES + (HEADERS_MAX + 1) * (2 * SHOWN_BYTES + 6 * SHOWN_NAME_BYTES + 100) <

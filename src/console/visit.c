@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/search.h"
 
-#define FEW_TOPICS 1000 /* with at most so many, every route waits for the first snapshot of the groups */
+#define FEW_TOPICS 1000 /* up to this number, every route waits for the first snapshot of the groups */
 
 json_t *visit_refuse(struct visit *v, int status, const char *format, ...) {
     assert(status >= 400);

@@ -16,7 +16,7 @@
 
 #define MIB             ((int64_t)1024 * 1024)
 #define SPARE_BYTES_MAX (256 * MIB)
-#define SPARE_SHARE     20 /* of a smaller disk, one part in so many stays free */
+#define SPARE_SHARE     20 /* 1/20 of the disk stays free, up to SPARE_BYTES_MAX */
 #define BUFFER_BYTES    ((int64_t)128 * 1024)
 
 static enum status described(const struct backup_target *t, enum status st) {

@@ -29,7 +29,7 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
 /* An incomplete copy is removed. */
 void backup_target_release(struct backup_target *t);
 
-/* ST_NO_SPACE: so many more bytes would leave less than spare_bytes. */
+/* ST_NO_SPACE: writing `bytes` more would leave less than spare_bytes free. */
 enum status backup_target_check_room(const struct backup_target *t, int64_t bytes) MUST_USE;
 
 /* Copy a loaded file of committed offsets. */

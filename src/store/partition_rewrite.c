@@ -196,15 +196,12 @@ static bool changes_nothing(const struct rewrite *w, const struct store_batch *b
             memcmp(b->payload.ptr, old->payload.ptr, (size_t)b->payload.len) == 0);
 }
 
-static int64_t end_of(const struct store_batch *b) {
-    return b->base_offset + b->records_count;
-}
-
 enum status rewrite_put(struct rewrite *w, const struct store_batch *b) {
     struct index *x = &w->merge.index;
     struct index_point *at = &w->merge.end;
-    const int64_t end = end_of(b), bytes = BATCH_HEADER_BYTES + (int64_t)b->payload.len;
-    ASSERT_ALWAYS(end > at->offset && end <= end_of(&w->current->batch) && end - at->offset <= INT32_MAX);
+    const int64_t end = store_batch_end(b), bytes = BATCH_HEADER_BYTES + (int64_t)b->payload.len;
+    ASSERT_ALWAYS(end > at->offset && end <= store_batch_end(&w->current->batch) &&
+                  end - at->offset <= INT32_MAX);
     enum status st = at->position + bytes > UINT32_MAX ? ST_TOO_BIG : index_reserve(x, 1);
     if (st)
         return st;
@@ -237,14 +234,14 @@ static int64_t period_of(const struct rewrite *w, struct segment *s) {
 static enum status join_next(struct rewrite *w, const struct store_batch *last) {
     struct merge *m = &w->merge;
     struct segment *next;
-    if (m->old_count == MERGE_SEGMENTS_MAX || end_of(last) >= w->job->to)
+    if (m->old_count == MERGE_SEGMENTS_MAX || store_batch_end(last) >= w->job->to)
         return ST_OK;
-    enum status st = use_sealed(w->partition, end_of(last), &next);
+    enum status st = use_sealed(w->partition, store_batch_end(last), &next);
     if (!next)
         return st;
 
     int64_t bytes = m->end.position + BATCH_HEADER_BYTES + last->payload.len + atomic_load(&next->size_bytes);
-    if (next->base_offset == end_of(last) && bytes <= atomic_load(&w->partition->limits->bytes) &&
+    if (next->base_offset == store_batch_end(last) && bytes <= atomic_load(&w->partition->limits->bytes) &&
         bytes <= INT32_MAX && bytes <= file_free_bytes(next->fd) / 2 &&
         atomic_load(&next->end_offset) - m->old[0]->base_offset <= INT32_MAX &&
         period_of(w, next) == period_of(w, m->old[0]))
@@ -261,7 +258,7 @@ static int64_t old_end(const struct merge *m) {
 static enum status offer_batch(void *rewrite, const struct sealed_batch *b) {
     struct rewrite *w = rewrite;
     const struct merge *m = &w->merge;
-    const int64_t end = end_of(&b->batch);
+    const int64_t end = store_batch_end(&b->batch);
     enum status st = end == old_end(m) ? join_next(w, &b->batch) : ST_OK;
     if (st)
         return st;

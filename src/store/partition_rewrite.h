@@ -36,6 +36,11 @@ enum status partition_cleaning(struct partition *p, struct store_aging aging,
 /* Sync and seal the active segment, unless it is empty. */
 enum status partition_seal(struct partition *p) MUST_USE;
 
+/* The offset after the batch. */
+static inline int64_t store_batch_end(const struct store_batch *b) {
+    return b->base_offset + b->records_count;
+}
+
 /* A batch of a sealed segment: checked, and on stable storage. Valid during the callback. */
 struct sealed_batch {
     struct store_batch batch; /* its offsets include the gap that compaction has left before the payload */

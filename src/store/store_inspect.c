@@ -185,15 +185,11 @@ static enum status walk_partition(struct folder_walk *w) {
 
 /* ---- topics ---- */
 
-/* partition -1: the folder of the topic. */
 static void go_to(struct folder_walk *w, const struct catalog_topic *topic, int32_t partition) {
     const struct topic_number n = topic->number;
     w->topic = topic;
     w->partition = partition;
-    if (partition < 0)
-        snprintf(w->folder, sizeof w->folder, "topics/%u/%u", n.stream_id, n.topic_id);
-    else
-        snprintf(w->folder, sizeof w->folder, "topics/%u/%u/%d", n.stream_id, n.topic_id, partition);
+    snprintf(w->folder, sizeof w->folder, "topics/%u/%u/%d", n.stream_id, n.topic_id, partition);
 }
 
 static enum status measure_file(void *walk, int folder_fd, const char *name) {
@@ -229,7 +225,7 @@ static enum status walk_topic(void *walk, const struct catalog_topic *topic) {
     return st;
 }
 
-/* Remove from the copy those partitions, or that topic, that the later catalog does not have. */
+/* Remove from the copy those partitions that the later catalog does not have. */
 static enum status remove_if_deleted(void *walk, const struct catalog_topic *topic) {
     struct folder_walk *w = walk;
     int32_t count = 0;

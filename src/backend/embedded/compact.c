@@ -42,10 +42,6 @@ static int64_t greatest(int64_t a, int64_t b) {
     return a > b ? a : b;
 }
 
-static int64_t end_of(const struct store_batch *b) {
-    return b->base_offset + b->records_count;
-}
-
 /* As in Kafka, lags count from the timestamps of the records, if they have any. */
 static int64_t time_of(const struct sealed_batch *b) {
     return b->batch.max_timestamp >= 0 ? b->batch.max_timestamp : b->written_ms;
@@ -65,13 +61,13 @@ static enum status pass_scan(struct compaction_pass *p, int64_t from,
     return st == ST_OUT_OF_RANGE ? ST_OK : st;
 }
 
-/* ---- what is due ---- */
+/* ---- when to seal and to compact ---- */
 
 static void run_again_within(struct compaction *c, int64_t ms) {
     c->wait_ms = least(c->wait_ms, greatest(ms, 1));
 }
 
-/* Whether period_ms have gone by. If not, the next call is due when they have. */
+/* Whether period_ms have elapsed. If not, schedules the next run for the end of the period. */
 static bool has_elapsed(const struct compaction_pass *p, int64_t since_ms, int64_t period_ms) {
     int64_t left_ms = period_ms - greatest(p->now_ms - since_ms, 0);
     if (left_ms > 0)
@@ -158,8 +154,8 @@ static enum status find_tombstone(void *pass, const struct sealed_batch *b) {
             p->job->progress->swept_end = p->filter.records[i].offset;
             return ST_OUT_OF_RANGE;
         }
-    p->job->progress->swept_end = end_of(&b->batch);
-    return end_of(&b->batch) < p->tombstones_end ? ST_OK : ST_OUT_OF_RANGE;
+    p->job->progress->swept_end = store_batch_end(&b->batch);
+    return store_batch_end(&b->batch) < p->tombstones_end ? ST_OK : ST_OUT_OF_RANGE;
 }
 
 /* ---- the pass ---- */
@@ -194,7 +190,7 @@ static enum status map_batch(void *pass, const struct sealed_batch *b) {
     }
 
     if (!st)
-        p->mapped_end = end_of(&b->batch);
+        p->mapped_end = store_batch_end(&b->batch);
     map_show_size(p);
     return st;
 }
@@ -254,7 +250,9 @@ static enum status rewrite_batch(void *pass, const struct sealed_batch *b, struc
         return put_empty(p, b, p->filter.header.base_offset, w);
     if (!st)
         st = rewrite_put(w, &rest);
-    return st || end_of(&rest) == end_of(&b->batch) ? st : put_empty(p, b, end_of(&rest), w);
+    return st || store_batch_end(&rest) == store_batch_end(&b->batch)
+               ? st
+               : put_empty(p, b, store_batch_end(&rest), w);
 }
 
 static enum status pass_rewrite(struct compaction_pass *p) {
@@ -280,7 +278,7 @@ static enum status pass_rewrite(struct compaction_pass *p) {
     st = partition_mark_clean(c->partition, files.to,
                               (struct store_aging){c->now_wall_ms(), c->rules.delete_retention_ms});
     c->has_passed = st == ST_OK;
-    run_again_within(c, 1); /* the pass has changed the sizes that decide what is due */
+    run_again_within(c, 1); /* with the new sizes, the active segment may need sealing */
     return st;
 }
 

@@ -258,7 +258,7 @@ static struct compaction compact(void) {
 
 /* ---- random runs ---- */
 
-/* The log must have exactly the records without a later one in the clean part. Old tombstones may be gone. */
+/* A record must stay unless the clean part has a later record of its key. Old tombstones may be removed. */
 static void check_log(void) {
     struct store_cleaning log;
     int64_t latest[KEYS_MAX] = {0}, start = partition_start(model.partition), at = 0;
@@ -319,7 +319,7 @@ static void send_random(int32_t keys_count, int32_t *sequences) {
     s.producer = below(4);
     s.sequence = sequences[s.producer];
     sequences[s.producer] += s.count;
-    if (s.form == AS_IGGY) { /* Iggy refuses a producer whose batches are all gone, so each is used once */
+    if (s.form == AS_IGGY) { /* a new producer, because one without stored batches can be refused */
         sequences[s.producer] = s.sequence;
         s.producer = s.producer ? 4 + (int32_t)model.end : 0;
         s.sequence = 0;

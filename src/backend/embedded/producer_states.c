@@ -99,7 +99,7 @@ static enum status sequence_check(const struct producer_state *p, const struct n
     return ST_EXISTS;
 }
 
-/* Whether the batch is ahead of a state whose later batches compaction may have removed. */
+/* Whether the batch skips sequence numbers, and compaction may have removed the batches that had them. */
 static bool follows_gap(const struct producer_states *ps, const struct producer_state *p,
                         const struct numbered_batch *b) {
     uint32_t behind = (p->next_sequence - b->base_sequence) & SEQUENCE_MASK;

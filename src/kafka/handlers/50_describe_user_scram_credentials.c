@@ -4,7 +4,7 @@
  *   describe_user_scram_credentials_handle -> [work pool] describe_run -> describe_reply
  *
  * A user sees its own credentials, or those of all users with the right to read users.
- * On the bridge, and on a listener without logins, nobody logs in with SCRAM: no user is shown (D18-10).
+ * The bridge and listeners without logins do not offer SCRAM, so they list no users (D18-10).
  */
 #include "kafka/logins/user_admin.h"
 #include "kafka/names.h"

@@ -20,7 +20,7 @@ struct settings_replay {
 /* One read to the end of the topic. */
 struct settings_round {
     struct settings_replay *into; /* NULL: no round runs */
-    struct settings_replay anew;  /* replaces the known one when it is complete */
+    struct settings_replay anew;  /* the log, read again from its start; then replaces `known` */
     int64_t began_ms;
     uint64_t end_min;
     bool is_checked;  /* the present node has the last known message */
