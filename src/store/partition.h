@@ -1,5 +1,6 @@
 /*
- * struct partition, for partition.c (open, append, sync, start of the log), recover.c, partition_read.c and compaction.
+ * struct partition, for partition.c (open, append, sync), partition_start.c, recover.c, partition_read.c,
+ * compaction and the journal.
  * Take locks in this order: open_lock, front_lock, write_lock, lock, then the store's idle_lock.
  */
 #ifndef STORE_PARTITION_H
@@ -85,6 +86,15 @@ void partition_delete(struct partition *p);
 
 /* Open it. ST_OK also if it is damaged but can be read partly. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY. */
 enum status partition_ensure_open(struct partition *p) MUST_USE;
+
+/* With write_lock: sync the active segment and new names. Statuses as partition_sync. */
+enum status partition_sync_active(struct partition *p) MUST_USE;
+
+/* With write_lock: sync and seal the active segment, and begin a new one. Statuses as partition_append. */
+enum status partition_roll(struct partition *p) MUST_USE;
+
+/* With write_lock: whether the active segment, which has records, must be sealed because of its age. */
+bool partition_is_too_old(const struct partition *p, int64_t now_wall_ms);
 
 /* Open the partition, take front_lock (also with an error), and call merge_finish. Statuses of these calls. */
 enum status partition_lock_front(struct partition *p) MUST_USE;
