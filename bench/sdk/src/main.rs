@@ -2,6 +2,9 @@
 //!
 //!   sdk-bench produce ADDRESS STREAM TOPIC PARTITION COUNT SIZE BATCH    one producer, the next batch when the last is answered
 //!   sdk-bench consume ADDRESS STREAM TOPIC PARTITION COUNT BATCH         one consumer from the beginning, BATCH messages a poll
+//!   sdk-bench reread ADDRESS STREAM TOPIC PARTITIONS COUNT BATCH SECONDS  one consumer for each partition, all on one thread
+//!
+//! reread reads the COUNT messages of each partition again and again. It prints "start" after the logins, and then records and seconds.
 //!
 //! User and password come from IGGY_USER and IGGY_PASSWORD. Prints one line of key=value: n, seconds, records_s, mb_s, and the time of
 //! a call in microseconds. A run that takes five minutes ends with status 1.
@@ -108,9 +111,51 @@ async fn consume(client: &IggyClient, place: &Place, count: usize, batch: u32) -
     Ok(())
 }
 
+/// The number of messages that were read until `end`.
+async fn reread_one(client: IggyClient, place: Place, count: usize, batch: u32, end: Instant) -> Result<usize, Box<dyn Error>> {
+    let consumer = Consumer::new(Identifier::numeric(1)?);
+    let mut seen = 0;
+    while Instant::now() < end {
+        let from = PollingStrategy::offset((seen % count) as u64);
+        let polled =
+            client.poll_messages(&place.stream, &place.topic, Some(place.partition), &consumer, &from, batch, false).await?;
+        if polled.messages.is_empty() {
+            return Err(format!("no message at offset {}", seen % count).into());
+        }
+        seen += polled.messages.len();
+    }
+    Ok(seen)
+}
+
+async fn reread(a: &[String]) -> Outcome {
+    let (count, batch, length) = (a[6].parse()?, a[7].parse()?, Duration::from_secs_f64(a[8].parse()?));
+    let mut readers = Vec::new();
+    for partition in 0..a[5].parse::<u32>()? {
+        let place = Place { stream: a[3].as_str().try_into()?, topic: a[4].as_str().try_into()?, partition };
+        readers.push((connect(&a[2]).await?, place));
+    }
+
+    println!("start");
+    let start = Instant::now();
+    let mut tasks = tokio::task::JoinSet::new();
+    for (client, place) in readers {
+        tasks.spawn_local(reread_one(client, place, count, batch, start + length));
+    }
+
+    let mut records = 0;
+    while let Some(seen) = tasks.join_next().await {
+        records += seen??;
+    }
+    println!("records={records} seconds={:.6}", start.elapsed().as_secs_f64());
+    Ok(())
+}
+
 async fn run(a: &[String]) -> Outcome {
     if a.len() < 8 {
-        return Err("usage: sdk-bench produce|consume ADDRESS STREAM TOPIC PARTITION COUNT ...".into());
+        return Err("usage: sdk-bench produce|consume|reread ADDRESS STREAM TOPIC PARTITION COUNT ...".into());
+    }
+    if a[1] == "reread" && a.len() == 9 {
+        return tokio::task::LocalSet::new().run_until(reread(a)).await;
     }
     let client = connect(&a[2]).await?;
     let place = Place { stream: a[3].as_str().try_into()?, topic: a[4].as_str().try_into()?, partition: a[5].parse()? };

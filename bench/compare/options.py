@@ -1,0 +1,43 @@
+"""The command line. bench/run reads it too, before the Python packages of the tests are installed."""
+
+import argparse
+
+SERVERS = ("kafka", "kafka-sync", "log", "limit", "bridge", "sdk", "old-log", "old-bridge")
+
+
+def server_names(text: str) -> list[str]:
+    names = text.split(",")
+    if unknown := set(names) - set(SERVERS):
+        raise argparse.ArgumentTypeError(f"{', '.join(sorted(unknown))}: choose from {','.join(SERVERS)}")
+    return names
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    """Those that the other modes of bench/run do not have."""
+    group = parser.add_argument_group("the comparison")
+    group.add_argument("--servers", type=server_names, metavar="LIST", help=f"some of {','.join(SERVERS)}")
+    group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge")
+    group.add_argument("--json", metavar="FILE", help="save all runs")
+    group.add_argument("--markdown", metavar="FILE", help="write the tables for bench/README.md")
+    group.add_argument("--chart", metavar="FILE", help="draw the ratios to Kafka as SVG")
+    group.add_argument("--from", dest="saved", metavar="FILE", help="show the runs that --json saved; measure nothing")
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="bench/run")
+    parser.add_argument("--quick", action="store_true")
+    parser.add_argument("--repeats", type=int)
+    parser.add_argument("--only", default="")
+    add_options(parser)
+    options = parser.parse_args()
+
+    if options.repeats is not None and options.repeats < 1:
+        parser.error("--repeats must be at least 1")
+
+    possible = [name for name in SERVERS if options.old or not name.startswith("old-")]
+    options.servers = options.servers or possible
+    if not set(options.servers) <= set(possible):
+        parser.error("old-log and old-bridge need --old")
+    if "sdk" in options.servers and "bridge" not in options.servers:
+        parser.error("sdk reads the topics of bridge, so it needs that server")
+    return options

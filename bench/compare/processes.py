@@ -1,0 +1,50 @@
+"""Building and starting programs, and what Linux counts for a process."""
+
+import contextlib
+import re
+import subprocess
+import time
+from pathlib import Path
+
+SOURCES = Path(__file__).resolve().parent
+
+
+def compile_c(name: str, folder: Path) -> Path:
+    """NAME.c of this package, as a program in the folder."""
+    program = folder / f"{name}-program"
+    options = ["-O2", "-Wall", "-Wextra", "-pthread", "-Wl,--as-needed"]
+    subprocess.run(["gcc", *options, "-o", program, SOURCES / f"{name}.c", "-lssl", "-lcrypto"], check=True)
+    return program
+
+
+def spawn(stack: contextlib.ExitStack, *command: object) -> subprocess.Popen[str]:
+    """A process with pipes for its input and output. The stack kills it."""
+    words = [str(word) for word in command]
+    process = stack.enter_context(subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+    stack.callback(process.kill)
+    return process
+
+
+def read_line(process: subprocess.Popen[str]) -> str:
+    assert process.stdout
+    if line := process.stdout.readline():
+        return line.strip()
+
+    assert isinstance(process.args, list)
+    raise RuntimeError(f"{Path(process.args[0]).name} has ended with status {process.wait()}")
+
+
+def cpu_seconds(pid: int) -> float:
+    """From the CPU clock of the process, which counts nanoseconds and includes threads that have ended."""
+    return time.clock_gettime(~pid << 3 | 2)  # the clock id that clock_getcpuclockid(3) returns
+
+
+def reset_peak_memory(pid: int) -> None:
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
+
+
+def peak_memory_mb(pid: int) -> float:
+    found = re.search(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
+    if not found:
+        raise RuntimeError("the server has ended")
+    return int(found[1]) * 1024 / 1e6

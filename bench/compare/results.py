@@ -1,0 +1,126 @@
+"""The measured runs, and the ratios and verdicts that follow from them."""
+
+import dataclasses
+import json
+import statistics
+from dataclasses import dataclass, field
+
+# From worst to best. "noisy": the goal lies within the range of the rounds, and the median is on that side.
+VERDICTS = ("MISSED", "noisy, missed", "noisy, met", "met")
+
+
+@dataclass(frozen=True)
+class Run:
+    value: float  # in the unit of its row
+    cpu_us: float  # of the server, for each record; 0: not measured
+    memory_mb: float  # the highest resident size of the server during the run
+
+
+@dataclass(frozen=True)
+class Spread:
+    """Of the ratios of all rounds."""
+
+    median: float
+    low: float
+    high: float
+
+    def __str__(self) -> str:
+        return f"{self.median:.2f} ({self.low:.2f}-{self.high:.2f})"
+
+
+@dataclass(frozen=True)
+class Bound:
+    """At least this ratio to the speed of the peer; with cpu, at most this ratio to its CPU time."""
+
+    peer: str
+    ratio: float
+    cpu: bool = False
+
+    def __str__(self) -> str:
+        return f"CPU at most {self.ratio:.1f} of {self.peer}" if self.cpu else f"{self.ratio:.1f} of {self.peer}"
+
+    def verdict(self, spread: Spread) -> str:
+        ratios = (spread.low, spread.median, spread.high)
+        return VERDICTS[sum(ratio <= self.ratio if self.cpu else ratio >= self.ratio for ratio in ratios)]
+
+
+@dataclass(frozen=True)
+class Goal:
+    """The server must keep one of the bounds."""
+
+    server: str
+    bounds: tuple[Bound, ...]
+
+    def __str__(self) -> str:
+        return " or ".join(map(str, self.bounds))
+
+
+@dataclass
+class Result:
+    """One row. The runs of a server are in the order of the rounds. A server with variants has an entry
+    "SERVER VARIANT" for each of them, and the best one stands for the server."""
+
+    title: str
+    unit: str
+    goals: tuple[Goal, ...] = ()
+    runs: dict[str, list[Run]] = field(default_factory=dict)
+    failures: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def is_time(self) -> bool:
+        return self.unit.endswith("ms")
+
+    def servers(self) -> list[str]:
+        return list(dict.fromkeys(name.split()[0] for name in self.runs))
+
+    def best(self, server: str) -> str:
+        """The name of the server's fastest variant."""
+        variants = [name for name in self.runs if name.split()[0] == server]
+        choose = min if self.is_time else max
+        return choose(variants, key=lambda name: statistics.median(run.value for run in self.runs[name]))
+
+    def runs_of(self, server: str) -> list[Run]:
+        return self.runs[self.best(server)] if server in self.servers() else []
+
+    def median(self, server: str) -> float:
+        return statistics.median(run.value for run in self.runs_of(server))
+
+    def memory_mb(self, server: str) -> float:
+        return max((run.memory_mb for run in self.runs_of(server)), default=0)
+
+    def ratio(self, server: str, peer: str, cpu: bool = False) -> Spread | None:
+        """Speed as a ratio to the peer in the same round: above 1 is faster, for times too. With cpu, CPU time
+        for a record: below 1 is cheaper. None if one of the two has no such figure."""
+        ours, theirs = ([run.cpu_us if cpu else run.value for run in self.runs_of(name)] for name in (server, peer))
+        if server == peer or not (ours and theirs and all(ours + theirs)):
+            return None
+
+        ratios = [b / a if self.is_time and not cpu else a / b for a, b in zip(ours, theirs, strict=True)]
+        return Spread(statistics.median(ratios), min(ratios), max(ratios))
+
+    def verdict(self, goal: Goal) -> str | None:
+        """The best verdict of the bounds. None if the runs do not decide, because a peer is missing."""
+        spreads = [(bound, self.ratio(goal.server, bound.peer, bound.cpu)) for bound in goal.bounds]
+        verdicts = [bound.verdict(spread) for bound, spread in spreads if spread]
+
+        best = max(verdicts, key=VERDICTS.index, default=None)
+        return None if best == "MISSED" and len(verdicts) < len(spreads) else best
+
+
+@dataclass
+class Results:
+    about: dict[str, str]  # command, commit, machine and so on
+    rows: list[Result] = field(default_factory=list)
+
+    def to_json(self) -> str:
+        return json.dumps(dataclasses.asdict(self), indent=1) + "\n"
+
+    @staticmethod
+    def from_json(text: str) -> "Results":
+        saved = json.loads(text)
+        results = Results(saved["about"])
+        for row in saved["rows"]:
+            goals = tuple(Goal(goal["server"], tuple(Bound(**b) for b in goal["bounds"])) for goal in row["goals"])
+            runs = {name: [Run(**run) for run in runs] for name, runs in row["runs"].items()}
+            results.rows.append(Result(row["title"], row["unit"], goals, runs, row["failures"]))
+        return results

@@ -1,0 +1,179 @@
+"""The servers of the comparison, all on 127.0.0.1. They are killed at the end, because their data are not needed."""
+
+import contextlib
+import functools
+import os
+import select
+import signal
+import subprocess
+import time
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from bridge import ROOT  # also adds tests/support to the path
+
+from apache import Apache
+from authority import Authority, files_of
+from kwire import Conn, mktopic, rnd
+from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
+
+from .processes import compile_c, read_line, spawn
+
+ADMIN_SECONDS = 120
+LIMIT_VARIANTS = ("files", "journal 1", "journal 2", "journal 4")
+
+# Kafka deletes the files of a deleted topic a minute later, which would be during another server's run.
+KAFKA_SETTINGS = """\
+listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port},SSL://127.0.0.1:{tls_port}
+advertised.listeners=PLAINTEXT://127.0.0.1:{port},SSL://127.0.0.1:{tls_port}
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL
+ssl.keystore.type=PEM
+ssl.keystore.location={keystore}
+log.segment.delete.delay.ms=50
+log.initial.task.delay.ms=50"""
+
+
+@dataclass(frozen=True)
+class Subject:
+    """A server as a load sees it."""
+
+    name: str  # one of options.SERVERS, and then the variant if it has some
+    port: int
+    pid: int | None  # of the process whose CPU time and memory count
+    tls_port: int = 0
+    topic_settings: dict[str, str] = field(default_factory=dict)
+    has_topics: bool = True  # False: it accepts any topic without a CreateTopics request
+    late_deletions: Path | None = None  # the folder in which deleted partitions stay for a moment
+    reads_topics_of: str | None = None  # the SDK: port is that of the Iggy server behind this subject
+
+    @property
+    def server(self) -> str:
+        return self.name.split()[0]
+
+    @property
+    def bootstrap(self) -> str:
+        return f"127.0.0.1:{self.port}"
+
+    def create_topic(self, partitions: int) -> str:
+        topic = rnd("bench")
+        if self.has_topics:
+            with contextlib.closing(Conn(self.bootstrap, timeout=ADMIN_SECONDS)) as conn:
+                error = mktopic(conn, topic, partitions, self.topic_settings)
+            if error:
+                raise RuntimeError(f"cannot create a topic: {error}")
+        return topic
+
+    def delete_topic(self, topic: str) -> None:
+        if not self.has_topics:
+            return
+
+        with contextlib.closing(Conn(self.bootstrap, timeout=ADMIN_SECONDS)) as conn:
+            answer = conn.rq("DeleteTopics", 4, {"names": [topic], "timeout": ADMIN_SECONDS * 1000})
+        if isinstance(answer, str) or answer["topics"][0]["err"]:
+            raise RuntimeError(f"cannot delete a topic: {answer}")
+
+        deadline = time.monotonic() + ADMIN_SECONDS
+        while self.late_deletions and any(self.late_deletions.glob(f"{topic}-*")):
+            if time.monotonic() > deadline:
+                raise RuntimeError("the files of a deleted topic stay")
+            time.sleep(0.02)
+
+
+def kill_kafka(pid_file: Path) -> None:
+    """kafka-up.sh detaches the JVM, so it is not a child of this process."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        handle = os.pidfd_open(int(pid_file.read_text()))
+        signal.pidfd_send_signal(handle, signal.SIGKILL)
+        select.select([handle], [], [])
+        os.close(handle)
+
+
+def iggy_description() -> str:
+    if not os.environ.get("IGGY_SERVER"):
+        return "in front of our own Iggy listener, without syncs"
+
+    version = subprocess.run([os.environ["IGGY_SERVER"], "--version"], capture_output=True, text=True, timeout=30, env={})
+    return " ".join(["in front of Apache Iggy's server", *version.stdout.split()[-1:]])
+
+
+class Servers:
+    """Starts each process when the first subject needs it. The stack ends them."""
+
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None) -> None:
+        self.stack, self.folder, self.old_program = stack, folder, old_program
+        self.authority = Authority(folder, "bench")
+        self.certificate = self.authority.issue()
+        self.pids: list[int] = []
+
+    def start(self, server: str) -> list[Subject]:
+        """The variants of one of options.SERVERS."""
+        match server:
+            case "kafka":
+                return [self.kafka]
+            case "kafka-sync":
+                return [replace(self.kafka, name=server, topic_settings={"flush.messages": "1"})]
+            case "limit":
+                program = compile_c("limit", self.folder)
+                return [self.limit(program, variant) for variant in LIMIT_VARIANTS]
+            case "log" | "old-log":
+                return [self.ours(server)]
+            case "bridge" | "old-bridge":
+                login = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}
+                return [self.ours(server, BACKEND="iggy", IGGY_ADDR=self.iggy_address, IGGY_STREAM=server, **login)]
+            case _:
+                assert server == "sdk"
+                return [Subject(server, port_of(self.iggy_address), None, reads_topics_of="bridge")]
+
+    def subfolder(self, name: str) -> Path:
+        (self.folder / name).mkdir()
+        return self.folder / name
+
+    def launch(self, server: Server) -> Server:
+        self.stack.callback(lambda: server.process and server.kill())
+        self.pids.append(server.start().pid)
+        return server
+
+    def ours(self, name: str, **settings: str) -> Subject:
+        settings |= files_of(self.certificate)
+        settings |= {"LISTENERS": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "AUTO_CREATE_TOPICS": "false"}
+        program = self.old_program if name.startswith("old-") else None
+        server = self.launch(Server(str(self.subfolder(name)), program=program, **settings))
+
+        while len(listeners := server.listeners()) < 2:
+            if server.process.poll() is not None:
+                raise RuntimeError(f"{name} does not start: {server.log()}")
+        return Subject(name, port_of(listeners["PLAINTEXT"]), server.pid, port_of(listeners["SSL"]))
+
+    def limit(self, program: Path, variant: str) -> Subject:
+        process = spawn(self.stack, program, self.folder, *variant.split())
+        self.pids.append(process.pid)
+        return Subject(f"limit {variant}", int(read_line(process)), process.pid, has_topics=False)
+
+    @functools.cached_property
+    def iggy_address(self) -> str:
+        folder = self.subfolder("iggy")
+        if not os.environ.get("IGGY_SERVER"):
+            return self.launch(Server(str(folder), iggy=True, FSYNC="never")).iggy_address
+
+        apache = Apache(folder)
+        self.stack.callback(apache.kill)
+        self.pids.append(apache.start().processes[0].pid)
+        return apache.iggy_address
+
+    @functools.cached_property
+    def kafka(self) -> Subject:
+        folder, port = self.subfolder("kafka"), free_ports()
+        tls_port = free_ports(taken=[port])
+        settings = KAFKA_SETTINGS.format(port=port, controller_port=port + 1, tls_port=tls_port,
+                                         keystore=self.certificate.both)
+
+        self.stack.callback(kill_kafka, folder / "pid")
+        subprocess.run([f"{ROOT}/tests/peers/kafka-up.sh", str(port), folder], check=True,
+                       env=os.environ | {"KEXTRA": settings}, stdout=subprocess.DEVNULL)
+
+        self.pids.append(int((folder / "pid").read_text()))
+        return Subject("kafka", port, self.pids[-1], tls_port, late_deletions=folder / "data")
+
+
+def port_of(address: str) -> int:
+    return int(address.rpartition(":")[2])
