@@ -20,6 +20,7 @@ if(KGW_FUZZ)
   target_link_libraries(fuzz_commit_entries PRIVATE igk_backend_iggy)
   target_link_libraries(fuzz_console PRIVATE igk_console)
   target_link_libraries(fuzz_iggy_server PRIVATE igk_iggy_server)
+  target_link_libraries(fuzz_journal PRIVATE igk_store)
   target_link_libraries(fuzz_offsets_table PRIVATE igk_backend_iggy)
   target_link_libraries(fuzz_pem PRIVATE igk_net)
   target_link_libraries(fuzz_scram PRIVATE igk_kafka)
@@ -197,6 +198,9 @@ pytest(release apache.users "commands/test_users.py -m apache" APACHE TIMEOUT 60
 pytest(asan settings settings TIMEOUT 600 NEEDS setup.peers)
 on_build(release long.settings LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env SETTINGS_STEPS=1000 tests/pytest settings -m "not apache")
 pytest(release apache.settings "settings -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
+
+# The logic and the programs of the benchmark, without any measurement.
+pytest(release bench.compare bench TIMEOUT 300 NEEDS setup.python)
 
 # The Python package.
 pytest(release packages.fixture packages/test_fixture.py TIMEOUT 600 NEEDS setup.python)

@@ -181,8 +181,7 @@ class Loads:
         """The median time from produce() to the consumer. The next record starts when the last has arrived."""
         client = {"bootstrap.servers": job.subject.bootstrap, "log_level": 0}
         (topic,), partitions = job.topics, range(job.row.shape.partitions)
-        with contextlib.closing(kwire.Conn(job.subject.bootstrap)) as conn:
-            ends = [kwire.list_offset(conn, topic, partition, -1)["off"] for partition in partitions]
+        ends = job.subject.ends(topic, len(partitions))
 
         producer = Producer(client | {"linger.ms": 0})
         with contextlib.closing(Consumer(client | {"group.id": topic, "enable.auto.commit": False})) as consumer:

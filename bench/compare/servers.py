@@ -7,14 +7,16 @@ import select
 import signal
 import subprocess
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from bridge import ROOT  # also adds tests/support to the path
 
 from apache import Apache
 from authority import Authority, files_of
-from kwire import Conn, mktopic, rnd
+from kwire import Conn, rnd
 from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
 
 from .processes import compile_c, read_line, spawn
@@ -54,29 +56,42 @@ class Subject:
     def bootstrap(self) -> str:
         return f"127.0.0.1:{self.port}"
 
+    def ask(self, api: str, version: int, **request: object) -> dict[str, Any]:
+        """The part of the response about its only topic."""
+        with contextlib.closing(Conn(self.bootstrap, timeout=ADMIN_SECONDS)) as conn:
+            answer = conn.rq(api, version, request)
+        if isinstance(answer, str) or answer["topics"][0].get("err"):
+            raise RuntimeError(f"{api} has failed: {answer}")
+        return answer["topics"][0]
+
+    def ends(self, topic: str, partitions: int) -> list[int]:
+        """The next offset of each partition; -1 while the server does not serve the partition."""
+        wanted = [{"p": partition, "ts": -1} for partition in range(partitions)]
+        parts = self.ask("ListOffsets", 1, topics=[{"name": topic, "parts": wanted}])["parts"]
+        return [-1 if part["err"] else part["off"] for part in sorted(parts, key=lambda part: part["p"])]
+
     def create_topic(self, partitions: int) -> str:
         topic = rnd("bench")
         if self.has_topics:
-            with contextlib.closing(Conn(self.bootstrap, timeout=ADMIN_SECONDS)) as conn:
-                error = mktopic(conn, topic, partitions, self.topic_settings)
-            if error:
-                raise RuntimeError(f"cannot create a topic: {error}")
+            configs = [{"name": name, "value": value} for name, value in self.topic_settings.items()]
+            wanted = {"name": topic, "n": partitions, "rf": 1, "configs": configs}
+            self.ask("CreateTopics", 2, topics=[wanted], timeout=ADMIN_SECONDS * 1000)
+            wait_until("a new topic is served", lambda: min(self.ends(topic, partitions)) >= 0)
         return topic
 
     def delete_topic(self, topic: str) -> None:
-        if not self.has_topics:
-            return
+        if self.has_topics:
+            self.ask("DeleteTopics", 4, names=[topic], timeout=ADMIN_SECONDS * 1000)
+        if folder := self.late_deletions:
+            wait_until("the files of a topic are deleted", lambda: not any(folder.glob(f"{topic}-*")))
 
-        with contextlib.closing(Conn(self.bootstrap, timeout=ADMIN_SECONDS)) as conn:
-            answer = conn.rq("DeleteTopics", 4, {"names": [topic], "timeout": ADMIN_SECONDS * 1000})
-        if isinstance(answer, str) or answer["topics"][0]["err"]:
-            raise RuntimeError(f"cannot delete a topic: {answer}")
 
-        deadline = time.monotonic() + ADMIN_SECONDS
-        while self.late_deletions and any(self.late_deletions.glob(f"{topic}-*")):
-            if time.monotonic() > deadline:
-                raise RuntimeError("the files of a deleted topic stay")
-            time.sleep(0.02)
+def wait_until(what: str, condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + ADMIN_SECONDS
+    while not condition():
+        if time.monotonic() > deadline:
+            raise RuntimeError(f"not in time: {what}")
+        time.sleep(0.03)
 
 
 def kill_kafka(pid_file: Path) -> None:
@@ -139,9 +154,8 @@ class Servers:
         program = self.old_program if name.startswith("old-") else None
         server = self.launch(Server(str(self.subfolder(name)), program=program, **settings))
 
-        while len(listeners := server.listeners()) < 2:
-            if server.process.poll() is not None:
-                raise RuntimeError(f"{name} does not start: {server.log()}")
+        wait_until(f"{name} has both listeners", lambda: len(server.listeners()) == 2)
+        listeners = server.listeners()
         return Subject(name, port_of(listeners["PLAINTEXT"]), server.pid, port_of(listeners["SSL"]))
 
     def limit(self, program: Path, variant: str) -> Subject:
