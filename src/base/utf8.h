@@ -18,6 +18,11 @@ static inline int utf8_follow(uint8_t b, uint8_t *least, uint8_t *most) {
 static inline bool utf8_is_valid(const void *ptr, size_t len) {
     const uint8_t *at = ptr;
     for (size_t i = 0; i < len;) {
+        if (at[i] < 0x80) {
+            i++;
+            continue;
+        }
+
         uint8_t least, most;
         int follow = utf8_follow(at[i++], &least, &most);
         if (follow < 0 || len - i < (size_t)follow)

@@ -55,14 +55,18 @@ static void marker_keep(struct tlv_entry marks[MARKERS], const struct tlv_entry 
     static const struct str names[MARKERS] = {STR(MARKER_VERSION),  STR(MARKER_KEY),
                                               STR(MARKER_VALUE),    STR(MARKER_TIME),
                                               STR(MARKER_APPENDED), STR(MARKER_ENVELOPE)};
-    for (int i = 0; i < MARKERS && e->key_kind == TLV_STRING; i++)
-        if (str_equal((struct str){(const char *)e->key.ptr, e->key.len}, names[i]))
+    if (e->key_kind != TLV_STRING)
+        return;
+
+#pragma GCC unroll 6 /* so that each comparison is with a constant */
+    for (int i = 0; i < MARKERS; i++)
+        if (e->key.len == names[i].len && memcmp(e->key.ptr, names[i].ptr, (size_t)names[i].len) == 0)
             marks[i] = *e;
 }
 
 /* All headers, except those that Kafka allows no name for (E-10). ST_UNMAPPABLE: malformed (E-12). */
-static enum status headers_read(struct message_map *m, struct bytes block, struct tlv_entry marks[MARKERS],
-                                int32_t *count_out) {
+__attribute__((flatten)) static enum status
+headers_read(struct message_map *m, struct bytes block, struct tlv_entry marks[MARKERS], int32_t *count_out) {
     struct tlv_entry e;
     enum status st;
     int32_t count = 0;
@@ -164,28 +168,50 @@ static enum status gateway_message_read(struct message_map *m, const struct tlv_
     return headers_strip(m, &out->headers_count);
 }
 
-/* Most messages have only "kafka.v" = raw 01 (E-1). */
-static bool is_plain(struct bytes headers) {
-    static const uint8_t plain[] = {TLV_STRING, 7,   0,   0,       0, 'k', 'a', 'f', 'k',
-                                    'a',        '.', 'v', TLV_RAW, 1, 0,   0,   0,   MAPPING_VERSION};
-    return headers.len == sizeof plain && memcmp(headers.ptr, plain, sizeof plain) == 0;
+/*
+ * Most messages have no user headers, or only "kafka.v" = raw 01 (E-1), perhaps after a "kafka.key". Returns
+ * false for all other forms, and for malformed ones. key_out: BYTES_NULL without a key.
+ */
+static inline bool plain_key_read(struct bytes headers, struct bytes *key_out) {
+    static const char version[] = "\x02\x07\0\0\0" MARKER_VERSION "\x01\x01\0\0\0\x01";
+    static const char key_head[] = "\x02\x09\0\0\0" MARKER_KEY "\x01"; /* before the length of the key */
+    static_assert(TLV_STRING == 2 && TLV_RAW == 1 && MAPPING_VERSION == 1, "the bytes above");
+    const int32_t version_bytes = sizeof version - 1, key_at = sizeof key_head - 1 + sizeof(uint32_t);
+
+    *key_out = BYTES_NULL;
+    if (headers.len < version_bytes)
+        return headers.len == 0;
+    if (memcmp(headers.ptr + headers.len - version_bytes, version, version_bytes) != 0)
+        return false;
+    if (headers.len == version_bytes)
+        return true;
+
+    int32_t len = headers.len - version_bytes - key_at;
+    if (len < 1 || len > TLV_FIELD_BYTES_MAX || memcmp(headers.ptr, key_head, sizeof key_head - 1) != 0 ||
+        le_get32(headers.ptr + sizeof key_head - 1) != (uint32_t)len)
+        return false;
+    *key_out = (struct bytes){headers.ptr + key_at, len};
+    return true;
+}
+
+static inline int64_t message_time_ms(const struct iggy_batch *b, const struct iggy_message *in) {
+    uint64_t origin_us = b->origin_timestamp_us + in->timestamp_delta_us;
+    return (int64_t)((origin_us == 0 ? b->base_timestamp_us : origin_us) / US_PER_MS);
 }
 
 static enum status message_read(struct message_map *m, const struct iggy_batch *b,
                                 const struct iggy_message *in, struct mapped_record *out) {
-    int64_t server_ms = (int64_t)(b->base_timestamp_us / US_PER_MS);
-    uint64_t origin_us = b->origin_timestamp_us + in->timestamp_delta_us;
-    struct tlv_entry marks[MARKERS] = {0};
-    *out = (struct mapped_record){.key = BYTES_NULL, .value = in->payload};
-    out->timestamp_ms = origin_us == 0 ? server_ms : (int64_t)(origin_us / US_PER_MS);
-    if (is_plain(in->headers))
+    *out = (struct mapped_record){.value = in->payload, .timestamp_ms = message_time_ms(b, in)};
+    if (plain_key_read(in->headers, &out->key))
         return ST_OK;
+
+    struct tlv_entry marks[MARKERS] = {0};
     enum status st = headers_read(m, in->headers, marks, &out->headers_count);
     if (st || !marks[VERSION].key.ptr) {
         out->key_header = marks[KEY].value;
         return st;
     }
-    return gateway_message_read(m, marks, in->payload, server_ms, out);
+    return gateway_message_read(m, marks, in->payload, (int64_t)(b->base_timestamp_us / US_PER_MS), out);
 }
 
 enum status message_map_time(struct message_map *m, const struct iggy_batch *b, const struct iggy_message *in,
@@ -301,6 +327,39 @@ static enum status message_add(struct message_map *m, const struct iggy_batch *b
     return ST_OK;
 }
 
+/*
+ * The fast path, with the same result as message_add. Adds messages while they are plain and certainly fit,
+ * and leaves `it` before the first other one. flatten makes one loop of the reader and the writer.
+ */
+__attribute__((flatten, noinline)) static void plain_messages_add(struct message_map *m,
+                                                                  const struct iggy_batch *b,
+                                                                  struct iggy_messages_iter *it,
+                                                                  int64_t bytes_max) {
+    assert(m->begun && b->base_offset <= INT64_MAX);
+    if (m->batch.attributes & BATCH_LOG_APPEND_TIME)
+        return;
+
+    struct iggy_messages_iter next = *it;
+    struct iggy_message in;
+    struct bytes key;
+    while (iggy_messages_next(&next, &in) == ST_OK && plain_key_read(in.headers, &key)) {
+        uint64_t offset = b->base_offset + in.offset_delta;
+        uint64_t delta = offset - (uint64_t)m->base_offset;
+        if (offset >= INT64_MAX || (int64_t)offset < m->next_offset || delta > INT32_MAX)
+            return;
+
+        /* A plain record is shorter than its message. */
+        int64_t end_max = (int64_t)(m->earlier.len + m->out->len) + (next.at - it->at);
+        if (end_max > bytes_max ||
+            batch_builder_add(&m->batch, message_time_ms(b, &in), (int32_t)delta, key, in.payload, NULL, 0))
+            return;
+        assert((int64_t)(m->earlier.len + m->out->len) <= end_max);
+
+        m->next_offset = (int64_t)offset + 1;
+        *it = next;
+    }
+}
+
 enum status message_map_add(struct message_map *m, const struct iggy_batch *b, int64_t bytes_max) {
     struct iggy_messages_iter it;
     struct iggy_message in;
@@ -315,6 +374,7 @@ enum status message_map_add(struct message_map *m, const struct iggy_batch *b, i
         st = message_add(m, b, &in, (int64_t)offset, bytes_max);
         if (st)
             return st;
+        plain_messages_add(m, b, &it, bytes_max);
     }
     return st == ST_NOT_FOUND ? ST_OK : st;
 }

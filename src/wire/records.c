@@ -387,10 +387,10 @@ static uint64_t zigzag(int64_t v) {
 }
 
 static size_t varint_bytes(int64_t value) {
-    size_t n = 1;
-    for (uint64_t v = zigzag(value); v >= 0x80; v >>= 7)
-        n++;
-    return n;
+    uint64_t v = zigzag(value);
+    if (v < 1U << 14)
+        return v < 1U << 7 ? 1 : 2;
+    return (size_t)(64 - __builtin_clzll(v) + 6) / 7;
 }
 
 static uint8_t *varint_write(uint8_t *at, int64_t value) {
@@ -405,7 +405,7 @@ static size_t field_bytes(int32_t len) {
     return varint_bytes(len) + (len > 0 ? (size_t)len : 0);
 }
 
-static uint8_t *field_write(uint8_t *at, const void *ptr, int32_t len) {
+static inline uint8_t *field_write(uint8_t *at, const void *ptr, int32_t len) {
     at = varint_write(at, len);
     if (len <= 0)
         return at;
