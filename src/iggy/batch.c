@@ -33,9 +33,11 @@ enum { /* in a message header */
        IN_PAYLOAD_LENGTH = 36,
        IN_ZERO = 40,
 };
+static_assert(IGGY_MESSAGE_HEADER_BYTES - IN_ZERO == sizeof(uint64_t), "read as one number");
 #define PRODUCER_PRESENT 1
 #define CHECKSUM_BYTES   8
 #define HASHED_BYTES     (AT_CHECKSUM + 4) /* everything before the checksum, and the count */
+#define GATHERED_BYTES   256               /* of checksums, for one update of the hash */
 #define BUILDER_ROOM_MIN 1024
 
 static bool all_zero(const uint8_t *p, size_t len) {
@@ -98,8 +100,13 @@ enum status iggy_batch_read(struct bytes in, bool producer_allowed, struct iggy_
 
 /* ---- checksums ---- */
 
-/* Begins the batch's checksum with what the header holds; the checksums of the messages follow. */
-static void checksum_begin(XXH3_state_t *state, const struct iggy_batch *b) {
+static size_t message_bytes(const uint8_t *p) {
+    return IGGY_MESSAGE_HEADER_BYTES + (size_t)le_get32(p + IN_HEADERS_LENGTH) +
+           le_get32(p + IN_PAYLOAD_LENGTH);
+}
+
+/* The checksum of a batch whose frames are well formed: over its header, then the checksums of its messages. */
+static uint64_t batch_checksum(const struct iggy_batch *b) {
     uint8_t head[HASHED_BYTES + PRODUCER_HASHED_BYTES];
     size_t len = HASHED_BYTES;
     le_set64(head + AT_PARTITION, b->partition_id);
@@ -115,18 +122,27 @@ static void checksum_begin(XXH3_state_t *state, const struct iggy_batch *b) {
         le_set32(head + len + 11, b->producer.base_sequence);
         len += PRODUCER_HASHED_BYTES;
     }
-    XXH3_64bits_reset(state);
-    XXH3_64bits_update(state, head, len);
+
+    XXH3_state_t state;
+    XXH3_64bits_reset(&state);
+    XXH3_64bits_update(&state, head, len);
+
+    /* An update costs much more than the hashing of 8 bytes, so the checksums are gathered. */
+    const uint8_t *frame = b->frames.ptr;
+    for (uint32_t left = b->messages_count; left > 0;) {
+        uint8_t gathered[GATHERED_BYTES];
+        for (len = 0; left > 0 && len < sizeof gathered; left--, len += CHECKSUM_BYTES) {
+            memcpy(gathered + len, frame + IN_CHECKSUM, CHECKSUM_BYTES);
+            frame += message_bytes(frame);
+        }
+        XXH3_64bits_update(&state, gathered, len);
+    }
+    return XXH3_64bits_digest(&state);
 }
 
 /* Of a message whose header stands at p and whose frame is size_bytes long. */
 static uint64_t message_checksum(const uint8_t *p, size_t size_bytes) {
     return XXH3_64bits(p + CHECKSUM_BYTES, size_bytes - CHECKSUM_BYTES);
-}
-
-static size_t message_bytes(const uint8_t *p) {
-    return IGGY_MESSAGE_HEADER_BYTES + (size_t)le_get32(p + IN_HEADERS_LENGTH) +
-           le_get32(p + IN_PAYLOAD_LENGTH);
 }
 
 /* ---- messages ---- */
@@ -140,8 +156,7 @@ enum status iggy_messages_next(struct iggy_messages_iter *it, struct iggy_messag
         return it->at == it->end ? ST_NOT_FOUND : ST_BAD_RECORD;
     size_t left = (size_t)(it->end - it->at);
     const uint8_t *p = it->at;
-    if (left < IGGY_MESSAGE_HEADER_BYTES || message_bytes(p) > left ||
-        !all_zero(p + IN_ZERO, IGGY_MESSAGE_HEADER_BYTES - IN_ZERO))
+    if (left < IGGY_MESSAGE_HEADER_BYTES || message_bytes(p) > left || le_get64(p + IN_ZERO) != 0)
         return ST_BAD_RECORD;
     out->checksum = le_get64(p + IN_CHECKSUM);
     memcpy(out->id.b, p + IN_ID, sizeof out->id.b);
@@ -158,10 +173,8 @@ enum status iggy_messages_next(struct iggy_messages_iter *it, struct iggy_messag
 enum status iggy_batch_check(const struct iggy_batch *b, bool sent) {
     struct iggy_messages_iter it;
     struct iggy_message m;
-    XXH3_state_t state;
     if (sent && (b->partition_id | b->base_offset | b->base_timestamp_us) != 0)
         return ST_BAD_RECORD;
-    checksum_begin(&state, b);
     iggy_messages_init(&it, b);
     uint32_t delta_min = 0;
     for (uint32_t i = 0; i < b->messages_count; i++) {
@@ -174,23 +187,15 @@ enum status iggy_batch_check(const struct iggy_batch *b, bool sent) {
         if (sent ? m.offset_delta != i : m.offset_delta < delta_min || m.offset_delta == UINT32_MAX)
             return ST_BAD_RECORD;
         delta_min = m.offset_delta + 1;
-        XXH3_64bits_update(&state, frame, CHECKSUM_BYTES);
     }
     if (it.at != it.end)
         return ST_BAD_RECORD;
-    return XXH3_64bits_digest(&state) == b->checksum ? ST_OK : ST_BAD_CRC;
+    return batch_checksum(b) == b->checksum ? ST_OK : ST_BAD_CRC;
 }
 
 void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_batch *b) {
-    XXH3_state_t state;
     b->size_bytes = IGGY_BATCH_HEADER_BYTES + b->frames.len;
-    checksum_begin(&state, b);
-    const uint8_t *frame = b->frames.ptr;
-    for (uint32_t i = 0; i < b->messages_count; i++) {
-        XXH3_64bits_update(&state, frame, CHECKSUM_BYTES);
-        frame += message_bytes(frame);
-    }
-    b->checksum = XXH3_64bits_digest(&state);
+    b->checksum = batch_checksum(b);
     memset(out + AT_ZERO, 0, IGGY_BATCH_HEADER_BYTES - AT_ZERO);
     le_set64(out + AT_PARTITION, b->partition_id);
     le_set64(out + AT_BASE_OFFSET, b->base_offset);

@@ -197,9 +197,10 @@ enum status records_to_messages(const struct batch *b, struct bytes body, bool w
     return records_to_messages_at(b, body, with_producer, -1, out, batch_out, reason_out);
 }
 
-enum status records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer,
-                                   int64_t append_ms, struct iggy_batch_builder *out, struct bytes *batch_out,
-                                   const char **reason_out) {
+/* flatten: with the readers and writers inlined, the markers are written as constants. */
+__attribute__((flatten)) enum status
+records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer, int64_t append_ms,
+                       struct iggy_batch_builder *out, struct bytes *batch_out, const char **reason_out) {
     struct batch timed = *b;
     timed.log_append_time = append_ms >= 0; /* the producer's flag does not count (E-4) */
     timed.max_timestamp = append_ms;
