@@ -37,6 +37,12 @@ struct timers *loop_timers(struct loop *loop);
 void loop_post(struct op *op);
 
 /*
+ * As loop_post, but op runs only after the sockets were polled: for an operation that takes long and posts
+ * itself again. Only on op->loop.
+ */
+void loop_post_later(struct op *op);
+
+/*
  * Run hook->done once, at the end of this iteration, after everything that is ready: for work that is cheaper in batches, such as sending responses.
  * No effect if hook is already queued. On the loop.
  */

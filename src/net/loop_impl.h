@@ -14,7 +14,4 @@ struct uv_loop_s *loop_uv(struct loop *loop);
 
 /* LOOP_SCRATCH_BYTES of scratch memory for one event of one socket. */
 uint8_t *loop_scratch(struct loop *loop);
-
-/* As loop_post, but op runs only after the sockets were polled: for an operation that takes long and posts itself again. */
-void loop_post_later(struct op *op);
 #endif

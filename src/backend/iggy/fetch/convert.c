@@ -1,16 +1,25 @@
 /*
- * The end of a round. Groups without an answer go on while the work pool converts the messages of the others.
+ * The end of a round. Groups without an answer go on while the messages of the others are converted.
  *
- *   reading_convert -> topic_collect -> reading_map, in the work pool if it is much -> reading_finish
+ *   reading_convert -> topic_collect -> reading_on_slice -> reading_finish
+ *                                          ^---------+ the loop's next iteration, or the work pool
+ *
+ * The loop converts the pages itself, because it has just received them and will send the records. Moving
+ * both between the caches of two cores costs more than the conversion.
  */
 #include "backend/iggy/fetch/ends.h"
 #include "backend/iggy/fetch/reads.h"
 #include "base/clock.h"
 #include "base/logging.h"
+#include "base/mem.h"
 #include "mapping/message_map.h"
 #include "net/loop.h"
 
-#define MAP_INLINE_BYTES ((int64_t)32 * 1024) /* messages that a loop converts itself, in about 50 us */
+/*
+ * The messages that a read converts in one iteration of its loop, usually in 0.1 to 0.5 ms. Clients ask for
+ * 1 MiB of a partition by default, and the size of a poll is an estimate. A larger page goes to the work pool.
+ */
+#define SLICE_BYTES_MAX ((int64_t)1536 * 1024)
 
 void reading_drop_records(struct reading *r) {
     for (int32_t i = 0; i < r->call->parts_count; i++) {
@@ -86,10 +95,24 @@ static void topic_collect(struct read_topic *t, int64_t now_us) {
 
 /* ---- messages to records ---- */
 
+/* Frees the room of a buffer that is mostly unused, because a slow client can hold it for long. */
+static void result_trim(struct read_result *out) {
+    struct scratch *s = &out->buffer;
+    uint8_t *ptr = s->len < s->room / 2 ? mem_grow(s->ptr, s->len) : NULL;
+    assert(out->batch.len == (int64_t)s->len);
+    if (!ptr)
+        return;
+
+    *s = (struct scratch){ptr, s->len, s->len};
+    out->batch.ptr = ptr;
+}
+
 static void result_map(struct read_result *out, struct message_map *map, int64_t bytes_max, bool skip) {
     struct read_part *p = out->part;
     struct bytes left = p->page.messages;
-    enum status st = ST_OK;
+
+    /* Records are shorter than their messages, so the buffer seldom has to grow. */
+    enum status st = scratch_reserve(&out->buffer, (size_t)(left.len < bytes_max ? left.len : bytes_max));
 
     map->skipped_count = 0;
     message_map_init(map, &out->buffer, p->offset, skip);
@@ -104,6 +127,7 @@ static void result_map(struct read_result *out, struct message_map *map, int64_t
     enum status finished = message_map_finish(map, &out->batch);
     if (!finished) {
         p->end = map->next_offset > p->end ? map->next_offset : p->end;
+        result_trim(out);
         return;
     }
 
@@ -114,24 +138,40 @@ static void result_map(struct read_result *out, struct message_map *map, int64_t
         p->status = st == ST_BAD_RECORD ? ST_REFUSED : st;
 }
 
-/* Any thread. The first records of the call are returned even if they exceed the limits (KIP-74). */
-static void reading_map(struct reading *r) {
+/*
+ * Converts the next pages, at most slice_bytes of them. Returns the size of the page that comes after those,
+ * or 0 after the last one. The first records of the call are returned even if they exceed the limits (KIP-74).
+ * Any thread.
+ */
+static int64_t reading_map(struct reading *r, int64_t slice_bytes) {
     struct message_map map = {.marks_append_times = true};
-    int64_t bytes = 0;
-    for (int32_t i = 0; i < r->call->parts_count; i++) {
-        struct read_result *out = &r->results[i];
-        const struct read_part *p = out->part;
-        int64_t left = r->call->bytes_max - bytes;
-        if (!p || p->status || p->page.messages.len <= 0 || (bytes > 0 && left <= 0))
+    int64_t next_bytes = 0;
+    for (; r->mapped_count < r->call->parts_count; r->mapped_count++) {
+        struct read_result *out = &r->results[r->mapped_count];
+        struct read_part *p = out->part;
+        int64_t left = r->call->bytes_max - r->mapped_bytes;
+        if (!p || p->status || p->page.messages.len <= 0 || (r->mapped_bytes > 0 && left <= 0))
             continue;
+
+        slice_bytes -= p->page.messages.len;
+        if (slice_bytes < 0) {
+            next_bytes = p->page.messages.len;
+            break;
+        }
 
         left = left < p->bytes_max ? left : p->bytes_max;
         result_map(out, &map, left > 0 ? left : 0, r->loop->bridge->settings.skip_unmappable);
-        if (bytes > 0 && out->batch.len > left)
+        if (r->mapped_bytes > 0 && out->batch.len > left)
             out->batch = BYTES_NULL;
-        bytes += out->batch.len > 0 ? out->batch.len : 0;
+        r->mapped_bytes += out->batch.len > 0 ? out->batch.len : 0;
+
+        /* The records of the next part can use this memory. */
+        p->page.messages = BYTES_NULL;
+        frame_free(p->frame);
+        p->frame = NULL;
     }
     message_map_release(&map);
+    return next_bytes;
 }
 
 static void result_finish(struct read_result *out, struct backend_read_part *call) {
@@ -176,12 +216,19 @@ static void reading_finish(struct reading *r) {
 
 static void reading_work(struct work *w) {
     struct reading *r = container_of(w, struct reading, work);
-    reading_map(r);
-    loop_post(&r->mapped);
+    (void)reading_map(r, INT64_MAX);
+    loop_post(&r->slice);
 }
 
-static void reading_on_mapped(struct op *op) {
-    reading_finish(container_of(op, struct reading, mapped));
+static void reading_on_slice(struct op *op) {
+    struct reading *r = container_of(op, struct reading, slice);
+    int64_t next_bytes = reading_map(r, SLICE_BYTES_MAX);
+    if (next_bytes == 0)
+        reading_finish(r);
+    else if (next_bytes <= SLICE_BYTES_MAX)
+        loop_post_later(op);
+    else
+        work_submit(WORK_RECORDS, &r->work, reading_work);
 }
 
 void reading_convert(struct reading *r) {
@@ -189,11 +236,8 @@ void reading_convert(struct reading *r) {
     for (struct read_topic *t = NULL; (t = reading_next(r, t));)
         topic_collect(t, now_us);
 
-    if (reading_bytes(r) > MAP_INLINE_BYTES) {
-        op_init(&r->mapped, r->loop->loop, reading_on_mapped);
-        work_submit(WORK_RECORDS, &r->work, reading_work);
-        return;
-    }
-    reading_map(r);
-    reading_finish(r);
+    r->mapped_count = 0;
+    r->mapped_bytes = 0;
+    op_init(&r->slice, r->loop->loop, reading_on_slice);
+    reading_on_slice(&r->slice);
 }

@@ -422,12 +422,28 @@ TEST(records_respect_the_limit_of_bytes_but_the_first_always_comes) { /* D2-33, 
     }
 }
 
-TEST(many_messages_are_converted_in_the_work_pool) {
+/* The first three pages need two slices on the loop. The fourth is too large for a slice. */
+TEST(pages_are_converted_in_slices_and_in_the_work_pool) {
+    static const uint32_t counts[] = {600, 600, 600, 2000, 10};
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
-        open_with(versions[v], "t", 1);
-        for (int i = 0; i < 4; i++)
-            fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 1000, .len = 100, .letter = 'a'});
-        check_at(1500, ST_OK, 4000, 1500, 2500);
+        open_with(versions[v], "t", COUNT_OF(counts));
+        rig.server.message_bytes = 1100;
+        reader_init(&reader, &rig, 0);
+        reader.read.bytes_max = 16 << 20;
+        for (uint32_t i = 0; i < COUNT_OF(counts); i++) {
+            const struct fake_messages messages = {.count = counts[i], .len = 1000, .letter = 'a'};
+            fake_write(&rig.server, "t", i, messages);
+            reader_add(&reader, "t", (int32_t)i, 1)->bytes_max = 4 << 20;
+        }
+
+        for (int round = 0; round < 2; round++) {
+            reader_run(&reader);
+            for (uint32_t i = 0; i < COUNT_OF(counts); i++) {
+                CHECK_EQ(part_base(&reader.parts[i]), 1);
+                CHECK_EQ(part_records(&reader.parts[i]), counts[i] - 1);
+            }
+        }
+        reader_release(&reader);
         rig_close(&rig);
     }
 }

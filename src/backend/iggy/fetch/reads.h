@@ -108,8 +108,10 @@ struct reading {
     int32_t asking;        /* groups that the round waits for, and one more while they are started */
     struct timer patience; /* with slow nodes */
     struct work work;
-    struct op mapped;
-    struct watch *watch; /* or NULL */
+    struct op slice;      /* continues the conversion */
+    int32_t mapped_count; /* parts that the conversion has passed */
+    int64_t mapped_bytes; /* of their records */
+    struct watch *watch;  /* or NULL */
     struct read_result results[];
 };
 
