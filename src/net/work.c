@@ -36,8 +36,9 @@ static struct {
 } pool = {
     .lock = PTHREAD_MUTEX_INITIALIZER,
     .kinds = {KIND(WORK_RECORDS, "records", 0), KIND(WORK_SYNCS, "syncs", 0),
-              KIND(WORK_OPENINGS, "openings", 0), KIND(WORK_ADMIN, "admin", ADMIN_THREADS),
-              KIND(WORK_PASSWORDS, "passwords", PASSWORD_THREADS), KIND(WORK_COMPACTION, "compaction", 1)},
+              KIND(WORK_JOURNAL, "journal", 2), KIND(WORK_OPENINGS, "openings", 0),
+              KIND(WORK_ADMIN, "admin", ADMIN_THREADS), KIND(WORK_PASSWORDS, "passwords", PASSWORD_THREADS),
+              KIND(WORK_COMPACTION, "compaction", 1)},
 };
 
 /* NULL: the thread must end. With the lock. */

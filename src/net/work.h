@@ -11,6 +11,7 @@ typedef void work_fn(struct work *w);
 enum work_kind {
     WORK_RECORDS,    /* for producers and consumers; never waits for a sync or the catalog */
     WORK_SYNCS,      /* waits for stable storage */
+    WORK_JOURNAL,    /* two threads: for the blocks of the journal, and for its checkpoints */
     WORK_OPENINGS,   /* the first write to a partition since the start, which may read much of it */
     WORK_ADMIN,      /* changes to topics, users or settings, and reports about all of them */
     WORK_PASSWORDS,  /* hashes a password, which takes a core and 20 MB */
@@ -24,7 +25,7 @@ struct work {
     struct link link;
 };
 
-/* Start threads_count threads for each of the first three kinds, and a few for the others. Before the first work_submit. ST_NO_MEMORY, ST_IO. */
+/* Start threads_count threads for each of records, syncs and openings, and a few for the others. Before the first work_submit. ST_NO_MEMORY, ST_IO. */
 enum status work_start(int threads_count) MUST_USE;
 
 /* The number of threads for one kind. Before work_start. */

@@ -217,6 +217,13 @@ enum status backup_target_append(struct backup_target *t, const struct segment_c
     return described(t, st);
 }
 
+enum status backup_target_replay(const struct backup_target *t, const struct journal_index *journal,
+                                 const struct journal_range *from, int64_t end) {
+    assert(t->segment_fd >= 0);
+    enum status st = backup_target_check_room(t, end - from->position);
+    return st ? st : described(t, journal_index_apply(journal, from, t->segment_fd, &end));
+}
+
 enum status backup_target_end_segment(struct backup_target *t, const struct segment_check *c,
                                       bool is_sealed) {
     char path[SEGMENT_PATH_BYTES];

@@ -6,6 +6,7 @@
 #define STORE_BACKUP_TARGET_H
 
 #include "store/catalog_wal.h"
+#include "store/journal_index.h"
 #include "store/offsets_file.h"
 #include "store/run_file.h"
 #include "store/segment_check.h"
@@ -42,6 +43,10 @@ enum status backup_target_partition(const struct backup_target *t,
 /* Copy bytes of a segment; from 0 begins its file. ST_AGAIN, without a text: the source was cut. */
 enum status backup_target_append(struct backup_target *t, const struct segment_check *c, int64_t from,
                                  int64_t to) MUST_USE;
+
+/* Continue the segment with its entries in the journal, which end at the position `end`. */
+enum status backup_target_replay(const struct backup_target *t, const struct journal_index *journal,
+                                 const struct journal_range *from, int64_t end) MUST_USE;
 
 /* Close the segment's file after its check, and write its index. */
 enum status backup_target_end_segment(struct backup_target *t, const struct segment_check *c,

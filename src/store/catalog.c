@@ -58,6 +58,9 @@ static const char *const steps[] = {
     /* Up to version 6, a topic with the policy compact was promised to keep all records. */
     ("INSERT OR IGNORE INTO topic_settings SELECT stream_id, topic_id, 'server.keeps.all', 'true'"
      " FROM topic_settings WHERE key = 'cleanup.policy' AND value LIKE '%compact%';"),
+
+    /* No table changes. An older program would ignore the journal, and lose records after a power cut. */
+    "",
 };
 #define SCHEMA_VERSION ((int)COUNT_OF(steps))
 

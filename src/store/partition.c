@@ -30,6 +30,7 @@ struct partition *partition_new(const struct topic *t, int32_t index) {
     p->topic_id = &t->id;
     p->index = index;
     snprintf(p->folder, sizeof p->folder, "topics/%u/%u/%d", t->number.stream_id, t->number.topic_id, index);
+    pthread_mutex_init(&p->sync_lock, NULL);
     pthread_mutex_init(&p->open_lock, NULL);
     pthread_mutex_init(&p->front_lock, NULL);
     pthread_mutex_init(&p->write_lock, NULL);
@@ -65,6 +66,7 @@ void partition_free(struct partition *p) {
         p->env->settings.user_release(p->user);
     drop_segments(p);
     epochs_release(&p->epochs);
+    pthread_mutex_destroy(&p->sync_lock);
     pthread_mutex_destroy(&p->open_lock);
     pthread_mutex_destroy(&p->front_lock);
     pthread_mutex_destroy(&p->write_lock);
@@ -272,6 +274,7 @@ enum status partition_sync_active(struct partition *p) {
         return ST_IO;
     }
     atomic_store(&p->unsynced_bytes, 0);
+    atomic_store(&active->synced_bytes, p->marks.synced.position);
     p->writeback_position = p->marks.written.position;
     return ST_OK;
 }
@@ -339,19 +342,24 @@ bool partition_is_too_old(const struct partition *p, int64_t now_wall_ms) {
     return segment_ms > 0 && now_wall_ms - p->marks.first_append_wall_ms > segment_ms;
 }
 
-/* Make sure that the active segment has room. */
-static enum status prepare_segment(struct partition *p, int64_t bytes, int64_t records) {
-    struct segment *active = p->active;
-    if (bytes > POSITION_MAX || records > POSITION_MAX)
-        return ST_TOO_BIG;
-    if (!active)
-        return add_segment(p);
+/* Whether the active segment must be sealed before an append. */
+static bool must_roll(const struct partition *p, int64_t bytes, int64_t records) {
     int64_t size = p->marks.written.position;
     if (size == 0)
-        return ST_OK;
+        return false;
+
     bool full = size + bytes > atomic_load(&p->limits->bytes) || size + bytes > POSITION_MAX ||
-                p->marks.written.offset - active->base_offset + records > POSITION_MAX;
-    return full || partition_is_too_old(p, p->env->settings.now_wall_ms()) ? partition_roll(p) : ST_OK;
+                p->marks.written.offset - p->active->base_offset + records > POSITION_MAX;
+    return full || partition_is_too_old(p, p->env->settings.now_wall_ms());
+}
+
+/* Make sure that the active segment has room. */
+static enum status prepare_segment(struct partition *p, int64_t bytes, int64_t records) {
+    if (bytes > POSITION_MAX || records > POSITION_MAX)
+        return ST_TOO_BIG;
+    if (!p->active)
+        return add_segment(p);
+    return must_roll(p, bytes, records) ? partition_roll(p) : ST_OK;
 }
 
 static enum status write_batches(struct partition *p, int fd, const struct store_batch *batches,
@@ -510,7 +518,48 @@ static enum status append_locked(struct partition *p, const struct store_batch *
     return st;
 }
 
+/* Whether an append needs nothing but its write. Each record has at least one byte. */
+static bool is_plain_append(const struct partition *p, int64_t bytes) {
+    const int64_t end = p->marks.written.position + bytes;
+    return p->active && !atomic_load(&p->deleted) && !atomic_load(&p->closed) && !p->epochs.is_unsaved &&
+           end - p->writeback_position < WRITEBACK_BYTES && end - p->marked_position < MARK_BYTES &&
+           !must_roll(p, bytes, bytes);
+}
+
+bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes) {
+    if (!partition_is_open(p) || pthread_mutex_trylock(&p->write_lock) != 0)
+        return false;
+    assert(!p->is_reserved);
+
+    const int64_t bytes = payload_bytes + (int64_t)count * BATCH_HEADER_BYTES;
+    p->is_reserved = is_plain_append(p, bytes) && segment_use(p->active, false) == ST_OK;
+    if (!p->is_reserved)
+        pthread_mutex_unlock(&p->write_lock);
+    return p->is_reserved;
+}
+
+void partition_unreserve(struct partition *p) {
+    assert(p->is_reserved);
+    p->is_reserved = false;
+    segment_done(p->active);
+    pthread_mutex_unlock(&p->write_lock);
+}
+
+static enum status append_reserved(struct partition *p, const struct store_batch *batches, int32_t count) {
+    int64_t bytes, records;
+    enum status st = measure(p, batches, count, &bytes, &records);
+    if (st)
+        return st;
+
+    ASSERT_ALWAYS(p->marks.written.position + bytes <= POSITION_MAX);
+    ASSERT_ALWAYS(p->marks.written.offset - p->active->base_offset + records <= POSITION_MAX);
+    return append_to_active(p, batches, count, bytes);
+}
+
 enum status partition_append(struct partition *p, const struct store_batch *batches, int32_t count) {
+    if (p->is_reserved && count > 0)
+        return append_reserved(p, batches, count);
+
     enum status st = partition_ensure_open(p);
     if (st || count == 0)
         return st;
@@ -544,6 +593,7 @@ static enum status sync_beside_appends(struct partition *p) {
         st = ST_IO;
     } else if (p->active == s && upto.position > p->marks.synced.position) {
         p->marks.synced = upto;
+        atomic_store(&s->synced_bytes, upto.position);
         atomic_store(&p->unsynced_bytes, p->marks.written.position - upto.position);
         if (p->writeback_position < upto.position)
             p->writeback_position = upto.position;
@@ -556,11 +606,13 @@ enum status partition_sync(struct partition *p) {
     enum status st = partition_ensure_open(p);
     if (st)
         return st;
+    pthread_mutex_lock(&p->sync_lock);
     pthread_mutex_lock(&p->write_lock);
     st = atomic_load(&p->deleted) ? ST_NOT_FOUND : sync_beside_appends(p);
     if (!st && p->active && p->marks.written.position - p->marked_position >= SYNC_MARK_BYTES)
         mark(p, false);
     pthread_mutex_unlock(&p->write_lock);
+    pthread_mutex_unlock(&p->sync_lock);
     return st;
 }
 

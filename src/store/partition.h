@@ -1,7 +1,7 @@
 /*
  * struct partition, for partition.c (open, append, sync), partition_start.c, recover.c, partition_read.c,
  * compaction and the journal.
- * Take locks in this order: open_lock, front_lock, write_lock, lock, then the store's idle_lock.
+ * Take locks in this order: sync_lock, open_lock, front_lock, write_lock, lock, then the store's idle_lock.
  */
 #ifndef STORE_PARTITION_H
 #define STORE_PARTITION_H
@@ -29,6 +29,7 @@ struct partition {
     struct partition *retired_next;      /* the topic's */
     int32_t index;                       /* in the topic */
     char folder[48];                     /* below the data folder */
+    pthread_mutex_t sync_lock;           /* held over partition_sync */
     pthread_mutex_t open_lock;           /* held while the partition is opened */
     pthread_mutex_t front_lock;          /* held while the start moves, or sealed segments are replaced */
     pthread_mutex_t
@@ -65,6 +66,7 @@ struct partition {
     int64_t writeback_position;  /* the kernel has started to write up to here */
     _Atomic bool folder_new;     /* names in the folder are not synced yet */
     bool parents_new;            /* nor are the names of the folder and of those above it */
+    bool is_reserved;            /* by partition_reserve; only the one writer uses this */
     _Alignas(16) uint8_t user[]; /* the caller's, env->settings.user_bytes */
 };
 

@@ -1,7 +1,7 @@
 /*
  * Opens a partition. Only the last segment can have an unclean end, because a segment is synced before the next one is created.
  *
- *   folder -> segments -> last one: load index -> scan from the latest reliable point -> judge the end -> cut it off, or close the partition
+ *   folder -> segments -> last one: load index -> replay the journal -> scan from the latest reliable point -> judge the end -> cut it off, or close the partition
  *
  * Points to start from, latest first: the end of the written log, if the machine has not been restarted since (after a kill the page cache is complete); the end of
  * the synced log; the beginning. A point counts only if the log has a batch boundary there.
@@ -14,6 +14,7 @@
 
 #include "base/mem.h"
 #include "store/file.h"
+#include "store/journal.h"
 #include "store/merge.h"
 #include "store/partition.h"
 #include "store/scan.h"
@@ -24,6 +25,8 @@ struct recovery {
     bool read_only;
     int64_t file_bytes;
     int64_t noted_start; /* records before it were on stable storage */
+    int64_t durable_end; /* the position before which the log was synced, or in the journal */
+    enum status replayed;
     struct index index;
     struct index_marks marks; /* zeroed: none */
     struct index_point end;   /* of the last whole batch */
@@ -89,7 +92,7 @@ static enum status judge_end(struct recovery *r, struct scan *scan) {
     enum status st = scan_zero_tail(scan, &data_end);
     if (st)
         return st;
-    r->damaged = r->end.position < r->marks.synced.position || r->end.offset < r->noted_start;
+    r->damaged = r->end.position < r->durable_end || r->end.offset < r->noted_start;
     if (r->damaged || data_end == r->end.position)
         return ST_OK;
     r->cut_bytes = data_end - r->end.position;
@@ -129,8 +132,6 @@ static enum status open_files(struct recovery *r) {
     char path[SEGMENT_PATH_BYTES];
     int dir_fd = r->segment->env->dir_fd;
     enum status st = segment_open_log(r->segment, &r->fd, &r->read_only);
-    if (!st)
-        st = file_size(r->fd, &r->file_bytes);
     if (st)
         return st;
     segment_path(r->segment, SEGMENT_INDEX, path);
@@ -140,6 +141,24 @@ static enum status open_files(struct recovery *r) {
     if (st)
         r->marks = (struct index_marks){0};
     return ST_OK;
+}
+
+/*
+ * The entries are written after a kill too: after a failed sync, the page cache can have bytes that the
+ * kernel will never write. A gap between entries is normal, because the index does not know every sync.
+ */
+static enum status replay(const struct partition *p, struct recovery *r) {
+    enum status st =
+        journal_replay(p, r->segment->base_offset, r->marks.synced.position, r->fd, &r->durable_end);
+    r->replayed = st == ST_CORRUPT ? ST_OK : st;
+    return file_size(r->fd, &r->file_bytes);
+}
+
+/* A failed replay does no harm if the log is complete. A damaged log gets no later sync. */
+static enum status finish_replay(const struct recovery *r) {
+    if (!r->damaged || r->durable_end == r->marks.synced.position)
+        return ST_OK;
+    return r->replayed ? r->replayed : file_sync(r->fd);
 }
 
 /* Set up the partition and its last segment. */
@@ -162,6 +181,7 @@ static void adopt(struct partition *p, struct recovery *r) {
     if (p->marks.first_append_wall_ms == 0)
         p->marks.first_append_wall_ms = p->env->settings.now_wall_ms();
     atomic_store(&p->unsynced_bytes, r->damaged ? 0 : r->end.position - p->marks.synced.position);
+    atomic_store(&s->synced_bytes, r->damaged ? 0 : p->marks.synced.position);
     atomic_store(&p->end, r->end.offset);
     atomic_store(&p->closed, r->damaged ? ST_CORRUPT : r->read_only ? ST_READ_ONLY : ST_OK);
 
@@ -181,7 +201,11 @@ static enum status recover_last(struct partition *p, struct segment *s) {
     struct recovery r = {.segment = s, .fd = -1, .noted_start = p->noted_start};
     enum status st = open_files(&r);
     if (!st)
+        st = replay(p, &r);
+    if (!st)
         st = check_log(&r);
+    if (!st)
+        st = finish_replay(&r);
     if (st)
         goto fail;
     if (!r.damaged && !r.read_only && r.file_bytes > r.end.position) {

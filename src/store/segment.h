@@ -43,7 +43,9 @@ struct segment {
     _Atomic int64_t size_bytes;    /* of whole batches */
     _Atomic int64_t end_offset;    /* after the last record */
     _Atomic int64_t max_timestamp; /* INT64_MIN: no batch has one */
-    _Atomic bool times_known;      /* max_timestamp is set; for a sealed segment it is read when needed */
+    /* Of the active segment: the positions before which it is synced, and before which it is journaled. */
+    _Atomic int64_t synced_bytes, journaled_bytes;
+    _Atomic bool times_known; /* max_timestamp is set; for a sealed segment it is read when needed */
     /* Held while the files are opened. So no thread opens the path of a segment that is in use. */
     pthread_mutex_t load_lock;
     bool is_merged; /* the whole result of a merge: other files within its offsets are leftovers */

@@ -310,6 +310,10 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     if (st)
         return store_refuse(error, st, "%s: %s", s->data_dir, reason);
 
+    st = journal_open(s);
+    if (st)
+        return refuse_folder(s, error, st, "its journal can't be read");
+
     st = begin_run(s);
     return st ? refuse_folder(s, error, st, "can't write its epoch file") : ST_OK;
 }
@@ -332,6 +336,7 @@ bool store_reserve_give(struct store *s) {
 static void store_free(struct store *s) {
     file_close(&s->reserve_fd);
     offsets_close(s->offsets);
+    journal_release(&s->journal);
     registry_release(&s->registry);
     change_list_release(&s->changes);
     catalog_close(s->catalog);
@@ -360,6 +365,7 @@ enum status store_open(const struct store_settings *settings, struct store **out
     list_init(&s->env.idle_active.list);
     registry_init(&s->registry);
     change_list_init(&s->changes);
+    journal_init(&s->journal);
     s->data_dir = mem_text(str_of(settings->data_dir));
     s->env.settings.data_dir = s->data_dir;
     enum status st = s->data_dir ? open_parts(s, error)
@@ -378,7 +384,7 @@ void store_close(struct store *s) {
     if (!s)
         return;
     struct topic *t, *next;
-    bool is_synced = true;
+    bool is_synced = journal_remove(s) == ST_OK;
     HASH_ITER(by_number, s->registry.by_number, t, next) {
         for (int32_t i = 0; i < t->partitions_count; i++)
             is_synced &= partition_close(t->partitions[i]);

@@ -42,7 +42,8 @@ struct store_error {
 
 /*
  * Open the data folder, and create it if it is missing. Partitions are opened when they are first used, so the time does not grow with the log.
- * Only after a crash, the partitions with committed offsets are opened at once (rewind.h).
+ * Only after a crash, the journal is read, and the partitions with committed offsets are opened at once
+ * (rewind.h).
  * ST_IN_USE: by another process; ST_INVALID: not a folder; ST_CORRUPT: the catalog is damaged, or of a newer version; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
  * ST_NO_MEMORY. All of them fill in error.
  */
@@ -302,7 +303,16 @@ struct store_batch {
 enum status partition_append(struct partition *p, const struct store_batch *batches, int32_t count) MUST_USE;
 
 /*
- * Bring all that was appended before the call to stable storage. May run at the same time as partition_append, but not twice at the same time.
+ * Make the next partition_append of the one writer a single write to the page cache, so that a loop may call
+ * it: for at most `count` batches with these bytes, and at least one byte for each record. The same thread
+ * must call partition_unreserve soon. Allowed on a loop.
+ * False: the append would wait for a lock or a sync, or open a file.
+ */
+bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes) MUST_USE;
+void partition_unreserve(struct partition *p);
+
+/*
+ * Bring all that was appended before the call to stable storage. May run at the same time as partition_append. Two calls take turns.
  * ST_IO: nobody knows what is on disk, so the partition is closed to appends until the next start (fsyncgate).
  */
 enum status partition_sync(struct partition *p) MUST_USE;

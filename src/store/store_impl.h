@@ -6,6 +6,7 @@
 
 #include "base/base.h"
 #include "store/catalog.h"
+#include "store/journal.h"
 #include "store/run_file.h"
 #include "store/segment.h"
 #include "store/store.h"
@@ -29,6 +30,7 @@ struct store {
     struct catalog *catalog;
     struct registry registry;
     struct offsets *offsets; /* owned; committed offsets */
+    struct journal journal;
     struct change_list changes;
     int64_t parts_count; /* topic_parts of all topics; under catalog_lock */
     int32_t leftovers_removed;

@@ -1,7 +1,7 @@
 /*
  * One walk serves both calls; a backup also writes what has passed the check.
  *
- *   committed offsets -> catalog -> each partition -> for a backup: the catalog again
+ *   committed offsets -> journal -> catalog -> each partition -> for a backup: the catalog again
  *
  * The offsets come first, so no commit is beyond its records. The copy gets the later catalog, so a topic
  * that was deleted during the walk is absent, not incomplete.
@@ -31,6 +31,7 @@ struct folder_walk {
     uint64_t boot;
     struct run_file run;
     struct catalog_snapshot catalog, later_catalog;
+    struct journal_index journal;
     int64_t total_bytes;
 
     /* The place of the walk. */
@@ -103,6 +104,48 @@ static enum status report_gap(struct folder_walk *w, int64_t next_offset) {
     return report_segment(w, SEGMENT_LOG, w->check.end.offset, problem);
 }
 
+/* ---- the journal ---- */
+
+static enum status walk_journal(struct folder_walk *w) {
+    journal_index_release(&w->journal);
+    enum status st = journal_index_load(&w->journal, w->dir_fd);
+
+    for (int32_t i = 0; !st && i < w->journal.files_count; i++) {
+        const struct indexed_file *file = &w->journal.files[i];
+        if (file->damaged_byte >= 0)
+            st = report(w, "%s: the block at byte %" PRId64 " is damaged", file->name, file->damaged_byte);
+    }
+    return unreadable(w, st, "journal-*");
+}
+
+/*
+ * After a power cut, the journal can have records beyond the end of the last segment. The copy gets them in
+ * that segment. ST_AGAIN: a server has replayed them meanwhile.
+ */
+static enum status walk_entries(struct folder_walk *w) {
+    const struct segment_check *c = &w->check;
+    const struct journal_range from = {.topic = w->topic->id,
+                                       .segment_base = c->segment->base_offset,
+                                       .partition = w->partition,
+                                       .position = (uint32_t)c->end.position};
+    int64_t end = 0;
+    enum status st = journal_index_apply(&w->journal, &from, -1, &end);
+    if (end == c->end.position)
+        return ST_OK;
+
+    if (!st && w->target)
+        st = backup_target_replay(w->target, &w->journal, &from, end);
+    if ((!st || st == ST_CORRUPT) && !journal_index_is_current(&w->journal, w->dir_fd)) {
+        st = walk_journal(w);
+        return st ? st : ST_AGAIN;
+    }
+
+    if (st == ST_CORRUPT)
+        st = report_segment(w, SEGMENT_LOG, c->end.offset,
+                            "the valid records end here, but the journal has later ones");
+    return st;
+}
+
 /* ---- partitions ---- */
 
 static enum status take_piece(void *walk, int64_t from, int64_t to) {
@@ -133,6 +176,8 @@ static enum status walk_segment(struct folder_walk *w, const struct partition_sn
         snprintf(problem, sizeof problem, "the batch at byte %" PRId64 " is damaged", c->end.position);
         st = report_segment(w, SEGMENT_LOG, c->end.offset, problem);
     }
+    if (!st && !c->is_damaged && !is_sealed)
+        st = walk_entries(w);
     if (!st && w->target)
         st = backup_target_end_segment(w->target, c, is_sealed);
     else if (!st && c->is_index_damaged)
@@ -295,6 +340,8 @@ static enum status walk_init(struct folder_walk *w, struct store_inspection *cal
 static enum status walk_all(struct folder_walk *w) {
     enum status st = walk_offsets(w);
     if (!st)
+        st = walk_journal(w);
+    if (!st)
         st = take_catalog(w, &w->catalog);
     if (!st)
         st = each_topic(w, measure_topic);
@@ -308,6 +355,7 @@ static enum status walk_all(struct folder_walk *w) {
 static void walk_release(struct folder_walk *w) {
     catalog_snapshot_release(&w->catalog);
     catalog_snapshot_release(&w->later_catalog);
+    journal_index_release(&w->journal);
     file_close(&w->dir_fd);
 }
 

@@ -224,6 +224,10 @@ enum status store_topic_grow(struct store *s, struct topic *t, int32_t partition
         st = store_files_remove(s, t->number, t->partitions_count, t->stale_end, &any);
         t->stale_end = st ? t->stale_end : 0;
     }
+    if (!st && t->has_stale_entries) { /* a replay would copy their records to the new partitions */
+        st = journal_empty(s);
+        t->has_stale_entries = st != ST_OK;
+    }
     if (!st) {
         store_lock(s);
         st = store_unlock(s, grow_locked(s, t, partitions_count));
@@ -256,6 +260,7 @@ static void shrink_files(struct store *s, struct topic *t, int32_t before) {
     for (int32_t i = after; i < before; i++, p = p->retired_next)
         partition_delete(p);
     offsets_partitions_gone(s->offsets, &t->id, after);
+    t->has_stale_entries = true;
     if (t->stale_end < before)
         t->stale_end = before;
     if (store_files_remove(s, t->number, after, t->stale_end, &any))

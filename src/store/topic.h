@@ -47,6 +47,7 @@ struct topic {
     pthread_mutex_t change_lock;   /* held while the topic grows, shrinks or is deleted, including file I/O */
     int32_t names_count;           /* under the store's catalog_lock */
     int32_t stale_end;             /* under change_lock: removed partitions below this may have left files */
+    bool has_stale_entries;        /* under change_lock: or entries in the journal */
     pthread_rwlock_t lock;         /* for the following */
     struct partition **partitions; /* owned */
     int32_t partitions_count;

@@ -2,6 +2,7 @@
 
 import contextlib
 import hashlib
+import os
 import re
 import shutil
 import sqlite3
@@ -32,6 +33,7 @@ TOPICS = dict.fromkeys(CODECS) | {
     "recreated": None,
 }
 CLEANED = "cleaned"  # a topic that has been compacted
+JOURNALED = b"a record in the journal"
 CLEANED_OFFSETS = [0, 4, 6, 7, 9, 11, 12]  # of the records that are left
 GROUP, LONG_GROUP = "büro", "long" * 100
 JOINED = ("classic", "mixed")  # groups with members
@@ -104,7 +106,7 @@ def formats(data):
             found |= {f"group state {state[0]}" for (state,) in catalog.execute("SELECT state FROM group_members")}
 
     for path in filter(Path.is_file, Path(data).rglob("*")):
-        kind, content = re.sub(r"\d+", "N", str(path.relative_to(data))), path.read_bytes()
+        kind, content = re.sub(r"(?<=journal-)\w+|\d+", "N", str(path.relative_to(data))), path.read_bytes()
         found.add(f"file {kind}")
         if content.startswith(b"IGK"):
             found.add(f"{content[:4].decode()} {content[4]}")
@@ -221,6 +223,21 @@ def _store_since_catalog_7(server, iggy):
     commit(conn, LONG_GROUP, CLEANED, 5)
 
 
+def _store_in_journal(server):
+    """Returns the size that a segment had at its last sync. The server creates the journal in the background."""
+    conn = Conn(server.bootstrap, timeout=SECONDS)
+    assert mktopic(conn, "journaled") == 0
+    synced = {}
+
+    def is_in_journal():
+        synced.update({path: path.stat().st_size for path in Path(server.data).rglob("*.log")})
+        assert perr(produce(conn, [("journaled", 0, batch([(None, JOURNALED)], ts=FIRST_MS))], acks=-1))["err"] == 0
+        return any(JOURNALED in path.read_bytes() for path in Path(server.data).glob("journal-*"))
+
+    wait_until(is_in_journal)
+    return next((path.relative_to(server.data), size) for path, size in synced.items() if JOURNALED in path.read_bytes())
+
+
 def _store_users(server, root):
     root.create("poller", root.rights_on("none", (0, 0, 1, 0)))
     root.create("manager", MANAGE_TOPICS)
@@ -263,14 +280,18 @@ def store(parent, program=None):
         root = Root(server.iggy_address)
         _store_by_iggy(root.client)
         with _catalog(server.data) as catalog:
-            if catalog.execute("PRAGMA user_version").fetchone()[0] >= 7:
-                _store_since_catalog_7(server, root.client)
+            (version,) = catalog.execute("PRAGMA user_version").fetchone()
+        if version >= 7:
+            _store_since_catalog_7(server, root.client)
         _store_users(server, root)
         _store_members(server)
         token, _ = short_text(root.client.call(146, name("token") + struct.pack("<Q", CENTURY_MS * 1000)), 0)
+        segment, synced_bytes = _store_in_journal(server) if version >= 8 else (None, 0)
         server.kill()
 
         shutil.copytree(server.data, parent / "killed")
+        if segment:  # as after a power cut, so the last record is only in the journal
+            os.truncate(parent / "killed" / segment, synced_bytes)
         server.start()
     return token
 

@@ -1,25 +1,29 @@
 /*
- * Appends, from the call to the disk. Each partition has at most one write job and one sync job, both in the work pool.
+ * Appends, from the call to the page cache. Each partition has at most one write job.
  *
- *   embedded_append -> queue -> write_run: take queued batches -> check -> assign offsets -> one write -> wake readers -> done
- *                                   ^                                                             |   or, for acks=all:
- *                                   +---- more batches were queued                                v
- *                                                          unsynced -> sync_run: take unsynced batches -> one sync -> done
+ *   embedded_append -> queue -> write job: take batches -> check -> assign offsets -> one write -> wake readers
+ *                                 ^                                                                     |
+ *                                 +---- more were queued           done, or for acks=all: sync.c <------+
  *
- * So batches are stored in the order of the calls, and one write and one sync serve all batches that have been queued (group commit). Writes go on while
- * a sync waits for the disk. After some rounds a job gives its thread back, so that partitions share the pool.
+ * So batches are stored in the order of the calls, and one write serves all batches that have been queued.
+ *
+ * The job begins on the caller's loop, which saves two changes of thread. It moves to the work pool for a batch
+ * that is large or compressed, for an append that needs more than one write, and while writes are slow. After
+ * some rounds a job gives its thread back, so that partitions share the pool.
  *
  * A slow disk must not block all threads that write records. A write that may have to read much first therefore runs as WORK_OPENINGS. And because the
- * first sync of a new segment blocks appends, write_run ends before that sync, and sync_run submits the job again.
+ * first sync of a new segment blocks appends, the job ends before that sync, and the sync job submits it again.
  *
  * A Kafka batch is written from the request's memory. If the topic has another codec, the batch is compressed again while it is checked (D1-16).
  */
+#include "backend/embedded/append.h"
+
 #include <stdlib.h>
 
 #include "backend/embedded/convert.h"
-#include "backend/embedded/embedded_impl.h"
 #include "base/clock.h"
 #include "mapping/message_map.h"
+#include "net/loop.h"
 
 #define ROUND_BATCHES_MAX 256
 #define ROUND_BYTES_MAX   ((int64_t)8 << 20)
@@ -28,33 +32,10 @@
 /* Up to this size a batch is decompressed without a reservation: each thread of the pool has one batch at a time. */
 #define UNRESERVED_BYTES ((int64_t)4 << 20)
 
-/* One part of an append, in the queue of its partition. */
-struct append_item {
-    struct link link;
-    struct append_call *call;
-    struct backend_append_part *part;
-    struct topic *topic; /* held */
-    struct partition *partition;
-    int32_t records_count;
-    int64_t max_timestamp;
-    uint64_t append_us; /* Iggy batches */
-    uint8_t *batch;     /* to store: the part's records, or recoded */
-    int32_t size_bytes;
-    struct scratch recoded; /* owned until it is written; empty: the batch is stored as it came */
-    bool was_read;          /* the response may say where the log starts (K2-1) */
-    bool is_good;           /* to be stored in this round */
-};
-
-/* A backend_append until it is done, in the request's arena. */
-struct append_call {
-    struct backend_append *append;
-    _Atomic int32_t items_left;
-    _Atomic int64_t used_bytes, used_slots; /* after decompression (D1-41) */
-    struct append_item items[];
-};
-
-static void write_run(struct work *work);
-static void sync_run(struct work *work);
+#define LOOP_BYTES_MAX ((int64_t)512 << 10) /* that a loop checks and writes in one round */
+/* After a write that took this long, loops leave all writes to the pool for SLOW_PAUSES times its duration. */
+#define SLOW_WRITE_US 10000
+#define SLOW_PAUSES   20
 
 void writer_init(void *memory) {
     struct partition_writer *w = memory;
@@ -62,6 +43,7 @@ void writer_init(void *memory) {
     pthread_mutex_init(&w->producers_lock, NULL);
     list_init(&w->queue);
     list_init(&w->unsynced);
+    list_init(&w->syncing);
     list_init(&w->watchers);
 }
 
@@ -72,15 +54,7 @@ void writer_release(void *memory) {
     pthread_mutex_destroy(&w->lock);
 }
 
-/* With the lock. Only once, because running jobs read these fields without it. */
-static void writer_bind(struct partition_writer *w, struct embedded *b, struct partition *p) {
-    if (w->partition)
-        return;
-    w->backend = b;
-    w->partition = p;
-}
-
-static void item_done(struct append_item *item, enum status st) {
+void append_item_done(struct append_item *item, enum status st) {
     struct append_call *call = item->call;
     struct topic *topic = item->topic;
     item->part->status = st;
@@ -292,28 +266,6 @@ static enum status write_items(struct partition_writer *w, struct append_item **
     return st;
 }
 
-/* Move written items to `unsynced`, and start a sync job unless one is queued or runs. */
-static void sync_soon(struct embedded *b, struct topic *t, struct partition *p, struct link *written) {
-    struct partition_writer *w = writer_of(p);
-    pthread_mutex_lock(&w->lock);
-    list_move_all(&w->unsynced, written);
-    bool submit = !w->is_syncing;
-    if (submit) {
-        w->is_syncing = true;
-        w->sync_topic = topic_ref(t);
-        writer_bind(w, b, p);
-    }
-    pthread_mutex_unlock(&w->lock);
-    if (submit)
-        work_submit(WORK_SYNCS, &w->sync_work, sync_run);
-}
-
-void writer_sync(struct embedded *b, struct topic *t, struct partition *p) {
-    struct link none;
-    list_init(&none);
-    sync_soon(b, t, p, &none);
-}
-
 /* Finish the items, or pass them to the sync job. st: of the write. */
 static void items_written(struct partition_writer *w, struct append_item **items, int32_t count,
                           enum status st) {
@@ -329,18 +281,21 @@ static void items_written(struct partition_writer *w, struct append_item **items
             (fsync == FSYNC_ALWAYS || (fsync == FSYNC_ACKS && item->call->append->durable)))
             list_push_tail(&to_sync, &item->link);
         else
-            item_done(item, item->is_good ? st : item->part->status);
+            append_item_done(item, item->is_good ? st : item->part->status);
     }
     if (!list_empty(&to_sync))
-        sync_soon(w->backend, w->write_topic, w->partition, &to_sync);
+        writer_sync_items(w->backend, w->write_topic, w->partition, &to_sync);
 }
 
-static void write_round(struct partition_writer *w, struct append_item **items, int32_t count) {
+static void rules_refresh(struct partition_writer *w) {
     uint64_t version = rules_version(w->backend, w->write_topic);
     if (version != w->rules_version) {
         w->rules_version = version;
         w->rules = rules_of_topic(w->backend, w->write_topic);
     }
+}
+
+static void write_round(struct partition_writer *w, struct append_item **items, int32_t count) {
     enum status opened = partition_open(w->partition, NULL);
     for (int32_t checked; count > 0; items += checked, count -= checked) {
         /* Batches that were compressed again are written before they use too much memory. */
@@ -372,7 +327,7 @@ static void write_round(struct partition_writer *w, struct append_item **items, 
     }
 }
 
-/* Take queued items for one round. 0: there are none, and the job ends. -1: the job ends, and sync_run submits it again. */
+/* Take queued items for one round. 0: there are none, and the job ends. -1: the job ends, and the sync job submits it again. */
 static int32_t take_queued(struct partition_writer *w, struct append_item **items) {
     int32_t count = 0;
     int64_t bytes = 0;
@@ -391,7 +346,7 @@ static int32_t take_queued(struct partition_writer *w, struct append_item **item
     return count;
 }
 
-static void write_run(struct work *work) {
+void writer_write_run(struct work *work) {
     struct partition_writer *w = container_of(work, struct partition_writer, write_work);
     struct append_item *items[ROUND_BATCHES_MAX];
     struct topic *topic = w->write_topic;
@@ -401,49 +356,80 @@ static void write_run(struct work *work) {
             topic_unref(topic); /* may free the writer */
         if (count <= 0)
             return;
+        rules_refresh(w);
         write_round(w, items, count);
     }
-    work_submit(WORK_RECORDS, &w->write_work, write_run);
+    work_submit(WORK_RECORDS, &w->write_work, writer_write_run);
 }
 
-/* ---- sync ---- */
+/* ---- write on a loop ---- */
 
-static void sync_round(struct partition_writer *w) {
-    struct link written, *l;
-    list_init(&written);
+/* Whether the check of an item takes little time, and needs nothing from the disk. */
+static bool is_cheap(const struct partition_writer *w, const struct append_item *item) {
+    struct any_batch b;
+    return any_batch_read(item->part->records, item_format(item), &b) == ST_OK &&
+           (!b.is_kafka || b.kafka.codec == CODEC_NONE) && (!b.is_numbered || w->has_producers);
+}
+
+/* Take the queued items that a loop may write, and reserve the partition for them. 0: there are none. */
+static int32_t take_cheap(struct partition_writer *w, struct append_item **items) {
+    int32_t count = 0;
+    int64_t bytes = 0;
     pthread_mutex_lock(&w->lock);
-    list_move_all(&written, &w->unsynced);
-    pthread_mutex_unlock(&w->lock);
-    int64_t began_us = clock_us();
-    enum status st = partition_sync(w->partition);
-    histogram_add_shared(&w->backend->syncs, clock_us() - began_us);
-    if (st && st != ST_NOT_FOUND) {
-        report_failure(w->sync_topic, w->partition,
-                       "sync failed, the partition takes no more records until the next start", st);
-        counter_add_shared(&w->backend->failed_appends, 1);
+    for (struct link *l = w->queue.next; l != &w->queue && count < ROUND_BATCHES_MAX; l = l->next) {
+        struct append_item *item = container_of(l, struct append_item, link);
+        if (bytes + item->part->records.len > LOOP_BYTES_MAX || !is_cheap(w, item))
+            break;
+        items[count++] = item;
+        bytes += item->part->records.len;
     }
-    while ((l = list_pop_head(&written)))
-        item_done(container_of(l, struct append_item, link), st);
+    pthread_mutex_unlock(&w->lock);
+    if (count == 0 || !partition_reserve(w->partition, count, bytes))
+        return 0;
+
+    pthread_mutex_lock(&w->lock);
+    for (int32_t i = 0; i < count; i++)
+        list_remove(&items[i]->link);
+    pthread_mutex_unlock(&w->lock);
+    return count;
 }
 
-static void sync_run(struct work *work) {
-    struct partition_writer *w = container_of(work, struct partition_writer, sync_work);
-    struct topic *topic = w->sync_topic;
-    for (int round = 0; round < ROUNDS_MAX; round++) {
-        sync_round(w);
-        pthread_mutex_lock(&w->lock);
-        bool more = w->is_syncing = !list_empty(&w->unsynced);
-        bool write = w->write_waits;
-        w->write_waits = false;
-        pthread_mutex_unlock(&w->lock);
-        if (write)
-            work_submit(WORK_RECORDS, &w->write_work, write_run);
-        if (!more) {
-            topic_unref(topic); /* may free the writer */
-            return;
-        }
-    }
-    work_submit(WORK_SYNCS, &w->sync_work, sync_run);
+/* One round, unless the disk is slow. False: nothing was written. */
+static bool write_cheap(struct partition_writer *w) {
+    struct append_item *items[ROUND_BATCHES_MAX];
+    const int64_t began_us = clock_us();
+    rules_refresh(w);
+    if (began_us < atomic_load(&w->backend->slow_until_us) ||
+        (w->rules.recodes && w->rules.codec != CODEC_NONE))
+        return false;
+
+    const int32_t count = take_cheap(w, items);
+    if (count == 0)
+        return false;
+    write_round(w, items, count);
+    partition_unreserve(w->partition);
+
+    const int64_t ended_us = clock_us(), took_us = ended_us - began_us;
+    if (took_us >= SLOW_WRITE_US)
+        atomic_store(&w->backend->slow_until_us, ended_us + took_us * SLOW_PAUSES);
+    return true;
+}
+
+static void write_on_loop(struct op *op) {
+    struct partition_writer *w = container_of(op, struct partition_writer, write_op);
+    struct topic *topic = w->write_topic;
+    const bool has_written = write_cheap(w);
+
+    pthread_mutex_lock(&w->lock);
+    const bool has_more = w->is_writing = !list_empty(&w->queue);
+    pthread_mutex_unlock(&w->lock);
+
+    if (!has_more)
+        topic_unref(topic); /* may free the writer */
+    else if (has_written)
+        loop_post(&w->write_op);
+    else
+        work_submit(WORK_RECORDS, &w->write_work, writer_write_run);
 }
 
 /* ---- the call ---- */
@@ -470,8 +456,14 @@ static void item_queue(struct embedded *b, struct append_item *item) {
         writer_bind(w, b, item->partition);
     }
     pthread_mutex_unlock(&w->lock);
-    if (submit)
-        work_submit(kind, &w->write_work, write_run);
+
+    /* The job runs after the loop has read its sockets, so one write serves the requests that came together. */
+    if (submit && kind == WORK_RECORDS) {
+        op_init(&w->write_op, item->call->append->op.loop, write_on_loop);
+        loop_post(&w->write_op);
+    } else if (submit) {
+        work_submit(kind, &w->write_work, writer_write_run);
+    }
 }
 
 void embedded_append(struct backend *backend, struct backend_append *a) {

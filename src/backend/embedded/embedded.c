@@ -10,6 +10,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"
+#include "store/store_journal.h"
 
 #define CLUSTER_ID_KEY "cluster.id"
 #define WAIT_STEP_US   1000
@@ -96,6 +97,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     b->base.ops = &embedded_ops;
     b->base.coordination = &b->stored_groups.coordination;
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
+    journal_jobs_init(&b->journal);
     configured_groups_init(&b->configured_groups);
     defaults_init(&b->defaults);
     b->settings = *settings;
@@ -195,6 +197,11 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
         report_failure(t, p, "partition can't be opened", st);
     if (st)
         return;
+
+    /* The kernel reports a failed write only as long as it keeps the file in memory. */
+    if (partition_is_journaled(p))
+        writer_sync(b, t, p);
+
     const struct store_retention keep = topic_retention(b, t);
     st = partition_retain(p, &keep, clock_wall_ms(), &dropped);
     if (st && st != ST_NOT_FOUND)
@@ -211,6 +218,7 @@ static void upkeep_run(struct embedded *b) {
     int64_t free_bytes, size_bytes;
     if (disk_measure(b->settings.data_dir, &free_bytes, &size_bytes) && size_bytes > 0)
         report_disk(b->settings.data_dir, free_bytes, size_bytes, &b->disk_steps);
+    journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
 }
 
@@ -281,6 +289,7 @@ void embedded_free(struct backend *backend) {
     struct embedded *b = embedded_of(backend);
     cleaner_release(&b->cleaner);
     store_close(b->store);
+    journal_jobs_release(&b->journal);
     offset_changes_release(&b->offset_changes);
     defaults_release(&b->defaults);
     configured_groups_release(&b->configured_groups);

@@ -41,6 +41,15 @@ struct offset_changes {
     int64_t start_ms, wall_ahead_ms; /* by now_ms; the wall clock minus now_ms at the start */
 };
 
+/* The partitions that wait for the journal, and its two jobs (sync.c). */
+struct journal_jobs {
+    pthread_mutex_t lock; /* for the next two; never held over I/O */
+    struct link queue;    /* partition_writer.sync_work.link */
+    bool is_writing;      /* the job is queued or runs */
+    struct work write_work, checkpoint_work;
+    _Atomic bool is_checkpointing; /* the same for the other job */
+};
+
 /* Settings of consumer groups (group_settings.c). */
 struct configured_groups {
     pthread_mutex_t changes; /* held over a change of the catalog; only in the work pool */
@@ -76,6 +85,8 @@ struct embedded {
     struct background upkeep, sync, compaction;
     struct cleaner cleaner;
     int disk_steps; /* of report_disk */
+    struct journal_jobs journal;
+    _Atomic int64_t slow_until_us; /* monotonic; until then no loop writes records */
     struct offset_changes offset_changes;
     struct configured_groups configured_groups;
     struct stored_groups stored_groups;
@@ -158,13 +169,15 @@ struct partition_writer {
     bool is_writing, is_syncing; /* a job is queued or runs */
     bool write_waits;            /* the write job has ended, and the sync job submits it again */
     struct work write_work, sync_work;
+    struct op write_op;       /* the write job while it is on a loop */
+    struct link syncing;      /* append_item: taken from unsynced by the sync job */
     struct embedded *backend; /* set with the first job, as partition */
     struct partition *partition;
     struct topic *write_topic, *sync_topic; /* held while is_writing, is_syncing */
     _Atomic int failure;                    /* enum status of the last append, for embedded_check */
     _Atomic int64_t failure_ms;             /* when an append last failed */
     struct cleaner_entry cleaning;
-    pthread_mutex_t producers_lock; /* held while the states are loaded, so only in the work pool */
+    pthread_mutex_t producers_lock; /* held while the states are loaded, so a loop needs has_producers */
     struct producer_states producers;
     /* Used only by the write job: */
     bool has_producers; /* they are loaded, so no thread holds their lock for long */
@@ -180,8 +193,16 @@ static inline struct partition_writer *writer_of(struct partition *p) {
     return partition_user(p);
 }
 
-/* Sync the partition soon, in the work pool. Any thread. */
+/* ---- sync.c ---- */
+
+/* Sync the partition soon, in the work pool, unless it has a sync job. Any thread. */
 void writer_sync(struct embedded *b, struct topic *t, struct partition *p);
+
+void journal_jobs_init(struct journal_jobs *jobs);    /* on zeroed memory */
+void journal_jobs_release(struct journal_jobs *jobs); /* while no job runs */
+
+/* Submit a checkpoint of the journal if one is due. Any thread. */
+void journal_jobs_check(struct embedded *b);
 
 /* ---- watch.c ---- */
 

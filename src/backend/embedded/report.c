@@ -1,5 +1,6 @@
 /* Log lines about partitions and the disk. */
 #include "backend/embedded/embedded_impl.h"
+#include "store/store_journal.h"
 #include "store/store_offsets.h"
 
 #define DAMAGE_PERIOD_MS (60 * 1000)
@@ -24,6 +25,12 @@ void report_recovery(const struct store *s) {
     if (store_offsets_cut_bytes(s) > 0)
         log_line(LOG_WARN, "store", "a half-written end of the committed offsets was cut",
                  LINT("bytes", store_offsets_cut_bytes(s)));
+
+    struct store_damage damage;
+    if (store_journal_damage(s, &damage))
+        log_line(LOG_ERROR, "store",
+                 "damaged journal; after a power cut, acknowledged records may be missing",
+                 LTEXT("file", damage.file), LINT("byte", damage.byte));
 }
 
 void report_disk(const char *path, int64_t free_bytes, int64_t total_bytes, int *steps) {

@@ -160,13 +160,14 @@ def flip(path, at):
 
 
 def filled(server, count=25):
-    """Topics damaged and sound, with so many records of 100 kB in several segments of the first. What was sent."""
+    """Topics damaged and sound, with so many records of 100 kB in several segments of the first. What was sent.
+    With acks=1, so that the journal has no copy that would repair the damage."""
     create(server.bootstrap, "damaged", 1)
     create(server.bootstrap, "sound", 1)
     conn = Conn(server.bootstrap, timeout=PATIENCE_S)
     sent = [numbered(number, 100_000) for number in range(count)]
     for number, data in enumerate(sent):
-        assert produce(conn, "damaged", 0, data) == (0, number)
+        assert produce(conn, "damaged", 0, data, acks=1) == (0, number)
     assert produce(conn, "sound", 0, sent[0]) == (0, 0)
     return sent
 

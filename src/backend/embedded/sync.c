@@ -1,0 +1,197 @@
+/*
+ * Makes written batches durable. Each partition has at most one sync job, which serves all of its batches that
+ * wait (group commit). Writes go on meanwhile.
+ *
+ *   unsynced -> the journal's queue -> journal_run: one block for many partitions --+--> done
+ *           \                               | refused, or failed                    |
+ *            +------------------------------+-> sync_run: sync the segment ---------+
+ */
+#include "backend/embedded/append.h"
+#include "base/clock.h"
+#include "store/store_journal.h"
+
+static void sync_run(struct work *work);
+static void journal_run(struct work *work);
+
+static struct partition_writer *writer_of_link(struct link *l) {
+    return container_of(l, struct partition_writer, sync_work.link);
+}
+
+/* ---- the job of a partition ---- */
+
+/* The job continues in the journal's queue, or else on a thread of its own. */
+static void sync_submit(struct partition_writer *w) {
+    struct embedded *b = w->backend;
+    struct journal_jobs *jobs = &b->journal;
+    if (!store_journal_takes(b->store, w->partition)) {
+        journal_jobs_check(b);
+        work_submit(WORK_SYNCS, &w->sync_work, sync_run);
+        return;
+    }
+
+    pthread_mutex_lock(&jobs->lock);
+    list_push_tail(&jobs->queue, &w->sync_work.link);
+    const bool is_first = !jobs->is_writing;
+    jobs->is_writing = true;
+    pthread_mutex_unlock(&jobs->lock);
+
+    if (is_first)
+        work_submit(WORK_JOURNAL, &jobs->write_work, journal_run);
+}
+
+/* Move written items to `unsynced`. True: the partition had no job, and the caller must submit it. */
+static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p, struct link *written) {
+    struct partition_writer *w = writer_of(p);
+    pthread_mutex_lock(&w->lock);
+    if (written)
+        list_move_all(&w->unsynced, written);
+
+    const bool is_new = !w->is_syncing;
+    if (is_new) {
+        w->is_syncing = true;
+        w->sync_topic = topic_ref(t);
+        writer_bind(w, b, p);
+    }
+    pthread_mutex_unlock(&w->lock);
+    return is_new;
+}
+
+void writer_sync_items(struct embedded *b, struct topic *t, struct partition *p, struct link *written) {
+    if (sync_begin(b, t, p, written))
+        sync_submit(writer_of(p));
+}
+
+void writer_sync(struct embedded *b, struct topic *t, struct partition *p) {
+    if (sync_begin(b, t, p, NULL))
+        work_submit(WORK_SYNCS, &writer_of(p)->sync_work, sync_run);
+}
+
+/* Call this before the store is asked: a later item may be written after the store has taken its bytes. */
+static void sync_take(struct partition_writer *w) {
+    pthread_mutex_lock(&w->lock);
+    assert(w->is_syncing);
+    list_move_all(&w->syncing, &w->unsynced);
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* Finish the items that were taken. The job ends, or continues with those that came later. */
+static void sync_end(struct partition_writer *w, enum status st) {
+    struct topic *topic = w->sync_topic;
+    for (struct link *l; (l = list_pop_head(&w->syncing));)
+        append_item_done(container_of(l, struct append_item, link), st);
+
+    pthread_mutex_lock(&w->lock);
+    const bool has_more = w->is_syncing = !list_empty(&w->unsynced);
+    const bool write_waits = w->write_waits;
+    w->write_waits = false;
+    pthread_mutex_unlock(&w->lock);
+
+    if (write_waits)
+        work_submit(WORK_RECORDS, &w->write_work, writer_write_run);
+    if (has_more)
+        sync_submit(w);
+    else
+        topic_unref(topic); /* may free the writer */
+}
+
+static void sync_run(struct work *work) {
+    struct partition_writer *w = container_of(work, struct partition_writer, sync_work);
+    sync_take(w);
+
+    const int64_t began_us = clock_us();
+    const enum status st = partition_sync(w->partition);
+    histogram_add_shared(&w->backend->syncs, clock_us() - began_us);
+
+    if (st && st != ST_NOT_FOUND) {
+        report_failure(w->sync_topic, w->partition,
+                       "sync failed, the partition takes no more records until the next start", st);
+        counter_add_shared(&w->backend->failed_appends, 1);
+    }
+    sync_end(w, st);
+}
+
+/* ---- the jobs of the journal ---- */
+
+void journal_jobs_init(struct journal_jobs *jobs) {
+    pthread_mutex_init(&jobs->lock, NULL);
+    list_init(&jobs->queue);
+}
+
+void journal_jobs_release(struct journal_jobs *jobs) {
+    assert(list_empty(&jobs->queue));
+    pthread_mutex_destroy(&jobs->lock);
+}
+
+static void report_journal(const struct embedded *b, const char *what, enum status st) {
+    log_line_limited(LOG_WARN, "store", what, LTEXT("folder", b->settings.data_dir),
+                     LTEXT("cause", store_cause(st)));
+}
+
+/* Write one block with the first of the waiting partitions. The others stay in the list. */
+static void journal_round(struct embedded *b, struct link *waiting) {
+    struct link added, *l;
+    list_init(&added);
+
+    store_journal_begin(b->store);
+    while (!list_empty(waiting)) {
+        struct partition_writer *w = writer_of_link(waiting->next);
+        sync_take(w);
+        const enum status st = store_journal_add(b->store, w->partition);
+        if (st == ST_AGAIN)
+            break;
+
+        l = list_pop_head(waiting);
+        if (st)
+            work_submit(WORK_SYNCS, &w->sync_work, sync_run);
+        else
+            list_push_tail(&added, l);
+    }
+
+    const int64_t began_us = clock_us();
+    const enum status st = store_journal_commit(b->store);
+    if (!list_empty(&added))
+        histogram_add_shared(&b->syncs, clock_us() - began_us);
+    if (st)
+        report_journal(b, "a write to the journal failed; its partitions are synced one by one", st);
+
+    while ((l = list_pop_head(&added))) {
+        if (st)
+            work_submit(WORK_SYNCS, &writer_of_link(l)->sync_work, sync_run);
+        else
+            sync_end(writer_of_link(l), ST_OK);
+    }
+    journal_jobs_check(b);
+}
+
+static void journal_run(struct work *work) {
+    struct embedded *b = container_of(work, struct embedded, journal.write_work);
+    struct journal_jobs *jobs = &b->journal;
+    struct link waiting;
+    list_init(&waiting);
+
+    for (;;) {
+        pthread_mutex_lock(&jobs->lock);
+        list_move_all(&waiting, &jobs->queue);
+        const bool has_more = jobs->is_writing = !list_empty(&waiting);
+        pthread_mutex_unlock(&jobs->lock);
+
+        if (!has_more)
+            return;
+        journal_round(b, &waiting);
+    }
+}
+
+static void checkpoint_run(struct work *work) {
+    struct embedded *b = container_of(work, struct embedded, journal.checkpoint_work);
+    const enum status st = store_journal_checkpoint(b->store);
+    if (st)
+        report_journal(b, "a checkpoint of the journal failed; acks=all is slower until one succeeds", st);
+
+    atomic_store(&b->journal.is_checkpointing, false);
+    journal_jobs_check(b);
+}
+
+void journal_jobs_check(struct embedded *b) {
+    if (store_journal_is_due(b->store) && !atomic_exchange(&b->journal.is_checkpointing, true))
+        work_submit(WORK_JOURNAL, &b->journal.checkpoint_work, checkpoint_run);
+}

@@ -1,0 +1,47 @@
+/*
+ * The journal makes the appends of many partitions durable with one write and one sync. It copies the bytes
+ * that a segment has got since its last sync into a file whose disk blocks exist already. After a power cut,
+ * the opening of a partition copies them back.
+ *
+ * The journal only replaces partition_sync. The caller uses that call whenever the journal refuses.
+ * Calls block, unless they are allowed on a loop. Files and recovery: docs/internals/STORE.md.
+ */
+#ifndef STORE_STORE_JOURNAL_H
+#define STORE_STORE_JOURNAL_H
+
+#include "store/store.h"
+
+/*
+ * Whether store_journal_add would take the partition now. The first partition that is suitable makes
+ * store_journal_is_due, because the files are created only when they are needed. Allowed on a loop.
+ */
+bool store_journal_takes(struct store *s, struct partition *p);
+
+/* Begin a block. The same thread must end it with store_journal_commit. One thread at a time. */
+void store_journal_begin(struct store *s);
+
+/*
+ * Add all that was appended to the partition before this call. Its topic must be held until the commit.
+ * ST_AGAIN: the block is full, and the next one has room. Other errors: the journal refuses the partition.
+ */
+enum status store_journal_add(struct store *s, struct partition *p) MUST_USE;
+
+/* Bring the block to stable storage. After an error (file_status), none of its partitions is durable. */
+enum status store_journal_commit(struct store *s) MUST_USE;
+
+/* Whether store_journal_checkpoint has work. After an error, it has none for a while. Allowed on a loop. */
+bool store_journal_is_due(struct store *s);
+
+/*
+ * Sync the partitions whose records are in a full file, or in a file of an earlier run. Then recycle or
+ * delete that file, and create the missing ones. Runs beside the other calls.
+ * After an error (file_status, partition_open, partition_sync) the files stay, and no record is lost.
+ */
+enum status store_journal_checkpoint(struct store *s) MUST_USE;
+
+/* Whether the partition has records that are durable only in the journal. Allowed on a loop. */
+bool partition_is_journaled(struct partition *p);
+
+/* The first damage that store_open has found in the journal; its offset is -1. False: none. Any thread. */
+bool store_journal_damage(const struct store *s, struct store_damage *out);
+#endif
