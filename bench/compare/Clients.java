@@ -118,8 +118,8 @@ public class Clients {
     }
 
     /** The sorted delays of `count` records, in nanoseconds. */
-    private static long[] delays(Run run, KafkaProducer<byte[], byte[]> producer, KafkaConsumer<byte[], byte[]> consumer,
-            int count) throws InterruptedException {
+    private static long[] delays(Run run, KafkaProducer<byte[], byte[]> producer,
+            KafkaConsumer<byte[], byte[]> consumer, int count) throws InterruptedException {
         var sender = new Thread(() -> sendStamps(run, producer, count));
         sender.start();
 

@@ -44,8 +44,8 @@ def machine(folder: Path) -> str:
     models = re.findall(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.M) or [os.uname().machine]
     memory_gb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 1e9
     linux = ".".join(os.uname().release.split(".")[:2])
-    cores = len(os.sched_getaffinity(0))
-    return f"{cores} cores of {models[0]} for servers and clients, {memory_gb:.0f} GB, Linux {linux}, {file_system(folder)}"
+    cores = f"{len(os.sched_getaffinity(0))} cores of {models[0]} for servers and clients"
+    return f"{cores}, {memory_gb:.0f} GB, Linux {linux}, {file_system(folder)}"
 
 
 def describe(names: list[str], folder: Path, rounds: str) -> dict[str, str]:

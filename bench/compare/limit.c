@@ -102,7 +102,8 @@ static struct group *group_new(void) {
 }
 
 static uint8_t *put_response(uint8_t *start, struct reader request) {
-    if (take_number(&request, 2) != API_PRODUCE || take_number(&request, 2) != PRODUCE_VERSION)
+    const int64_t api = take_number(&request, 2);
+    if (api != API_PRODUCE || take_number(&request, 2) != PRODUCE_VERSION)
         errx(1, "a request is not Produce v%d", PRODUCE_VERSION);
     uint8_t *at = put_number(start + 4, 4, take_number(&request, 4)); /* correlation id */
 

@@ -105,7 +105,8 @@ class Loads:
 
     def run_raw(self, job: Job, verb: str, *arguments: object) -> Run:
         listener = (job.subject.tls_port, self.ca) if job.row.tls else (job.subject.port, "-")
-        return run_client(job, self.raw, verb, *listener, *job.topics, job.row.shape.partitions, job.seconds, *arguments)
+        place = [*listener, *job.topics, job.row.shape.partitions]
+        return run_client(job, self.raw, verb, *place, job.seconds, *arguments)
 
     def produce(self, job: Job) -> Run:
         return self.run_raw(job, "produce", self.batch_file(job.row.shape), job.row.acks, job.row.in_flight)

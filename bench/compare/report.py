@@ -24,7 +24,8 @@ def median_of(spread: Spread | None) -> str:
 
 
 def verdicts(result: Result, server: str) -> list[str]:
-    return [f"{goal}: {verdict}" for goal in result.goals if goal.server == server and (verdict := result.verdict(goal))]
+    goals = [goal for goal in result.goals if goal.server == server]
+    return [f"{goal}: {verdict}" for goal in goals if (verdict := result.verdict(goal))]
 
 
 # ---- text ----
@@ -44,8 +45,8 @@ def server_line(result: Result, server: str) -> str:
 
 
 def row_text(result: Result) -> str:
-    lines = [result.title, f"  {'':18} {result.unit:>11}  {'speed to kafka':20} {'CPU us':>9} {'to kafka':>8} {'MB':>6}"]
-    lines += [server_line(result, server) for server in result.servers()]
+    head = f"  {'':18} {result.unit:>11}  {'speed to kafka':20} {'CPU us':>9} {'to kafka':>8} {'MB':>6}"
+    lines = [result.title, head, *(server_line(result, server) for server in result.servers())]
     lines += [f"  {name} FAILED: {reason}" for name, reason in result.failures.items()]
     lines += [f"  goal of {server}, {verdict}" for server in result.servers() for verdict in verdicts(result, server)]
     return "\n".join(lines) + "\n"

@@ -73,7 +73,7 @@ def consume(shape: Shape, *goals: Goal) -> Row:
 
 SMALL, LARGE, SPREAD, SINGLE = Shape(1, 150, 100), Shape(6, 64, 1024), Shape(48, 16, 1024), Shape(48, 1, 200)
 SMALL_BACKLOG, LARGE_BACKLOG = Shape(1, 150, 100, backlog=16_000), Shape(6, 64, 1024, backlog=800)
-WIDE = Shape(1000, 150, 100, topics=5, backlog=3)  # one of our topics has at most 1,000 partitions
+WIDE = Shape(1000, 16, 1024, topics=5, backlog=3)  # one of our topics has at most 1,000 partitions
 
 # Neighbours with the same backlog share its topics. WIDE is last, so its partitions burden no other row.
 ROWS = (
@@ -95,7 +95,8 @@ ROWS = (
     Row("Java producer, 100 B, 6 partitions", "java_produce", Shape(6), SYNCING, (at_least(1),)),
     Row("Java consumer, 100 B, 6 partitions", "java_consume", Shape(6, 150, 100, backlog=5000), READING,
         (at_least(1.1),)),
-    Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, PLAIN, (at_least(1.1),), length=2),
+    # The run ends with the backlog, because its first fetches are not typical.
+    Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, PLAIN, (at_least(1.1),), length=30),
     Row("Java consumer, one record, 5,000 partitions", "java_trickle", WIDE, PLAIN, (at_least(1),),
         unit="p50 ms", length=1.5),
 )

@@ -14,7 +14,7 @@ from typing import Any
 
 from bridge import ROOT  # also adds tests/support to the path
 
-from apache import Apache
+import apache
 from authority import Authority, files_of
 from kwire import Conn, rnd
 from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
@@ -107,8 +107,8 @@ def iggy_description() -> str:
     if not os.environ.get("IGGY_SERVER"):
         return "in front of our own Iggy listener, without syncs"
 
-    version = subprocess.run([os.environ["IGGY_SERVER"], "--version"], capture_output=True, text=True, timeout=30, env={})
-    return " ".join(["in front of Apache Iggy's server", *version.stdout.split()[-1:]])
+    version = subprocess.check_output([apache.program(), "--version"], text=True, env={})
+    return f"in front of Apache Iggy's server {version.split()[-1]}"
 
 
 class Servers:
@@ -169,10 +169,10 @@ class Servers:
         if not os.environ.get("IGGY_SERVER"):
             return self.launch(Server(str(folder), iggy=True, FSYNC="never")).iggy_address
 
-        apache = Apache(folder)
-        self.stack.callback(apache.kill)
-        self.pids.append(apache.start().processes[0].pid)
-        return apache.iggy_address
+        node = apache.Apache(folder)
+        self.stack.callback(node.kill)
+        self.pids.append(node.start().processes[0].pid)
+        return node.iggy_address
 
     @functools.cached_property
     def kafka(self) -> Subject:
