@@ -25,7 +25,7 @@ from .rows import ROWS
 from .servers import Servers, iggy_description
 
 # Rounds, seconds of a run, and seconds of Kafka's warm-up.
-FULL, QUICK = (4, 1.0, 60), (2, 0.4, 25)
+FULL, QUICK = (4, 1.0, 90), (2, 0.3, 40)
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -106,7 +106,7 @@ def measure(options: argparse.Namespace) -> Results:
         subjects = [subject for name in names for subject in servers.start(name)]
         rounds = Rounds(subjects, Loads(stack, folder, servers.authority.ca), servers.pids, seconds)
         if "kafka" in names:
-            rounds.warm_up_kafka(rows, min(warm_up_seconds, 15 * len(rows)))
+            rounds.warm_up_kafka(rows, min(warm_up_seconds, 30 * len(rows)))
 
         for row in rows:
             results.rows.append(rounds.measure(row, repeats))

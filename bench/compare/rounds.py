@@ -21,6 +21,7 @@ FAILURES = (RuntimeError, OSError, subprocess.SubprocessError, KafkaException)
 # The machine is quiet when the processes and the disk were busy for less than this share of a window.
 QUIET_SHARE, QUIET_WINDOW_SECONDS, QUIET_WAIT_SECONDS = 0.2, 0.04, 2
 LIMIT_VARIANTS_KEPT = 2
+WARM_UP_RUN_SECONDS = 0.7
 
 
 def disk_seconds(folder: Path) -> float:
@@ -94,7 +95,7 @@ class Rounds:
 
         for row in itertools.cycle(usable):
             with self.topics(self.subjects["kafka"], row.shape) as topics:
-                self.loads.run(Job(row, self.subjects["kafka"], topics, self.seconds))
+                self.loads.run(Job(row, self.subjects["kafka"], topics, WARM_UP_RUN_SECONDS))
             if time.monotonic() > deadline:
                 break
         self.delete_backlogs()

@@ -10,6 +10,7 @@ MEMORY_MB_MAX = 64  # the goal for the embedded log
 PLAIN = ("kafka", "log", "old-log", "bridge")
 SYNCING = (*PLAIN, "kafka-sync")
 READING = (*PLAIN, "old-bridge")
+WIDE_SERVERS = ("kafka", "log")  # with 5,000 partitions, Apache Iggy's server needs more than 20,000 open files
 
 
 @dataclass(frozen=True)
@@ -96,7 +97,7 @@ ROWS = (
     Row("Java consumer, 100 B, 6 partitions", "java_consume", Shape(6, 150, 100, backlog=5000), READING,
         (at_least(1.1),)),
     # The run ends with the backlog, because its first fetches are not typical.
-    Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, PLAIN, (at_least(1.1),), length=30),
-    Row("Java consumer, one record, 5,000 partitions", "java_trickle", WIDE, PLAIN, (at_least(1),),
+    Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, WIDE_SERVERS, (at_least(1.1),), length=30),
+    Row("Java consumer, one record, 5,000 partitions", "java_trickle", WIDE, WIDE_SERVERS, (at_least(1),),
         unit="p50 ms", length=1.5),
 )
