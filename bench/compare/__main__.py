@@ -11,7 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from bridge import BINARY, ROOT
@@ -66,15 +66,15 @@ def describe(names: list[str], folder: Path, rounds: str) -> dict[str, str]:
 def clean_end() -> Iterator[contextlib.ExitStack]:
     """A stack that is also unwound after a signal. A further signal cannot interrupt that."""
 
-    def handle_signals(handler: signal.Handlers | None) -> None:
+    def handle_signals(handler: Callable[[int, object], None] | signal.Handlers) -> None:
         for number in ENDING_SIGNALS:
-            signal.signal(number, end if handler is None else handler)
+            signal.signal(number, handler)
 
     def end(number: int, _: object) -> None:
         handle_signals(signal.SIG_IGN)
         sys.exit(128 + number)
 
-    handle_signals(None)
+    handle_signals(end)
     with contextlib.ExitStack() as stack:
         try:
             yield stack

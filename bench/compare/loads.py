@@ -101,7 +101,8 @@ class Loads:
         """The backlog. Without one, a single batch opens each partition before the clock starts."""
         place = [subject.port, "-", topic, shape.partitions]
         command = [self.raw, "fill", *place, shape.backlog or 1, self.batch_file(shape), 1, 5]
-        subprocess.run([str(word) for word in command], stdout=subprocess.DEVNULL, check=True)
+        if subprocess.call([str(word) for word in command], stdout=subprocess.DEVNULL):
+            raise RuntimeError("cannot write the first batches of a topic")
 
     def run_raw(self, job: Job, verb: str, *arguments: object) -> Run:
         listener = (job.subject.tls_port, self.ca) if job.row.tls else (job.subject.port, "-")

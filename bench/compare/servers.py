@@ -182,8 +182,14 @@ class Servers:
                                          keystore=self.certificate.both)
 
         self.stack.callback(kill_kafka, folder / "pid")
-        subprocess.run([f"{ROOT}/tests/peers/kafka-up.sh", str(port), folder], check=True,
-                       env=os.environ | {"KEXTRA": settings}, stdout=subprocess.DEVNULL)
+        with subprocess.Popen([f"{ROOT}/tests/peers/kafka-up.sh", str(port), folder], start_new_session=True,
+                              env=os.environ | {"KEXTRA": settings}, stdout=subprocess.DEVNULL) as script:
+            try:
+                if script.wait():
+                    raise RuntimeError("Kafka does not start")
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(script.pid, signal.SIGKILL)  # after a signal, also the JVM that formats the folder
 
         self.pids.append(int((folder / "pid").read_text()))
         return Subject("kafka", port, self.pids[-1], tls_port, late_deletions=folder / "data")
