@@ -26,6 +26,7 @@ struct kafka {
     struct group_topics *group_topics;   /* owned; kafka/groups/topics.h */
     struct offset_expiry *offset_expiry; /* owned; kafka/groups/offset_expiry.h; NULL: offsets never expire */
     int64_t memory_bytes;                /* of settings.budget */
+    _Atomic int64_t fetch_sessions_bytes; /* of all sessions (kafka/fetch_session.h) */
     struct budget *fetches; /* owned; records that were read for Fetches and not yet sent to the clients */
     _Atomic uint64_t warned[256]; /* for session_warn: hashes of client id and reason */
 };

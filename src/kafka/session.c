@@ -74,6 +74,7 @@ static void session_free_if_done(struct session *s) {
     if (s->conn || s->in_flight > 0)
         return;
     list_remove(&s->link);
+    fetch_session_release(&s->fetch_session, s->kafka);
     mem_free(s->login.scram);
     mem_free(s);
 }

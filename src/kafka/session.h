@@ -8,6 +8,7 @@
 #ifndef KAFKA_SESSION_H
 #define KAFKA_SESSION_H
 
+#include "kafka/fetch_session.h"
 #include "kafka/fetch_turn.h"
 #include "kafka/logins/login.h"
 #include "kafka/request.h"
@@ -26,6 +27,7 @@ struct session {
     int32_t in_flight;
     int64_t in_flight_bytes; /* of the frames of these requests */
     struct login login;
+    struct fetch_session fetch_session;
     struct fetch_turn fetch_turn;
     char name[SESSION_NAME_BYTES]; /* client id of the first request, cut; terminated */
     bool ending;                   /* the server reads no more requests from this connection */

@@ -7,6 +7,8 @@
 #include "base/mem.h"
 
 #define LOOP_BYTES_MAX ((int64_t)1 << 20) /* that a loop copies and checks for one request */
+/* After this many partitions whose next batch was read and did not fit, the response counts as full. */
+#define MISSES_MAX 4
 
 /* Where a part is read, and its records. */
 struct read_source {
@@ -22,7 +24,8 @@ struct read_state {
     struct work work;
     struct embedded *backend;
     struct backend_read *call;
-    int32_t next;   /* the part to read */
+    int32_t next; /* the part to read */
+    int32_t misses;
     bool next_read; /* its data has been read, and has to be converted in the work pool */
     struct read_source sources[];
 };
@@ -101,8 +104,10 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
     enum status st = ST_OK;
     if (s->data.runs_count == 0)
         st = gaps_read(s->partition, part->offset, room, wait, &s->data);
-    if (!st && !first && s->data.bytes > room)
+    if (!st && !first && s->data.bytes > room) {
+        state->misses += room < part->bytes_max;
         source_drop_data(s);
+    }
     if (st || read_is_of(&s->data, state->call->format))
         return st ? st : part_take(part, s);
     if (!wait) {
@@ -111,6 +116,7 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
     }
     st = part_convert(state, part, s, room);
     if (!st && !first && part->bytes > room) {
+        state->misses += room < part->bytes_max;
         source_drop_data(s);
         part_drop_records(part);
     }
@@ -132,7 +138,7 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
         return ST_CORRUPT;
     if (part->offset < start || part->offset > end)
         return ST_OUT_OF_RANGE;
-    if (part->offset < end && (r->bytes == 0 || room > 0)) {
+    if (part->offset < end && (r->bytes == 0 || (room > 0 && state->misses < MISSES_MAX))) {
         st = part_fill(state, part, s, room > 0 ? room : 0, wait);
         if (st)
             return st;
@@ -195,7 +201,7 @@ void embedded_read(struct backend *backend, struct backend_read *r) {
     r->backend_state = state;
     state->backend = embedded_of(backend);
     state->call = r;
-    state->next = 0;
+    state->next = state->misses = 0;
     if (read_parts(state, false))
         op_complete(&r->op, ST_OK);
     else

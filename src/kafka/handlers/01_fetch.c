@@ -10,13 +10,14 @@
  *   batch take turns. A Fetch reads only after all earlier requests of its connection were answered. Otherwise its records would occupy memory for which an
  *   earlier request may be waiting.
  * - It answers when min_bytes are there, when a partition has an error other than 6 and -1 (D2-40), or after max_wait_ms.
- * - No sessions: every request is a full one, and an epoch other than 0 and -1 gets 70 (D2-5, KIP-227).
+ * - In a session, fetch_session.h makes the request a full one, and shortens the response (D2-5, KIP-227).
  * - Partitions take turns when a response has no room for all (D2-4).
  * - A repeated partition is answered once, by its last entry (D2-6).
  * - From v13 on, topics have ids (KIP-516).
  */
 #include "base/clock.h"
 #include "kafka/errors.h"
+#include "kafka/fetch_session.h"
 #include "kafka/fetch_turn.h"
 #include "kafka/metrics.h"
 #include "kafka/names.h"
@@ -35,12 +36,13 @@
 #define WAIT_TICK_MS      20 /* longer waits end at multiples of this, so that an idle loop wakes up less often */
 
 /* Of a response, for each RTT_US of the client's round trip: 2 GB/s. */
-#define BYTES_PER_RTT ((int64_t)1 << 20)
-#define RTT_US        500
-#define BYTES_MAX     ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
-#define BYTES_LEAST   ((int64_t)1 << 20)  /* tried even when memory is short */
-#define BY_ID_FROM    13
-#define ISOLATION_MAX 1
+#define BYTES_PER_RTT  ((int64_t)1 << 20)
+#define RTT_US         500
+#define BYTES_PER_PART 2048 /* at least, because each Fetch costs both sides a pass over all its partitions */
+#define BYTES_MAX      ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
+#define BYTES_LEAST    ((int64_t)1 << 20)  /* tried even when memory is short */
+#define BY_ID_FROM     13
+#define ISOLATION_MAX  1
 
 /* A partition of the response. */
 struct fetch_target {
@@ -61,7 +63,8 @@ struct fetch {
     int32_t targets_count;
     int32_t first_part;  /* the place in the request of read.parts[0] */
     int64_t deadline_ms; /* end of the wait */
-    bool answer_now;     /* after this read, whatever it finds */
+    bool has_session;
+    bool answer_now; /* after this read, whatever it finds */
     /* By records: any that this read finds are enough, because limits may allow less than min_bytes. */
     bool is_woken;
 };
@@ -177,7 +180,10 @@ static void fetch_on_read(struct op *op) {
         fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
         traffic_add(metrics_traffic(request_metrics(r)), clock_us(),
                     (int64_t[TRAFFIC_VALUES]){[TRAFFIC_BYTES_OUT] = f->read.bytes});
-        fetch_reply(r, &f->out);
+        if (f->has_session)
+            fetch_session_reply(r, &f->out);
+        else
+            fetch_reply(r, &f->out);
     } else {
         fetch_wait(f);
     }
@@ -218,6 +224,7 @@ static int64_t fetch_bytes_max(struct fetch *f) {
     if (f->worth_bytes == 0) {
         int64_t near = BYTES_PER_RTT * larger(request_rtt_us(f->request) / RTT_US, 1);
         near = smaller(near, BYTES_MAX) * fetch_turn_shares(request_fetch_turn(f->request));
+        near = larger(near, (int64_t)f->read.parts_count * BYTES_PER_PART);
         f->worth_bytes = smaller(larger(near, in->min_bytes), BYTES_MAX);
     }
     int64_t room = larger(budget_free_bytes(f->request->kafka->fetches) / 4, BYTES_LEAST);
@@ -313,8 +320,9 @@ static bool fetch_fill(struct fetch *f) {
     f->targets = request_array(r, struct fetch_target, count);
     f->out.responses = request_array(r, struct fetch_res_topic, in->topics_count);
     struct fetch_res_partition *out = request_array(r, struct fetch_res_partition, count);
-    const struct name_place *places = count > 1 ? partitions_place(r, count) : NULL;
-    if (!out || (count > 1 && !places))
+    const bool may_repeat = count > 1 && !f->has_session;
+    const struct name_place *places = may_repeat ? partitions_place(r, count) : NULL;
+    if (!out || (may_repeat && !places))
         return false;
     for (int32_t t = 0; t < in->topics_count; t++) {
         const struct fetch_req_topic *topic = &in->topics[t];
@@ -358,22 +366,21 @@ static void fetch_at_end(struct request *r) {
     struct fetch *f = r->state;
     backend_read_release(r->kafka->settings.backend, &f->read);
     fetch_set_room(f, 0);
+    if (f->has_session)
+        fetch_session_done(r);
 }
 
 void fetch_handle(struct request *r) {
-    const struct fetch_req *in = fetch_in(r);
-    if (in->session_epoch != 0 && in->session_epoch != -1) {
-        fetch_reply(r, &(struct fetch_res){.error_code = KERR_FETCH_SESSION_ID_NOT_FOUND});
-        return;
-    }
     struct fetch *f = request_array(r, struct fetch, 1);
-    if (!f)
+    if (!f || !fetch_session_begin(r, &f->has_session))
         return;
     f->request = r;
-    if (!fetch_fill(f) || !fetch_rotate(f))
-        return;
     r->state = f;
     r->at_end = fetch_at_end;
+    if (!fetch_fill(f) || !fetch_rotate(f))
+        return;
+
+    const struct fetch_req *in = fetch_in(r);
     f->out.error_code = isolation_is_known(in) ? KERR_NONE : KERR_UNKNOWN_SERVER_ERROR;
     f->answer_now |= in->max_wait_ms <= 0 || in->min_bytes <= 0 || f->read.parts_count == 0;
     f->read.connection = r->connection;
