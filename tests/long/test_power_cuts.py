@@ -9,15 +9,18 @@ env: POWER_SECONDS (1200): how long the cuts without consumers go on. POWER_CUTS
 import os
 import random
 import shutil
+import subprocess
 import time
 from contextlib import closing
+from pathlib import Path
 
 import pytest
+from confluent_kafka import Producer as StockProducer
 from disk import Disk
 from kwire import Conn, batch
-from load import Acknowledged, Producer, TopicMaker, compare, create, wait_until
+from load import Acknowledged, Producer, TopicMaker, compare, create, stored, wait_until
 from readers import HABITS, Groups, Java, Librdkafka
-from server import Server, free_ports
+from server import BINARY, Server, free_ports
 from test_offsets import PARTITIONS as COMMITTED_PARTITIONS
 from test_offsets import TOPIC as COMMITTED_TOPIC
 from test_offsets import Committer, fetch_all
@@ -212,6 +215,38 @@ def test_a_server_that_does_not_sync_fails_this_test(preload, tmp_path):
     """Otherwise the test above would prove nothing."""
     _, complaints = power_cuts(preload, tmp_path, SEED, CUTS, FSYNC="never")
     assert complaints
+
+
+@pytest.mark.parametrize("start_from", ["the folder", "its backup", "its segments alone"])
+def test_records_that_only_the_servers_journal_has(preload, tmp_path, start_from):
+    """A stock producer, and a cut that loses all that it can. Without the files journal-* records must be missing."""
+    machine = Machine(preload, tmp_path, SEED)
+    machine.boot()
+    create(machine.server.bootstrap, "keyed", 20)
+    producer, delivered = StockProducer({"bootstrap.servers": machine.server.bootstrap}), set()
+
+    def is_in_journal():
+        for _ in range(100):
+            value = os.urandom(16)
+            producer.produce("keyed", value, value, on_delivery=lambda error, one: delivered.add(error or one.value()))
+        assert producer.flush(120) == 0
+        return any(value in path.read_bytes() for path in Path(machine.server.data).glob("journal-*"))
+
+    wait_until(is_in_journal, "the journal is not used")
+    machine.server.kill()
+    machine.cut_power(OnlyWhatWasSynced())
+
+    if start_from == "its backup":
+        subprocess.run([BINARY, "backup", tmp_path / "copy", f"--data-dir={machine.server.data}"], env={}, check=True)
+        machine.server.data = str(tmp_path / "copy")
+    if start_from == "its segments alone":
+        for path in Path(machine.server.data).glob("journal-*"):
+            path.unlink()
+
+    machine.boot()
+    with machine.server, closing(Conn(machine.server.bootstrap, timeout=120)) as conn:
+        found = b"".join(data for partition in range(20) for _, _, data in stored(conn, "keyed", partition))
+    assert all(value in found for value in delivered) == (start_from != "its segments alone")
 
 
 def test_the_journal_has_every_write(preload, tmp_path):

@@ -36,6 +36,7 @@
 /* After a write that took this long, loops leave all writes to the pool for SLOW_PAUSES times its duration. */
 #define SLOW_WRITE_US 10000
 #define SLOW_PAUSES   20
+#define PAUSE_US_MAX  ((int64_t)60 * 1000 * 1000)
 
 void writer_init(void *memory) {
     struct partition_writer *w = memory;
@@ -229,6 +230,19 @@ static void producers_unload(struct partition_writer *w) {
     w->has_producers = false;
 }
 
+/* A slow write on a loop begins a pause. One in the pool only extends it, because those can include syncs. */
+static enum status append_timed(struct partition_writer *w, const struct store_batch *batches,
+                                int32_t count) {
+    _Atomic int64_t *until_us = &w->backend->slow_until_us;
+    const int64_t began_us = clock_us();
+    const enum status st = partition_append(w->partition, batches, count);
+
+    const int64_t ended_us = clock_us(), pause_us = (ended_us - began_us) * SLOW_PAUSES;
+    if (ended_us - began_us >= SLOW_WRITE_US && (loop_current() || began_us < atomic_load(until_us)))
+        atomic_store(until_us, ended_us + (pause_us < PAUSE_US_MAX ? pause_us : PAUSE_US_MAX));
+    return st;
+}
+
 static enum status write_items(struct partition_writer *w, struct append_item **items, int32_t count) {
     struct store_batch batches[ROUND_BATCHES_MAX];
     int32_t good = 0;
@@ -258,7 +272,7 @@ static enum status write_items(struct partition_writer *w, struct append_item **
         appended.records += item->records_count;
         appended.bytes += item->size_bytes;
     }
-    enum status st = good > 0 ? partition_append(w->partition, batches, good) : ST_OK;
+    enum status st = good > 0 ? append_timed(w, batches, good) : ST_OK;
     if (st)
         producers_unload(w); /* they contain the batches that were not stored */
     else
@@ -397,9 +411,8 @@ static int32_t take_cheap(struct partition_writer *w, struct append_item **items
 /* One round, unless the disk is slow. False: nothing was written. */
 static bool write_cheap(struct partition_writer *w) {
     struct append_item *items[ROUND_BATCHES_MAX];
-    const int64_t began_us = clock_us();
     rules_refresh(w);
-    if (began_us < atomic_load(&w->backend->slow_until_us) ||
+    if (clock_us() < atomic_load(&w->backend->slow_until_us) ||
         (w->rules.recodes && w->rules.codec != CODEC_NONE))
         return false;
 
@@ -408,10 +421,6 @@ static bool write_cheap(struct partition_writer *w) {
         return false;
     write_round(w, items, count);
     partition_unreserve(w->partition);
-
-    const int64_t ended_us = clock_us(), took_us = ended_us - began_us;
-    if (took_us >= SLOW_WRITE_US)
-        atomic_store(&w->backend->slow_until_us, ended_us + took_us * SLOW_PAUSES);
     return true;
 }
 
