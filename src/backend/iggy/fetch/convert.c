@@ -21,6 +21,8 @@
  */
 #define SLICE_BYTES_MAX ((int64_t)1536 * 1024)
 
+#define AT_ONCE_BYTES_MAX ((int64_t)32 * 1024) /* converted without waiting for the next iteration */
+
 void reading_drop_records(struct reading *r) {
     for (int32_t i = 0; i < r->call->parts_count; i++) {
         struct backend_read_part *call = &r->call->parts[i];
@@ -239,5 +241,10 @@ void reading_convert(struct reading *r) {
     r->mapped_count = 0;
     r->mapped_bytes = 0;
     op_init(&r->slice, r->loop->loop, reading_on_slice);
-    reading_on_slice(&r->slice);
+
+    /* Requests for the next pages leave at the end of this iteration. The server then works at the same time. */
+    if (reading_bytes(r) > AT_ONCE_BYTES_MAX)
+        loop_post_later(&r->slice);
+    else
+        reading_on_slice(&r->slice);
 }
