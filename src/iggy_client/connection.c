@@ -21,6 +21,7 @@
 #define EPOCH_MS          250   /* between two checks whether the watcher has given up the node */
 #define TRANSFER_MS       30000 /* without progress in a response or a request */
 #define ANSWER_BYTES_MAX  ((int64_t)256 * 1024 * 1024)
+#define TRUSTED_BYTES_MAX ((uint32_t)2 << 20) /* so that the usual page is not moved while it arrives */
 #define FRAME_SIZE_OFFSET 48
 
 static struct loop *loop_of(const struct iggy_connection *k) {
@@ -361,6 +362,7 @@ static void connection_on_connected(struct op *op) {
 
 static const struct conn_protocol protocol = {
     .head_bytes = IGGY_HEADER_BYTES,
+    .trusted_bytes_max = TRUSTED_BYTES_MAX,
     .frame_bytes = connection_frame_bytes,
     .on_open = connection_on_open,
     .on_frame = connection_on_frame,

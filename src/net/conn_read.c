@@ -45,7 +45,8 @@ static enum status conn_reserve(struct conn *c, int64_t bytes) {
 static enum status conn_frame_grow(struct conn *c, uint32_t have) {
     if (have <= c->frame_room)
         return ST_OK;
-    uint32_t least = c->frame_bytes < FRAME_BYTES_FIRST ? c->frame_bytes : FRAME_BYTES_FIRST;
+    bool is_trusted = c->frame_bytes <= c->home->protocol->trusted_bytes_max;
+    uint32_t least = is_trusted || c->frame_bytes < FRAME_BYTES_FIRST ? c->frame_bytes : FRAME_BYTES_FIRST;
     uint32_t room = have < c->frame_bytes / FRAME_GROWTH ? have * FRAME_GROWTH : c->frame_bytes;
     if (room < least)
         room = least;
