@@ -38,7 +38,7 @@
 /* Of a response, for each RTT_US of the client's round trip: 2 GB/s. */
 #define BYTES_PER_RTT  ((int64_t)1 << 20)
 #define RTT_US         500
-#define BYTES_PER_PART 2048 /* at least, because each Fetch costs both sides a pass over all its partitions */
+#define BYTES_PER_PART 1024 /* at least, because each Fetch costs both sides a pass over all its partitions */
 #define BYTES_MAX      ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
 #define BYTES_LEAST    ((int64_t)1 << 20)  /* tried even when memory is short */
 #define BY_ID_FROM     13
@@ -223,7 +223,9 @@ static int64_t fetch_bytes_max(struct fetch *f) {
     const struct fetch_req *in = fetch_in(f->request);
     if (f->worth_bytes == 0) {
         int64_t near = BYTES_PER_RTT * larger(request_rtt_us(f->request) / RTT_US, 1);
-        near = smaller(near, BYTES_MAX) * fetch_turn_shares(request_fetch_turn(f->request));
+        /* In a session the server reorders the partitions. */
+        int32_t shares = f->has_session ? 1 : fetch_turn_shares(request_fetch_turn(f->request));
+        near = smaller(near, BYTES_MAX) * shares;
         near = larger(near, (int64_t)f->read.parts_count * BYTES_PER_PART);
         f->worth_bytes = smaller(larger(near, in->min_bytes), BYTES_MAX);
     }
