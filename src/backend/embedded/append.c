@@ -436,7 +436,7 @@ static void write_on_loop(struct op *op) {
     if (!has_more)
         topic_unref(topic); /* may free the writer */
     else if (has_written)
-        loop_post(&w->write_op);
+        loop_post_later(&w->write_op);
     else
         work_submit(WORK_RECORDS, &w->write_work, writer_write_run);
 }

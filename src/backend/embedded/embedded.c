@@ -88,6 +88,15 @@ static enum status stream_settle(struct embedded *b, const struct embedded_setti
     return store_stream_ensure(b->store, b->stream);
 }
 
+static void backgrounds_init(struct embedded *b) {
+    b->upkeep =
+        (struct background){.backend = b, .kind = WORK_SYNCS, .run = upkeep_run, .period_ms = UPKEEP_MS};
+    b->sync = (struct background){
+        .backend = b, .kind = WORK_SYNCS, .run = sync_run, .period_ms = b->settings.fsync_interval_ms};
+    b->compaction = (struct background){
+        .backend = b, .kind = WORK_COMPACTION, .run = cleaner_run, .period_ms = CLEANER_PERIOD_MS};
+}
+
 enum status embedded_new(const struct embedded_settings *settings, struct backend **out,
                          struct store_error *error) {
     struct embedded *b = mem_take_zeroed(1, sizeof *b);
@@ -101,12 +110,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     configured_groups_init(&b->configured_groups);
     defaults_init(&b->defaults);
     b->settings = *settings;
-    b->upkeep =
-        (struct background){.backend = b, .kind = WORK_SYNCS, .run = upkeep_run, .period_ms = UPKEEP_MS};
-    b->sync = (struct background){
-        .backend = b, .kind = WORK_SYNCS, .run = sync_run, .period_ms = settings->fsync_interval_ms};
-    b->compaction = (struct background){
-        .backend = b, .kind = WORK_COMPACTION, .run = cleaner_run, .period_ms = CLEANER_PERIOD_MS};
+    backgrounds_init(b);
     cleaner_init(&b->cleaner);
     const struct store_settings store = {
         .data_dir = settings->data_dir,

@@ -48,6 +48,7 @@ struct journal_jobs {
     bool is_writing;      /* the job is queued or runs */
     struct work write_work, checkpoint_work;
     _Atomic bool is_checkpointing; /* the same for the other job */
+    enum status checkpoint_status; /* of the last one; only that job uses this */
 };
 
 /* Settings of consumer groups (group_settings.c). */

@@ -184,8 +184,9 @@ static void journal_run(struct work *work) {
 static void checkpoint_run(struct work *work) {
     struct embedded *b = container_of(work, struct embedded, journal.checkpoint_work);
     const enum status st = store_journal_checkpoint(b->store);
-    if (st)
+    if (st && st != b->journal.checkpoint_status)
         report_journal(b, "a checkpoint of the journal failed; acks=all is slower until one succeeds", st);
+    b->journal.checkpoint_status = st;
 
     atomic_store(&b->journal.is_checkpointing, false);
     journal_jobs_check(b);
