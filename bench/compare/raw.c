@@ -137,8 +137,20 @@ static size_t connection_read(struct connection *c, uint8_t *to, size_t size) {
     return moved_size(c, c->tls ? SSL_read(c->tls, to, (int)size) : recv(c->fd, to, size, 0));
 }
 
+static void connection_cork(const struct connection *c, int is_on) {
+    if (setsockopt(c->fd, IPPROTO_TCP, TCP_CORK, &is_on, sizeof is_on))
+        err(1, "setsockopt");
+}
+
+/* The TLS records of a request leave together. A packet for each of them would make this program the limit. */
 static size_t connection_write(struct connection *c, const uint8_t *from, size_t size) {
-    return moved_size(c, c->tls ? SSL_write(c->tls, from, (int)size) : send(c->fd, from, size, 0));
+    if (!c->tls)
+        return moved_size(c, send(c->fd, from, size, 0));
+
+    connection_cork(c, 1);
+    const size_t moved = moved_size(c, SSL_write(c->tls, from, (int)size));
+    connection_cork(c, 0);
+    return moved;
 }
 
 /* ---- requests ---- */
