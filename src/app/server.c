@@ -73,11 +73,14 @@ static void share_open_files(struct parts *p) {
 }
 
 /* Requests and responses of megabytes are frequent: reuse their memory instead of mapping it each time. */
-static void tune_memory(void) {
+static void tune_memory(const struct config *c) {
 #ifdef __GLIBC__
     (void)mallopt(M_MMAP_THRESHOLD, 4 << 20);
     (void)mallopt(M_TRIM_THRESHOLD, 64 << 20);
-    (void)mallopt(M_ARENA_MAX, ARENAS_MAX);
+    /* Each arena keeps what it has freed. More arenas than cores would only add memory. */
+    (void)mallopt(M_ARENA_MAX, c->threads < ARENAS_MAX ? (int)at_least(c->threads, 2) : ARENAS_MAX);
+#else
+    (void)c;
 #endif
 }
 
@@ -112,7 +115,7 @@ static void prepare_process(struct parts *p) {
     signal(SIGXFSZ, SIG_IGN); /* a write beyond the file size limit, too */
     share_open_files(p);
     reserve_file_numbers(p);
-    tune_memory();
+    tune_memory(p->config);
 }
 
 /* ---- the start ---- */
