@@ -9,7 +9,7 @@
 #include "store/store_impl.h"
 
 /* A larger range is synced in its segment, where the disk writes it only once. */
-#define RANGE_BYTES_MAX (256 * 1024)
+#define RANGE_BYTES_MAX ((int32_t)256 << 10)
 #define ROOM_BYTES_MIN  (JOURNAL_BLOCK_HEADER_BYTES + JOURNAL_ENTRY_HEADER_BYTES + RANGE_BYTES_MAX)
 
 /* ---- partitions ---- */
