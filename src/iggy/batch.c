@@ -105,7 +105,9 @@ static size_t message_bytes(const uint8_t *p) {
            le_get32(p + IN_PAYLOAD_LENGTH);
 }
 
-/* The checksum of a batch whose frames are well formed: over its header, then the checksums of its messages. */
+/*
+ * The checksum of a batch whose frames are well formed: over its header, then the checksums of its messages.
+ */
 static uint64_t batch_checksum(const struct iggy_batch *b) {
     uint8_t head[HASHED_BYTES + PRODUCER_HASHED_BYTES];
     size_t len = HASHED_BYTES;

@@ -1,6 +1,7 @@
 /*
- * Fetch sessions (D2-5, KIP-227). The server keeps the partitions of a consumer, so that requests and responses
- * name only those that have changed. The handler sees a full request, and its full response is shortened here.
+ * Fetch sessions (D2-5, KIP-227). The server keeps the partitions of a consumer, so that requests and
+ * responses name only those that have changed. The handler sees a full request, and its full response is
+ * shortened here.
  *
  * A connection has at most one session, which ends with it. All calls are made on the connection's loop.
  */

@@ -49,7 +49,9 @@ const char *conn_cause_name(enum conn_cause cause); /* "client_closed" */
 
 struct conn_protocol {
     uint32_t head_bytes; /* 1 to 256; the length of the frame is in its first head_bytes */
-    /* A frame of at most this size gets all its memory at once. 0 for clients, which are not trusted (B-1). */
+    /*
+     * A frame of at most this size gets all its memory at once. 0 for clients, which are not trusted (B-1).
+     */
     uint32_t trusted_bytes_max;
     /* The size of a frame with its head; at most 0: not acceptable, and the connection closes. */
     int64_t (*frame_bytes)(const uint8_t *head, int64_t frame_bytes_max);

@@ -25,7 +25,10 @@ struct work {
     struct link link;
 };
 
-/* Start threads_count threads for each of records, syncs and openings, and a few for the others. Before the first work_submit. ST_NO_MEMORY, ST_IO. */
+/*
+ * Start threads_count threads for each of records, syncs and openings, and a few for the others. Before the
+ * first work_submit. ST_NO_MEMORY, ST_IO.
+ */
 enum status work_start(int threads_count) MUST_USE;
 
 /* The number of threads for one kind. Before work_start. */

@@ -192,7 +192,9 @@ static enum status move_start(struct partition *p, int64_t offset) {
         offset = end;
     if (offset < 0 || offset > end)
         return ST_OUT_OF_RANGE;
-    /* Retention may have moved the start. After a power cut, the segments that it removed must not be back. */
+    /*
+     * Retention may have moved the start. After a power cut, the segments that it removed must not be back.
+     */
     if (offset <= start)
         return p->active && start > p->noted_start ? file_sync_folder(p->env->dir_fd, p->folder) : ST_OK;
     enum status st = offset > p->marks.synced.offset ? partition_sync_active(p) : ST_OK;

@@ -312,8 +312,9 @@ bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes
 void partition_unreserve(struct partition *p);
 
 /*
- * Bring all that was appended before the call to stable storage. May run at the same time as partition_append. Two calls take turns.
- * ST_IO: nobody knows what is on disk, so the partition is closed to appends until the next start (fsyncgate).
+ * Bring all that was appended before the call to stable storage. May run at the same time as
+ * partition_append. Two calls take turns. ST_IO: nobody knows what is on disk, so the partition is closed to
+ * appends until the next start (fsyncgate).
  */
 enum status partition_sync(struct partition *p) MUST_USE;
 

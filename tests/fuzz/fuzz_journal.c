@@ -1,4 +1,6 @@
-/* A block of the journal, and the name of a file. The checksum is skipped, so that the entries are reached. */
+/*
+ * A block of the journal, and the name of a file. The checksum is skipped, so that the entries are reached.
+ */
 #include "base/mem.h"
 #include "store/journal_format.h"
 

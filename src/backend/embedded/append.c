@@ -7,12 +7,13 @@
  *
  * So batches are stored in the order of the calls, and one write serves all batches that have been queued.
  *
- * The job begins on the caller's loop, which saves two changes of thread. It moves to the work pool for a batch
- * that is large or compressed, for an append that needs more than one write, and while writes are slow. After
- * some rounds a job gives its thread back, so that partitions share the pool.
+ * The job begins on the caller's loop, which saves two changes of thread. It moves to the work pool for a
+ * batch that is large or compressed, for an append that needs more than one write, and while writes are slow.
+ * After some rounds a job gives its thread back, so that partitions share the pool.
  *
  * A slow disk must not block all threads that write records. A write that may have to read much first therefore runs as WORK_OPENINGS. And because the
- * first sync of a new segment blocks appends, the job ends before that sync, and the sync job submits it again.
+ * first sync of a new segment blocks appends, the job ends before that sync, and the sync job submits it
+ * again.
  *
  * A Kafka batch is written from the request's memory. If the topic has another codec, the batch is compressed again while it is checked (D1-16).
  */
@@ -33,7 +34,9 @@
 #define UNRESERVED_BYTES ((int64_t)4 << 20)
 
 #define LOOP_BYTES_MAX ((int64_t)512 << 10) /* that a loop checks and writes in one round */
-/* After a write that took this long, loops leave all writes to the pool for SLOW_PAUSES times its duration. */
+/*
+ * After a write that took this long, loops leave all writes to the pool for SLOW_PAUSES times its duration.
+ */
 #define SLOW_WRITE_US 10000
 #define SLOW_PAUSES   20
 #define PAUSE_US_MAX  ((int64_t)60 * 1000 * 1000)
@@ -341,7 +344,10 @@ static void write_round(struct partition_writer *w, struct append_item **items, 
     }
 }
 
-/* Take queued items for one round. 0: there are none, and the job ends. -1: the job ends, and the sync job submits it again. */
+/*
+ * Take queued items for one round. 0: there are none, and the job ends. -1: the job ends, and the sync job
+ * submits it again.
+ */
 static int32_t take_queued(struct partition_writer *w, struct append_item **items) {
     int32_t count = 0;
     int64_t bytes = 0;
@@ -466,7 +472,9 @@ static void item_queue(struct embedded *b, struct append_item *item) {
     }
     pthread_mutex_unlock(&w->lock);
 
-    /* The job runs after the loop has read its sockets, so one write serves the requests that came together. */
+    /*
+     * The job runs after the loop has read its sockets, so one write serves the requests that came together.
+     */
     if (submit && kind == WORK_RECORDS) {
         op_init(&w->write_op, item->call->append->op.loop, write_on_loop);
         loop_post(&w->write_op);

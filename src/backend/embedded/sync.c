@@ -1,6 +1,6 @@
 /*
- * Makes written batches durable. Each partition has at most one sync job, which serves all of its batches that
- * wait (group commit). Writes go on meanwhile.
+ * Makes written batches durable. Each partition has at most one sync job, which serves all of its batches
+ * that wait (group commit). Writes go on meanwhile.
  *
  *   unsynced -> the journal's queue -> journal_run: one block for many partitions --+--> done
  *           \                               | refused, or failed                    |

@@ -1,7 +1,7 @@
 /*
  * Loaded into the server by test_appends.py. Each write to a segment adds the name of its thread to the file
- * $WRITES/threads. While $WRITES/slow exists, it takes half a second. While $WRITES/failing exists, writes to the
- * journal fail.
+ * $WRITES/threads. While $WRITES/slow exists, it takes half a second. While $WRITES/failing exists, writes to
+ * the journal fail.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

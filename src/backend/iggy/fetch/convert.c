@@ -17,7 +17,8 @@
 
 /*
  * The messages that a read converts in one iteration of its loop, usually in 0.1 to 0.5 ms. Clients ask for
- * 1 MiB of a partition by default, and the size of a poll is an estimate. A larger page goes to the work pool.
+ * 1 MiB of a partition by default, and the size of a poll is an estimate. A larger page goes to the work
+ * pool.
  */
 #define SLICE_BYTES_MAX ((int64_t)1536 * 1024)
 
@@ -142,8 +143,8 @@ static void result_map(struct read_result *out, struct message_map *map, int64_t
 
 /*
  * Converts the next pages, at most slice_bytes of them. Returns the size of the page that comes after those,
- * or 0 after the last one. The first records of the call are returned even if they exceed the limits (KIP-74).
- * Any thread.
+ * or 0 after the last one. The first records of the call are returned even if they exceed the limits
+ * (KIP-74). Any thread.
  */
 static int64_t reading_map(struct reading *r, int64_t slice_bytes) {
     struct message_map map = {.marks_append_times = true};
@@ -242,7 +243,9 @@ void reading_convert(struct reading *r) {
     r->mapped_bytes = 0;
     op_init(&r->slice, r->loop->loop, reading_on_slice);
 
-    /* Requests for the next pages leave at the end of this iteration. The server then works at the same time. */
+    /*
+     * Requests for the next pages leave at the end of this iteration. The server then works at the same time.
+     */
     if (reading_bytes(r) > AT_ONCE_BYTES_MAX)
         loop_post_later(&r->slice);
     else
