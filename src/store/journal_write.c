@@ -20,27 +20,28 @@ static struct segment *last_segment(const struct partition *p) {
 }
 
 /*
- * With the partition's lock: its bytes that are not durable. False: it needs partition_sync. That is also so
- * while the name of its segment is not synced, because a replay creates no files.
+ * With the partition's lock: the segment and its bytes that are not durable. NULL: the partition needs
+ * partition_sync. That is also so while the name of the segment is not synced, because a replay creates no
+ * files.
  */
-static bool find_range(const struct partition *p, struct journal_range *out) {
-    const struct segment *s = last_segment(p);
+static struct segment *find_range(const struct partition *p, struct journal_range *out) {
+    struct segment *s = last_segment(p);
     if (!s || atomic_load(&p->folder_new) || atomic_load(&p->closed) || atomic_load(&p->deleted))
-        return false;
+        return NULL;
 
     const int64_t synced = atomic_load(&s->synced_bytes), journaled = atomic_load(&s->journaled_bytes);
     const int64_t from = synced > journaled ? synced : journaled;
     const int64_t bytes = atomic_load(&s->size_bytes) - from;
     ASSERT_ALWAYS(bytes >= 0);
     if (bytes > RANGE_BYTES_MAX)
-        return false;
+        return NULL;
 
     *out = (struct journal_range){.topic = *p->topic_id,
                                   .segment_base = s->base_offset,
                                   .partition = p->index,
                                   .position = (uint32_t)from,
                                   .bytes = (int32_t)bytes};
-    return true;
+    return s;
 }
 
 bool store_journal_takes(struct store *s, struct partition *p) {
@@ -50,7 +51,7 @@ bool store_journal_takes(struct store *s, struct partition *p) {
         return false;
 
     pthread_mutex_lock(&p->lock);
-    const bool is_suitable = find_range(p, &range);
+    const bool is_suitable = find_range(p, &range) != NULL;
     pthread_mutex_unlock(&p->lock);
 
     if (is_suitable && !atomic_load(&j->is_wanted))
@@ -141,7 +142,9 @@ enum status store_journal_add(struct store *s, struct partition *p) {
         return ST_UNAVAILABLE;
 
     pthread_mutex_lock(&p->lock);
-    struct segment *segment = find_range(p, &range) ? segment_ref(last_segment(p)) : NULL;
+    struct segment *segment = find_range(p, &range);
+    if (segment)
+        segment_ref(segment);
     pthread_mutex_unlock(&p->lock);
     if (!segment)
         return ST_UNAVAILABLE;

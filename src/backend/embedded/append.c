@@ -1,9 +1,9 @@
 /*
  * Appends, from the call to the page cache. Each partition has at most one write job.
  *
- *   embedded_append -> queue -> write job: take batches -> check -> assign offsets -> one write -> wake readers
- *                                 ^                                                                     |
- *                                 +---- more were queued           done, or for acks=all: sync.c <------+
+ *   embedded_append -> queue -> write job: check -> assign offsets -> one write -> wake readers
+ *                                 ^                                                       |
+ *                                 +-- more were queued   done, or for acks=all: sync.c <--+
  *
  * So batches are stored in the order of the calls, and one write serves all batches that have been queued.
  *
@@ -11,9 +11,9 @@
  * batch that is large or compressed, for an append that needs more than one write, and while writes are slow.
  * After some rounds a job gives its thread back, so that partitions share the pool.
  *
- * A slow disk must not block all threads that write records. A write that may have to read much first therefore runs as WORK_OPENINGS. And because the
- * first sync of a new segment blocks appends, the job ends before that sync, and the sync job submits it
- * again.
+ * A slow disk must not block all threads that write records. A write that may have to read much first
+ * therefore runs as WORK_OPENINGS. And because the first sync of a new segment blocks appends, the job ends
+ * before that sync, and the sync job submits it again.
  *
  * A Kafka batch is written from the request's memory. If the topic has another codec, the batch is compressed again while it is checked (D1-16).
  */
@@ -34,9 +34,8 @@
 #define UNRESERVED_BYTES ((int64_t)4 << 20)
 
 #define LOOP_BYTES_MAX ((int64_t)512 << 10) /* that a loop checks and writes in one round */
-/*
- * After a write that took this long, loops leave all writes to the pool for SLOW_PAUSES times its duration.
- */
+
+/* After a write of this duration, loops leave all writes to the pool for SLOW_PAUSES times as long. */
 #define SLOW_WRITE_US 10000
 #define SLOW_PAUSES   20
 #define PAUSE_US_MAX  ((int64_t)60 * 1000 * 1000)
