@@ -13,9 +13,12 @@ size_t search_place(const void *key, const void *rows, size_t count, size_t row_
 }
 
 void *search_find(const void *key, const void *rows, size_t count, size_t row_bytes, compare_fn *compare) {
-    const char *row = (const char *)rows + search_place(key, rows, count, row_bytes, compare) * row_bytes;
-    bool found = row < (const char *)rows + count * row_bytes && compare(key, row) == 0;
-    return found ? (void *)(uintptr_t)row : NULL;
+    size_t place = search_place(key, rows, count, row_bytes, compare);
+    if (place == count)
+        return NULL;
+
+    const char *row = (const char *)rows + place * row_bytes;
+    return compare(key, row) == 0 ? (void *)(uintptr_t)row : NULL;
 }
 
 #define COMPARE_NUMBERS(name, type)                          \

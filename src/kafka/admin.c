@@ -66,9 +66,9 @@ struct str admin_node_problem(struct request *r, struct str name, bool any) {
 void admin_warn_of_settings(const struct request *r, struct str topic, const struct backend_setting *settings,
                             int32_t count) {
     static atomic_flag is_logged = ATOMIC_FLAG_INIT;
-    for (const struct backend_setting *s = settings; s < settings + count; s++)
-        if (str_equal(s->key, STR("min.insync.replicas")) && s->value.len > 0 &&
-            !str_equal(s->value, STR("1")) && !atomic_flag_test_and_set(&is_logged))
+    for (int32_t i = 0; i < count; i++)
+        if (str_equal(settings[i].key, STR("min.insync.replicas")) && settings[i].value.len > 0 &&
+            !str_equal(settings[i].value, STR("1")) && !atomic_flag_test_and_set(&is_logged))
             log_line(LOG_WARN, "kafka", "min.insync.replicas has no effect", LSTR("topic", topic));
 
     struct topic_rules rules = topic_rules_standard();

@@ -8,10 +8,12 @@ struct plain {
 };
 
 bool plain_split(struct bytes token, struct str *name_out, struct str *password_out) {
-    const char *at = (const char *)token.ptr, *end = at + (token.len > 0 ? token.len : 0);
+    const char *at = (const char *)token.ptr;
     struct str parts[3];
     if (token.len <= 0 || !utf8_is_valid(at, (size_t)token.len))
         return false;
+
+    const char *end = at + token.len;
     for (int i = 0; i < 3; i++) {
         const char *nul = memchr(at, '\0', (size_t)(end - at));
         if ((nul == NULL) != (i == 2)) /* exactly two */
