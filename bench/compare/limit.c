@@ -230,7 +230,7 @@ static void journal_start(int writers_count) {
     journal.file = file_open(O_DIRECT | O_DSYNC);
     journal.poller = epoll_create1(0);
 
-    /* Not zeros, which a virtual disk may keep as a hole. */
+    /* The file is filled with 0xff, because a virtual disk may not allocate blocks for zeros. */
     struct group *filler = group_new();
     memset(filler->requests, 0xff, GROUP_BYTES);
     for (off_t position = 0; position < JOURNAL_BYTES; position += GROUP_BYTES)

@@ -132,8 +132,7 @@ static bool merge(struct request *r, const struct session_partitions *known, str
 }
 
 static bool is_same_topic(const struct fetch_req_topic *a, const struct fetch_req_topic *b) {
-    return a == b || (a && str_equal(a->topic, b->topic) &&
-                      memcmp(&a->topic_id, &b->topic_id, sizeof a->topic_id) == 0);
+    return a == b || (a && str_equal(a->topic, b->topic) && uuid_equal(&a->topic_id, &b->topic_id));
 }
 
 /* The counts and the size of a list of the candidates. */

@@ -56,7 +56,7 @@ static enum status sync_partition(struct partition *p) {
 static struct topic *topic_of_entry(struct store *s, int32_t i) {
     const struct journal_entry *e = &s->journal.earlier.entries[i];
     if (i > 0 && e->range.partition == e[-1].range.partition &&
-        memcmp(&e->range.topic, &e[-1].range.topic, sizeof e->range.topic) == 0)
+        uuid_equal(&e->range.topic, &e[-1].range.topic))
         return NULL;
     return store_topic_by_id(s, &e->range.topic);
 }

@@ -14,7 +14,7 @@
 
 /* ---- partitions ---- */
 
-/* With the partition's lock. NULL: there is none. */
+/* With the partition's lock. NULL: the partition has no segment. */
 static struct segment *last_segment(const struct partition *p) {
     return p->segments_count > 0 ? p->segments[p->segments_count - 1] : NULL;
 }

@@ -313,8 +313,9 @@ void partition_unreserve(struct partition *p);
 
 /*
  * Bring all that was appended before the call to stable storage. May run at the same time as
- * partition_append. Two calls take turns. ST_IO: nobody knows what is on disk, so the partition is closed to
- * appends until the next start (fsyncgate).
+ * partition_append. A second sync of the partition waits for the first one.
+ * ST_IO: the content of the disk is unknown, so the partition is closed to appends until the next start
+ * (fsyncgate).
  */
 enum status partition_sync(struct partition *p) MUST_USE;
 
