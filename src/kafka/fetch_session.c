@@ -11,7 +11,6 @@
 
 #define EPOCH_NEW    0
 #define EPOCH_NONE   (-1)
-#define BY_ID_FROM   13
 #define ARENA_FACTOR 8 /* a request may allocate this many times the size of its session's list */
 
 /* What the last response has said about a partition. */
@@ -106,7 +105,7 @@ static bool merge(struct request *r, const struct session_partitions *known, str
     for (int32_t t = 0; t < in->forgotten_topics_data_count; t++)
         count += in->forgotten_topics_data[t].partitions.count;
 
-    *out = (struct candidates){.has_ids = r->version >= BY_ID_FROM};
+    *out = (struct candidates){.has_ids = r->version >= FETCH_BY_ID_FROM};
     out->rows = request_array(r, struct candidate, count);
     out->keys = request_array(r, struct name_key, count);
     if (!out->keys)
@@ -214,7 +213,7 @@ static int16_t refusal(const struct fetch_session *s, const struct request *r) {
         return KERR_FETCH_SESSION_ID_NOT_FOUND;
     if (in->session_epoch != s->epoch || s->is_busy)
         return KERR_INVALID_FETCH_SESSION_EPOCH;
-    return s->has_ids == (r->version >= BY_ID_FROM) ? KERR_NONE : KERR_FETCH_SESSION_TOPIC_ID_ERROR;
+    return s->has_ids == (r->version >= FETCH_BY_ID_FROM) ? KERR_NONE : KERR_FETCH_SESSION_TOPIC_ID_ERROR;
 }
 
 static bool refuse(struct request *r, int16_t error) {

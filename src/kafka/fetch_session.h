@@ -10,6 +10,7 @@
 
 #include "kafka/request.h"
 
+#define FETCH_BY_ID_FROM             13    /* the first version of Fetch with topic ids instead of names */
 #define FETCH_SESSION_PARTITIONS_MAX 65536 /* as many as a request can have (B-41) */
 #define FETCH_SESSIONS_SHARE         8     /* all sessions together take at most 1/8 of the memory budget */
 

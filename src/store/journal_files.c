@@ -5,11 +5,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/random.h"
 #include "store/file.h"
 #include "store/journal.h"
 #include "store/partition.h"
@@ -133,10 +133,6 @@ static enum status remove_earlier(struct store *s) {
 
 /* ---- the files of this run, with checkpoint_lock ---- */
 
-static enum status new_seed(uint64_t *out) {
-    return getrandom(out, sizeof *out, 0) == (ssize_t)sizeof *out ? ST_OK : ST_IO;
-}
-
 static bool has_space(const struct store *s, int32_t size_bytes) {
     return size_bytes <= file_free_bytes(s->env.dir_fd) / FREE_SHARE;
 }
@@ -177,10 +173,9 @@ static enum status create(struct store *s, struct journal_file *file) {
         j->block = j->memory + JOURNAL_PAGE_BYTES - (uintptr_t)j->memory % JOURNAL_PAGE_BYTES;
     }
 
-    enum status st = new_seed(&file->seed);
+    random_fill(&file->seed, sizeof file->seed);
     journal_name(file->seed, name);
-    if (!st)
-        st = file_open(s->env.dir_fd, name, O_WRONLY | O_CREAT | O_EXCL, &file->fd);
+    enum status st = file_open(s->env.dir_fd, name, O_WRONLY | O_CREAT | O_EXCL, &file->fd);
     if (st)
         return st;
 
@@ -200,15 +195,13 @@ static enum status create(struct store *s, struct journal_file *file) {
 /* After the sync of its partitions. A file that cannot grow keeps its size. */
 static enum status recycle(const struct store *s, struct journal_file *file) {
     char old_name[JOURNAL_NAME_BYTES], name[JOURNAL_NAME_BYTES];
-    uint64_t seed = 0;
-    enum status st = new_seed(&seed);
+    uint64_t seed;
+    random_fill(&seed, sizeof seed);
     journal_name(file->seed, old_name);
     journal_name(seed, name);
 
-    if (!st && renameat(s->env.dir_fd, old_name, s->env.dir_fd, name) != 0)
-        st = file_status(errno);
-    if (st)
-        return st;
+    if (renameat(s->env.dir_fd, old_name, s->env.dir_fd, name) != 0)
+        return file_status(errno);
     file->seed = seed;
 
     const int32_t doubled = 2 * file->size_bytes;
@@ -216,7 +209,7 @@ static enum status recycle(const struct store *s, struct journal_file *file) {
         (void)!extend(file, doubled);
     file->used_bytes = 0;
 
-    st = file_sync_folder(s->env.dir_fd, ".");
+    const enum status st = file_sync_folder(s->env.dir_fd, ".");
     if (!st)
         atomic_store(&file->state, JOURNAL_READY);
     return st;

@@ -41,7 +41,6 @@
 #define BYTES_PER_PART 1024 /* at least, because each Fetch costs both sides a pass over all its partitions */
 #define BYTES_MAX      ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
 #define BYTES_LEAST    ((int64_t)1 << 20)  /* tried even when memory is short */
-#define BY_ID_FROM     13
 #define ISOLATION_MAX  1
 
 /* A partition of the response. */
@@ -117,7 +116,7 @@ static bool fetch_copy_names(struct fetch *f) {
 
 static void fetch_wait(struct fetch *f) {
     struct request *r = f->request;
-    if (r->frame && (r->version >= BY_ID_FROM || fetch_copy_names(f)))
+    if (r->frame && (r->version >= FETCH_BY_ID_FROM || fetch_copy_names(f)))
         frame_free(request_detach_frame(r));
     fetch_set_room(f, 0);
     f->watch = (struct backend_watch){
@@ -267,7 +266,7 @@ static int16_t partition_refusal(const struct request *r, const struct fetch_req
         return KERR_UNKNOWN_SERVER_ERROR; /* D2-3 */
     if (in->replica_id >= 0 || (in->replica_state && in->replica_state->replica_id >= 0))
         return KERR_NOT_LEADER_OR_FOLLOWER; /* this server has no followers */
-    if (r->version < BY_ID_FROM && !topic_name_is_valid(topic->topic))
+    if (r->version < FETCH_BY_ID_FROM && !topic_name_is_valid(topic->topic))
         return KERR_UNKNOWN_TOPIC_OR_PARTITION; /* D2-20 */
     return KERR_NONE;
 }
@@ -291,11 +290,12 @@ static void target_add(struct fetch *f, const struct fetch_req_topic *topic,
     if (refusal)
         return;
     target->part = &f->read.parts[f->read.parts_count++];
-    *target->part = (struct backend_read_part){.topic = r->version < BY_ID_FROM ? topic->topic : STR_NULL,
-                                               .id = topic->topic_id,
-                                               .partition = asked->partition,
-                                               .bytes_max = asked->partition_max_bytes,
-                                               .offset = asked->fetch_offset};
+    *target->part =
+        (struct backend_read_part){.topic = r->version < FETCH_BY_ID_FROM ? topic->topic : STR_NULL,
+                                   .id = topic->topic_id,
+                                   .partition = asked->partition,
+                                   .bytes_max = asked->partition_max_bytes,
+                                   .offset = asked->fetch_offset};
 }
 
 /* The partitions of the request from the last to the first, so the last entry of a partition is the first with its key. NULL: the request has been closed. */
@@ -305,9 +305,9 @@ static const struct name_place *partitions_place(struct request *r, int32_t coun
     int32_t at = count;
     for (int32_t t = 0; keys && t < in->topics_count; t++)
         for (int32_t i = 0; i < in->topics[t].partitions_count; i++)
-            keys[--at] = (struct name_key){r->version < BY_ID_FROM ? in->topics[t].topic
-                                                                   : name_of_id(&in->topics[t].topic_id),
-                                           in->topics[t].partitions[i].partition};
+            keys[--at] = (struct name_key){
+                r->version < FETCH_BY_ID_FROM ? in->topics[t].topic : name_of_id(&in->topics[t].topic_id),
+                in->topics[t].partitions[i].partition};
     return names_place(r, keys, count);
 }
 
