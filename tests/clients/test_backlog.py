@@ -5,7 +5,7 @@ import contextlib
 import clients
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 from report import eventually
 from server import Kafka, Server
 
@@ -33,7 +33,12 @@ def create(bootstrap, topic):
         partitions = admin.list_topics(topic).topics[topic].partitions.values()
         return len(partitions) == PARTITIONS and all(partition.leader >= 0 for partition in partitions)
 
+    def is_served():  # and Metadata names that leader before it takes records
+        asked = {TopicPartition(topic, partition): OffsetSpec.latest() for partition in range(PARTITIONS)}
+        return not any(answer.exception() for answer in admin.list_offsets(asked).values())
+
     eventually("a leader of each partition", has_leaders)
+    eventually("the end of each partition", is_served)
 
 
 def keys_in(bootstrap, topic):
