@@ -245,11 +245,12 @@ class JavaTools:
             configs("--alter", "--delete-config", "consumer.session.timeout.ms", "--add-config", "consumer.heartbeat.interval.ms=7000")
             said.append(described(1))
             configs("--alter", "--delete-config", "consumer.heartbeat.interval.ms")
+        left = described(0)
         every = [line for line in configs("--describe", "--all").splitlines() if re.search(r" consumer\.(session|heartbeat)", line)]
         self.report.saw(
             "group-configs",
             kept="+".join(said),
-            none="DYNAMIC" not in described(0),
+            none="DYNAMIC" not in left,
             every=self.neutral("\n".join(every)),
             range=self.neutral(configs("--alter", "--add-config", "consumer.session.timeout.ms=1000", fails=True)),
             unknown=self.neutral(configs("--alter", "--add-config", "nonsense=1", fails=True)),

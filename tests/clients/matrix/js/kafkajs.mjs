@@ -20,7 +20,8 @@ await serve({
   codeOf: error => error.code ?? error.errors?.[0]?.code ?? error.cause?.code,
 
   async create (topic, numPartitions, replicationFactor) {
-    const created = await admin.createTopics({ topics: [{ topic, numPartitions, replicationFactor }] })
+    const waitForLeaders = !process.env.LATE_METADATA
+    const created = await admin.createTopics({ topics: [{ topic, numPartitions, replicationFactor }], waitForLeaders })
     if (!created) throw new Failure(36, 'false: the topic exists')
   },
   delete: topic => admin.deleteTopics({ topics: [topic] }),
