@@ -116,16 +116,17 @@ static void describe_topic_partitions_on_topics(struct op *op) {
 
 /* ---- the request ---- */
 
+/* A request without topics asks for all of them, so its cursor may name any. */
 static bool cursor_is_valid(const struct describe_topic_partitions_req *in) {
+    bool is_asked = in->topics_count == 0;
     for (int32_t i = 0; i < in->topics_count; i++)
-        if (str_equal(in->topics[i].name, in->cursor->topic_name))
-            return in->cursor->partition_index >= 0;
-    return false;
+        is_asked |= str_equal(in->topics[i].name, in->cursor->topic_name);
+    return is_asked && in->cursor->partition_index >= 0;
 }
 
 void describe_topic_partitions_handle(struct request *r) {
     const struct describe_topic_partitions_req *in = describe_topic_partitions_in(r);
-    if (in->cursor && in->topics_count > 0 && !cursor_is_valid(in)) {
+    if (in->cursor && !cursor_is_valid(in)) {
         describe_refuse(r, KERR_INVALID_REQUEST);
         return;
     }

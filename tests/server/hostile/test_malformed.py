@@ -141,6 +141,14 @@ def test_few_bytes_that_announce_billions_allocate_nothing(server):  # B-46
         conn.close()
 
 
+@pytest.mark.parametrize("partition", [-1, -(2**31)])
+def test_a_negative_cursor_lists_none_of_all_topics(server, partition):  # as Apache Kafka 4.4 answers
+    conn = Conn(server.bootstrap)
+    answer = conn.rq("DescribeTopicPartitions", 0, {"topics": [], "limit": 5, "cursor": {"topic": TOPIC, "p": partition}})
+    assert (answer["topics"], answer["cursor"]) == ([], None)
+    conn.close()
+
+
 def test_bytes_behind_a_body_are_ignored(server):  # B-40
     conn = Conn(server.bootstrap)
     conn.send("Metadata", 1, encode("Metadata", 1, {"topics": []}) + b"\x01\x02\x03")
