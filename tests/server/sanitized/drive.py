@@ -510,7 +510,10 @@ def drive(server, seed):
     with Crowd(trial) as crowd:
         for phase in PHASES:
             phase_began = time.monotonic()
-            phase(trial)
+            try:
+                phase(trial)
+            except OSError as error:  # the server may have ended, and only its log says why
+                raise Failure(f"{phase.__name__}: {error}, exit code {server.process.poll()}\n{report_of(server.log())}") from error
             trial.check(phase.__name__)
             print(f"{time.monotonic() - began:5.1f} s  {phase.__name__} ({time.monotonic() - phase_began:.1f} s), at most {trial.peak() >> 20} MiB", flush=True)
         ends = time.monotonic() + ANSWER_SECS
