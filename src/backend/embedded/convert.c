@@ -20,18 +20,15 @@ enum status any_batch_read(struct bytes bytes, uint8_t format, struct any_batch 
     out->is_kafka = format == STORE_FORMAT_KAFKA;
     if (out->is_kafka ? batch_read(bytes, k) : iggy_batch_read(bytes, true, i))
         return ST_CORRUPT;
-    if (out->is_kafka) {
+    if (out->is_kafka) { /* a batch that is not checked yet can have any base offset, so the sum may wrap */
+        const int64_t span = (int64_t)k->last_offset_delta + 1;
         out->size_bytes = k->size_bytes;
         out->base_offset = k->base_offset;
-        out->next_offset = k->base_offset + k->last_offset_delta + 1;
+        out->next_offset = (int64_t)((uint64_t)k->base_offset + (uint64_t)span);
         out->is_numbered = k->producer_id >= 0 && k->base_sequence >= 0;
-        out->numbered = (struct numbered_batch){(uint64_t)k->producer_id,
-                                                k->producer_epoch,
-                                                (uint32_t)k->base_sequence,
-                                                (int32_t)(out->next_offset - out->base_offset),
-                                                true,
-                                                k->base_offset,
-                                                k->max_timestamp};
+        out->numbered = (struct numbered_batch){
+            (uint64_t)k->producer_id, k->producer_epoch, (uint32_t)k->base_sequence, (int32_t)span, true,
+            k->base_offset,           k->max_timestamp};
     } else { /* messages have at least 48 bytes, so their count fits into an int32_t */
         out->size_bytes = i->size_bytes;
         out->base_offset = (int64_t)i->base_offset;

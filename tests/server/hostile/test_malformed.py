@@ -149,6 +149,15 @@ def test_a_negative_cursor_lists_none_of_all_topics(server, partition):  # as Ap
     conn.close()
 
 
+@pytest.mark.parametrize("acks", [1, -1])
+def test_a_huge_base_offset_is_refused(server, acks):
+    conn = Conn(server.bootstrap)
+    for base, error in ((0, 0), (2**63 - 1, 87), (-(2**63), 87), (0, 0)):
+        body = {"acks": acks, "timeout": 30000, "topics": [{"name": TOPIC, "parts": [{"p": 0, "rec": batch(n=2, base=base)}]}]}
+        assert conn.rq("Produce", 8, body)["topics"][0]["parts"][0]["err"] == error
+    conn.close()
+
+
 def test_bytes_behind_a_body_are_ignored(server):  # B-40
     conn = Conn(server.bootstrap)
     conn.send("Metadata", 1, encode("Metadata", 1, {"topics": []}) + b"\x01\x02\x03")
