@@ -7,7 +7,7 @@ import time
 
 import pytest
 from conftest import PATIENCE, with_timeouts
-from kwire import CLOSED, SILENT, Conn, batch, encode
+from kwire import CLOSED, SILENT, Conn, batch, encode, perr, produce
 from examples import TOPIC, example, offered
 from server import ROOT_PASSWORD, ROOT_USER
 
@@ -153,8 +153,7 @@ def test_a_negative_cursor_lists_none_of_all_topics(server, partition):  # as Ap
 def test_a_huge_base_offset_is_refused(server, acks):
     conn = Conn(server.bootstrap)
     for base, error in ((0, 0), (2**63 - 1, 87), (-(2**63), 87), (0, 0)):
-        body = {"acks": acks, "timeout": 30000, "topics": [{"name": TOPIC, "parts": [{"p": 0, "rec": batch(n=2, base=base)}]}]}
-        assert conn.rq("Produce", 8, body)["topics"][0]["parts"][0]["err"] == error
+        assert perr(produce(conn, [(TOPIC, 0, batch(n=2, base=base))], v=8, acks=acks, timeout=30000))["err"] == error
     conn.close()
 
 
