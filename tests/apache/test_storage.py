@@ -127,7 +127,9 @@ def test_a_group_starts_again_after_a_kill_has_lost_records(tmp_path):
         bridge.server.kill()
         bridge.server.start()
 
-        commit(conn, "lost", "lost", 500)
+        # Until the gateway has connected again, it answers that the client should try again.
+        request = {"group": "lost", "topics": [{"name": "lost", "parts": [{"p": 0, "off": 500}]}]}
+        eventually("the commit", lambda: perr(conn.rq("OffsetCommit", 8, request))["err"] == 0, SECONDS)
         group_starts_again(bridge, "lost")
 
 
