@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from apache import APACHE_NODES
-from asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
+from asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, try_commit, write
 from bridge import Bridge
 from confluent_kafka import Consumer
 from kwire import Conn, batch, fetch_all, list_offset, mktopic, perr, produce
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.apache
 SECONDS = 90
 MIB = 1 << 20
 SMALL_SEGMENTS = {"segment.bytes": str(MIB)}
-INVALID_TOPIC, INVALID_REPLICATION_FACTOR = 17, 38
+COORDINATOR_LOAD_IN_PROGRESS, INVALID_TOPIC, INVALID_REPLICATION_FACTOR = 14, 17, 38
 SETTINGS = {"HTTP_ADDR": "127.0.0.1:0", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 
 
@@ -127,9 +127,12 @@ def test_a_group_starts_again_after_a_kill_has_lost_records(tmp_path):
         bridge.server.kill()
         bridge.server.start()
 
-        # Until the gateway has connected again, it answers that the client should try again.
-        request = {"group": "lost", "topics": [{"name": "lost", "parts": [{"p": 0, "off": 500}]}]}
-        eventually("the commit", lambda: perr(conn.rq("OffsetCommit", 8, request))["err"] == 0, SECONDS)
+        def committed():  # until the gateway has connected again, it asks the client to try again
+            error = try_commit(conn, "lost", "lost", 500)["err"]
+            assert error in (0, COORDINATOR_LOAD_IN_PROGRESS)
+            return error == 0
+
+        eventually("the commit", committed, SECONDS)
         group_starts_again(bridge, "lost")
 
 

@@ -20,9 +20,14 @@ def offset_at(conn, topic, time_ms, partition=0):
     return answer["off"]
 
 
-def commit(conn, group, topic, offset, partition=0):
+def try_commit(conn, group, topic, offset, partition=0):
+    """The answer for the partition, which can be an error."""
     topics = [{"name": topic, "parts": [{"p": partition, "off": offset}]}]
-    answer = perr(conn.rq("OffsetCommit", 8, {"group": group, "topics": topics}))
+    return perr(conn.rq("OffsetCommit", 8, {"group": group, "topics": topics}))
+
+
+def commit(conn, group, topic, offset, partition=0):
+    answer = try_commit(conn, group, topic, offset, partition)
     assert answer["err"] == 0, answer
 
 
