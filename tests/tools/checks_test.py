@@ -123,6 +123,10 @@ class Checks(unittest.TestCase):
         self.plant("docs/X.md", "a TO" "DO here\nsee ../sha" "red/spec\nor /wo" "rk/main\n")
         self.fails("check_words", "docs/X.md:1: unfinished", "docs/X.md:2: names a place", "docs/X.md:3: names a place")
 
+    def test_words_refuses_the_marks_of_a_merge_conflict(self):
+        self.plant("docs/X.md", f"{'<' * 7} HEAD\none\n=======\ntwo\n{'>' * 7} 6686adf (a subject)\n")
+        self.fails("check_words", "docs/X.md:1: unresolved merge conflict", "docs/X.md:5: unresolved merge conflict")
+
     def test_headers_refuses_one_that_needs_another(self):
         self.plant("src/net/x.h", "uint8_t x(void);\n")
         self.fails("check_headers", "uint8_t")
