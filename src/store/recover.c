@@ -14,7 +14,7 @@
 
 #include "base/mem.h"
 #include "store/file.h"
-#include "store/journal.h"
+#include "store/journal/journal.h"
 #include "store/merge.h"
 #include "store/partition.h"
 #include "store/scan.h"

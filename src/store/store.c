@@ -14,11 +14,11 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "store/catalog.h"
+#include "store/catalog/catalog.h"
 #include "store/file.h"
-#include "store/offsets.h"
+#include "store/offsets/offsets.h"
+#include "store/offsets/rewind.h"
 #include "store/partition.h"
-#include "store/rewind.h"
 #include "store/store_impl.h"
 
 /* ---- open and close ---- */

@@ -5,8 +5,8 @@
 #include <pthread.h>
 
 #include "base/base.h"
-#include "store/catalog.h"
-#include "store/journal.h"
+#include "store/catalog/catalog.h"
+#include "store/journal/journal.h"
 #include "store/run_file.h"
 #include "store/segment.h"
 #include "store/store.h"

@@ -13,7 +13,7 @@
 
 #include "base/base.h"
 #include "base/mem.h"
-#include "store/catalog.h"
+#include "store/catalog/catalog.h"
 #include "store/segment.h"
 #include "store/store.h"
 

@@ -1,6 +1,6 @@
 /* SQLite's write-ahead log, as backup and verify read it. */
 #include "base/mem.h"
-#include "store/catalog_wal.h"
+#include "store/catalog/catalog_wal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

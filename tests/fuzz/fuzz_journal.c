@@ -2,7 +2,7 @@
  * A block of the journal, and the name of a file. The checksum is skipped, so that the entries are reached.
  */
 #include "base/mem.h"
-#include "store/journal_format.h"
+#include "store/journal/journal_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,0 +1,129 @@
+#include "store/backup/segment_check.h"
+
+#include <fcntl.h>
+#include <poll.h>
+
+#include "store/scan.h"
+
+#define PIECE_BYTES     ((int64_t)1024 * 1024)
+#define INDEX_READS_MAX 5
+#define INDEX_PAUSE_MS  5
+
+/* The server writes the header of a new index last. Until then, the file is empty or begins with zeros. */
+static bool has_header(int dir_fd, const char *path) {
+    uint32_t magic = 0;
+    size_t got;
+    int fd = -1;
+    const bool is_read =
+        !file_open(dir_fd, path, O_RDONLY, &fd) && !file_read(fd, &magic, sizeof magic, 0, &got);
+    file_close(&fd);
+    return is_read && magic != 0;
+}
+
+/* The server changes an index in place, so only a repeated failure is damage. */
+static enum status load_marks(struct segment_check *c) {
+    char path[SEGMENT_PATH_BYTES];
+    const int dir_fd = c->partition->dir_fd;
+    enum status st = ST_CORRUPT;
+    partition_snapshot_path(c->partition, c->segment, SEGMENT_INDEX, path);
+
+    for (int i = 0; st == ST_CORRUPT && i < INDEX_READS_MAX; i++) {
+        struct index stored = {0};
+        if (i > 0)
+            poll(NULL, 0, INDEX_PAUSE_MS);
+        st = index_load(dir_fd, path, c->segment->base_offset, &stored, &c->marks);
+        index_release(&stored);
+        if (st == ST_CORRUPT && !has_header(dir_fd, path))
+            st = ST_NOT_FOUND;
+    }
+    c->is_index_damaged = st == ST_CORRUPT;
+
+    /* After compaction, the index describes the new file. */
+    if (!partition_snapshot_is_current(c->partition, c->segment))
+        c->marks = (struct index_marks){0};
+    return st == ST_CORRUPT || st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+/* Whether the file ends within the batch at the scan's position, or has only zeros from there on. */
+static enum status is_unfinished(struct scan *scan, bool *out) {
+    struct batch_header h;
+    const uint8_t *at;
+    size_t got;
+    enum status st = file_window_get(&scan->window, scan->position, BATCH_HEADER_BYTES, &at, &got);
+    if (st)
+        return st;
+
+    /* The scan has tried to read the whole batch into the window, unless the batch passes the limit. */
+    *out = got < BATCH_HEADER_BYTES || (batch_header_read(at, &h) && h.base_offset == scan->offset &&
+                                        (int64_t)got < batch_stored_bytes(&h));
+    if (*out)
+        return ST_OK;
+
+    int64_t data_end = 0;
+    st = scan_zero_tail(scan, &data_end);
+    *out = data_end == scan->position;
+    return st;
+}
+
+/* The last segment has an invalid batch after the position that its index calls synced. */
+static enum status judge_end(struct segment_check *c, struct scan *scan) {
+    bool is_harmless = false;
+    enum status st = is_unfinished(scan, &is_harmless);
+    if (st || is_harmless)
+        return st;
+
+    /* A power cut leaves holes, but none before a position that a later batch calls synced. */
+    if (c->marks.boot != c->boot)
+        st = scan_has_hole(scan, &is_harmless);
+    while (!st && is_harmless) {
+        struct batch_header h;
+        const uint8_t *payload;
+        st = scan_next(scan, &h, &payload);
+        if (!st)
+            is_harmless = h.synced_to <= c->end.position;
+        else if (st == ST_CORRUPT)
+            st = scan_resync(scan);
+    }
+    c->is_damaged = !is_harmless;
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+static enum status pass_valid_batches(struct segment_check *c, struct scan *scan) {
+    int64_t passed_to = 0;
+    for (;;) {
+        const enum status found = scan_next_indexed(scan, &c->index, c->segment->base_offset);
+        if (found && found != ST_NOT_FOUND && found != ST_CORRUPT)
+            return found;
+        if (!found && scan->position - passed_to < PIECE_BYTES)
+            continue;
+
+        enum status st = c->passed(c->user, passed_to, scan->position);
+        if (st || found)
+            return st;
+        passed_to = scan->position;
+    }
+}
+
+enum status segment_check_run(struct segment_check *c) {
+    const bool is_last = c->segment == &c->partition->segments[c->partition->count - 1];
+    struct scan scan;
+    int64_t size = 0;
+    assert(c->segment->fd >= 0);
+
+    /* The marks are read first, so they cannot be beyond the size of a file that grows. */
+    enum status st = load_marks(c);
+    if (!st)
+        st = file_size(c->segment->fd, &size);
+    if (st)
+        return st;
+
+    scan_init(&scan, c->segment->fd, &(struct index_point){0, c->segment->base_offset, INT64_MIN}, size);
+    st = pass_valid_batches(c, &scan);
+    c->end = (struct index_point){scan.position, scan.offset, scan.max_timestamp};
+
+    c->is_damaged = c->end.position < (is_last ? c->marks.synced.position : size);
+    if (!st && !c->is_damaged && c->end.position < size)
+        st = judge_end(c, &scan);
+    scan_release(&scan);
+    return st;
+}

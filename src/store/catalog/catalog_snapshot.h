@@ -1,0 +1,32 @@
+/*
+ * The catalog of a data folder at one moment, in memory. A server holds SQLite's exclusive lock, so the files
+ * are read directly. Calls block.
+ */
+#ifndef STORE_CATALOG_SNAPSHOT_H
+#define STORE_CATALOG_SNAPSHOT_H
+
+#include "store/catalog/catalog.h"
+#include "store/catalog/catalog_wal.h"
+
+struct catalog_snapshot {
+    struct file_image image; /* catalog.db with the changes of its log, in the version that was found */
+    struct catalog *catalog; /* owned; a checked and upgraded copy of the image */
+    char reason[256];        /* after an error */
+};
+
+/* Release *out also after an error. ST_CORRUPT; ST_AGAIN: the files change too often; as file_status. */
+enum status catalog_snapshot_take(int dir_fd, struct catalog_snapshot *out) MUST_USE;
+void catalog_snapshot_release(struct catalog_snapshot *s);
+
+/* The content of CATALOG_SUM_FILE for an image. */
+#define CATALOG_SUM_BYTES 8
+void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SUM_BYTES]);
+
+/* The number of a topic's partitions; -1: the topic does not exist. ST_NO_MEMORY. */
+enum status catalog_snapshot_partitions(const struct catalog_snapshot *s, struct topic_number topic,
+                                        int32_t *count_out) MUST_USE;
+
+/* Write the name of a stream, cut to the room. The text is empty after an error. */
+void catalog_snapshot_stream_name(const struct catalog_snapshot *s, uint32_t stream_id, char *out,
+                                  size_t room);
+#endif

@@ -1,0 +1,68 @@
+/* The file of committed offsets: a header, and an entry with a checksum for each change. Format: docs/internals/STORE.md. The caller does the locking. */
+#ifndef STORE_OFFSETS_FILE_H
+#define STORE_OFFSETS_FILE_H
+
+#include "store/offsets/offsets_table.h"
+#include "store/store_offsets.h"
+
+#define OFFSETS_FILE               "offsets.log"
+#define OFFSETS_FILE_NEW           "offsets.new" /* while the file is rewritten; ignored after a crash */
+#define OFFSETS_HEADER_BYTES       32
+#define OFFSETS_ENTRY_HEADER_BYTES 32
+#define OFFSETS_ENTRY_BYTES_MAX    (64 * 1024 * 1024) /* of records in one entry */
+#define OFFSETS_REASON_BYTES       320
+
+struct offsets_file {
+    int fd; /* -1: none */
+    uint64_t
+        seed; /* of the checksums. Clients do not know it, so they cannot send data that looks like an entry */
+    int64_t end; /* of the last whole entry */
+};
+
+/* A record of an entry. Its text is in the entry. */
+struct offsets_change {
+    bool is_removal;
+    struct store_offset set;
+    struct offset_match removed;
+};
+
+/* An entry that is being built. Zeroed is empty. */
+struct offsets_entry {
+    uint8_t *bytes; /* owned */
+    size_t len;
+    int32_t room;
+    uint32_t count;
+    size_t owner_at; /* of the last record's owner. The next record leaves out the same owner */
+    int32_t owner_len;
+};
+
+/* Add a record. ST_TOO_BIG: over OFFSETS_ENTRY_BYTES_MAX; ST_NO_MEMORY. */
+enum status offsets_entry_set(struct offsets_entry *e, const struct store_offset *o) MUST_USE;
+enum status offsets_entry_remove(struct offsets_entry *e, const struct offset_match *m) MUST_USE;
+void offsets_entry_clear(struct offsets_entry *e); /* keeps the memory */
+void offsets_entry_release(struct offsets_entry *e);
+
+/* Append the entry and move f->end. synced: position in f up to which everything is synced. After an error the caller cuts off what is behind f->end. */
+enum status offsets_file_append(struct offsets_file *f, const struct offsets_entry *e,
+                                int64_t synced) MUST_USE;
+
+/* Create OFFSETS_FILE_NEW, without a header yet. */
+enum status offsets_file_make(int dir_fd, uint64_t seed, struct offsets_file *out) MUST_USE;
+/* Write the header, which says that everything up to f->end was synced, and sync. */
+enum status offsets_file_finish(struct offsets_file *f) MUST_USE;
+
+/* Append the entries in [position, end) of `from` to `to`. ST_CORRUPT: one fails its check. */
+enum status offsets_file_copy(const struct offsets_file *from, int64_t position, int64_t end,
+                              struct offsets_file *to) MUST_USE;
+
+struct offsets_load {
+    enum status (*apply)(void *user, const struct offsets_change *change);
+    void *user;
+    int64_t torn_bytes; /* out: after the last whole entry, written by a crash; not cut off yet */
+    bool ends_marked;   /* out: the last entry is empty */
+    char reason[OFFSETS_REASON_BYTES]; /* out, with ST_CORRUPT: without the file's name */
+};
+
+/* Read the file, and call apply for each change. Sets f->seed and f->end. ST_CORRUPT; ST_IO; ST_NO_MEMORY; as apply. */
+enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load) MUST_USE;
+#endif
