@@ -43,6 +43,8 @@ EXAMPLES = {
     "IGGY_ADDR": ["127.0.0.1:8090", "localhost:8090", "[::1]:8090"],
     "LISTENERS": [f"PLAINTEXT://{ANY_PORT}", f"inner:PLAINTEXT://{ANY_PORT},SASL_PLAINTEXT://{ANY_PORT}"],
     "ADVERTISED_LISTENERS": ["PLAINTEXT://kafka.test:9092"],
+    "LISTENER_SECURITY_PROTOCOL_MAP": ["OUTER:PLAINTEXT"],
+    "TOPIC_DEFAULTS": ["max.message.bytes=2000000"],
     "FSYNC": ["acks", "always", "never", "interval:5"],
     "RETENTION_BYTES": ["-1", "1000000", "64KiB", "64MB", "1GiB", "1 gb"],
     "SASL_MECHANISMS": ["PLAIN", "SCRAM-SHA-256,SCRAM-SHA-512"],
