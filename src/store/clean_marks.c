@@ -1,24 +1,20 @@
 #include "store/clean_marks.h"
 
 #include <assert.h>
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "store/file.h"
+#include "store/file_kinds.h"
 
-#define NAME_FORMAT "%020" PRId64 "-%" PRId64 ".clean"
-#define PATH_BYTES  112
-#define PERIODS     8 /* within the age of tombstones; the last mark of each period is kept */
+#define PERIODS 8 /* within the age of tombstones; the last mark of each period is kept */
 
-static void mark_path(const char *folder, struct clean_mark mark, char out[PATH_BYTES]) {
-    snprintf(out, PATH_BYTES, "%s/" NAME_FORMAT, folder, mark.offset, mark.wall_ms);
+static void mark_path(const char *folder, struct clean_mark mark, char out[PARTITION_PATH_BYTES]) {
+    file_name_path(folder, (struct file_name){PARTITION_CLEAN, mark.offset, mark.wall_ms}, out);
 }
 
 static void remove_file(int dir_fd, const char *folder, struct clean_mark mark) {
-    char path[PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     mark_path(folder, mark, path);
     unlinkat(dir_fd, path, 0);
 }
@@ -35,14 +31,9 @@ static enum status add(struct clean_marks *m, struct clean_mark mark) {
 }
 
 enum status clean_marks_add_name(struct clean_marks *m, const char *name) {
-    char expected[PATH_BYTES];
-    const char *dash = strchr(name, '-');
-    if (!dash)
-        return ST_OK;
-
-    const struct clean_mark mark = {strtoll(name, NULL, 10), strtoll(dash + 1, NULL, 10)};
-    snprintf(expected, sizeof expected, NAME_FORMAT, mark.offset, mark.wall_ms);
-    return strcmp(name, expected) == 0 ? add(m, mark) : ST_OK;
+    struct file_name found;
+    const bool is_mark = file_name_read(name, &found) && found.kind == PARTITION_CLEAN;
+    return is_mark ? add(m, (struct clean_mark){found.offset, found.number}) : ST_OK;
 }
 
 void clean_marks_cut(struct clean_marks *m, int dir_fd, const char *folder, int64_t end) {
@@ -70,7 +61,7 @@ static void thin_out(struct clean_marks *m, int dir_fd, const char *folder, stru
 
 enum status clean_marks_save(struct clean_marks *m, int dir_fd, const char *folder, int64_t offset,
                              struct store_aging aging) {
-    char path[PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     const struct clean_mark mark = {offset, aging.now_wall_ms};
     assert(offset > clean_marks_end(m, INT64_MAX) && aging.age_ms >= 0);
 

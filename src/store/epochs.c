@@ -1,29 +1,22 @@
 #include "store/epochs.h"
 
 #include <assert.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "base/search.h"
 #include "store/file.h"
-
-#define INFIX       ".epoch-"
-#define NAME_FORMAT "%020" PRId64 INFIX "%d"
-#define PATH_BYTES  96
+#include "store/file_kinds.h"
 
 /* False: the name is not one that epochs_save writes. */
 static bool start_of_name(const char *name, struct epoch_start *out) {
-    char expected[PATH_BYTES];
-    const char *infix = strstr(name, INFIX);
-    if (!infix)
+    struct file_name found;
+    if (!file_name_read(name, &found) || found.kind != PARTITION_EPOCH)
         return false;
 
-    *out = (struct epoch_start){(int32_t)strtoll(infix + strlen(INFIX), NULL, 10), strtoll(name, NULL, 10)};
-    snprintf(expected, sizeof expected, NAME_FORMAT, out->offset, out->epoch);
-    return out->epoch > 0 && out->offset >= 0 && strcmp(name, expected) == 0;
+    *out = (struct epoch_start){(int32_t)found.number, found.offset};
+    return found.number > 0 && found.number <= INT32_MAX;
 }
 
 static enum status add(struct epochs *e, struct epoch_start start) {
@@ -79,10 +72,10 @@ static enum status remove_if_outdated(void *user, int folder_fd, const char *nam
 }
 
 enum status epochs_save(struct epochs *e, int dir_fd, const char *folder) {
-    char path[PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     assert(e->is_unsaved && e->count > 0);
     const struct epoch_start last = e->starts[e->count - 1];
-    snprintf(path, sizeof path, "%s/" NAME_FORMAT, folder, last.offset, last.epoch);
+    file_name_path(folder, (struct file_name){PARTITION_EPOCH, last.offset, last.epoch}, path);
 
     enum status st = file_make_empty(dir_fd, path);
     if (!st)

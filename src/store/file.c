@@ -93,6 +93,22 @@ enum status file_read(int fd, void *out, size_t size, int64_t position, size_t *
     return ST_OK;
 }
 
+enum status file_read_image(int at_fd, const char *path, int64_t bytes_max, struct file_image *out) {
+    int fd = -1;
+    int64_t size = 0;
+    enum status st = file_open(at_fd, path, O_RDONLY, &fd);
+    if (!st)
+        st = file_size(fd, &size);
+
+    if (!st) {
+        size = size < bytes_max ? size : bytes_max;
+        out->bytes = mem_take((size_t)size + 1);
+        st = out->bytes ? file_read(fd, out->bytes, (size_t)size, 0, &out->len) : ST_NO_MEMORY;
+    }
+    file_close(&fd);
+    return st;
+}
+
 enum status file_window_get(struct file_window *w, int64_t position, size_t size, const uint8_t **out,
                             size_t *got_out) {
     if (position < w->position || position + (int64_t)size > w->position + (int64_t)w->len) {

@@ -24,6 +24,14 @@ void file_close(int *fd); /* sets it to -1; fine on -1 */
 /* Read size bytes at position. *got_out is less only at the end of the file. */
 enum status file_read(int fd, void *out, size_t size, int64_t position, size_t *got_out) MUST_USE;
 
+/* A whole file in memory. Zeroed is empty. */
+struct file_image {
+    uint8_t *bytes; /* owned (mem_free) */
+    size_t len;
+};
+/* Read at most bytes_max of a file into an empty image. The caller frees *out also after an error. */
+enum status file_read_image(int at_fd, const char *path, int64_t bytes_max, struct file_image *out) MUST_USE;
+
 /* Write everything. After an error a part may have been written. Changes pieces. */
 enum status file_write(int fd, struct iovec *pieces, int pieces_count, int64_t position) MUST_USE;
 enum status file_write_flat(int fd, const void *bytes, size_t size, int64_t position) MUST_USE;

@@ -15,23 +15,22 @@ static enum status remove_name(int at_fd, const char *path) {
 /* Delete an unfinished new file, or a file of a segment that began within one of the present segments. */
 static enum status remove_if_left_over(void *partition, int folder_fd, const char *name) {
     struct partition *p = partition;
-    int64_t base = segment_offset_of_name(name, ".log");
+    int64_t base = file_name_offset(name, SEGMENT_LOG);
     if (base < 0)
-        base = segment_offset_of_name(name, ".idx");
+        base = file_name_offset(name, SEGMENT_INDEX);
 
     pthread_mutex_lock(&p->lock);
     const struct segment *s = partition_segment_at(p, base);
     bool is_replaced = s && s->is_merged && s->base_offset < base && base < atomic_load(&s->end_offset);
     pthread_mutex_unlock(&p->lock);
 
-    return is_replaced || segment_offset_of_name(name, NEW_SUFFIX) >= 0 ? remove_name(folder_fd, name)
-                                                                        : ST_OK;
+    return is_replaced || file_name_offset(name, SEGMENT_NEW) >= 0 ? remove_name(folder_fd, name) : ST_OK;
 }
 
 /* The marker of a damaged file stays, so that the merge is finished when that file has been restored. */
 static enum status remove_if_marker(void *partition, int folder_fd, const char *name) {
     struct partition *p = partition;
-    int64_t base = segment_offset_of_name(name, MERGE_SUFFIX);
+    int64_t base = file_name_offset(name, SEGMENT_MERGE);
     if (base < 0)
         return ST_OK;
 
@@ -85,7 +84,7 @@ static int32_t number_of(const struct partition *p, int64_t base_offset) {
 
 /* Steps 2 and 3. The old index is deleted before the sync, so that it is never found beside the new file. */
 static enum status rename_with_marker(const struct partition *p, const struct segment *s) {
-    char path[SEGMENT_PATH_BYTES], new_path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES], new_path[PARTITION_PATH_BYTES];
     const int dir_fd = p->env->dir_fd;
 
     segment_path(s, SEGMENT_MERGE, path);
@@ -153,7 +152,7 @@ enum status merge_commit(struct partition *p, const struct merge *m) {
 
 /* Check all batches of a segment's file. *end_out: after the last good one, also with ST_CORRUPT. */
 static enum status find_end(const struct segment *s, struct index_point *end_out) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct scan scan;
     int fd = -1;
     segment_path(s, SEGMENT_LOG, path);
@@ -178,7 +177,7 @@ static enum status find_end(const struct segment *s, struct index_point *end_out
 static enum status recover_if_marker(void *partition, int folder_fd, const char *name) {
     (void)folder_fd;
     struct partition *p = partition;
-    const int64_t base = segment_offset_of_name(name, MERGE_SUFFIX);
+    const int64_t base = file_name_offset(name, SEGMENT_MERGE);
     const int32_t first = base < 0 ? -1 : number_of(p, base);
     if (first < 0)
         return ST_OK;

@@ -29,6 +29,7 @@ struct partition *partition_new(const struct topic *t, int32_t index) {
     p->limits = &t->segment_limits;
     p->topic_id = &t->id;
     p->index = index;
+    p->state_offset = -1;
     snprintf(p->folder, sizeof p->folder, "topics/%u/%u/%d", t->number.stream_id, t->number.topic_id, index);
     pthread_mutex_init(&p->sync_lock, NULL);
     pthread_mutex_init(&p->open_lock, NULL);
@@ -90,7 +91,7 @@ void partition_delete(struct partition *p) {
 
 /* Write the index, with the position up to which the log is good. After an error the next start takes longer, that is all. */
 static void mark(struct partition *p, bool sync) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct segment *active = p->active;
     segment_path(active, SEGMENT_INDEX, path);
     if (index_save(p->env->dir_fd, path, active->base_offset, &active->index, p->index_saved, &p->marks,
@@ -160,7 +161,7 @@ bool partition_damage(struct partition *p, struct store_damage *out) {
     pthread_mutex_unlock(&p->lock);
     if (!is_damaged)
         return false;
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     const struct segment s = {.folder = p->folder, .base_offset = damage.segment_base};
     segment_path(&s, SEGMENT_LOG, path);
     snprintf(out->file, sizeof out->file, "%s/%s", p->env->settings.data_dir, path);
@@ -281,7 +282,7 @@ enum status partition_sync_active(struct partition *p) {
 
 /* Create a new active segment. The old one, if any, becomes a sealed segment. */
 static enum status add_segment(struct partition *p) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct index no_index = {0};
     int fd = -1;
     struct segment *old = p->active;
@@ -325,6 +326,8 @@ static enum status add_segment(struct partition *p) {
 /* Seal the active segment and begin a new one. The old one is synced before the new file exists, so recovery only has to check the last segment. */
 enum status partition_roll(struct partition *p) {
     enum status st = partition_sync_active(p);
+    if (!st)
+        st = partition_state_begin(p);
     if (st)
         return st;
     p->marks.sealed = true;
@@ -335,6 +338,11 @@ enum status partition_roll(struct partition *p) {
         p->marked_position = -1;
     }
     return st;
+}
+
+void partition_correct_age(struct partition *p, int64_t now_wall_ms) {
+    if (p->marks.first_append_wall_ms > now_wall_ms)
+        p->marks.first_append_wall_ms = now_wall_ms;
 }
 
 bool partition_is_too_old(const struct partition *p, int64_t now_wall_ms) {
@@ -448,7 +456,7 @@ static enum status append_to_active(struct partition *p, const struct store_batc
 
 /* The active segment could be opened only for reading. Try again, and do what recovery had to leave out. */
 static enum status reopen_for_writing(struct partition *p) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     int fd = -1;
     segment_path(p->active, SEGMENT_LOG, path);
     enum status st = file_open(p->env->dir_fd, path, O_RDWR, &fd);
@@ -506,6 +514,8 @@ static enum status append_locked(struct partition *p, const struct store_batch *
     if (!st)
         st = measure(p, batches, count, &bytes, &records);
     if (!st)
+        st = reserve_check(&p->env->reserve);
+    if (!st)
         st = prepare_segment(p, bytes, records);
     if (!st && p->epochs.is_unsaved)
         st = begin_epoch(p);
@@ -522,8 +532,8 @@ static enum status append_locked(struct partition *p, const struct store_batch *
 static bool is_plain_append(const struct partition *p, int64_t bytes) {
     const int64_t end = p->marks.written.position + bytes;
     return p->active && !atomic_load(&p->deleted) && !atomic_load(&p->closed) && !p->epochs.is_unsaved &&
-           end - p->writeback_position < WRITEBACK_BYTES && end - p->marked_position < MARK_BYTES &&
-           !must_roll(p, bytes, bytes);
+           !reserve_is_short(&p->env->reserve) && end - p->writeback_position < WRITEBACK_BYTES &&
+           end - p->marked_position < MARK_BYTES && !must_roll(p, bytes, bytes);
 }
 
 bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes) {

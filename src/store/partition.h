@@ -1,7 +1,7 @@
 /*
  * struct partition, for partition.c (open, append, sync), partition_start.c, recover.c, partition_read.c,
  * compaction and the journal.
- * Take locks in this order: sync_lock, open_lock, front_lock, write_lock, lock, then the store's idle_lock.
+ * Take locks in this order: open_lock, front_lock, sync_lock, write_lock, lock, then the store's idle_lock.
  */
 #ifndef STORE_PARTITION_H
 #define STORE_PARTITION_H
@@ -39,9 +39,11 @@ struct partition {
     _Atomic int closed;        /* enum status: why nothing can be appended; ST_OK: it can */
     _Atomic bool write_failed; /* closed because of an I/O error since the start */
     _Atomic int64_t start, end;
-    int64_t noted_start; /* from the file with START_SUFFIX; 0: none. Under front_lock once it is open */
+    int64_t noted_start;       /* from the file PARTITION_START; 0: none. Under front_lock once it is open */
     _Atomic int64_t cut_bytes; /* by recovery; reset by partition_open */
     _Atomic int64_t unsynced_bytes;
+    _Atomic int64_t state_offset; /* of the file PARTITION_STATE; -1: none */
+    _Atomic bool is_state_damaged;
     _Atomic uint32_t merges_count; /* since the start; grows under lock */
     /* under front_lock once the partition is open: */
     bool merge_unfinished; /* merge_finish has files to delete */
@@ -95,6 +97,9 @@ enum status partition_sync_active(struct partition *p) MUST_USE;
 /* With write_lock: sync and seal the active segment, and begin a new one. Statuses as partition_append. */
 enum status partition_roll(struct partition *p) MUST_USE;
 
+/* With write_lock: a first append in the future, from a clock that was ahead, counts as made now. */
+void partition_correct_age(struct partition *p, int64_t now_wall_ms);
+
 /* With write_lock: whether the active segment, which has records, must be sealed because of its age. */
 bool partition_is_too_old(const struct partition *p, int64_t now_wall_ms);
 
@@ -110,7 +115,17 @@ struct segment *partition_segment_at(const struct partition *p, int64_t offset);
 /* recover.c: read the folder and check the end of the log. Under open_lock. After an error the caller drops the segments and epochs. */
 enum status partition_recover(struct partition *p) MUST_USE;
 
-/* An empty file whose name is an offset: the log starts there, whatever its segments contain. The greatest offset counts. */
-#define START_SUFFIX ".start"
+/* ---- partition_state.c ---- */
 
+/* At the end of the recovery: delete a state that is beyond the end of the log. Statuses as file_status. */
+enum status partition_state_recover(struct partition *p) MUST_USE;
+
+/* With write_lock, before a roll. Statuses as file_status. */
+enum status partition_state_begin(struct partition *p) MUST_USE;
+
+/*
+ * With front_lock and without write_lock, before batches up to this offset are removed or replaced: save the
+ * state, unless the saved one covers them. Statuses as partition_state_save, without ST_NO_SPACE.
+ */
+enum status partition_state_cover(struct partition *p, int64_t offset) MUST_USE;
 #endif

@@ -147,7 +147,7 @@ static enum status flush(struct rewrite *w) {
 
 /* Create the new file, and copy the unchanged beginning with its checksums. */
 static enum status create_file(struct rewrite *w) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct partition *p = w->partition;
     const struct segment *first = w->merge.old[0];
     w->buffer = mem_take(BUFFER_BYTES);
@@ -289,14 +289,16 @@ static enum status complete_file(struct rewrite *w) {
 
 /* Replace the old segments by the new file. After an error, also the earlier one in st, delete that file. */
 static enum status commit_or_delete(struct rewrite *w, enum status st) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct partition *p = w->partition;
     const struct merge *m = &w->merge;
     segment_path(m->old[0], SEGMENT_NEW, path);
 
     enum status locked = lock_for_change(p);
     if (!st)
-        st = locked ? locked : merge_commit(p, m);
+        st = locked ? locked : partition_state_cover(p, old_end(m));
+    if (!st)
+        st = merge_commit(p, m);
     if (st && !atomic_load(&p->deleted))
         unlinkat(p->env->dir_fd, path, 0);
     pthread_mutex_unlock(&p->front_lock);
@@ -364,6 +366,7 @@ static bool describe(struct partition *p, struct store_aging aging, struct store
     /* With front_lock and write_lock, the list of segments is constant. */
     bool is_within = false;
     pthread_mutex_lock(&p->write_lock);
+    partition_correct_age(p, p->env->settings.now_wall_ms());
     out->active_since_ms = p->marks.first_append_wall_ms;
     for (int32_t i = 0; i < p->segments_count; i++) {
         const struct segment *s = p->segments[i];

@@ -1,13 +1,9 @@
 /* Moves the start of a partition's log, with its front_lock: retention, purges and DeleteRecords. */
-#include <inttypes.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "store/file.h"
 #include "store/merge.h"
 #include "store/partition.h"
-
-#define TRIMMED_KEEP_MS ((int64_t)10 * 60 * 1000) /* clients do not send a batch again after this time */
 
 enum status partition_lock_front(struct partition *p) {
     enum status st = partition_ensure_open(p);
@@ -17,22 +13,23 @@ enum status partition_lock_front(struct partition *p) {
     return st;
 }
 
-/* Remove the oldest segment and its files, if it is still this one, and sealed. */
-static bool drop_first(struct partition *p, struct segment *oldest) {
+/* Remove the oldest segment, which is sealed, and its files. */
+static enum status drop_first(struct partition *p, struct segment *oldest) {
+    const enum status st = partition_state_cover(p, atomic_load(&oldest->end_offset));
+    if (st)
+        return st;
+
     pthread_mutex_lock(&p->lock);
-    bool still_there = p->segments_count > 1 && p->segments[0] == oldest;
-    if (still_there) {
-        p->segments_count--;
-        memmove(p->segments, p->segments + 1, (size_t)p->segments_count * sizeof(struct segment *));
-        if (atomic_load(&p->start) < p->segments[0]->base_offset)
-            atomic_store(&p->start, p->segments[0]->base_offset);
-    }
+    ASSERT_ALWAYS(p->segments_count > 1 && p->segments[0] == oldest);
+    p->segments_count--;
+    memmove(p->segments, p->segments + 1, (size_t)p->segments_count * sizeof(struct segment *));
+    if (atomic_load(&p->start) < p->segments[0]->base_offset)
+        atomic_store(&p->start, p->segments[0]->base_offset);
     pthread_mutex_unlock(&p->lock);
-    if (still_there) {
-        segment_remove_files(oldest);
-        segment_unref(oldest);
-    }
-    return still_there;
+
+    segment_remove_files(oldest);
+    segment_unref(oldest);
+    return ST_OK;
 }
 
 /* The oldest segment, referenced. NULL: it is not sealed. */
@@ -43,12 +40,17 @@ static struct segment *oldest_sealed(struct partition *p) {
     return oldest;
 }
 
-/* Remove the oldest sealed segment if it ends at or before the offset. */
-static bool drop_before(struct partition *p, int64_t offset) {
-    struct segment *oldest = oldest_sealed(p);
-    bool went = oldest && atomic_load(&oldest->end_offset) <= offset && drop_first(p, oldest);
-    segment_unref(oldest);
-    return went;
+/* Remove at most count_max sealed segments that end at or before the offset, and add them to *dropped. */
+static enum status drop_before(struct partition *p, int64_t offset, int32_t count_max, int32_t *dropped) {
+    enum status st = ST_OK;
+    for (bool is_before = true; !st && is_before && *dropped < count_max;) {
+        struct segment *oldest = oldest_sealed(p);
+        is_before = oldest && atomic_load(&oldest->end_offset) <= offset;
+        st = is_before ? drop_first(p, oldest) : ST_OK;
+        *dropped += is_before && !st;
+        segment_unref(oldest);
+    }
+    return st;
 }
 
 /*
@@ -63,63 +65,73 @@ static enum status sync_new_names(struct partition *p) {
     return st;
 }
 
-/* Remove the oldest sealed segment if it has expired. *expired: whether it had. */
-static enum status drop_oldest(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
-                               bool *expired) {
-    int64_t bytes, max_timestamp;
-    struct segment *oldest = oldest_sealed(p);
-    *expired = false;
-    if (!oldest)
+/* rest_bytes: of the later segments; -1: the segment is the active one, which a size never deletes. */
+static enum status has_expired(struct partition *p, struct segment *s, int64_t rest_bytes,
+                               const struct store_retention *keep, int64_t now_wall_ms, bool *out) {
+    int64_t ms = 0;
+    *out = (keep->bytes >= 0 && rest_bytes >= keep->bytes) ||
+           atomic_load(&s->end_offset) <= atomic_load(&p->start);
+    if (*out || keep->ms < 0)
         return ST_OK;
-    bytes = partition_size_bytes(p) - atomic_load(&oldest->size_bytes);
-    *expired = (keep->bytes >= 0 && bytes >= keep->bytes) ||
-               atomic_load(&oldest->end_offset) <= atomic_load(&p->start);
-    if (!*expired && keep->ms >= 0) {
-        enum status st = segment_age_timestamp(oldest, &max_timestamp);
-        if (st) {
-            segment_unref(oldest);
-            return st;
-        }
-        *expired = max_timestamp < now_wall_ms - keep->ms;
-    }
-    enum status st = *expired ? sync_new_names(p) : ST_OK;
-    if (!st && *expired && drop_first(p, oldest))
-        counter_add_shared(&p->env->retired_bytes, atomic_load(&oldest->size_bytes));
-    segment_unref(oldest);
+
+    const enum status st = segment_age_timestamp(s, &ms);
+    *out = !st && ms < now_wall_ms - keep->ms;
     return st;
 }
 
-/*
- * Seal the active segment if it is too old, if all its records have expired, or if all were trimmed some time
- * ago. Before that, trimmed batches are needed to recognize batches that are sent again
- * (partition_read_stored).
- */
+/* Remove the expired sealed segments, and add them to *dropped. */
+static enum status drop_expired(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
+                                int32_t *dropped) {
+    int64_t rest_bytes = partition_size_bytes(p);
+    enum status st = ST_OK;
+    bool expired = true;
+
+    for (struct segment *oldest; !st && expired && (oldest = oldest_sealed(p)); segment_unref(oldest)) {
+        const int64_t bytes = atomic_load(&oldest->size_bytes);
+        rest_bytes -= bytes;
+        st = has_expired(p, oldest, rest_bytes, keep, now_wall_ms, &expired);
+        if (!st && expired)
+            st = sync_new_names(p);
+        if (!st && expired)
+            st = drop_first(p, oldest);
+        if (!st && expired) {
+            counter_add_shared(&p->env->retired_bytes, bytes);
+            ++*dropped;
+        }
+    }
+    return st;
+}
+
+/* Seal the active segment if it has expired, or if it is too old. */
 static enum status seal_if_due(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms) {
     enum status st = ST_OK;
-    int64_t ms;
     pthread_mutex_lock(&p->write_lock);
-    if (!atomic_load(&p->deleted) && !atomic_load(&p->closed) && p->active && p->marks.written.position > 0 &&
-        (partition_is_too_old(p, now_wall_ms) ||
-         (p->marks.written.offset <= atomic_load(&p->start) && !segment_written_ms(p->active, &ms) &&
-          now_wall_ms - ms > TRIMMED_KEEP_MS) ||
-         (keep->ms >= 0 && !segment_age_timestamp(p->active, &ms) && ms < now_wall_ms - keep->ms)))
-        st = partition_roll(p);
+    if (!atomic_load(&p->deleted) && !atomic_load(&p->closed) && p->active && p->marks.written.position > 0) {
+        bool expired = false;
+        partition_correct_age(p, p->env->settings.now_wall_ms());
+        (void)!has_expired(p, p->active, -1, keep, now_wall_ms, &expired);
+
+        struct reserve_use use = {.reserve = &p->env->reserve, .share = expired ? RESERVE_ALL : RESERVE_HALF};
+        do
+            st = expired || partition_is_too_old(p, now_wall_ms) ? partition_roll(p) : ST_OK;
+        while (reserve_retry(&use, st));
+    }
     pthread_mutex_unlock(&p->write_lock);
     return st;
 }
 
+/* Sealing needs a new file, so the sealed segments make room first. */
 enum status partition_retain(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
                              int32_t *segments_out) {
-    int32_t dropped = 0;
+    *segments_out = 0;
     enum status st = partition_lock_front(p);
     if (!st)
+        st = drop_expired(p, keep, now_wall_ms, segments_out);
+    if (!st)
         st = seal_if_due(p, keep, now_wall_ms);
-    for (bool expired = true; !st && expired;) {
-        st = drop_oldest(p, keep, now_wall_ms, &expired);
-        dropped += !st && expired;
-    }
+    if (!st)
+        st = drop_expired(p, keep, now_wall_ms, segments_out);
     pthread_mutex_unlock(&p->front_lock);
-    *segments_out = dropped;
     return st;
 }
 
@@ -144,11 +156,15 @@ enum status partition_drop(struct partition *p, int32_t count, int32_t *segments
     int32_t dropped = 0;
     int64_t upto = INT64_MAX; /* records that are appended in the meantime stay */
     enum status st = partition_lock_front(p);
+    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_ALL};
     if (!st)
-        st = count < 0 ? partition_seal_all(p, &upto) : sync_new_names(p);
-    while (!st && (count < 0 || dropped < count) && drop_before(p, upto))
-        dropped++;
-    if (dropped > 0)
+        do
+            st = count < 0 ? partition_seal_all(p, &upto) : sync_new_names(p);
+        while (reserve_retry(&use, st));
+
+    if (!st)
+        st = drop_before(p, upto, count < 0 ? INT32_MAX : count, &dropped);
+    if (!st && dropped > 0)
         st = file_sync_folder(p->env->dir_fd, p->folder);
     pthread_mutex_unlock(&p->front_lock);
     if (segments_out)
@@ -156,13 +172,13 @@ enum status partition_drop(struct partition *p, int32_t count, int32_t *segments
     return atomic_load(&p->deleted) ? ST_NOT_FOUND : st;
 }
 
-static void start_path(const struct partition *p, int64_t start, char out[SEGMENT_PATH_BYTES]) {
-    snprintf(out, SEGMENT_PATH_BYTES, "%s/%020" PRId64 START_SUFFIX, p->folder, start);
+static void start_path(const struct partition *p, int64_t start, char out[PARTITION_PATH_BYTES]) {
+    file_name_path(p->folder, (struct file_name){.kind = PARTITION_START, .offset = start}, out);
 }
 
 /* Store durably that the log starts here. */
 static enum status note_start(struct partition *p, int64_t start) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     start_path(p, start, path);
     enum status st = file_make_empty(p->env->dir_fd, path);
     if (!st)
@@ -209,12 +225,16 @@ enum status partition_trim(struct partition *p, int64_t offset, int64_t *start_o
     enum status st = partition_lock_front(p);
     if (!st) {
         pthread_mutex_lock(&p->write_lock);
-        st = move_start(p, offset);
+        struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_ALL};
+        do
+            st = move_start(p, offset);
+        while (reserve_retry(&use, st));
         pthread_mutex_unlock(&p->write_lock);
     }
     int64_t start = atomic_load(&p->start);
-    while (!st && drop_before(p, start))
-        ;
+    int32_t dropped = 0;
+    if (!st) /* after an error, partition_retain deletes the segments */
+        (void)!drop_before(p, start, INT32_MAX, &dropped);
     pthread_mutex_unlock(&p->front_lock);
     if (!st)
         *start_out = start;

@@ -129,7 +129,7 @@ static enum status check_log(struct recovery *r) {
 }
 
 static enum status open_files(struct recovery *r) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     int dir_fd = r->segment->env->dir_fd;
     enum status st = segment_open_log(r->segment, &r->fd, &r->read_only);
     if (st)
@@ -230,26 +230,31 @@ static int compare_segments(const void *a, const void *b) {
     return x < y ? -1 : x > y;
 }
 
-/* Take a file of the partition's folder: a segment, the start of the log or an epoch, or one of compaction. */
+/* Take a file of the partition's folder: other names are ignored. */
 static enum status take_file(void *partition, int folder_fd, const char *name) {
     struct partition *p = partition;
     struct stat file;
-    int64_t base = segment_offset_of_name(name, ".log");
-    int64_t start = segment_offset_of_name(name, START_SUFFIX);
-    if (start > p->noted_start)
-        p->noted_start = start;
-    if (segment_offset_of_name(name, MERGE_SUFFIX) >= 0 || segment_offset_of_name(name, NEW_SUFFIX) >= 0)
-        p->merge_unfinished = true;
-    if (base < 0) {
-        enum status st = clean_marks_add_name(&p->clean_marks, name);
-        return st ? st : epochs_add_name(&p->epochs, name);
-    }
+    struct file_name found;
+    if (!file_name_read(name, &found))
+        return ST_OK;
+
+    if (found.kind == PARTITION_START && found.offset > p->noted_start)
+        p->noted_start = found.offset;
+    if (found.kind == PARTITION_STATE && found.offset > atomic_load(&p->state_offset))
+        atomic_store(&p->state_offset, found.offset);
+    p->merge_unfinished |= found.kind == SEGMENT_MERGE || found.kind == SEGMENT_NEW;
+    if (found.kind == PARTITION_CLEAN)
+        return clean_marks_add_name(&p->clean_marks, name);
+    if (found.kind == PARTITION_EPOCH)
+        return epochs_add_name(&p->epochs, name);
+    if (found.kind != SEGMENT_LOG)
+        return ST_OK;
 
     /* If the segment were left out, its offsets would be used again. */
     if (fstatat(folder_fd, name, &file, 0) != 0)
         return errno == ENOENT ? ST_IO : file_status(errno);
 
-    struct segment *s = segment_new(p->env, p->folder, base);
+    struct segment *s = segment_new(p->env, p->folder, found.offset);
     if (!s || !MEM_RESERVE(p->segments, p->segments_room, p->segments_count + 1)) {
         segment_unref(s);
         return ST_NO_MEMORY;
@@ -284,5 +289,5 @@ enum status partition_recover(struct partition *p) {
 
     clean_marks_cut(&p->clean_marks, p->env->dir_fd, p->folder, p->active ? p->active->base_offset : 0);
     (void)!merge_finish(p); /* after an error the log can be read, and partition_lock_front tries again */
-    return ST_OK;
+    return partition_state_recover(p);
 }

@@ -1,10 +1,6 @@
 #include "store/segment.h"
 
-#include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -92,21 +88,12 @@ void segment_unref(struct segment *s) {
     mem_free(s);
 }
 
-int64_t segment_offset_of_name(const char *name, const char *suffix) {
-    if (strspn(name, "0123456789") != 20 || strcmp(name + 20, suffix) != 0)
-        return -1;
-    errno = 0;
-    long long offset = strtoll(name, NULL, 10);
-    return errno ? -1 : offset;
-}
-
-void segment_path(const struct segment *s, enum segment_file file, char out[SEGMENT_PATH_BYTES]) {
-    static const char *const suffixes[] = {".log", ".idx", NEW_SUFFIX, MERGE_SUFFIX};
-    snprintf(out, SEGMENT_PATH_BYTES, "%s/%020" PRId64 "%s", s->folder, s->base_offset, suffixes[file]);
+void segment_path(const struct segment *s, enum file_kind file, char out[PARTITION_PATH_BYTES]) {
+    file_name_path(s->folder, (struct file_name){.kind = file, .offset = s->base_offset}, out);
 }
 
 enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_only_out) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     segment_path(s, SEGMENT_LOG, path);
     enum status st = file_open(s->env->dir_fd, path, O_RDWR, fd_out);
     *read_only_out = st == ST_READ_ONLY;
@@ -140,7 +127,7 @@ void segment_seal(struct segment *s) {
 void segment_save_index(const struct segment *s, const struct index *x, int64_t max_timestamp) {
     struct index_point end = {atomic_load(&s->size_bytes), atomic_load(&s->end_offset), max_timestamp};
     struct index_marks marks = {.boot = s->env->boot, .written = end, .synced = end, .sealed = true};
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     segment_path(s, SEGMENT_INDEX, path);
     (void)!index_save(s->env->dir_fd, path, s->base_offset, x, 0, &marks, false);
 }
@@ -176,7 +163,7 @@ static void times_set(struct segment *s, int64_t max_timestamp) {
 
 /* Open a sealed segment's file, and load its index. */
 static enum status load(struct segment *s, struct segment_files *out) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct index_marks marks;
 
     segment_path(s, SEGMENT_LOG, path);
@@ -251,7 +238,7 @@ void segment_done(struct segment *s) {
 
 enum status segment_max_timestamp(struct segment *s, int64_t *out) {
     if (!atomic_load(&s->times_known)) {
-        char path[SEGMENT_PATH_BYTES];
+        char path[PARTITION_PATH_BYTES];
         struct index_marks marks;
         segment_path(s, SEGMENT_INDEX, path);
         if (!index_load(s->env->dir_fd, path, s->base_offset, NULL, &marks) && marks_fit(s, &marks)) {
@@ -268,7 +255,7 @@ enum status segment_max_timestamp(struct segment *s, int64_t *out) {
 }
 
 enum status segment_written_ms(const struct segment *s, int64_t *out) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     segment_path(s, SEGMENT_LOG, path);
     return file_written_ms(s->env->dir_fd, path, out);
 }
@@ -279,7 +266,7 @@ enum status segment_age_timestamp(struct segment *s, int64_t *out) {
 }
 
 void segment_remove_files(const struct segment *s) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     segment_path(s, SEGMENT_LOG, path);
     unlinkat(s->env->dir_fd, path, 0);
     segment_path(s, SEGMENT_INDEX, path);

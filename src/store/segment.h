@@ -7,7 +7,9 @@
 
 #include "base/counter.h"
 #include "base/list.h"
+#include "store/file_kinds.h"
 #include "store/index.h"
+#include "store/reserve.h"
 #include "store/store.h"
 
 #define SEALED_IDLE_MAX 64 /* with indexes of 32 MiB at 1 GiB a segment */
@@ -31,7 +33,8 @@ struct log_env {
     uint64_t boot;                  /* identifies the boot of the machine */
     int32_t epoch;                  /* store_leader_epoch */
     struct counter retired_bytes;   /* store_retired_bytes */
-    pthread_mutex_t idle_lock;      /* for the next line and some members of segments; never held over I/O */
+    struct reserve reserve;
+    pthread_mutex_t idle_lock; /* for the next line and some members of segments; never held over I/O */
     struct idle_segments idle_sealed, idle_active;
 };
 
@@ -65,15 +68,7 @@ struct segment *segment_new(struct log_env *env, const char *folder, int64_t bas
 struct segment *segment_ref(struct segment *s);
 void segment_unref(struct segment *s); /* takes NULL */
 
-#define NEW_SUFFIX   ".log.new" /* the replacement of a segment, while it is written */
-#define MERGE_SUFFIX ".merge"   /* empty; the segment may have replaced later ones, whose files still exist */
-
-/* The offset in the name of a file with this suffix. -1: another name. */
-int64_t segment_offset_of_name(const char *name, const char *suffix);
-
-enum segment_file { SEGMENT_LOG, SEGMENT_INDEX, SEGMENT_NEW, SEGMENT_MERGE };
-#define SEGMENT_PATH_BYTES 96
-void segment_path(const struct segment *s, enum segment_file file, char out[SEGMENT_PATH_BYTES]);
+void segment_path(const struct segment *s, enum file_kind file, char out[PARTITION_PATH_BYTES]);
 
 /* Open the log file for appends, or only for reading if the data folder is read-only. ST_NOT_FOUND, ST_IO, ST_NO_MEMORY. */
 enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_only_out) MUST_USE;

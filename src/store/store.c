@@ -68,15 +68,13 @@ static enum status lock_folder(struct store *s, struct store_error *error) {
         return store_refuse(error, ST_IN_USE, "%s: another process uses this data folder (process %s)",
                             s->data_dir, pid[0] ? pid : "unknown");
     }
+
+    /* The process id only improves the message above, so a full disk is no reason to fail. */
     int len = snprintf(pid, sizeof pid, "%lld\n", (long long)getpid());
-    st = file_cut(s->lock_fd, 0);
-    if (!st)
-        st = file_write_flat(s->lock_fd, pid, (size_t)len, 0);
-    return st ? refuse_folder(s, error, st, "can't write its lock file") : ST_OK;
+    (void)!file_cut(s->lock_fd, file_write_flat(s->lock_fd, pid, (size_t)len, 0) ? 0 : len);
+    return ST_OK;
 }
 
-#define RESERVE_FILE        "reserve"
-#define RESERVE_BYTES       (1024 * 1024)
 #define EMPTY_CATALOG_BYTES 4096 /* one page of SQLite: a catalog whose tables are all in catalog.db-wal */
 
 static enum status stop_at_name(void *user, int folder_fd, const char *name) {
@@ -293,6 +291,7 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     st = file_open(AT_FDCWD, s->data_dir, O_RDONLY | O_DIRECTORY, &s->env.dir_fd);
     if (st)
         return refuse_folder(s, error, st, "can't be opened");
+    s->env.reserve.dir_fd = s->env.dir_fd;
     st = lock_folder(s, error);
     if (!st)
         st = open_catalog(s, error);
@@ -318,23 +317,7 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     return st ? refuse_folder(s, error, st, "can't write its epoch file") : ST_OK;
 }
 
-void store_reserve_take(struct store *s) {
-    if (s->reserve_fd < 0 &&
-        file_open(s->env.dir_fd, RESERVE_FILE, O_RDWR | O_CREAT | O_NOFOLLOW, &s->reserve_fd))
-        return;
-    if (posix_fallocate(s->reserve_fd, 0, RESERVE_BYTES) != 0) { /* no half reserve on a full disk */
-        (void)!file_cut(s->reserve_fd, 0);
-    }
-}
-
-bool store_reserve_give(struct store *s) {
-    int64_t size = 0;
-    return s->reserve_fd >= 0 && file_size(s->reserve_fd, &size) == ST_OK && size > 0 &&
-           file_cut(s->reserve_fd, 0) == ST_OK;
-}
-
 static void store_free(struct store *s) {
-    file_close(&s->reserve_fd);
     offsets_close(s->offsets);
     journal_release(&s->journal);
     registry_release(&s->registry);
@@ -342,6 +325,7 @@ static void store_free(struct store *s) {
     catalog_close(s->catalog);
     file_close(&s->lock_fd); /* ends the lock */
     file_close(&s->env.dir_fd);
+    reserve_release(&s->env.reserve);
     pthread_mutex_destroy(&s->catalog_lock);
     pthread_mutex_destroy(&s->env.idle_lock);
     mem_free(s->data_dir);
@@ -352,7 +336,8 @@ enum status store_open(const struct store_settings *settings, struct store **out
     struct store *s = mem_take_zeroed(1, sizeof *s);
     if (!s)
         return store_refuse(error, ST_NO_MEMORY, "%s: %s", settings->data_dir, status_text(ST_NO_MEMORY));
-    s->lock_fd = s->reserve_fd = s->env.dir_fd = -1;
+    s->lock_fd = s->env.dir_fd = -1;
+    reserve_init(&s->env.reserve);
     s->env.settings = *settings;
     if (!settings->now_wall_ms)
         s->env.settings.now_wall_ms = clock_wall_ms;
@@ -375,7 +360,7 @@ enum status store_open(const struct store_settings *settings, struct store **out
         store_free(s);
         return st;
     }
-    store_reserve_take(s);
+    reserve_fill(&s->env.reserve);
     *out = s;
     return ST_OK;
 }

@@ -13,6 +13,7 @@
 struct store;
 struct topic;
 struct partition;
+struct store_state;
 
 #define STORE_FORMAT_KAFKA 2 /* a Kafka record batch, magic 2 */
 #define STORE_FORMAT_IGGY  3 /* an Iggy batch */
@@ -30,6 +31,13 @@ struct store_settings {
     void (*user_gone)(void *user);    /* the partition was deleted. Short; any thread */
     void (*user_release)(void *user); /* before the memory is freed */
     int64_t (*now_wall_ms)(void);     /* tests: the clock for the age of segments; NULL: clock_wall_ms */
+
+    /*
+     * Optional: fill in the state for all batches of an open partition (partition_state.h). The offset is at
+     * least partition_end at the time of the call. It may read the partition, but must not change it. Any
+     * thread; may block.
+     */
+    enum status (*user_state)(struct partition *p, struct store_state *out);
 
     /* Optional. store_open calls it right after an upgrade of the catalog, and can still fail later. */
     void (*on_converted)(const char *data_dir, int64_t from_version, int64_t to_version);
@@ -382,7 +390,7 @@ enum status partition_drop(struct partition *p, int32_t count, int32_t *segments
 /*
  * Move the start of the log to an offset, also within a segment or a batch; -1: to the end (Kafka's DeleteRecords, KIP-107). Records before it cannot be read
  * or found any more, but a batch that contains the offset is still read as a whole. Sealed segments before it are deleted now, the active one by
- * partition_retain 10 minutes after its last append. An offset at or before the start changes nothing. start_out: the new start.
+ * the next partition_retain. An offset at or before the start changes nothing. start_out: the new start.
  * ST_OK: also after a crash. ST_OUT_OF_RANGE: after the end, or below -1; ST_CORRUPT, ST_READ_ONLY: closed to appends; ST_NOT_FOUND: deleted;
  * ST_NO_SPACE, ST_IO, ST_NO_MEMORY: not moved, but it may be moved after the next start.
  */

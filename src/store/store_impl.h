@@ -25,7 +25,6 @@ struct store {
     struct log_env env;
     char *data_dir; /* owned */
     int lock_fd;
-    int reserve_fd;               /* of a file that reserves disk space; -1: none */
     pthread_mutex_t catalog_lock; /* held over the catalog's I/O: one change at a time */
     struct catalog *catalog;
     struct registry registry;
@@ -63,13 +62,6 @@ static inline enum status store_unlock(struct store *s, enum status st) {
 static inline int64_t topic_parts(const struct topic *t) {
     return (int64_t)t->names_count + t->partitions_count + t->retired_count;
 }
-
-/*
- * Deleting a topic writes to the catalog first, which must also work on a full disk. So some space is reserved, released for the deletion, and reserved again when there
- * is more. Errors are ignored. With catalog_lock. False: there was nothing to release.
- */
-void store_reserve_take(struct store *s);
-bool store_reserve_give(struct store *s);
 
 /* store_changes.c: record a change. With catalog_lock, and after the change is visible, because clients read the new state when they hear of it. */
 void store_changed_stream(struct store *s, enum store_change_kind kind, const struct stream_info *stream);

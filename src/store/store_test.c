@@ -81,14 +81,17 @@ TEST(a_folder_that_can_not_be_written_is_refused_with_its_name) {
     CHECK(strstr(error.text, "/proc/no-data-here") != NULL);
 }
 
-TEST(a_full_disk_at_the_start_is_said_so) {
+TEST(a_start_needs_no_space_for_the_process_id) {
     struct store_error error;
+    char path[256];
     const char *dir = log_dir();
-    file_fail_at(FILE_WRITE, 1, ENOSPC);
-    CHECK_EQ(try_open(dir, &error), ST_NO_SPACE);
-    file_fail_at(FILE_WRITE, 0, 0);
-    CHECK(strstr(error.text, "full") != NULL);
     CHECK_EQ(try_open(dir, &error), ST_OK);
+
+    file_fail_at(FILE_WRITE, 1, ENOSPC);
+    CHECK_EQ(try_open(dir, &error), ST_OK);
+    file_fail_at(FILE_WRITE, 0, 0);
+    path_in(dir, "lock", path);
+    CHECK_EQ(file_bytes(path), 0);
 }
 
 TEST(a_full_disk_refuses_a_new_topic_and_forgets_it_and_later_it_can_be_made) {

@@ -249,10 +249,8 @@ TEST(retention_and_dropping_go_on_from_the_start_and_free_an_active_segment_that
     CHECK_EQ(dropped, 0);
     check_log(&l, 26, END);
     trim(&l, -1, END);
-    CHECK_EQ(partition_retain(l.p, &nothing, clock_wall_ms(), &dropped), ST_OK);
-    CHECK_EQ(dropped, 0);
     CHECK_EQ(partition_size_bytes(l.p), 3 * STORED);
-    CHECK_EQ(partition_retain(l.p, &nothing, clock_wall_ms() + LATER_MS, &dropped), ST_OK);
+    CHECK_EQ(partition_retain(l.p, &nothing, clock_wall_ms(), &dropped), ST_OK);
     CHECK_EQ(dropped, 1);
     CHECK_EQ(partition_size_bytes(l.p), 0);
     CHECK_EQ(partition_retain(l.p, &nothing, clock_wall_ms() + LATER_MS, &dropped), ST_OK);

@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "store/catalog/catalog_snapshot.h"
 #include "store/file.h"
 #include "store/partition.h"
@@ -163,36 +164,45 @@ static enum status close_written(int *fd, enum status st) {
     return st;
 }
 
-static enum status write_file(const struct backup_target *t, const char *folder, const char *name,
+static enum status write_file(const struct backup_target *t, const char *path,
                               const struct file_image *content) {
-    char path[SEGMENT_PATH_BYTES + MARKER_NAME_BYTES];
     int fd = -1;
-    snprintf(path, sizeof path, "%s/%s", folder, name);
-
     enum status st = file_open(t->dir_fd, path, O_WRONLY | O_CREAT, &fd);
-    if (!st && content)
+    if (!st)
         st = file_write_flat(fd, content->bytes, content->len, 0);
     return close_written(&fd, st);
 }
 
+/* A file that the server has deleted since the listing becomes an empty one. */
+static enum status copy_file(const struct backup_target *t, const struct partition_snapshot *p,
+                             struct file_name name) {
+    char path[PARTITION_PATH_BYTES];
+    struct file_image content = {0};
+    file_name_path(p->folder, name, path);
+
+    enum status st = file_read_image(p->dir_fd, path, INT32_MAX, &content);
+    if (!st || st == ST_NOT_FOUND)
+        st = write_file(t, path, &content);
+    mem_free(content.bytes);
+    return st;
+}
+
 enum status backup_target_partition(const struct backup_target *t, const struct partition_snapshot *p) {
-    char start[MARKER_NAME_BYTES];
     if (p->count == 0 && p->start == 0)
         return ST_OK;
 
     enum status st = file_make_folders(t->dir_fd, p->folder);
     for (int32_t i = 0; !st && i < p->markers_count; i++)
-        st = write_file(t, p->folder, p->markers[i], NULL);
+        st = copy_file(t, p, p->markers[i]);
 
-    snprintf(start, sizeof start, "%020" PRId64 START_SUFFIX, p->start);
     if (!st && p->start > 0)
-        st = write_file(t, p->folder, start, NULL);
+        st = copy_file(t, p, (struct file_name){.kind = PARTITION_START, .offset = p->start});
     return described(t, st);
 }
 
 enum status backup_target_append(struct backup_target *t, const struct segment_check *c, int64_t from,
                                  int64_t to) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     uint8_t buffer[BUFFER_BYTES];
     enum status st = backup_target_check_room(t, to - from);
     if (st)
@@ -226,7 +236,7 @@ enum status backup_target_replay(const struct backup_target *t, const struct jou
 
 enum status backup_target_end_segment(struct backup_target *t, const struct segment_check *c,
                                       bool is_sealed) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct stat source;
     assert(t->segment_fd >= 0 && !c->is_damaged);
 
@@ -277,9 +287,9 @@ enum status backup_target_finish(struct backup_target *t, const struct file_imag
 
     uint8_t sum[CATALOG_SUM_BYTES];
     catalog_snapshot_sum(catalog, sum);
-    st = write_file(t, ".", CATALOG_FILE, catalog);
+    st = write_file(t, CATALOG_FILE, catalog);
     if (!st)
-        st = write_file(t, ".", CATALOG_SUM_FILE, &(struct file_image){sum, sizeof sum});
+        st = write_file(t, CATALOG_SUM_FILE, &(struct file_image){sum, sizeof sum});
 
     if (!st)
         st = hand_over(t, t->dir_fd, ".");

@@ -24,7 +24,7 @@ struct snapshot_listing {
 };
 
 void partition_snapshot_path(const struct partition_snapshot *p, const struct snapshot_segment *s,
-                             enum segment_file file, char out[SEGMENT_PATH_BYTES]) {
+                             enum file_kind file, char out[PARTITION_PATH_BYTES]) {
     segment_path(&(struct segment){.folder = p->folder, .base_offset = s->base_offset}, file, out);
 }
 
@@ -34,7 +34,7 @@ static bool is_same_file(const struct snapshot_segment *s, const struct stat *fi
 }
 
 bool partition_snapshot_is_current(const struct partition_snapshot *p, const struct snapshot_segment *s) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct stat file;
     partition_snapshot_path(p, s, SEGMENT_LOG, path);
     return fstatat(p->dir_fd, path, &file, 0) == 0 && is_same_file(s, &file);
@@ -42,7 +42,7 @@ bool partition_snapshot_is_current(const struct partition_snapshot *p, const str
 
 /* Open the file that has the segment's name now. is_any: that file becomes the segment, even if it is new. */
 static enum status open_segment(const struct partition_snapshot *p, struct snapshot_segment *s, bool is_any) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     struct stat file = {0};
     int fd = -1;
     assert(s->fd < 0);
@@ -67,12 +67,13 @@ enum status partition_snapshot_open(const struct partition_snapshot *p, struct s
 }
 
 static enum status add_marker(struct partition_snapshot *p, const char *name) {
-    if (strlen(name) >= MARKER_NAME_BYTES || !(strstr(name, ".epoch-") || strstr(name, ".clean")))
+    struct file_name found;
+    if (!file_name_read(name, &found) || file_kind_backup(found.kind) != BACKUP_COPIES)
         return ST_OK;
     if (!MEM_RESERVE(p->markers, p->markers_room, p->markers_count + 1))
         return ST_NO_MEMORY;
 
-    snprintf(p->markers[p->markers_count++], MARKER_NAME_BYTES, "%s", name);
+    p->markers[p->markers_count++] = found;
     return ST_OK;
 }
 
@@ -80,10 +81,9 @@ static enum status take_name(void *listing, int folder_fd, const char *name) {
     (void)folder_fd;
     struct snapshot_listing *l = listing;
     struct partition_snapshot *p = l->snapshot;
-    const int64_t base = segment_offset_of_name(name, ".log"),
-                  start = segment_offset_of_name(name, START_SUFFIX);
+    const int64_t base = file_name_offset(name, SEGMENT_LOG), start = file_name_offset(name, PARTITION_START);
 
-    p->is_merging |= segment_offset_of_name(name, MERGE_SUFFIX) >= 0;
+    p->is_merging |= file_name_offset(name, SEGMENT_MERGE) >= 0;
     if (start > p->start) {
         p->start = start;
         l->has_news = true;

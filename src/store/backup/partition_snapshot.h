@@ -9,8 +9,6 @@
 
 #include "store/segment.h"
 
-#define MARKER_NAME_BYTES 48
-
 struct snapshot_segment {
     int64_t base_offset;
     int fd; /* owned; -1: not open */
@@ -26,7 +24,7 @@ struct partition_snapshot {
 
     struct snapshot_segment *segments; /* owned; ascending */
     int32_t count, room;
-    char (*markers)[MARKER_NAME_BYTES]; /* owned; the empty files of epochs and of passes of compaction */
+    struct file_name *markers; /* owned; the files that a backup copies as they are */
     int32_t markers_count, markers_room;
     int64_t start;   /* of the log, after DeleteRecords; otherwise 0 */
     bool is_merging; /* segments that begin within an earlier one are leftovers */
@@ -44,5 +42,5 @@ bool partition_snapshot_is_current(const struct partition_snapshot *p, const str
 
 /* The path of a segment's file below the data folder. */
 void partition_snapshot_path(const struct partition_snapshot *p, const struct snapshot_segment *s,
-                             enum segment_file file, char out[SEGMENT_PATH_BYTES]);
+                             enum file_kind file, char out[PARTITION_PATH_BYTES]);
 #endif

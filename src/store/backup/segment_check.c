@@ -22,7 +22,7 @@ static bool has_header(int dir_fd, const char *path) {
 
 /* The server changes an index in place, so only a repeated failure is damage. */
 static enum status load_marks(struct segment_check *c) {
-    char path[SEGMENT_PATH_BYTES];
+    char path[PARTITION_PATH_BYTES];
     const int dir_fd = c->partition->dir_fd;
     enum status st = ST_CORRUPT;
     partition_snapshot_path(c->partition, c->segment, SEGMENT_INDEX, path);

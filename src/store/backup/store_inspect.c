@@ -72,9 +72,9 @@ __attribute__((format(printf, 2, 3))) static enum status report(const struct fol
                      : ST_OK;
 }
 
-static enum status report_segment(const struct folder_walk *w, enum segment_file file, int64_t offset,
+static enum status report_segment(const struct folder_walk *w, enum file_kind file, int64_t offset,
                                   const char *problem) {
-    char stream[256], path[SEGMENT_PATH_BYTES];
+    char stream[256], path[PARTITION_PATH_BYTES];
     catalog_snapshot_stream_name(&w->catalog, w->topic->number.stream_id, stream, sizeof stream);
     partition_snapshot_path(w->check.partition, w->check.segment, file, path);
     return report(w, "topic %.*s, partition %d, offset %" PRId64 " (stream %s): %s: %s", w->topic->name.len,
@@ -240,7 +240,7 @@ static void go_to(struct folder_walk *w, const struct catalog_topic *topic, int3
 static enum status measure_file(void *walk, int folder_fd, const char *name) {
     struct folder_walk *w = walk;
     struct stat file;
-    if (segment_offset_of_name(name, ".log") >= 0 && fstatat(folder_fd, name, &file, 0) == 0)
+    if (file_name_offset(name, SEGMENT_LOG) >= 0 && fstatat(folder_fd, name, &file, 0) == 0)
         w->total_bytes += file.st_size;
     return ST_OK;
 }

@@ -17,23 +17,6 @@
 #define READS_MAX         100
 #define DAMAGED_READS_MAX 5
 
-/* Read at most bytes_max of a file. The caller frees *out also after an error. */
-static enum status read_image(int dir_fd, const char *name, int64_t bytes_max, struct file_image *out) {
-    int fd = -1;
-    int64_t size = 0;
-    enum status st = file_open(dir_fd, name, O_RDONLY, &fd);
-    if (!st)
-        st = file_size(fd, &size);
-
-    if (!st) {
-        size = size < bytes_max ? size : bytes_max;
-        out->bytes = mem_take((size_t)size + 1);
-        st = out->bytes ? file_read(fd, out->bytes, (size_t)size, 0, &out->len) : ST_NO_MEMORY;
-    }
-    file_close(&fd);
-    return st;
-}
-
 /* While these values stay the same, the log only grows, and has every page that changes in catalog.db. */
 struct catalog_generation {
     uint8_t wal_header[WAL_HEADER_BYTES];
@@ -44,7 +27,7 @@ struct catalog_generation {
 
 static enum status read_generation(int dir_fd, struct catalog_generation *out) {
     struct file_image header = {0};
-    enum status st = read_image(dir_fd, WAL_FILE, WAL_HEADER_BYTES, &header);
+    enum status st = file_read_image(dir_fd, WAL_FILE, WAL_HEADER_BYTES, &header);
     *out = (struct catalog_generation){.has_wal = !st};
     if (header.len > 0)
         memcpy(out->wal_header, header.bytes, header.len);
@@ -65,9 +48,9 @@ static enum status read_once(int dir_fd, struct catalog_snapshot *s) {
     struct file_image wal = {0};
     enum status st = read_generation(dir_fd, &before);
     if (!st)
-        st = read_image(dir_fd, CATALOG_FILE, INT32_MAX, &s->image);
+        st = file_read_image(dir_fd, CATALOG_FILE, INT32_MAX, &s->image);
     if (!st && before.has_wal) {
-        st = read_image(dir_fd, WAL_FILE, INT32_MAX, &wal);
+        st = file_read_image(dir_fd, WAL_FILE, INT32_MAX, &wal);
         st = st == ST_NOT_FOUND ? ST_AGAIN : st;
     }
     if (!st)
@@ -97,7 +80,7 @@ static enum status check_sum(int dir_fd, struct catalog_snapshot *s) {
     struct file_image stored = {0};
     catalog_snapshot_sum(&s->image, sum);
 
-    enum status st = read_image(dir_fd, CATALOG_SUM_FILE, sizeof sum, &stored);
+    enum status st = file_read_image(dir_fd, CATALOG_SUM_FILE, sizeof sum, &stored);
     if (!st && (stored.len != sizeof sum || memcmp(stored.bytes, sum, sizeof sum) != 0))
         st = ST_CORRUPT;
     mem_free(stored.bytes);

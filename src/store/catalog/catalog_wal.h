@@ -2,15 +2,9 @@
 #ifndef STORE_CATALOG_WAL_H
 #define STORE_CATALOG_WAL_H
 
-#include "base/base.h"
+#include "store/file.h"
 
 #define WAL_HEADER_BYTES 32
-
-/* A whole file in memory. Zeroed is empty. */
-struct file_image {
-    uint8_t *bytes; /* owned (mem_free) */
-    size_t len;
-};
 
 /*
  * Write the committed transactions of the log into the database. An invalid last transaction is left out.

@@ -1,0 +1,250 @@
+/*
+ * A state file is written under another name and renamed, after the log was synced up to its offset. So it is
+ * whole, and fits the log after any crash.
+ *
+ * The first roll of a partition leaves an empty file for offset 0. A partition that has left its first segment
+ * without any state file was therefore written by an older program.
+ */
+#include "store/partition_state.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "base/le.h"
+#include "base/mem.h"
+#include "store/file.h"
+#include "store/partition.h"
+
+#define MAGIC        0x534b4749 /* IGKS */
+#define VERSION      1
+#define HEADER_BYTES 16
+
+#define OLDER_LOG_BYTES ((int64_t)32 << 20) /* what the programs without state files have read */
+#define DAMAGE_BYTES    ((int64_t)1 << 30)
+
+static void state_path(const struct partition *p, enum file_kind kind, int64_t offset,
+                       char out[PARTITION_PATH_BYTES]) {
+    file_name_path(p->folder, (struct file_name){.kind = kind, .offset = offset}, out);
+}
+
+static void header_of(const struct store_state *state, uint8_t out[HEADER_BYTES]) {
+    le_set32(out, MAGIC);
+    le_set32(out + 4, VERSION);
+    le_set64(out + 8, XXH3_64bits_withSeed(state->bytes, state->len, (uint64_t)state->offset));
+}
+
+/* ---- loading ---- */
+
+/* The caller has set state->offset, and frees the bytes also after an error. ST_CORRUPT; as file_status. */
+static enum status read_file(const struct partition *p, struct store_state *state) {
+    char path[PARTITION_PATH_BYTES];
+    uint8_t expected[HEADER_BYTES], stored[HEADER_BYTES];
+    struct file_image file = {0};
+
+    state_path(p, PARTITION_STATE, state->offset, path);
+    const enum status st = file_read_image(p->env->dir_fd, path, HEADER_BYTES + STORE_STATE_BYTES_MAX, &file);
+    state->bytes = file.bytes;
+    if (st || (file.len == 0 && state->offset == 0))
+        return st;
+    if (file.len < HEADER_BYTES)
+        return ST_CORRUPT;
+
+    memcpy(stored, file.bytes, sizeof stored);
+    state->len = file.len - HEADER_BYTES;
+    memmove(state->bytes, file.bytes + HEADER_BYTES, state->len);
+
+    header_of(state, expected);
+    return memcmp(stored, expected, sizeof stored) == 0 ? ST_OK : ST_CORRUPT;
+}
+
+/* The offset of a batch with at least this many bytes of the log from it on, or else the first offset. */
+static int64_t offset_before_last(struct partition *p, int64_t bytes) {
+    struct segment *s = NULL;
+    pthread_mutex_lock(&p->lock);
+    for (int32_t i = p->segments_count - 1; i >= 0 && bytes > 0; i--) {
+        s = p->segments[i];
+        bytes -= atomic_load(&s->size_bytes);
+    }
+    if (s)
+        segment_ref(s);
+    pthread_mutex_unlock(&p->lock);
+
+    int64_t offset = s ? s->base_offset : partition_end(p);
+    if (s && bytes < 0 && segment_use(s, true) == ST_OK) {
+        pthread_mutex_lock(&p->lock);
+        offset += s->index.count > 0 ? index_find(&s->index, BY_POSITION, -bytes)->offset_delta : 0;
+        pthread_mutex_unlock(&p->lock);
+        segment_done(s);
+    }
+    segment_unref(s);
+    return offset;
+}
+
+enum status partition_state_load(struct partition *p, struct store_state *out) {
+    assert(partition_is_open(p));
+    pthread_mutex_lock(&p->lock);
+    const bool is_in_first_segment = p->segments_count == 1 && p->segments[0]->base_offset == 0;
+    pthread_mutex_unlock(&p->lock);
+
+    /* A save deletes the file that it replaces. */
+    struct store_state state;
+    enum status st;
+    do {
+        state = (struct store_state){.offset = atomic_load(&p->state_offset)};
+        st = state.offset < 0 ? ST_OK : read_file(p, &state);
+    } while (st == ST_NOT_FOUND && state.offset != atomic_load(&p->state_offset));
+
+    if (st || partition_deleted(p)) {
+        mem_free(state.bytes);
+        state.bytes = NULL;
+    }
+    if (partition_deleted(p))
+        return ST_NOT_FOUND;
+    if (st && st != ST_CORRUPT && st != ST_NOT_FOUND)
+        return st == ST_NO_MEMORY ? st : ST_IO;
+
+    if (st) {
+        atomic_store(&p->is_state_damaged, true);
+        state = (struct store_state){.offset = offset_before_last(p, DAMAGE_BYTES), .is_damaged = true};
+    } else if (state.offset < 0) {
+        state.offset = is_in_first_segment ? 0 : offset_before_last(p, OLDER_LOG_BYTES);
+    }
+    *out = state;
+    return ST_OK;
+}
+
+int64_t partition_state_lag_bytes(struct partition *p) {
+    const int64_t saved = atomic_load(&p->state_offset), offset = saved > 0 ? saved : 0;
+    if (atomic_load(&p->is_state_damaged) || offset < partition_stored_start(p))
+        return INT64_MAX;
+    return partition_bytes_after(p, offset);
+}
+
+int64_t partition_written_ms(struct partition *p, int64_t offset) {
+    pthread_mutex_lock(&p->lock);
+    struct segment *s = partition_segment_at(p, offset);
+    if (s)
+        segment_ref(s);
+    pthread_mutex_unlock(&p->lock);
+
+    int64_t ms;
+    if (!s || segment_written_ms(s, &ms))
+        ms = p->env->settings.now_wall_ms();
+    segment_unref(s);
+    return ms;
+}
+
+/* ---- the files ---- */
+
+static enum status remove_if_outdated(void *partition, int folder_fd, const char *name) {
+    const struct partition *p = partition;
+    struct file_name found;
+    if (!file_name_read(name, &found))
+        return ST_OK;
+
+    const bool is_outdated = found.kind == PARTITION_STATE_NEW ||
+                             (found.kind == PARTITION_STATE && found.offset != atomic_load(&p->state_offset));
+    return !is_outdated || unlinkat(folder_fd, name, 0) == 0 ? ST_OK : file_status(errno);
+}
+
+enum status partition_state_recover(struct partition *p) {
+    if (atomic_load(&p->state_offset) <= partition_end(p) || atomic_load(&p->closed) == ST_CORRUPT)
+        return ST_OK;
+
+    /* The log was cut by hand, or a backup has an earlier end. Other batches will get those offsets. */
+    atomic_store(&p->state_offset, -1);
+    enum status st = file_each_name(p->env->dir_fd, p->folder, remove_if_outdated, p);
+    return st ? st : file_sync_folder(p->env->dir_fd, p->folder);
+}
+
+enum status partition_state_begin(struct partition *p) {
+    char path[PARTITION_PATH_BYTES];
+    int64_t none = -1;
+    int fd = -1;
+    if (!p->env->settings.user_state || p->active->base_offset > 0 || atomic_load(&p->state_offset) != none)
+        return ST_OK;
+
+    state_path(p, PARTITION_STATE, 0, path);
+    const enum status st = file_open(p->env->dir_fd, path, O_WRONLY | O_CREAT, &fd);
+    file_close(&fd);
+    if (!st)
+        atomic_compare_exchange_strong(&p->state_offset, &none, 0);
+    return st == ST_NOT_FOUND ? ST_IO : st;
+}
+
+static enum status write_file(struct partition *p, const struct store_state *state) {
+    char new_path[PARTITION_PATH_BYTES], path[PARTITION_PATH_BYTES];
+    uint8_t header[HEADER_BYTES];
+    const int dir_fd = p->env->dir_fd;
+    int fd = -1;
+    state_path(p, PARTITION_STATE_NEW, 0, new_path);
+    state_path(p, PARTITION_STATE, state->offset, path);
+    header_of(state, header);
+
+    enum status st = file_open(dir_fd, new_path, O_WRONLY | O_CREAT | O_TRUNC, &fd);
+    if (!st)
+        st = file_write(fd, (struct iovec[]){{header, sizeof header}, {state->bytes, state->len}}, 2, 0);
+    if (!st)
+        st = file_sync(fd);
+    file_close(&fd);
+
+    if (!st && renameat(dir_fd, new_path, dir_fd, path) != 0)
+        st = file_status(errno);
+    if (st) {
+        unlinkat(dir_fd, new_path, 0);
+        return st == ST_NOT_FOUND ? ST_IO : st;
+    }
+    return file_sync_folder(dir_fd, p->folder);
+}
+
+/* With front_lock. */
+static enum status save(struct partition *p) {
+    struct store_state state = {0};
+    enum status st = p->env->settings.user_state(p, &state);
+    if (st)
+        return st;
+    ASSERT_ALWAYS(state.offset >= 0 && state.offset <= partition_end(p) &&
+                  state.len <= STORE_STATE_BYTES_MAX);
+
+    st = partition_sync(p);
+    if (!st)
+        st = write_file(p, &state);
+    if (!st) {
+        atomic_store(&p->state_offset, state.offset);
+        atomic_store(&p->is_state_damaged, false);
+        (void)!file_each_name(p->env->dir_fd, p->folder, remove_if_outdated, p);
+    }
+    mem_free(state.bytes);
+    return st;
+}
+
+enum status partition_state_save(struct partition *p) {
+    enum status st = partition_lock_front(p);
+    if (!st)
+        st = (enum status)atomic_load(&p->closed);
+    if (!st && partition_end(p) > 0)
+        st = save(p);
+    pthread_mutex_unlock(&p->front_lock);
+    return st;
+}
+
+enum status partition_state_cover(struct partition *p, int64_t offset) {
+    const bool is_covered = atomic_load(&p->state_offset) >= offset && !atomic_load(&p->is_state_damaged);
+    if (is_covered || !p->env->settings.user_state || atomic_load(&p->closed))
+        return ST_OK;
+
+    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_ALL};
+    enum status st;
+    do
+        st = save(p);
+    while (reserve_retry(&use, st));
+
+    /* Making room comes first. The caller of user_state has the state in memory, for the next save. */
+    return st == ST_NO_SPACE ? ST_OK : st;
+}
