@@ -183,6 +183,11 @@ foreach(build asan tsan)
   on_build(${build} server.sanitized ALONE TIMEOUT 300 NEEDS setup.python COMMAND tests/server/sanitized/run ${program_${build}})
 endforeach()
 
+# The embedded log after errors. --long has real file systems on loop devices, which need root.
+pytest(release errors.log "errors --ignore=errors/test_deliveries.py" TIMEOUT 900 NEEDS setup.python)
+pytest(release errors.deliveries errors/test_deliveries.py TIMEOUT 900 NEEDS setup.peers)
+pytest(release long.errors "errors -m long" LONG TIMEOUT 3600 NEEDS setup.python)
+
 # cmake --install, the files in contrib, and the Debian package.
 pytest(release packages.install "packages/test_install.py packages/test_alerts.py packages/test_kubernetes.py" TIMEOUT 600 NEEDS setup.peers)
 pytest(release apache.kubernetes "packages/test_kubernetes.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)

@@ -1,0 +1,37 @@
+"""For the tests of errors: the folders whose modules they import, and their server."""
+
+import contextlib
+import sys
+from pathlib import Path
+
+import pytest
+
+sys.path += [str(Path(__file__).parents[1] / folder) for folder in ("server/durability", "long", "settings", "commands")]
+pytest.register_assert_rewrite("machine")
+
+
+@pytest.fixture
+def cleanup():
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture
+def start(tmp_path, preload, cleanup):
+    """start(...) returns a running Machine with these arguments. It is killed at the end of the test."""
+    from machine import Machine
+
+    def started(*arguments, **settings):
+        server = Machine(tmp_path, preload, *arguments, **settings)
+        cleanup.callback(server.end)
+        return server.start()
+
+    return started
+
+
+@pytest.fixture
+def mount(tmp_path, cleanup):
+    """mount(KIND) returns a small disk, which is unmounted at the end of the test."""
+    from disks import KINDS
+
+    return lambda kind: cleanup.enter_context(KINDS[kind](tmp_path / "disk"))
