@@ -114,6 +114,7 @@ def mostly_used(path, *mkfs):
     """For file systems that can't be small."""
     disk = Loop(path, 320 * MIB, mkfs)
     run("fallocate", "-l", free_bytes(path) - ROOM_BYTES, path / "ballast")
+    (path / "other").touch()  # for take_space, because a full XFS creates no file
     return disk
 
 
