@@ -48,6 +48,12 @@ struct store {
 enum status store_members_open(struct store *s) MUST_USE;
 enum status store_members_drop(struct store *s) MUST_USE;
 
+/* store_catalog.c, with the folder locked: check and open the catalog. Statuses as store_open. */
+enum status store_catalog_open(struct store *s, struct store_error *error) MUST_USE;
+
+/* Call this while the catalog is not open yet, or before it is closed, which removes catalog.db-wal. */
+enum status end_run(struct store *s, enum run_state state) MUST_USE;
+
 /* Lock the catalog for one call. */
 static inline struct catalog *store_lock(struct store *s) {
     pthread_mutex_lock(&s->catalog_lock);
@@ -84,6 +90,10 @@ enum status store_files_remove(struct store *s, struct topic_number number, int3
 /* Write the text of an error, and return st. */
 enum status store_refuse(struct store_error *error, enum status st, const char *format, ...)
     __attribute__((format(printf, 3, 4))) MUST_USE;
+
+/* As store_refuse, with the text "FOLDER: doing: cause". */
+enum status refuse_folder(struct store *s, struct store_error *error, enum status st,
+                          const char *doing) MUST_USE;
 
 /* Identifies the boot of the machine; never 0. */
 uint64_t store_boot_hash(void);
