@@ -188,6 +188,11 @@ pytest(release errors.log "errors --ignore=errors/test_deliveries.py" TIMEOUT 90
 pytest(release errors.deliveries errors/test_deliveries.py TIMEOUT 900 NEEDS setup.peers)
 pytest(release long.errors "errors -m long" LONG TIMEOUT 3600 NEEDS setup.python)
 
+# Drawn workloads and faults, compared with a model.
+pytest(release campaign campaign TIMEOUT 900 NEEDS setup.python)
+pytest(release long.campaign "campaign -s -m long -k hour" LONG TIMEOUT 4800 NEEDS setup.python)
+pytest(release long.campaign-real "campaign -s -m long -k real" LONG TIMEOUT 2400 NEEDS setup.python)
+
 # cmake --install, the files in contrib, and the Debian package.
 pytest(release packages.install "packages/test_install.py packages/test_alerts.py packages/test_kubernetes.py" TIMEOUT 600 NEEDS setup.peers)
 pytest(release apache.kubernetes "packages/test_kubernetes.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
