@@ -172,6 +172,20 @@ enum status file_write_flat(int fd, const void *bytes, size_t size, int64_t posi
     return file_write(fd, &piece, 1, position);
 }
 
+enum status file_write_again(int fd, int64_t from, int64_t to) {
+    struct file_window w = {.fd = fd, .limit = to};
+    enum status st = ST_OK;
+    for (size_t got = 1; !st && got > 0 && from < to; from += (int64_t)got) {
+        const uint8_t *bytes;
+        st = file_window_get(&w, from, 1, &bytes, &got);
+        if (!st)
+            st = file_write_flat(fd, bytes, got, from);
+    }
+
+    mem_free(w.bytes);
+    return st;
+}
+
 enum status file_cut(int fd, int64_t size) {
     int error = fault(FILE_CUT);
     if (error)
@@ -211,15 +225,20 @@ int64_t file_free_bytes(int fd) {
     return bytes;
 }
 
+bool file_could_not_open(enum status st) {
+    return st == ST_IO && (last_error == EMFILE || last_error == ENFILE);
+}
+
 enum status file_sync_folder(int at_fd, const char *path) {
-    int fd;
-    enum status st = file_open(at_fd, path, O_RDONLY | O_DIRECTORY, &fd);
+    int own_fd = -1;
+    const bool is_open = at_fd >= 0 && strcmp(path, ".") == 0;
+    enum status st = is_open ? ST_OK : file_open(at_fd, path, O_RDONLY | O_DIRECTORY, &own_fd);
     if (st)
         return st;
     int error = fault(FILE_SYNC);
-    if (!error && fsync(fd) != 0)
+    if (!error && fsync(is_open ? at_fd : own_fd) != 0)
         error = errno;
-    file_close(&fd);
+    file_close(&own_fd);
     return error ? file_status(error) : ST_OK;
 }
 

@@ -48,6 +48,12 @@ struct file_window {
 enum status file_window_get(struct file_window *w, int64_t position, size_t size, const uint8_t **out,
                             size_t *got_out) MUST_USE;
 
+/*
+ * Read the bytes from <= position < to and write them to the same place. After a failed write to the disk,
+ * Linux keeps the pages as clean ones, and no sync stores them until they are written again.
+ */
+enum status file_write_again(int fd, int64_t from, int64_t to) MUST_USE;
+
 enum status file_cut(int fd, int64_t size) MUST_USE; /* ftruncate */
 enum status file_sync(int fd) MUST_USE;              /* fdatasync */
 enum status file_size(int fd, int64_t *size_out) MUST_USE;
@@ -58,7 +64,10 @@ enum status file_written_ms(int at_fd, const char *path, int64_t *out) MUST_USE;
 /* The space that is available on the file system of an open file. INT64_MAX: not known. */
 int64_t file_free_bytes(int fd);
 
-/* Bring the names in the folder to stable storage. */
+/* Whether st comes from a call that could not open a file for the moment, and so has changed nothing. */
+bool file_could_not_open(enum status st);
+
+/* Bring the names in the folder to stable storage. For "." no descriptor is needed. */
 enum status file_sync_folder(int at_fd, const char *path) MUST_USE;
 
 /* Open a folder for readdir and closedir. nofollow: fail for a symbolic link. */

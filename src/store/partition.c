@@ -78,6 +78,8 @@ void partition_free(struct partition *p) {
 void partition_delete(struct partition *p) {
     atomic_store(&p->deleted, true);
     pthread_mutex_lock(&p->open_lock);
+    if (!atomic_load(&p->is_open))
+        rewind_is_done(p);
     /* With front_lock, retention does not remove files of a new partition with the same path. */
     pthread_mutex_lock(&p->front_lock);
     pthread_mutex_lock(&p->write_lock);
@@ -99,6 +101,7 @@ static void mark(struct partition *p, bool sync) {
         return;
     p->index_saved = active->index.count;
     p->marked_position = p->marks.written.position;
+    p->marked_synced = p->marks.synced.position;
 }
 
 enum status partition_ensure_open(struct partition *p) {
@@ -123,8 +126,10 @@ enum status partition_ensure_open(struct partition *p) {
 
         if (!st && !atomic_load(&p->closed) && p->active && p->marked_position != p->marks.written.position)
             mark(p, false);
-        if (!st)
+        if (!st) {
             atomic_store(&p->is_open, true);
+            rewind_is_done(p);
+        }
     }
     pthread_mutex_unlock(&p->open_lock);
     return st;
@@ -198,6 +203,10 @@ bool partition_is_read_only(const struct partition *p) {
     return atomic_load(&p->closed) == ST_READ_ONLY;
 }
 
+bool partition_is_closed(const struct partition *p) {
+    return atomic_load(&p->closed) == ST_CORRUPT;
+}
+
 int64_t partition_size_bytes(struct partition *p) {
     int64_t bytes = 0;
     pthread_mutex_lock(&p->lock);
@@ -219,6 +228,19 @@ int32_t partition_segments_count(struct partition *p) {
 static void close_to_appends(struct partition *p) {
     atomic_store(&p->closed, ST_CORRUPT);
     atomic_store(&p->write_failed, true);
+}
+
+/* The cached bytes after the synced ones may get lost at any time, so the next start must read them. */
+static enum status close_after_failed_sync(struct partition *p) {
+    const struct index_point written = p->marks.written;
+    close_to_appends(p);
+
+    if (p->marked_position > p->marks.synced.position) {
+        p->marks.written = p->marks.synced;
+        mark(p, false);
+        p->marks.written = written;
+    }
+    return ST_IO;
 }
 
 /* Sync the folders with new names: the partition's, and those above it up to the data folder. */
@@ -263,16 +285,16 @@ enum status partition_sync_active(struct partition *p) {
     enum status st = use_active(p);
     if (st)
         return st;
-    st = file_sync(active->fd);
+    st = segment_sync(active, &synced_before);
     segment_done(active);
-    if (!st) {
-        p->marks.synced = p->marks.written;
-        st = sync_folders(p);
-    }
+    if (st)
+        return atomic_load(&active->sync_has_failed) ? close_after_failed_sync(p) : st;
+
+    p->marks.synced = p->marks.written;
+    st = sync_folders(p);
     if (st) {
         p->marks.synced = synced_before;
-        close_to_appends(p);
-        return ST_IO;
+        return file_could_not_open(st) ? st : close_after_failed_sync(p);
     }
     atomic_store(&p->unsynced_bytes, 0);
     atomic_store(&active->synced_bytes, p->marks.synced.position);
@@ -313,7 +335,7 @@ static enum status add_segment(struct partition *p) {
     p->parents_new = p->parents_new || !old;
     struct index_point begin = {0, s->base_offset, INT64_MIN};
     p->marks = (struct index_marks){.boot = p->env->boot, .written = begin, .synced = begin};
-    p->marked_position = 0;
+    p->marked_position = p->marked_synced = 0;
     p->index_saved = 0;
     p->writeback_position = 0;
     pthread_mutex_lock(&p->lock);
@@ -581,7 +603,7 @@ enum status partition_append(struct partition *p, const struct store_batch *batc
 
 /*
  * Sync what has been written. The lock is released during the sync, so that appends continue; the next sync handles them. If an append seals this segment, it
- * syncs it as well. The kernel reports a failure to only one of the two.
+ * syncs it as well.
  */
 static enum status sync_beside_appends(struct partition *p) {
     if (atomic_load(&p->folder_new) || !p->active || atomic_load(&p->closed) ||
@@ -591,17 +613,16 @@ static enum status sync_beside_appends(struct partition *p) {
     if (st)
         return st;
     struct segment *s = segment_ref(p->active);
-    struct index_point upto = p->marks.written;
+    const struct index_point from = p->marks.synced, upto = p->marks.written;
     pthread_mutex_unlock(&p->write_lock);
-    st = file_sync(s->fd);
+    st = segment_sync(s, &from);
     segment_done(s);
     pthread_mutex_lock(&p->write_lock);
     if (atomic_load(&p->deleted)) {
         st = ST_NOT_FOUND;
-    } else if (st || atomic_load(&p->closed)) {
-        close_to_appends(p);
-        st = ST_IO;
-    } else if (p->active == s && upto.position > p->marks.synced.position) {
+    } else if (atomic_load(&s->sync_has_failed) || atomic_load(&p->closed)) {
+        st = close_after_failed_sync(p);
+    } else if (!st && p->active == s && upto.position > p->marks.synced.position) {
         p->marks.synced = upto;
         atomic_store(&s->synced_bytes, upto.position);
         atomic_store(&p->unsynced_bytes, p->marks.written.position - upto.position);
@@ -612,6 +633,16 @@ static enum status sync_beside_appends(struct partition *p) {
     return st;
 }
 
+/*
+ * Recovery tells damage from an unfinished write by the index, the journal, and later batches. So the index is
+ * written before a checkpoint ends the journal's entries.
+ */
+static bool sync_needs_mark(const struct partition *p) {
+    const int64_t synced = p->marks.synced.position;
+    return synced > p->marked_synced && (synced - p->marked_synced >= SYNC_MARK_BYTES ||
+                                         atomic_load(&p->active->journaled_bytes) > p->marked_synced);
+}
+
 enum status partition_sync(struct partition *p) {
     enum status st = partition_ensure_open(p);
     if (st)
@@ -619,7 +650,7 @@ enum status partition_sync(struct partition *p) {
     pthread_mutex_lock(&p->sync_lock);
     pthread_mutex_lock(&p->write_lock);
     st = atomic_load(&p->deleted) ? ST_NOT_FOUND : sync_beside_appends(p);
-    if (!st && p->active && p->marks.written.position - p->marked_position >= SYNC_MARK_BYTES)
+    if (!st && p->active && sync_needs_mark(p))
         mark(p, false);
     pthread_mutex_unlock(&p->write_lock);
     pthread_mutex_unlock(&p->sync_lock);
@@ -630,10 +661,9 @@ bool partition_close(struct partition *p) {
     pthread_mutex_lock(&p->write_lock);
     struct segment *active = p->active;
     if (active && !atomic_load(&p->closed)) {
-        struct index_point synced = p->marks.synced;
         enum status st = partition_sync_active(p);
         if (!st &&
-            (synced.position != p->marks.synced.position || p->marked_position != p->marks.written.position))
+            (p->marked_synced != p->marks.synced.position || p->marked_position != p->marks.written.position))
             mark(p, false);
     }
     pthread_mutex_unlock(&p->write_lock);

@@ -64,6 +64,7 @@ struct partition {
     struct segment *active;      /* the last of segments; NULL: there are none */
     struct index_marks marks;    /* of the active segment, now */
     int64_t marked_position;     /* written, according to its index file */
+    int64_t marked_synced;       /* synced, according to that file */
     int32_t index_saved;         /* entries in the index file */
     int64_t writeback_position;  /* the kernel has started to write up to here */
     _Atomic bool folder_new;     /* names in the folder are not synced yet */

@@ -23,7 +23,8 @@ static void position_release(struct log_position *at) {
     segment_unref(at->segment);
 }
 
-struct segment *partition_segment_at(const struct partition *p, int64_t offset) {
+/* With the partition's lock: how many segments begin at or before the offset. */
+static int32_t segments_up_to(const struct partition *p, int64_t offset) {
     int32_t low = 0, high = p->segments_count;
     while (low < high) { /* the first that begins behind offset */
         int32_t mid = low + (high - low) / 2;
@@ -32,7 +33,12 @@ struct segment *partition_segment_at(const struct partition *p, int64_t offset) 
         else
             high = mid;
     }
-    return low > 0 ? p->segments[low - 1] : NULL;
+    return low;
+}
+
+struct segment *partition_segment_at(const struct partition *p, int64_t offset) {
+    const int32_t count = segments_up_to(p, offset);
+    return count > 0 ? p->segments[count - 1] : NULL;
 }
 
 /* With the partition's lock, as the next function. Hints are not valid in the file of a replaced segment. */
@@ -343,11 +349,11 @@ struct time_search {
 
 /* The first segment from this base offset on that ends after `from`, referenced. NULL: none. */
 static struct segment *segment_behind(struct partition *p, int64_t base_offset, int64_t from) {
-    struct segment *found = NULL;
     pthread_mutex_lock(&p->lock);
-    for (int32_t i = 0; i < p->segments_count && !found; i++)
-        if (p->segments[i]->base_offset >= base_offset && atomic_load(&p->segments[i]->end_offset) > from)
-            found = segment_ref(p->segments[i]);
+    const int32_t by_base = segments_up_to(p, base_offset - 1), by_end = segments_up_to(p, from) - 1;
+    const int32_t i = by_base > by_end ? by_base : by_end;
+    const bool is_found = i < p->segments_count && atomic_load(&p->segments[i]->end_offset) > from;
+    struct segment *found = is_found ? segment_ref(p->segments[i]) : NULL;
     pthread_mutex_unlock(&p->lock);
     return found;
 }

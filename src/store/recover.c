@@ -32,7 +32,8 @@ struct recovery {
     struct index_point end;   /* of the last whole batch */
     int64_t cut_bytes;        /* after the end, without trailing zeros */
     bool damaged;
-    bool clean; /* the index file is up to date */
+    bool has_lost_pages; /* or may have: the page cache is not the one in which the log was written */
+    bool clean;          /* the index file is up to date */
 };
 
 /* Scan from the index entry before point to the end, or to the first bad batch. scan stays there. ST_CORRUPT: the log has no boundary at the point. */
@@ -60,20 +61,29 @@ static enum status scan_from(struct recovery *r, const struct index_point *point
     return passed ? ST_OK : ST_CORRUPT;
 }
 
+static bool has_same_cache(const struct recovery *r) {
+    const struct log_env *env = r->segment->env;
+    return r->marks.boot == env->boot && !env->cache_is_lost;
+}
+
 /*
- * There may be whole batches after the bad one. This is damage, unless a power cut has interrupted a write of several batches: then the machine has been restarted
- * since, and no later batch says that the bad position was synced.
+ * A kill leaves at most an unfinished batch at the end. Another bad batch is damage, unless pages were lost
+ * before they reached the disk, and no later batch says that the bad position was synced. A power cut loses
+ * pages. So does a failed write, which leaves a hole.
  */
 static enum status judge_what_follows(struct recovery *r, struct scan *scan) {
-    int64_t bad_position = scan->position;
-    bool power_cut = r->marks.boot != r->segment->env->boot;
+    const int64_t bad_position = scan->position;
+    const bool has_index = r->marks.boot != 0; /* the same power cut can destroy it */
+    bool is_unfinished = false;
+    r->has_lost_pages = has_index && !has_same_cache(r);
 
-    /* The index is rarely synced, so the same power cut can destroy it. Then only the log can show the cut. */
-    enum status st = r->marks.boot == 0 ? scan_has_hole(scan, &power_cut) : ST_OK;
+    enum status st = scan_is_unfinished(scan, &is_unfinished);
+    if (!st && !is_unfinished && !r->has_lost_pages)
+        st = scan_has_hole(scan, &r->has_lost_pages);
     if (!st)
         st = scan_resync(scan);
-    if (!st && !power_cut)
-        r->damaged = true;
+    if (!r->has_lost_pages)
+        r->damaged = !st || (st == ST_NOT_FOUND && has_index && !is_unfinished);
     while (!st && !r->damaged) {
         struct batch_header h;
         const uint8_t *payload;
@@ -93,15 +103,16 @@ static enum status judge_end(struct recovery *r, struct scan *scan) {
     if (st)
         return st;
     r->damaged = r->end.position < r->durable_end || r->end.offset < r->noted_start;
-    if (r->damaged || data_end == r->end.position)
+    if (r->damaged || data_end == r->end.position) {
+        r->has_lost_pages = r->file_bytes > data_end;
         return ST_OK;
+    }
     r->cut_bytes = data_end - r->end.position;
     return judge_what_follows(r, scan);
 }
 
 static enum status check_log(struct recovery *r) {
-    struct log_env *env = r->segment->env;
-    bool same_boot = r->marks.boot == env->boot;
+    bool same_boot = has_same_cache(r);
     struct index_point points[3] = {{0, 0, 0}};
     int count = 0;
     if (same_boot && r->marks.written.position > 0)
@@ -171,7 +182,8 @@ static void adopt(struct partition *p, struct recovery *r) {
     p->marked_position = r->clean ? r->end.position : -1;
     p->index_saved = r->clean ? r->index.count : 0;
     p->writeback_position = r->end.position;
-    p->may_have_lost |= r->marks.boot != p->env->boot;
+    p->marked_synced = r->marks.synced.position;
+    p->may_have_lost |= !has_same_cache(r) || r->has_lost_pages;
     p->marks = r->marks;
     p->marks.boot = p->env->boot;
     p->marks.written = r->end;
@@ -182,6 +194,7 @@ static void adopt(struct partition *p, struct recovery *r) {
         p->marks.first_append_wall_ms = p->env->settings.now_wall_ms();
     atomic_store(&p->unsynced_bytes, r->damaged ? 0 : r->end.position - p->marks.synced.position);
     atomic_store(&s->synced_bytes, r->damaged ? 0 : p->marks.synced.position);
+    atomic_store(&s->journaled_bytes, r->damaged || r->replayed ? 0 : r->durable_end);
     atomic_store(&p->end, r->end.offset);
     atomic_store(&p->closed, r->damaged ? ST_CORRUPT : r->read_only ? ST_READ_ONLY : ST_OK);
 

@@ -190,3 +190,23 @@ enum status scan_has_hole(struct scan *s, bool *out) {
     *out = found;
     return ST_OK;
 }
+
+enum status scan_is_unfinished(struct scan *scan, bool *out) {
+    struct batch_header h;
+    const uint8_t *at;
+    size_t got;
+    enum status st = file_window_get(&scan->window, scan->position, BATCH_HEADER_BYTES, &at, &got);
+    if (st)
+        return st;
+
+    /* The scan has tried to read the whole batch into the window, unless the batch passes the limit. */
+    *out = got < BATCH_HEADER_BYTES || (batch_header_read(at, &h) && h.base_offset == scan->offset &&
+                                        (int64_t)got < batch_stored_bytes(&h));
+    if (*out)
+        return ST_OK;
+
+    int64_t data_end = 0;
+    st = scan_zero_tail(scan, &data_end);
+    *out = data_end == scan->position;
+    return st;
+}

@@ -42,4 +42,7 @@ enum status scan_zero_tail(struct scan *s, int64_t *end_out) MUST_USE;
  * is all zeros. The scan does not move. ST_IO, ST_NO_MEMORY.
  */
 enum status scan_has_hole(struct scan *s, bool *out) MUST_USE;
+
+/* After ST_CORRUPT: whether the file ends within the batch, or has only zeros from there on. As above. */
+enum status scan_is_unfinished(struct scan *s, bool *out) MUST_USE;
 #endif

@@ -44,14 +44,11 @@ static struct idle_segments *idle_of(const struct segment *s) {
     return s->is_active ? &s->env->idle_active : &s->env->idle_sealed;
 }
 
-/*
- * An active segment may have data that was never synced. If the kernel fails to write it while the file is closed, the first sync after the next opening
- * returns the error, as long as the kernel keeps the inode.
- */
 static void shut(struct segment *s, struct segment_files *out) {
     out->fd = s->fd;
     s->fd = -1;
     s->is_open = false;
+    s->closed_bytes = atomic_load(&s->size_bytes);
     if (!s->is_active) {
         out->index = s->index;
         s->index = (struct index){0};
@@ -105,6 +102,7 @@ void segment_activate(struct segment *s, int fd, struct index *index) {
     s->fd = fd;
     s->index = *index;
     s->is_open = s->is_active = true;
+    s->closed_bytes = atomic_load(&s->size_bytes);
     s->users = 1;
     pthread_mutex_unlock(&s->env->idle_lock);
     *index = (struct index){0};
@@ -234,6 +232,45 @@ void segment_done(struct segment *s) {
         idle_enter(s, &closed);
     pthread_mutex_unlock(&s->env->idle_lock);
     files_close(&closed);
+}
+
+/*
+ * A failed write to the disk goes unnoticed if an earlier process got the error, or if the kernel has dropped
+ * the inode of the closed file. So such bytes are written again. They are checked afterwards, when the kernel
+ * cannot drop them any more. ST_CORRUPT: they were lost already.
+ */
+static enum status write_again(const struct segment *s, const struct index_point *synced) {
+    struct scan scan;
+    enum status st = file_write_again(s->fd, synced->position, s->closed_bytes);
+
+    /* Some file systems need new blocks for that. If they have none, the check reads from the disk. */
+    if (st == ST_NO_SPACE) {
+        st = file_sync(s->fd) ? ST_CORRUPT : ST_OK;
+        posix_fadvise(s->fd, 0, 0, POSIX_FADV_DONTNEED);
+    }
+
+    scan_init(&scan, s->fd, synced, s->closed_bytes);
+    while (!st && scan.position < s->closed_bytes) {
+        struct batch_header h;
+        const uint8_t *payload;
+        st = scan_next(&scan, &h, &payload);
+    }
+    scan_release(&scan);
+    return st;
+}
+
+enum status segment_sync(struct segment *s, const struct index_point *synced) {
+    pthread_mutex_lock(&s->load_lock);
+    enum status st = atomic_load(&s->sync_has_failed) ? ST_IO : ST_OK;
+    if (!st && synced->position < s->closed_bytes)
+        st = write_again(s, synced);
+
+    if (st == ST_CORRUPT || (!st && file_sync(s->fd))) {
+        atomic_store(&s->sync_has_failed, true);
+        st = ST_IO;
+    }
+    pthread_mutex_unlock(&s->load_lock);
+    return st;
 }
 
 enum status segment_max_timestamp(struct segment *s, int64_t *out) {

@@ -31,8 +31,9 @@ struct log_env {
     struct store_settings settings; /* data_dir is owned by the store; now_wall_ms is set */
     int dir_fd;                     /* of the data folder */
     uint64_t boot;                  /* identifies the boot of the machine */
-    int32_t epoch;                  /* store_leader_epoch */
-    struct counter retired_bytes;   /* store_retired_bytes */
+    bool cache_is_lost; /* since the last run, although the boot may be the same; constant after the start */
+    int32_t epoch;      /* store_leader_epoch */
+    struct counter retired_bytes; /* store_retired_bytes */
     struct reserve reserve;
     pthread_mutex_t idle_lock; /* for the next line and some members of segments; never held over I/O */
     struct idle_segments idle_sealed, idle_active;
@@ -49,8 +50,12 @@ struct segment {
     /* Of the active segment: the positions before which it is synced, and before which it is journaled. */
     _Atomic int64_t synced_bytes, journaled_bytes;
     _Atomic bool times_known; /* max_timestamp is set; for a sealed segment it is read when needed */
-    /* Held while the files are opened. So no thread opens the path of a segment that is in use. */
+    /*
+     * Held while the files are opened, so no thread opens the path of a segment that is in use. Also held over
+     * a sync, because the kernel reports a failure to only one of two syncs.
+     */
     pthread_mutex_t load_lock;
+    _Atomic bool sync_has_failed; /* nobody knows what the disk has after synced_bytes */
     bool is_merged; /* the whole result of a merge: other files within its offsets are leftovers */
     bool
         is_replaced; /* by a merge, and in use from then on. The cleaner sets this under the partition's lock */
@@ -58,7 +63,9 @@ struct segment {
     int32_t users; /* calls between segment_use and segment_done */
     bool is_open, is_active;
     struct link link;
-    int fd; /* while is_open; constant while there are users */
+    int64_t
+        closed_bytes; /* its size when it was last closed, also by another process; constant while in use */
+    int fd;           /* while is_open; constant while there are users */
     /* As fd. An active segment always has its index, under its partition's lock, because the index file is older. */
     struct index index;
 };
@@ -86,6 +93,12 @@ void segment_save_index(const struct segment *s, const struct index *x, int64_t 
  */
 enum status segment_use(struct segment *s, bool wait) MUST_USE;
 void segment_done(struct segment *s);
+
+/*
+ * Sync the active segment, which is in use. synced: the point up to which that was done before. Blocks.
+ * After an error (file_status) the call can be repeated, unless it has set sync_has_failed.
+ */
+enum status segment_sync(struct segment *s, const struct index_point *synced) MUST_USE;
 
 /* The greatest timestamp. Blocks if it is not known yet. Errors as segment_use. */
 enum status segment_max_timestamp(struct segment *s, int64_t *out) MUST_USE;

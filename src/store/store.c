@@ -212,7 +212,7 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     if (st)
         return refuse_folder(s, error, st, "the catalog can't be read");
     char reason[OFFSETS_REASON_BYTES];
-    st = offsets_open(s->env.dir_fd, partitions_of, s, &s->offsets, reason);
+    st = offsets_open(&s->env.reserve, partitions_of, s, &s->offsets, reason);
     if (st)
         return store_refuse(error, st, "%s: %s", s->data_dir, reason);
 
@@ -300,6 +300,15 @@ int32_t store_leftovers_removed(const struct store *s) {
 
 int32_t store_leader_epoch(const struct store *s) {
     return s->env.epoch;
+}
+
+bool store_lacks_reserve(struct store *s) {
+    return reserve_check(&s->env.reserve) != ST_OK;
+}
+
+void store_upkeep(struct store *s) {
+    reserve_fill(&s->env.reserve);
+    store_members_keep_cached(s);
 }
 
 int64_t store_retired_bytes(const struct store *s) {

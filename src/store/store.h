@@ -50,7 +50,7 @@ struct store_error {
 
 /*
  * Open the data folder, and create it if it is missing. Partitions are opened when they are first used, so the time does not grow with the log.
- * Only after a crash, the journal is read, and the partitions with committed offsets are opened at once
+ * Only after a crash, the journal is read, and some partitions with committed offsets are opened at once
  * (rewind.h).
  * ST_IN_USE: by another process; ST_INVALID: not a folder; ST_CORRUPT: the catalog is damaged, or of a newer version; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
  * ST_NO_MEMORY. All of them fill in error.
@@ -69,6 +69,15 @@ int32_t store_leftovers_removed(const struct store *s);
 
 /* The leader epoch of all partitions in this run: 0 at first, and one more after each crash. */
 int32_t store_leader_epoch(const struct store *s);
+
+/*
+ * Whether appends are refused because the store has used its reserve of disk space, and cannot get it back yet.
+ * The other calls that make room work meanwhile.
+ */
+bool store_lacks_reserve(struct store *s);
+
+/* Call this about once a minute. Blocks. */
+void store_upkeep(struct store *s);
 
 /* Bytes that partition_retain has deleted since the start. */
 int64_t store_retired_bytes(const struct store *s);
@@ -278,6 +287,8 @@ int32_t partition_take_rewound(struct partition *p);
 bool partition_is_read_only(const struct partition *p);
 /* Nothing is appended until the next start, because a sync failed, or an incomplete batch could not be cut off. */
 bool partition_write_failed(const struct partition *p);
+/* Nothing is appended because of that, or because the last segment is damaged. */
+bool partition_is_closed(const struct partition *p);
 /* Whether partition_append would wait for a partition_sync that runs now: the first sync of a new segment. */
 bool partition_sync_blocks_appends(const struct partition *p);
 
@@ -323,7 +334,7 @@ void partition_unreserve(struct partition *p);
  * Bring all that was appended before the call to stable storage. May run at the same time as
  * partition_append. A second sync of the partition waits for the first one.
  * ST_IO: the content of the disk is unknown, so the partition is closed to appends until the next start
- * (fsyncgate).
+ * (fsyncgate), which partition_write_failed shows. After any other failure (file_status) it can be repeated.
  */
 enum status partition_sync(struct partition *p) MUST_USE;
 

@@ -34,7 +34,8 @@ struct store {
     int64_t parts_count; /* topic_parts of all topics; under catalog_lock */
     int32_t leftovers_removed;
     struct run_file run;
-    int64_t stale_commits_until_ms; /* see store_offset_check; 0: the last run has stopped in order */
+    _Atomic int32_t unrewound_count; /* partitions whose commits are not compared with their logs yet */
+    int64_t stale_commits_until_ms;  /* see store_offset_check; 0: the last run has stopped in order */
     struct {
         bool are_valid; /* otherwise the next save deletes all rows first */
         bool has_boot_file, were_dropped;
@@ -47,6 +48,9 @@ struct store {
  */
 enum status store_members_open(struct store *s) MUST_USE;
 enum status store_members_drop(struct store *s) MUST_USE;
+
+/* Read members.boot, so that the page cache keeps it. Blocks. */
+void store_members_keep_cached(const struct store *s);
 
 /* store_catalog.c, with the folder locked: check and open the catalog. Statuses as store_open. */
 enum status store_catalog_open(struct store *s, struct store_error *error) MUST_USE;

@@ -48,6 +48,17 @@ enum status store_offsets_set(struct store *s, const struct store_offset *offset
 /* Bring all earlier changes to stable storage. Callers that come during a sync share the next one. ST_IO: nobody knows what is on disk. */
 enum status store_offsets_sync(struct store *s) MUST_USE;
 
+/* Whether every change fails until the next start, because a sync has failed. Allowed on a loop. */
+bool store_offsets_failed(const struct store *s);
+
+/*
+ * After a crash, the offsets of a partition can be beyond its end until it is opened. While the first call
+ * returns false, make the second one before an offset is read. Only the first is allowed on a loop.
+ * Statuses as partition_open, without ST_CORRUPT and ST_NOT_FOUND.
+ */
+bool store_offsets_are_checked(const struct store *s);
+enum status store_offsets_check(struct store *s, const struct uuid *topic, int32_t partition) MUST_USE;
+
 /* Get one offset; its text goes to the arena. ST_NOT_FOUND. Allowed on a loop. */
 enum status store_offset_get(struct store *s, struct str owner, const struct uuid *topic, int32_t partition,
                              struct arena *a, struct store_offset *out) MUST_USE;

@@ -227,6 +227,8 @@ enum status store_topic_grow(struct store *s, struct topic *t, int32_t partition
         st = journal_empty(s);
         t->has_stale_entries = st != ST_OK;
     }
+    if (!st)
+        st = offsets_partitions_new(s->offsets, &t->id, t->partitions_count);
     if (!st) {
         store_lock(s);
         st = store_unlock(s, grow_locked(s, t, partitions_count));

@@ -10,7 +10,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"
-#include "store/store_journal.h"
+#include "store/store_offsets.h"
 
 #define CLUSTER_ID_KEY "cluster.id"
 #define WAIT_STEP_US   1000
@@ -202,10 +202,6 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
     if (st)
         return;
 
-    /* The kernel reports a failed write only as long as it keeps the file in memory. */
-    if (partition_is_journaled(p))
-        writer_sync(b, t, p);
-
     const struct store_retention keep = topic_retention(b, t);
     st = partition_retain(p, &keep, clock_wall_ms(), &dropped);
     if (st && st != ST_NOT_FOUND)
@@ -222,8 +218,13 @@ static void upkeep_run(struct embedded *b) {
     int64_t free_bytes, size_bytes;
     if (disk_measure(b->settings.data_dir, &free_bytes, &size_bytes) && size_bytes > 0)
         report_disk(b->settings.data_dir, free_bytes, size_bytes, &b->disk_steps);
+    if (store_offsets_failed(b->store))
+        report_offsets(b, ST_IO);
+
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
+    store_upkeep(b->store);
+    disk_is_full(b); /* ends the state also without a health check */
 }
 
 static void partition_sync_soon(struct embedded *b, struct topic *t, struct partition *p, void *user) {

@@ -93,7 +93,7 @@ struct embedded {
     struct stored_groups stored_groups;
     struct stored_defaults defaults;
     _Atomic bool stopping, timers_stopped;
-    _Atomic bool disk_was_full;                   /* the last write of records found no space */
+    _Atomic bool disk_was_full;                   /* a write of records found no space; see disk_is_full */
     struct histogram syncs;                       /* of records */
     struct counter failed_appends, damaged_reads; /* since the start */
     _Atomic int64_t skipped_count; /* messages that reads left out, because they cannot be records (H-15) */
@@ -137,6 +137,9 @@ void each_partition(struct embedded *b,
 
 /* The free and total bytes of the file system at path. False: unknown. */
 bool disk_measure(const char *path, int64_t *free_bytes_out, int64_t *size_bytes_out);
+
+/* Whether records are refused for lack of space, or will be at once. Blocks. */
+bool disk_is_full(struct embedded *b);
 
 /* ---- rules.c ---- */
 
@@ -237,6 +240,9 @@ void report_failure(const struct topic *t, const struct partition *p, const char
 
 /* Count a call that returned ST_CORRUPT, and log the place of the damage, at most once a minute for each partition. */
 void report_damage(struct embedded *b, const struct topic *t, struct partition *p);
+
+/* Log st, the result of a change of committed offsets in this thread, if it is a fault of the disk. */
+void report_offsets(const struct embedded *b, enum status st);
 
 /* Log that store_open has upgraded the catalog. */
 void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version);

@@ -74,7 +74,9 @@ static void part_read(struct embedded *b, struct backend_committed *call, const 
     struct topic *t = part_topic(b, call->user, ACTION_DESCRIBE_TOPIC, part, NULL);
     part->offset = part->leader_epoch = -1;
     part->metadata = STR("");
-    if (t)
+    if (t && !store_offsets_are_checked(b->store))
+        part->status = store_offsets_check(b->store, &topic_info(t)->id, part->partition);
+    if (t && !part->status)
         part->status =
             store_offset_get(b->store, owner->name, &topic_info(t)->id, part->partition, call->arena, &found);
     topic_unref(t);
@@ -157,6 +159,19 @@ static void *sorted_copy(struct arena *a, void *rows, int32_t count, size_t row_
     return copy;
 }
 
+/* Find all offsets of an owner. After a crash, the opening of their partitions can move them back. */
+static enum status found_collect(struct embedded *b, struct str owner, struct found_offsets *f) {
+    const bool are_checked = store_offsets_are_checked(b->store);
+    enum status st = store_offsets_each(b->store, owner, found_add, f);
+    if (are_checked)
+        return st;
+
+    for (int32_t i = 0; !st && i < f->count; i++)
+        st = store_offsets_check(b->store, &f->parts[i].id, f->parts[i].partition);
+    f->count = 0;
+    return st ? st : store_offsets_each(b->store, owner, found_add, f);
+}
+
 static void committed_read(struct embedded *b, struct backend_committed *call) {
     struct owner_name owner;
     owner_name_of(&owner, call->group);
@@ -168,7 +183,7 @@ static void committed_read(struct embedded *b, struct backend_committed *call) {
         return;
     struct found_offsets found = {.clock = &b->offset_changes, .arena = call->arena};
     call->parts_count = 0;
-    call->status = store_offsets_each(b->store, owner.name, found_add, &found);
+    call->status = found_collect(b, owner.name, &found);
     if (!call->status)
         call->status = found_name(b, call->user, &found);
     if (!call->status) {
@@ -214,6 +229,7 @@ static void expire_parts(struct embedded *b, struct backend_commit *call, struct
 static void commit_rows(struct embedded *b, struct backend_commit *call, const struct store_offset *rows,
                         int32_t count, int32_t first, int32_t end) {
     enum status st = store_offsets_set(b->store, rows, count);
+    report_offsets(b, st);
     parts_fail(&call->parts[first], end - first, sizeof *call->parts, st);
 }
 
@@ -311,6 +327,7 @@ static void sync_run(struct work *w) {
     struct offset_changes *c = &b->offset_changes;
     while (take_changes(c, &c->syncing, &c->unsynced, &c->is_syncing)) {
         enum status st = store_offsets_sync(b->store);
+        report_offsets(b, st);
         for (struct link *l; (l = list_pop_head(&c->syncing));)
             change_done(container_of(l, struct offset_change, link), st);
     }
@@ -329,7 +346,8 @@ static void write_run(struct work *w) {
         for (struct link *l; (l = list_pop_head(&c->writing));) {
             struct offset_change *change = container_of(l, struct offset_change, link);
             if (change->kind == CHANGE_READ)
-                work_submit(WORK_RECORDS, &change->read_work, read_run);
+                work_submit(store_offsets_are_checked(b->store) ? WORK_RECORDS : WORK_OPENINGS,
+                            &change->read_work, read_run);
             else if (change->kind == CHANGE_COMMIT ? commit_write(b, (struct backend_commit *)change->call)
                                                    : group_delete(b, (struct backend_groups *)change->call))
                 queue_change(c, change, &c->unsynced, &c->is_syncing, WORK_SYNCS, &c->sync_work, sync_run);
@@ -366,7 +384,8 @@ void embedded_committed(struct backend *backend, struct backend_committed *call)
     pthread_mutex_lock(&b->offset_changes.lock);
     bool must_wait = b->offset_changes.is_writing;
     pthread_mutex_unlock(&b->offset_changes.lock);
-    if ((must_wait || call->all || call->parts_count > READ_ON_LOOP_MAX) &&
+    if ((must_wait || !store_offsets_are_checked(b->store) || call->all ||
+         call->parts_count > READ_ON_LOOP_MAX) &&
         queue_call(b, CHANGE_READ, &call->op))
         return;
     committed_read(b, call);

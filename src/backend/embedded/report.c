@@ -13,6 +13,16 @@ void report_failure(const struct topic *t, const struct partition *p, const char
                      LTEXT("cause", store_cause(st)));
 }
 
+void report_offsets(const struct embedded *b, enum status st) {
+    if (st != ST_IO && st != ST_NO_SPACE && st != ST_READ_ONLY)
+        return;
+    log_line_limited(LOG_ERROR, "store",
+                     store_offsets_failed(b->store)
+                         ? "offsets.log failed, no offset can be committed until the next start"
+                         : "a commit can't be written",
+                     LTEXT("folder", b->settings.data_dir), LTEXT("cause", store_cause(st)));
+}
+
 void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version) {
     log_line(LOG_INFO, "store", "converted the data folder; older programs cannot open it",
              LTEXT("folder", data_dir), LINT("from_version", from_version), LINT("to_version", to_version));

@@ -104,7 +104,10 @@ static void sync_run(struct work *work) {
 
     if (st && st != ST_NOT_FOUND) {
         report_failure(w->sync_topic, w->partition,
-                       "sync failed, the partition takes no more records until the next start", st);
+                       partition_is_closed(w->partition)
+                           ? "sync failed, the partition takes no more records until the next start"
+                           : "a sync could not begin",
+                       st);
         counter_add_shared(&w->backend->failed_appends, 1);
     }
     sync_end(w, st);

@@ -6,8 +6,11 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "store/store_offsets.h"
 
-#define FREE_BYTES_MIN ((int64_t)16 << 20) /* a disk that was full counts as full until this much is free */
+#define FREE_BYTES_MIN   ((int64_t)16 << 20) /* a disk that was full counts as full until this much is free */
+#define SMALL_DISK_SHARE 4                   /* or a quarter of a small disk */
+#define BATCH_BYTES      ((int64_t)1 << 20)  /* a disk without room for such a batch is full in any case */
 /* An I/O error counts for so long at most, because a server that is not ready may get no further append. */
 #define IO_FAILURE_MS 30000
 
@@ -22,10 +25,27 @@ bool disk_measure(const char *path, int64_t *free_bytes_out, int64_t *size_bytes
 
 /* ---- health ---- */
 
+bool disk_is_full(struct embedded *b) {
+    struct statvfs disk;
+    if (store_lacks_reserve(b->store))
+        return true;
+    if (statvfs(b->settings.data_dir, &disk) != 0 || disk.f_blocks == 0)
+        return false;
+
+    const int64_t free_bytes = (int64_t)(disk.f_bavail * disk.f_frsize);
+    if (free_bytes >= FREE_BYTES_MIN || disk.f_bavail >= disk.f_blocks / SMALL_DISK_SHARE)
+        atomic_store(&b->disk_was_full, false);
+    else if (free_bytes < BATCH_BYTES || atomic_load(&b->disk_was_full))
+        return true;
+    return disk.f_files > 0 && disk.f_favail == 0;
+}
+
 /* Why appends to the partition fail for now. NULL: no such cause is known. */
 static const char *append_problem(struct partition *p) {
     struct partition_writer *w = writer_of(p);
     int failure = atomic_load(&w->failure);
+    if (partition_is_closed(p))
+        return "a partition takes no records, because it is damaged";
     if (failure == ST_IO && clock_ms() - atomic_load(&w->failure_ms) < IO_FAILURE_MS)
         return "a partition takes no records, because of an I/O error";
     if (failure != ST_READ_ONLY && !partition_is_read_only(p))
@@ -63,14 +83,15 @@ static void check_partition(struct embedded *b, struct topic *t, struct partitio
 
 static void check_run(struct embedded *b, void *call) {
     struct backend_check *c = call;
-    int64_t free_bytes, size_bytes;
-    if (disk_measure(b->settings.data_dir, &free_bytes, &size_bytes) &&
-        (free_bytes == 0 || (atomic_load(&b->disk_was_full) && free_bytes < FREE_BYTES_MIN))) {
+    if (disk_is_full(b))
         c->summary = "the disk is full";
+    else if (store_offsets_failed(b->store))
+        c->summary = "no offset can be committed until the next start, because the disk failed";
+
+    if (c->summary)
         snprintf(c->problem, sizeof c->problem, "%s", c->summary);
-        return;
-    }
-    each_partition(b, check_partition, c);
+    else
+        each_partition(b, check_partition, c);
 }
 
 void embedded_check(struct backend *b, struct backend_check *c) {

@@ -133,14 +133,17 @@ void command_delete_consumer_offset(struct command *cmd) {
     change_end(cmd, code, in->consumer.kind);
 }
 
-void command_get_consumer_offset(struct command *cmd) {
+/* is_checked: the call does not block (store_offsets_are_checked). */
+static void get_offset(struct command *cmd, bool is_checked) {
     const struct iggy_get_consumer_offset_req *in = get_consumer_offset_in(cmd);
     struct iggy_get_consumer_offset_res answer = {.found = true, .partition_id = in->partition.id};
     struct offset_target t;
     struct store_offset stored;
     uint32_t code = target_find(cmd, &in->consumer, &in->stream, &in->topic, in->partition.id, &t);
     enum status st = ST_OK;
-    if (!code)
+    if (!code && !is_checked)
+        st = store_offsets_check(cmd->server->settings.store, &topic_info(cmd->topic)->id, t.partition_id);
+    if (!code && !st)
         st = store_offset_get(cmd->server->settings.store, t.owner, &topic_info(cmd->topic)->id,
                               t.partition_id, &cmd->arena, &stored);
     if (is_group_missing(code) || st == ST_NOT_FOUND) {
@@ -153,4 +156,15 @@ void command_get_consumer_offset(struct command *cmd) {
         answer.stored_offset = (uint64_t)stored.offset;
     }
     command_answer(cmd, code ? code : code_of_status(st), &answer);
+}
+
+static void get_in_pool(struct work *w) {
+    get_offset(container_of(w, struct command, work), false);
+}
+
+void command_get_consumer_offset(struct command *cmd) {
+    if (store_offsets_are_checked(cmd->server->settings.store))
+        get_offset(cmd, true);
+    else
+        work_submit(WORK_OPENINGS, &cmd->work, get_in_pool);
 }

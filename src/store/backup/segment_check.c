@@ -44,31 +44,10 @@ static enum status load_marks(struct segment_check *c) {
     return st == ST_CORRUPT || st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-/* Whether the file ends within the batch at the scan's position, or has only zeros from there on. */
-static enum status is_unfinished(struct scan *scan, bool *out) {
-    struct batch_header h;
-    const uint8_t *at;
-    size_t got;
-    enum status st = file_window_get(&scan->window, scan->position, BATCH_HEADER_BYTES, &at, &got);
-    if (st)
-        return st;
-
-    /* The scan has tried to read the whole batch into the window, unless the batch passes the limit. */
-    *out = got < BATCH_HEADER_BYTES || (batch_header_read(at, &h) && h.base_offset == scan->offset &&
-                                        (int64_t)got < batch_stored_bytes(&h));
-    if (*out)
-        return ST_OK;
-
-    int64_t data_end = 0;
-    st = scan_zero_tail(scan, &data_end);
-    *out = data_end == scan->position;
-    return st;
-}
-
 /* The last segment has an invalid batch after the position that its index calls synced. */
 static enum status judge_end(struct segment_check *c, struct scan *scan) {
     bool is_harmless = false;
-    enum status st = is_unfinished(scan, &is_harmless);
+    enum status st = scan_is_unfinished(scan, &is_harmless);
     if (st || is_harmless)
         return st;
 

@@ -1,11 +1,13 @@
 /*
  * The rows count only while the file members.boot exists, because removing a file also works on a full disk.
- * The file has the hash of the machine's boot id, which distinguishes a killed process from a power cut.
+ * The file has the hash of the machine's boot id, which distinguishes a killed process from a power cut. A volume
+ * that was lost and mounted again has lost its page cache too, and then the file is read from the disk.
  */
 #include "store/store_members.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/le.h"
@@ -60,12 +62,24 @@ enum status store_members_drop(struct store *s) {
     return boot_file_remove(s);
 }
 
+void store_members_keep_cached(const struct store *s) {
+    boot_file_read(s);
+}
+
+/* How much this thread has read from block devices. */
+static long disk_reads(void) {
+    struct rusage usage;
+    return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_inblock : 0;
+}
+
 enum status store_members_open(struct store *s) {
+    const long reads_before = disk_reads();
     uint64_t boot = boot_file_read(s);
+    s->env.cache_is_lost = boot != 0 && s->run.state != RUN_STOPPED && disk_reads() > reads_before;
     s->members.are_valid = boot != 0;
     s->members.has_boot_file = boot == s->env.boot;
 
-    bool was_killed = s->run.state == RUN_RUNNING && boot == s->env.boot;
+    bool was_killed = s->run.state == RUN_RUNNING && boot == s->env.boot && !s->env.cache_is_lost;
     if (boot == 0 || (s->run.state != RUN_STOPPED && !was_killed))
         return store_members_drop(s);
 

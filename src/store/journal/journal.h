@@ -76,6 +76,10 @@ enum status journal_empty(struct store *s) MUST_USE;
 /* The same at the end of the run, but no file stays. */
 enum status journal_remove(struct store *s) MUST_USE;
 
+/* Write whole pages to a file. Blocks. Statuses as file_status. */
+enum status journal_file_write(const struct journal_file *file, const void *pages, int32_t bytes,
+                               int32_t position) MUST_USE;
+
 /* With write_lock: the current file, which is READY, gets no more blocks. */
 void journal_close_current(struct journal *j);
 

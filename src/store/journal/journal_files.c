@@ -137,6 +137,16 @@ static bool has_space(const struct store *s, int32_t size_bytes) {
     return size_bytes <= file_free_bytes(s->env.dir_fd) / FREE_SHARE;
 }
 
+enum status journal_file_write(const struct journal_file *file, const void *pages, int32_t bytes,
+                               int32_t position) {
+    enum status st = file_write_flat(file->fd, pages, (size_t)bytes, position);
+
+    /* The disk's sectors or the machine's pages are larger than ours, so this file uses the page cache. */
+    if (st && file_last_error() == EINVAL && fcntl(file->fd, F_SETFL, 0) == 0)
+        st = file_write_flat(file->fd, pages, (size_t)bytes, position);
+    return st;
+}
+
 /* The zeros are written, not only allocated. Otherwise each later sync would have to write metadata too. */
 static enum status extend(struct journal_file *file, int32_t size_bytes) {
     static _Alignas(JOURNAL_PAGE_BYTES) uint8_t zeros[ZEROS_BYTES];
@@ -144,7 +154,7 @@ static enum status extend(struct journal_file *file, int32_t size_bytes) {
     assert(size_bytes % ZEROS_BYTES == 0 && size_bytes <= JOURNAL_FILE_BYTES_MAX);
 
     for (int32_t at = file->size_bytes; !st && at < size_bytes; at += ZEROS_BYTES)
-        st = file_write_flat(file->fd, zeros, sizeof zeros, at);
+        st = journal_file_write(file, zeros, ZEROS_BYTES, at);
     if (!st)
         st = file_sync(file->fd);
 

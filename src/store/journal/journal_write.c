@@ -159,7 +159,7 @@ static enum status write_block(struct journal *j, struct journal_file *file) {
     ASSERT_ALWAYS(file->used_bytes + bytes <= file->size_bytes);
 
     journal_block_finish(j->block, j->block_used, file->seed, file->used_bytes);
-    enum status st = file_write_flat(file->fd, j->block, (size_t)bytes, file->used_bytes);
+    enum status st = journal_file_write(file, j->block, bytes, file->used_bytes);
     file->used_bytes += bytes;
     return st ? st : file_sync(file->fd);
 }

@@ -11,9 +11,11 @@
 
 #include "store/offsets/offsets_file.h"
 #include "store/offsets/offsets_table.h"
+#include "store/reserve.h"
 
 struct offsets {
-    int dir_fd; /* borrowed from the store */
+    int dir_fd;              /* borrowed from the store */
+    struct reserve *reserve; /* borrowed */
     pthread_mutex_t
         write_lock; /* held over a change and its write; for file, rewriting, rewrite_bytes, ends_marked */
     pthread_mutex_t sync_lock; /* held over a sync; file is replaced with both locks */
@@ -25,6 +27,7 @@ struct offsets {
     _Atomic int64_t synced_end;      /* position in the file up to which everything is synced */
     _Atomic bool closed; /* to changes until the next start, because nobody knows what is on disk */
     bool rewriting;
+    bool is_unconfirmed;   /* the start had no space to write the file again from synced_end on */
     bool ends_marked;      /* the last entry says that everything before it was synced */
     int64_t rewrite_bytes; /* after a failed rewrite: the size at which to try again */
     int64_t memory_max;
@@ -32,17 +35,25 @@ struct offsets {
 };
 
 /*
- * Open the file below dir_fd, if it exists, and cut off an incomplete end. dir_fd must stay open. Offsets of deleted topics and partitions are removed, in case a crash
+ * Open the file in the reserve's folder, if it exists, and cut off an incomplete end. Offsets of deleted topics and partitions are removed, in case a crash
  * has interrupted the deletion. partitions_of: the number of a topic's partitions; 0: no such topic.
  * ST_CORRUPT: damaged, or of a newer version; ST_IO, ST_READ_ONLY, ST_NO_MEMORY. All of them fill in reason.
  */
-enum status offsets_open(int dir_fd, int32_t (*partitions_of)(void *user, const struct uuid *topic),
-                         void *user, struct offsets **out, char reason[OFFSETS_REASON_BYTES]) MUST_USE;
+enum status offsets_open(struct reserve *reserve,
+                         int32_t (*partitions_of)(void *user, const struct uuid *topic), void *user,
+                         struct offsets **out, char reason[OFFSETS_REASON_BYTES]) MUST_USE;
 
 void offsets_close(struct offsets *o); /* sync and close. Takes NULL */
 
 /* Remove the offsets of deleted partitions, from number `first` on. If the file cannot be written, the next start does it again. */
 void offsets_partitions_gone(struct offsets *o, const struct uuid *topic, int32_t first);
+
+/* The same before partitions are added, and durably. Statuses as store_offsets_set. */
+enum status offsets_partitions_new(struct offsets *o, const struct uuid *topic, int32_t first) MUST_USE;
+
+/* As store_offsets_set, with this share of the reserve. */
+enum status offsets_set(struct offsets *o, const struct store_offset *offsets, int32_t count,
+                        enum reserve_share share) MUST_USE;
 
 /* ---- for offsets_rewrite.c ---- */
 

@@ -357,8 +357,11 @@ enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load)
             snprintf(load->reason, sizeof load->reason, "an entry at byte %lld is not understood",
                      (long long)f->end);
         load->ends_marked = e.head.count == 0;
+        if ((int64_t)e.head.synced > synced)
+            synced = (int64_t)e.head.synced;
         f->end += OFFSETS_ENTRY_HEADER_BYTES + (int64_t)e.head.len;
     }
+    load->synced_end = synced;
     if (!st)
         st = judge_end(f, &w, synced, load);
     mem_free(w.bytes);

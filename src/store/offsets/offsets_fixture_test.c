@@ -16,7 +16,9 @@ static int32_t partitions_of(void *user, const struct uuid *topic) {
 
 enum status box_try(struct box *b) {
     b->s.offsets = NULL;
-    return offsets_open(b->dir_fd, partitions_of, NULL, &b->s.offsets, b->reason);
+    reserve_init(&b->s.env.reserve);
+    b->s.env.reserve.dir_fd = b->dir_fd;
+    return offsets_open(&b->s.env.reserve, partitions_of, NULL, &b->s.offsets, b->reason);
 }
 
 struct box box_of(const char *dir) {

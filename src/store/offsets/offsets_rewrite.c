@@ -8,13 +8,15 @@
 #include "store/offsets/offsets.h"
 
 #define WORTHWHILE_BYTES (1024 * 1024)
+#define FULL_DISK_BYTES  (64 * 1024)  /* the same while commits are using the reserve */
 #define PIECE_BYTES      (256 * 1024) /* written with the table's lock, or copied with write_lock */
 #define ROUNDS_MAX       16           /* of copying new entries, before changes have to wait for the rest */
 
 bool offsets_rewrite_is_due(const struct offsets *o) {
     int64_t bytes = o->file.end;
-    return bytes > WORTHWHILE_BYTES && bytes / 2 > o->table.file_bytes && bytes > o->rewrite_bytes &&
-           !o->rewriting && !atomic_load(&o->closed);
+    return bytes > (reserve_is_short(o->reserve) ? FULL_DISK_BYTES : WORTHWHILE_BYTES) &&
+           bytes / 2 > o->table.file_bytes && bytes > o->rewrite_bytes && !o->rewriting &&
+           !atomic_load(&o->closed);
 }
 
 static enum status take_offset(void *user, const struct store_offset *offset) {
@@ -69,7 +71,7 @@ static enum status finish(struct offsets *o, int64_t position, struct offsets_fi
     return st;
 }
 
-void offsets_rewrite(struct offsets *o) {
+static enum status rewrite_once(struct offsets *o) {
     struct offsets_file to;
     pthread_mutex_lock(&o->write_lock);
     int64_t position = o->file.end;
@@ -87,10 +89,22 @@ void offsets_rewrite(struct offsets *o) {
     pthread_mutex_lock(&o->write_lock);
     if (!st)
         st = finish(o, position, &to);
-    o->rewriting = false;
-    o->rewrite_bytes = st ? o->file.end + o->file.end / 4 : 0;
     pthread_mutex_unlock(&o->write_lock);
     if (st && to.fd >= 0)
         unlinkat(o->dir_fd, OFFSETS_FILE_NEW, 0);
     file_close(&to.fd);
+    return st;
+}
+
+void offsets_rewrite(struct offsets *o) {
+    struct reserve_use use = {.reserve = o->reserve, .share = RESERVE_ALL};
+    enum status st;
+    do
+        st = rewrite_once(o);
+    while (reserve_retry(&use, st));
+
+    pthread_mutex_lock(&o->write_lock);
+    o->rewriting = false;
+    o->rewrite_bytes = st ? o->file.end + o->file.end / 4 : 0;
+    pthread_mutex_unlock(&o->write_lock);
 }

@@ -14,6 +14,9 @@
  */
 #define STALE_COMMITS_MS ((int64_t)10 * 60 * 1000)
 
+/* The start opens so many partitions with commits. The others are opened when their commits are read. */
+#define OPENED_AT_START_MAX 1000
+
 /* The log had at least this end when the offset was committed. */
 static int64_t end_known_from(const struct store_offset *o) {
     return o->kind == STORE_OFFSET_UNCHECKED ? 0 : o->offset + (o->kind == STORE_OFFSET_LAST_READ);
@@ -34,10 +37,13 @@ bool rewind_all(struct store *s) {
 
     /* After an error the partition stays closed, and its next use tries again. */
     bool has_moved = false;
+    int32_t count = 0;
     for (const struct topic *t = s->registry.by_number; t; t = t->by_number.next)
         for (int32_t i = 0; i < t->partitions_count; i++)
             if (t->partitions[i]->committed_end > 0) {
-                (void)!partition_ensure_open(t->partitions[i]);
+                atomic_fetch_add(&s->unrewound_count, 1);
+                if (count++ < OPENED_AT_START_MAX)
+                    (void)!partition_ensure_open(t->partitions[i]);
                 has_moved |= atomic_load(&t->partitions[i]->rewound_count) > 0;
             }
     s->stale_commits_until_ms = clock_ms() + STALE_COMMITS_MS;
@@ -88,12 +94,30 @@ enum status rewind_partition(struct partition *p) {
         struct store_offset *o = &lost.rows[i];
         o->offset = partition_end(p) - (o->kind == STORE_OFFSET_LAST_READ);
         st = o->offset < 0 ? store_offsets_remove(s, o->owner, &o->topic, o->partition, NULL)
-                           : store_offsets_set(s, o, 1);
+                           : offsets_set(s->offsets, o, 1, RESERVE_ALL);
         atomic_fetch_add(&p->rewound_count, !st);
     }
     mem_free(lost.rows);
     arena_release(&lost.texts);
     return st ? st : store_offsets_sync(s);
+}
+
+void rewind_is_done(const struct partition *p) {
+    if (p->committed_end > 0)
+        atomic_fetch_sub(&container_of(p->env, struct store, env)->unrewound_count, 1);
+}
+
+bool store_offsets_are_checked(const struct store *s) {
+    return atomic_load(&s->unrewound_count) == 0;
+}
+
+enum status store_offsets_check(struct store *s, const struct uuid *topic, int32_t partition) {
+    struct topic *t = store_topic_by_id(s, topic);
+    struct partition *p = t ? topic_partition(t, partition) : NULL;
+    const enum status st = p && p->committed_end > 0 ? partition_ensure_open(p) : ST_OK;
+
+    topic_unref(t);
+    return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
 enum status store_offset_check(const struct store *s, struct partition *p, struct store_offset *o) {

@@ -9,11 +9,14 @@
 #include "store/store.h"
 
 /*
- * After a crash, before other threads use the store: set committed_end of all partitions, and open them.
- * Returns whether commits were moved back.
+ * After a crash, before other threads use the store: set committed_end of all partitions, and open the first
+ * ones with commits. Returns whether commits were moved back there.
  */
 bool rewind_all(struct store *s);
 
 /* Move back the commits beyond the end of a partition that is being opened. Statuses as store_offsets_set. */
 enum status rewind_partition(struct partition *p) MUST_USE;
+
+/* Call this once for each partition, with its open_lock: when it is open, or deleted before that. */
+void rewind_is_done(const struct partition *p);
 #endif

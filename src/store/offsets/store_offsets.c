@@ -1,5 +1,6 @@
 #include "store/store_offsets.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/random.h>
@@ -70,6 +71,18 @@ static enum status apply_change(void *user, const struct offsets_change *change)
     return ST_OK;
 }
 
+/* An earlier run may have seen a sync fail, so what it has not confirmed is written again (file.h). */
+static enum status confirm(struct offsets *o) {
+    struct reserve_use use = {.reserve = o->reserve, .share = RESERVE_ALL};
+    enum status st;
+    do
+        st = file_write_again(o->file.fd, atomic_load(&o->synced_end), o->file.end);
+    while (reserve_retry(&use, st));
+
+    o->is_unconfirmed = st != ST_OK;
+    return st;
+}
+
 static enum status load(struct offsets *o, char *reason) {
     struct offsets_load in = {.apply = apply_change, .user = &o->table};
     enum status st = offsets_file_load(&o->file, &in);
@@ -77,13 +90,18 @@ static enum status load(struct offsets *o, char *reason) {
         snprintf(reason, OFFSETS_REASON_BYTES, "%s", in.reason);
     if (!st && in.torn_bytes > 0)
         st = file_cut(o->file.fd, o->file.end);
-    if (!st)
-        st = file_sync(o->file.fd);
+    if (st)
+        return st;
     o->torn_bytes = in.torn_bytes;
     o->ends_marked = in.ends_marked;
     atomic_store(&o->end, o->file.end);
+    atomic_store(&o->synced_end, in.synced_end);
+
+    st = confirm(o);
+    if (st) /* the first change tries again */
+        return st == ST_NO_SPACE ? ST_OK : st;
     atomic_store(&o->synced_end, o->file.end);
-    return st;
+    return file_sync(o->file.fd);
 }
 
 /* Remove the owner's offsets of deleted topics and partitions, and with the last one the owner. */
@@ -98,14 +116,16 @@ static void remove_deleted(struct offset_table *t, struct offset_owner *owner,
     }
 }
 
-enum status offsets_open(int dir_fd, int32_t (*partitions_of)(void *user, const struct uuid *topic),
-                         void *user, struct offsets **out, char reason[OFFSETS_REASON_BYTES]) {
+enum status offsets_open(struct reserve *reserve,
+                         int32_t (*partitions_of)(void *user, const struct uuid *topic), void *user,
+                         struct offsets **out, char reason[OFFSETS_REASON_BYTES]) {
     struct offsets *o = mem_take_zeroed(1, sizeof *o);
     if (!o) {
         snprintf(reason, OFFSETS_REASON_BYTES, "%s", status_text(ST_NO_MEMORY));
         return ST_NO_MEMORY;
     }
-    o->dir_fd = dir_fd;
+    const int dir_fd = o->dir_fd = reserve->dir_fd;
+    o->reserve = reserve;
     o->file.fd = -1;
     o->memory_max = MEMORY_BYTES_MAX;
     pthread_mutex_init(&o->write_lock, NULL);
@@ -159,8 +179,8 @@ void offsets_close(struct offsets *o) {
     if (!o)
         return;
     /* An empty entry says that everything before it was synced, so that a bad byte there is recognized as damage. */
-    if (o->file.fd >= 0 && !o->ends_marked && !offsets_sync(o) && !atomic_load(&o->closed) &&
-        offsets_file_append(&o->file, &none, o->file.end))
+    if (o->file.fd >= 0 && !o->ends_marked && !o->is_unconfirmed && !offsets_sync(o) &&
+        !atomic_load(&o->closed) && offsets_file_append(&o->file, &none, o->file.end))
         (void)!file_cut(o->file.fd, o->file.end); /* if this fails as well, the next start cuts it off */
     offsets_free(o);
 }
@@ -169,11 +189,11 @@ void offsets_close(struct offsets *o) {
 
 enum status offsets_replace_file(struct offsets *o, struct offsets_file *with) {
     if (renameat(o->dir_fd, OFFSETS_FILE_NEW, o->dir_fd, OFFSETS_FILE) != 0)
-        return ST_IO;
+        return file_status(errno) == ST_NO_SPACE ? ST_NO_SPACE : ST_IO;
     file_close(&o->file.fd);
     o->file = *with;
     with->fd = -1;
-    o->ends_marked = false;
+    o->ends_marked = o->is_unconfirmed = false;
     atomic_store(&o->end, o->file.end);
     atomic_store(&o->synced_end, o->file.end);
     if (file_sync_folder(o->dir_fd, ".")) {
@@ -200,10 +220,10 @@ static enum status make_file(struct offsets *o) {
     return st == ST_NOT_FOUND ? ST_IO : st;
 }
 
-static enum status write_entry(struct offsets *o, const struct offsets_entry *e) {
+static enum status write_once(struct offsets *o, const struct offsets_entry *e) {
     if (atomic_load(&o->closed))
         return ST_IO;
-    enum status st = o->file.fd >= 0 ? ST_OK : make_file(o);
+    enum status st = o->file.fd < 0 ? make_file(o) : o->is_unconfirmed ? confirm(o) : ST_OK;
     if (st)
         return st;
     st = offsets_file_append(&o->file, e, atomic_load(&o->synced_end));
@@ -217,6 +237,15 @@ static enum status write_entry(struct offsets *o, const struct offsets_entry *e)
     atomic_store(&o->end, o->file.end);
     atomic_fetch_add(&o->written, 1);
     return ST_OK;
+}
+
+static enum status write_entry(struct offsets *o, const struct offsets_entry *e, enum reserve_share share) {
+    struct reserve_use use = {.reserve = o->reserve, .share = share};
+    enum status st;
+    do
+        st = write_once(o, e);
+    while (reserve_retry(&use, st));
+    return st;
 }
 
 /* Release write_lock, and rewrite the file if that is due. */
@@ -294,12 +323,13 @@ static void drop_empty_owners(struct offsets *o, const struct store_offset *offs
 }
 
 static enum status set_locked(struct offsets *o, const struct store_offset *offsets, int32_t count,
-                              struct pending *pending, const struct offsets_entry *e) {
+                              struct pending *pending, const struct offsets_entry *e,
+                              enum reserve_share share) {
     enum status st = prepare_owners(o, offsets, count, pending);
     if (!st && !fits(o, pending, count))
         st = ST_POLICY;
     if (!st)
-        st = write_entry(o, e);
+        st = write_entry(o, e, share);
     if (st) {
         drop_empty_owners(o, offsets, count);
         return st;
@@ -313,8 +343,8 @@ static enum status set_locked(struct offsets *o, const struct store_offset *offs
     return ST_OK;
 }
 
-enum status store_offsets_set(struct store *s, const struct store_offset *offsets, int32_t count) {
-    struct offsets *o = s->offsets;
+enum status offsets_set(struct offsets *o, const struct store_offset *offsets, int32_t count,
+                        enum reserve_share share) {
     struct offsets_entry e = {0};
     if (count <= 0)
         return count == 0 ? ST_OK : ST_INVALID;
@@ -322,7 +352,7 @@ enum status store_offsets_set(struct store *s, const struct store_offset *offset
     enum status st = pending ? prepare_nodes(offsets, count, pending, &e) : ST_NO_MEMORY;
     if (!st) {
         pthread_mutex_lock(&o->write_lock);
-        st = set_locked(o, offsets, count, pending, &e);
+        st = set_locked(o, offsets, count, pending, &e, share);
         unlock_change(o);
     }
     for (int32_t i = 0; pending && i < count; i++)
@@ -330,6 +360,14 @@ enum status store_offsets_set(struct store *s, const struct store_offset *offset
     mem_free(pending);
     offsets_entry_release(&e);
     return st;
+}
+
+enum status store_offsets_set(struct store *s, const struct store_offset *offsets, int32_t count) {
+    return offsets_set(s->offsets, offsets, count, RESERVE_HALF);
+}
+
+bool store_offsets_failed(const struct store *s) {
+    return atomic_load(&s->offsets->closed);
 }
 
 enum status store_offsets_sync(struct store *s) {
@@ -357,7 +395,7 @@ static enum status offsets_remove(struct offsets *o, const struct offset_match *
     pthread_mutex_lock(&o->write_lock);
     if (any_matches(&o->table, m)) {
         if (!st)
-            st = write_entry(o, &e);
+            st = write_entry(o, &e, RESERVE_HALF);
         if (!st || anyway)
             count = remove_matches(&o->table, m, &o->lock);
     }
@@ -406,7 +444,7 @@ enum status store_offsets_expire(struct store *s, const struct store_offset *off
         if (match_expired(&o->table, &offsets[i], before_ms, &m))
             st = offsets_entry_remove(&e, &m);
     if (!st && e.count > 0)
-        st = write_entry(o, &e);
+        st = write_entry(o, &e, RESERVE_HALF);
     for (int32_t i = 0; !st && e.count > 0 && i < count; i++)
         if (match_expired(&o->table, &offsets[i], before_ms, &m))
             expired += remove_matches(&o->table, &m, &o->lock);
@@ -420,6 +458,23 @@ void offsets_partitions_gone(struct offsets *o, const struct uuid *topic, int32_
     struct offset_match m = {STR_NULL, topic, first, INT32_MAX};
     int64_t count;
     (void)!offsets_remove(o, &m, true, &count);
+}
+
+/* The file can still have offsets that are gone from the table, so the removal is written in any case. */
+enum status offsets_partitions_new(struct offsets *o, const struct uuid *topic, int32_t first) {
+    const struct offset_match m = {STR_NULL, topic, first, INT32_MAX};
+    struct offsets_entry e = {0};
+    enum status st = offsets_entry_remove(&e, &m);
+
+    pthread_mutex_lock(&o->write_lock);
+    if (!st && o->file.fd >= 0)
+        st = write_entry(o, &e, RESERVE_HALF);
+    if (!st)
+        remove_matches(&o->table, &m, &o->lock);
+    unlock_change(o);
+
+    offsets_entry_release(&e);
+    return st ? st : offsets_sync(o);
 }
 
 /* ---- reading ---- */
