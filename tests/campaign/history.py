@@ -13,6 +13,7 @@ from workload import Workload
 WORK = {
     "produce_idempotent": 10,
     "produce_plain": 4,
+    "produce_together": 3,
     "produce_everywhere": 1,
     "produce_much": 0.7,
     "repeat": 2,
@@ -341,6 +342,8 @@ class History:
 
             partition, way = workload.partition(random), random.choice(("delete", "trim", "retention"))
             key = random.choice(("retention.bytes", "retention.ms"))
+            if way == "trim" and "compact" in partition.topic.settings.possible("cleanup.policy"):
+                way = "delete"  # that policy forbids DeleteRecords
             for _ in machine.attempts():
                 if way == "delete":
                     error, text = workload.try_delete_topic(partition.topic.name)

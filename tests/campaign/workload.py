@@ -122,6 +122,19 @@ class Workload:
         results = [self.append(random, partition, acks) for _ in range(random.randint(1, 4))]
         return f"{partition} acks={acks}: " + ", ".join(f"{batch} -> {error}" for error, batch in results)
 
+    def produce_together(self, random):
+        """Several clients write at once, beside a commit or a change of the catalog."""
+        sent = []
+        for _ in range(random.randint(4, 16)):
+            partition = random.choice((self.partition(random), random.choice(self.model.partitions())))
+            client, acks = f"plain {random.randrange(4)}", random.choice((1, -1, -1))
+            sent.append((client, partition, self.new_batch(random, partition), WRITTEN if acks == 1 else DURABLE))
+            self.send(client, partition, sent[-1][2], acks)
+
+        other = random.choice((self.commit, self.trim, self.configure_topic))(random)
+        errors = [self.receive(*one) for one in sent]
+        return ", ".join(f"{one[1]} {one[2]} -> {e}" for one, e in zip(sent, errors, strict=True)) + f"; {other}"
+
     def produce_much(self, random):
         """More than 32 MiB, if possible behind a batch that a producer will repeat."""
         waiting = [partition for _, partition, _ in self.waiting_lanes()]

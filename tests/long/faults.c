@@ -1,5 +1,5 @@
 /*
- * A preload library for test_disk_faults.py: writes and syncs of the server's files fail at random.
+ * A preload library: writes and syncs of the server's files fail at random.
  *
  * DISK_FAULTS   a file with one line for each kind of fault: "write ERRNO PERCENT", "short 0 PERCENT" or
  *               "sync ERRNO PERCENT". Nothing fails as long as this file does not exist.

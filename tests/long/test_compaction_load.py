@@ -4,6 +4,7 @@ After each, librdkafka reads the acknowledged value of every key, and no deleted
 env: COMPACTION_SECONDS (600): how long this goes on. POWER_SEED: repeats the choices of a run, not its timing.
 """
 
+import errno
 import os
 import random
 import threading
@@ -16,11 +17,11 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, TopicPartition
 from kwire import Conn, batch, batches, fetch, mktopic, perr, produce
 from load import PATIENCE_S, wait_until
-from test_disk_faults import FAULTS
 from test_power_cuts import SEED, Machine
 
 SECONDS = int(os.environ.get("COMPACTION_SECONDS", "600"))
-ENDS = ("kill", "stop", "power cut", "a full disk", "failed syncs")
+FAULTS = {"a full disk": f"write {errno.ENOSPC} 20\n", "failed syncs": f"sync {errno.EIO} 1\n"}  # see faults.c
+ENDS = ("kill", "stop", "power cut", *FAULTS)
 KEYS = [b"%d" % number for number in range(3000)]
 LASTING = set(KEYS[:1000])  # never deleted
 SETTINGS = {"cleanup.policy": "compact", "delete.retention.ms": "0", "segment.ms": "30"}
