@@ -76,10 +76,10 @@ module(iggy_client igk_iggy igk_net PkgConfig::openssl)
 module(store igk_base PkgConfig::sqlite3 PkgConfig::libxxhash)
 module(users igk_store igk_iggy PkgConfig::libargon2 PkgConfig::openssl)
 module(access igk_users igk_iggy_client igk_mapping igk_net PkgConfig::libxxhash)
-add_library(igk_backend STATIC src/backend/topic_settings.c)
-target_link_libraries(igk_backend PUBLIC igk_wire)
+add_library(igk_backend STATIC src/backend/sequence_gaps.c src/backend/topic_settings.c)
+target_link_libraries(igk_backend PUBLIC igk_wire PkgConfig::libxxhash)
 # backend.h has struct members without a name, as the Linux kernel has
-target_compile_options(igk_backend INTERFACE $<$<COMPILE_LANGUAGE:C>:-fms-extensions>
+target_compile_options(igk_backend PUBLIC $<$<COMPILE_LANGUAGE:C>:-fms-extensions>
   $<$<COMPILE_LANG_AND_ID:C,Clang>:-Wno-microsoft-anon-tag>)
 module(backend/stub igk_backend igk_net)
 module(backend/embedded igk_backend igk_access igk_store igk_mapping igk_wire igk_net)

@@ -215,6 +215,7 @@ static void request_finish(struct op *op) {
     struct request *r = container_of(op, struct request, move);
     assert(r->outcome == REQUEST_RUNNING);
     r->outcome = r->ended;
+    r->session->will_close |= r->outcome == REQUEST_CLOSES;
     if (r->outcome == REQUEST_CLOSES)
         session_warn(r->session, &(struct session_warning){
                                      .why = r->over_budget ? "the memory budget is used up" : r->close_reason,

@@ -29,9 +29,9 @@ enum request_state { REQUEST_RUNNING, REQUEST_ANSWERED, REQUEST_SILENT, REQUEST_
 struct request {
     struct kafka *kafka;
     const struct kafka_listener *listener; /* clients learn no other address */
-    uint64_t connection; /* a number that no other connection of its loop ever has; at least 1 */
-    bool overlaps;       /* the connection has had several requests in flight */
-    struct loop *loop;   /* of the handler */
+    uint64_t connection;                   /* a number that no other connection ever has; at least 1 */
+    bool overlaps;                         /* the connection has had several requests in flight */
+    struct loop *loop;                     /* of the handler */
     struct quota
         quota; /* counts the memory of the arena, of the response, and of other arenas that name it */
     struct arena arena; /* valid until the request is freed */

@@ -144,7 +144,7 @@ static void session_on_open(struct conn *c) {
     s->listener = listener;
     s->metrics = here->metrics;
     s->conn = c;
-    s->number = ++here->sessions_opened;
+    s->number = ++here->sessions_opened * (uint64_t)k->settings.loops_count + (uint64_t)(here - k->per_loop);
     list_init(&s->requests);
     list_push_tail(&here->sessions, &s->link);
     conn_set_user(c, s);
@@ -153,7 +153,7 @@ static void session_on_open(struct conn *c) {
 
 static void session_on_frame(struct conn *c, struct frame *f) {
     struct session *s = conn_user(c);
-    if (!s || s->closing) {
+    if (!s || s->closing || s->will_close) {
         frame_free(f);
         return;
     }

@@ -33,6 +33,7 @@ struct session {
     bool ending;                   /* the server reads no more requests from this connection */
     bool leaving;                  /* the client sends no more requests */
     bool closing;                  /* a response that closes the connection was reached */
+    bool will_close;               /* such a response waits; no later batch may pass its request (G-6) */
     bool overlaps;                 /* it has had several requests in flight */
     bool held;                     /* a request is on the large loop; later ones wait */
 };

@@ -2,6 +2,7 @@
 #include "kafka/session.h"
 
 #include <arpa/inet.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sched.h>
 #include <semaphore.h>
@@ -787,6 +788,28 @@ TEST(an_append_says_which_connection_it_comes_from) { /* G-6 */
     uint64_t three = connection_of_produce(third);
     CHECK(three != one && three != two);
     close(third);
+    rig_close(&rig);
+}
+
+TEST(no_append_passes_a_request_that_closes_the_connection) { /* G-6 */
+    struct rig rig;
+    rig_open(&rig, 16, true);
+    CHECK_EQ(setsockopt(rig.fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
+    on_loop(&rig, hold_appends);
+    send_produce(rig.fd, 7, 1, 1);
+    send_request(rig.fd, 0, 7, 2, NULL, "x", 1); /* cannot be decoded */
+    send_produce(rig.fd, 7, 3, 1);
+
+    /* The loop has read all three when it answers a later connection. */
+    int other = rig_connect(&rig, 0);
+    send_produce(other, 7, 1, 2);
+    read_answer(other, &answer);
+    close(other);
+
+    wait_for(&held.appends_seen, 1);
+    on_loop(&rig, release_appends);
+    read_answer(rig.fd, &answer);
+    CHECK_EQ(atomic_load(&held.appends_seen), 1);
     rig_close(&rig);
 }
 

@@ -198,6 +198,20 @@ static enum status check_iggy(struct append_item *item) {
 
 /* ---- write ---- */
 
+static void note_result(struct partition_writer *w, const struct append_item *item, enum status st) {
+    struct refused_batches *refused = &w->backend->refused;
+    if (st || refused_batches_exist(refused))
+        refused_batches_note(refused, item->call->append, item->part, st, clock_ms());
+}
+
+/* Whether an earlier batch of the producer was refused, and is not stored yet (G-6). */
+static bool follows_refusal(struct partition_writer *w, const struct append_item *item,
+                            const struct numbered_batch *batch) {
+    struct refused_batches *refused = &w->backend->refused;
+    return refused_batches_exist(refused) && !producer_states_reach(&w->producers, batch) &&
+           refused_batches_precede(refused, item->call->append, item->part, clock_ms());
+}
+
 /* Write the offset into a checked batch, unless its producer's numbers say otherwise. ST_EXISTS: it is stored already, at part->base_offset. */
 static enum status assign_offset(struct partition_writer *w, struct append_item *item, int64_t base_offset) {
     struct any_batch b;
@@ -208,6 +222,10 @@ static enum status assign_offset(struct partition_writer *w, struct append_item 
         st = producer_states_load(&w->producers, w->partition);
         w->has_producers = !st;
         b.numbered.base_offset = base_offset;
+        if (!st && follows_refusal(w, item, &b.numbered)) {
+            item->part->reason = "An earlier batch of this producer was refused, and must be stored first";
+            st = ST_TIMED_OUT;
+        }
         if (!st)
             st = producer_states_check(&w->producers, &b.numbered, &item->part->base_offset);
         pthread_mutex_unlock(&w->producers_lock);
@@ -252,15 +270,14 @@ static enum status write_items(struct partition_writer *w, struct append_item **
     struct topic_appended appended = {0};
     for (int32_t i = 0; i < count; i++) {
         struct append_item *item = items[i];
-        if (!item->is_good)
-            continue;
-        enum status assigned = assign_offset(w, item, next);
+        const enum status assigned = item->is_good ? assign_offset(w, item, next) : item->part->status;
         /* A repeated batch gets the same response as the first time, after a sync if it needs one. */
         if (assigned == ST_EXISTS)
             continue;
         if (assigned) {
             item->part->status = assigned;
             item->is_good = false;
+            note_result(w, item, assigned);
             continue;
         }
         batches[good++] = (struct store_batch){
@@ -291,6 +308,8 @@ static void items_written(struct partition_writer *w, struct append_item **items
     list_init(&to_sync);
     for (int32_t i = 0; i < count; i++) {
         struct append_item *item = items[i];
+        if (item->is_good)
+            note_result(w, item, st);
         scratch_release(&item->recoded);
         item->part->start_offset = item->was_read ? start : -1;
         if (item->is_good && !st &&
@@ -326,7 +345,7 @@ static void write_round(struct partition_writer *w, struct append_item **items, 
             item->is_good = item->part->status == ST_OK;
             recoded_bytes += item->recoded.room;
         }
-        enum status st = opened ? opened : write_items(w, items, checked);
+        const enum status written = write_items(w, items, checked), st = opened ? opened : written;
         if (st && st != ST_NOT_FOUND) {
             report_failure(w->write_topic, w->partition, "append failed", st);
             counter_add_shared(&w->backend->failed_appends, 1);
@@ -337,8 +356,8 @@ static void write_round(struct partition_writer *w, struct append_item **items, 
             watchers_wake(w, false);
         if (!st && w->rules.compacts)
             cleaner_wake(&w->backend->cleaner, w->write_topic, w->partition);
-        if (atomic_load(&w->backend->disk_was_full) != (st == ST_NO_SPACE))
-            atomic_store(&w->backend->disk_was_full, st == ST_NO_SPACE);
+        if (st == ST_NO_SPACE)
+            atomic_store(&w->backend->disk_was_full, true);
         items_written(w, items, checked, st);
     }
 }
@@ -498,6 +517,8 @@ void embedded_append(struct backend *backend, struct backend_append *a) {
         if (t)
             call->items[count++] =
                 (struct append_item){.call = call, .part = part, .topic = t, .partition = p};
+        else
+            refused_batches_note(&b->refused, a, part, part->status, clock_ms());
     }
     if (count == 0) {
         op_complete(&a->op, ST_OK);

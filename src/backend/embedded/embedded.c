@@ -107,6 +107,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     b->base.coordination = &b->stored_groups.coordination;
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
     journal_jobs_init(&b->journal);
+    refused_batches_init(&b->refused);
     configured_groups_init(&b->configured_groups);
     defaults_init(&b->defaults);
     b->settings = *settings;
@@ -295,6 +296,7 @@ void embedded_free(struct backend *backend) {
     cleaner_release(&b->cleaner);
     store_close(b->store);
     journal_jobs_release(&b->journal);
+    refused_batches_release(&b->refused);
     offset_changes_release(&b->offset_changes);
     defaults_release(&b->defaults);
     configured_groups_release(&b->configured_groups);

@@ -9,6 +9,7 @@
 #include "backend/embedded/cleaner.h"
 #include "backend/embedded/embedded.h"
 #include "backend/embedded/producer_states.h"
+#include "backend/embedded/refused_batches.h"
 #include "backend/topic_use.h"
 #include "base/histogram.h"
 #include "base/logging.h"
@@ -87,6 +88,7 @@ struct embedded {
     struct cleaner cleaner;
     int disk_steps; /* of report_disk */
     struct journal_jobs journal;
+    struct refused_batches refused;
     _Atomic int64_t slow_until_us; /* monotonic; until then no loop writes records */
     struct offset_changes offset_changes;
     struct configured_groups configured_groups;

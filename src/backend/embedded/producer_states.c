@@ -107,6 +107,13 @@ static bool follows_gap(const struct producer_states *ps, const struct producer_
            (b->producer_epoch > p->epoch || behind >= SEQUENCE_HALF);
 }
 
+bool producer_states_reach(struct producer_states *ps, const struct numbered_batch *b) {
+    const struct producer_state *p = state_find(ps, b->producer_id);
+    if (!p || b->producer_epoch != p->epoch)
+        return p && b->producer_epoch < p->epoch;
+    return ((p->next_sequence - b->base_sequence) & SEQUENCE_MASK) < SEQUENCE_HALF;
+}
+
 bool producer_states_have(struct producer_states *ps, const struct numbered_batch *b) {
     const struct producer_state *p = state_find(ps, b->producer_id);
     for (int i = 0; p && i < BATCHES_KEPT; i++)

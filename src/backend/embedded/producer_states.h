@@ -47,6 +47,9 @@ enum status producer_states_load(struct producer_states *ps, struct partition *p
 enum status producer_states_check(struct producer_states *ps, const struct numbered_batch *batch,
                                   int64_t *offset_out) MUST_USE;
 
+/* Whether the states show that no batch of the producer is missing before this one, or that it is fenced. */
+bool producer_states_reach(struct producer_states *ps, const struct numbered_batch *batch);
+
 /* Whether a stored batch is among the remembered ones. */
 bool producer_states_have(struct producer_states *ps, const struct numbered_batch *batch);
 

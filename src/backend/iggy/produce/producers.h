@@ -8,7 +8,7 @@
 
 #include "backend/iggy/iggy_impl.h"
 #include "backend/iggy/produce/record_gaps.h"
-#include "backend/iggy/produce/sequence_gaps.h"
+#include "backend/sequence_gaps.h"
 
 #define PRODUCER_UNUSED_MS ((int64_t)30000) /* then another producer may take its place (G-2) */
 #define PRODUCER_NONE      (-1)             /* the id of producers without one */

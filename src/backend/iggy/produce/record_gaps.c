@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "backend/iggy/produce/gap_table.h"
+#include "backend/gap_table.h"
 #include "base/logging.h"
 #include "wire/records.h"
 

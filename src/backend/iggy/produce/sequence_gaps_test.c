@@ -1,5 +1,5 @@
 /* G-6 */
-#include "backend/iggy/produce/sequence_gaps.h"
+#include "backend/sequence_gaps.h"
 
 #include "testing/test.h"
 #include "wire/records.h"

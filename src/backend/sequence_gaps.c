@@ -1,6 +1,6 @@
-#include "backend/iggy/produce/sequence_gaps.h"
+#include "backend/sequence_gaps.h"
 
-#include "backend/iggy/produce/gap_table.h"
+#include "backend/gap_table.h"
 #include "wire/records.h"
 
 /* Sequence numbers go from 0 to INT32_MAX and then begin again, so a number is before another one if the way to that is the shorter one. */
@@ -50,15 +50,17 @@ static void gap_free(struct sequence_gaps *g, struct sequence_gap *gap) {
 
 static void gap_add(struct sequence_gaps *g, const struct sequence_gap *batch) {
     struct sequence_gap *gap = mem_take(sizeof *gap);
-    if (!gap)
-        return;
+    if (gap) {
+        *gap = *batch;
+        HASH_ADD(hh, g->all, key, sizeof gap->key, gap);
+    }
 
-    *gap = *batch;
-    HASH_ADD(hh, g->all, key, sizeof gap->key, gap);
-    if (!gap->hh.tbl)
+    if (!gap || !gap->hh.tbl) {
         mem_free(gap);
-    else if (HASH_COUNT(g->all) > SEQUENCE_GAPS_MAX)
+        g->incomplete_until_ms = batch->until_ms;
+    } else if (HASH_COUNT(g->all) > SEQUENCE_GAPS_MAX) {
         gap_free(g, g->all);
+    }
 }
 
 void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const struct backend_append_part *part,

@@ -1,6 +1,6 @@
 /* What the hash tables of sequence_gaps.c and record_gaps.c share. */
-#ifndef BACKEND_IGGY_GAP_TABLE_H
-#define BACKEND_IGGY_GAP_TABLE_H
+#ifndef BACKEND_GAP_TABLE_H
+#define BACKEND_GAP_TABLE_H
 
 #include "backend/backend.h"
 #include "base/mem.h"

@@ -2,17 +2,17 @@
  * Sequence gaps: batches of idempotent producers that have failed and were not sent again yet.
  *
  * When a later batch of the partition is acknowledged, such a producer takes an earlier batch without an answer for stored, because Kafka
- * would have refused the later one. So the batches after a failed one are not sent until that one is stored (G-6).
+ * would have refused the later one. So the batches after a failed one are refused until that one is stored (G-6).
  *
  * The later batches are already in flight, or arrive soon, on the same connection of the client. On its next connection, the client sends
- * everything again that has no answer. All functions run on one loop.
+ * everything again that has no answer. One thread at a time.
  */
-#ifndef BACKEND_IGGY_SEQUENCE_GAPS_H
-#define BACKEND_IGGY_SEQUENCE_GAPS_H
+#ifndef BACKEND_SEQUENCE_GAPS_H
+#define BACKEND_SEQUENCE_GAPS_H
 
 #include "backend/backend.h"
 
-#define SEQUENCE_GAPS_MAX 65536 /* of a loop; after that, a new gap replaces the oldest */
+#define SEQUENCE_GAPS_MAX 65536 /* of a table; after that, a new gap replaces the oldest */
 #define SEQUENCE_GAP_MS_MAX \
     ((int64_t)60000) /* a request takes at most 20 s (D1-3), and clients send it again at once */
 
@@ -20,7 +20,8 @@ struct sequence_gap;
 
 /* Zeroed is empty. */
 struct sequence_gaps {
-    struct sequence_gap *all; /* owned; a hash table, oldest first */
+    struct sequence_gap *all;    /* owned; a hash table, oldest first */
+    int64_t incomplete_until_ms; /* until then a gap is not in the table, because there was no memory */
 };
 
 /* Call this with the result of each batch. Batches without a sequence number are ignored. */
