@@ -125,6 +125,7 @@ struct read_progress {
     int64_t need_bytes;     /* if it was read only partly: its size */
     bool bad;               /* it fails a check */
     int32_t runs_room;
+    int64_t after_damage; /* the first whole batch after the wanted one, if that is damaged */
 };
 
 static enum status take_batch(struct store_read *r, struct read_progress *w, const struct batch_header *h,
@@ -178,7 +179,8 @@ static enum status take_batches(struct store_read *r, struct read_progress *w, s
 }
 
 /* There is damage before the wanted batch: find that batch. ST_CORRUPT: it is damaged as well, and `at` is where its damage begins. */
-static enum status pass_damage(struct log_position *at, int64_t offset) {
+static enum status pass_damage(struct read_progress *w, int64_t offset) {
+    struct log_position *at = &w->at;
     struct scan scan;
     struct batch_header h;
     const uint8_t *payload;
@@ -196,6 +198,7 @@ static enum status pass_damage(struct log_position *at, int64_t offset) {
         if (!st && scan.offset > offset)
             st = ST_CORRUPT;
     }
+    w->after_damage = st == ST_CORRUPT ? scan.offset : 0;
     scan_release(&scan);
     return st == ST_NOT_FOUND ? ST_CORRUPT : st;
 }
@@ -239,7 +242,7 @@ static enum status read_batches(struct read_progress *w, int64_t offset, int64_t
         if (!wait)
             return ST_AGAIN;
         if (w->bad || w->need_bytes > atomic_load(&s->size_bytes) - w->at.position) {
-            st = pass_damage(&w->at, offset);
+            st = pass_damage(w, offset);
             w->need_bytes = 0;
         }
         if (st)
@@ -264,8 +267,10 @@ static enum status read_from(struct partition *p, int64_t offset, int64_t bytes_
         hint_put(p, w.at.segment, w.at.offset, w.at.position);
         pthread_mutex_unlock(&p->lock);
     }
-    if (st == ST_CORRUPT)
+    if (st == ST_CORRUPT) {
         partition_note_damage(p, w.at.segment, offset, w.at.position);
+        r.next_offset = w.after_damage > 0 ? w.after_damage : atomic_load(&w.at.segment->end_offset);
+    }
     position_release(&w.at);
     *out = r;
     return st;

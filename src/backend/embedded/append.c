@@ -43,7 +43,7 @@
 void writer_init(void *memory) {
     struct partition_writer *w = memory;
     pthread_mutex_init(&w->lock, NULL);
-    pthread_mutex_init(&w->producers_lock, NULL);
+    partition_producers_init(&w->producers);
     list_init(&w->queue);
     list_init(&w->unsynced);
     list_init(&w->syncing);
@@ -52,8 +52,7 @@ void writer_init(void *memory) {
 
 void writer_release(void *memory) {
     struct partition_writer *w = memory;
-    producer_states_release(&w->producers);
-    pthread_mutex_destroy(&w->producers_lock);
+    partition_producers_release(&w->producers);
     pthread_mutex_destroy(&w->lock);
 }
 
@@ -208,27 +207,73 @@ static void note_result(struct partition_writer *w, const struct append_item *it
 static bool follows_refusal(struct partition_writer *w, const struct append_item *item,
                             const struct numbered_batch *batch) {
     struct refused_batches *refused = &w->backend->refused;
-    return refused_batches_exist(refused) && !producer_states_reach(&w->producers, batch) &&
+    return refused_batches_exist(refused) && !producer_states_reach(&w->producers.states, batch) &&
            refused_batches_precede(refused, item->call->append, item->part, clock_ms());
 }
 
+/* The numbered batches of one write that the producer states have already. */
+struct pending_batches {
+    int32_t count;
+    struct producer_time now; /* if count > 0 */
+    struct producer_undo undos[ROUND_BATCHES_MAX];
+};
+
+static void producers_unlock(struct partition_writer *w) {
+    if (w->holds_producers)
+        pthread_mutex_unlock(&w->producers.lock);
+    w->holds_producers = false;
+}
+
+/* Check a batch against its producer's state, and add it. Takes and keeps the lock of the states. */
+static enum status producers_admit(struct partition_writer *w, struct append_item *item,
+                                   const struct numbered_batch *batch, struct pending_batches *pending) {
+    struct producer_states *states = &w->producers.states;
+    assert(w->holds_producers || !loop_current());
+    if (!w->holds_producers)
+        pthread_mutex_lock(&w->producers.lock);
+    w->holds_producers = true;
+
+    enum status st = partition_producers_load(w->partition);
+    if (st && st != ST_NOT_FOUND)
+        report_failure(w->write_topic, w->partition, "producer states can't be loaded", st);
+    if (st)
+        return st;
+
+    if (follows_refusal(w, item, batch)) {
+        item->part->reason = "An earlier batch of this producer was refused, and must be stored first";
+        return ST_TIMED_OUT;
+    }
+    st = producer_states_check(states, batch, &item->part->base_offset);
+    if (st)
+        return st;
+
+    if (pending->count == 0)
+        pending->now = (struct producer_time){clock_wall_ms(), clock_ms()};
+    st = producer_states_add(states, batch, pending->now, &pending->undos[pending->count]);
+    pending->count += st == ST_OK;
+    return st;
+}
+
+/* Keep the pending batches in the states or undo them, and unlock the states. st: of the write. */
+static void producers_settle(struct partition_writer *w, const struct pending_batches *pending,
+                             enum status st) {
+    assert(w->holds_producers || pending->count == 0);
+    if (st)
+        producer_states_undo(&w->producers.states, pending->undos, pending->count);
+    else if (pending->count > 0)
+        producer_states_trim(&w->producers.states);
+    producers_unlock(w);
+}
+
 /* Write the offset into a checked batch, unless its producer's numbers say otherwise. ST_EXISTS: it is stored already, at part->base_offset. */
-static enum status assign_offset(struct partition_writer *w, struct append_item *item, int64_t base_offset) {
+static enum status assign_offset(struct partition_writer *w, struct append_item *item, int64_t base_offset,
+                                 struct pending_batches *pending) {
     struct any_batch b;
     item->part->base_offset = base_offset;
     enum status st = any_batch_read((struct bytes){item->batch, item->size_bytes}, item_format(item), &b);
     if (!st && b.is_numbered) {
-        pthread_mutex_lock(&w->producers_lock);
-        st = producer_states_load(&w->producers, w->partition);
-        w->has_producers = !st;
         b.numbered.base_offset = base_offset;
-        if (!st && follows_refusal(w, item, &b.numbered)) {
-            item->part->reason = "An earlier batch of this producer was refused, and must be stored first";
-            st = ST_TIMED_OUT;
-        }
-        if (!st)
-            st = producer_states_check(&w->producers, &b.numbered, &item->part->base_offset);
-        pthread_mutex_unlock(&w->producers_lock);
+        st = producers_admit(w, item, &b.numbered, pending);
     }
     if (st)
         return st;
@@ -241,13 +286,6 @@ static enum status assign_offset(struct partition_writer *w, struct append_item 
     b.iggy.base_timestamp_us = item->append_us;
     iggy_batch_write_header(item->batch, &b.iggy);
     return ST_OK;
-}
-
-static void producers_unload(struct partition_writer *w) {
-    pthread_mutex_lock(&w->producers_lock);
-    producer_states_release(&w->producers);
-    pthread_mutex_unlock(&w->producers_lock);
-    w->has_producers = false;
 }
 
 /* A slow write on a loop begins a pause. One in the pool only extends it, because those can include syncs. */
@@ -268,9 +306,13 @@ static enum status write_items(struct partition_writer *w, struct append_item **
     int32_t good = 0;
     int64_t next = partition_end(w->partition);
     struct topic_appended appended = {0};
+    struct pending_batches pending; /* too large to be zeroed for each write */
+    pending.count = 0;
+
     for (int32_t i = 0; i < count; i++) {
         struct append_item *item = items[i];
-        const enum status assigned = item->is_good ? assign_offset(w, item, next) : item->part->status;
+        const enum status assigned =
+            item->is_good ? assign_offset(w, item, next, &pending) : item->part->status;
         /* A repeated batch gets the same response as the first time, after a sync if it needs one. */
         if (assigned == ST_EXISTS)
             continue;
@@ -291,10 +333,12 @@ static enum status write_items(struct partition_writer *w, struct append_item **
         appended.records += item->records_count;
         appended.bytes += item->size_bytes;
     }
-    enum status st = good > 0 ? append_timed(w, batches, good) : ST_OK;
-    if (st)
-        producers_unload(w); /* they contain the batches that were not stored */
-    else
+
+    if (good > 0 && atomic_load(&w->producers.appended_from) == INT64_MAX)
+        atomic_store(&w->producers.appended_from, batches[0].base_offset);
+    const enum status st = good > 0 ? append_timed(w, batches, good) : ST_OK;
+    producers_settle(w, &pending, st);
+    if (!st)
         topic_add_appended(w->write_topic, appended);
     return st;
 }
@@ -406,7 +450,7 @@ void writer_write_run(struct work *work) {
 static bool is_cheap(const struct partition_writer *w, const struct append_item *item) {
     struct any_batch b;
     return any_batch_read(item->part->records, item_format(item), &b) == ST_OK &&
-           (!b.is_kafka || b.kafka.codec == CODEC_NONE) && (!b.is_numbered || w->has_producers);
+           (!b.is_kafka || b.kafka.codec == CODEC_NONE) && (!b.is_numbered || w->holds_producers);
 }
 
 /* Take the queued items that a loop may write, and reserve the partition for them. 0: there are none. */
@@ -440,9 +484,13 @@ static bool write_cheap(struct partition_writer *w) {
         (w->rules.recodes && w->rules.codec != CODEC_NONE))
         return false;
 
+    w->holds_producers =
+        atomic_load(&w->producers.is_loaded) && pthread_mutex_trylock(&w->producers.lock) == 0;
     const int32_t count = take_cheap(w, items);
-    if (count == 0)
+    if (count == 0) {
+        producers_unlock(w);
         return false;
+    }
     write_round(w, items, count);
     partition_unreserve(w->partition);
     return true;
@@ -467,12 +515,12 @@ static void write_on_loop(struct op *op) {
 
 /* ---- the call ---- */
 
-/* The first write opens the partition, and the first numbered batch loads the producers' states from up to 32 MiB. With the lock, while no write job runs. */
+/* The first write opens the partition, and the first numbered batch loads the producers' states. With the lock, while no write job runs. */
 static enum work_kind write_kind(const struct partition_writer *w, const struct append_item *item) {
     struct any_batch b;
     bool reads = !w->partition ||
-                 (!w->has_producers && any_batch_read(item->part->records, item_format(item), &b) == ST_OK &&
-                  b.is_numbered);
+                 (!atomic_load(&w->producers.is_loaded) &&
+                  any_batch_read(item->part->records, item_format(item), &b) == ST_OK && b.is_numbered);
     return reads ? WORK_OPENINGS : WORK_RECORDS;
 }
 

@@ -15,7 +15,6 @@
 #include "store/partition_rewrite.h"
 
 #define SEAL_BYTES_MIN   ((int64_t)1 << 20)
-#define REPEAT_MS        ((int64_t)10 * 60 * 1000) /* for so long a producer may send a batch again */
 #define PREFETCH_RECORDS 16
 #define CHECKS_PER_WAIT  8 /* a wait with an unknown end is checked so often within its longest duration */
 #define RETENTION_PARTS  4 /* a joined segment spans at most retention.ms divided by this */
@@ -27,11 +26,9 @@ struct compaction_pass {
     int64_t dirty_start;    /* clean_end, or the start of the log if that is later */
     int64_t dirty_since_ms; /* the time of the first dirty batch */
     int64_t tombstones_end; /* tombstones before this offset have expired */
-    int64_t repeats_start;  /* batches before this offset are older than REPEAT_MS */
     int64_t mapped_end;
     struct key_map map;
     struct batch_filter filter;
-    struct producer_states producers; /* as a restart would load them */
 };
 
 static int64_t least(int64_t a, int64_t b) {
@@ -138,7 +135,10 @@ static enum status dirty_check(struct compaction_pass *p, bool *due_out) {
         return st;
 
     st = pass_scan(p, p->dirty_start, take_dirty_time);
-    *due_out = has_elapsed(p, p->dirty_since_ms, c->rules.compaction_lag_ms_max);
+
+    /* A time in the future shows a wrong clock, so the age is unknown. An early pass does no harm. */
+    *due_out =
+        p->dirty_since_ms > p->now_ms || has_elapsed(p, p->dirty_since_ms, c->rules.compaction_lag_ms_max);
     return st;
 }
 
@@ -210,21 +210,15 @@ static enum status map_fill(struct compaction_pass *p) {
     return ST_OK;
 }
 
-/* Keep the batch's offsets from `from` on as an empty batch, if the store or the producer needs them. */
+/* Keep the batch's offsets from `from` on as an empty batch, if the store needs them. */
 static enum status put_empty(struct compaction_pass *p, const struct sealed_batch *b, int64_t from,
                              struct rewrite *w) {
-    struct partition *partition = p->job->partition;
-    const struct any_batch *h = &p->filter.header;
-    if (!b->must_stay) {
-        if (!h->is_numbered || h->next_offset <= p->repeats_start || p->now_ms - b->written_ms >= REPEAT_MS)
-            return ST_OK;
-        enum status st = producer_states_load(&p->producers, partition);
-        if (st || !producer_states_have(&p->producers, &h->numbered))
-            return st;
-    }
+    if (!b->must_stay)
+        return ST_OK;
 
     struct store_batch empty;
-    enum status st = batch_filter_empty(&p->filter, from, partition_epoch_at(partition, from), &empty);
+    enum status st =
+        batch_filter_empty(&p->filter, from, partition_epoch_at(p->job->partition, from), &empty);
     return st ? st : rewrite_put(w, &empty);
 }
 
@@ -257,18 +251,13 @@ static enum status rewrite_batch(void *pass, const struct sealed_batch *b, struc
 
 static enum status pass_rewrite(struct compaction_pass *p) {
     struct compaction *c = p->job;
-    struct store_cleaning repeats;
     ASSERT_ALWAYS(p->tombstones_end <= p->log.clean_end);
-    enum status st = partition_cleaning(c->partition, (struct store_aging){p->now_ms, REPEAT_MS}, &repeats);
-    if (st)
-        return st;
-    p->repeats_start = repeats.aged_end;
 
     struct store_rewrite files = {
         .to = least(p->mapped_end, p->log.sealed_end), .fn = rewrite_batch, .user = p};
     if (c->rules.deletes && c->rules.retention_ms >= 0)
         files.period_ms = c->rules.retention_ms / RETENTION_PARTS + 1;
-    st = partition_rewrite(c->partition, &files);
+    enum status st = partition_rewrite(c->partition, &files);
     c->old_bytes = files.old_bytes;
     c->new_bytes = files.new_bytes;
     if (st)
@@ -322,6 +311,5 @@ enum status compaction_run(struct compaction *c) {
     key_map_release(&p.map);
     map_show_size(&p);
     batch_filter_release(&p.filter);
-    producer_states_release(&p.producers);
     return st;
 }

@@ -9,7 +9,10 @@
 #include "base/counter.h"
 #include "store/store.h"
 
-/* What one call of compaction_run leaves for the next one of the partition. Zeroed at the start. */
+/*
+ * What one call of compaction_run leaves for the next one of the partition. Zeroed at the start, which costs
+ * one read of the compacted part in the background. A pass reads that part anyway, so no file stores this.
+ */
 struct compaction_progress {
     int64_t swept_end; /* no tombstone is left before this offset */
     int64_t goal_end;  /* passes follow each other up to this offset, because the key map was full */

@@ -410,6 +410,20 @@ TEST(compaction_waits_for_the_dirty_ratio_or_the_maximal_lag) {
     model_close();
 }
 
+TEST(a_dirty_part_from_the_future_does_not_stop_the_maximal_lag) {
+    model_begin();
+    send_sealed("aabcd", model.now_ms);
+    compact();
+    send_sealed("a", model.now_ms);
+
+    model.now_ms -= HOUR_MS * 24 * 365; /* the clock is corrected */
+    CHECK(!compact().has_passed);
+    model.rules.compaction_lag_ms_max = HOUR_MS;
+    compact();
+    CHECK_TEXT(letters(), "bcda");
+    model_close();
+}
+
 TEST(compaction_neither_removes_nor_counts_records_within_the_minimal_lag) {
     model_begin();
     model.rules.compaction_lag_ms_min = HOUR_MS;
@@ -492,6 +506,12 @@ static struct backend_append_part send_numbered(int form, const char *keys, int3
     return send_as(keys, TIMESTAMP_MS, (struct sending){.form = form, .producer = 1, .sequence = sequence});
 }
 
+static enum status count_batch(void *count, const struct sealed_batch *b) {
+    (void)b;
+    ++*(int32_t *)count;
+    return ST_OK;
+}
+
 TEST(compaction_and_a_restart_do_not_hide_a_repeated_or_missing_batch) {
     for (int form = CODEC_ZSTD; form <= AS_IGGY; form++) {
         model_begin();
@@ -500,7 +520,10 @@ TEST(compaction_and_a_restart_do_not_hide_a_repeated_or_missing_batch) {
         send_numbered(form, "xax", 100);
         send_as("x", TIMESTAMP_MS, (struct sending){0});
         seal();
-        CHECK(compact().new_bytes < 1200); /* only the latest batches stay as empty ones */
+        compact();
+        int32_t batches_count = 0;
+        CHECK_EQ(partition_scan(model.partition, 0, count_batch, &batches_count), ST_OK);
+        CHECK_EQ(batches_count, 2); /* no empty batch stays for the producer */
         model_restart();
 
         CHECK_EQ(send_numbered(form, "xx", 98).base_offset, 98);
@@ -521,6 +544,8 @@ TEST(a_producer_continues_after_a_restart_when_compaction_has_removed_its_last_b
     compact();
     model_restart();
 
+    CHECK_EQ(send_numbered(CODEC_NONE, "x", 1).base_offset, 1);
+    CHECK_EQ(send_numbered(CODEC_NONE, "c", 3).status, ST_BAD_SEQUENCE);
     CHECK_EQ(send_numbered(CODEC_NONE, "b", 2).status, ST_OK);
     CHECK_EQ(send_numbered(CODEC_NONE, "c", 4).status, ST_BAD_SEQUENCE);
     CHECK_TEXT(letters(), "axb");

@@ -122,6 +122,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
         .user_init = writer_init,
         .user_gone = on_partition_deleted,
         .user_release = writer_release,
+        .user_state = partition_producers_state,
         .on_converted = report_conversion,
     };
     st = store_open(&store, &b->store, error);
@@ -211,6 +212,7 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
         log_line(LOG_INFO, "store", "segments dropped by retention", LSTR("topic", topic_info(t)->name_str),
                  LINT("partition", partition_index(p)), LINT("segments", dropped));
 
+    partition_producers_upkeep(b, t, p, NULL);
     if (partition_end(p) > partition_start(p) && rules_of_topic(b, t).compacts)
         cleaner_wake(&b->cleaner, t, p);
 }
@@ -287,6 +289,7 @@ void embedded_stop(struct backend *backend) {
         usleep(WAIT_STEP_US);
     /* Several threads sync at the same time. store_close would sync one partition after the other. */
     sync_run(b);
+    each_partition(b, partition_producers_upkeep, NULL);
 }
 
 void embedded_free(struct backend *backend) {

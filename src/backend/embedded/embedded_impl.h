@@ -8,7 +8,7 @@
 #include "backend/coordination.h"
 #include "backend/embedded/cleaner.h"
 #include "backend/embedded/embedded.h"
-#include "backend/embedded/producer_states.h"
+#include "backend/embedded/producers.h"
 #include "backend/embedded/refused_batches.h"
 #include "backend/topic_use.h"
 #include "base/histogram.h"
@@ -183,10 +183,9 @@ struct partition_writer {
     _Atomic int failure;                    /* enum status of the last append, for embedded_check */
     _Atomic int64_t failure_ms;             /* when an append last failed */
     struct cleaner_entry cleaning;
-    pthread_mutex_t producers_lock; /* held while the states are loaded, so a loop needs has_producers */
-    struct producer_states producers;
+    struct partition_producers producers;
     /* Used only by the write job: */
-    bool has_producers; /* they are loaded, so no thread holds their lock for long */
+    bool holds_producers; /* it has their lock */
     struct topic_rules rules;
     uint64_t rules_version;        /* 0: not read yet */
     struct log_limit damage_limit; /* of report_damage */

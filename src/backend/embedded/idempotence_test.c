@@ -1,7 +1,14 @@
 /* Batches of idempotent Kafka producers on the embedded log. D1-13. */
+#include <fcntl.h>
+#include <glob.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
 #include "backend/embedded/embedded_impl.h"
 #include "backend/embedded/rig_test.h"
 #include "base/mem.h"
+#include "store/partition_state.h"
 #include "testing/test.h"
 #include "wire/records.h"
 
@@ -204,4 +211,183 @@ TEST(a_refusal_without_memory_for_its_entry_still_holds_the_later_batches_back) 
     refused_batches_release(&r);
     scratch_release(&memory[0]);
     scratch_release(&memory[1]);
+}
+
+/* ---- saved states ---- */
+
+/* Valid until the rig is closed. */
+static struct partition *orders(struct rig *rig) {
+    struct topic *t = store_topic_find(embedded_store(rig->backend), STR("kafka"), STR("orders"));
+    struct partition *p = topic_partition(t, 0);
+    topic_unref(t);
+    CHECK_EQ(partition_open(p, NULL), ST_OK);
+    return p;
+}
+
+static void restart(struct rig *rig, const char *dir) {
+    rig_close(rig);
+    rig_open(rig, dir, false);
+}
+
+static void check_repeated(struct rig *rig, int32_t sequence, int64_t first_offset) {
+    const int64_t end = partition_end(orders(rig));
+    int64_t offset;
+    CHECK_EQ(append_idempotent(rig, sequence, &offset), ST_OK);
+    CHECK_EQ(offset, first_offset);
+    CHECK_EQ(partition_end(orders(rig)), end);
+}
+
+/* Change one bit of the partition's first file that has this ending. */
+static void flip(const char *dir, const char *ending, off_t position) {
+    char pattern[256];
+    glob_t found;
+    uint8_t byte;
+    snprintf(pattern, sizeof pattern, "%s/topics/*/*/0/*.%s", dir, ending);
+    CHECK_EQ(glob(pattern, 0, NULL, &found), 0);
+    const int fd = open(found.gl_pathv[0], O_RDWR);
+    globfree(&found);
+
+    CHECK_EQ(pread(fd, &byte, 1, position), 1);
+    byte ^= 1;
+    CHECK_EQ(pwrite(fd, &byte, 1, position), 1);
+    close(fd);
+}
+
+TEST(a_producer_is_known_after_a_restart_when_all_its_records_are_deleted) {
+    struct rig rig;
+    const char *dir = test_dir();
+    open_orders(&rig, dir);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0}), ST_OK);
+
+    /* The second purge needs the states before any batch has loaded them. */
+    for (int32_t sequence = 2; sequence <= 4; sequence += 2) {
+        CHECK_EQ(send_one(&rig, (struct sent){.sequence = sequence}), ST_OK);
+        if (sequence == 4)
+            restart(&rig, dir);
+        CHECK_EQ(partition_drop(orders(&rig), -1, NULL), ST_OK);
+        restart(&rig, dir);
+
+        CHECK_EQ(partition_stored_start(orders(&rig)), sequence + 2);
+        check_repeated(&rig, sequence, sequence);
+        CHECK_EQ(send_one(&rig, (struct sent){.sequence = sequence + 4}), ST_BAD_SEQUENCE);
+    }
+    rig_close(&rig);
+}
+
+TEST(the_states_of_a_partition_with_unnumbered_appends_are_saved_without_reading_those) {
+    struct rig rig;
+    const char *dir = test_dir();
+    struct store_damage damage;
+    open_orders(&rig, dir);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0}), ST_OK);
+    CHECK_EQ(partition_drop(orders(&rig), -1, NULL), ST_OK);
+    restart(&rig, dir);
+
+    struct partition *p = orders(&rig);
+    while (partition_size_bytes(p) < PRODUCERS_LAG_BYTES)
+        append_records(&rig, "orders", 0, 1, 1000000, TIMESTAMP_MS);
+    flip(dir, "log", 1000); /* a read would find this */
+    rig_stop(&rig);
+    CHECK_EQ(partition_state_lag_bytes(p), 0);
+    CHECK(!partition_damage(p, &damage));
+
+    rig_release(&rig);
+    rig_open(&rig, dir, false);
+    check_repeated(&rig, 0, 0);
+    rig_close(&rig);
+}
+
+TEST(loading_passes_each_damaged_batch_and_no_whole_one) {
+    struct rig rig;
+    const char *dir = test_dir();
+    int64_t positions[6];
+    open_orders(&rig, dir);
+    for (int32_t i = 0; i < 6; i++) {
+        positions[i] = partition_size_bytes(orders(&rig));
+        CHECK_EQ(send_one(&rig, (struct sent){.sequence = i * 100, .count = 100}), ST_OK);
+    }
+    append_records(&rig, "orders", 0, 1, 1048000, TIMESTAMP_MS); /* seals the segment */
+    rig_close(&rig);
+
+    flip(dir, "log", positions[1] + 20);  /* a header */
+    flip(dir, "log", positions[3] + 200); /* a payload */
+    flip(dir, "log", positions[5] + 200); /* the last batch of the producer, and of the segment */
+    rig_open(&rig, dir, false);
+    for (int32_t sequence = 0; sequence < 600; sequence += 200) {
+        struct sent again = {.sequence = sequence, .count = 100};
+        send_together(&rig, &again, 1);
+        CHECK_EQ(again.offset, sequence);
+    }
+
+    /* The producer may skip the damaged batch, but not a refused one. */
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 600, .has_bad_crc = true}), ST_BAD_CRC);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 602}), ST_TIMED_OUT);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 600}), ST_OK);
+    rig_close(&rig);
+}
+
+TEST(damaged_states_are_rebuilt_from_the_log_with_a_warning_and_saved_again) {
+    struct rig rig;
+    const char *dir = test_dir();
+    open_orders(&rig, dir);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0}), ST_OK);
+    CHECK_EQ(partition_state_save(orders(&rig)), ST_OK);
+    rig_close(&rig);
+    flip(dir, "producers", 40);
+
+    const int64_t warnings = log_lines(LOG_WARN);
+    for (int start = 0; start < 2; start++) {
+        rig_open(&rig, dir, false);
+        check_repeated(&rig, 0, 0);
+        struct partition *p = orders(&rig);
+        rig_stop(&rig);
+        CHECK_EQ(partition_state_lag_bytes(p), 0);
+        rig_release(&rig);
+    }
+    CHECK(log_lines(LOG_WARN) > warnings);
+}
+
+TEST(a_failed_write_undoes_only_its_own_batches) {
+    struct rig rig;
+    struct rlimit before;
+    open_orders(&rig, test_dir());
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0}), ST_OK);
+
+    struct sent all[] = {{.sequence = 2, .value_bytes = 100000}, {.sequence = 4}};
+    signal(SIGXFSZ, SIG_IGN);
+    CHECK_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
+    CHECK_EQ(setrlimit(RLIMIT_FSIZE, &(struct rlimit){100000, before.rlim_max}), 0);
+    send_together(&rig, all, 2);
+    CHECK_EQ(setrlimit(RLIMIT_FSIZE, &before), 0);
+    CHECK(all[0].status != ST_OK && all[1].status != ST_OK);
+
+    CHECK(atomic_load(&writer_of(orders(&rig))->producers.is_loaded));
+    check_repeated(&rig, 0, 0);
+    send_together(&rig, all, 2);
+    CHECK(all[0].offset == 2 && all[1].offset == 4);
+    CHECK_EQ(partition_end(orders(&rig)), 6);
+    rig_close(&rig);
+}
+
+TEST(no_loop_waits_while_the_states_are_locked) {
+    struct rig rig;
+    struct scratch memory = {0};
+    struct turn turn;
+    open_orders(&rig, test_dir());
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0}), ST_OK);
+    struct backend_append_part part = {.topic = STR("orders"),
+                                       .records = build(&(struct sent){.sequence = 2}, &memory)};
+    struct backend_append append = append_of(&rig, &part, 1);
+
+    pthread_mutex_t *lock = &writer_of(orders(&rig))->producers.lock;
+    pthread_mutex_lock(lock);
+    CHECK_EQ(append_records(&rig, "orders", 0, 1, 10, TIMESTAMP_MS), 2);
+    turn_start(&turn, &rig, 0, &append.op, &append, begin_append);
+    make_topic(&rig, "other", 1); /* on the same loop */
+    pthread_mutex_unlock(lock);
+
+    turn_wait(&turn);
+    CHECK_EQ(part.base_offset, 3);
+    scratch_release(&memory);
+    rig_close(&rig);
 }

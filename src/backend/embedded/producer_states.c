@@ -6,31 +6,25 @@
 #define HASH_FUNCTION(key, len, h) ((h) = id_hash(key))
 #include <uthash.h>
 
-#include "backend/embedded/convert.h"
+#include "base/le.h"
 #include "base/mem.h"
 
-#define BATCHES_KEPT  5                     /* Kafka clients have at most this many in flight */
 #define SEQUENCE_MASK ((uint32_t)INT32_MAX) /* after INT32_MAX sequences continue with 0 */
 #define SEQUENCE_HALF (UINT32_C(1) << 30)   /* a greater distance behind means that the sequence is ahead */
-#define LOAD_BYTES    ((int64_t)32 << 20)
-#define READ_BYTES    ((int64_t)4 << 20)
 
-struct kept_batch {
-    uint32_t base_sequence;
-    int32_t count; /* 0: none */
-    int64_t base_offset;
-};
+#define VERSION        1
+#define HEADER_BYTES   16
+#define PRODUCER_BYTES 32
+#define BATCH_BYTES    16
 
 struct producer_state {
     UT_hash_handle hh;
     struct link link; /* in recent */
     uint64_t id;
-    int32_t epoch;
-    uint32_t next_sequence;
-    int64_t timestamp_ms;
-    int32_t newest; /* of batches */
-    struct kept_batch batches[BATCHES_KEPT];
+    struct producer_history history;
 };
+
+/* ---- the table ---- */
 
 static unsigned id_hash(const void *key) {
     uint64_t id;
@@ -38,168 +32,159 @@ static unsigned id_hash(const void *key) {
     return (unsigned)((id * UINT64_C(0x9e3779b97f4a7c15)) >> 32);
 }
 
-static void state_remove(struct producer_states *ps, struct producer_state *p) {
+static struct producer_state *state_find(const struct producer_states *ps, uint64_t id) {
+    struct producer_state *p;
+    HASH_FIND(hh, ps->by_id, &id, sizeof id, p);
+    return p;
+}
+
+/* NULL: out of memory. */
+static struct producer_state *state_new(struct producer_states *ps, uint64_t id) {
+    struct producer_state *p = mem_take_zeroed(1, sizeof *p);
+    if (!p)
+        return NULL;
+    if (!ps->by_id)
+        list_init(&ps->recent);
+
+    p->id = id;
+    HASH_ADD(hh, ps->by_id, id, sizeof p->id, p);
+    if (!p->hh.tbl) {
+        mem_free(p);
+        return NULL;
+    }
+    list_push_tail(&ps->recent, &p->link);
+    return p;
+}
+
+static void state_free(struct producer_states *ps, struct producer_state *p) {
+    assert(ps->by_id && (p == ps->by_id) == !p->hh.prev);
     HASH_DEL(ps->by_id, p);
     list_remove(&p->link);
     mem_free(p);
 }
 
-/* Move the producer to the end of `recent`. NULL: unknown. */
-static struct producer_state *state_find(struct producer_states *ps, uint64_t id) {
-    struct producer_state *p;
-    HASH_FIND(hh, ps->by_id, &id, sizeof id, p);
-    if (p) {
-        list_remove(&p->link);
-        list_push_tail(&ps->recent, &p->link);
-    }
-    return p;
+/* The producer that follows p in `recent`, or the first one if p is NULL. NULL: no more. */
+static struct producer_state *state_after(const struct producer_states *ps, const struct producer_state *p) {
+    struct link *next = p ? p->link.next : ps->recent.next;
+    return ps->by_id && next != &ps->recent ? container_of(next, struct producer_state, link) : NULL;
 }
 
-static void state_update(struct producer_state *p, const struct numbered_batch *b) {
-    if (p->epoch != b->producer_epoch)
-        memset(p->batches, 0, sizeof p->batches);
-    p->epoch = b->producer_epoch;
-    p->timestamp_ms = b->timestamp_ms;
-    p->next_sequence = (b->base_sequence + (uint32_t)b->count) & SEQUENCE_MASK;
-    p->newest = (p->newest + 1) % BATCHES_KEPT;
-    p->batches[p->newest] = (struct kept_batch){b->base_sequence, b->count, b->base_offset};
+void producer_states_release(struct producer_states *ps) {
+    while (ps->by_id)
+        state_free(ps, ps->by_id);
+    *ps = (struct producer_states){0};
 }
 
-/* Without memory the batch is accepted but not remembered. */
-static void state_add(struct producer_states *ps, const struct numbered_batch *b) {
-    struct producer_state *p = mem_take_zeroed(1, sizeof *p);
-    if (!p)
-        return;
-    if (!ps->by_id)
-        list_init(&ps->recent);
-    p->id = b->producer_id;
-    HASH_ADD(hh, ps->by_id, id, sizeof p->id, p);
-    if (!p->hh.tbl) {
-        mem_free(p);
-        return;
-    }
-    list_push_tail(&ps->recent, &p->link);
-    if (HASH_COUNT(ps->by_id) > PRODUCER_STATES_MAX)
-        state_remove(ps, container_of(ps->recent.next, struct producer_state, link));
-    state_update(p, b);
+/* ---- checks ---- */
+
+static uint32_t next_sequence(const struct producer_history *h) {
+    assert(h->batches_count > 0);
+    return (h->batches[0].base_sequence + (uint32_t)h->batches[0].count) & SEQUENCE_MASK;
+}
+
+/* By how many sequence numbers the batch begins before the expected one. */
+static uint32_t distance_behind(const struct producer_history *h, const struct numbered_batch *b) {
+    return (next_sequence(h) - b->base_sequence) & SEQUENCE_MASK;
+}
+
+static bool history_reaches(const struct producer_history *h, const struct numbered_batch *b) {
+    return b->producer_epoch == h->epoch ? distance_behind(h, b) < SEQUENCE_HALF
+                                         : b->producer_epoch < h->epoch;
+}
+
+bool producer_states_reach(const struct producer_states *ps, const struct numbered_batch *batch) {
+    const struct producer_state *p = state_find(ps, batch->producer_id);
+    return p && history_reaches(&p->history, batch);
 }
 
 /* Check a batch that does not begin after the last one. */
-static enum status sequence_check(const struct producer_state *p, const struct numbered_batch *b,
-                                  int64_t *offset_out) {
-    uint32_t behind = (p->next_sequence - b->base_sequence) & SEQUENCE_MASK;
-    for (int i = 0; i < BATCHES_KEPT; i++)
-        if (p->batches[i].count == b->count && p->batches[i].base_sequence == b->base_sequence) {
-            *offset_out = p->batches[i].base_offset;
+static enum status repetition_check(const struct producer_history *h, const struct numbered_batch *b,
+                                    int64_t *offset_out) {
+    for (int32_t i = 0; i < h->batches_count; i++)
+        if (h->batches[i].count == b->count && h->batches[i].base_sequence == b->base_sequence) {
+            *offset_out = h->batches[i].base_offset;
             return ST_EXISTS;
         }
+
+    const uint32_t behind = distance_behind(h, b);
     if (b->kafka || behind >= SEQUENCE_HALF || behind < (uint32_t)b->count)
         return ST_BAD_SEQUENCE;
     *offset_out = -1;
     return ST_EXISTS;
 }
 
-/* Whether the batch skips sequence numbers, and compaction may have removed the batches that had them. */
-static bool follows_gap(const struct producer_states *ps, const struct producer_state *p,
-                        const struct numbered_batch *b) {
-    uint32_t behind = (p->next_sequence - b->base_sequence) & SEQUENCE_MASK;
-    return p->batches[p->newest].base_offset < ps->gap_end &&
-           (b->producer_epoch > p->epoch || behind >= SEQUENCE_HALF);
-}
-
-bool producer_states_reach(struct producer_states *ps, const struct numbered_batch *b) {
-    const struct producer_state *p = state_find(ps, b->producer_id);
-    if (!p || b->producer_epoch != p->epoch)
-        return p && b->producer_epoch < p->epoch;
-    return ((p->next_sequence - b->base_sequence) & SEQUENCE_MASK) < SEQUENCE_HALF;
-}
-
-bool producer_states_have(struct producer_states *ps, const struct numbered_batch *b) {
-    const struct producer_state *p = state_find(ps, b->producer_id);
-    for (int i = 0; p && i < BATCHES_KEPT; i++)
-        if (p->batches[i].count > 0 && p->batches[i].base_offset == b->base_offset)
-            return true;
-    return false;
-}
-
-enum status producer_states_check(struct producer_states *ps, const struct numbered_batch *b,
+enum status producer_states_check(const struct producer_states *ps, const struct numbered_batch *batch,
                                   int64_t *offset_out) {
-    struct producer_state *p = state_find(ps, b->producer_id);
-    if (!p) {
-        if (!b->kafka && b->base_sequence != 0)
-            return ST_UNKNOWN_PRODUCER;
-        state_add(ps, b);
-        return ST_OK;
-    }
-    if (b->producer_epoch < p->epoch)
+    const struct producer_state *p = state_find(ps, batch->producer_id);
+    if (!p)
+        return batch->kafka || batch->base_sequence == 0 ? ST_OK : ST_UNKNOWN_PRODUCER;
+
+    const struct producer_history *h = &p->history;
+    if (batch->producer_epoch < h->epoch)
         return ST_FENCED;
-    if (follows_gap(ps, p, b)) {
-        state_update(p, b);
+
+    /* The skipped sequence numbers may be those of batches that loading has missed. */
+    if (h->batches[0].base_offset < ps->gap_end && !history_reaches(h, batch))
         return ST_OK;
-    }
-    if (b->producer_epoch == p->epoch && b->base_sequence != p->next_sequence)
-        return sequence_check(p, b, offset_out);
-    if (b->producer_epoch != p->epoch && b->base_sequence != 0)
-        return ST_BAD_SEQUENCE;
-    state_update(p, b);
+    if (batch->producer_epoch > h->epoch)
+        return batch->base_sequence == 0 ? ST_OK : ST_BAD_SEQUENCE;
+    return batch->base_sequence == next_sequence(h) ? ST_OK : repetition_check(h, batch, offset_out);
+}
+
+/* ---- changes ---- */
+
+enum status producer_states_add(struct producer_states *ps, const struct numbered_batch *batch,
+                                struct producer_time appended, struct producer_undo *undo_out) {
+    struct producer_state *p = state_find(ps, batch->producer_id);
+    if (!p)
+        p = state_new(ps, batch->producer_id);
+    if (!p)
+        return ST_NO_MEMORY;
+
+    struct producer_history *h = &p->history;
+    *undo_out = (struct producer_undo){p, *h};
+    list_remove(&p->link);
+    list_push_tail(&ps->recent, &p->link);
+
+    if (h->epoch != batch->producer_epoch)
+        h->batches_count = 0;
+    h->batches_count += h->batches_count < PRODUCER_BATCHES_KEPT;
+    memmove(h->batches + 1, h->batches, sizeof h->batches - sizeof h->batches[0]);
+    h->batches[0] = (struct kept_batch){batch->base_sequence, batch->count, batch->base_offset};
+    h->epoch = batch->producer_epoch;
+    h->timestamp_ms = batch->timestamp_ms;
+    h->appended = appended;
     return ST_OK;
 }
 
-/* *offset: the end of the previous batch; moves on. */
-static void load_run(struct producer_states *ps, const struct store_run *run, int64_t *offset) {
-    struct any_batch b;
-    for (struct bytes left = run->bytes;
-         left.len > 0 && any_batch_read_stored(left, run->format, &b) == ST_OK;
-         left = (struct bytes){left.ptr + b.size_bytes, left.len - b.size_bytes}) {
-        if (b.base_offset > *offset)
-            ps->gap_end = b.base_offset;
-        *offset = b.next_offset;
-
-        struct producer_state *p = b.is_numbered ? state_find(ps, b.numbered.producer_id) : NULL;
-        if (p)
-            state_update(p, &b.numbered);
-        else if (b.is_numbered)
-            state_add(ps, &b.numbered);
-    }
-}
-
-/* About the first offset with at most LOAD_BYTES after it. The partition's start offset does not matter to producers. */
-static int64_t load_begin(struct partition *p) {
-    int64_t low = partition_stored_start(p), high = partition_end(p);
-    while (low < high) {
-        int64_t middle = low + (high - low) / 2;
-        if (partition_bytes_after(p, middle) > LOAD_BYTES)
-            low = middle + 1;
+/* A producer keeps its new place in `recent`, because it will send the batch again. */
+void producer_states_undo(struct producer_states *ps, const struct producer_undo *undos, int32_t count) {
+    for (int32_t i = count - 1; i >= 0; i--) {
+        if (undos[i].before.batches_count == 0)
+            state_free(ps, undos[i].producer);
         else
-            high = middle;
+            undos[i].producer->history = undos[i].before;
     }
-    return low;
 }
 
-enum status producer_states_load(struct producer_states *ps, struct partition *p) {
-    int64_t end = partition_end(p);
-    if (ps->is_loaded)
-        return ST_OK;
-    ps->is_loaded = true;
-    for (int64_t offset = load_begin(p), next; offset < end; offset = next) {
-        struct store_read data = {0};
-        enum status st = partition_read_stored(p, offset, READ_BYTES, &data);
-        next = partition_stored_start(p);
-        if (st == ST_OUT_OF_RANGE && next > offset) /* removed in the meantime */
-            continue;
-        if (st == ST_NO_MEMORY ||
-            st == ST_IO) { /* without the states, a repeated batch would be stored twice */
-            producer_states_release(ps);
-            return st;
-        }
-        if (st)
-            break;
-        for (int32_t i = 0; i < data.runs_count; i++)
-            load_run(ps, &data.runs[i], &offset);
-        next = data.runs_count > 0 ? data.next_offset : end;
-        store_read_release(&data);
+void producer_states_trim(struct producer_states *ps) {
+    while (HASH_COUNT(ps->by_id) > PRODUCER_STATES_MAX)
+        state_free(ps, state_after(ps, NULL));
+}
+
+/* The monotonic clock protects a producer when the wall clock jumps ahead. */
+void producer_states_expire(struct producer_states *ps, struct producer_time now) {
+    for (struct producer_state *p = state_after(ps, NULL), *next; p; p = next) {
+        struct producer_time *appended = &p->history.appended;
+        next = state_after(ps, p);
+        if (appended->wall_ms > now.wall_ms)
+            appended->wall_ms = now.wall_ms;
+
+        const bool is_active = appended->monotonic_ms > now.monotonic_ms - PRODUCER_ACTIVE_MS;
+        const bool has_expired = appended->wall_ms <= now.wall_ms - PRODUCER_EXPIRY_MS;
+        if (!is_active && (has_expired || HASH_COUNT(ps->by_id) > PRODUCER_STATES_KEPT))
+            state_free(ps, p);
     }
-    return ST_OK;
 }
 
 enum status producer_states_list(const struct producer_states *ps, struct arena *a,
@@ -209,17 +194,90 @@ enum status producer_states_list(const struct producer_states *ps, struct arena 
     if (!all)
         return ST_NO_MEMORY;
 
-    for (const struct producer_state *p = ps->by_id; p; p = p->hh.next)
+    for (const struct producer_state *p = ps->by_id; p; p = p->hh.next) {
+        const struct producer_history *h = &p->history;
         all[count++] = (struct backend_producer){
-            (int64_t)p->id, p->epoch, (int32_t)((p->next_sequence - 1) & SEQUENCE_MASK), p->timestamp_ms};
+            (int64_t)p->id, h->epoch, (int32_t)((next_sequence(h) - 1) & SEQUENCE_MASK), h->timestamp_ms};
+    }
     *out = all;
     *count_out = count;
     return ST_OK;
 }
 
-void producer_states_release(struct producer_states *ps) {
-    struct producer_state *p, *next;
-    HASH_ITER(hh, ps->by_id, p, next)
-    state_remove(ps, p);
-    *ps = (struct producer_states){0};
+/* ---- as bytes ---- */
+
+enum status producer_states_encode(const struct producer_states *ps, uint8_t **out, size_t *len_out) {
+    const uint32_t count = HASH_COUNT(ps->by_id);
+    uint8_t *bytes =
+        mem_take(HEADER_BYTES + (size_t)count * (PRODUCER_BYTES + PRODUCER_BATCHES_KEPT * BATCH_BYTES));
+    if (!bytes)
+        return ST_NO_MEMORY;
+
+    le_set32(bytes, VERSION);
+    le_set32(bytes + 4, count);
+    le_set64(bytes + 8, (uint64_t)ps->gap_end);
+
+    uint8_t *at = bytes + HEADER_BYTES;
+    for (const struct producer_state *p = state_after(ps, NULL); p; p = state_after(ps, p)) {
+        const struct producer_history *h = &p->history;
+        le_set64(at, p->id);
+        le_set32(at + 8, (uint32_t)h->epoch);
+        le_set32(at + 12, (uint32_t)h->batches_count);
+        le_set64(at + 16, (uint64_t)h->timestamp_ms);
+        le_set64(at + 24, (uint64_t)h->appended.wall_ms);
+        at += PRODUCER_BYTES;
+
+        for (int32_t i = 0; i < h->batches_count; i++, at += BATCH_BYTES) {
+            le_set32(at, h->batches[i].base_sequence);
+            le_set32(at + 4, (uint32_t)h->batches[i].count);
+            le_set64(at + 8, (uint64_t)h->batches[i].base_offset);
+        }
+    }
+    *out = bytes;
+    *len_out = (size_t)(at - bytes);
+    return ST_OK;
+}
+
+/* Take one producer from the start of *in. */
+static enum status state_decode(struct producer_states *ps, struct bytes *in, int64_t monotonic_ms) {
+    const uint8_t *at = in->ptr;
+    const uint32_t count = in->len < PRODUCER_BYTES ? 0 : le_get32(at + 12);
+    if (count == 0 || count > PRODUCER_BATCHES_KEPT || state_find(ps, le_get64(at)))
+        return ST_CORRUPT;
+    const int32_t size_bytes = PRODUCER_BYTES + (int32_t)count * BATCH_BYTES;
+    if (in->len < size_bytes)
+        return ST_CORRUPT;
+
+    struct producer_state *p = state_new(ps, le_get64(at));
+    if (!p)
+        return ST_NO_MEMORY;
+    p->history = (struct producer_history){.epoch = (int32_t)le_get32(at + 8),
+                                           .batches_count = (int32_t)count,
+                                           .timestamp_ms = (int64_t)le_get64(at + 16),
+                                           .appended = {(int64_t)le_get64(at + 24), monotonic_ms}};
+    at += PRODUCER_BYTES;
+
+    for (uint32_t i = 0; i < count; i++, at += BATCH_BYTES)
+        p->history.batches[i] =
+            (struct kept_batch){le_get32(at), (int32_t)le_get32(at + 4), (int64_t)le_get64(at + 8)};
+    *in = (struct bytes){at, in->len - size_bytes};
+    return ST_OK;
+}
+
+enum status producer_states_decode(struct producer_states *ps, struct bytes in, int64_t monotonic_ms) {
+    assert(!ps->by_id);
+    if (in.len < HEADER_BYTES || le_get32(in.ptr) != VERSION)
+        return ST_CORRUPT;
+
+    struct bytes left = {in.ptr + HEADER_BYTES, in.len - HEADER_BYTES};
+    enum status st = ST_OK;
+    ps->gap_end = (int64_t)le_get64(in.ptr + 8);
+    for (uint32_t count = le_get32(in.ptr + 4); !st && count > 0; count--)
+        st = state_decode(ps, &left, monotonic_ms);
+
+    if (!st && left.len > 0)
+        st = ST_CORRUPT;
+    if (st)
+        producer_states_release(ps);
+    return st;
 }

@@ -1,0 +1,44 @@
+/*
+ * The producer states of a partition between restarts: the saved state (store/partition_state.h), plus the
+ * batches after it. They are loaded at the first use, and stay loaded.
+ *
+ * The write job holds the lock from the check of a numbered batch until that batch is stored or undone. So
+ * every other holder sees exactly the numbered batches before partition_end. Unnumbered batches change no
+ * state, and their appends need neither the lock nor loaded states.
+ */
+#ifndef BACKEND_EMBEDDED_PRODUCERS_H
+#define BACKEND_EMBEDDED_PRODUCERS_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "backend/embedded/producer_states.h"
+#include "store/store.h"
+
+#define PRODUCERS_LAG_BYTES ((int64_t)16 << 20) /* a save is due when the log has grown by so much */
+
+/* A member of struct partition_writer. */
+struct partition_producers {
+    /* Held over I/O, so a loop may only try it. Taken after the store's front_lock, before its write_lock. */
+    pthread_mutex_t lock;
+    struct producer_states states;
+    _Atomic bool is_loaded;
+    /* The offset of the first append since the start; INT64_MAX: none yet. Loading ends there. */
+    _Atomic int64_t appended_from;
+    int64_t started_ms; /* monotonic; no batch that is loaded was appended later */
+};
+
+void partition_producers_init(struct partition_producers *producers); /* on zeroed memory */
+void partition_producers_release(struct partition_producers *producers);
+
+/* Load the states of an open partition, once. With the lock. Blocks. ST_NOT_FOUND, ST_IO, ST_NO_MEMORY. */
+enum status partition_producers_load(struct partition *p) MUST_USE;
+
+/* store_settings.user_state */
+enum status partition_producers_state(struct partition *p, struct store_state *out) MUST_USE;
+
+struct embedded;
+
+/* Remove expired producers, and save the states if that is due. For each_partition. Blocks. */
+void partition_producers_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user);
+#endif
