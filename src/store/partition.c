@@ -657,6 +657,13 @@ enum status partition_sync(struct partition *p) {
     return st;
 }
 
+void partition_note_synced(struct partition *p) {
+    pthread_mutex_lock(&p->write_lock);
+    if (p->active && !atomic_load(&p->closed) && p->marks.synced.position > p->marked_synced)
+        mark(p, false);
+    pthread_mutex_unlock(&p->write_lock);
+}
+
 bool partition_close(struct partition *p) {
     pthread_mutex_lock(&p->write_lock);
     struct segment *active = p->active;

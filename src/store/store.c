@@ -306,8 +306,19 @@ bool store_lacks_reserve(struct store *s) {
     return reserve_check(&s->env.reserve) != ST_OK;
 }
 
+bool store_has_room(struct store *s, int64_t bytes) {
+    int fd = -1;
+    enum status st = file_open(s->env.dir_fd, ".", O_TMPFILE | O_WRONLY, &fd);
+    if (!st && fallocate(fd, 0, 0, bytes) != 0)
+        st = file_status(errno);
+
+    file_close(&fd);
+    return st != ST_NO_SPACE;
+}
+
 void store_upkeep(struct store *s) {
     reserve_fill(&s->env.reserve);
+    offsets_note_synced(s->offsets);
     store_members_keep_cached(s);
 }
 

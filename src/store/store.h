@@ -76,6 +76,9 @@ int32_t store_leader_epoch(const struct store *s);
  */
 bool store_lacks_reserve(struct store *s);
 
+/* Whether a file could grow by so many bytes now. Unlike statvfs, this also shows a quota. Blocks. */
+bool store_has_room(struct store *s, int64_t bytes);
+
 /* Call this about once a minute. Blocks. */
 void store_upkeep(struct store *s);
 
@@ -337,6 +340,12 @@ void partition_unreserve(struct partition *p);
  * (fsyncgate), which partition_write_failed shows. After any other failure (file_status) it can be repeated.
  */
 enum status partition_sync(struct partition *p) MUST_USE;
+
+/*
+ * Write into the index of an open partition how far it is synced. A start after a power cut then takes a bad
+ * batch before that position for damage, and does not cut it off.
+ */
+void partition_note_synced(struct partition *p);
 
 /* Consecutive batches of one format, contiguous in memory. Each contains its offset, as its format defines. */
 struct store_run {

@@ -204,6 +204,8 @@ static void partition_upkeep(struct embedded *b, struct topic *t, struct partiti
     if (st)
         return;
 
+    partition_note_synced(p);
+
     const struct store_retention keep = topic_retention(b, t);
     st = partition_retain(p, &keep, clock_wall_ms(), &dropped);
     if (st && st != ST_NOT_FOUND)

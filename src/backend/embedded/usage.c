@@ -33,11 +33,15 @@ bool disk_is_full(struct embedded *b) {
         return false;
 
     const int64_t free_bytes = (int64_t)(disk.f_bavail * disk.f_frsize);
-    if (free_bytes >= FREE_BYTES_MIN || disk.f_bavail >= disk.f_blocks / SMALL_DISK_SHARE)
-        atomic_store(&b->disk_was_full, false);
-    else if (free_bytes < BATCH_BYTES || atomic_load(&b->disk_was_full))
+    const int64_t share_bytes = (int64_t)(disk.f_blocks * disk.f_frsize) / SMALL_DISK_SHARE;
+    const int64_t batch_bytes = BATCH_BYTES < share_bytes ? BATCH_BYTES : share_bytes;
+    if (free_bytes < batch_bytes || (disk.f_files > 0 && disk.f_favail == 0))
         return true;
-    return disk.f_files > 0 && disk.f_favail == 0;
+
+    if (atomic_load(&b->disk_was_full) && (free_bytes >= FREE_BYTES_MIN || free_bytes >= share_bytes) &&
+        store_has_room(b->store, batch_bytes))
+        atomic_store(&b->disk_was_full, false);
+    return atomic_load(&b->disk_was_full);
 }
 
 /* Why appends to the partition fail for now. NULL: no such cause is known. */

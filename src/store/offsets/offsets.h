@@ -43,7 +43,8 @@ enum status offsets_open(struct reserve *reserve,
                          int32_t (*partitions_of)(void *user, const struct uuid *topic), void *user,
                          struct offsets **out, char reason[OFFSETS_REASON_BYTES]) MUST_USE;
 
-void offsets_close(struct offsets *o); /* sync and close. Takes NULL */
+void offsets_note_synced(struct offsets *o); /* sync, and say so in the file. Errors are ignored */
+void offsets_close(struct offsets *o);       /* sync and close. Takes NULL */
 
 /* Remove the offsets of deleted partitions, from number `first` on. If the file cannot be written, the next start does it again. */
 void offsets_partitions_gone(struct offsets *o, const struct uuid *topic, int32_t first);

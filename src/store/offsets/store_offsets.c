@@ -174,14 +174,24 @@ static enum status offsets_sync(struct offsets *o) {
     return st;
 }
 
+/* An empty entry says that everything before it was synced, so that a bad byte there is recognized as damage. */
+void offsets_note_synced(struct offsets *o) {
+    const struct offsets_entry none = {0};
+    pthread_mutex_lock(&o->write_lock);
+    if (o->file.fd >= 0 && !o->ends_marked && !o->is_unconfirmed && !offsets_sync(o) &&
+        !atomic_load(&o->closed)) {
+        o->ends_marked = !offsets_file_append(&o->file, &none, o->file.end);
+        if (!o->ends_marked && file_cut(o->file.fd, o->file.end))
+            atomic_store(&o->closed, true);
+        atomic_store(&o->end, o->file.end);
+    }
+    pthread_mutex_unlock(&o->write_lock);
+}
+
 void offsets_close(struct offsets *o) {
-    struct offsets_entry none = {0};
     if (!o)
         return;
-    /* An empty entry says that everything before it was synced, so that a bad byte there is recognized as damage. */
-    if (o->file.fd >= 0 && !o->ends_marked && !o->is_unconfirmed && !offsets_sync(o) &&
-        !atomic_load(&o->closed) && offsets_file_append(&o->file, &none, o->file.end))
-        (void)!file_cut(o->file.fd, o->file.end); /* if this fails as well, the next start cuts it off */
+    offsets_note_synced(o);
     offsets_free(o);
 }
 
