@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-sys.path += [str(Path(__file__).parents[1] / folder) for folder in ("server/durability", "long", "settings", "commands")]
-pytest.register_assert_rewrite("machine")
+FOLDERS = ("server/durability", "long", "settings", "commands", "campaign")
+sys.path += [str(Path(__file__).parents[1] / folder) for folder in FOLDERS]
+pytest.register_assert_rewrite("steered")
 
 
 @pytest.fixture
@@ -18,11 +19,11 @@ def cleanup():
 
 @pytest.fixture
 def start(tmp_path, preload, cleanup):
-    """start(...) returns a running Machine with these arguments. It is killed at the end of the test."""
-    from machine import Machine
+    """start(...) returns a running SteeredServer with these arguments. It is killed at the end of the test."""
+    from steered import SteeredServer
 
     def started(*arguments, **settings):
-        server = Machine(tmp_path, preload, *arguments, **settings)
+        server = SteeredServer(tmp_path, preload, *arguments, **settings)
         cleanup.callback(server.end)
         return server.start()
 

@@ -37,64 +37,25 @@ def take_space(folder, leave_bytes=0):
     return path
 
 
-class Tmpfs(Mount):
-    wrapper = ()  # the command that runs a server on this disk
-
-    def __init__(self, path, options=f"size={ROOM_BYTES}"):
-        super().__init__(path, options)
-
-
 class Loop(Mount):
     """A file system in an image file. mkfs: the command that makes it, without the device."""
 
-    wrapper = ()
-
-    def __init__(self, path, size_bytes, mkfs, sector_bytes=512, image=None):
+    def __init__(self, path, size_bytes, mkfs, sector_bytes=512):
         run(f"{TESTS}/../tools/setup", "file-systems")
-        self.path, self.image, self.sector_bytes = str(path), image or f"{path}.image", sector_bytes
+        self.path, self.image = str(path), f"{path}.image"
         os.makedirs(path)
         run("truncate", "-s", size_bytes, self.image)
-        self.attach(mkfs)
 
-    def attach(self, mkfs=()):
-        device = run("losetup", "--find", "--show", "--sector-size", self.sector_bytes, self.image)
+        device = run("losetup", "--find", "--show", "--sector-size", sector_bytes, self.image)
         try:
-            if mkfs:
-                run(*mkfs, device)
+            run(*mkfs, device)
             run("mount", device, self.path)
         finally:
             run("losetup", "--detach", device)  # takes effect at the unmount
 
-    def mount_again(self):
-        """The page cache is empty afterwards, as after a reboot."""
-        run("umount", self.path)
-        self.attach()
-
     def __exit__(self, *_):
         super().__exit__()
         os.unlink(self.image)
-
-
-class ThinDisk(Loop):
-    """ext4 on a thinly provisioned device. While its pool is full, the device refuses writes to new blocks."""
-
-    def __init__(self, path):
-        self.pool = Tmpfs(f"{path}.pool", "size=160m")
-        options = "nodiscard,lazy_itable_init=0,lazy_journal_init=0"
-        super().__init__(path, 128 * MIB, ["mkfs.ext4", "-q", "-b4096", "-E", options], image=f"{self.pool.path}/image")
-        run("fallocate", "-l", 128 * MIB, self.image)
-
-    def fail(self):
-        run("sync", "-f", self.path)
-        run("fstrim", self.path)
-        self.filler = take_space(self.pool.path)
-
-    def mend(self):
-        self.filler.unlink()
-
-    def __exit__(self, *_):
-        super().__exit__()
-        self.pool.__exit__()
 
 
 def ext4(path):
@@ -119,13 +80,12 @@ def mostly_used(path, *mkfs):
 
 
 KINDS = {
-    "tmpfs": Tmpfs,
-    "no-inodes": lambda path: Tmpfs(path, "size=200m,nr_inodes=100"),
+    "tmpfs": lambda path: Mount(path, f"size={ROOM_BYTES}"),
+    "no-inodes": lambda path: Mount(path, "size=200m,nr_inodes=100"),
     "ext4": ext4,
     "ext4-user": ext4_of_a_user,
     "xfs": lambda path: mostly_used(path, "mkfs.xfs", "-q"),
     "btrfs": lambda path: mostly_used(path, "mkfs.btrfs", "-q"),
-    "thin-ext4": ThinDisk,
     "xfs-large-sectors": lambda path: Loop(path, 320 * MIB, ["mkfs.xfs", "-q", "-bsize=16384", "-ssize=16384"], 16384),
 }
 REAL = [pytest.param(kind, marks=pytest.mark.long) for kind in ("ext4", "ext4-user", "xfs", "btrfs")]

@@ -3,16 +3,17 @@
 import select
 
 import pytest
+from asks import EARLIEST, LATEST, offset_at
 from kwire import Conn, perr
 from load import PATIENCE_S, wait_until
-from machine import one
+from steered import HOUR_AGO_MS, one
 
 PARTITIONS = 64  # four for each thread that syncs, when THREADS=1
 
 
-def test_acks_all_does_not_wait_for_the_syncs_that_upkeep_has_queued(start, tmp_path):
+def test_acks_all_does_not_wait_behind_syncs_of_upkeep(start, tmp_path):
     held = tmp_path / "held"
-    server = start(libraries={"support/held_syncs": {"HELD_SYNCS": held, "HELD_PATHS": "0.log"}}, THREADS=1)
+    server = start(libraries={"support/held_syncs": {"HELD_SYNCS": held, "HELD_PATHS": "topics/1/1/"}}, THREADS=1)
     server.create("t", PARTITIONS)
 
     def store_everywhere():
@@ -22,8 +23,17 @@ def test_acks_all_does_not_wait_for_the_syncs_that_upkeep_has_queued(start, tmp_
 
     wait_until(store_everywhere, "there is no journal")
     store_everywhere()
+    server.create("expiring", retention_ms=1000)
+    assert {path.parts[-3] for path in server.segments()} == {"1"}
     held.touch()
-    server.upkeep_until(lambda: held.stat().st_size > 0, "upkeep syncs no segment")
+
+    def has_run():
+        start_offset, end_offset = (offset_at(server.conn, "expiring", which) for which in (EARLIEST, LATEST))
+        return start_offset == end_offset or held.stat().st_size > 0
+
+    for _ in range(2):  # so that the first round of upkeep has ended
+        server.store("expiring", one(b"x", ts=HOUR_AGO_MS))
+        server.upkeep_until(has_run, "upkeep does not run")
 
     # Only a partition whose own sync has begun may wait.
     conns = [Conn(server.bootstrap, timeout=PATIENCE_S) for _ in range(PARTITIONS)]

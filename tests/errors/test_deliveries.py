@@ -18,11 +18,11 @@ from disks import take_space
 from java import HOME, OPTIONS
 from kwire import Conn
 from load import PATIENCE_S, wait_until
-from machine import COMPACTED, one
 from metrics import metrics
 from relay import Relay, port_of
 from server import free_ports
 from steady import LOG4J
+from steered import COMPACTED, one
 
 HERE = Path(__file__).parent
 PRODUCE = b"\0\0"

@@ -7,22 +7,22 @@ import contextlib
 import errno
 import fcntl
 import os
-import shutil
 import struct
 from pathlib import Path
 
 import pytest
+import volumes
 from asks import LATEST, commit, commits, offset_at, try_commit
 from disk import Disk
-from disks import Tmpfs
+from disks import run
 from joins import heartbeat, join_classic
 from kwire import batch, pparts
 from load import wait_until
-from machine import STORAGE_ERROR, numbered, one
+from server import TESTS
+from steered import STORAGE_ERROR, numbered, one
 from test_disk import flip
 
 UNKNOWN_MEMBER = 25
-SHUT_DOWN, WITHOUT_FLUSH = 0x8004587D, 2  # EXT4_IOC_SHUTDOWN
 
 
 class Simulated:
@@ -58,18 +58,27 @@ class Real:
 
     def __init__(self, start, disk):
         self.disk, self.server = disk, start(disk)
-        self.restart, self.lose_cache = self.server.restart, disk.mount_again
+        self.restart, self.lose_cache = self.server.restart, disk.remount
 
     @contextlib.contextmanager
     def failing(self, _):
-        self.disk.fail()
+        self.disk.fail_device()
         yield
-        self.disk.mend()
+        assert self.disk.mend_device()
+
+
+@pytest.fixture
+def volume(tmp_path, cleanup):
+    def made(kind):
+        run(f"{TESTS}/../tools/setup", "file-systems")
+        return cleanup.enter_context(contextlib.closing(volumes.Real(tmp_path, kind)))
+
+    return made
 
 
 @pytest.fixture(params=["simulated", pytest.param("ext4", marks=pytest.mark.long)])
-def device(request, start, mount, tmp_path):
-    return Simulated(start, tmp_path) if request.param == "simulated" else Real(start, mount("thin-ext4"))
+def device(request, start, volume, tmp_path):
+    return Simulated(start, tmp_path) if request.param == "simulated" else Real(start, volume("ext4"))
 
 
 @pytest.mark.parametrize("end", ["stop", "kill"])
@@ -164,15 +173,12 @@ def read_unsynced_records(server):
     return member, synced_bytes
 
 
-def test_members_join_again_when_a_volume_comes_back_without_its_unsynced_records(start, tmp_path, cleanup):
-    lost = cleanup.enter_context(Tmpfs(tmp_path / "disk"))
-    server = start(lost)
+def test_members_join_again_when_a_volume_comes_back_without_its_unsynced_records(start):
+    server = start()
     member, synced_bytes = read_unsynced_records(server)
     server.kill()
 
-    shutil.copytree(server.data, tmp_path / "copy")
-    cleanup.enter_context(Tmpfs(lost.path))
-    shutil.copytree(tmp_path / "copy", server.data)
+    server.libraries = {"errors/cold_cache": {}}
     os.truncate(server.segments()[0], synced_bytes)
 
     assert heartbeat(server.start().conn, member) == UNKNOWN_MEMBER
@@ -182,16 +188,16 @@ def test_members_join_again_when_a_volume_comes_back_without_its_unsynced_record
 @pytest.mark.long
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize("kind", ["ext4", "xfs"])
-def test_members_join_again_after_their_file_system_was_shut_down(start, mount, kind, end):
-    disk = mount(kind)
+def test_members_join_again_after_their_file_system_was_shut_down(start, volume, kind, end):
+    disk = volume(kind)
     server = start(disk)
     member, _ = read_unsynced_records(server)
 
     folder = os.open(disk.path, os.O_RDONLY)
-    fcntl.ioctl(folder, SHUT_DOWN, struct.pack("I", WITHOUT_FLUSH))
+    fcntl.ioctl(folder, volumes.SHUTDOWN, struct.pack("I", volumes.WITHOUT_LOG_FLUSH))
     os.close(folder)
     getattr(server, end)()
-    disk.mount_again()
+    disk.remount()
 
     error = heartbeat(server.start().conn, member)
     assert error == UNKNOWN_MEMBER or offset_at(server.conn, "t", LATEST) == 100

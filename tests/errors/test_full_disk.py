@@ -9,9 +9,9 @@ from asks import EARLIEST, LATEST, commit, commits, offset_at, setting
 from disks import MIB, REAL, take_space
 from joins import heartbeat, join_classic, join_consumer
 from load import PATIENCE_S
-from machine import HOUR_AGO_MS, STORAGE_ERROR, one
 from server import ROOT_PASSWORD, ROOT_USER
 from settings_calls import CLUSTER, TOPIC, alter, done, replace
+from steered import HOUR_AGO_MS, STORAGE_ERROR, one
 
 DISKS = ["tmpfs", "no-inodes", *REAL]
 BATCHES = [one(bytes(size), ts=HOUR_AGO_MS) for size in (500_000, 30_000, 2000, 20)]

@@ -3,7 +3,7 @@
 import pytest
 from asks import LATEST, offset_at
 from kwire import pparts, produce
-from machine import numbered, one
+from steered import numbered, one
 from test_disk import flip
 
 MEGABYTE = one(bytes(1_000_000))

@@ -2,7 +2,7 @@
 
 import pytest
 from disks import take_space
-from machine import COMPACTED, STORAGE_ERROR, numbered, one
+from steered import COMPACTED, STORAGE_ERROR, numbered, one
 from test_start import bytes_read
 
 LARGE, SMALL = bytes(500_000), b"small"

@@ -8,9 +8,9 @@ import inspection
 import pytest
 from asks import commit, setting
 from kwire import mktopic
-from machine import COMPACTED, one
 from server import Server
 from settings_calls import TOPIC, alter, done
+from steered import COMPACTED, one
 from test_disk import flip
 
 TOPICS = ("orders", "payments", "users")

@@ -24,16 +24,16 @@ def numbered(producer, sequence, value, key=None):
     return one(value, key, pid=producer, epoch=0, seq=sequence)
 
 
-class Machine(Server):
+class SteeredServer(Server):
     """disk: where the data folder is. libraries: {name for `preload`: its variables}, for the next start.
-    wrapper: a command that runs the server."""
+    wrapper: a command that runs the server; the disk can have one too."""
 
     def __init__(self, folder, preload, disk=None, libraries=None, wrapper=(), **settings):
         usual = {"HTTP_ADDR": "127.0.0.1:0", "AUTO_CREATE_TOPICS": "false", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
         usual |= {"IDLE_TIMEOUT_SECS": 2**31 - 1}
         super().__init__(str(folder), disk and f"{disk.path}/data", **usual | settings)
         self.preload, self.libraries = preload, libraries or {}
-        self.wrapper = [*wrapper, *(disk.wrapper if disk else ())]
+        self.wrapper = [*wrapper, *getattr(disk, "wrapper", ())]
 
         self.date, self.uptime = folder / "date", folder / "uptime"
         self.date.touch()
