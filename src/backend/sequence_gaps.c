@@ -115,6 +115,16 @@ bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
     return gap && gap->epoch == batch.epoch && now_ms < gap->until_ms && is_before(gap->first, batch.first);
 }
 
+bool sequence_gaps_before_epoch(const struct sequence_gaps *g, uint64_t connection,
+                                const struct backend_append_part *part, int64_t now_ms) {
+    struct sequence_gap batch;
+    if (!g->all || !gap_of(connection, part, &batch))
+        return false;
+
+    const struct sequence_gap *gap = gap_find(g, &batch);
+    return gap && gap->epoch < batch.epoch && now_ms < gap->until_ms && batch.first > 0;
+}
+
 void sequence_gaps_sweep(struct sequence_gaps *g, int64_t now_ms) {
     for (struct sequence_gap *gap = g->all, *next; gap; gap = next) {
         next = gap->hh.next;

@@ -39,6 +39,13 @@ void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
 bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
                           const struct backend_append_part *part, int64_t now_ms);
 
+/*
+ * Whether a batch of an earlier epoch is missing, and this one is not the first of its epoch. After a final
+ * refusal, Java gives its batches in flight the first numbers of a new epoch, and sends later ones at once.
+ */
+bool sequence_gaps_before_epoch(const struct sequence_gaps *g, uint64_t connection,
+                                const struct backend_append_part *part, int64_t now_ms);
+
 /* Frees the gaps that have expired; with INT64_MAX all. */
 void sequence_gaps_sweep(struct sequence_gaps *g, int64_t now_ms);
 #endif

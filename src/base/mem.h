@@ -22,6 +22,9 @@ char *mem_text(struct str s) MUST_USE;
 
 void mem_free(void *ptr); /* takes NULL */
 
+/* Give free pages back to the system, after many small blocks were freed. Can take milliseconds. */
+void mem_trim(void);
+
 /* For tests with one thread: the nth allocation from now on fails (1: the next one; 0: none). */
 void mem_fail_at(int64_t nth);
 bool mem_fail_pending(void); /* that allocation has not happened yet */

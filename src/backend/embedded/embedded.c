@@ -230,6 +230,7 @@ static void upkeep_run(struct embedded *b) {
     each_partition(b, partition_upkeep, NULL);
     store_upkeep(b->store);
     disk_is_full(b); /* ends the state also without a health check */
+    producers_upkeep_end(b);
 }
 
 static void partition_sync_soon(struct embedded *b, struct topic *t, struct partition *p, void *user) {

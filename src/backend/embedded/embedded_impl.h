@@ -89,7 +89,8 @@ struct embedded {
     int disk_steps; /* of report_disk */
     struct journal_jobs journal;
     struct refused_batches refused;
-    _Atomic int64_t slow_until_us; /* monotonic; until then no loop writes records */
+    int64_t expired_producers_count; /* since the last mem_trim; only upkeep uses this */
+    _Atomic int64_t slow_until_us;   /* monotonic; until then no loop writes records */
     struct offset_changes offset_changes;
     struct configured_groups configured_groups;
     struct stored_groups stored_groups;

@@ -183,6 +183,20 @@ TEST(after_a_batch_that_is_too_large_a_producer_goes_on_with_its_halves_or_a_new
     rig_close(&rig);
 }
 
+/* As Java does it: the second batch is still in flight when it gets sequence 0 of the new epoch. */
+TEST(a_batch_of_a_new_epoch_does_not_pass_a_refused_one_that_was_renumbered) {
+    struct rig rig;
+    open_orders(&rig, test_dir());
+    CHECK_EQ(send_one(&rig, (struct sent){.count = 1, .value_bytes = RIG_MESSAGE_BYTES}), ST_TOO_BIG);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 1}), ST_TIMED_OUT);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 2, .epoch = 1}), ST_TIMED_OUT);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 4, .epoch = 1}), ST_TIMED_OUT);
+
+    for (int32_t sequence = 0; sequence <= 4; sequence += 2)
+        CHECK_EQ(send_one(&rig, (struct sent){.sequence = sequence, .epoch = 1}), ST_OK);
+    rig_close(&rig);
+}
+
 TEST(a_refused_repetition_does_not_delay_the_next_batch) {
     struct rig rig;
     open_orders(&rig, test_dir());

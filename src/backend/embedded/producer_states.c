@@ -97,6 +97,11 @@ bool producer_states_reach(const struct producer_states *ps, const struct number
     return p && history_reaches(&p->history, batch);
 }
 
+/* Check a batch whose predecessor is unknown. For Kafka's producers, refused_batches.h keeps the order. */
+static enum status first_check(const struct numbered_batch *b) {
+    return b->kafka || b->base_sequence == 0 ? ST_OK : ST_UNKNOWN_PRODUCER;
+}
+
 /* Check a batch that does not begin after the last one. */
 static enum status repetition_check(const struct producer_history *h, const struct numbered_batch *b,
                                     int64_t *offset_out) {
@@ -117,7 +122,7 @@ enum status producer_states_check(const struct producer_states *ps, const struct
                                   int64_t *offset_out) {
     const struct producer_state *p = state_find(ps, batch->producer_id);
     if (!p)
-        return batch->kafka || batch->base_sequence == 0 ? ST_OK : ST_UNKNOWN_PRODUCER;
+        return first_check(batch);
 
     const struct producer_history *h = &p->history;
     if (batch->producer_epoch < h->epoch)
@@ -125,7 +130,7 @@ enum status producer_states_check(const struct producer_states *ps, const struct
 
     /* The skipped sequence numbers may be those of batches that loading has missed. */
     if (h->batches[0].base_offset < ps->gap_end && !history_reaches(h, batch))
-        return ST_OK;
+        return first_check(batch);
     if (batch->producer_epoch > h->epoch)
         return batch->base_sequence == 0 ? ST_OK : ST_BAD_SEQUENCE;
     return batch->base_sequence == next_sequence(h) ? ST_OK : repetition_check(h, batch, offset_out);
@@ -173,7 +178,8 @@ void producer_states_trim(struct producer_states *ps) {
 }
 
 /* The monotonic clock protects a producer when the wall clock jumps ahead. */
-void producer_states_expire(struct producer_states *ps, struct producer_time now) {
+int32_t producer_states_expire(struct producer_states *ps, struct producer_time now) {
+    const unsigned count = HASH_COUNT(ps->by_id);
     for (struct producer_state *p = state_after(ps, NULL), *next; p; p = next) {
         struct producer_time *appended = &p->history.appended;
         next = state_after(ps, p);
@@ -185,6 +191,7 @@ void producer_states_expire(struct producer_states *ps, struct producer_time now
         if (!is_active && (has_expired || HASH_COUNT(ps->by_id) > PRODUCER_STATES_KEPT))
             state_free(ps, p);
     }
+    return (int32_t)(count - HASH_COUNT(ps->by_id));
 }
 
 enum status producer_states_list(const struct producer_states *ps, struct arena *a,

@@ -93,8 +93,8 @@ void producer_states_undo(struct producer_states *ps, const struct producer_undo
 /* Apply PRODUCER_STATES_MAX, when the added batches are stored. */
 void producer_states_trim(struct producer_states *ps);
 
-/* Remove the producers that are not active, and have expired or exceed PRODUCER_STATES_KEPT (D18-4). */
-void producer_states_expire(struct producer_states *ps, struct producer_time now);
+/* Remove and count the inactive producers that have expired, or exceed PRODUCER_STATES_KEPT (D18-4). */
+int32_t producer_states_expire(struct producer_states *ps, struct producer_time now);
 
 /* The states as bytes (docs/internals/STORE.md). *out: owned by the caller (mem_free). ST_NO_MEMORY. */
 enum status producer_states_encode(const struct producer_states *ps, uint8_t **out, size_t *len_out) MUST_USE;

@@ -149,16 +149,20 @@ TEST(without_memory_a_batch_is_refused_and_its_retry_is_new) {
     }
 }
 
-TEST(only_a_producer_from_before_a_gap_may_skip_sequence_numbers) {
+TEST(only_a_kafka_producer_from_before_a_gap_may_skip_sequence_numbers) {
     struct producer_states ps = {.gap_end = 50};
     int64_t offset;
-    CHECK_EQ(ten(&ps, from(1, 0, 0), &offset), ST_OK);
-    const struct numbered_batch later = from(1, 0, 30);
+    CHECK_EQ(ten(&ps, kafka(0, 0, 10), &offset), ST_OK);
+    const struct numbered_batch later = kafka(0, 30, 10);
     CHECK(!producer_states_reach(&ps, &later));
 
-    CHECK_EQ(ten(&ps, from(1, 0, 0), &offset), ST_EXISTS);
+    CHECK_EQ(ten(&ps, kafka(0, 0, 10), &offset), ST_EXISTS);
     CHECK_EQ(ten(&ps, later, &offset), ST_OK);
-    CHECK_EQ(ten(&ps, from(1, 0, 50), &offset), ST_BAD_SEQUENCE);
+    CHECK_EQ(ten(&ps, kafka(0, 50, 10), &offset), ST_BAD_SEQUENCE);
+
+    CHECK_EQ(ten(&ps, from(2, 0, 0), &offset), ST_OK);
+    CHECK_EQ(ten(&ps, from(2, 0, 30), &offset), ST_UNKNOWN_PRODUCER);
+    CHECK_EQ(ten(&ps, from(2, 0, 10), &offset), ST_OK);
     producer_states_release(&ps);
 }
 

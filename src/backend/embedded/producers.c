@@ -6,7 +6,8 @@
 #include "base/mem.h"
 #include "store/partition_state.h"
 
-#define READ_BYTES ((int64_t)1 << 20)
+#define READ_BYTES     ((int64_t)1 << 20)
+#define TRIM_PRODUCERS 8192 /* these take about 2 MB */
 
 void partition_producers_init(struct partition_producers *producers) {
     pthread_mutex_init(&producers->lock, NULL);
@@ -133,10 +134,11 @@ enum status partition_producers_state(struct partition *p, struct store_state *o
 void partition_producers_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {
     struct partition_producers *producers = &writer_of(p)->producers;
     const bool is_loaded = atomic_load(&producers->is_loaded);
-    (void)b, (void)user;
+    (void)user;
     if (is_loaded) {
         pthread_mutex_lock(&producers->lock);
-        producer_states_expire(&producers->states, (struct producer_time){clock_wall_ms(), clock_ms()});
+        b->expired_producers_count +=
+            producer_states_expire(&producers->states, (struct producer_time){clock_wall_ms(), clock_ms()});
         pthread_mutex_unlock(&producers->lock);
     }
 
@@ -148,6 +150,14 @@ void partition_producers_upkeep(struct embedded *b, struct topic *t, struct part
     const enum status st = partition_state_save(p);
     if (st && st != ST_NOT_FOUND)
         report_failure(t, p, "producer states can't be saved", st);
+}
+
+/* States of different partitions share pages, so the pages are free only after the last partition. */
+void producers_upkeep_end(struct embedded *b) {
+    if (b->expired_producers_count < TRIM_PRODUCERS)
+        return;
+    b->expired_producers_count = 0;
+    mem_trim();
 }
 
 /* ---- backend_producers (D18-4) ---- */

@@ -41,4 +41,7 @@ struct embedded;
 
 /* Remove expired producers, and save the states if that is due. For each_partition. Blocks. */
 void partition_producers_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user);
+
+/* Give the memory of expired producers back to the system, after the upkeep of all partitions. */
+void producers_upkeep_end(struct embedded *b);
 #endif

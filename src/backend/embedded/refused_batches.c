@@ -45,6 +45,7 @@ bool refused_batches_precede(struct refused_batches *r, const struct backend_app
 
     pthread_mutex_lock(&r->lock);
     const bool is_missing = sequence_gaps_before(&r->gaps, append->connection, part, now_ms) ||
+                            sequence_gaps_before_epoch(&r->gaps, append->connection, part, now_ms) ||
                             (sequence > 0 && now_ms < r->gaps.incomplete_until_ms);
     pthread_mutex_unlock(&r->lock);
     return is_missing;
