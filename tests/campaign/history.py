@@ -5,7 +5,7 @@ from collections import Counter
 
 import reading
 from machine import SLOW_CLIENT, Machine
-from model import Finding, Model
+from model import COMMIT_LOST, RECORDS_LOST, Finding, Model
 from volumes import MIB, Flip
 from workload import Workload
 
@@ -47,7 +47,7 @@ DAY_S = 24 * 3600
 
 
 class Over(Exception):
-    """The server has reported damage that no repair undoes. The history ends without a finding."""
+    """Damage has caused a loss that the rules allow, and no repair undoes it. The history ends without a finding."""
 
 
 def draw(random, weights):
@@ -62,6 +62,7 @@ class History:
 
         random = randoms.Random(seed)
         self.machine.control.files_max = random.choice((0, 0, 16))
+        self.lines.append(f"limit on open files: {self.machine.control.files_max or 'the usual one'}")
         self.work = {name: weight for name, weight in WORK.items() if weight >= 5 or random.random() < 0.75}
         kinds = [name for name in faults if FAULTS[name]]
         self.faults = {name: FAULTS[name] for name in kinds if random.random() < 0.5} or dict.fromkeys(kinds, 1)
@@ -70,6 +71,8 @@ class History:
         self.is_full = False
         self.has_reserve = True  # the server has started with room since the disk was last full
         self.device_fails = False
+        self.crashes = set()  # the endings since the last orderly stop that came after a read of everything
+        self.has_read_all = False  # since the last start
 
     def note(self, name, text=""):
         self.counts[name] += 1
@@ -90,8 +93,8 @@ class History:
             self.end(random, "cut power" if "cut power" in self.endings else "reboot")
             self.start()
             self.compare()
-        except Over:
-            self.note("damage that stays")
+        except Over as over:
+            self.note(str(over))
         finally:
             self.machine.server.kill()
             self.machine.disconnect()
@@ -151,6 +154,7 @@ class History:
     def compare(self):
         self.note("compare")
         reading.compare_all(self.machine, self.model)
+        self.has_read_all = True
 
     # ---- faults ----
 
@@ -235,12 +239,18 @@ class History:
     def end(self, random, ending):
         machine = self.machine
         self.note(ending)
+        is_orderly = False
         if ending in ("kill", "cut power") or (ending == "evict" and random.random() < 0.5):
             machine.kill()
-        elif machine.stop() and not machine.is_shaky() and not machine.complaints("error|warn"):
-            if not machine.has_failed("write", "open") and not self.is_full:
-                for partition in self.model.partitions():
-                    partition.make_durable(float("inf"))
+        elif machine.stop() and not machine.complaints("error|warn"):
+            is_orderly = not (self.is_full or machine.is_shaky() or machine.has_failed("write", "open"))
+
+        if is_orderly and self.has_read_all:
+            self.crashes.clear()
+            for partition in self.model.partitions():
+                partition.make_durable(float("inf"))
+        elif self.crashes or not is_orderly:
+            self.crashes.add("kill" if ending == "stop" else ending)
 
         self.lines += [f"    log: {line:.260}" for line in machine.complaints("error|warn")[:6]]
         if ending == "cut power" or machine.is_shaky():
@@ -267,6 +277,7 @@ class History:
             self.end_faults()
 
         self.has_reserve = not self.machine.has_failed("write", "sync", "open") and (self.has_reserve or not self.is_full)
+        self.has_read_all = False
         self.note("start")
         return True
 
@@ -284,6 +295,7 @@ class History:
         if machine.is_shaky():  # otherwise the campaign's own write would store a lost page
             self.volume.remount()
             machine.new_boot()
+            self.crashes.add("reboot")
 
         self.model.doubt_unsynced()
         flip = Flip(self.volume, randoms.Random(random.random()))
@@ -303,7 +315,7 @@ class History:
             self.compare()
         except Finding as finding:
             if not is_repaired and (is_reported or machine.complaints()):
-                raise Over from finding
+                raise Over("reported damage that stays") from finding
             raise Finding(f"after damage, {finding.args[0]}", flip.text, *finding.args[1:]) from None
 
     def use_damaged(self, random, flip):
@@ -316,8 +328,10 @@ class History:
             is_reported = True
         except Finding as finding:
             self.note("difference", str(finding))
-            if not any(machine.complaints() for _ in machine.attempts()):
+            if not any(machine.complaints() or self.is_known_limit(flip, finding) for _ in machine.attempts()):
                 raise Finding(f"damage is silent, {finding.args[0]}", flip.text, *finding.args[1:]) from None
+            if self.is_known_limit(flip, finding):
+                raise Over("a wrong bit in the last write before a crash") from finding
 
         try:
             self.step("repeat", random)
@@ -325,6 +339,15 @@ class History:
         except Finding as finding:
             raise Finding(f"with damage, {finding.args[0]}", flip.text, *finding.args[1:]) from None
         return is_reported or bool(machine.complaints())
+
+    def is_known_limit(self, flip, finding):
+        """After a crash, a wrong bit in the last write to a file can look like an unfinished write (STORE.md)."""
+        is_cut = any("half-written" in line for line in self.machine.complaints("warn"))
+        if finding.args[0] == COMMIT_LOST:
+            return is_cut and bool(self.crashes)
+
+        is_in_journal = flip.name.startswith("journal") and "cut power" in self.crashes
+        return finding.args[0] in RECORDS_LOST and (is_in_journal or (is_cut and bool(self.crashes - {"kill"})))
 
     # ---- the server goes on ----
 

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 
 SENT, WRITTEN, DURABLE = range(3)  # of a batch: it may be stored; it survives a kill; it survives everything
 BATCH_OVERHEAD_BYTES = 400  # at most, for each record
+COMMIT_LOST = "an acknowledged commit is lost"
+RECORDS_LOST = ("acknowledged records are lost", "delivered, but never stored")
 NOISE = random.Random(0).randbytes(2 << 20)
 
 
@@ -113,14 +115,14 @@ class Partition:
         if start < self.start_min:
             raise Finding("deleted records are back", f"{self} starts at {start}, not {self.start_min}")
         if end < self.durable_end:
-            raise Finding("acknowledged records are lost", f"{self} ends at {end}, not {self.durable_end}")
+            raise Finding(RECORDS_LOST[0], f"{self} ends at {end}, not {self.durable_end}")
 
         found = self._identify(records)
         last_of_key = {record.key: record.off for record in records}
         for batch in self.batches.values():
             for index in range(len(batch.records) if batch.state != SENT else 0):
                 if (batch, index) not in found and not self._may_be_gone(batch, index, start, last_of_key, latest_ms):
-                    kind = "acknowledged records are lost" if batch.offset is not None else "delivered, but never stored"
+                    kind = RECORDS_LOST[batch.offset is None]
                     raise Finding(kind, f"{self} ({start} to {end}) lacks record {index} of {batch}")
         return {batch: offset - index for (batch, index), offset in found.items()}
 

@@ -2,7 +2,7 @@
 
 import kwire
 from machine import log_in
-from model import SENT, WRITTEN, Finding
+from model import COMMIT_LOST, SENT, WRITTEN, Finding
 from workload import GROUPS, TOPIC_RESOURCE, USERS, one_partition, salted_password
 
 OUT_OF_RANGE = 1
@@ -71,7 +71,7 @@ def compare_commits(machine, model):
 
     for partition in model.partitions():
         commits = found.get((partition.topic.name, partition.index), {})
-        partition.commits.compare(commits, "an acknowledged commit is lost", str(partition))
+        partition.commits.compare(commits, COMMIT_LOST, str(partition))
 
 
 def offset_at(machine, partition, time_ms):

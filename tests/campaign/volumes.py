@@ -86,7 +86,7 @@ class Flip:
         distance = random.randrange(min(used, random.choice((64, 4096, 20_000, used, used))))
         self.position = distance if random.random() < 0.35 else used - 1 - distance
 
-        self.volume, self.inode = volume, path.stat().st_ino
+        self.volume, self.name, self.inode = volume, path.name, path.stat().st_ino
         self.text = f"byte {self.position} of {len(content)} in {path.relative_to(volume.data)}"
         self.right = content[max(0, self.position - 15) : self.position + 1]
         self.wrong = self.right[:-1] + bytes([self.right[-1] ^ 1 << random.randrange(8)])
