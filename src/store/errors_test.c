@@ -202,8 +202,12 @@ TEST(a_partition_that_is_added_again_has_no_commit_of_the_removed_one) {
     CHECK_EQ(store_topic_grow(l.s, l.t, 2), ST_OK);
     commit(&l, 1, 7);
 
-    file_fail_at(FILE_WRITE, 1, EIO); /* the removal of the commit does not reach the file */
-    CHECK_EQ(store_topic_shrink(l.s, l.t, 1), ST_OK);
+    /* The catalog's writes succeed, and the removal of the commit does not reach the file. */
+    int nth = 0;
+    do
+        file_fail_at(FILE_WRITE, ++nth, EIO);
+    while (store_topic_shrink(l.s, l.t, 1) == ST_IO);
+    CHECK_EQ(topic_partitions_count(l.t), 1);
     file_fail_at(FILE_WRITE, 0, 0);
     CHECK_EQ(store_topic_grow(l.s, l.t, 2), ST_OK);
 

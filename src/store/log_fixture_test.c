@@ -71,6 +71,12 @@ bool exists(const char *dir, const char *name) {
     return access(path, F_OK) == 0;
 }
 
+void accept_loss(const char *dir) {
+    char path[256];
+    path_in(dir, "accept-loss", path);
+    CHECK_EQ(file_make_empty(AT_FDCWD, path), ST_OK);
+}
+
 void run_sql(const char *dir, const char *sql) {
     char path[256];
     sqlite3 *db;
@@ -80,6 +86,8 @@ void run_sql(const char *dir, const char *sql) {
                       NULL); /* as a crash left it */
     CHECK_EQ(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
+    if (exists(dir, "catalog.witness"))
+        accept_loss(dir);
 }
 
 /* Open the store in dir with segments of that size, make the topic when it is missing. */

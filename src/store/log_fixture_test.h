@@ -22,7 +22,10 @@ struct store_settings fixture_settings(const char *dir, int64_t segment_bytes);
 struct store *store_in(const char *dir);
 struct topic *fixture_topic(struct store *s, const char *name, int32_t partitions);
 
-/* Run SQL on the catalog in dir, which nobody has open. */
+/* Let the next start take the catalog as it is. */
+void accept_loss(const char *dir);
+
+/* Run SQL on the catalog in dir, which nobody has open, and accept the result. */
 void run_sql(const char *dir, const char *sql);
 void path_in(const char *dir, const char *name, char out[256]);
 bool exists(const char *dir, const char *name);

@@ -507,6 +507,8 @@ static enum status reopen_for_writing(struct partition *p) {
 static enum status check_not_closed(struct partition *p) {
     if (atomic_load(&p->deleted))
         return ST_NOT_FOUND;
+    if (atomic_load(&p->env->is_deletion_in_doubt))
+        return ST_IO;
     return partition_is_read_only(p) ? reopen_for_writing(p) : (enum status)atomic_load(&p->closed);
 }
 
@@ -554,8 +556,9 @@ static enum status append_locked(struct partition *p, const struct store_batch *
 static bool is_plain_append(const struct partition *p, int64_t bytes) {
     const int64_t end = p->marks.written.position + bytes;
     return p->active && !atomic_load(&p->deleted) && !atomic_load(&p->closed) && !p->epochs.is_unsaved &&
-           !reserve_is_short(&p->env->reserve) && end - p->writeback_position < WRITEBACK_BYTES &&
-           end - p->marked_position < MARK_BYTES && !must_roll(p, bytes, bytes);
+           !reserve_is_short(&p->env->reserve) && !atomic_load(&p->env->is_deletion_in_doubt) &&
+           end - p->writeback_position < WRITEBACK_BYTES && end - p->marked_position < MARK_BYTES &&
+           !must_roll(p, bytes, bytes);
 }
 
 bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes) {

@@ -613,8 +613,8 @@ TEST(a_read_only_log_file_is_served_and_refuses_appends) {
     const char *dir = log_dir();
     char path[256];
     mem_free(killed_log(dir));
-    for (const char **name = (const char *[]){"", "lock", "catalog.db", "catalog.db-wal", "topics",
-                                              "topics/1", "topics/1/1", "topics/1/1/0", NULL};
+    for (const char **name = (const char *[]){"", "lock", "catalog.db", "catalog.db-wal", "catalog.witness",
+                                              "topics", "topics/1", "topics/1/1", "topics/1/1/0", NULL};
          *name; name++) {
         snprintf(path, sizeof path, "%s/%s", dir, *name);
         CHECK(chmod(path, 0777) == 0 || strstr(*name, "-wal"));

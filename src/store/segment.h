@@ -35,6 +35,7 @@ struct log_env {
     int32_t epoch;      /* store_leader_epoch */
     struct counter retired_bytes; /* store_retired_bytes */
     struct reserve reserve;
+    _Atomic bool is_deletion_in_doubt; /* no record is appended: see store_catalog_failed */
     pthread_mutex_t idle_lock; /* for the next line and some members of segments; never held over I/O */
     struct idle_segments idle_sealed, idle_active;
 };

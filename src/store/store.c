@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/file.h>
@@ -24,10 +25,20 @@
 /* ---- open and close ---- */
 
 enum status store_refuse(struct store_error *error, enum status st, const char *format, ...) {
+    enum { HEAD_BYTES = 100 };
+    char all[2 * PATH_MAX];
     va_list args;
     va_start(args, format);
-    vsnprintf(error->text, sizeof error->text, format, args);
+    vsnprintf(all, sizeof all, format, args);
     va_end(args);
+
+    /* The path comes first, and the cause last. */
+    const size_t len = strlen(all), tail_bytes = sizeof error->text - HEAD_BYTES - sizeof "...";
+    if (len < sizeof error->text)
+        memcpy(error->text, all, len + 1);
+    else
+        snprintf(error->text, sizeof error->text, "%.*s...%.*s", HEAD_BYTES, all, (int)tail_bytes,
+                 all + len - tail_bytes);
     return st;
 }
 

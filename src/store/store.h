@@ -43,9 +43,9 @@ struct store_settings {
     void (*on_converted)(const char *data_dir, int64_t from_version, int64_t to_version);
 };
 
-/* Why a store did not open: one sentence with the path and the cause. */
+/* Why a store did not open: one sentence with the path and the cause. A long path loses its middle. */
 struct store_error {
-    char text[512];
+    char text[768];
 };
 
 /*
@@ -63,6 +63,12 @@ void store_close(struct store *s);
 
 /* The cause of st for the log: the system's text if st comes from this thread's last failed system call, otherwise status_text. Static. */
 const char *store_cause(enum status st);
+
+/*
+ * Whether the catalog takes no changes, because its files can't be written or synced. After a failure, each call
+ * tries them again. Records are refused too while a deletion that has failed may take effect at the next start.
+ */
+bool store_catalog_failed(struct store *s);
 
 /* Folders of deleted topics that store_open removed, because a crash had interrupted the deletion. */
 int32_t store_leftovers_removed(const struct store *s);

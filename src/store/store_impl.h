@@ -64,6 +64,8 @@ static inline struct catalog *store_lock(struct store *s) {
     return s->catalog;
 }
 static inline enum status store_unlock(struct store *s, enum status st) {
+    if (!catalog_is_in_doubt(s->catalog))
+        atomic_store(&s->env.is_deletion_in_doubt, false);
     pthread_mutex_unlock(&s->catalog_lock);
     return st;
 }

@@ -110,12 +110,18 @@ enum status store_topic_create(struct store *s, const struct store_topic_new *to
 
 /* ---- delete ---- */
 
+/* The next start may find the deletion committed, and would delete records that were acknowledged since. */
+static enum status deletion_failed(struct store *s, enum status st) {
+    atomic_store(&s->env.is_deletion_in_doubt, catalog_is_in_doubt(s->catalog));
+    return st;
+}
+
 static enum status delete_locked(struct store *s, struct topic *t) {
     if (topic_deleted(t))
         return ST_NOT_FOUND;
     enum status st = catalog_topic_remove(s->catalog, t->number);
     if (st)
-        return st;
+        return deletion_failed(s, st);
     atomic_store(&t->deleted, true);
     registry_stream_by_id(&s->registry, t->number.stream_id)->topics_count--;
     s->parts_count -= topic_parts(t);
@@ -139,13 +145,8 @@ static void delete_files(struct store *s, struct topic *t) {
 
 enum status store_topic_delete(struct store *s, struct topic *t) {
     pthread_mutex_lock(&t->change_lock);
-    pthread_mutex_lock(&s->catalog_lock);
-    struct reserve_use use = {.reserve = &s->env.reserve, .share = RESERVE_ALL};
-    enum status st;
-    do
-        st = delete_locked(s, t);
-    while (reserve_retry(&use, st));
-    pthread_mutex_unlock(&s->catalog_lock);
+    store_lock(s);
+    enum status st = store_unlock(s, delete_locked(s, t));
     if (!st)
         delete_files(s, t);
     pthread_mutex_unlock(&t->change_lock);
@@ -247,7 +248,7 @@ static enum status shrink_locked(struct store *s, struct topic *t, int32_t parti
         return ST_POLICY;
     enum status st = catalog_topic_shrink(s->catalog, t->number, before, partitions_count);
     if (st)
-        return st;
+        return deletion_failed(s, st);
     topic_partitions_retire(t, partitions_count);
     store_changed_topic(s, STORE_TOPIC_RESIZED, t, before);
     return ST_OK;

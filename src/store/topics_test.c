@@ -427,7 +427,7 @@ TEST(a_topic_does_not_grow_over_files_that_could_not_be_removed_neither_at_once_
             l.t = store_topic_in(l.s, 1, STR("t"));
         } else {
             l = log_open(dir, 1 << 20);
-            file_fail_at(FILE_SYNC, 1, EIO);
+            file_fail_at(FILE_SYNC, 3, EIO); /* after the commit and its witness */
             CHECK_EQ(store_topic_shrink(l.s, l.t, 2), ST_OK);
         }
         bring_back(dir);

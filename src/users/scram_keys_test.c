@@ -87,10 +87,13 @@ static void make_older(const char *dir) {
     CHECK_EQ(
         sqlite3_exec(db,
                      "ALTER TABLE users DROP COLUMN scram_keys; DELETE FROM meta WHERE key LIKE 'scram.%';"
-                     "DROP TABLE acls; DROP TABLE group_members; PRAGMA user_version = 3",
+                     "DROP TABLE acls; DROP TABLE group_members; DROP TABLE seal; PRAGMA user_version = 3",
                      NULL, NULL, NULL),
         SQLITE_OK);
     CHECK_EQ(sqlite3_close(db), SQLITE_OK);
+
+    snprintf(path, sizeof path, "%s/catalog.witness", dir);
+    CHECK_EQ(remove(path), 0);
 }
 
 TEST(a_user_of_an_older_version_gets_scram_keys_at_the_next_login) {

@@ -230,6 +230,7 @@ def test_the_list_has_all_pages(tmp_path):
         with closing(sqlite3.connect(Path(server.data, "catalog.db"))) as catalog, catalog:
             copy = f"INSERT INTO users (name, {columns}) SELECT ?, {columns} FROM users WHERE user_id = 0"
             catalog.executemany(copy, zip(names))
+        Path(server.data, "accept-loss").touch()  # an edit looks like damage
 
         server.port = server.iggy_port = 0
         assert operator_of(server.start(), tmp_path).names() == ["iggy", *names]

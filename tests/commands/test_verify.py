@@ -11,6 +11,7 @@ import pytest
 from inspection import append, commit, connect, fails, succeeds, tree
 from kwire import mktopic
 from server import Server
+from test_disk import ends_badly
 
 SEED, FLIPS = int(os.environ.get("VERIFY_SEED", "1")), int(os.environ.get("VERIFY_FLIPS", "4"))
 PARTITION = "topics/1/1/1"
@@ -91,8 +92,9 @@ def test_a_flipped_byte_of_a_segment_is_named_by_topic_partition_and_offset(fold
         ("stopped", "offsets.log", 0),
         ("backup", "catalog.db", 0),
         ("backup", "catalog.sum", 0),
+        ("backup", "catalog.witness", 0),
+        ("backup", "backup.list", 0),
         ("killed", "offsets.log", 88),  # the last commit
-        ("killed", "catalog.db-wal", 8 * 4120),  # the last transaction
     ],
 )
 def test_a_flipped_byte_of_another_file_is_found(folders, name, file, unchecked_end):
@@ -100,6 +102,38 @@ def test_a_flipped_byte_of_another_file_is_found(folders, name, file, unchecked_
     for position in positions(path.stat().st_size - unchecked_end):
         with flipped(path, position):
             assert file in fails(folders / name, "verify"), position
+
+
+def is_refused(data, cause):
+    """By `verify` and by the start, which changes no file of the catalog."""
+    before = {path: path.read_bytes() for path in data.glob("catalog.*")}
+    found = cause in fails(data, "verify") and cause in ends_badly(Server(data=str(data)))
+    return found and before == {path: path.read_bytes() for path in data.glob("catalog.*")}
+
+
+def test_a_flipped_byte_in_any_change_of_the_catalog_is_found(folders):
+    path = folders / "killed/catalog.db-wal"
+    content = path.read_bytes()
+    frames = [at for at in range(32, len(content), 4120) if content[at + 8 : at + 16] == content[16:24]]
+    for position in positions(frames[-1] + 4120):  # later frames are from before the last checkpoint
+        with flipped(path, position):
+            assert "catalog.db-wal is damaged" in fails(path.parent, "verify"), position
+
+    with replaced(path, content[: frames[-1] + 4115]):
+        assert is_refused(path.parent, "catalog.db-wal is damaged")
+
+
+@pytest.mark.parametrize("name", ["offsets.log", "backup.list", f"{PARTITION}/{0:020}.log"])
+def test_a_backup_that_lacks_a_file_or_its_end_starts_only_with_consent(folders, tmp_path, name):
+    copy = shutil.copytree(folders / "backup", tmp_path / "copy")
+    with replaced(copy / name, (copy / name).read_bytes()[:-8]):
+        assert is_refused(copy, f"{name}: the file " + ("is damaged" if name == "backup.list" else "has only"))
+    (copy / name).unlink()
+    assert is_refused(copy, f"{name}: the file is missing")
+
+    (copy / "accept-loss").touch()
+    with Server(data=str(copy)):
+        assert not {"accept-loss", "backup.list", "catalog.sum"} & set(os.listdir(copy))
 
 
 def test_damage_to_the_structure_or_the_names_of_the_catalog_is_found(folders):
@@ -140,10 +174,14 @@ def test_damage_ends_a_backup_and_no_command_repairs_it(folders, tmp_path):
 def test_what_a_crash_leaves_is_no_damage(folders):
     data = folders / "killed"
     last = segments(data)[-1]
-    for path in (last, data / "offsets.log", data / "catalog.db-wal"):
+    for path in (last, data / "offsets.log"):
         for content in (path.read_bytes()[:-5], path.read_bytes() + bytes(5000)):
             with replaced(path, content):
                 succeeds(data, "verify")
+
+    log = data / "catalog.db-wal"
+    with replaced(log, log.read_bytes() + bytes(5000)):
+        succeeds(data, "verify")
 
     content = last.read_bytes()
     with replaced(last.with_suffix(".idx"), b""):

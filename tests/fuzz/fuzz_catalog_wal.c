@@ -1,6 +1,7 @@
-/* SQLite's write-ahead log, as backup and verify read it. */
+/* SQLite's write-ahead log and the witness, as the start, backup and verify read them. */
 #include "base/mem.h"
 #include "store/catalog/catalog_wal.h"
+#include "store/catalog/catalog_witness.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -10,7 +11,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         return 0;
     memcpy(wal.bytes, data, size);
 
-    const enum status st = catalog_wal_apply(&wal, &db);
+    ASSERT_ALWAYS(catalog_witness_decode(data, size) >= -1);
+    ASSERT_ALWAYS(!catalog_witness_is_torn(data, size, 1) || size == CATALOG_WITNESS_BYTES);
+
+    bool is_damaged = false;
+    const enum status st = catalog_wal_apply(&wal, &db, &is_damaged);
     ASSERT_ALWAYS(st ? db.len == 0 : db.len % 512 == 0);
 
     mem_free(wal.bytes);

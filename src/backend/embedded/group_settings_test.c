@@ -1,6 +1,8 @@
 /* What is set for groups: D9-14. */
+#include <fcntl.h>
 #include <sqlite3.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "backend/embedded/embedded_impl.h"
 #include "backend/embedded/rig_test.h"
@@ -78,6 +80,9 @@ static void run_sql(const char *dir, const char *sql) {
     CHECK_EQ(sqlite3_open(path, &db), SQLITE_OK);
     CHECK_EQ(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
+
+    snprintf(path, sizeof path, "%s/accept-loss", dir); /* an edit looks like damage */
+    CHECK_EQ(close(creat(path, 0600)), 0);
 }
 
 TEST(groups_with_settings_have_a_number_that_ends_somewhere) {

@@ -107,6 +107,9 @@ TEST(what_a_crash_left_unfinished_is_logged_at_the_next_start) {
     CHECK_EQ(sqlite3_exec(db, "INSERT INTO leftovers VALUES (1, 9, -1)", NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
 
+    snprintf(path, sizeof path, "%s/accept-loss", dir); /* an edit looks like damage */
+    CHECK_EQ(close(creat(path, 0600)), 0);
+
     test_stderr_begin();
     rig_open(&rig, dir, false);
     const char *lines = test_stderr_end();

@@ -10,7 +10,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "store/catalog/catalog_snapshot.h"
+#include "store/backup/backup_list.h"
+#include "store/catalog/catalog_witness.h"
 #include "store/file.h"
 #include "store/partition.h"
 #include "store/store_impl.h"
@@ -106,7 +107,8 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
 
 /* The mark is removed last, so that no rest can be started. */
 static void remove_copy(struct backup_target *t) {
-    static const char *const files[] = {CATALOG_FILE, CATALOG_SUM_FILE, OFFSETS_FILE, OFFSETS_FILE_NEW,
+    static const char *const files[] = {CATALOG_FILE,       CATALOG_SUM_FILE, CATALOG_WITNESS_FILE,
+                                        BACKUP_LIST_FILE,   OFFSETS_FILE,     OFFSETS_FILE_NEW,
                                         RUN_FILE_INCOMPLETE};
     bool is_removed = !file_remove_tree(t->dir_fd, "topics");
     for (size_t i = 0; is_removed && i < COUNT_OF(files); i++)
@@ -279,18 +281,34 @@ static enum status hand_over(void *target, int folder_fd, const char *name) {
     return st;
 }
 
-enum status backup_target_finish(struct backup_target *t, const struct file_image *catalog, int32_t epoch) {
+/* The list omits the checksum, which `users passwd` of an older program deletes. */
+static enum status write_catalog_and_list(const struct backup_target *t,
+                                          const struct catalog_snapshot *catalog) {
+    uint8_t witness[CATALOG_WITNESS_BYTES], sum[CATALOG_SUM_BYTES];
+    struct file_image list = {0};
+    catalog_witness_encode(catalog->found.changes_count, witness);
+    catalog_snapshot_sum(&catalog->image, sum);
+
+    enum status st = write_file(t, CATALOG_FILE, &catalog->image);
+    if (!st && catalog->found.is_sealed)
+        st = write_file(t, CATALOG_WITNESS_FILE, &(struct file_image){witness, sizeof witness});
+
+    if (!st)
+        st = backup_list_make(t->dir_fd, &list);
+    if (!st)
+        st = write_file(t, BACKUP_LIST_FILE, &list);
+    mem_free(list.bytes);
+    return st ? st : write_file(t, CATALOG_SUM_FILE, &(struct file_image){sum, sizeof sum});
+}
+
+enum status backup_target_finish(struct backup_target *t, const struct catalog_snapshot *catalog,
+                                 int32_t epoch) {
     assert(t->run.state == RUN_INCOMPLETE);
-    enum status st = backup_target_check_room(t, (int64_t)catalog->len);
+    enum status st = backup_target_check_room(t, (int64_t)catalog->image.len);
     if (st)
         return st;
 
-    uint8_t sum[CATALOG_SUM_BYTES];
-    catalog_snapshot_sum(catalog, sum);
-    st = write_file(t, CATALOG_FILE, catalog);
-    if (!st)
-        st = write_file(t, CATALOG_SUM_FILE, &(struct file_image){sum, sizeof sum});
-
+    st = write_catalog_and_list(t, catalog);
     if (!st)
         st = hand_over(t, t->dir_fd, ".");
     if (!st)

@@ -6,7 +6,7 @@
 #define STORE_BACKUP_TARGET_H
 
 #include "store/backup/segment_check.h"
-#include "store/catalog/catalog_wal.h"
+#include "store/catalog/catalog_snapshot.h"
 #include "store/journal/journal_index.h"
 #include "store/offsets/offsets_file.h"
 #include "store/run_file.h"
@@ -55,7 +55,7 @@ enum status backup_target_end_segment(struct backup_target *t, const struct segm
 /* Remove a folder of the copy, if that folder exists. */
 enum status backup_target_remove(const struct backup_target *t, const char *folder) MUST_USE;
 
-/* Write the catalog, set owners and modes, sync all files, and mark the copy as complete. */
-enum status backup_target_finish(struct backup_target *t, const struct file_image *catalog,
+/* Write the catalog and the list, set owners and modes, sync all files, and mark the copy as complete. */
+enum status backup_target_finish(struct backup_target *t, const struct catalog_snapshot *catalog,
                                  int32_t epoch) MUST_USE;
 #endif

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "store/backup/backup_list.h"
 #include "store/backup/backup_target.h"
 #include "store/catalog/catalog_snapshot.h"
 #include "store/file.h"
@@ -83,7 +84,7 @@ static enum status report_segment(const struct folder_walk *w, enum file_kind fi
 
 static enum status take_catalog(const struct folder_walk *w, struct catalog_snapshot *s) {
     catalog_snapshot_release(s);
-    enum status st = catalog_snapshot_take(w->dir_fd, s);
+    enum status st = catalog_snapshot_take(w->dir_fd, false, s);
     return st ? store_refuse(&w->call->error, st, "%s/" CATALOG_FILE ": the catalog can't be used: %s",
                              w->call->data_dir, s->reason)
               : ST_OK;
@@ -321,6 +322,10 @@ static enum status walk_offsets(const struct folder_walk *w) {
     return unreadable(w, st, OFFSETS_FILE);
 }
 
+static enum status report_listed(void *walk, const char *problem) {
+    return report(walk, "%s", problem);
+}
+
 static enum status walk_init(struct folder_walk *w, struct store_inspection *call) {
     *w = (struct folder_walk){.call = call, .dir_fd = -1, .boot = store_boot_hash()};
     enum status st = file_open(AT_FDCWD, call->data_dir, O_RDONLY | O_DIRECTORY, &w->dir_fd);
@@ -343,6 +348,8 @@ static enum status walk_all(struct folder_walk *w) {
         st = walk_journal(w);
     if (!st)
         st = take_catalog(w, &w->catalog);
+    if (!st)
+        st = unreadable(w, backup_list_check(w->dir_fd, &w->catalog, report_listed, w), BACKUP_LIST_FILE);
     if (!st)
         st = each_topic(w, measure_topic);
 
@@ -385,7 +392,7 @@ enum status store_backup(struct store_inspection *call, const char *target_dir) 
     if (!st) /* the server may have begun another epoch */
         st = unreadable(&w, run_file_find(w.dir_fd, &w.run), "");
     if (!st)
-        st = backup_target_finish(&target, &w.later_catalog.image, w.run.epoch);
+        st = backup_target_finish(&target, &w.later_catalog, w.run.epoch);
 
     call->has_other_owner = target.has_other_owner;
     backup_target_release(&target);

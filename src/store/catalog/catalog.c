@@ -61,27 +61,15 @@ static const char *const steps[] = {
 
     /* No table changes. An older program would ignore the journal, and lose records after a power cut. */
     "",
+
+    /* The folder also has a witness, and can have the states of producers. */
+    ("CREATE TABLE seal (changes_count INTEGER NOT NULL, sum INTEGER NOT NULL);"
+     "INSERT INTO seal VALUES (0, 0);"),
 };
+#define SEALED_VERSION 9 /* the first one with a seal */
 #define SCHEMA_VERSION ((int)COUNT_OF(steps))
 
 /* ---- SQLite ---- */
-
-/* Why a file operation of SQLite failed. SQLite does not report a full quota or a size limit as SQLITE_FULL, and its log is another file. */
-static enum status status_of_file(const struct catalog *c) {
-    int error = 0;
-    sqlite3_file *log = NULL;
-    if (!c->db)
-        return ST_IO;
-    sqlite3_file_control(c->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &log);
-    if (log && log->pMethods)
-        log->pMethods->xFileControl(log, SQLITE_FCNTL_LAST_ERRNO, &error);
-    if (error == 0)
-        sqlite3_file_control(c->db, "main", SQLITE_FCNTL_LAST_ERRNO, &error);
-    if (error == 0)
-        error = sqlite3_system_errno(c->db);
-    enum status st = file_status(error);
-    return st == ST_NO_SPACE || st == ST_READ_ONLY ? st : ST_IO;
-}
 
 enum status catalog_status(const struct catalog *c, int code) {
     switch (code & 0xff) {
@@ -105,7 +93,7 @@ enum status catalog_status(const struct catalog *c, int code) {
         return ST_IN_USE;
     case SQLITE_IOERR:
     case SQLITE_CANTOPEN:
-        return status_of_file(c);
+        return c->files.failure == ST_READ_ONLY ? ST_READ_ONLY : ST_IO;
     default:
         return ST_IO;
     }
@@ -156,12 +144,9 @@ enum status catalog_query(struct catalog *c, sqlite3_stmt **out, const char *sql
     return st;
 }
 
-enum status catalog_run(struct catalog *c, const char *sql, const char *types, ...) {
+static enum status run(struct catalog *c, const char *sql, const char *types, va_list *args) {
     sqlite3_stmt *q = NULL;
-    va_list args;
-    va_start(args, types);
-    enum status st = prepare(c, &q, sql, types, &args);
-    va_end(args);
+    enum status st = prepare(c, &q, sql, types, args);
     int code = SQLITE_ROW;
     while (!st && code == SQLITE_ROW) {
         code = sqlite3_step(q);
@@ -171,21 +156,27 @@ enum status catalog_run(struct catalog *c, const char *sql, const char *types, .
     return st;
 }
 
-enum status catalog_begin(struct catalog *c) {
-    return catalog_run(c, "BEGIN IMMEDIATE", "");
-}
-
-enum status catalog_finish(struct catalog *c, enum status st) {
-    if (!st)
-        st = catalog_run(c, "COMMIT", "");
-    if (st && !sqlite3_get_autocommit(c->db)) {
-        (void)!catalog_run(c, "ROLLBACK", "");
-    }
+enum status catalog_run(struct catalog *c, const char *sql, const char *types, ...) {
+    va_list args;
+    va_start(args, types);
+    enum status st = run(c, sql, types, &args);
+    va_end(args);
     return st;
 }
 
+enum status catalog_change(struct catalog *c, enum catalog_change_kind kind, const char *sql,
+                           const char *types, ...) {
+    va_list args;
+    va_start(args, types);
+    enum status st = catalog_begin(c, kind);
+    if (!st)
+        st = run(c, sql, types, &args);
+    va_end(args);
+    return catalog_finish(c, st);
+}
+
 enum status catalog_changed(const struct catalog *c, enum status st) {
-    return !st && sqlite3_changes(c->db) == 0 ? ST_NOT_FOUND : st;
+    return !st && !c->has_changed_rows ? ST_NOT_FOUND : st;
 }
 
 bool catalog_next(struct catalog *c, sqlite3_stmt *q, enum status *st) {
@@ -227,32 +218,32 @@ static enum status number_of(struct catalog *c, const char *sql, int64_t *out) {
     return st;
 }
 
-/* From version 0 (an empty file) or later to this one, in one transaction. */
+/* From version 0 (an empty file) or later to this one. */
 static enum status upgrade(struct catalog *c, int64_t version, const char **reason) {
-    char pragma[64];
+    char pragmas[96];
+    enum status st = ST_OK;
+    if (version == SCHEMA_VERSION)
+        return ST_OK;
+
     c->upgraded = (struct catalog_upgrade){version, SCHEMA_VERSION};
-    enum status st = catalog_begin(c);
     for (; !st && version < SCHEMA_VERSION; version++)
         st = catalog_status(c, sqlite3_exec(c->db, steps[version], NULL, NULL, NULL));
-    snprintf(pragma, sizeof pragma, "PRAGMA application_id = %d", APPLICATION_ID);
+    snprintf(pragmas, sizeof pragmas, "PRAGMA application_id = %d; PRAGMA user_version = %d", APPLICATION_ID,
+             SCHEMA_VERSION);
     if (!st)
-        st = catalog_run(c, pragma, "");
-    snprintf(pragma, sizeof pragma, "PRAGMA user_version = %d", SCHEMA_VERSION);
-    if (!st)
-        st = catalog_run(c, pragma, "");
+        st = catalog_status(c, sqlite3_exec(c->db, pragmas, NULL, NULL, NULL));
+
     if (st) { /* a rollback would reset SQLite's message */
         snprintf(c->failure, sizeof c->failure, "%s", sqlite3_errmsg(c->db));
         *reason = c->failure;
     }
-    return catalog_finish(c, st);
+    return st;
 }
 
-static enum status check_sound(struct catalog *c, const char *pragma, const char **reason) {
+static enum status check_structure(struct catalog *c, const char **reason) {
     sqlite3_stmt *q = NULL;
-    enum status st = catalog_query(c, &q, pragma, "");
-    if (!st)
-        st = catalog_status(c, sqlite3_step(q));
-    if (!st && !str_equal(catalog_column_str(q, 0), STR("ok"))) {
+    enum status st = catalog_query(c, &q, "PRAGMA integrity_check(1)", "");
+    if (catalog_next(c, q, &st) && !str_equal(catalog_column_str(q, 0), STR("ok"))) {
         st = ST_CORRUPT;
         *reason = "it is damaged";
     }
@@ -260,18 +251,20 @@ static enum status check_sound(struct catalog *c, const char *pragma, const char
     return st;
 }
 
-static enum status check_schema(struct catalog *c, bool *created, const char **reason) {
-    int64_t application = 0, version = 0, tables = 0;
+/* Also loads the seal. *version_out 0: the database is empty. */
+static enum status read_version(struct catalog *c, int64_t *version_out, const char **reason) {
+    int64_t application = 0, tables = 0;
     enum status st = number_of(c, "PRAGMA application_id", &application);
     if (!st)
-        st = number_of(c, "PRAGMA user_version", &version);
+        st = number_of(c, "PRAGMA user_version", version_out);
     if (!st)
         st = number_of(c, "SELECT count(*) FROM sqlite_schema", &tables);
-    if (st)
+    if (!st)
+        st = catalog_seal_init(c);
+    const int64_t version = *version_out;
+    if (st || (tables == 0 && application == 0 && version == 0))
         return st;
-    *created = tables == 0 && application == 0 && version == 0;
-    if (*created)
-        return upgrade(c, 0, reason);
+
     if (application != APPLICATION_ID) {
         *reason = "it is a database, but not a catalog";
         return ST_CORRUPT;
@@ -280,19 +273,27 @@ static enum status check_schema(struct catalog *c, bool *created, const char **r
         *reason = version < 1 ? "it is damaged" : "it was written by a newer version of this program";
         return ST_CORRUPT;
     }
-    st = check_sound(c, "PRAGMA quick_check(1)", reason);
-    return st || version == SCHEMA_VERSION ? st : upgrade(c, version, reason);
+    return version >= SEALED_VERSION ? catalog_seal_load(c) : ST_OK;
+}
+
+static struct catalog *catalog_new(void) {
+    struct catalog *c = mem_take_zeroed(1, sizeof *c);
+    if (c)
+        c->witness_fd = -1;
+    return c;
 }
 
 /* Set *out, or describe the error and close c, which may be NULL then. */
 static enum status end_opening(struct catalog *c, enum status st, const char *reason, struct catalog **out,
-                               char reason_out[256]) {
+                               char reason_out[CATALOG_REASON_BYTES]) {
     if (st) {
-        bool has_message = c && c->db && sqlite3_errcode(c->db) != SQLITE_OK;
-        snprintf(reason_out, 256, "%s",
+        bool has_message = c && c->db && sqlite3_errcode(c->db) != SQLITE_OK && !c->files.failure;
+        snprintf(reason_out, CATALOG_REASON_BYTES, "%s",
                  reason        ? reason
                  : has_message ? sqlite3_errmsg(c->db)
-                               : status_text(st));
+                               : store_cause(st));
+        if (c && c->db)
+            catalog_keep_wal(c);
         catalog_close(c);
         return st;
     }
@@ -300,24 +301,58 @@ static enum status end_opening(struct catalog *c, enum status st, const char *re
     return ST_OK;
 }
 
-enum status catalog_open(const char *path, struct catalog **out, bool *created_out, char reason_out[256]) {
+static enum status open_files(struct catalog *c, const struct catalog_opening *how) {
+    enum status st = catalog_files_init(&c->files, how->dir_fd);
+    if (st)
+        return st;
+
+    /* A reserve beside a catalog without tables would look like a used folder that has lost them. */
+    c->files.use = (struct reserve_use){.reserve = how->is_new ? NULL : how->reserve, .share = RESERVE_ALL};
+    const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
+    st = catalog_status(c, sqlite3_open_v2(CATALOG_FILE, &c->db, flags, c->files.name));
+    return st ? st
+              : catalog_status(c, sqlite3_exec(c->db,
+                                               "PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;"
+                                               "PRAGMA synchronous = FULL; PRAGMA journal_mode = WAL",
+                                               NULL, NULL, NULL));
+}
+
+static enum status upgrade_and_seal(struct catalog *c, int64_t version, const char **reason) {
+    enum status st = catalog_begin(c, CHANGE_VITAL);
+    if (!st)
+        st = upgrade(c, version, reason);
+    if (!st)
+        st = catalog_seal_scan(c);
+    return catalog_finish(c, st);
+}
+
+enum status catalog_open(const struct catalog_opening *how, struct catalog **out,
+                         char reason_out[CATALOG_REASON_BYTES]) {
     const char *reason = NULL;
-    struct catalog *c = mem_take_zeroed(1, sizeof *c);
-    if (!c) {
-        snprintf(reason_out, 256, "%s", status_text(ST_NO_MEMORY));
-        return ST_NO_MEMORY;
+    int64_t version = 0;
+    struct catalog *c = catalog_new();
+    enum status st = c ? open_files(c, how) : ST_NO_MEMORY;
+    if (!st)
+        st = read_version(c, &version, &reason);
+
+
+    /* The last process may have cut off a failed commit, and ended before that was durable. */
+    if (!st)
+        st = how->is_synced ? file_sync(c->files.wal_fd) : catalog_files_rewrite_wal(&c->files);
+
+    /* The witness comes first, so that no crash leaves a sealed catalog without one. */
+    if (!st)
+        st = catalog_changes_start(c);
+    if (!st && (version < SCHEMA_VERSION || how->accepts_loss))
+        st = upgrade_and_seal(c, version, &reason);
+    if (!st)
+        st = catalog_seal_follow(c);
+
+    if (!st) {
+        (void)!catalog_checkpoint(c); /* after an error, the next change repeats it */
+        catalog_files_end_step(&c->files);
+        c->files.use.reserve = how->reserve;
     }
-    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
-    enum status st = catalog_status(c, sqlite3_open_v2(path, &c->db, flags, NULL));
-    /* The store has locked the folder. With an exclusive lock SQLite needs no file for shared memory. */
-    if (!st)
-        st = catalog_run(c, "PRAGMA locking_mode = EXCLUSIVE", "");
-    if (!st)
-        st = catalog_run(c, "PRAGMA journal_mode = WAL", "");
-    if (!st)
-        st = catalog_run(c, "PRAGMA synchronous = FULL", "");
-    if (!st)
-        st = check_schema(c, created_out, &reason);
     return end_opening(c, st, reason, out, reason_out);
 }
 
@@ -338,23 +373,36 @@ static enum status load_image(struct catalog *c, struct bytes image) {
                                SQLITE_DESERIALIZE_FREEONCLOSE | SQLITE_DESERIALIZE_RESIZEABLE));
 }
 
-enum status catalog_open_image(struct bytes image, struct catalog **out, char reason_out[256]) {
+enum status catalog_open_image(struct bytes image, struct catalog **out, struct catalog_found *found_out,
+                               char reason_out[CATALOG_REASON_BYTES]) {
     const char *reason = NULL;
-    bool is_empty = false;
-    struct catalog *c = mem_take_zeroed(1, sizeof *c);
+    int64_t version = 0;
+    struct catalog *c = catalog_new();
     enum status st = c ? catalog_status(c, sqlite3_open(":memory:", &c->db)) : ST_NO_MEMORY;
     if (!st)
         st = load_image(c, image);
 
     if (!st)
-        st = check_schema(c, &is_empty, &reason);
-    if (!st && is_empty) {
+        st = read_version(c, &version, &reason);
+    if (!st && version == 0) {
         st = ST_CORRUPT;
-        reason = "it has no tables, so catalog.db-wal is missing or empty";
+        reason =
+            "it has no tables, so catalog.db-wal is missing, empty or damaged. Copy the whole data folder";
     }
     if (!st)
-        st = check_sound(c, "PRAGMA integrity_check(1)", &reason);
-    return end_opening(c, st, reason, out, reason_out);
+        st = check_structure(c, &reason);
+
+    if (!st && version >= SEALED_VERSION)
+        st = catalog_seal_scan(c);
+    if (!st) {
+        *found_out = (struct catalog_found){.is_sealed = version >= SEALED_VERSION,
+                                            .is_seal_broken = c->next.rows_sum != c->seal.rows_sum,
+                                            .changes_count = c->seal.changes_count};
+        st = upgrade(c, version, &reason);
+    }
+
+    /* Without files, an error such as a missing column can only be damage. */
+    return end_opening(c, st && st != ST_NO_MEMORY ? ST_CORRUPT : st, reason, out, reason_out);
 }
 
 struct catalog_upgrade catalog_upgraded(const struct catalog *c) {
@@ -368,7 +416,10 @@ void catalog_keep_wal(struct catalog *c) {
 void catalog_close(struct catalog *c) {
     if (!c)
         return;
+    c->files.use.share = RESERVE_ALL; /* for the last checkpoint */
     sqlite3_close(c->db);
+    file_close(&c->witness_fd);
+    catalog_files_release(&c->files);
     mem_free(c);
 }
 
@@ -473,16 +524,18 @@ enum status catalog_stream_next_id(struct catalog *c, uint32_t *id_out) {
 }
 
 enum status catalog_stream_add(struct catalog *c, const struct catalog_stream *stream) {
-    return catalog_run(c, "INSERT INTO streams (stream_id, name, created_us) VALUES (?, ?, ?)", "nsi",
-                       stream->id, stream->name, stream->created_us);
+    return catalog_change(c, CHANGE_ORDINARY,
+                          "INSERT INTO streams (stream_id, name, created_us) VALUES (?, ?, ?)", "nsi",
+                          stream->id, stream->name, stream->created_us);
 }
 
 enum status catalog_stream_rename(struct catalog *c, uint32_t stream_id, struct str name) {
-    return catalog_run(c, "UPDATE streams SET name = ? WHERE stream_id = ?", "sn", name, stream_id);
+    return catalog_change(c, CHANGE_ORDINARY, "UPDATE streams SET name = ? WHERE stream_id = ?", "sn", name,
+                          stream_id);
 }
 
 enum status catalog_stream_remove(struct catalog *c, uint32_t stream_id) {
-    return catalog_run(c, "DELETE FROM streams WHERE stream_id = ?", "n", stream_id);
+    return catalog_change(c, CHANGE_VITAL, "DELETE FROM streams WHERE stream_id = ?", "n", stream_id);
 }
 
 static enum status insert_settings(struct catalog *c, struct topic_number topic,
@@ -497,7 +550,7 @@ static enum status insert_settings(struct catalog *c, struct topic_number topic,
 
 enum status catalog_topic_add(struct catalog *c, const struct catalog_topic *t,
                               const struct store_setting *settings, int32_t count) {
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_ORDINARY);
     if (!st)
         st = catalog_run(c, "UPDATE streams SET next_topic_id = ? WHERE stream_id = ?", "in",
                          (int64_t)t->number.topic_id + 1, t->number.stream_id);
@@ -512,8 +565,9 @@ enum status catalog_topic_add(struct catalog *c, const struct catalog_topic *t,
 }
 
 enum status catalog_topic_rename(struct catalog *c, struct topic_number topic, struct str name) {
-    return catalog_run(c, "UPDATE topics SET name = ? WHERE stream_id = ? AND topic_id = ?", "st", name,
-                       topic);
+    return catalog_change(c, CHANGE_ORDINARY,
+                          "UPDATE topics SET name = ? WHERE stream_id = ? AND topic_id = ?", "st", name,
+                          topic);
 }
 
 static enum status leftover_add(struct catalog *c, struct topic_number topic, int32_t partition) {
@@ -529,7 +583,7 @@ enum status catalog_topic_remove(struct catalog *c, struct topic_number topic) {
         "DELETE FROM leftovers WHERE stream_id = ? AND topic_id = ?",
         "DELETE FROM topics WHERE stream_id = ? AND topic_id = ?",
     };
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_VITAL);
     for (size_t i = 0; !st && i < COUNT_OF(deletions); i++)
         st = catalog_run(c, deletions[i], "t", topic);
     if (!st)
@@ -544,7 +598,7 @@ static enum status set_partitions_count(struct catalog *c, struct topic_number t
 }
 
 enum status catalog_topic_grow(struct catalog *c, struct topic_number topic, int32_t partitions_count) {
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_ORDINARY);
     if (!st)
         st = set_partitions_count(c, topic, partitions_count);
     if (!st)
@@ -556,7 +610,7 @@ enum status catalog_topic_grow(struct catalog *c, struct topic_number topic, int
 
 enum status catalog_topic_shrink(struct catalog *c, struct topic_number topic, int32_t before,
                                  int32_t after) {
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_VITAL);
     if (!st)
         st = set_partitions_count(c, topic, after);
     for (int32_t i = after; !st && i < before; i++)
@@ -566,7 +620,7 @@ enum status catalog_topic_shrink(struct catalog *c, struct topic_number topic, i
 
 enum status catalog_topic_set(struct catalog *c, struct topic_number topic,
                               const struct store_setting *settings, int32_t count) {
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_VITAL);
     if (!st)
         st = catalog_run(c, "DELETE FROM topic_settings WHERE stream_id = ? AND topic_id = ?", "t", topic);
     if (!st)
@@ -601,7 +655,7 @@ enum status catalog_leftovers(struct catalog *c, struct catalog_leftover **out, 
 enum status catalog_leftovers_done(struct catalog *c, const struct catalog_leftover *rows, int32_t count) {
     if (count == 0)
         return ST_OK;
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_VITAL);
     for (int32_t i = 0; !st && i < count; i++)
         st = catalog_run(c, "DELETE FROM leftovers WHERE stream_id = ? AND topic_id = ? AND partition = ?",
                          "td", rows[i].topic, rows[i].partition);
@@ -609,6 +663,7 @@ enum status catalog_leftovers_done(struct catalog *c, const struct catalog_lefto
 }
 
 enum status catalog_partitions_done(struct catalog *c, struct topic_number topic) {
-    return catalog_run(c, "DELETE FROM leftovers WHERE stream_id = ? AND topic_id = ? AND partition >= 0",
-                       "t", topic);
+    return catalog_change(c, CHANGE_VITAL,
+                          "DELETE FROM leftovers WHERE stream_id = ? AND topic_id = ? AND partition >= 0",
+                          "t", topic);
 }

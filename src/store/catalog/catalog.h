@@ -6,10 +6,18 @@
 #define STORE_CATALOG_H
 
 #include "base/base.h"
+#include "store/reserve.h"
 #include "store/store.h"
 
 #define CATALOG_FILE     "catalog.db"
 #define CATALOG_SUM_FILE "catalog.sum" /* the checksum of CATALOG_FILE in a backup */
+
+#define CATALOG_REASON_BYTES 384
+
+/* The operator's consent to one start with what is left, and the end of an error text that offers it. */
+#define ACCEPT_LOSS_FILE "accept-loss"
+#define ACCEPT_LOSS_TEXT \
+    ", or create the empty file " ACCEPT_LOSS_FILE " in the data folder to start with what is left"
 
 struct catalog;
 
@@ -18,18 +26,41 @@ struct topic_number {
     uint32_t stream_id, topic_id;
 };
 
+struct catalog_opening {
+    int dir_fd;              /* of the data folder; borrowed */
+    struct reserve *reserve; /* borrowed */
+    bool is_synced;          /* as in catalog_snapshot */
+    bool is_new;             /* as in catalog_snapshot */
+    bool accepts_loss;       /* the content counts as it is, also if its seal is wrong */
+};
+
 /*
- * Open the file, and create it if it is missing. A file of an older version is upgraded in one transaction.
- * created_out  whether the file was missing
- * reason_out   after a failure: the cause, for store_error
- * ST_CORRUPT: not a catalog, damaged, or of a newer version; ST_READ_ONLY; ST_NO_SPACE; ST_IO; ST_NO_MEMORY
+ * Open the files after catalog_snapshot_take has checked them, and create them if they are missing. A catalog of
+ * an older version is upgraded in one transaction. reason_out: after a failure, the cause for store_error.
+ * ST_CORRUPT: not a catalog, damaged, or of a newer version; ST_IN_USE; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
+ * ST_NO_MEMORY
  */
-enum status catalog_open(const char *path, struct catalog **out, bool *created_out,
-                         char reason_out[256]) MUST_USE;
-/* As catalog_open, for a copy in memory of a file's bytes. Also compares the tables with their indexes. */
-enum status catalog_open_image(struct bytes image, struct catalog **out, char reason_out[256]) MUST_USE;
+enum status catalog_open(const struct catalog_opening *how, struct catalog **out,
+                         char reason_out[CATALOG_REASON_BYTES]) MUST_USE;
+
+/* What catalog_open_image has found, before the upgrade. */
+struct catalog_found {
+    bool is_sealed;        /* the version has a seal and a witness */
+    bool is_seal_broken;   /* the rows do not have the sum that the seal names */
+    int64_t changes_count; /* 0 without a seal */
+};
+
+/* As catalog_open, for a copy in memory of a file's bytes. Also checks the structure, and the indexes. */
+enum status catalog_open_image(struct bytes image, struct catalog **out, struct catalog_found *found_out,
+                               char reason_out[CATALOG_REASON_BYTES]) MUST_USE;
 void catalog_keep_wal(struct catalog *c); /* catalog_close then leaves catalog.db-wal as it is */
 void catalog_close(struct catalog *c);    /* takes NULL */
+
+/* Whether a change that has failed may still take effect at the next start. */
+bool catalog_is_in_doubt(const struct catalog *c);
+
+/* Whether changes fail because of the files. After a failure, the call tries a change without content. */
+bool catalog_has_failed(struct catalog *c);
 
 /* The versions before and after the upgrade by catalog_open. from is 0 if the file was new or current. */
 struct catalog_upgrade {

@@ -1,4 +1,4 @@
-/* SQLite with our types and statuses, for catalog.c and store_users.c. */
+/* SQLite with our types and statuses, for the files of this folder. */
 #ifndef STORE_CATALOG_IMPL_H
 #define STORE_CATALOG_IMPL_H
 
@@ -6,11 +6,33 @@
 
 #include "base/base.h"
 #include "store/catalog/catalog.h"
+#include "store/catalog/catalog_files.h"
+
+enum catalog_change_kind {
+    CHANGE_ORDINARY, /* may use half of the reserve */
+    CHANGE_VITAL,    /* is a part of the start, helps to make room, or withdraws a right: may use all of it */
+    CHANGE_MEMBERS,  /* ordinary; the witness is not synced, because a power cut makes members invalid */
+};
+
+struct catalog_seal {
+    int64_t changes_count;
+    uint64_t rows_sum;
+};
 
 struct catalog {
     sqlite3 *db;
-    char failure[256]; /* why the upgrade failed */
+    struct catalog_files files; /* zeroed for an image */
+    char failure[256];          /* why the upgrade failed */
     struct catalog_upgrade upgraded;
+    struct catalog_seal seal; /* as committed */
+    int witness_fd;           /* owned; -1: not open */
+    int frames_count;         /* in the write-ahead log, since the last checkpoint */
+    bool is_in_doubt, is_witness_behind, has_failed;
+
+    /* Of the running or the last transaction: */
+    enum catalog_change_kind kind;
+    struct catalog_seal next;
+    bool has_changed_rows;
 };
 
 /* The status of a result code of SQLite. ST_EXISTS: there is a row with this key. */
@@ -23,15 +45,15 @@ enum status catalog_status(const struct catalog *c, int code) MUST_USE;
 enum status catalog_query(struct catalog *c, sqlite3_stmt **out, const char *sql, const char *types,
                           ...) MUST_USE;
 
-/* Run a statement, and ignore rows that it returns. */
+/* Run a statement, and ignore rows that it returns. Rows may change only after catalog_begin. */
 enum status catalog_run(struct catalog *c, const char *sql, const char *types, ...) MUST_USE;
 
-/* ST_NOT_FOUND if the last statement changed no row; otherwise st. */
-enum status catalog_changed(const struct catalog *c, enum status st) MUST_USE;
+/* Run a statement as a transaction of its own. */
+enum status catalog_change(struct catalog *c, enum catalog_change_kind kind, const char *sql,
+                           const char *types, ...) MUST_USE;
 
-enum status catalog_begin(struct catalog *c) MUST_USE;
-/* Commit if st is ST_OK, otherwise roll back and return st. */
-enum status catalog_finish(struct catalog *c, enum status st) MUST_USE;
+/* ST_NOT_FOUND if the running or the last transaction has found no row to change; otherwise st. */
+enum status catalog_changed(const struct catalog *c, enum status st) MUST_USE;
 
 /* False: no more rows, or an error, which is in *st. */
 bool catalog_next(struct catalog *c, sqlite3_stmt *q, enum status *st) MUST_USE;
@@ -40,4 +62,26 @@ bool catalog_next(struct catalog *c, sqlite3_stmt *q, enum status *st) MUST_USE;
 struct str catalog_column_str(sqlite3_stmt *q, int column);
 struct bytes catalog_column_bytes(sqlite3_stmt *q, int column); /* len -1: NULL */
 uint32_t catalog_column_u32(sqlite3_stmt *q, int column);
+
+/* ---- catalog_change.c ---- */
+
+/* Write the witness for c->seal, and take over the checkpoints. Call this before the first change. */
+enum status catalog_changes_start(struct catalog *c) MUST_USE;
+
+/* Copy the write-ahead log into catalog.db. Not within a transaction. */
+enum status catalog_checkpoint(struct catalog *c) MUST_USE;
+
+/* Call catalog_finish also after an error. */
+enum status catalog_begin(struct catalog *c, enum catalog_change_kind kind) MUST_USE;
+/* Commit if st is ST_OK, otherwise roll back and return st. */
+enum status catalog_finish(struct catalog *c, enum status st) MUST_USE;
+
+/* ---- catalog_seal.c ---- */
+
+enum status catalog_seal_init(struct catalog *c) MUST_USE; /* before the other calls */
+enum status catalog_seal_load(struct catalog *c) MUST_USE; /* set c->seal and c->next to the stored seal */
+enum status catalog_seal_scan(struct catalog *c) MUST_USE; /* compute c->next.rows_sum from all rows */
+enum status
+catalog_seal_follow(struct catalog *c) MUST_USE;            /* from now on, changes update c->next.rows_sum */
+enum status catalog_seal_store(struct catalog *c) MUST_USE; /* write c->next, within a transaction */
 #endif

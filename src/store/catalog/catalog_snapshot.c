@@ -1,21 +1,34 @@
 #include "store/catalog/catalog_snapshot.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/be.h"
 #include "base/le.h"
 #include "base/mem.h"
 #include "store/catalog/catalog_impl.h"
+#include "store/catalog/catalog_witness.h"
 #include "store/file.h"
+#include "store/offsets/offsets.h"
 #include "store/run_file.h"
 
 #define WAL_FILE          CATALOG_FILE "-wal"
 #define READS_MAX         100
 #define DAMAGED_READS_MAX 5
+#define EMPTY_BYTES       4096 /* one page of SQLite: a catalog without tables */
+
+#define AT_VERSION            60 /* in SQLite's header */
+#define FIRST_RELEASE_VERSION 4
+
+#define RESTORE_TEXT ". Restore a backup" ACCEPT_LOSS_TEXT
+
+/* ---- reading ---- */
 
 /* While these values stay the same, the log only grows, and has every page that changes in catalog.db. */
 struct catalog_generation {
@@ -35,7 +48,7 @@ static enum status read_generation(int dir_fd, struct catalog_generation *out) {
 
     if (!st || st == ST_NOT_FOUND)
         st = file_written_ms(dir_fd, CATALOG_FILE, &out->db_written_ms);
-    return st ? st : run_file_find(dir_fd, &out->run);
+    return st && st != ST_NOT_FOUND ? st : run_file_find(dir_fd, &out->run);
 }
 
 static bool is_same_generation(const struct catalog_generation *a, const struct catalog_generation *b) {
@@ -43,72 +56,184 @@ static bool is_same_generation(const struct catalog_generation *a, const struct 
            a->db_written_ms == b->db_written_ms && a->run.state == b->run.state;
 }
 
-static enum status read_once(int dir_fd, struct catalog_snapshot *s) {
+/* What the folder has beside catalog.db. */
+struct catalog_evidence {
+    int dir_fd;
+    bool accepts_loss;
+    enum run_state run;
+    bool has_db, has_wal, has_witness, has_records;
+    struct file_image wal, witness;
+    int64_t witnessed_count; /* of changes; -1: the witness is missing or damaged */
+};
+
+static enum status read_if_there(int dir_fd, const char *name, bool *exists_out, struct file_image *out) {
+    const enum status st = file_read_image(dir_fd, name, INT32_MAX, out);
+    *exists_out = st != ST_NOT_FOUND;
+    return *exists_out ? st : ST_OK;
+}
+
+static enum status stop_at_name(void *user, int folder_fd, const char *name) {
+    (void)user, (void)folder_fd, (void)name;
+    return ST_EXISTS;
+}
+
+/* A server writes the witness after the commit, so that file is read first. */
+static enum status read_files(struct catalog_evidence *e, struct catalog_snapshot *s) {
     struct catalog_generation before, after;
-    struct file_image wal = {0};
-    enum status st = read_generation(dir_fd, &before);
-    if (!st)
-        st = file_read_image(dir_fd, CATALOG_FILE, INT32_MAX, &s->image);
-    if (!st && before.has_wal) {
-        st = file_read_image(dir_fd, WAL_FILE, INT32_MAX, &wal);
-        st = st == ST_NOT_FOUND ? ST_AGAIN : st;
-    }
-    if (!st)
-        st = read_generation(dir_fd, &after);
-    if (!st && !is_same_generation(&before, &after))
-        st = ST_AGAIN;
+    enum status st = file_each_name(e->dir_fd, "topics", stop_at_name, NULL);
+    e->has_records = st == ST_EXISTS;
+    if (!st || st == ST_EXISTS || st == ST_NOT_FOUND)
+        st = read_if_there(e->dir_fd, CATALOG_WITNESS_FILE, &e->has_witness, &e->witness);
+    e->witnessed_count = catalog_witness_decode(e->witness.bytes, e->witness.len);
 
     if (!st)
-        st = !before.has_wal && before.run.state == RUN_RUNNING ? ST_CORRUPT
-                                                                : catalog_wal_apply(&wal, &s->image);
-    mem_free(wal.bytes);
+        st = read_generation(e->dir_fd, &before);
+    if (!st)
+        st = read_if_there(e->dir_fd, CATALOG_FILE, &e->has_db, &s->image);
+    if (!st)
+        st = read_if_there(e->dir_fd, WAL_FILE, &e->has_wal, &e->wal);
+    if (!st)
+        st = read_generation(e->dir_fd, &after);
+    if (st)
+        return st;
 
-    if (st == ST_CORRUPT)
-        snprintf(s->reason, sizeof s->reason, WAL_FILE " is %s", before.has_wal ? "damaged" : "missing");
-    else if (st)
-        snprintf(s->reason, sizeof s->reason, "%s", store_cause(st));
-    return st;
+    e->run = after.run.state;
+    return is_same_generation(&before, &after) && e->has_wal == after.has_wal ? ST_OK : ST_AGAIN;
+}
+
+/* ---- checks ---- */
+
+__attribute__((format(printf, 2, 3))) static enum status refuse(struct catalog_snapshot *s,
+                                                                const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    vsnprintf(s->reason, sizeof s->reason, format, args);
+    va_end(args);
+    return ST_CORRUPT;
+}
+
+static bool has_file(const struct catalog_evidence *e, const char *name) {
+    return faccessat(e->dir_fd, name, F_OK, 0) == 0;
+}
+
+static bool has_witnessed_changes(const struct catalog_evidence *e) {
+    return e->witnessed_count > 0 && !e->accepts_loss;
+}
+
+static bool was_used(const struct catalog_evidence *e) {
+    return e->has_records || has_witnessed_changes(e) || has_file(e, RESERVE_FILE) ||
+           has_file(e, OFFSETS_FILE);
+}
+
+static enum status check_presence(const struct catalog_evidence *e, struct catalog_snapshot *s) {
+    const char *state = e->has_db ? "empty" : "missing";
+    if (s->image.len == 0 && (e->has_records || (e->wal.len > 0 && was_used(e))))
+        return refuse(s, CATALOG_FILE " is %s, but there is data in %s", state,
+                      e->has_records ? "topics/" : WAL_FILE);
+    if (!e->has_wal && e->run == RUN_RUNNING && !e->accepts_loss)
+        return refuse(s, WAL_FILE
+                      " is missing, which has the latest changes of topics and users. Copy the whole data "
+                      "folder" ACCEPT_LOSS_TEXT);
+    if (s->image.len > 0)
+        return ST_OK;
+
+    s->is_new = !has_witnessed_changes(e);
+    return refuse(s, CATALOG_FILE " is %s" RESTORE_TEXT, state);
 }
 
 void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SUM_BYTES]) {
     le_set64(out, XXH3_64bits(image->bytes, image->len));
 }
 
-/* An older program leaves the checksum in a backup that it starts. Each start creates the lock file. */
-static enum status check_sum(int dir_fd, struct catalog_snapshot *s) {
+/* The first release does not rename the epoch file of a backup that it starts, but it creates the lock file. */
+static bool may_be_backup(const struct catalog_evidence *e, const struct file_image *image) {
+    const bool is_first =
+        image->len >= EMPTY_BYTES && be_get(image->bytes + AT_VERSION, 4) <= FIRST_RELEASE_VERSION;
+    return (e->run == RUN_BACKUP || e->run == RUN_NONE) && !(is_first && has_file(e, "lock"));
+}
+
+static enum status check_sum(const struct catalog_evidence *e, struct catalog_snapshot *s) {
     uint8_t sum[CATALOG_SUM_BYTES];
     struct file_image stored = {0};
-    catalog_snapshot_sum(&s->image, sum);
+    enum status st = read_if_there(e->dir_fd, CATALOG_SUM_FILE, &s->has_sum, &stored);
 
-    enum status st = file_read_image(dir_fd, CATALOG_SUM_FILE, sizeof sum, &stored);
-    if (!st && (stored.len != sizeof sum || memcmp(stored.bytes, sum, sizeof sum) != 0))
-        st = ST_CORRUPT;
+    if (!st && s->has_sum) {
+        catalog_snapshot_sum(&s->image, sum);
+        if (stored.len != sizeof sum || memcmp(stored.bytes, sum, sizeof sum) != 0)
+            st = refuse(s, "it does not match " CATALOG_SUM_FILE RESTORE_TEXT);
+    }
     mem_free(stored.bytes);
-    if (!st || st == ST_NOT_FOUND || faccessat(dir_fd, "lock", F_OK, 0) == 0)
-        return ST_OK;
-
-    snprintf(s->reason, sizeof s->reason, "%s",
-             st == ST_CORRUPT ? "it does not match " CATALOG_SUM_FILE : store_cause(st));
     return st;
 }
 
-enum status catalog_snapshot_take(int dir_fd, struct catalog_snapshot *out) {
+/* With a seal, the witness decides: the rests of several crashes can make a log look damaged that lacks nothing. */
+static enum status check_whole(const struct catalog_evidence *e, bool is_wal_damaged,
+                               struct catalog_snapshot *s) {
+    if (s->found.changes_count < e->witnessed_count)
+        return refuse(s,
+                      "it has only %" PRId64 " of %" PRId64 " changes, so " WAL_FILE
+                      " is %s, or " CATALOG_FILE " is an older copy" RESTORE_TEXT,
+                      s->found.changes_count, e->witnessed_count, e->has_wal ? "damaged" : "missing");
+    if (!s->found.is_sealed)
+        return is_wal_damaged ? refuse(s, WAL_FILE " is damaged" RESTORE_TEXT) : ST_OK;
+
+    if (s->found.is_seal_broken)
+        return refuse(s, "its rows do not match their checksum, so it is damaged or was edited" RESTORE_TEXT);
+    if (e->witnessed_count < 0 &&
+        !catalog_witness_is_torn(e->witness.bytes, e->witness.len, s->found.changes_count))
+        return refuse(s, CATALOG_WITNESS_FILE " is %s, so lost changes would not be noticed" RESTORE_TEXT,
+                      e->has_witness ? "damaged" : "missing");
+    return ST_OK;
+}
+
+static enum status check(const struct catalog_evidence *e, struct catalog_snapshot *s) {
+    bool is_wal_damaged = false;
+    enum status st = check_presence(e, s);
+    if (st)
+        return st;
+    st = catalog_wal_apply(&e->wal, &s->image, &is_wal_damaged);
+    if (st)
+        return st == ST_CORRUPT ? refuse(s, WAL_FILE " is damaged") : st;
+
+    /* A crash has interrupted the first start. SQLite repairs that page with its rollback journal. */
+    s->is_new = s->image.len <= EMPTY_BYTES && !was_used(e);
+    s->may_be_backup = may_be_backup(e, &s->image);
+    if (s->may_be_backup && !e->accepts_loss)
+        st = check_sum(e, s);
+    s->is_new &= !s->has_sum;
+
+    if (!st)
+        st = catalog_open_image((struct bytes){s->image.bytes, (int32_t)s->image.len}, &s->catalog, &s->found,
+                                s->reason);
+    if (st == ST_CORRUPT && is_wal_damaged)
+        return refuse(s, WAL_FILE " is damaged. Restore a backup");
+
+    s->is_synced = s->found.is_sealed && s->found.changes_count == e->witnessed_count;
+    return st || e->accepts_loss ? st : check_whole(e, is_wal_damaged, s);
+}
+
+enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_snapshot *out) {
     enum status st = ST_AGAIN;
     *out = (struct catalog_snapshot){0};
 
-    /* A log also looks damaged if the server's writes have overtaken the read. */
+    /* A file also looks damaged if the server's writes have overtaken the read. */
     for (int reads = 0, damaged = 0; st == ST_AGAIN && reads < READS_MAX; reads++) {
+        struct catalog_evidence evidence = {.dir_fd = dir_fd, .accepts_loss = accepts_loss};
         catalog_snapshot_release(out);
-        st = read_once(dir_fd, out);
-        if (st == ST_CORRUPT && ++damaged < DAMAGED_READS_MAX)
+        st = read_files(&evidence, out);
+        if (!st)
+            st = check(&evidence, out);
+        mem_free(evidence.wal.bytes);
+        mem_free(evidence.witness.bytes);
+
+        if (st == ST_CORRUPT && !out->is_new && ++damaged < DAMAGED_READS_MAX)
             st = ST_AGAIN;
     }
 
-    if (!st)
-        st = check_sum(dir_fd, out);
-    return st ? st
-              : catalog_open_image((struct bytes){out->image.bytes, (int32_t)out->image.len}, &out->catalog,
-                                   out->reason);
+    out->is_new &= st == ST_CORRUPT;
+    if (st && !out->reason[0])
+        snprintf(out->reason, sizeof out->reason, "%s", store_cause(st));
+    return st;
 }
 
 void catalog_snapshot_release(struct catalog_snapshot *s) {

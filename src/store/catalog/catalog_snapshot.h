@@ -1,6 +1,6 @@
 /*
  * The catalog of a data folder at one moment, in memory. A server holds SQLite's exclusive lock, so the files
- * are read directly. Calls block.
+ * are read directly. The start, `verify` and `backup` all check the catalog here. Calls block.
  */
 #ifndef STORE_CATALOG_SNAPSHOT_H
 #define STORE_CATALOG_SNAPSHOT_H
@@ -11,11 +11,19 @@
 struct catalog_snapshot {
     struct file_image image; /* catalog.db with the changes of its log, in the version that was found */
     struct catalog *catalog; /* owned; a checked and upgraded copy of the image */
-    char reason[256];        /* after an error */
+    struct catalog_found found;
+    bool is_synced;     /* the witness has all changes, so their syncs have succeeded */
+    bool is_new;        /* with ST_CORRUPT: there is no catalog, and no sign that the folder ever had one */
+    bool may_be_backup; /* if the folder is a backup, no server has run on it */
+    bool has_sum;       /* and CATALOG_SUM_FILE exists */
+    char reason[CATALOG_REASON_BYTES]; /* after an error */
 };
 
-/* Release *out also after an error. ST_CORRUPT; ST_AGAIN: the files change too often; as file_status. */
-enum status catalog_snapshot_take(int dir_fd, struct catalog_snapshot *out) MUST_USE;
+/*
+ * Release *out also after an error. accepts_loss: check only that the catalog can be used, not that it is whole.
+ * ST_CORRUPT; ST_AGAIN: the files change too often; as file_status.
+ */
+enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_snapshot *out) MUST_USE;
 void catalog_snapshot_release(struct catalog_snapshot *s);
 
 /* The content of CATALOG_SUM_FILE for an image. */

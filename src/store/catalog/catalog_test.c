@@ -79,7 +79,7 @@ TEST(a_catalog_of_version_1_is_brought_to_this_one_with_all_that_is_in_it) {
         CHECK_EQ(store_group_add(s, 1, 3, str_of(round ? "g" : "h"), &id), ST_OK);
         CHECK_EQ(id, round);
         store_close(s);
-        CHECK_EQ(sql_number(dir, "PRAGMA user_version"), 8);
+        CHECK_EQ(sql_number(dir, "PRAGMA user_version"), 9);
     }
 }
 

@@ -34,16 +34,16 @@ static bool sum_is(const struct wal_sum *sum, const uint8_t *stored) {
     return sum->first == number_at(stored) && sum->second == number_at(stored + 4);
 }
 
-/* *at_out: the position of the last valid frame that ends a transaction; 0: no such frame. */
-static enum status find_last_commit(const struct file_image *wal, size_t page_bytes, size_t *at_out) {
+/* *at_out: the position of the last valid frame that ends a transaction; 0: no such frame. False: damage. */
+static bool find_last_commit(const struct file_image *wal, size_t page_bytes, size_t *at_out) {
+    *at_out = 0;
     struct wal_sum sum = {.is_big_endian = number_at(wal->bytes) & 1};
     sum_add(&sum, wal->bytes, HEADER_SUM);
     if ((number_at(wal->bytes) & ~1U) != MAGIC || !sum_is(&sum, wal->bytes + HEADER_SUM))
-        return ST_CORRUPT;
+        return false;
 
     bool is_valid = true;
     int lost_commits = 0;
-    *at_out = 0;
     for (size_t at = WAL_HEADER_BYTES; at + FRAME_PAGE + page_bytes <= wal->len;
          at += FRAME_PAGE + page_bytes) {
         const uint8_t *frame = wal->bytes + at;
@@ -62,20 +62,21 @@ static enum status find_last_commit(const struct file_image *wal, size_t page_by
     }
 
     /* A transaction is synced before the next one begins, so a crash breaks at most one. */
-    return lost_commits > 1 ? ST_CORRUPT : ST_OK;
+    return lost_commits <= 1;
 }
 
-enum status catalog_wal_apply(const struct file_image *wal, struct file_image *db) {
+enum status catalog_wal_apply(const struct file_image *wal, struct file_image *db, bool *is_damaged_out) {
+    *is_damaged_out = false;
     if (wal->len < WAL_HEADER_BYTES || number_at(wal->bytes) == 0)
         return ST_OK;
     const size_t page_bytes = number_at(wal->bytes + HEADER_PAGE_BYTES);
-    if (page_bytes < PAGE_BYTES_MIN || page_bytes > PAGE_BYTES_MAX || page_bytes % PAGE_BYTES_MIN != 0)
-        return ST_CORRUPT;
+    const bool has_page_size =
+        page_bytes >= PAGE_BYTES_MIN && page_bytes <= PAGE_BYTES_MAX && page_bytes % PAGE_BYTES_MIN == 0;
 
     size_t last = 0;
-    enum status st = find_last_commit(wal, page_bytes, &last);
-    if (st || last == 0)
-        return st;
+    *is_damaged_out = !has_page_size || !find_last_commit(wal, page_bytes, &last);
+    if (last == 0)
+        return ST_OK;
 
     const size_t pages = number_at(wal->bytes + last + FRAME_DB_PAGES), len = pages * page_bytes;
     if (len > INT32_MAX || len > db->len + wal->len + PAGE_BYTES_MAX)

@@ -7,8 +7,10 @@
 #define WAL_HEADER_BYTES 32
 
 /*
- * Write the committed transactions of the log into the database. An invalid last transaction is left out.
- * ST_CORRUPT: the header or an earlier transaction is invalid; ST_NO_MEMORY.
+ * Write the committed transactions of the log into the database, up to the first invalid one, as SQLite does.
+ * is_damaged_out: the header or a transaction before the last one is invalid, which no single crash explains.
+ * ST_CORRUPT: the log gives the database an impossible size; ST_NO_MEMORY.
  */
-enum status catalog_wal_apply(const struct file_image *wal, struct file_image *db) MUST_USE;
+enum status catalog_wal_apply(const struct file_image *wal, struct file_image *db,
+                              bool *is_damaged_out) MUST_USE;
 #endif

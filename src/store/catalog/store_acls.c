@@ -6,6 +6,8 @@
 #define COLUMNS "resource, pattern, operation, permission, name, principal, host"
 #define ROW     "(?, ?, ?, ?, ?, ?, ?)"
 
+#define PERMISSION_DENY 2 /* Kafka's number */
+
 enum status store_each_acl(struct store *s, acl_fn *fn, void *arg) {
     sqlite3_stmt *q = NULL;
     struct catalog *c = store_lock(s);
@@ -26,10 +28,11 @@ enum status store_each_acl(struct store *s, acl_fn *fn, void *arg) {
     return store_unlock(s, st);
 }
 
-static enum status run_for_each(struct store *s, const char *sql, const struct acl *acls, size_t count) {
+static enum status run_for_each(struct store *s, enum catalog_change_kind kind, const char *sql,
+                                const struct acl *acls, size_t count) {
     struct catalog *c = store_lock(s);
 
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, kind);
     for (const struct acl *a = acls; !st && a < acls + count; a++)
         st = catalog_run(c, sql, "ddddsss", a->resource, a->pattern, a->operation, a->permission, a->name,
                          a->principal, a->host);
@@ -38,9 +41,14 @@ static enum status run_for_each(struct store *s, const char *sql, const struct a
 }
 
 enum status store_acls_add(struct store *s, const struct acl *acls, size_t count) {
-    return run_for_each(s, "INSERT OR IGNORE INTO acls (" COLUMNS ") VALUES " ROW, acls, count);
+    bool has_denial = false;
+    for (size_t i = 0; i < count; i++)
+        has_denial |= acls[i].permission == PERMISSION_DENY;
+
+    return run_for_each(s, has_denial ? CHANGE_VITAL : CHANGE_ORDINARY,
+                        "INSERT OR IGNORE INTO acls (" COLUMNS ") VALUES " ROW, acls, count);
 }
 
 enum status store_acls_remove(struct store *s, const struct acl *acls, size_t count) {
-    return run_for_each(s, "DELETE FROM acls WHERE (" COLUMNS ") = " ROW, acls, count);
+    return run_for_each(s, CHANGE_VITAL, "DELETE FROM acls WHERE (" COLUMNS ") = " ROW, acls, count);
 }

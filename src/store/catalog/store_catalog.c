@@ -1,104 +1,103 @@
-/* Checks and opens the catalog during the start of a store. */
+/* Checks and opens the catalog during the start of a store. A start that is refused changes none of its files. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include "store/backup/backup_list.h"
+#include "store/catalog/catalog_snapshot.h"
 #include "store/file.h"
-#include "store/offsets/offsets.h"
 #include "store/store_impl.h"
 
-#define EMPTY_CATALOG_BYTES 4096 /* one page of SQLite: a catalog whose tables are all in catalog.db-wal */
-
-static enum status stop_at_name(void *user, int folder_fd, const char *name) {
-    (void)user, (void)folder_fd, (void)name;
-    return ST_EXISTS;
+static enum status refuse_catalog(const struct store *s, struct store_error *error, enum status st,
+                                  const char *reason) {
+    return store_refuse(error, st, "%s/" CATALOG_FILE ": the catalog can't be used: %s", s->data_dir, reason);
 }
 
-/* -1: the file does not exist, or *st has the error. */
-static int64_t size_of(const struct store *s, const char *name, enum status *st) {
-    struct stat file;
-    if (fstatat(s->env.dir_fd, name, &file, 0) == 0)
-        return file.st_size;
-    if (errno != ENOENT)
-        *st = file_status(errno);
-    return -1;
+static enum status keep_problem(void *text_out, const char *problem) {
+    snprintf(text_out, BACKUP_PROBLEM_BYTES, "%s", problem);
+    return ST_CORRUPT;
 }
 
-/* SQLite would open an incomplete copy as an empty or older catalog, without topics and users. */
-static enum status check_catalog_files(struct store *s, struct store_error *error) {
-    enum status st = file_each_name(s->env.dir_fd, "topics", stop_at_name, NULL);
-    bool has_records = st == ST_EXISTS;
-    if (st && st != ST_EXISTS && st != ST_NOT_FOUND)
-        return refuse_folder(s, error, st, "topics/ can't be read");
-
-    st = run_file_find(s->env.dir_fd, &s->run);
-    int64_t catalog_bytes = size_of(s, "catalog.db", &st), wal_bytes = size_of(s, "catalog.db-wal", &st);
-    bool was_used = has_records || size_of(s, RESERVE_FILE, &st) >= 0 || size_of(s, OFFSETS_FILE, &st) >= 0;
-    if (st)
-        return refuse_folder(s, error, st, "can't be read");
-
-    if (s->run.state == RUN_INCOMPLETE)
-        return store_refuse(error, ST_CORRUPT, "%s" RUN_INCOMPLETE_TEXT, s->data_dir);
-    if (catalog_bytes <= 0 && (has_records || (was_used && wal_bytes > 0)))
-        return store_refuse(error, ST_CORRUPT, "%s: catalog.db is %s, but there is data in %s", s->data_dir,
-                            catalog_bytes < 0 ? "missing" : "empty",
-                            has_records ? "topics/" : "catalog.db-wal");
-    if (was_used && catalog_bytes > 0 && catalog_bytes <= EMPTY_CATALOG_BYTES && wal_bytes <= 0)
-        return store_refuse(
-            error, ST_CORRUPT,
-            "%s: catalog.db-wal is missing or empty, and catalog.db alone has no topics and users. "
-            "Copy the whole data folder",
-            s->data_dir);
-    if (s->run.state == RUN_RUNNING && wal_bytes < 0)
-        return store_refuse(
-            error, ST_CORRUPT,
-            "%s: catalog.db-wal is missing, which has the latest changes of topics and users. Copy "
-            "the whole data folder, or create that file empty to start without those changes",
-            s->data_dir);
-    return ST_OK;
+static enum status check_backup(struct store *s, const struct catalog_snapshot *found,
+                                struct store_error *error) {
+    char problem[BACKUP_PROBLEM_BYTES] = "";
+    const enum status st = backup_list_check(s->env.dir_fd, found, keep_problem, problem);
+    if (st == ST_CORRUPT)
+        return store_refuse(error, st, "%s is not a whole backup: %s. Copy it again" ACCEPT_LOSS_TEXT,
+                            s->data_dir, problem);
+    return st ? refuse_folder(s, error, st, "the files of the backup can't be checked") : ST_OK;
 }
 
-/*
- * Only the owner may read the catalog, because it has password hashes. SQLite copies the permissions to its
- * other files. catalog_open finds errors.
- */
-static void protect_catalog(int dir_fd) {
-    int fd = openat(dir_fd, "catalog.db", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    file_close(&fd);
-    fchmodat(dir_fd, "catalog.db", 0600, 0);
-    fchmodat(dir_fd, "catalog.db-wal", 0600, 0);
+/* The checks of `verify`, on a copy in memory. SQLite would open an older state of damaged files in silence. */
+static enum status check_files(struct store *s, struct catalog_opening *how, struct store_error *error) {
+    struct catalog_snapshot found;
+    enum status st = catalog_snapshot_take(s->env.dir_fd, how->accepts_loss, &found);
+    how->is_new = found.is_new;
+    how->is_synced = found.is_synced;
+
+    if (found.is_new)
+        st = ST_OK;
+    else if (st)
+        st = refuse_catalog(s, error, st, found.reason);
+    else if (!how->accepts_loss)
+        st = check_backup(s, &found, error);
+    catalog_snapshot_release(&found);
+    return st;
 }
 
-enum status store_catalog_open(struct store *s, struct store_error *error) {
-    char path[4096], reason[256];
-    bool created = false;
-    if (snprintf(path, sizeof path, "%s/catalog.db", s->data_dir) >= (int)sizeof path)
-        return store_refuse(error, ST_INVALID, "the name of the data folder is too long");
+static enum status remove_file(const struct store *s, const char *name) {
+    if (unlinkat(s->env.dir_fd, name, 0) != 0)
+        return errno == ENOENT ? ST_OK : file_status(errno);
+    return file_sync_folder(s->env.dir_fd, ".");
+}
 
-    enum status st = check_catalog_files(s, error);
-    if (st)
-        return st;
-    st = store_members_open(s);
+/* Note what the end of the last run means, and remove the files that only hold for an unchanged backup. */
+static enum status prepare_folder(struct store *s, struct store_error *error) {
+    enum status st = store_members_open(s);
     if (st)
         return refuse_folder(s, error, st, "can't remove members.boot");
     st = end_run(s, RUN_CRASHED);
     if (st)
         return refuse_folder(s, error, st, "can't write its epoch file");
 
-    if (s->run.state == RUN_BACKUP)
-        unlinkat(s->env.dir_fd, CATALOG_SUM_FILE, 0);
-    protect_catalog(s->env.dir_fd);
-    st = catalog_open(path, &s->catalog, &created, reason);
-    if (st)
-        return store_refuse(error, st, "%s: the catalog can't be used: %s", path, reason);
+    /* In this order, because the checksum without the list counts as an incomplete copy. */
+    st = remove_file(s, CATALOG_SUM_FILE);
+    if (!st)
+        st = remove_file(s, BACKUP_LIST_FILE);
+    return st ? refuse_folder(s, error, st, "can't remove " CATALOG_SUM_FILE " and " BACKUP_LIST_FILE)
+              : ST_OK;
+}
 
+enum status store_catalog_open(struct store *s, struct store_error *error) {
+    char reason[CATALOG_REASON_BYTES];
+    struct catalog_opening how = {.dir_fd = s->env.dir_fd,
+                                  .reserve = &s->env.reserve,
+                                  .accepts_loss = faccessat(s->env.dir_fd, ACCEPT_LOSS_FILE, F_OK, 0) == 0};
+    enum status st = run_file_find(s->env.dir_fd, &s->run);
+    if (st)
+        return refuse_folder(s, error, st, "can't be read");
+    if (s->run.state == RUN_INCOMPLETE)
+        return store_refuse(error, ST_CORRUPT, "%s" RUN_INCOMPLETE_TEXT, s->data_dir);
+
+    st = check_files(s, &how, error);
+    if (!st)
+        st = prepare_folder(s, error);
+    if (st)
+        return st;
+
+    st = catalog_open(&how, &s->catalog, reason);
+    if (st)
+        return refuse_catalog(s, error, st, reason);
     const struct catalog_upgrade upgraded = catalog_upgraded(s->catalog);
     if (upgraded.from > 0 && s->env.settings.on_converted)
         s->env.settings.on_converted(s->data_dir, upgraded.from, upgraded.to);
 
-    if (file_sync_folder(s->env.dir_fd, "."))
-        return store_refuse(error, ST_IO, "%s: can't be synced", s->data_dir);
-    return ST_OK;
+    st = how.accepts_loss ? remove_file(s, ACCEPT_LOSS_FILE) : ST_OK;
+    return st ? refuse_folder(s, error, st, "can't remove " ACCEPT_LOSS_FILE) : ST_OK;
+}
+
+bool store_catalog_failed(struct store *s) {
+    const bool has_failed = catalog_has_failed(store_lock(s));
+    store_unlock(s, ST_OK);
+    return has_failed;
 }

@@ -121,7 +121,7 @@ static enum status row_save(struct catalog *c, struct store_members row) {
 enum status store_members_save(struct store *s, store_members_at_fn *at, const void *arg, int32_t count) {
     struct catalog *c = store_lock(s);
 
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_MEMBERS);
     if (!st && !s->members.are_valid)
         st = catalog_run(c, "DELETE FROM group_members", "");
     for (int32_t i = 0; !st && i < count; i++)

@@ -102,16 +102,16 @@ enum status store_each_group_settings(struct store *s,
 /* ---- changes ---- */
 
 enum status store_value_set(struct store *s, const char *key, const char *value) {
-    return store_unlock(s,
-                        catalog_run(store_lock(s), "INSERT OR REPLACE INTO meta (key, value) VALUES (?, ?)",
-                                    "ss", str_of(key), str_of(value)));
+    return store_unlock(s, catalog_change(store_lock(s), CHANGE_VITAL,
+                                          "INSERT OR REPLACE INTO meta (key, value) VALUES (?, ?)", "ss",
+                                          str_of(key), str_of(value)));
 }
 
 /* Ids continue after the greatest one ever used, which SQLite keeps for an AUTOINCREMENT key. The first is 0. */
 enum status store_user_add(struct store *s, const struct store_user *u, uint32_t *id_out) {
     struct catalog *c = store_lock(s);
-    enum status st = catalog_run(
-        c,
+    enum status st = catalog_change(
+        c, CHANGE_ORDINARY,
         "INSERT INTO users (user_id, name, created_us, active, password_hash, permissions, scram_keys) VALUES"
         " (coalesce((SELECT seq + 1 FROM sqlite_sequence WHERE name = 'users'), 0), ?, ?, ?, ?, ?, ?)",
         "sidsxx", u->name, u->created_us, u->active, u->password_hash, u->permissions, u->scram_keys);
@@ -122,8 +122,8 @@ enum status store_user_add(struct store *s, const struct store_user *u, uint32_t
 
 enum status store_user_set(struct store *s, const struct store_user *u) {
     struct catalog *c = store_lock(s);
-    enum status st = catalog_run(
-        c,
+    enum status st = catalog_change(
+        c, CHANGE_VITAL,
         "UPDATE users SET name = ?, active = ?, password_hash = ?, permissions = ?, scram_keys = ?"
         " WHERE user_id = ?",
         "sdsxxn", u->name, u->active, u->password_hash, u->permissions, u->scram_keys, u->id);
@@ -132,7 +132,7 @@ enum status store_user_set(struct store *s, const struct store_user *u) {
 
 enum status store_user_remove(struct store *s, uint32_t id) {
     struct catalog *c = store_lock(s);
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_VITAL);
     if (!st)
         st = catalog_run(c, "DELETE FROM tokens WHERE user_id = ?", "n", id);
     if (!st) {
@@ -144,16 +144,17 @@ enum status store_user_remove(struct store *s, uint32_t id) {
 
 enum status store_token_add(struct store *s, const struct store_token *t) {
     struct catalog *c = store_lock(s);
-    enum status st = catalog_run(c,
-                                 "INSERT INTO tokens (user_id, name, hash, expires_us)"
-                                 " SELECT user_id, ?, ?, ? FROM users WHERE user_id = ?",
-                                 "sxin", t->name, t->hash, t->expires_us, t->user_id);
+    enum status st = catalog_change(c, CHANGE_ORDINARY,
+                                    "INSERT INTO tokens (user_id, name, hash, expires_us)"
+                                    " SELECT user_id, ?, ?, ? FROM users WHERE user_id = ?",
+                                    "sxin", t->name, t->hash, t->expires_us, t->user_id);
     return store_unlock(s, catalog_changed(c, st));
 }
 
 enum status store_token_remove(struct store *s, uint32_t user_id, struct str name) {
     struct catalog *c = store_lock(s);
-    enum status st = catalog_run(c, "DELETE FROM tokens WHERE user_id = ? AND name = ?", "ns", user_id, name);
+    enum status st = catalog_change(c, CHANGE_VITAL, "DELETE FROM tokens WHERE user_id = ? AND name = ?",
+                                    "ns", user_id, name);
     return store_unlock(s, catalog_changed(c, st));
 }
 
@@ -174,7 +175,7 @@ enum status store_group_add(struct store *s, uint32_t stream_id, uint32_t topic_
     const struct topic_number topic = {stream_id, topic_id};
     uint32_t id = 0;
     struct catalog *c = store_lock(s);
-    enum status st = catalog_begin(c);
+    enum status st = catalog_begin(c, CHANGE_ORDINARY);
     if (!st)
         st = next_group_id(c, topic, &id);
     if (!st)
@@ -192,9 +193,9 @@ enum status store_group_add(struct store *s, uint32_t stream_id, uint32_t topic_
 
 enum status store_group_remove(struct store *s, uint32_t stream_id, uint32_t topic_id, uint32_t group_id) {
     struct catalog *c = store_lock(s);
-    enum status st =
-        catalog_run(c, "DELETE FROM consumer_groups WHERE stream_id = ? AND topic_id = ? AND group_id = ?",
-                    "tn", (struct topic_number){stream_id, topic_id}, group_id);
+    enum status st = catalog_change(
+        c, CHANGE_VITAL, "DELETE FROM consumer_groups WHERE stream_id = ? AND topic_id = ? AND group_id = ?",
+        "tn", (struct topic_number){stream_id, topic_id}, group_id);
     return store_unlock(s, catalog_changed(c, st));
 }
 
@@ -202,10 +203,11 @@ enum status store_group_settings_set(struct store *s, const struct store_group_s
     const struct bytes name = {(const uint8_t *)g->group.ptr, g->group.len};
     struct catalog *c = store_lock(s);
     if (g->session_ms == 0 && g->heartbeat_ms == 0)
-        return store_unlock(s, catalog_run(c, "DELETE FROM group_settings WHERE name = ?", "x", name));
-    return store_unlock(s,
-                        catalog_run(c,
-                                    "INSERT OR REPLACE INTO group_settings (name, session_ms, heartbeat_ms)"
-                                    " VALUES (?, ?, ?)",
-                                    "xdd", name, g->session_ms, g->heartbeat_ms));
+        return store_unlock(
+            s, catalog_change(c, CHANGE_VITAL, "DELETE FROM group_settings WHERE name = ?", "x", name));
+    return store_unlock(
+        s, catalog_change(c, CHANGE_ORDINARY,
+                          "INSERT OR REPLACE INTO group_settings (name, session_ms, heartbeat_ms)"
+                          " VALUES (?, ?, ?)",
+                          "xdd", name, g->session_ms, g->heartbeat_ms));
 }

@@ -109,6 +109,7 @@ def test_an_unreadable_group_gives_one_line_and_harms_no_other(server, state, ca
     server.stop()
     with contextlib.closing(sqlite3.connect(Path(server.data, "catalog.db"))) as catalog, catalog:
         catalog.execute("UPDATE group_members SET state = ? WHERE name = ?", (state, b"classic"))
+    Path(server.data, "accept-loss").touch()  # an edit looks like damage
 
     server.start()
     assert (errors(server, [classic]), errors(server, [new])) == ({UNKNOWN_MEMBER}, {0})

@@ -1,0 +1,20 @@
+/*
+ * The witness: a file with the number of changes that the catalog has committed. A catalog with fewer changes
+ * has lost some. The format is in docs/internals/STORE.md. No I/O; any thread.
+ */
+#ifndef STORE_CATALOG_WITNESS_H
+#define STORE_CATALOG_WITNESS_H
+
+#include "base/base.h"
+
+#define CATALOG_WITNESS_FILE  "catalog.witness"
+#define CATALOG_WITNESS_BYTES 24 /* within one sector, so that a write in place is atomic */
+
+void catalog_witness_encode(int64_t changes_count, uint8_t out[CATALOG_WITNESS_BYTES]);
+
+/* The number of changes. -1: the content is damaged. */
+int64_t catalog_witness_decode(const uint8_t *content, size_t size);
+
+/* Whether a write of this number over the one before it, which has failed midway, leaves this content. */
+bool catalog_witness_is_torn(const uint8_t *content, size_t size, int64_t changes_count);
+#endif
