@@ -168,20 +168,24 @@ TEST(only_a_kafka_producer_from_before_a_gap_may_skip_sequence_numbers) {
 
 /* ---- as bytes ---- */
 
-static struct bytes encoded(const struct producer_states *ps) {
-    uint8_t *bytes;
+struct encoded {
+    uint8_t *ptr; /* owned */
     size_t len;
-    CHECK_EQ(producer_states_encode(ps, &bytes, &len), ST_OK);
-    return (struct bytes){bytes, (int32_t)len};
+};
+
+static struct encoded encoded_of(const struct producer_states *ps) {
+    struct encoded made;
+    CHECK_EQ(producer_states_encode(ps, &made.ptr, &made.len), ST_OK);
+    return made;
 }
 
 /* Frees `expected`. */
-static void check_encoded(const struct producer_states *ps, struct bytes expected) {
-    const struct bytes now = encoded(ps);
+static void check_encoded(const struct producer_states *ps, struct encoded expected) {
+    const struct encoded now = encoded_of(ps);
     CHECK_EQ(now.len, expected.len);
-    CHECK_MEM(now.ptr, expected.ptr, (size_t)now.len);
-    mem_free((void *)(uintptr_t)now.ptr);
-    mem_free((void *)(uintptr_t)expected.ptr);
+    CHECK_MEM(now.ptr, expected.ptr, now.len);
+    mem_free(now.ptr);
+    mem_free(expected.ptr);
 }
 
 TEST(an_undo_restores_the_states_before_a_write) {
@@ -189,7 +193,7 @@ TEST(an_undo_restores_the_states_before_a_write) {
     int64_t offset;
     for (uint32_t i = 0; i < 6; i++)
         CHECK_EQ(ten(&ps, from(1, 0, i * 10), &offset), ST_OK);
-    const struct bytes before = encoded(&ps);
+    const struct encoded before = encoded_of(&ps);
 
     const struct numbered_batch batches[] = {from(1, 0, 60), from(2, 0, 0), from(1, 1, 0), from(2, 0, 10)};
     struct producer_undo undos[COUNT_OF(batches)];
@@ -224,7 +228,7 @@ TEST(states_have_golden_bytes_with_the_longest_inactive_producer_first) {
     CHECK_EQ(store_at(&ps, from(2, 0, 0), (struct producer_time){0x11, 1}, &offset), ST_OK);
     CHECK_EQ(store_at(&ps, last, (struct producer_time){0x33, 2}, &offset), ST_OK);
 
-    const struct bytes made = encoded(&ps);
+    const struct encoded made = encoded_of(&ps);
     CHECK_EQ(made.len, GOLDEN_BYTES);
     CHECK_MEM(made.ptr, golden, GOLDEN_BYTES);
     producer_states_release(&ps);
