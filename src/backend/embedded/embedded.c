@@ -225,6 +225,7 @@ static void upkeep_run(struct embedded *b) {
         report_disk(b->settings.data_dir, free_bytes, size_bytes, &b->disk_steps);
     if (store_offsets_failed(b->store))
         report_offsets(b, ST_IO);
+    report_catalog(b);
 
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);

@@ -246,6 +246,9 @@ void report_damage(struct embedded *b, const struct topic *t, struct partition *
 /* Log st, the result of a change of committed offsets in this thread, if it is a fault of the disk. */
 void report_offsets(const struct embedded *b, enum status st);
 
+/* Return store_catalog_failed, and log that failure. Blocks. */
+bool report_catalog(const struct embedded *b);
+
 /* Log that store_open has upgraded the catalog. */
 void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version);
 

@@ -23,6 +23,15 @@ void report_offsets(const struct embedded *b, enum status st) {
                      LTEXT("folder", b->settings.data_dir), LTEXT("cause", store_cause(st)));
 }
 
+bool report_catalog(const struct embedded *b) {
+    const bool has_failed = store_catalog_failed(b->store);
+    if (has_failed)
+        log_line_limited(LOG_ERROR, "store",
+                         "the catalog can't be written, so topics and users can't be changed",
+                         LTEXT("folder", b->settings.data_dir), LTEXT("cause", store_cause(ST_IO)));
+    return has_failed;
+}
+
 void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version) {
     log_line(LOG_INFO, "store", "converted the data folder; older programs cannot open it",
              LTEXT("folder", data_dir), LINT("from_version", from_version), LINT("to_version", to_version));

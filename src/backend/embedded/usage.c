@@ -91,6 +91,8 @@ static void check_run(struct embedded *b, void *call) {
         c->summary = "the disk is full";
     else if (store_offsets_failed(b->store))
         c->summary = "no offset can be committed until the next start, because the disk failed";
+    else if (report_catalog(b))
+        c->summary = "topics and users can't be changed, because the catalog can't be written";
 
     if (c->summary)
         snprintf(c->problem, sizeof c->problem, "%s", c->summary);

@@ -335,7 +335,6 @@ enum status catalog_open(const struct catalog_opening *how, struct catalog **out
     if (!st)
         st = read_version(c, &version, &reason);
 
-
     /* The last process may have cut off a failed commit, and ended before that was durable. */
     if (!st)
         st = how->is_synced ? file_sync(c->files.wal_fd) : catalog_files_rewrite_wal(&c->files);
