@@ -1,6 +1,7 @@
 """When the members of groups survive a restart, and when they have to join again (D11-100 to D11-102)."""
 
 import contextlib
+import resource
 import sqlite3
 from pathlib import Path
 
@@ -118,28 +119,36 @@ def test_an_unreadable_group_gives_one_line_and_harms_no_other(server, state, ca
     assert errors(server, join_both(server)) == {0}
 
 
-def test_members_join_on_a_full_disk_and_no_outdated_group_is_restored(tmp_path):
+def test_members_that_join_on_a_full_disk_are_restored(tmp_path):
     with Mount(tmp_path / "small", "size=4m") as mount, running(f"{mount.path}/data") as server:
-        filler = Path(mount.path, "filler")
+        join_both(server)
+        with pytest.raises(OSError, match="No space"):
+            Path(mount.path, "filler").write_bytes(bytes(5 << 20))
 
-        def join_on_full_disk(prefix):
-            join_both(server)
-            with pytest.raises(OSError, match="No space"):
-                filler.write_bytes(bytes(5 << 20))
-            members = join_both(server) + join_both(server, prefix)
-            assert errors(server, members) == {0}
-            assert "cannot save the members" in server.log()
-            return members
-
-        members = join_on_full_disk("first-")
-        filler.unlink()
-        boot = Path(server.data, "members.boot")
-        wait_until(lambda: boot.exists() and boot.stat().st_size, "the save is not repeated")
+        members = join_both(server) + join_both(server, "second-")
         crash(server)
         assert errors(server, members) == {0}
 
-        members = join_on_full_disk("second-")
-        server.kill()
-        filler.unlink()
-        server.start()
-        assert errors(server, members) == {UNKNOWN_MEMBER}  # an outdated static member would fence the new one
+
+def test_members_join_while_saves_fail_and_no_outdated_group_is_restored(server):
+    def limit_files(size):
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+
+    def join_without_saves(prefix):
+        join_both(server)
+        limit_files(8000)  # less than the two pages of a change, and more than the server's log
+        members = join_both(server) + join_both(server, prefix)
+        assert errors(server, members) == {0}
+        assert "cannot save the members" in server.log()
+        return members
+
+    members = join_without_saves("first-")
+    limit_files(resource.RLIM_INFINITY)
+    boot = Path(server.data, "members.boot")
+    wait_until(lambda: boot.exists() and boot.stat().st_size, "the save is not repeated")
+    crash(server)
+    assert errors(server, members) == {0}
+
+    members = join_without_saves("second-")
+    crash(server)
+    assert errors(server, members) == {UNKNOWN_MEMBER}  # an outdated static member would fence the new one
