@@ -194,6 +194,7 @@ pytest(release long.errors "errors -m long" LONG TIMEOUT 3600 NEEDS setup.python
 # Drawn workloads and faults, compared with a model.
 pytest(release campaign campaign TIMEOUT 900 NEEDS setup.python)
 pytest(release long.campaign "campaign -s -m long -k hour" LONG TIMEOUT 4800 NEEDS setup.python)
+suite(long.campaign-mutants LONG TIMEOUT 3600 NEEDS build.release setup.python COMMAND tests/campaign/mutants.py)
 pytest(release long.campaign-real "campaign -s -m long -k real" LONG TIMEOUT 2400 NEEDS setup.python)
 
 # cmake --install, the files in contrib, and the Debian package.

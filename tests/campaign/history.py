@@ -333,6 +333,13 @@ class History:
             if self.is_known_limit(flip, finding):
                 raise Over("a wrong bit in the last write before a crash") from finding
 
+        # The server may store a batch again if the damage has hit that batch, or the only trace of it.
+        for _, partition, lane in self.workload.waiting_lanes():
+            for batch, _ in lane.pending:
+                if is_reported if batch.offset is None else not reading.is_readable(machine, partition, batch):
+                    lane.give_up()
+                    break
+
         try:
             self.step("repeat", random)
             self.step("produce_everywhere", random)

@@ -98,6 +98,13 @@ def read_partition(machine, partition):
     return start, end, records
 
 
+def is_readable(machine, partition, batch):
+    """Whether the first record of a batch with a known offset can be read."""
+    part = kwire.perr(ask(machine, "Fetch", 11, {"topics": one_partition(partition, off=batch.offset, max=1)}))
+    batches = kwire.batches(part["rec"] or b"")
+    return any(record.hdrs == batch.record(0)[2] for one in batches for record in one["recs"])
+
+
 def compare_records(machine, model, learns):
     for partition in model.partitions():
         start, end, records = read_partition(machine, partition)

@@ -51,6 +51,11 @@ class Lane:
         self.pending.append((batch, self.next_sequence))
         self.next_sequence += len(batch.records)
 
+    def give_up(self):
+        """The producer reports its pending batches as failed, and continues with a new epoch."""
+        self.pending = []
+        self.bump_epoch()
+
     def bump_epoch(self):
         batches = [batch for batch, _ in self.pending]
         self.epoch, self.next_sequence, self.pending = self.epoch + 1, 0, []
@@ -193,11 +198,9 @@ class Workload:
         return [(one, partition, lane) for one, partition, lane in lanes if lane.pending and partition in partitions]
 
     def give_up_old_batches(self):
-        """The producer reports them as failed, and continues with a new epoch."""
         for lane in (lane for producer in self.producers for lane in producer.lanes.values()):
             if lane.pending and self.machine.travelled_s - lane.pending_since_s > DELIVERY_TIMEOUT_S:
-                lane.pending = []
-                lane.bump_epoch()
+                lane.give_up()
 
     def flush(self, random, producer, partition, lane, heard=IN_FLIGHT_MAX):
         """Sends all pending batches. The producer gets the first `heard` answers; the model gets all."""

@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""Takes one rule at a time out of the release build, and fails unless the campaign finds what the rule prevents.
+
+usage: mutants.py [PART OF A RULE'S NAME]
+"""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+HERE = Path(__file__).resolve().parent
+SRC, BUILD = HERE.parents[1] / "src", HERE.parents[1] / "build/release"
+PROGRAM = "iggy-gateway-kafka"
+SEEDS = "1-400"
+
+
+class Mutant(NamedTuple):
+    file: str
+    text: str
+    replacement: str
+    faults: str  # only these are drawn, which makes the search short
+    finding: str  # a regular expression for the campaign's line
+
+
+MUTANTS = {
+    "no batch passes a refused one": Mutant(
+        "backend/embedded/append.c",
+        "return refused_batches_exist(refused) &&",
+        "return false &&",
+        "space",
+        "never stored|out of order",
+    ),
+    "unsynced bytes of a segment are written again": Mutant(
+        "store/segment.c",
+        "file_write_again(s->fd, synced->position, s->closed_bytes)",
+        "ST_OK",
+        "syncs,power",
+        "a read fails|records are lost",
+    ),
+    "unsynced commits are written again": Mutant(
+        "store/offsets/store_offsets.c",
+        "file_write_again(o->file.fd, atomic_load(&o->synced_end), o->file.end)",
+        "ST_OK",
+        "syncs,power",
+        "no start.*offsets.log|commit is lost",
+    ),
+    "the start checks the catalog": Mutant(
+        "store/catalog/store_catalog.c",
+        "if (found.is_new)",
+        "if (true)",
+        "bits",
+        "damage.*catalog is undone",
+    ),
+    "the catalog's log is written again": Mutant(
+        "store/catalog/catalog.c",
+        "catalog_files_rewrite_wal(&c->files)",
+        "file_sync(c->files.wal_fd)",
+        "syncs,kills,power",
+        "catalog",
+    ),
+    "producer states reach beyond 32 MiB": Mutant(
+        "backend/embedded/producers.c",
+        "enum status st = load_saved(p, producers, &offset);",
+        "enum status st = ST_OK; offset = partition_stored_start(p);"
+        "while (offset < end && partition_bytes_after(p, offset) > 32 << 20) offset++;",
+        "power",
+        "stored twice",
+    ),
+}
+
+
+def build(mutant, folder):
+    """The release's own commands. The changed object comes first, so the linker leaves out the one in its library."""
+    commands = subprocess.check_output(["ninja", "-t", "commands", PROGRAM], cwd=BUILD, text=True).splitlines()
+    compile_words = shlex.split(next(line for line in commands if line.endswith(f" -c {SRC / mutant.file}")))
+    link_words = shlex.split(commands[-1].removeprefix(": && ").partition(" && ")[0])
+
+    (folder / "mutant.c").write_text((SRC / mutant.file).read_text().replace(mutant.text, mutant.replacement))
+    compile_words = compile_words[: compile_words.index("-MD")]
+    subprocess.run([*compile_words, "-w", "-c", folder / "mutant.c", "-o", folder / "mutant.o"], check=True)
+
+    at = link_words.index("-o")
+    link_words[at : at + 2] = [folder / "mutant.o", "-o", folder / PROGRAM]
+    subprocess.run(link_words, cwd=BUILD, check=True)
+    return folder / PROGRAM
+
+
+def search(mutant, program):
+    """The first finding, or None."""
+    command = [HERE / "run", "--program", program, "--faults", mutant.faults, "--seeds", SEEDS]
+    environment = os.environ | {"CAMPAIGN_PATIENCE_S": "20"}
+    done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True, check=False)
+    return next((line for line in done.stdout.splitlines() if line.startswith("FINDING")), None)
+
+
+def main(folder, part):
+    survivors = []
+    for rule, mutant in MUTANTS.items():
+        count = (SRC / mutant.file).read_text().count(mutant.text)
+        assert count == 1, f"{mutant.file} has changed: update the mutant '{rule}'"
+
+        if part in rule:
+            finding = search(mutant, build(mutant, folder))
+            print(f"{rule}: {finding!s:.300}", flush=True)
+            if not re.search(mutant.finding, finding or ""):
+                survivors.append(rule)
+    return f"the campaign does not show the need for these rules: {survivors}" if survivors else None
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        sys.exit(main(Path(temporary), "".join(sys.argv[1:])))
