@@ -298,12 +298,11 @@ static void end_faults(void) {
         file_fail_at(call, 0, 0);
 }
 
-/* Whether a start after a kill at this moment has the denial. */
-static bool has_denial_after_kill(const char *dir) {
-    struct moment m = moment_take(dir);
+/* Whether a start after a kill at this moment has the denial. Releases the moment. */
+static bool has_denial_after_kill(struct moment *m) {
     const char *copy = test_dir();
-    moment_put(&m, copy);
-    moment_release(&m);
+    moment_put(m, copy);
+    moment_release(m);
 
     struct store *s = store_in(copy);
     const bool has = has_denial(s);
@@ -319,11 +318,12 @@ TEST(a_change_takes_effect_exactly_if_it_was_acknowledged) {
         for (int nth = 1; st; nth++) {
             file_fail_at(call, nth, EIO);
             st = store_acls_add(s, &denial, 1);
+            struct moment killed = moment_take(dir);
             CHECK(store_catalog_failed(s)); /* in the last round, because of the witness */
             CHECK_EQ(has_denial(s), !st);
 
             end_faults();
-            CHECK_EQ(has_denial_after_kill(dir), !st);
+            CHECK_EQ(has_denial_after_kill(&killed), !st);
             CHECK(!store_catalog_failed(s));
         }
         store_close(s);
