@@ -58,6 +58,7 @@ def first_answers(server: Server, topic: str, offset: int) -> list[float]:
 def measure(server: Server, topics: list[str], offset: int, is_cold: bool) -> list[float]:
     fill(Conn(server.bootstrap, timeout=PATIENCE_SECONDS), topics, offset)
     server.kill()
+    server.port = 0  # another socket may get the earlier one
     if is_cold:
         os.sync()
         DROP_CACHES.write_text("3", encoding="ascii")
