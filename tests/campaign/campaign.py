@@ -4,6 +4,7 @@ import argparse
 import itertools
 import os
 import random
+import signal
 import subprocess
 import sys
 import tempfile
@@ -108,5 +109,6 @@ def main(folder, arguments):
 if __name__ == "__main__":
     parsed = parse_arguments()
     enter_own_mounts()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the server ends too
     with tempfile.TemporaryDirectory(prefix="campaign-") as temporary:
         sys.exit(main(Path(temporary), parsed))

@@ -350,10 +350,9 @@ class History:
     def is_known_limit(self, flip, finding):
         """After a crash, a wrong bit in the last write to a file can look like an unfinished write (STORE.md)."""
         is_cut = any("half-written" in line for line in self.machine.complaints("warn"))
-        if finding.args[0] == COMMIT_LOST:
-            return is_cut and bool(self.crashes)
-
         is_in_journal = flip.name.startswith("journal") and "cut power" in self.crashes
+        if finding.args[0] == COMMIT_LOST:  # lost records also move commits back
+            return is_in_journal or (is_cut and bool(self.crashes))
         return finding.args[0] in RECORDS_LOST and (is_in_journal or (is_cut and bool(self.crashes - {"kill"})))
 
     # ---- the server goes on ----

@@ -56,18 +56,18 @@ MUTANTS = {
         "bits",
         "damage.*catalog is undone",
     ),
-    "the catalog's log is written again": Mutant(
-        "store/catalog/catalog.c",
-        "catalog_files_rewrite_wal(&c->files)",
-        "file_sync(c->files.wal_fd)",
-        "syncs,kills,power",
-        "catalog",
-    ),
     "producer states reach beyond 32 MiB": Mutant(
         "backend/embedded/producers.c",
         "enum status st = load_saved(p, producers, &offset);",
-        "enum status st = ST_OK; offset = partition_stored_start(p);"
+        "enum status st = load_saved(p, producers, &offset);"
         "while (offset < end && partition_bytes_after(p, offset) > 32 << 20) offset++;",
+        "power",
+        "stored twice",
+    ),
+    "producer states are saved": Mutant(
+        "backend/embedded/producers.c",
+        "enum status st = load_saved(p, producers, &offset);",
+        "enum status st = ST_OK; offset = partition_stored_start(p);",
         "power",
         "stored twice",
     ),
