@@ -30,6 +30,7 @@ struct partition *partition_new(const struct topic *t, int32_t index) {
     p->topic_id = &t->id;
     p->index = index;
     p->state_offset = -1;
+    p->state_lag_bytes_max = INT64_MAX / 2;
     snprintf(p->folder, sizeof p->folder, "topics/%u/%u/%d", t->number.stream_id, t->number.topic_id, index);
     pthread_mutex_init(&p->sync_lock, NULL);
     pthread_mutex_init(&p->open_lock, NULL);
@@ -348,7 +349,7 @@ static enum status add_segment(struct partition *p) {
 /* Seal the active segment and begin a new one. The old one is synced before the new file exists, so recovery only has to check the last segment. */
 enum status partition_roll(struct partition *p) {
     enum status st = partition_sync_active(p);
-    if (!st)
+    if (!st && partition_state_is_needed(p, -1))
         st = partition_state_begin(p);
     if (st)
         return st;
@@ -427,6 +428,7 @@ static void publish(struct partition *p, struct segment *active, const struct st
     atomic_store(&p->end, at.offset);
     pthread_mutex_unlock(&p->lock);
     atomic_fetch_add(&p->unsynced_bytes, at.position - p->marks.written.position);
+    atomic_fetch_add(&p->state_lag_bytes_max, at.position - p->marks.written.position);
     p->marks.written = at;
 }
 
@@ -541,6 +543,8 @@ static enum status append_locked(struct partition *p, const struct store_batch *
         st = reserve_check(&p->env->reserve);
     if (!st)
         st = prepare_segment(p, bytes, records);
+    if (!st && partition_state_is_needed(p, bytes))
+        st = partition_state_begin(p);
     if (!st && p->epochs.is_unsaved)
         st = begin_epoch(p);
     if (!st)
@@ -558,7 +562,7 @@ static bool is_plain_append(const struct partition *p, int64_t bytes) {
     return p->active && !atomic_load(&p->deleted) && !atomic_load(&p->closed) && !p->epochs.is_unsaved &&
            !reserve_is_short(&p->env->reserve) && !atomic_load(&p->env->is_deletion_in_doubt) &&
            end - p->writeback_position < WRITEBACK_BYTES && end - p->marked_position < MARK_BYTES &&
-           !must_roll(p, bytes, bytes);
+           !partition_state_is_needed(p, bytes) && !must_roll(p, bytes, bytes);
 }
 
 bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes) {

@@ -44,7 +44,8 @@ struct partition {
     _Atomic int64_t unsynced_bytes;
     _Atomic int64_t state_offset; /* of the file PARTITION_STATE; -1: none */
     _Atomic bool is_state_damaged;
-    _Atomic uint32_t merges_count; /* since the start; grows under lock */
+    _Atomic int64_t state_lag_bytes_max; /* appended since the last save; very large before the first one */
+    _Atomic uint32_t merges_count;       /* since the start; grows under lock */
     /* under front_lock once the partition is open: */
     bool merge_unfinished; /* merge_finish has files to delete */
     struct clean_marks clean_marks;
@@ -121,7 +122,9 @@ enum status partition_recover(struct partition *p) MUST_USE;
 /* At the end of the recovery: delete a state that is beyond the end of the log. Statuses as file_status. */
 enum status partition_state_recover(struct partition *p) MUST_USE;
 
-/* With write_lock, before a roll. Statuses as file_status. */
+/* With write_lock: whether an append of so many bytes needs partition_state_begin. -1: a roll. */
+bool partition_state_is_needed(const struct partition *p, int64_t bytes);
+/* Then create the empty state. Statuses as file_status. */
 enum status partition_state_begin(struct partition *p) MUST_USE;
 
 /*

@@ -15,7 +15,8 @@ enum status partition_lock_front(struct partition *p) {
 
 /* Remove the oldest segment, which is sealed, and its files. */
 static enum status drop_first(struct partition *p, struct segment *oldest) {
-    const enum status st = partition_state_cover(p, atomic_load(&oldest->end_offset));
+    const int64_t end = atomic_load(&oldest->end_offset);
+    const enum status st = partition_state_cover(p, end);
     if (st)
         return st;
 
@@ -29,6 +30,7 @@ static enum status drop_first(struct partition *p, struct segment *oldest) {
 
     segment_remove_files(oldest);
     segment_unref(oldest);
+    (void)!partition_state_cover(p, end); /* a full disk may have room for the state now */
     return ST_OK;
 }
 
@@ -111,7 +113,8 @@ static enum status seal_if_due(struct partition *p, const struct store_retention
         partition_correct_age(p, p->env->settings.now_wall_ms());
         (void)!has_expired(p, p->active, -1, keep, now_wall_ms, &expired);
 
-        struct reserve_use use = {.reserve = &p->env->reserve, .share = expired ? RESERVE_ALL : RESERVE_HALF};
+        struct reserve_use use = {.reserve = &p->env->reserve,
+                                  .share = expired ? RESERVE_MOST : RESERVE_HALF};
         do
             st = expired || partition_is_too_old(p, now_wall_ms) ? partition_roll(p) : ST_OK;
         while (reserve_retry(&use, st));
@@ -156,7 +159,7 @@ enum status partition_drop(struct partition *p, int32_t count, int32_t *segments
     int32_t dropped = 0;
     int64_t upto = INT64_MAX; /* records that are appended in the meantime stay */
     enum status st = partition_lock_front(p);
-    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_ALL};
+    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_MOST};
     if (!st)
         do
             st = count < 0 ? partition_seal_all(p, &upto) : sync_new_names(p);
@@ -221,18 +224,31 @@ static enum status move_start(struct partition *p, int64_t offset) {
     return st;
 }
 
+/* The file with the start frees nothing, and keeps an inode. So it gets only half of the reserve. */
+static enum status move_start_with_reserve(struct partition *p, int64_t offset) {
+    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_HALF};
+    enum status st;
+    pthread_mutex_lock(&p->write_lock);
+    do
+        st = move_start(p, offset);
+    while (reserve_retry(&use, st));
+    pthread_mutex_unlock(&p->write_lock);
+    return st;
+}
+
 enum status partition_trim(struct partition *p, int64_t offset, int64_t *start_out) {
-    enum status st = partition_lock_front(p);
-    if (!st) {
-        pthread_mutex_lock(&p->write_lock);
-        struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_ALL};
-        do
-            st = move_start(p, offset);
-        while (reserve_retry(&use, st));
-        pthread_mutex_unlock(&p->write_lock);
-    }
-    int64_t start = atomic_load(&p->start);
     int32_t dropped = 0;
+    enum status st = partition_lock_front(p);
+    if (!st)
+        st = move_start_with_reserve(p, offset);
+
+    /* The segments before the offset make room for that file. */
+    if (st == ST_NO_SPACE && !sync_new_names(p)) {
+        (void)!drop_before(p, offset == -1 ? partition_end(p) : offset, INT32_MAX, &dropped);
+        st = move_start_with_reserve(p, offset);
+    }
+
+    int64_t start = atomic_load(&p->start);
     if (!st) /* after an error, partition_retain deletes the segments */
         (void)!drop_before(p, start, INT32_MAX, &dropped);
     pthread_mutex_unlock(&p->front_lock);

@@ -2,8 +2,8 @@
  * A state file is written under another name and renamed, after the log was synced up to its offset. So it is
  * whole, and fits the log after any crash.
  *
- * The first roll of a partition leaves an empty file for offset 0. A partition that has left its first segment
- * without any state file was therefore written by an older program.
+ * Before a partition leaves its first segment or its first OLDER_LOG_BYTES, it gets an empty file for offset 0.
+ * A longer log without any state file was therefore written by an older program.
  */
 #include "store/partition_state.h"
 
@@ -88,9 +88,6 @@ static int64_t offset_before_last(struct partition *p, int64_t bytes) {
 
 enum status partition_state_load(struct partition *p, struct store_state *out) {
     assert(partition_is_open(p));
-    pthread_mutex_lock(&p->lock);
-    const bool is_in_first_segment = p->segments_count == 1 && p->segments[0]->base_offset == 0;
-    pthread_mutex_unlock(&p->lock);
 
     /* A save deletes the file that it replaces. */
     struct store_state state;
@@ -113,7 +110,7 @@ enum status partition_state_load(struct partition *p, struct store_state *out) {
         atomic_store(&p->is_state_damaged, true);
         state = (struct store_state){.offset = offset_before_last(p, DAMAGE_BYTES), .is_damaged = true};
     } else if (state.offset < 0) {
-        state.offset = is_in_first_segment ? 0 : offset_before_last(p, OLDER_LOG_BYTES);
+        state.offset = offset_before_last(p, OLDER_LOG_BYTES);
     }
     *out = state;
     return ST_OK;
@@ -123,7 +120,10 @@ int64_t partition_state_lag_bytes(struct partition *p) {
     const int64_t saved = atomic_load(&p->state_offset), offset = saved > 0 ? saved : 0;
     if (atomic_load(&p->is_state_damaged) || offset < partition_stored_start(p))
         return INT64_MAX;
-    return partition_bytes_after(p, offset);
+
+    /* The first number counts a closed segment whole. */
+    const int64_t bytes = partition_bytes_after(p, offset), bytes_max = atomic_load(&p->state_lag_bytes_max);
+    return bytes < bytes_max ? bytes : bytes_max;
 }
 
 int64_t partition_written_ms(struct partition *p, int64_t offset) {
@@ -163,19 +163,26 @@ enum status partition_state_recover(struct partition *p) {
     return st ? st : file_sync_folder(p->env->dir_fd, p->folder);
 }
 
+bool partition_state_is_needed(const struct partition *p, int64_t bytes) {
+    const int64_t size = p->marks.written.position;
+    return size <= OLDER_LOG_BYTES && (bytes < 0 || size + bytes > OLDER_LOG_BYTES) &&
+           p->active->base_offset == 0 && atomic_load(&p->state_offset) < 0 && p->env->settings.user_state;
+}
+
 enum status partition_state_begin(struct partition *p) {
     char path[PARTITION_PATH_BYTES];
     int64_t none = -1;
     int fd = -1;
-    if (!p->env->settings.user_state || p->active->base_offset > 0 || atomic_load(&p->state_offset) != none)
-        return ST_OK;
 
     state_path(p, PARTITION_STATE, 0, path);
     const enum status st = file_open(p->env->dir_fd, path, O_WRONLY | O_CREAT, &fd);
     file_close(&fd);
-    if (!st)
-        atomic_compare_exchange_strong(&p->state_offset, &none, 0);
-    return st == ST_NOT_FOUND ? ST_IO : st;
+    if (st)
+        return st == ST_NOT_FOUND ? ST_IO : st;
+
+    atomic_store(&p->folder_new, true);
+    atomic_compare_exchange_strong(&p->state_offset, &none, 0);
+    return ST_OK;
 }
 
 static enum status write_file(struct partition *p, const struct store_state *state) {
@@ -206,6 +213,7 @@ static enum status write_file(struct partition *p, const struct store_state *sta
 /* With front_lock. */
 static enum status save(struct partition *p) {
     struct store_state state = {0};
+    const int64_t covered_bytes = atomic_load(&p->state_lag_bytes_max);
     enum status st = p->env->settings.user_state(p, &state);
     if (st)
         return st;
@@ -218,6 +226,7 @@ static enum status save(struct partition *p) {
     if (!st) {
         atomic_store(&p->state_offset, state.offset);
         atomic_store(&p->is_state_damaged, false);
+        atomic_fetch_sub(&p->state_lag_bytes_max, covered_bytes);
         (void)!file_each_name(p->env->dir_fd, p->folder, remove_if_outdated, p);
     }
     mem_free(state.bytes);
@@ -239,7 +248,7 @@ enum status partition_state_cover(struct partition *p, int64_t offset) {
     if (is_covered || !p->env->settings.user_state || atomic_load(&p->closed))
         return ST_OK;
 
-    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_ALL};
+    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_HALF};
     enum status st;
     do
         st = save(p);

@@ -2,7 +2,7 @@
  * The state of a partition: bytes that the caller derives from all batches before an offset, such as the
  * sequence numbers of producers. The store keeps the latest state in a file, so the caller reads only the
  * batches after it. No segment is removed or compacted before the file covers it, unless the disk has no space
- * for the file. The bytes come from store_settings.user_state.
+ * for the file, or the partition is closed to appends. The bytes come from store_settings.user_state.
  *
  * Calls block unless they are allowed on a loop, and may be made on any thread.
  */

@@ -132,11 +132,27 @@ TEST(a_state_beyond_the_end_of_the_log_is_deleted) {
 }
 
 TEST(without_a_saved_state_a_whole_log_is_read_but_of_an_older_program_only_the_end) {
-    struct log l = open_with_state(log_dir(), 30 * MIB);
-    log_append_many(&l, 40, (int32_t)MIB - BATCH_HEADER_BYTES);
-    CHECK_EQ(loaded_offset(&l, 0, false), 0);
+    for (int64_t segment_bytes = 30 * MIB; segment_bytes <= 60 * MIB; segment_bytes *= 2) {
+        struct log l = open_with_state(log_dir(), segment_bytes);
+        log_append_many(&l, 40, (int32_t)MIB - BATCH_HEADER_BYTES);
+        CHECK_EQ(loaded_offset(&l, 0, false), 0);
 
-    CHECK_EQ(unlink(log_file(l.dir, 0, "producers")), 0);
-    CHECK_EQ(loaded_offset(&l, 0, false), 8);
+        CHECK_EQ(unlink(log_file(l.dir, 0, "producers")), 0);
+        CHECK_EQ(loaded_offset(&l, 0, false), 8);
+        log_close(&l);
+    }
+}
+
+TEST(the_lag_of_a_state_does_not_count_a_closed_segment_whole) {
+    struct log l = open_with_state(log_dir(), MIB);
+    struct log other = {.t = fixture_topic(l.s, "other", 1)};
+    other.p = topic_partition(other.t, 0);
+    log_append_many(&l, 10, SIZE);
+    CHECK_EQ(partition_state_save(l.p), ST_OK);
+
+    log_append_many(&l, 1, SIZE);
+    log_append_many(&other, 1, SIZE); /* the fixture keeps one active segment open */
+    CHECK_EQ(partition_state_lag_bytes(l.p), STORED);
+    topic_unref(other.t);
     log_close(&l);
 }

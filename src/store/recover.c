@@ -159,8 +159,12 @@ static enum status open_files(struct recovery *r) {
  * kernel will never write. A gap between entries is normal, because the index does not know every sync.
  */
 static enum status replay(const struct partition *p, struct recovery *r) {
-    enum status st =
-        journal_replay(p, r->segment->base_offset, r->marks.synced.position, r->fd, &r->durable_end);
+    struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_MOST};
+    enum status st;
+    do
+        st = journal_replay(p, r->segment->base_offset, r->marks.synced.position, r->fd, &r->durable_end);
+    while (reserve_retry(&use, st));
+
     r->replayed = st == ST_CORRUPT ? ST_OK : st;
     return file_size(r->fd, &r->file_bytes);
 }

@@ -105,6 +105,8 @@ static bool piece_release(const struct reserve *r, int piece) {
 }
 
 bool reserve_retry(struct reserve_use *use, enum status st) {
+    static const int kept_pieces[] = {
+        [RESERVE_HALF] = RESERVE_PIECES / 2, [RESERVE_MOST] = 1, [RESERVE_ALL] = 0};
     struct reserve *r = use->reserve;
     bool is_released = false;
     if (st != ST_NO_SPACE && !use->has_piece)
@@ -117,7 +119,7 @@ bool reserve_retry(struct reserve_use *use, enum status st) {
         atomic_store(&r->is_short, true);
     }
 
-    const int kept = use->share == RESERVE_HALF ? RESERVE_PIECES / 2 : 0;
+    const int kept = kept_pieces[use->share];
     for (int piece = RESERVE_PIECES - 1; st == ST_NO_SPACE && !is_released && piece >= kept; piece--)
         is_released = piece_release(r, piece);
 

@@ -33,7 +33,8 @@ struct reserve {
 /* How much of the reserve a step may use. */
 enum reserve_share {
     RESERVE_HALF, /* the step keeps the server usable, as a commit does */
-    RESERVE_ALL,  /* the step is a part of the start, or of making room */
+    RESERVE_MOST, /* the step makes room in a partition. That can keep inodes, so some stay for a start */
+    RESERVE_ALL,  /* the step is a part of the start, or makes room and keeps no inode */
 };
 
 /* The caller sets the first two members, and zeroes the last one. */

@@ -23,7 +23,8 @@ TEST(a_step_gets_its_share_of_the_reserve_piece_by_piece_and_the_reserve_is_fill
         while (reserve_retry(&use, ST_NO_SPACE))
             CHECK_EQ(pieces_in(l.dir), RESERVE_PIECES - ++released);
 
-        CHECK_EQ(released, share == RESERVE_ALL ? RESERVE_PIECES : RESERVE_PIECES / 2);
+        CHECK_EQ(released,
+                 share == RESERVE_HALF ? RESERVE_PIECES / 2 : RESERVE_PIECES - (share == RESERVE_MOST));
         CHECK_EQ(pieces_in(l.dir), RESERVE_PIECES);
         CHECK(!reserve_retry(&use, ST_IO));
     }

@@ -421,7 +421,7 @@ enum status partition_drop(struct partition *p, int32_t count, int32_t *segments
  * or found any more, but a batch that contains the offset is still read as a whole. Sealed segments before it are deleted now, the active one by
  * the next partition_retain. An offset at or before the start changes nothing. start_out: the new start.
  * ST_OK: also after a crash. ST_OUT_OF_RANGE: after the end, or below -1; ST_CORRUPT, ST_READ_ONLY: closed to appends; ST_NOT_FOUND: deleted;
- * ST_NO_SPACE, ST_IO, ST_NO_MEMORY: not moved, but it may be moved after the next start.
+ * ST_NO_SPACE, ST_IO, ST_NO_MEMORY: not moved that far, but it may be after the next start.
  */
 enum status partition_trim(struct partition *p, int64_t offset, int64_t *start_out) MUST_USE;
 #endif

@@ -169,6 +169,36 @@ def test_deletions_that_free_nothing_do_not_prevent_the_one_that_does(full, kind
     assert_has_room(server)
 
 
+def test_trims_that_only_take_inodes_do_not_prevent_the_one_that_frees_some(start, mount):
+    server = start(mount("no-inodes"), SEGMENT_BYTES="1MiB")
+    server.create("small", 10)
+    server.create("big")
+    for partition in range(10):
+        server.store("small", one(b"x"), partition)
+    fill(server)
+
+    asked = {"topics": [{"name": "small", "parts": [{"p": p, "off": LATEST} for p in range(10)]}], "timeout": 120_000}
+    assert STORAGE_ERROR in [part["err"] for part in server.conn.rq("DeleteRecords", 1, asked)["topics"][0]["parts"]]
+    server.restart("stop")
+
+    next(delete_records(server))
+    assert_has_room(server)
+
+
+def test_the_journal_is_replayed_on_a_full_disk(start, mount):
+    disk = mount("no-inodes")  # this one is large enough for a journal
+    server = start(disk)
+    server.create("orders")
+    server.upkeep_until(lambda: server.store("orders", one(b"x")) and len(server.journals()) == 2, "no journal")
+    (segment,) = server.segments()
+    size, offset = segment.stat().st_size, server.store("orders", one(bytes(50_000)))
+
+    server.kill()
+    os.truncate(segment, size)  # as a power cut can
+    take_space(disk.path)
+    assert server.start().values("orders", offset=offset) == [bytes(50_000)]
+
+
 @pytest.mark.parametrize("kind", DISKS)
 def test_the_server_restarts_and_serves_consumers(full, kind):
     server, committed = full(kind), {}

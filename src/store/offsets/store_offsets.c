@@ -80,6 +80,7 @@ static enum status confirm(struct offsets *o) {
     while (reserve_retry(&use, st));
 
     o->is_unconfirmed = st != ST_OK;
+    atomic_fetch_add(&o->written, !st); /* so that the next sync is not left out */
     return st;
 }
 
@@ -101,6 +102,7 @@ static enum status load(struct offsets *o, char *reason) {
     if (st) /* the first change tries again */
         return st == ST_NO_SPACE ? ST_OK : st;
     atomic_store(&o->synced_end, o->file.end);
+    atomic_store(&o->synced, atomic_load(&o->written));
     return file_sync(o->file.fd);
 }
 
