@@ -13,6 +13,7 @@ struct sequence_gap {
     uint32_t first;   /* the sequence number of the first missing batch */
     uint32_t end;     /* the one after the last failed batch */
     uint32_t arrived; /* that of the batch that has arrived last */
+    bool is_final;    /* the refusal of the first missing batch */
     int64_t until_ms;
     UT_hash_handle hh;
 };
@@ -59,6 +60,8 @@ static void gap_add(struct sequence_gaps *g, const struct sequence_gap *batch) {
         mem_free(gap);
         g->incomplete_until_ms = batch->until_ms;
     } else if (HASH_COUNT(g->all) > SEQUENCE_GAPS_MAX) {
+        if (g->incomplete_until_ms < g->all->until_ms)
+            g->incomplete_until_ms = g->all->until_ms;
         gap_free(g, g->all);
     }
 }
@@ -73,13 +76,16 @@ void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const stru
     batch.until_ms = now_ms + SEQUENCE_GAP_MS_MAX;
     if (stored && gap) { /* also everything before this batch is stored */
         uint32_t end = valid ? batch.end : gap->end;
-        if (is_before(gap->first, end))
+        if (is_before(gap->first, end)) {
             gap->first = end;
+            gap->is_final = false;
+        }
         if (!is_before(gap->first, gap->end))
             gap_free(g, gap);
     } else if (!stored && valid) {
         if (!is_before(gap->first, batch.first)) {
             gap->first = batch.first;
+            gap->is_final = false;
             gap->until_ms = batch.until_ms;
         }
         if (is_before(gap->end, batch.end))
@@ -89,6 +95,23 @@ void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const stru
             gap_free(g, gap);
         gap_add(g, &batch);
     }
+}
+
+void sequence_gaps_note_final(struct sequence_gaps *g, uint64_t connection,
+                              const struct backend_append_part *part) {
+    struct sequence_gap batch;
+    struct sequence_gap *gap = gap_of(connection, part, &batch) ? gap_find(g, &batch) : NULL;
+    if (gap && gap->first == batch.first) {
+        gap->is_final = true;
+        gap->arrived = batch.first;
+    }
+}
+
+bool sequence_gaps_is_final(const struct sequence_gaps *g, uint64_t connection,
+                            const struct backend_append_part *part) {
+    struct sequence_gap batch;
+    const struct sequence_gap *gap = gap_of(connection, part, &batch) ? gap_find(g, &batch) : NULL;
+    return gap && gap->is_final;
 }
 
 void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,

@@ -21,7 +21,7 @@ struct sequence_gap;
 /* Zeroed is empty. */
 struct sequence_gaps {
     struct sequence_gap *all;    /* owned; a hash table, oldest first */
-    int64_t incomplete_until_ms; /* until then a gap is not in the table, because there was no memory */
+    int64_t incomplete_until_ms; /* until then a gap is not in the table, for lack of memory or room */
 };
 
 /* Call this with the result of each batch. Batches without a sequence number are ignored. */
@@ -34,6 +34,16 @@ void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const stru
  */
 void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
                           const struct backend_append_part *part);
+
+/*
+ * Call this after sequence_gaps_note, if clients do not repeat a batch with that refusal. Some send it in parts,
+ * or begin a new epoch. Others only go on, so the gap also ends with a retry of a later batch: call
+ * sequence_gaps_arrive for each batch for which sequence_gaps_is_final is true.
+ */
+void sequence_gaps_note_final(struct sequence_gaps *g, uint64_t connection,
+                              const struct backend_append_part *part);
+bool sequence_gaps_is_final(const struct sequence_gaps *g, uint64_t connection,
+                            const struct backend_append_part *part);
 
 /* Whether a batch before this one is missing. */
 bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,

@@ -664,6 +664,21 @@ enum status partition_sync(struct partition *p) {
     return st;
 }
 
+void partition_sync_ahead(struct partition *p) {
+    pthread_mutex_lock(&p->write_lock);
+    const bool is_due =
+        p->active && atomic_load(&p->folder_new) && !atomic_load(&p->closed) && !use_active(p);
+    struct segment *s = is_due ? segment_ref(p->active) : NULL;
+    const struct index_point synced = p->marks.synced;
+    pthread_mutex_unlock(&p->write_lock);
+    if (!s)
+        return;
+
+    (void)!segment_sync(s, &synced);
+    segment_done(s);
+    segment_unref(s);
+}
+
 void partition_note_synced(struct partition *p) {
     pthread_mutex_lock(&p->write_lock);
     if (p->active && !atomic_load(&p->closed) && p->marks.synced.position > p->marked_synced)

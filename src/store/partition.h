@@ -96,6 +96,12 @@ enum status partition_ensure_open(struct partition *p) MUST_USE;
 /* With write_lock: sync the active segment and new names. Statuses as partition_sync. */
 enum status partition_sync_active(struct partition *p) MUST_USE;
 
+/*
+ * Without write_lock. The first sync of a segment blocks appends, so this call syncs the bytes before it. That
+ * sync then reports any failure.
+ */
+void partition_sync_ahead(struct partition *p);
+
 /* With write_lock: sync and seal the active segment, and begin a new one. Statuses as partition_append. */
 enum status partition_roll(struct partition *p) MUST_USE;
 

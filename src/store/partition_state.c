@@ -220,6 +220,7 @@ static enum status save(struct partition *p) {
     ASSERT_ALWAYS(state.offset >= 0 && state.offset <= partition_end(p) &&
                   state.len <= STORE_STATE_BYTES_MAX);
 
+    partition_sync_ahead(p);
     st = partition_sync(p);
     if (!st)
         st = write_file(p, &state);

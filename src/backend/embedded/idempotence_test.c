@@ -183,6 +183,23 @@ TEST(after_a_batch_that_is_too_large_a_producer_goes_on_with_its_halves_or_a_new
     rig_close(&rig);
 }
 
+/* As aiokafka does it. */
+TEST(after_a_final_refusal_the_retry_of_a_later_batch_is_not_held_back) {
+    struct rig rig;
+    const int32_t half = RIG_MESSAGE_BYTES / 2;
+    open_orders(&rig, test_dir());
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0, .value_bytes = half}), ST_TOO_BIG);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 2}), ST_TIMED_OUT);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 4}), ST_TIMED_OUT);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 2}), ST_OK);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 4}), ST_OK);
+
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 6, .value_bytes = half}), ST_TOO_BIG);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 8}), ST_TIMED_OUT);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 8}), ST_BAD_SEQUENCE);
+    rig_close(&rig);
+}
+
 /* As Java does it: the second batch is still in flight when it gets sequence 0 of the new epoch. */
 TEST(a_batch_of_a_new_epoch_does_not_pass_a_refused_one_that_was_renumbered) {
     struct rig rig;

@@ -20,6 +20,12 @@ static int32_t sequence_of(const struct backend_append *append, const struct bac
     return is_read && batch.producer_id >= 0 ? batch.base_sequence : -1;
 }
 
+/* Whether clients report this refusal to the application, instead of sending the same batch again. */
+static bool is_final(enum status st) {
+    return st == ST_TOO_BIG || st == ST_BAD_RECORD || st == ST_BAD_TIMESTAMP || st == ST_NO_KEY ||
+           st == ST_BAD_CODEC || st == ST_DENIED;
+}
+
 void refused_batches_note(struct refused_batches *r, const struct backend_append *append,
                           const struct backend_append_part *part, enum status result, int64_t now_ms) {
     /* After these two, the producer's state refuses the later batches as well, with Kafka's error. */
@@ -28,6 +34,8 @@ void refused_batches_note(struct refused_batches *r, const struct backend_append
 
     pthread_mutex_lock(&r->lock);
     sequence_gaps_note(&r->gaps, append->connection, part, result == ST_OK, now_ms);
+    if (is_final(result))
+        sequence_gaps_note_final(&r->gaps, append->connection, part);
     if (now_ms >= r->sweep_ms) {
         sequence_gaps_sweep(&r->gaps, now_ms);
         r->sweep_ms = now_ms + SWEEP_PERIOD_MS;
@@ -44,6 +52,9 @@ bool refused_batches_precede(struct refused_batches *r, const struct backend_app
         return false;
 
     pthread_mutex_lock(&r->lock);
+    if (sequence_gaps_is_final(&r->gaps, append->connection, part))
+        sequence_gaps_arrive(&r->gaps, append->connection, part);
+
     const bool is_missing = sequence_gaps_before(&r->gaps, append->connection, part, now_ms) ||
                             sequence_gaps_before_epoch(&r->gaps, append->connection, part, now_ms) ||
                             (sequence > 0 && now_ms < r->gaps.incomplete_until_ms);

@@ -93,7 +93,7 @@ struct store_setting *settings_new(const struct store_setting *from, int32_t cou
 enum status catalog_settings_get(struct catalog *c, struct topic_number topic, struct store_setting **out,
                                  int32_t *count_out) MUST_USE;
 
-/* Changes. ST_EXISTS: the name; ST_IO, ST_NO_SPACE, ST_READ_ONLY, ST_CORRUPT, ST_NO_MEMORY: nothing has changed. */
+/* Changes. ST_EXISTS: the name; ST_IO, ST_NO_SPACE, ST_READ_ONLY, ST_CORRUPT, ST_NO_MEMORY: nothing has changed, but see catalog_is_in_doubt. */
 enum status catalog_stream_next_id(struct catalog *c, uint32_t *id_out) MUST_USE; /* never used before */
 enum status catalog_stream_add(struct catalog *c, const struct catalog_stream *stream) MUST_USE;
 enum status catalog_stream_rename(struct catalog *c, uint32_t stream_id, struct str name) MUST_USE;

@@ -207,6 +207,7 @@ TEST(a_new_gap_replaces_the_oldest_when_there_are_too_many) {
     CHECK(sequence_gaps_before(g, 1, ten_from(&n, 0, 0, 20), now_ms));
     for (int64_t id = SEQUENCE_GAPS_MAX; id < SEQUENCE_GAPS_MAX + 5; id++)
         sequence_gaps_note(g, 1, ten_from(&n, id, 0, 10), false, now_ms);
+    CHECK_EQ(g->incomplete_until_ms, now_ms + SEQUENCE_GAP_MS_MAX);
     CHECK(sequence_gaps_before(g, 1, ten_from(&n, SEQUENCE_GAPS_MAX + 4, 0, 20), now_ms));
     CHECK(!sequence_gaps_before(g, 1, ten_from(&n, 0, 0, 20), now_ms));
     CHECK(!sequence_gaps_before(g, 1, ten_from(&n, 4, 0, 20), now_ms));
