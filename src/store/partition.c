@@ -14,7 +14,6 @@
 #define CHUNK_BATCHES 128 /* written with one system call */
 #define MARK_BYTES \
     (16 * 1024 * 1024) /* appended between two writes of the index: a start after a kill scans this much */
-#define SYNC_MARK_BYTES (4 * 1024 * 1024) /* the same for synced bytes, after a power cut */
 #define WRITEBACK_BYTES (8 * 1024 * 1024) /* start to write this early, so that a sync has little to do */
 #define POSITION_MAX    ((int64_t)UINT32_MAX)
 
@@ -92,8 +91,7 @@ void partition_delete(struct partition *p) {
         p->env->settings.user_gone(p->user);
 }
 
-/* Write the index, with the position up to which the log is good. After an error the next start takes longer, that is all. */
-static void mark(struct partition *p, bool sync) {
+void partition_mark(struct partition *p, bool sync) {
     char path[PARTITION_PATH_BYTES];
     struct segment *active = p->active;
     segment_path(active, SEGMENT_INDEX, path);
@@ -126,7 +124,7 @@ enum status partition_ensure_open(struct partition *p) {
         }
 
         if (!st && !atomic_load(&p->closed) && p->active && p->marked_position != p->marks.written.position)
-            mark(p, false);
+            partition_mark(p, false);
         if (!st) {
             atomic_store(&p->is_open, true);
             rewind_is_done(p);
@@ -226,81 +224,14 @@ int32_t partition_segments_count(struct partition *p) {
 
 /* ---- writing, with write_lock ---- */
 
-static void close_to_appends(struct partition *p) {
+void partition_close_to_appends(struct partition *p) {
     atomic_store(&p->closed, ST_CORRUPT);
     atomic_store(&p->write_failed, true);
 }
 
-/* The cached bytes after the synced ones may get lost at any time, so the next start must read them. */
-static enum status close_after_failed_sync(struct partition *p) {
-    const struct index_point written = p->marks.written;
-    close_to_appends(p);
-
-    if (p->marked_position > p->marks.synced.position) {
-        p->marks.written = p->marks.synced;
-        mark(p, false);
-        p->marks.written = written;
-    }
-    return ST_IO;
-}
-
-/* Sync the folders with new names: the partition's, and those above it up to the data folder. */
-static enum status sync_folders(struct partition *p) {
-    if (!atomic_load(&p->folder_new))
-        return ST_OK;
-    enum status st = file_sync_folder(p->env->dir_fd, p->folder);
-    char above[sizeof p->folder];
-    snprintf(above, sizeof above, "%s", p->folder);
-    for (char *slash; !st && p->parents_new && (slash = strrchr(above, '/'));) {
-        *slash = '\0';
-        st = file_sync_folder(p->env->dir_fd, above);
-    }
-    if (!st && p->parents_new)
-        st = file_sync_folder(p->env->dir_fd, ".");
-
-    /* The index comes last, because recovery takes its synced position as proof that the names are synced. */
-    if (!st) {
-        mark(p, true); /* from now on, recovery can tell a power cut from damage */
-        st = file_sync_folder(p->env->dir_fd, p->folder);
-    }
-    if (!st) {
-        atomic_store(&p->folder_new, false);
-        p->parents_new = false;
-    }
-    return st;
-}
-
-/* Open the active segment until segment_done. After a failure the next call may succeed. */
-static enum status use_active(struct partition *p) {
+enum status partition_use_active(struct partition *p) {
     enum status st = segment_use(p->active, true);
     return st == ST_NOT_FOUND ? ST_IO : st;
-}
-
-enum status partition_sync_active(struct partition *p) {
-    struct segment *active = p->active;
-    if (!active || (atomic_load(&p->unsynced_bytes) == 0 && !atomic_load(&p->folder_new)))
-        return ST_OK;
-    if (atomic_load(&p->closed))
-        return ST_IO;
-    struct index_point synced_before = p->marks.synced;
-    enum status st = use_active(p);
-    if (st)
-        return st;
-    st = segment_sync(active, &synced_before);
-    segment_done(active);
-    if (st)
-        return atomic_load(&active->sync_has_failed) ? close_after_failed_sync(p) : st;
-
-    p->marks.synced = p->marks.written;
-    st = sync_folders(p);
-    if (st) {
-        p->marks.synced = synced_before;
-        return file_could_not_open(st) ? st : close_after_failed_sync(p);
-    }
-    atomic_store(&p->unsynced_bytes, 0);
-    atomic_store(&active->synced_bytes, p->marks.synced.position);
-    p->writeback_position = p->marks.written.position;
-    return ST_OK;
 }
 
 /* Create a new active segment. The old one, if any, becomes a sealed segment. */
@@ -354,7 +285,7 @@ enum status partition_roll(struct partition *p) {
     if (st)
         return st;
     p->marks.sealed = true;
-    mark(p, false);
+    partition_mark(p, false);
     st = add_segment(p);
     if (st) {
         p->marks.sealed = false;
@@ -464,7 +395,7 @@ static enum status append_to_active(struct partition *p, const struct store_batc
     if (st) {
         /* If the written part cannot be cut off, it would follow later, shorter appends. */
         if (file_cut(active->fd, p->marks.written.position))
-            close_to_appends(p);
+            partition_close_to_appends(p);
         return st;
     }
     publish(p, active, batches, count);
@@ -474,7 +405,7 @@ static enum status append_to_active(struct partition *p, const struct store_batc
         p->writeback_position = p->marks.written.position;
     }
     if (p->marks.written.position - p->marked_position >= MARK_BYTES)
-        mark(p, false);
+        partition_mark(p, false);
     return ST_OK;
 }
 
@@ -490,7 +421,7 @@ static enum status reopen_for_writing(struct partition *p) {
         st = file_sync(fd);
 
     if (!st)
-        st = use_active(p);
+        st = partition_use_active(p);
     if (!st) { /* readers may be using the descriptor, so its number must stay */
         st = dup3(fd, p->active->fd, O_CLOEXEC) < 0 ? file_status(errno) : ST_OK;
         segment_done(p->active);
@@ -548,7 +479,7 @@ static enum status append_locked(struct partition *p, const struct store_batch *
     if (!st && p->epochs.is_unsaved)
         st = begin_epoch(p);
     if (!st)
-        st = use_active(p);
+        st = partition_use_active(p);
     if (st)
         return st;
     st = append_to_active(p, batches, count, bytes);
@@ -606,98 +537,4 @@ enum status partition_append(struct partition *p, const struct store_batch *batc
     st = append_locked(p, batches, count);
     pthread_mutex_unlock(&p->write_lock);
     return st;
-}
-
-/*
- * Sync what has been written. The lock is released during the sync, so that appends continue; the next sync handles them. If an append seals this segment, it
- * syncs it as well.
- */
-static enum status sync_beside_appends(struct partition *p) {
-    if (atomic_load(&p->folder_new) || !p->active || atomic_load(&p->closed) ||
-        atomic_load(&p->unsynced_bytes) == 0)
-        return partition_sync_active(p);
-    enum status st = use_active(p);
-    if (st)
-        return st;
-    struct segment *s = segment_ref(p->active);
-    const struct index_point from = p->marks.synced, upto = p->marks.written;
-    pthread_mutex_unlock(&p->write_lock);
-    st = segment_sync(s, &from);
-    segment_done(s);
-    pthread_mutex_lock(&p->write_lock);
-    if (atomic_load(&p->deleted)) {
-        st = ST_NOT_FOUND;
-    } else if (atomic_load(&s->sync_has_failed) || atomic_load(&p->closed)) {
-        st = close_after_failed_sync(p);
-    } else if (!st && p->active == s && upto.position > p->marks.synced.position) {
-        p->marks.synced = upto;
-        atomic_store(&s->synced_bytes, upto.position);
-        atomic_store(&p->unsynced_bytes, p->marks.written.position - upto.position);
-        if (p->writeback_position < upto.position)
-            p->writeback_position = upto.position;
-    }
-    segment_unref(s);
-    return st;
-}
-
-/*
- * Recovery tells damage from an unfinished write by the index, the journal, and later batches. So the index is
- * written before a checkpoint ends the journal's entries.
- */
-static bool sync_needs_mark(const struct partition *p) {
-    const int64_t synced = p->marks.synced.position;
-    return synced > p->marked_synced && (synced - p->marked_synced >= SYNC_MARK_BYTES ||
-                                         atomic_load(&p->active->journaled_bytes) > p->marked_synced);
-}
-
-enum status partition_sync(struct partition *p) {
-    enum status st = partition_ensure_open(p);
-    if (st)
-        return st;
-    pthread_mutex_lock(&p->sync_lock);
-    pthread_mutex_lock(&p->write_lock);
-    st = atomic_load(&p->deleted) ? ST_NOT_FOUND : sync_beside_appends(p);
-    if (!st && p->active && sync_needs_mark(p))
-        mark(p, false);
-    pthread_mutex_unlock(&p->write_lock);
-    pthread_mutex_unlock(&p->sync_lock);
-    return st;
-}
-
-void partition_sync_ahead(struct partition *p) {
-    pthread_mutex_lock(&p->write_lock);
-    const bool is_due =
-        p->active && atomic_load(&p->folder_new) && !atomic_load(&p->closed) && !use_active(p);
-    struct segment *s = is_due ? segment_ref(p->active) : NULL;
-    const struct index_point synced = p->marks.synced;
-    pthread_mutex_unlock(&p->write_lock);
-    if (!s)
-        return;
-
-    (void)!segment_sync(s, &synced);
-    segment_done(s);
-    segment_unref(s);
-}
-
-void partition_note_synced(struct partition *p) {
-    pthread_mutex_lock(&p->write_lock);
-    if (p->active && !atomic_load(&p->closed) && p->marks.synced.position > p->marked_synced)
-        mark(p, false);
-    pthread_mutex_unlock(&p->write_lock);
-}
-
-bool partition_close(struct partition *p) {
-    pthread_mutex_lock(&p->write_lock);
-    struct segment *active = p->active;
-    if (active && !atomic_load(&p->closed)) {
-        enum status st = partition_sync_active(p);
-        if (!st &&
-            (p->marked_synced != p->marks.synced.position || p->marked_position != p->marks.written.position))
-            mark(p, false);
-    }
-    pthread_mutex_unlock(&p->write_lock);
-
-    if (!atomic_load(&p->is_open))
-        return p->committed_end == 0;
-    return atomic_load(&p->closed) != ST_CORRUPT && atomic_load(&p->unsynced_bytes) == 0;
 }

@@ -1,5 +1,5 @@
 /*
- * struct partition, for partition.c (open, append, sync), partition_start.c, recover.c, partition_read.c,
+ * struct partition, for partition.c (open, append), the files partition_*.c, recover.c,
  * compaction and the journal.
  * Take locks in this order: open_lock, front_lock, sync_lock, write_lock, lock, then the store's idle_lock.
  */
@@ -92,6 +92,18 @@ void partition_delete(struct partition *p);
 
 /* Open it. ST_OK also if it is damaged but can be read partly. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY. */
 enum status partition_ensure_open(struct partition *p) MUST_USE;
+
+/*
+ * With write_lock, as the next two: write the index, with the position up to which the log is good. After an
+ * error the next start takes longer, that is all.
+ */
+void partition_mark(struct partition *p, bool sync);
+
+/* Open the active segment until segment_done. After a failure the next call may succeed. */
+enum status partition_use_active(struct partition *p) MUST_USE;
+
+/* Until the next start, because of an I/O error. */
+void partition_close_to_appends(struct partition *p);
 
 /* With write_lock: sync the active segment and new names. Statuses as partition_sync. */
 enum status partition_sync_active(struct partition *p) MUST_USE;
