@@ -192,7 +192,7 @@ def _store_by_iggy(iggy):
 
 
 def _store_cleaned(server, conn, iggy):
-    """Compaction leaves a tombstone, an empty batch, and gaps between and within batches of both formats."""
+    """Compaction leaves a tombstone, and gaps between and within batches of both formats."""
     assert mktopic(conn, CLEANED, 1, {"cleanup.policy": "compact", "delete.retention.ms": str(CENTURY_MS)}) == 0
 
     def update(keys, value=b"value", **fields):
