@@ -31,6 +31,7 @@ def fill(server):
 def assert_has_room(server):
     """After upkeep, during which the producer keeps trying."""
     server.upkeep_until(lambda: server.send("big", BATCHES[0])[0] == 0, "records are still refused")
+    server.upkeep_until(lambda: len(server.segments()) <= 8, "old segments remain")
     server.upkeep_until(lambda: server.ready() == 200, "the server is not ready again")
     for _ in range(10):
         server.store("big", BATCHES[0])
