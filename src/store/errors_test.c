@@ -178,6 +178,25 @@ TEST(a_segment_that_was_begun_in_the_future_ages_from_now_on) {
     log_close(&l);
 }
 
+/* ---- cost ---- */
+
+/* A step that went through the list from its beginning would crash at the segment that is taken out. */
+TEST(a_step_of_a_search_by_time_does_not_visit_the_earlier_segments) {
+    struct store_read found;
+    int64_t offset = -1;
+    struct log l = log_open(log_dir(), STORED);
+    log_append_many(&l, 32, SIZE);
+
+    struct segment *second = l.p->segments[1];
+    l.p->segments[1] = NULL;
+    CHECK_EQ(partition_find_time(l.p, 20, 31, &offset, &found), ST_OK);
+    l.p->segments[1] = second;
+
+    CHECK_EQ(offset, 31);
+    store_read_release(&found);
+    log_close(&l);
+}
+
 /* ---- committed offsets ---- */
 
 static void commit(struct log *l, int32_t partition, int64_t offset) {
@@ -235,7 +254,7 @@ TEST(after_upkeep_a_changed_byte_in_the_last_commit_is_damage) {
     CHECK_EQ(store_open(&settings, &s, &error), ST_CORRUPT);
 }
 
-enum { MANY = 1002 };
+enum { MANY = 202 };
 
 static void commit_lost_records(struct log *l) {
     CHECK_EQ(store_topic_grow(l->s, l->t, MANY), ST_OK);

@@ -15,7 +15,7 @@
 #define STALE_COMMITS_MS ((int64_t)10 * 60 * 1000)
 
 /* The start opens so many partitions with commits. The others are opened when their commits are read. */
-#define OPENED_AT_START_MAX 1000
+#define OPENED_AT_START_MAX 200
 
 /* The log had at least this end when the offset was committed. */
 static int64_t end_known_from(const struct store_offset *o) {
