@@ -311,8 +311,11 @@ static enum status write_items(struct partition_writer *w, struct append_item **
 
     for (int32_t i = 0; i < count; i++) {
         struct append_item *item = items[i];
-        const enum status assigned =
-            item->is_good ? assign_offset(w, item, next, &pending) : item->part->status;
+        if (!item->is_good) {
+            refused_batches_note_early(&w->backend->refused, item->call->append, item->part, clock_ms());
+            continue;
+        }
+        const enum status assigned = assign_offset(w, item, next, &pending);
         /* A repeated batch gets the same response as the first time, after a sync if it needs one. */
         if (assigned == ST_EXISTS)
             continue;
@@ -566,7 +569,7 @@ void embedded_append(struct backend *backend, struct backend_append *a) {
             call->items[count++] =
                 (struct append_item){.call = call, .part = part, .topic = t, .partition = p};
         else
-            refused_batches_note(&b->refused, a, part, part->status, clock_ms());
+            refused_batches_note_early(&b->refused, a, part, clock_ms());
     }
     if (count == 0) {
         op_complete(&a->op, ST_OK);

@@ -200,6 +200,20 @@ TEST(after_a_final_refusal_the_retry_of_a_later_batch_is_not_held_back) {
     rig_close(&rig);
 }
 
+TEST(after_a_final_refusal_no_batch_passes_a_retry_that_is_refused_again) {
+    struct rig rig;
+    open_orders(&rig, test_dir());
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0, .value_bytes = RIG_MESSAGE_BYTES / 2}), ST_TOO_BIG);
+    for (int attempt = 0; attempt < 3; attempt++) {
+        CHECK_EQ(send_one(&rig, (struct sent){.sequence = 2, .has_bad_crc = true}), ST_BAD_CRC);
+        CHECK_EQ(send_one(&rig, (struct sent){.sequence = 4}), ST_TIMED_OUT);
+    }
+
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 2}), ST_OK);
+    CHECK_EQ(send_one(&rig, (struct sent){.sequence = 4}), ST_OK);
+    rig_close(&rig);
+}
+
 /* As Java does it: the second batch is still in flight when it gets sequence 0 of the new epoch. */
 TEST(a_batch_of_a_new_epoch_does_not_pass_a_refused_one_that_was_renumbered) {
     struct rig rig;

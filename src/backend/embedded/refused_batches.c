@@ -1,5 +1,7 @@
 #include "backend/embedded/refused_batches.h"
 
+#include <assert.h>
+
 #include "wire/records.h"
 
 #define SWEEP_PERIOD_MS 10000
@@ -60,4 +62,13 @@ bool refused_batches_precede(struct refused_batches *r, const struct backend_app
                             (sequence > 0 && now_ms < r->gaps.incomplete_until_ms);
     pthread_mutex_unlock(&r->lock);
     return is_missing;
+}
+
+void refused_batches_note_early(struct refused_batches *r, const struct backend_append *append,
+                                const struct backend_append_part *part, int64_t now_ms) {
+    assert(part->status != ST_OK);
+
+    /* The part may be the retry that ends the wait for a final refusal. Later parts then wait for this one. */
+    (void)refused_batches_precede(r, append, part, now_ms);
+    refused_batches_note(r, append, part, part->status, now_ms);
 }

@@ -31,6 +31,10 @@ static inline bool refused_batches_exist(const struct refused_batches *r) {
 void refused_batches_note(struct refused_batches *r, const struct backend_append *append,
                           const struct backend_append_part *part, enum status result, int64_t now_ms);
 
+/* The same for a part that is refused with its status before refused_batches_precede has seen it. */
+void refused_batches_note_early(struct refused_batches *r, const struct backend_append *append,
+                                const struct backend_append_part *part, int64_t now_ms);
+
 /* Whether the part must wait for an earlier batch that was refused. */
 bool refused_batches_precede(struct refused_batches *r, const struct backend_append *append,
                              const struct backend_append_part *part, int64_t now_ms);
