@@ -187,10 +187,10 @@ TEST(a_step_of_a_search_by_time_does_not_visit_the_earlier_segments) {
     struct log l = log_open(log_dir(), STORED);
     log_append_many(&l, 32, SIZE);
 
-    struct segment *second = l.p->segments[1];
-    l.p->segments[1] = NULL;
+    struct segment *early = l.p->segments[3];
+    l.p->segments[3] = NULL;
     CHECK_EQ(partition_find_time(l.p, 20, 31, &offset, &found), ST_OK);
-    l.p->segments[1] = second;
+    l.p->segments[3] = early;
 
     CHECK_EQ(offset, 31);
     store_read_release(&found);

@@ -466,7 +466,7 @@ static enum status begin_epoch(struct partition *p) {
 }
 
 static enum status append_locked(struct partition *p, const struct store_batch *batches, int32_t count) {
-    int64_t bytes, records;
+    int64_t bytes = 0, records = 0;
     enum status st = check_not_closed(p);
     if (!st)
         st = measure(p, batches, count, &bytes, &records);

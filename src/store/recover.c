@@ -259,6 +259,8 @@ static enum status take_file(void *partition, int folder_fd, const char *name) {
         p->noted_start = found.offset;
     if (found.kind == PARTITION_STATE && found.offset > atomic_load(&p->state_offset))
         atomic_store(&p->state_offset, found.offset);
+    if (found.kind == PARTITION_STATE_NEW)
+        unlinkat(folder_fd, name, 0);
     p->merge_unfinished |= found.kind == SEGMENT_MERGE || found.kind == SEGMENT_NEW;
     if (found.kind == PARTITION_CLEAN)
         return clean_marks_add_name(&p->clean_marks, name);
