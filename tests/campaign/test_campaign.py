@@ -1,6 +1,7 @@
 """The campaign finds nothing in the server, and it does find a server that breaks its promise."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -34,7 +35,7 @@ def test_a_server_that_does_not_sync_records_is_found(tmp_path):
     program.chmod(0o755)
 
     status, output = campaign("--seeds", SEEDS, "--faults", "power", "--program", program)
-    assert status == 1 and "FINDING with seed" in output, output[-500:]
+    assert status == 1 and re.search("FINDING.*(is lost|are lost|never stored)", output), output[-500:]
 
 
 @pytest.mark.long

@@ -8,7 +8,7 @@ import wire
 from asks import EARLIEST, LATEST, commit, commits, offset_at, setting
 from disks import MIB, REAL, take_space
 from joins import heartbeat, join_classic, join_consumer
-from load import PATIENCE_S
+from load import PATIENCE_S, wait_until
 from server import ROOT_PASSWORD, ROOT_USER
 from settings_calls import CLUSTER, TOPIC, alter, done, replace
 from steered import HOUR_AGO_MS, STORAGE_ERROR, one
@@ -131,7 +131,9 @@ def test_each_way_makes_room_again_and_again(full, kind, way):
     for end in (None, None, "stop", "kill"):
         fill(server)
         if end:
+            journals = server.journals()
             server.restart(end)
+            wait_until(lambda old=journals: not old & server.journals(), "the old journal stays")
             fill(server)
         assert server.ready() == 503
 

@@ -152,6 +152,13 @@ def stepping(server, preload, answer):
                 raise errors[0]
 
 
+def number_of_last(steps):
+    """Which call of its kind the last step is. Syncs of the folder before the marker are for the producer states."""
+    if steps[-1] != "sync folder":
+        return steps.count(steps[-1])
+    return steps[steps.index("create .merge") :].count(steps[-1]) if "create .merge" in steps else 0
+
+
 def run_and_take_images(preload, image, skipped=None):
     """Compacts an image, and returns all steps and images. skipped: (step, n), whose nth call is left out."""
     server = server_with([image], COMPACT)
@@ -168,7 +175,7 @@ def run_and_take_images(preload, image, skipped=None):
                 images.append(one)
 
         steps.append(step)
-        return SKIP if (step, steps.count(step)) == skipped else GO
+        return SKIP if (step, number_of_last(steps)) == skipped else GO
 
     with stepping(server, preload, answer):
         wait_for_compaction(server, 1)
@@ -187,7 +194,7 @@ def dirty():
 
         # Upkeep may have begun one more segment.
         image = {name: one for name, one in image_of(folder_of(server, 0)).items() if int(name[:20]) < len(WRITTEN)}
-    assert len(image) == 2 * len(SEGMENTS)
+    assert len(image) == 2 * len(SEGMENTS) + 1 and image[f"{0:020}.producers"] == b""
     return image
 
 

@@ -260,7 +260,7 @@ def test_the_journal_has_every_write(preload, tmp_path):
     machine.disk.replay(machine.journal)
     compared = 0
     for path, _, names in os.walk(machine.server.data):
-        for name in set(names) - {"reserve"}:  # space without content
+        for name in [name for name in names if not name.startswith("reserve")]:  # space without content
             with open(os.path.join(path, name), "rb") as file:
                 known = machine.disk.files.get(os.fstat(file.fileno()).st_ino)
                 content = file.read()

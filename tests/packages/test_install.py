@@ -30,7 +30,7 @@ def prefix(tmp_path_factory):
 
 
 def test_the_installed_program_has_the_newest_version_of_the_changelog(prefix):
-    version = re.search(r"\n## (\S+)", (ROOT / "CHANGELOG.md").read_text())[1]
+    version = re.search(r"\n## (\d\S+)", (ROOT / "CHANGELOG.md").read_text())[1]
     printed = run(prefix / "bin" / NAME, "--version").stdout
     assert re.fullmatch(rf"{NAME} {version}: .* \(commit ([0-9a-f]{{7,}}|unknown)\)\n", printed)
 
