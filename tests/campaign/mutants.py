@@ -40,7 +40,7 @@ MUTANTS = {
         "file_write_again(s->fd, synced->position, s->closed_bytes)",
         "ST_OK",
         "syncs,power",
-        "a read fails|records are lost",
+        "a read fails|records are lost|deleted records are back",
     ),
     "unsynced commits are written again": Mutant(
         "store/offsets/store_offsets.c",
