@@ -153,7 +153,20 @@ static enum status remove_if_outdated(void *partition, int folder_fd, const char
     return !is_outdated || unlinkat(folder_fd, name, 0) == 0 ? ST_OK : file_status(errno);
 }
 
+/*
+ * The name of the empty file is synced with the log. A power cut can keep unsynced batches without that name,
+ * so only the synced bytes can show an older program.
+ */
+static bool has_lost_empty_state(struct partition *p) {
+    const int64_t bytes = partition_size_bytes(p);
+    return p->env->settings.user_state && atomic_load(&p->state_offset) < 0 && !atomic_load(&p->closed) &&
+           (bytes > OLDER_LOG_BYTES || p->segments_count > 1) && p->segments[0]->base_offset == 0 &&
+           bytes - partition_unsynced_bytes(p) <= OLDER_LOG_BYTES;
+}
+
 enum status partition_state_recover(struct partition *p) {
+    if (has_lost_empty_state(p)) /* a full disk must not keep the partition closed */
+        (void)!partition_state_begin(p);
     if (atomic_load(&p->state_offset) <= partition_end(p) || atomic_load(&p->closed) == ST_CORRUPT)
         return ST_OK;
 

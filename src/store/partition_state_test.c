@@ -143,6 +143,21 @@ TEST(without_a_saved_state_a_whole_log_is_read_but_of_an_older_program_only_the_
     }
 }
 
+static void append_40_mib_after_a_sync(struct log *l) {
+    log_append_many(l, 1, SIZE);
+    CHECK_EQ(partition_sync(l->p), ST_OK);
+    log_append_many(l, 40, (int32_t)MIB - BATCH_HEADER_BYTES);
+}
+
+TEST(a_power_cut_that_keeps_unsynced_batches_but_not_the_empty_state_does_not_shorten_the_load) {
+    const char *dir = log_dir();
+    log_crash(dir, 60 * MIB, append_40_mib_after_a_sync);
+
+    struct log l = open_with_state(dir, 60 * MIB);
+    CHECK_EQ(loaded_offset(&l, 0, false), 0);
+    log_close(&l);
+}
+
 TEST(the_lag_of_a_state_does_not_count_a_closed_segment_whole) {
     struct log l = open_with_state(log_dir(), MIB);
     struct log other = {.t = fixture_topic(l.s, "other", 1)};
