@@ -185,7 +185,8 @@ def test_trims_that_only_take_inodes_do_not_prevent_the_one_that_frees_some(star
     server.restart("stop")
 
     next(delete_records(server))
-    assert_has_room(server)
+    server.upkeep_until(lambda: server.ready() == 200, "the server is not ready again")
+    server.store("big", BATCHES[0])
 
 
 def test_the_journal_is_replayed_on_a_full_disk(start, mount):
