@@ -1,4 +1,4 @@
-/* An error comes first, and then the store goes on or starts again. */
+/* Each test makes a file call fail, and then uses the store further or restarts it. */
 #include "testing/test.h"
 
 #include <errno.h>

@@ -26,7 +26,7 @@
 #define HEADER_BYTES 16
 
 #define OLDER_LOG_BYTES ((int64_t)32 << 20) /* what the programs without state files have read */
-#define DAMAGE_BYTES    ((int64_t)1 << 30)
+#define LOST_BYTES      ((int64_t)1 << 30)
 
 static void state_path(const struct partition *p, enum file_kind kind, int64_t offset,
                        char out[PARTITION_PATH_BYTES]) {
@@ -107,10 +107,10 @@ enum status partition_state_load(struct partition *p, struct store_state *out) {
         return st == ST_NO_MEMORY ? st : ST_IO;
 
     if (st) {
-        atomic_store(&p->is_state_damaged, true);
-        state = (struct store_state){.offset = offset_before_last(p, DAMAGE_BYTES), .is_damaged = true};
+        atomic_store(&p->is_state_lost, true);
+        state = (struct store_state){.offset = offset_before_last(p, LOST_BYTES), .is_damaged = true};
     } else if (state.offset < 0) {
-        state.offset = offset_before_last(p, OLDER_LOG_BYTES);
+        state.offset = offset_before_last(p, atomic_load(&p->is_state_lost) ? LOST_BYTES : OLDER_LOG_BYTES);
     }
     *out = state;
     return ST_OK;
@@ -118,7 +118,7 @@ enum status partition_state_load(struct partition *p, struct store_state *out) {
 
 int64_t partition_state_lag_bytes(struct partition *p) {
     const int64_t saved = atomic_load(&p->state_offset), offset = saved > 0 ? saved : 0;
-    if (atomic_load(&p->is_state_damaged) || offset < partition_stored_start(p))
+    if (atomic_load(&p->is_state_lost) || offset < partition_stored_start(p))
         return INT64_MAX;
 
     /* The first number counts a closed segment whole. */
@@ -145,11 +145,8 @@ int64_t partition_written_ms(struct partition *p, int64_t offset) {
 static enum status remove_if_outdated(void *partition, int folder_fd, const char *name) {
     const struct partition *p = partition;
     struct file_name found;
-    if (!file_name_read(name, &found))
-        return ST_OK;
-
-    const bool is_outdated = found.kind == PARTITION_STATE_NEW ||
-                             (found.kind == PARTITION_STATE && found.offset != atomic_load(&p->state_offset));
+    const bool is_outdated = file_name_read(name, &found) && found.kind == PARTITION_STATE &&
+                             found.offset != atomic_load(&p->state_offset);
     return !is_outdated || unlinkat(folder_fd, name, 0) == 0 ? ST_OK : file_status(errno);
 }
 
@@ -165,13 +162,15 @@ static bool has_lost_empty_state(struct partition *p) {
 }
 
 enum status partition_state_recover(struct partition *p) {
-    if (has_lost_empty_state(p)) /* a full disk must not keep the partition closed */
-        (void)!partition_state_begin(p);
+    /* A full disk must not keep the partition closed. */
+    if (has_lost_empty_state(p) && partition_state_begin(p))
+        atomic_store(&p->is_state_lost, true);
     if (atomic_load(&p->state_offset) <= partition_end(p) || atomic_load(&p->closed) == ST_CORRUPT)
         return ST_OK;
 
     /* The log was cut by hand, or a backup has an earlier end. Other batches will get those offsets. */
     atomic_store(&p->state_offset, -1);
+    atomic_store(&p->is_state_lost, true);
     enum status st = file_each_name(p->env->dir_fd, p->folder, remove_if_outdated, p);
     return st ? st : file_sync_folder(p->env->dir_fd, p->folder);
 }
@@ -239,7 +238,7 @@ static enum status save(struct partition *p) {
         st = write_file(p, &state);
     if (!st) {
         atomic_store(&p->state_offset, state.offset);
-        atomic_store(&p->is_state_damaged, false);
+        atomic_store(&p->is_state_lost, false);
         atomic_fetch_sub(&p->state_lag_bytes_max, covered_bytes);
         (void)!file_each_name(p->env->dir_fd, p->folder, remove_if_outdated, p);
     }
@@ -258,7 +257,7 @@ enum status partition_state_save(struct partition *p) {
 }
 
 enum status partition_state_cover(struct partition *p, int64_t offset) {
-    const bool is_covered = atomic_load(&p->state_offset) >= offset && !atomic_load(&p->is_state_damaged);
+    const bool is_covered = atomic_load(&p->state_offset) >= offset && !atomic_load(&p->is_state_lost);
     if (is_covered || !p->env->settings.user_state || atomic_load(&p->closed))
         return ST_OK;
 

@@ -23,8 +23,8 @@ struct store_state {
 /*
  * The saved state of an open partition. Its offset is at most partition_end, and can be before
  * partition_stored_start. Without a valid file the state is empty, and the offset says where to begin reading:
- * before the last 1 GiB after damage, and before the last 32 MiB of a log that an older program has written.
- * Takes no lock that is held during user_state. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY.
+ * before the last 1 GiB if the file was lost, and before the last 32 MiB of a log that an older program
+ * has written. Takes no lock that is held during user_state. ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY.
  */
 enum status partition_state_load(struct partition *p, struct store_state *out) MUST_USE;
 

@@ -131,6 +131,23 @@ TEST(a_state_beyond_the_end_of_the_log_is_deleted) {
     log_close(&l);
 }
 
+TEST(a_log_whose_state_was_deleted_is_not_read_as_an_older_one) {
+    struct store_state loaded;
+    struct log l = open_with_state(log_dir(), 60 * MIB);
+    log_append_many(&l, 41, (int32_t)MIB - BATCH_HEADER_BYTES);
+    CHECK_EQ(partition_state_save(l.p), ST_OK);
+    log_close(&l);
+
+    CHECK_EQ(unlink(log_file(l.dir, 0, "idx")), 0);
+    CHECK_EQ(truncate(log_file(l.dir, 0, "log"), 40 * MIB), 0);
+    l = open_with_state(l.dir, 60 * MIB);
+
+    CHECK_EQ(partition_state_load(l.p, &loaded), ST_OK);
+    CHECK(loaded.offset == 0 && loaded.len == 0 && !loaded.is_damaged);
+    CHECK_EQ(partition_state_lag_bytes(l.p), INT64_MAX);
+    log_close(&l);
+}
+
 TEST(without_a_saved_state_a_whole_log_is_read_but_of_an_older_program_only_the_end) {
     for (int64_t segment_bytes = 30 * MIB; segment_bytes <= 60 * MIB; segment_bytes *= 2) {
         struct log l = open_with_state(log_dir(), segment_bytes);

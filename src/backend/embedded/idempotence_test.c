@@ -69,7 +69,7 @@ static enum status send_one(struct rig *rig, struct sent s) {
     return s.status;
 }
 
-/* Two records. What comes of it; *offset: where. */
+/* Append a batch of two records. *offset gets the offset of the first. */
 static enum status append_idempotent(struct rig *rig, int32_t sequence, int64_t *offset) {
     struct sent s = {.sequence = sequence};
     send_together(rig, &s, 1);

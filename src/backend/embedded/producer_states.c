@@ -177,7 +177,7 @@ void producer_states_trim(struct producer_states *ps) {
         state_free(ps, state_after(ps, NULL));
 }
 
-/* The monotonic clock protects a producer when the wall clock jumps ahead. */
+/* A producer must be old by both clocks, so a jump of the wall clock does not expire it. */
 int32_t producer_states_expire(struct producer_states *ps, struct producer_time now) {
     const unsigned count = HASH_COUNT(ps->by_id);
     for (struct producer_state *p = state_after(ps, NULL), *next; p; p = next) {

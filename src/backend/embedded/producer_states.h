@@ -51,7 +51,7 @@ struct kept_batch {
     int64_t base_offset;
 };
 
-/* What is known of one producer. */
+/* The epoch and the latest batches of one producer. */
 struct producer_history {
     int32_t epoch;
     int32_t batches_count;                            /* 0: the producer is new */

@@ -15,7 +15,7 @@
 #include "backend/embedded/producer_states.h"
 #include "store/store.h"
 
-#define PRODUCERS_LAG_BYTES ((int64_t)16 << 20) /* a save is due when the log has grown by so much */
+#define PRODUCERS_LAG_BYTES ((int64_t)16 << 20) /* after this many appended bytes, a save is due */
 
 /* A member of struct partition_writer. */
 struct partition_producers {

@@ -19,7 +19,7 @@ typedef enum status backup_file_fn(void *user, const char *path, int64_t size_by
 /* ST_CORRUPT: the list is damaged. Otherwise the status of fn. */
 enum status backup_list_read(const struct file_image *list, backup_file_fn *fn, void *user) MUST_USE;
 
-/* Gets "PATH: what is wrong", borrowed for the call. Another status than ST_OK ends the check. */
+/* problem is a path, a colon and the fault, borrowed for the call. Returning an error ends the check. */
 typedef enum status backup_problem_fn(void *user, const char *problem);
 
 /*

@@ -14,7 +14,7 @@
 
 #define CATALOG_REASON_BYTES 384
 
-/* The operator's consent to one start with what is left, and the end of an error text that offers it. */
+/* An operator creates this file to allow one start that loses data. Errors about damage end with the text. */
 #define ACCEPT_LOSS_FILE "accept-loss"
 #define ACCEPT_LOSS_TEXT \
     ", or create the empty file " ACCEPT_LOSS_FILE " in the data folder to start with what is left"
