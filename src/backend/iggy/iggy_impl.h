@@ -9,6 +9,7 @@
  *   cluster/                                      the log of groups and gateways (CLUSTER=on)
  *   settings/                                     Kafka's settings of topics, in a log of their own
  *   topics/                                       calls about topics, and their metadata on each loop
+ *   polls.c                                       pages of the messages of any Iggy topic
  *   connections.c                                 loops and requests
  *   testing/                                      a fake server for the unit tests
  */

@@ -12,7 +12,7 @@
 
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/cluster/log_topic.h"
-#include "backend/iggy/fetch/polls.h"
+#include "backend/iggy/polls.h"
 #include "base/logging.h"
 
 /* Values of log_slot.here_until_ms that are no times. */

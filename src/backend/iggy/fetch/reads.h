@@ -11,7 +11,7 @@
 #ifndef BACKEND_IGGY_READS_H
 #define BACKEND_IGGY_READS_H
 
-#include "backend/iggy/fetch/polls.h"
+#include "backend/iggy/fetch/topic_polls.h"
 #include "wire/compress.h"
 
 /* A known end that was confirmed this recently can stand for the answer of the primary. */

@@ -8,7 +8,7 @@
 #ifndef BACKEND_IGGY_V0_11_OFFSETS_TOPIC_H
 #define BACKEND_IGGY_V0_11_OFFSETS_TOPIC_H
 
-#include "backend/iggy/fetch/polls.h"
+#include "backend/iggy/fetch/topic_polls.h"
 #include "backend/iggy/groups/offsets_table.h"
 #include "backend/iggy/topics/listing.h"
 

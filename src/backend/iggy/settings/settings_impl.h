@@ -4,8 +4,8 @@
 
 #include <pthread.h>
 
-#include "backend/iggy/fetch/polls.h"
 #include "backend/iggy/meta_topic.h"
+#include "backend/iggy/polls.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/topics/topic_create.h"
 

@@ -2,8 +2,9 @@
 #ifndef BACKEND_IGGY_POLLS_H
 #define BACKEND_IGGY_POLLS_H
 
-#include "backend/iggy/fetch/ends.h"
+#include "backend/iggy/iggy_impl.h"
 #include "iggy/batch.h"
+#include "mapping/topic_map.h"
 
 #define POLL_CONSUMER      "iggy-gateway-kafka" /* the consumer that polls name; it stores no offsets */
 #define POLL_SAFE_MESSAGES 16                   /* this many messages always fit into one response */
@@ -33,11 +34,10 @@ struct poll_request {
     int32_t repeats;
 };
 
-/* Sends the request, also if it was used before. metadata: borrowed until done. */
-void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
-                uint32_t partition, op_fn *done);
-
-/* The same for any Iggy topic. The names are borrowed until done. context NULL: of the present partition. */
+/*
+ * Sends the request, also if it was used before. The names are borrowed until done.
+ * context NULL: of the present partition.
+ */
 void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,
                    uint32_t partition, const struct iggy_partition_context *context, op_fn *done);
 
@@ -75,14 +75,4 @@ int64_t page_next_offset(const struct message_page *page);
 
 /* The end of the partition, as the page shows it. A page without messages shows 0 also for the end 1. */
 int64_t page_end(const struct message_page *page);
-
-/* Who answers the reads of a topic. */
-enum end_source page_source(struct bridge *b, const struct topic_metadata *metadata);
-
-/* ends_report for a page. */
-int64_t page_report(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
-                    const struct message_page *page);
-
-/* The number of messages to poll for about this many bytes. */
-uint32_t poll_count(const struct partition_metadata *partition, int64_t bytes, uint32_t count_max);
 #endif

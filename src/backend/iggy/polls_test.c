@@ -1,4 +1,4 @@
-#include "backend/iggy/fetch/polls.h"
+#include "backend/iggy/polls.h"
 
 #include "backend/iggy/meta_topic.h"
 #include "base/le.h"
