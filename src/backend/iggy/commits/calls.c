@@ -8,7 +8,7 @@
 
 #include "backend/iggy/commits/commits_impl.h"
 #include "backend/iggy/groups/group_offsets.h"
-#include "backend/iggy/topics/topic_metadata.h"
+#include "backend/iggy/topics/parts_lookup.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/logging.h"
@@ -34,9 +34,8 @@ struct commits_job {
     uint64_t tenure;
     uint64_t group_bit; /* one bit, by a hash of the group; 0 for a list */
     int64_t begun_ms;
-    int32_t at; /* the part that is being looked up */
     bool is_prepared;
-    struct topic_lookup topic;
+    struct parts_lookup lookup;
     struct listing_lookup topics;
     struct entries_edit edit;
 };
@@ -119,64 +118,32 @@ static struct link *job_queue(const struct commits_job *job) {
 
 /* ---- topics ---- */
 
-static struct backend_part *job_part(const struct commits_job *job) {
-    return (void *)((char *)job->parts + (size_t)job->at * job->part_bytes);
+static void job_prepared(struct commits_job *job) {
+    job->is_prepared = true;
+    queue_run(job_queue(job));
 }
 
-static void job_on_topic(struct op *op);
+static void job_on_parts(struct op *op) {
+    job_prepared(container_of(op, struct commits_job, lookup.op));
+}
 
-/* at_leader: the cached metadata lacks the partition, which may be new. */
-static void job_prepare(struct commits_job *job, bool at_leader) {
-    while (job->at < job->parts_count && job_part(job)->status)
-        job->at++;
-    if (job->at == job->parts_count) {
-        job->is_prepared = true;
-        queue_run(job_queue(job));
+static void job_prepare(struct commits_job *job) {
+    if (job->parts_count == 0) {
+        job_prepared(job);
         return;
     }
 
-    job->topic = (struct topic_lookup){.name = job_part(job)->topic,
-                                       .id = job_part(job)->id,
-                                       .newer_than_ms = job->begun_ms - (at_leader ? 0 : METADATA_FRESH_MS),
-                                       .deadline_ms = job->deadline_ms,
-                                       .at_leader = at_leader,
-                                       .any_counts = !at_leader,
-                                       .use = job->use};
-    topic_look_up(job->commits->loop, &job->topic, job_on_topic);
-}
-
-/* One lookup serves all neighbouring parts of the same topic. */
-static void job_on_topic(struct op *op) {
-    struct commits_job *job = container_of(op, struct commits_job, topic.op);
-    struct topic_metadata *m = job->topic.metadata;
-    bool asks_again = false;
-
-    for (; job->at < job->parts_count; job->at++) {
-        struct backend_part *part = job_part(job);
-        if (!str_equal(part->topic, job->topic.name) || !uuid_equal(&part->id, &job->topic.id))
-            break;
-        if (part->status)
-            continue;
-
-        bool exists = m && (uint32_t)part->partition < m->partitions_count;
-        asks_again = m && !exists && !job->topic.at_leader;
-        if (asks_again)
-            break;
-        if (exists)
-            part->id = m->facts.id;
-        else
-            part->status = m ? ST_NOT_FOUND : op->status;
-    }
-
-    /* Many unknown topics must not hold up later calls beyond the deadline. */
-    if (clock_ms() >= job->deadline_ms)
-        parts_fail(job->parts, job->parts_count, job->part_bytes, ST_UNAVAILABLE);
-    metadata_unref(m);
-    job_prepare(job, asks_again);
+    job->lookup = (struct parts_lookup){.parts = job->parts,
+                                        .part_bytes = job->part_bytes,
+                                        .parts_count = job->parts_count,
+                                        .use = job->use,
+                                        .newer_than_ms = job->begun_ms - METADATA_FRESH_MS,
+                                        .deadline_ms = job->deadline_ms};
+    parts_look_up(job->commits->loop, &job->lookup, job_on_parts);
 }
 
 static void job_on_listing(struct op *op) {
-    job_prepare(container_of(op, struct commits_job, topics.op), false);
+    job_prepare(container_of(op, struct commits_job, topics.op));
 }
 
 static void job_begin(struct op *op) {
@@ -195,7 +162,7 @@ static void job_begin(struct op *op) {
 
     list_push_tail(job_queue(job), &job->link);
     if (!job->needs_listing) {
-        job_prepare(job, false);
+        job_prepare(job);
         return;
     }
 
