@@ -21,9 +21,11 @@ import kwire  # noqa: E402
 import nodes  # noqa: E402
 import raw  # noqa: E402
 import wire  # noqa: E402
+from application import PROTOCOLS, Group  # noqa: E402
 from gateways import PROBES, Gateways, group_in, slot_of  # noqa: E402
+from ledger import Ledger  # noqa: E402
 from server import ROOT_PASSWORD, ROOT_USER  # noqa: E402
-from steady import LIBRARIES, PROTOCOLS, Group, Steady  # noqa: E402
+from steady import LIBRARIES, Steady  # noqa: E402
 
 KIND = "apache-cluster" if os.environ.get("IGGY_SERVER") else "cluster"
 IDLE_SECONDS = 10
@@ -148,7 +150,8 @@ def takeover(repeats: int) -> None:
         groups = {}
         for library in LIBRARIES:
             create(gateways, library, 6)
-            client = stack.enter_context(Steady(library, gateways.bootstrap, gateways.folder, 6, 0.05))
+            client = Steady(library, gateways.bootstrap, gateways.folder, 6, 0.05, Ledger())
+            stack.enter_context(client)
             for protocol in PROTOCOLS:
                 name = group_in(0, f"{library}-{protocol}")  # one slot, so one coordinator
                 groups[f"{library}, {protocol}"] = client.join(name, protocol)

@@ -1,4 +1,4 @@
-"""The clients of a fault scenario, and the verdict on what they saw.
+"""The clients of a fault scenario, which report to a ledger.
 
 An idempotent producer writes numbered records, a consumer group reads and commits them, and a third client
 asks for commits and ends. Iggy's SDK writes to the same partitions, as a control.
@@ -10,10 +10,10 @@ import logging
 import subprocess
 import threading
 import time
-from collections import Counter
 from pathlib import Path
 
 from confluent_kafka import OFFSET_END, Consumer, KafkaException, Producer, TopicPartition
+from ledger import AT_LEAST_ONCE, GAP, MOVED, REPLACED, REREAD, RESET, Ledger, Numbered
 from sdk import SDKS
 from server import ROOT_PASSWORD, ROOT_USER
 
@@ -22,8 +22,10 @@ QUIET = {"log_level": 0}
 SLACK = 10  # seconds that the gateway's clients may pause longer than the SDK
 STEPS = [*itertools.product(("produce", "consume"), PARTITIONS), ("commit", 0)]
 
-# The other counts are only shown. Duplicates are among those: protocol 0.11 cannot prevent them.
-WRONG = ("lost", "skipped", "resets", "commit_back", "end_back", "send_errors", "never_acked")
+# These are only shown. Protocol 0.11 cannot prevent duplicates, and the copies of Iggy 0.9 can differ in the
+# offsets of a record (README.md). A reset fails a scenario through librdkafka's log.
+TOLERATED = (*AT_LEAST_ONCE, MOVED, REPLACED, GAP, REREAD, RESET, "client error", "nodes differ")
+GROUP = "g"
 
 
 def until(condition, seconds):
@@ -39,6 +41,11 @@ def say(*words):
     print(time.strftime("%H:%M:%S", time.gmtime()), *words, flush=True)
 
 
+def record(value):
+    """The values of the SDK and of probes are not the producer's."""
+    return Numbered("k", int(value[1:])) if value[:1] == b"k" else value
+
+
 class Resets(logging.Handler):
     """librdkafka reports the reset of an offset only in its log."""
 
@@ -48,20 +55,19 @@ class Resets(logging.Handler):
 
     def emit(self, record):
         if "offset reset" in record.getMessage():
-            self.note("resets", record.getMessage())
+            self.note("offset reset", record.getMessage())
 
 
 class Traffic:
     def __init__(self, bootstrap, iggy_address, folder):
         self.client = {"bootstrap.servers": bootstrap}
-        self.member = self.client | {"group.id": "g", "enable.auto.commit": False}
+        self.member = self.client | {"group.id": GROUP, "enable.auto.commit": False}
         self.began, self.ended, self.reading = time.monotonic(), None, True
-        self.counts = Counter()
-        self.acked = set()  # values
-        self.seen = Counter()  # by (partition, offset, value)
+        self.ledger = Ledger(*TOLERATED)
+        self.ledger.add_reader(GROUP)
         self.times = {step: [self.began] for step in STEPS}  # when each step succeeded
-        self.ends, self.commits = {}, {}  # as acknowledged, by partition
 
+        self.has_control_ended = False
         self.control_log = folder / "sdk.log"
         command = [SDKS["python-0.11"][0], Path(__file__).with_name("control.py"), iggy_address]
         command += [ROOT_USER, ROOT_PASSWORD, TOPIC, str(len(PARTITIONS))]
@@ -73,18 +79,17 @@ class Traffic:
         for thread in self.threads:
             thread.start()
 
-    def _note(self, what, *detail):
-        self.counts[what] += 1
-        if self.counts[what] <= 3:
-            say(what, *detail)
+    def _note(self, kind, detail):
+        self.ledger.fault(kind, str(detail))
+        if self.ledger.counts[kind] <= 3:
+            say(kind, detail)
 
     def _delivered(self, error, message):
         if error:
-            self._note("send_errors", error)
+            self._note("not delivered", error)
             return
-        self.acked.add(message.value())
+        self.ledger.acknowledge(message.partition(), message.offset(), record(message.value()))
         self.times["produce", message.partition()].append(time.monotonic())
-        self.ends[message.partition()] = (message.offset() or 0) + 1
 
     def _produce(self):
         producer, numbers = Producer(self.client | QUIET | {"enable.idempotence": True}), itertools.count(1)
@@ -94,7 +99,8 @@ class Traffic:
                 producer.produce(TOPIC, b"k%d" % number, partition=partition, on_delivery=self._delivered)
             time.sleep(0.15)
             producer.poll(0)
-        self.counts["never_acked"] = producer.flush(5)
+        if left := producer.flush(5):
+            self._note("not delivered", f"{left} records have no answer")
 
     def _consume(self):
         logger = logging.getLogger(f"consumer-{self.began}")
@@ -107,9 +113,9 @@ class Traffic:
             messages = consumer.consume(5000, 0.5)
             for message in messages:
                 if message.error():
-                    self._note("consume_errors", message.error())
+                    self._note("client error", message.error())
                 else:
-                    self.seen[message.partition(), message.offset(), message.value()] += 1
+                    self.ledger.read(GROUP, message.partition(), message.offset(), record(message.value()))
                     self.times["consume", message.partition()].append(time.monotonic())
             if messages:
                 self._commit(consumer)
@@ -119,25 +125,32 @@ class Traffic:
         try:
             places = consumer.commit(asynchronous=False)
         except KafkaException as error:
-            self._note("commit_errors", error)
+            self._note("client error", error)
             return
-        self.commits |= {one.partition: one.offset for one in places if one.offset >= 0 and not one.error}
+        for one in places:
+            if one.offset >= 0 and not one.error:
+                self.ledger.commit(GROUP, one.partition, one.offset)
         self.times["commit", 0].append(time.monotonic())
 
     def _watch(self):
         """Neither a commit nor an end may be below what was acknowledged before the question."""
         asker = Consumer(self.member | QUIET)
         while self.reading:
-            self._compare("commit_back", dict(self.commits), asker.committed)
-            self._compare("end_back", dict(self.ends), asker.offsets_for_times)
+            question = self.ledger.question()
+            for one in self._ask(asker.committed):
+                question.answer_commit("the gateway", GROUP, one.partition, one.offset)
+
+            question = self.ledger.question()
+            for one in self._ask(asker.offsets_for_times):
+                question.answer_end("the gateway", one.partition, one.offset)
             time.sleep(0.5)
         asker.close()
 
-    def _compare(self, what, acknowledged, ask):
+    def _ask(self, ask):
         with contextlib.suppress(KafkaException):
-            for one in ask([TopicPartition(TOPIC, partition, OFFSET_END) for partition in PARTITIONS], 3):
-                if not one.error and one.offset < acknowledged.get(one.partition, one.offset):
-                    self._note(what, one.partition, acknowledged[one.partition], "->", one.offset)
+            answers = ask([TopicPartition(TOPIC, partition, OFFSET_END) for partition in PARTITIONS], 3)
+            return [one for one in answers if not one.error]
+        return []
 
     def standing(self, seconds):
         """Waits until every step succeeds again; the steps that do not."""
@@ -149,40 +162,31 @@ class Traffic:
         until(lambda: not late(), seconds)
         return late()
 
-    def _consumed(self):
-        return {value for _, _, value in list(self.seen)}
-
     def stop(self):
         """Ends the writers, lets the consumer catch up, and ends it."""
-        self.counts["control_ended"] = int(self.control.poll() is not None)
+        self.has_control_ended = self.control.poll() is not None
         self.ended = time.monotonic()
         self.control.kill()
         self.control.wait()
         self.threads[0].join()
 
-        until(lambda: self.acked <= self._consumed(), 15)
+        until(lambda: not self.ledger.unread(GROUP), 15)
         self.reading = False
         for thread in self.threads:
             thread.join(20)
+        self.ledger.passed(GROUP)
 
     def _longest_pause(self, times):
         return round(max(b - a for a, b in itertools.pairwise([self.began, *times, self.ended])), 1)
 
-    def _count(self, copies, control_acked):
+    def _check_copies(self, copies, control_acked):
         longest = [max((copy[partition] for copy in copies), key=len) for partition in PARTITIONS]
-        stored = Counter(value for log in longest for value in log.values())
-        firsts = [[int(one[1:]) for one in dict.fromkeys(log.values()) if one[:1] == b"k"] for log in longest]
-        return self.counts + Counter(
-            acked=len(self.acked),
-            lost=len(self.acked - set(stored)),
-            skipped=len((self.acked & set(stored)) - self._consumed()),
-            duplicates=sum(count - 1 for value, count in stored.items() if value[:1] == b"k"),
-            out_of_order=sum(a > b for numbers in firsts for a, b in itertools.pairwise(numbers)),
-            read_again=self.seen.total() - len(self.seen),
-            sdk_acked=len(control_acked),
-            sdk_lost=len(set(control_acked) - set(stored)),
-            nodes_differ=int(any(copy != copies[0] for copy in copies)),
-        )
+        self.ledger.check_logs(lambda p: [(offset, record(value)) for offset, value in longest[p].items()])
+        if any(copy != copies[0] for copy in copies):
+            self.ledger.fault("nodes differ", "")
+
+        lost = set(control_acked).difference(*(log.values() for log in longest))
+        say(f"{self.ledger}; SDK: {len(control_acked)} records, lost: {len(lost)}")
 
     def complaints(self, copies):
         """After stop(). copies: what each node holds (nodes.py)."""
@@ -196,10 +200,9 @@ class Traffic:
         if not copies:
             return ["no node can be read"]
 
-        counts = self._count(copies, control)
-        say("counts:", dict(counts))
-        found = [f"{what}: {counts[what]}" for what in WRONG if counts[what]]
-        if counts["control_ended"] or not control:
+        self._check_copies(copies, control)
+        found = self.ledger.verdict()
+        if self.has_control_ended or not control:
             found.append("the SDK did not run, so there is no control")
         if max(pauses.values()) > control_pause + SLACK:
             found.append(f"the clients paused for {pauses} s, the SDK for {control_pause} s")

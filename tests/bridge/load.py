@@ -7,6 +7,7 @@ from collections import defaultdict
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from kwire import Conn, batch, perr
+from ledger import Numbered
 
 DEADLINE = 40.0  # seconds: what a producer gives a record, and a consumer waits for one
 GRACE = 8.0  # and how much later it must have noticed
@@ -25,23 +26,12 @@ CODES = {
 }
 
 
-class Acks:
-    """What was acknowledged: (producer, partition) -> number -> offset; and what failed, with the seconds that took. Each entry has one writer."""
-
-    def __init__(self):
-        self.offsets = defaultdict(dict)
-        self.failures = []
-
-    def count(self):
-        return sum(map(len, self.offsets.values()))
-
-
 class Writer(threading.Thread):
     """A librdkafka producer. name: of the producer in its records."""
 
-    def __init__(self, bootstrap, name, topic, partitions, acks, seed, idempotent, per_second=400, **config):
+    def __init__(self, bootstrap, name, topic, partitions, ledger, seed, idempotent, per_second=400, **config):
         super().__init__(daemon=True)
-        self.name_, self.topic, self.partitions, self.acks, self.idempotent = name, topic, partitions, acks, idempotent
+        self.name_, self.topic, self.partitions, self.ledger = name, topic, partitions, ledger
         self.random = random.Random(f"{seed}/{name}")
         self.per_second, self.stopping, self.fatal, self.left = per_second, False, None, 0
         self.numbers = [0] * partitions
@@ -75,10 +65,10 @@ class Writer(threading.Thread):
 
         def delivered(error, message):
             if error:
-                self.acks.failures.append((self.name_, partition, number, error.name(), round(time.monotonic() - began, 1)))
+                self.ledger.fault("not delivered", f"{self.name_}/{partition}/{number}: {error.name()} after {time.monotonic() - began:.1f} s")
             else:
-                offset = message.offset()  # None: the server has had it before and doesn't say where
-                self.acks.offsets[self.name_, partition][number] = -1 if offset is None else offset
+                # The offset is None if the server has had the record before and doesn't say where.
+                self.ledger.acknowledge(partition, message.offset(), Numbered(self.name_, number))
 
         self.producer.produce(self.topic, value, partition=partition, on_delivery=delivered)
 
@@ -104,10 +94,12 @@ class Writer(threading.Thread):
 class Reader(threading.Thread):
     """A librdkafka consumer of all partitions from the beginning. What it is given must be without gaps."""
 
-    def __init__(self, bootstrap, topic, partitions, **config):
+    def __init__(self, bootstrap, topic, partitions, ledger, **config):
         super().__init__(daemon=True)
+        self.ledger = ledger
+        ledger.add_reader(self.name)
         self.topic, self.partitions, self.stopping = topic, partitions, False
-        self.records = [[] for _ in range(partitions)]  # (offset, value)
+        self.records = [[] for _ in range(partitions)]  # (offset, Numbered)
         self.complaints = []
         settings = {
             "bootstrap.servers": bootstrap,
@@ -135,11 +127,12 @@ class Reader(threading.Thread):
             elif code == KafkaError._AUTO_OFFSET_RESET:
                 self.complaints.append(f"the consumer of {self.topic}: {message.error()}")
             return
-        records = self.records[message.partition()]
-        want = records[-1][0] + 1 if records else 0
-        if message.offset() != want:
-            self.complaints.append(f"partition {message.partition()}: offset {message.offset()} came where {want} is next")
-        records.append((message.offset(), message.value().decode().rsplit("/", 1)[0]))
+        producer, place, number, _ = message.value().decode().split("/")
+        partition, record = message.partition(), Numbered(producer, int(number))
+        if int(place) != partition:
+            self.complaints.append(f"{record} of partition {place} stands in partition {partition}")
+        self.ledger.read(self.name, partition, message.offset(), record)
+        self.records[partition].append((message.offset(), record))
 
     def run(self):
         while not self.stopping:
@@ -153,6 +146,10 @@ class Reader(threading.Thread):
         while time.monotonic() < deadline and any(end < want for end, want in zip(self.ends(), ends)):
             time.sleep(0.05)
         return [(partition, end, want) for partition, (end, want) in enumerate(zip(self.ends(), ends)) if end < want]
+
+    def check(self):
+        """After its end: what it was given counts as the whole log."""
+        self.ledger.check_logs(lambda partition: self.records[partition])
 
 
 class Asker(threading.Thread):
@@ -259,36 +256,3 @@ def ends_of(bootstrap, topic, partitions):
     found = {part["p"]: (part["err"], part["off"]) for part in answer["topics"][0]["parts"]}
     assert all(code == 0 for code, _ in found.values()), found
     return [found[partition][1] for partition in range(partitions)]
-
-
-def judge(records, acks, once):
-    """Complaints. records: (offset, value) of every partition, whole; once: names of producers whose records must be there once and in order."""
-    complaints = []
-    seen = defaultdict(list)  # (producer, partition) -> (number, offset) in offset order
-    for partition, found in enumerate(records):
-        for offset, value in found:
-            producer, place, number = value.rsplit("/", 2)
-            if int(place) != partition:
-                complaints.append(f"{value} stands in partition {partition}")
-            seen[producer, partition].append((int(number), offset))
-    for (producer, partition), known in sorted(acks.offsets.items()):
-        found = defaultdict(set)
-        for number, offset in seen[producer, partition]:
-            found[number].add(offset)
-        lost = [(number, offset) for number, offset in known.items() if number not in found]
-        if lost:
-            complaints.append(f"{producer}, partition {partition}: {len(lost)} acknowledged records are lost, first with their offsets {lost[:5]}")
-        moved = [(number, offset) for number, offset in known.items() if offset >= 0 and number in found and offset not in found[number]]
-        if moved:
-            complaints.append(f"{producer}, partition {partition}: not at the acknowledged offset: {moved[:5]}")
-    for (producer, partition), found in sorted(seen.items()):
-        if producer not in once:
-            continue
-        numbers = [number for number, _ in found]
-        if len(set(numbers)) != len(numbers):
-            twice = sorted(number for number in set(numbers) if numbers.count(number) > 1)
-            complaints.append(f"{producer}, partition {partition}: {len(twice)} records are there twice, first {twice[:5]}")
-        elif numbers != sorted(numbers):
-            at = next(i for i in range(1, len(numbers)) if numbers[i] < numbers[i - 1])
-            complaints.append(f"{producer}, partition {partition}: out of order: {numbers[max(at - 3, 0) : at + 3]}")
-    return complaints

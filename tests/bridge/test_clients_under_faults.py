@@ -13,7 +13,8 @@ from bridge import Bridge
 from driver import ClientError
 from faults import Faults
 from kinds import ONE_NODE, protocol_of
-from load import DEADLINE, Acks, Reader, create, ends_of, judge
+from ledger import AT_LEAST_ONCE, Ledger, Numbered
+from load import DEADLINE, Reader, create, ends_of
 from records import Record
 from test_faults import PLANS, SECONDS, SEED
 
@@ -22,7 +23,7 @@ PARTITIONS = 3
 BATCH = 20
 
 
-def write(library, driver, topic, acks, end):
+def write(library, driver, topic, ledger, end):
     """Batches of numbered records until `end`, and one at least; (complaints, batches acknowledged, refusals)."""
     numbers, good, refused = [0] * PARTITIONS, 0, []
     try:
@@ -38,7 +39,7 @@ def write(library, driver, topic, acks, end):
                 continue
             good += 1
             for number, (_, offset) in zip(range(first, first + BATCH), places):
-                acks.offsets[library, partition][number] = offset
+                ledger.acknowledge(partition, offset, Numbered(library, number))
     except queue.Empty:
         driver.kill()
         return [f"{library} waits for ever"], good, refused
@@ -52,11 +53,11 @@ def write(library, driver, topic, acks, end):
 def test_other_libraries_lose_nothing_acknowledged(generation, tmp_path):
     with Bridge(generation, between=lambda address: Faults(address, SEED)) as bridge, concurrent.futures.ThreadPoolExecutor(len(LIBRARIES)) as pool:
         create(bridge.bootstrap, "t", PARTITIONS)
-        acks = Acks()
+        ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" else Ledger()
         drivers = dict(zip(LIBRARIES, pool.map(lambda one: clients.start(one, bridge.bootstrap, str(tmp_path)), LIBRARIES)))
         end = time.monotonic() + SECONDS
         bridge.proxy.begin(PLANS["everything"])
-        runs = {one: pool.submit(write, one, driver, "t", acks, end) for one, driver in drivers.items()}
+        runs = {one: pool.submit(write, one, driver, "t", ledger, end) for one, driver in drivers.items()}
         time.sleep(SECONDS)
         bridge.proxy.calm()
         complaints = []
@@ -66,11 +67,12 @@ def test_other_libraries_lose_nothing_acknowledged(generation, tmp_path):
             complaints += found
             if good == 0:
                 complaints.append(f"nothing of {library} was acknowledged: {refused[:2]}")
-        reader = Reader(bridge.bootstrap, "t", PARTITIONS)
+        reader = Reader(bridge.bootstrap, "t", PARTITIONS, ledger)
         reader.start()
         missing = reader.read_to(ends_of(bridge.bootstrap, "t", PARTITIONS), DEADLINE)
         reader.stopping = True
         reader.join(10)
         complaints += [f"the consumer gets no further than {one}" for one in missing] + reader.complaints
-        complaints += judge(reader.records, acks, set(LIBRARIES) if protocol_of(generation) != "0.11" else set())
+        reader.check()
+        complaints += ledger.verdict()
         assert not complaints, f"FAULTS_SEED={SEED}: " + "; ".join(dict.fromkeys(complaints))

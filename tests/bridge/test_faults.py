@@ -12,7 +12,8 @@ import pytest
 from bridge import Bridge
 from faults import Faults, Plan
 from kinds import ONE_NODE, protocol_of
-from load import DEADLINE, GRACE, Acks, Asker, Reader, Writer, create, ends_of, judge
+from ledger import AT_LEAST_ONCE, Ledger
+from load import DEADLINE, GRACE, Asker, Reader, Writer, create, ends_of
 
 SEED = int(os.environ.get("FAULTS_SEED", "1"))
 SECONDS = float(os.environ.get("FAULTS_SECONDS", "3"))
@@ -37,15 +38,16 @@ def generation(request):
 class Load:
     """Producers with and without idempotence, a consumer, and one who asks for everything else."""
 
-    def __init__(self, bridge, topic, seed):
+    def __init__(self, bridge, topic, seed, ledger):
         create(bridge.bootstrap, topic, PARTITIONS)
         create(bridge.bootstrap, topic + "-raw", 1)
-        self.bridge, self.topic, self.acks = bridge, topic, Acks()
+        self.bridge, self.topic, self.ledger = bridge, topic, ledger
+        ledger.tolerate(AT_LEAST_ONCE, "plain2")
         self.writers = [
-            Writer(bridge.bootstrap, f"{'once' if once else 'plain'}{number}", topic, PARTITIONS, self.acks, seed, once)
+            Writer(bridge.bootstrap, f"{'once' if once else 'plain'}{number}", topic, PARTITIONS, ledger, seed, once)
             for number, once in enumerate((True, True, False))
         ]
-        self.reader = Reader(bridge.bootstrap, topic, PARTITIONS)
+        self.reader = Reader(bridge.bootstrap, topic, PARTITIONS, ledger)
         self.asker = Asker(bridge.bootstrap, topic, seed)
         for thread in (*self.writers, self.reader, self.asker):
             thread.start()
@@ -65,30 +67,30 @@ class Load:
         if self.asker.is_alive():
             complaints.append("the asker hangs")
         complaints += self.asker.complaints + self.asker.check_topics()
-        complaints += [f"a record was not delivered: {failure}" for failure in self.acks.failures[:5]]
         missing = self.reader.read_to(ends_of(self.bridge.bootstrap, self.topic, PARTITIONS), DEADLINE)
         complaints += [f"the consumer stopped in partition {partition} at {end} of {want}" for partition, end, want in missing]
         self.reader.stopping = True
         self.reader.join(10)
         return complaints + self.reader.complaints
 
-    def judge(self, once):
+    def judge(self):
         """Complaints about what is stored, read anew."""
-        again = Reader(self.bridge.bootstrap, self.topic, PARTITIONS)
+        again = Reader(self.bridge.bootstrap, self.topic, PARTITIONS, self.ledger)
         again.start()
         missing = again.read_to(ends_of(self.bridge.bootstrap, self.topic, PARTITIONS), DEADLINE)
         again.stopping = True
         again.join(10)
-        names = {writer.name_ for writer in self.writers if writer.idempotent} if once else set()
-        complaints = judge(again.records, self.acks, names) + judge(self.reader.records, self.acks, names)
-        return complaints + [f"a new consumer gets no further than {one}" for one in missing] + again.complaints
+        again.check()
+        self.reader.check()
+        return self.ledger.verdict() + [f"a new consumer gets no further than {one}" for one in missing] + again.complaints
 
 
 def run(generation, plan, during=None, **settings):
     keep = os.environ.get("KEEP")
     folder = tempfile.mkdtemp(prefix="faults-", dir=keep) if keep else None
     with Bridge(generation, folder, between=lambda address: Faults(address, SEED), **settings) as bridge:
-        load = Load(bridge, "numbered", SEED)
+        ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" else Ledger()
+        load = Load(bridge, "numbered", SEED, ledger)
         time.sleep(0.3)
         bridge.proxy.begin(plan)
         if during:
@@ -97,11 +99,11 @@ def run(generation, plan, during=None, **settings):
             time.sleep(SECONDS)
             assert bridge.proxy.hit.wait(DEADLINE), "no fault happened"
         bridge.proxy.calm()
-        complaints = load.end() + load.judge(once=protocol_of(generation) != "0.11")
+        complaints = load.end() + load.judge()
         slow = {api: round(seconds, 2) for api, seconds in load.asker.slowest.items()}
         codes = {f"{api} {code}": count for (api, code), count in sorted(load.asker.codes.items())}
-        print(f"{load.acks.count()} acknowledged; faults {dict(bridge.proxy.counts)}; codes {codes}; slowest {slow}")
-        assert load.acks.count() > 0
+        print(f"{ledger}; faults {dict(bridge.proxy.counts)}; codes {codes}; slowest {slow}")
+        assert ledger.count() > 0
         assert not complaints, f"FAULTS_SEED={SEED}: " + "; ".join(dict.fromkeys(complaints))
 
 

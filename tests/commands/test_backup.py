@@ -128,7 +128,7 @@ def test_consumers_that_outlive_a_restore_skip_no_record(kind, tmp_path):
 
             server.kill()
             groups.writer.join()
-            groups.acknowledged = [[] for _ in groups.acknowledged]
+            groups.new_ledger()
             server.data = str(tmp_path / "copy")
             server.start()
             groups.resume()

@@ -13,6 +13,7 @@ import time
 import java
 from confluent_kafka import Consumer, TopicPartition
 from kwire import Conn, batch
+from ledger import Ledger
 from load import PATIENCE_S, create, wait_until
 
 TOPIC, PARTITIONS = "numbered", 2
@@ -29,7 +30,7 @@ HABITS = ("restarts", "member", "assigned")
 
 
 class Reader:
-    """One group with one consumer. `seen` has the numbers that it got from each partition."""
+    """One group with one consumer. `latest` has the last number that it got from each partition."""
 
     def __init__(self, client, habit, bootstrap, protocol):
         self.client, self.habit, self.name = client, habit, f"{type(client).__name__}-{habit}"
@@ -37,11 +38,11 @@ class Reader:
         if protocol == "classic":
             self.settings["heartbeat.interval.ms"] = 200
 
-        self.seen, self.latest = [set() for _ in range(PARTITIONS)], [-1] * PARTITIONS
+        self.ledger, self.latest = None, [-1] * PARTITIONS
         self.running = self.stopping = False
 
     def note(self, partition, number):
-        self.seen[partition].add(number)
+        self.ledger.read(self.name, partition, None, number)  # a cut gives offsets to other records
         self.latest[partition] = number
 
 
@@ -109,8 +110,8 @@ class Groups:
         self.bootstrap, self.random = bootstrap, random.Random(seed)
         protocol = ("classic", "consumer")[seed % 2]
         self.readers = [Reader(client, habit, bootstrap, protocol) for client in clients for habit in HABITS]
-        self.numbers, self.acknowledged = itertools.count(), [[] for _ in range(PARTITIONS)]
-        self.writer = None
+        self.numbers, self.writer = itertools.count(), None
+        self.new_ledger()
 
         create(bootstrap, TOPIC, PARTITIONS)
         conn = Conn(bootstrap, timeout=PATIENCE_S)
@@ -119,6 +120,13 @@ class Groups:
             answer = conn.rq("OffsetCommit", 7, {"group": reader.name, "gen": -1, "member": "", "topics": topics})
             assert not any(part["err"] for part in answer["topics"][0]["parts"]), answer
         conn.close()
+
+    def new_ledger(self):
+        """The earlier records are no longer due."""
+        self.ledger = Ledger()
+        for reader in self.readers:
+            self.ledger.add_reader(reader.name)
+            reader.ledger = self.ledger
 
     def _produce(self, conn, partition, count, acks):
         """False: the server is gone."""
@@ -130,8 +138,8 @@ class Groups:
             return False
 
         assert answer["topics"][0]["parts"][0]["err"] == 0, answer
-        if acks == -1:
-            self.acknowledged[partition] += numbers
+        for number in numbers if acks == -1 else ():
+            self.ledger.acknowledge(partition, None, number)
         return True
 
     def _write_until_the_cut(self, conn):
@@ -157,14 +165,12 @@ class Groups:
 
     def complaints(self):
         """Waits until each reader has passed all records that are acknowledged now. What did it skip?"""
-        due, found = [set(numbers) for numbers in self.acknowledged], []
+        due = {reader: self.ledger.unread(reader.name) for reader in self.readers}
         last = next(self.numbers)
         for reader in self.readers:
             wait_until(lambda reader=reader: min(reader.latest) > last, f"{reader.name} gets no new records")
-            for partition in range(PARTITIONS):
-                if skipped := due[partition] - reader.seen[partition]:
-                    found.append(f"{reader.name} skipped {len(skipped)} records of partition {partition}")
-        return found
+            self.ledger.passed(reader.name, due[reader])
+        return self.ledger.verdict()
 
     def stop(self, *habits):
         """These readers commit and close."""

@@ -10,6 +10,7 @@ from statistics import median
 
 import confluent_kafka as ck
 from confluent_kafka.admin import AdminClient, NewTopic
+from ledger import MOVED, REREAD, Ledger
 from load import create
 from sdk import PASSWORD, USER, Client, Refused, message, payloads
 
@@ -58,35 +59,41 @@ class KafkaClient(Worker):
         self.producer = ck.Producer(settings | {"enable.idempotence": True, "message.timeout.ms": PATIENCE * 1000})
         self.consumer = ck.Consumer(settings | {"group.id": "soak", "enable.auto.commit": False, "auto.offset.reset": "earliest"})
         self.consumer.subscribe([self.topic])
-        self.written, self.read, self.errors = Counter(), Counter(), []
+        self.written = Counter()
 
     def delivered(self, error, record):
-        if error or record.offset() != int(record.value()):
-            self.errors.append(f"record {int(record.value())} of partition {record.partition()}: {error or f'offset {record.offset()}'}")
+        if error:
+            self.ledger.fault("not delivered", f"record {int(record.value())} of partition {record.partition()}: {error}")
+        else:
+            self.ledger.acknowledge(*self.entry(record))
+
+    def entry(self, record):
+        if record.offset() != (number := int(record.value())):
+            self.ledger.fault(MOVED, f"record {number} of partition {record.partition()} has offset {record.offset()}")
+        return record.partition(), record.offset(), number
 
     def round(self):
+        self.ledger = Ledger(REREAD)  # one for each round, because the records of hours would fill the memory
+        self.ledger.add_reader(self.topic, ends=self.written)
         for number in range(RECORDS):
             partition = number % PARTITIONS
             self.producer.produce(self.topic, b"%d" % self.written[partition] + PADDING, partition=partition, on_delivery=self.delivered)
             self.written[partition] += 1
         assert self.producer.flush(PATIENCE) == 0, "records were not acknowledged in time"
-        assert not self.errors, self.errors[:3]
         self.read_all()
+        assert not self.ledger.verdict(), self.ledger.verdict()
         self.delete_all()
 
     def read_all(self):
         deadline = time.monotonic() + PATIENCE
-        while self.read != self.written:
-            assert time.monotonic() < deadline, f"acknowledged: {dict(self.written)} records of each partition, read: {dict(self.read)}"
+        while self.ledger.unread(self.topic) and not self.ledger.verdict() and time.monotonic() < deadline:
             record = self.consumer.poll(1)
-            if not record or record.error():
-                continue  # the server may be restarting
-            partition, offset = record.partition(), record.offset()
-            assert int(record.value()) == offset <= self.read[partition], f"record {int(record.value())} at {offset} after {self.read[partition]}"
-            self.read[partition] = max(self.read[partition], offset + 1)
+            if record and not record.error():  # the server may be restarting
+                self.ledger.read(self.topic, *self.entry(record))
+        self.ledger.passed(self.topic)
 
     def positions(self):
-        return [ck.TopicPartition(self.topic, partition, count) for partition, count in self.read.items()]
+        return [ck.TopicPartition(self.topic, partition, count) for partition, count in self.written.items()]
 
     def delete_all(self):
         """Commits and deletes what was read. An interrupted call is left to the next round."""

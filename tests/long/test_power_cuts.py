@@ -174,7 +174,7 @@ def test_the_folders_of_the_first_acknowledged_record_survive(preload, tmp_path,
     machine, data = Machine(preload, tmp_path, SEED), batch([(b"key", b"value")])
     machine.random = OnlyWhatWasSynced()
 
-    def produce_and_kill(acks):
+    def produce_and_kill(data, acks):
         conn = Conn(machine.server.bootstrap, timeout=120)
         body = {"acks": acks, "timeout": 120_000, "topics": [{"name": "first", "parts": [{"p": 0, "rec": data}]}]}
         part = conn.rq("Produce", 9, body)["topics"][0]["parts"][0]
@@ -186,12 +186,12 @@ def test_the_folders_of_the_first_acknowledged_record_survive(preload, tmp_path,
     machine.boot()
     create(machine.server.bootstrap, "first", 1)
     if killed_before:
-        produce_and_kill(acks=1)
+        produce_and_kill(batch([(b"key", b"earlier")]), acks=1)
         machine.disk.replay(machine.journal)
         synced_names = machine.disk.folders
         machine.boot()
         machine.disk.folders = synced_names
-    machine.acknowledged.add("first", 0, produce_and_kill(acks=-1), data, 1)
+    machine.acknowledged.add("first", 0, produce_and_kill(data, acks=-1), data, 1)
 
     machine.cut_power()
     machine.boot()

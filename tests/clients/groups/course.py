@@ -49,7 +49,7 @@ class Course:
 
     def _outage(self):
         for group in self.groups:
-            group.ledger.outages += 1
+            group.starts.outages += 1
 
     def interrupted(self, server, end, keeps_groups=True):
         """server ends (stop, or kill) and starts again. keeps_groups: the members need not join again."""
@@ -68,7 +68,9 @@ class Course:
         acknowledged = self.writer.stop()
 
         def step(group):
-            group.until("all records", lambda: not group.ledger.missing(acknowledged))
+            for entry in acknowledged:
+                group.ledger.acknowledge(*entry)
+            group.until("all records", lambda: not group.ledger.unread(group.name))
             for name in list(group.members):
                 group.leave(name)
 

@@ -7,7 +7,8 @@ import clients
 import confluent_kafka as ck
 from confluent_kafka.admin import AdminClient
 from driver import ClientError
-from ledger import Ledger
+from ledger import GAP, REREAD, Ledger
+from starts import Starts
 
 PARTITIONS = 6
 TOPIC = "numbers"
@@ -49,7 +50,7 @@ class Member(threading.Thread):
         self.group.changed()
 
     def _round(self):
-        self.group.ledger.polling(self.short)
+        self.group.starts.polling(self.short)
         try:
             assigned, records = self.driver.poll(50, 250)
         except ClientError as error:
@@ -58,7 +59,9 @@ class Member(threading.Thread):
                 return
             self.assigned, records, assigned = set(), [], set()
             self.leaving.wait(0.2)  # the server may be away
-        self.group.ledger.processed(self.short, records)
+        self.group.starts.processed(self.short, records)
+        for record in records:
+            self.group.ledger.read(self.group.name, record.partition, record.offset, int(record.value))
         if records:
             self._commit(records)
         self.assigned, self.rebalances = assigned, self.driver.rebalances()
@@ -66,11 +69,11 @@ class Member(threading.Thread):
         self.group.changed()
 
     def _commit(self, records):
-        attempt = self.group.ledger.committing(self.short, records)
+        attempt = self.group.starts.committing(self.short, records)
         try:
-            self.group.ledger.committed_all(attempt, self.driver.commit())
+            self.group.starts.committed_all(attempt, self.driver.commit())
         except ClientError as error:
-            self.group.ledger.commit_failed(attempt, error.name)
+            self.group.starts.commit_failed(attempt, error.name)
             self.ended = error.name if error.name in OVER else None
 
 
@@ -79,7 +82,9 @@ class Group:
 
     def __init__(self, name, client, assignor, bootstrap, logs):
         self.name, self.client, self.assignor, self.bootstrap, self.logs = name, client, assignor, bootstrap, logs
-        self.ledger = Ledger(PARTITIONS, carried=client == "kafkajs")
+        self.starts = Starts(PARTITIONS, carried=client == "kafkajs")
+        self.ledger = Ledger(GAP, REREAD)  # `starts` has the exact rule for these
+        self.reader = self.ledger.add_reader(name)
         self.members, self.past = {}, []
         self.event = threading.Condition()
 
@@ -88,14 +93,14 @@ class Group:
             self.event.notify_all()
 
     def complain(self, text):
-        self.ledger.complaints.append(text)
+        self.starts.complaints.append(text)
         self.changed()
 
     def join(self, name, client=None, instance=None, now=True, assignor=None):
         """With now=False its process starts and waits for joins()."""
         member = Member(self, name, client or self.client, instance, assignor or self.assignor)
         if (member.client, self.assignor) == RESTARTS:
-            self.ledger.restarting.add(name)
+            self.starts.restarting.add(name)
         self.members[name] = member
         if now:
             member.may_join.set()
@@ -125,7 +130,8 @@ class Group:
         deadline = time.monotonic() + PATIENCE
         with self.event:
             while True:
-                assert not self.ledger.complaints, f"{self.name}: {self.ledger.complaints[:3]}"
+                complaints = self.starts.complaints[:3] + self.ledger.verdict()
+                assert not complaints, f"{self.name}: {complaints}"
                 assert always(), f"{self.name}, while waiting for {what}: {self.state()}"
                 if check():
                     return
@@ -136,7 +142,7 @@ class Group:
 
     def state(self):
         members = {name: (sorted(member.assigned), member.rebalances, member.polls, member.ended) for name, member in self.members.items()}
-        return f"members {members}, committed {self.ledger.ends()}, read {self.ledger.counts()}"
+        return f"members {members}, committed {self.starts.ends()}, read {self.reader.ends.copy()}"
 
     def described(self):
         """What the server says of the group."""
@@ -157,8 +163,8 @@ class Group:
     def shared(self, what, always=lambda: True):
         """Waits until the partitions are shared out, and something was processed from each after that."""
         self.until(f"partitions shared {what}", self.is_shared, always)
-        before = self.ledger.counts()
-        self.until(f"records {what}", lambda: all(count > before[place] for place, count in self.ledger.counts().items()) and self.is_shared(), always)
+        before = self.reader.ends.copy()
+        self.until(f"records {what}", lambda: all(self.reader.ends.get(place, 0) > before.get(place, 0) for place in range(PARTITIONS)) and self.is_shared(), always)
 
     def marks(self):
         return {member: member.rebalances for member in self.members.values()}

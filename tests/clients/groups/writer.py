@@ -10,7 +10,7 @@ PAUSE = 0.03  # s
 
 
 class Writer(threading.Thread):
-    """`acknowledged` is (partition, offset) -> number of all that the server has confirmed."""
+    """`acknowledged` has (partition, offset, number) of all that the server has confirmed."""
 
     def __init__(self, bootstrap):
         super().__init__(daemon=True)
@@ -19,7 +19,7 @@ class Writer(threading.Thread):
             made.result(20)
         settings = {"bootstrap.servers": bootstrap, "log_level": 0, "acks": "all", "linger.ms": 5, "message.timeout.ms": 300000, "reconnect.backoff.max.ms": 500}
         self.producer = ck.Producer(settings)
-        self.acknowledged, self.failed, self.stopping = {}, [], threading.Event()
+        self.acknowledged, self.failed, self.stopping = [], [], threading.Event()
 
     def run(self):
         number = 0
@@ -32,7 +32,7 @@ class Writer(threading.Thread):
         if error:
             self.failed.append(f"{message.value()}: {error}")
         else:
-            self.acknowledged[message.partition(), message.offset()] = int(message.value())
+            self.acknowledged.append((message.partition(), message.offset(), int(message.value())))
 
     def stop(self):
         """Returns when everything was confirmed."""

@@ -10,6 +10,8 @@ from server import ROOT_PASSWORD, ROOT_USER
 from steady import LIBRARIES
 from witness import GROUPS, LATE, mark
 
+TOPICS = [*LIBRARIES, "verifiable"]  # one for each client
+
 # ---- gateways ----
 
 EXTRA = 4  # the node id of the gateway that joins
@@ -149,7 +151,7 @@ ELECTION_SECONDS = 15
 CATCH_UP_SECONDS = 3
 PARTITIONS = [
     *((log_audit.STREAM, log_audit.TOPIC, number) for number in range(SLOTS + 1)),
-    *(("kafka", library, number) for library in LIBRARIES for number in range(3)),
+    *(("kafka", topic, number) for topic in TOPICS for number in range(3)),
     ("kafka", "__kafka_offsets", 0),
 ]
 

@@ -7,11 +7,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import blows
+from application import PATIENCE, PROTOCOLS
 from gateways import Gateways, slot_of
 from kwire import mktopic
+from ledger import AT_LEAST_ONCE, END_BACK, GAP, MOVED, REREAD, RESET, Ledger
 from log_audit import Audit
-from steady import LIBRARIES, PROTOCOLS, Steady
-from witness import GROUPS, ONCE, PARTITIONS, PATIENCE, TOPIC, Witness
+from steady import IDEMPOTENT, LIBRARIES, Steady
+from verifiable import Verifiable
+from witness import GROUPS, ONCE, PARTITIONS, TOPIC, Witness
 
 NODES = (1, 2, 3)
 SURVIVOR = 1  # is only paused and cut off, so that a leak adds up
@@ -54,8 +57,8 @@ class Ordeal:
             one = self.gateways[node]
             assert one.process.poll() is None, f"gateway {node} has ended: {one.log()[-3000:]}"
             assert one.rss() < MEMORY_BYTES_MAX, f"gateway {node} has {one.rss()} bytes"
-        for client in self.clients:
-            assert not client.complaints, client.complaints[:3]
+        for judge in self.witness.ledger, *self.clients:
+            assert not judge.verdict(), judge.verdict()
         for task in [task for task in self.tasks if task.done()]:
             self.tasks.remove(task)
             task.result()
@@ -84,7 +87,7 @@ class Ordeal:
 
     def flow(self):
         """Every group reads and commits a new record of each partition, and so all earlier ones."""
-        for client, ends in [(client, client.ends.copy()) for client in self.clients]:
+        for client, ends in [(client, client.ledger.question().ends) for client in self.clients]:
             self.until_none("new commits", lambda client=client, ends=ends: client.behind(ends))
 
     def recover(self):
@@ -125,6 +128,7 @@ class Ordeal:
         self.gateways.add(blows.EXTRA)
         for node in self.gateways.nodes:
             self.spawn(self.witness.watch, node)
+        self.spawn(self.witness.watch_ends)
         self.spawn(self.witness.fill, GROUPS[slot_of("java-classic")], ballast)
         self.recover()
 
@@ -137,7 +141,7 @@ class Ordeal:
         stack.enter_context(fault(self, node))
 
     def _change_a_group(self):
-        client = self.chance.choice(self.clients)
+        client = self.chance.choice([one for one in self.clients if isinstance(one, Steady)])
         group = self.chance.choice(list(client.groups.values()))
         if len(group.members) > 1:
             self.note("member_leaves", group.name)
@@ -201,14 +205,21 @@ class Ordeal:
 
     def report(self):
         say("faults:", dict(self.counts))
-        say(f"witness: {len(self.witness.acknowledged)} commits, {self.witness.answers} answers")
+        say(f"witness: {len(self.witness.acknowledged)} commits, {self.witness.answers} answers, {self.witness.ends} ends")
         say("log:", self.audit)
         say(f"gateway {SURVIVOR}, first and last:", {key: (all[:1], all[-1:]) for key, all in self.sizes.items()})
         for client in self.clients:
-            say(f"{client.topic}: {client.acknowledged} records; errors: {dict(client.errors)}")
-            for group in client.groups.values():
-                counts = len(group.commit_times), group.assignments, group.repeats
-                say("  {}: {} commits, {} assignments, {} records read again".format(group.name, *counts))
+            say(client)
+
+
+def ledger(kind, name):
+    """What is only counted: README.md gives the reasons."""
+    tolerated = {REREAD}
+    if name in LIBRARIES:
+        tolerated |= {RESET, *(() if name in IDEMPOTENT else AT_LEAST_ONCE)}
+    if kind != "cluster":
+        tolerated |= {*AT_LEAST_ONCE, END_BACK, GAP, MOVED, RESET}
+    return Ledger(*tolerated)
 
 
 @contextlib.contextmanager
@@ -222,12 +233,16 @@ def ordeal(kind, folder, seed, ballast=20_000):
         gateways.server.inbox = 65_536  # a node never gets back the writes that a full inbox drops
 
     # The pool ends last, because its threads may wait for a paused gateway.
-    with ThreadPoolExecutor(8) as pool, gateways, contextlib.ExitStack() as stack:
+    with ThreadPoolExecutor(9) as pool, gateways, contextlib.ExitStack() as stack:
         with gateways.connect(SURVIVOR) as conn:
-            for topic, partitions in ({TOPIC: PARTITIONS} | dict.fromkeys(LIBRARIES, 3)).items():
+            for topic, partitions in ({TOPIC: PARTITIONS} | dict.fromkeys(blows.TOPICS, 3)).items():
                 assert mktopic(conn, topic, partitions) == 0
 
-        clients = [stack.enter_context(Steady(one, gateways.bootstrap, folder, 3, 0.3)) for one in LIBRARIES]
+        clients = []
+        for name in blows.TOPICS:
+            start = Steady if name in LIBRARIES else Verifiable
+            client = start(name, gateways.bootstrap, folder, 3, 0.3, ledger(kind, name))
+            clients.append(stack.enter_context(client))
         for client in clients:
             for protocol in PROTOCOLS:
                 client.join(f"{client.topic}-{protocol}", protocol)
@@ -237,4 +252,6 @@ def ordeal(kind, folder, seed, ballast=20_000):
         stack.callback(run.witness.closing.set)
         run.begin(ballast)
         yield run
+        for client in clients:
+            client.check_logs(gateways[SURVIVOR].bootstrap)
         run.check()

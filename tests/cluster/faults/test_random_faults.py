@@ -66,7 +66,7 @@ def build_without(folder, file, function):
 def test_the_checks_fail_without_fencing(tmp_path, monkeypatch):
     monkeypatch.setattr(server, "BINARY", build_without(tmp_path / "copy", "src/cluster/fold.c", "follows_head"))
 
-    with pytest.raises(AssertionError, match="a deposed gateway's|a commit went back") as failure:
+    with pytest.raises(AssertionError, match="a deposed gateway's|commit went back") as failure:
         with ordeal("cluster", tmp_path, seed(1)) as run:
             for _ in range(5):
                 run.depose()

@@ -7,13 +7,14 @@ import contextlib
 import itertools
 import threading
 
+from application import PATIENCE
 from gateways import NOT_SERVED, SLOTS, group_in
 from kwire import CLOSED, Conn, pparts
+from ledger import Ledger
 
 TOPIC, PARTITIONS = "marks", 24
 GROUPS = [group_in(slot, "witness") for slot in range(SLOTS)]
 RETRIED = {7, *NOT_SERVED}
-PATIENCE = 240  # seconds for anything that must happen
 
 # Each partition of a group has one writer, so its offsets rise. The thread for node N has partition N.
 ONCE, LATE, BALLAST = 0, 5, range(6, PARTITIONS)
@@ -29,10 +30,12 @@ class Witness:
     def __init__(self, gateways, clients):
         self.gateways, self.clients = gateways, clients
         self.offsets = itertools.count(1)
-        self.floors = {}  # the last acknowledged offset, by (group, topic, partition)
+        self.ledger = Ledger()
+        for group in GROUPS:
+            self.ledger.add_reader(group)
         self.acknowledged = {}  # the node that acknowledged it, by offset
         self.reported = set()  # offsets that a gateway has given as committed
-        self.answers = 0
+        self.answers = self.ends = 0  # how many were compared
         self.closing = threading.Event()
 
     def _ask(self, node, *request):
@@ -56,25 +59,22 @@ class Witness:
         if errors != {0}:
             return False
 
-        self.floors.update({(group, TOPIC, p): offset for p in partitions})
+        for partition in partitions:
+            self.ledger.commit(group, partition, offset)
         self.acknowledged[offset] = node
         return True
 
-    def _floors(self):
-        """{group: {(topic, partition): offset}}, with the groups of the stock clients."""
-        floors = {group: {} for group in GROUPS}
-        for (group, *place), offset in self.floors.copy().items():
-            floors[group][tuple(place)] = offset
-        for client in self.clients:
-            for group in client.groups.values():
-                floors[group.name] = {(client.topic, p): end for p, end in group.commits.copy().items()}
-        return floors
+    def _questions(self):
+        """{group: (topic, Question)}, with the groups of the stock clients."""
+        ledgers = {TOPIC: self.ledger} | {client.topic: client.ledger for client in self.clients}
+        questions = {topic: ledger.question() for topic, ledger in ledgers.items()}
+        return {group: (topic, one) for topic, one in questions.items() for group in one.commits}
 
     def check(self, node):
         """No answer may be older than a commit that was acknowledged before the question. Returns the groups
         for which the gateway answers."""
-        floors = self._floors()
-        answer = self._ask(node, "OffsetFetch", 8, {"groups": [{"group": one, "topics": None} for one in floors]})
+        questions = self._questions()
+        answer = self._ask(node, "OffsetFetch", 8, {"groups": [{"group": one, "topics": None} for one in questions]})
 
         served = []
         for group in answer["groups"] if answer else []:
@@ -82,24 +82,23 @@ class Witness:
             errors = {group["err"], *(part["err"] for part in found.values())} - {0}
             assert errors <= RETRIED, f"gateway {node} answers a question about {name} with {errors}"
             if not errors:
-                self._compare(f"gateway {node}, group {name}", found, floors[name])
+                self._compare(f"gateway {node}", name, found, *questions[name])
                 served.append(name)
         return served
 
-    def _compare(self, where, found, floors):
-        for place, floor in floors.items():
-            offset = found[place]["off"] if place in found else -1
-            assert offset >= floor, f"a commit went back from {floor} to {offset}: {where}, {place}"
+    def _compare(self, source, group, found, topic, question):
+        for partition in question.commits[group]:
+            question.answer_commit(source, group, partition, found.get((topic, partition), {"off": -1})["off"])
 
-        for (topic, _), part in found.items():
-            if topic == TOPIC:
-                assert part["meta"].rstrip() == mark(part["off"]), f"wrong metadata: {where}, {part}"
+        for (name, _), part in found.items():
+            if name == TOPIC:
+                assert part["meta"].rstrip() == mark(part["off"]), f"wrong metadata: {source}, {group}, {part}"
                 self.reported.add(part["off"])
         self.answers += 1
 
     def unserved(self):
         """Checks all running gateways, and returns the groups for which none answers."""
-        return set(self._floors()).difference(*map(self.check, self.gateways.running()))
+        return set(self._questions()).difference(*map(self.check, self.gateways.running()))
 
     # ---- threads, which end with `closing` ----
 
@@ -109,6 +108,22 @@ class Witness:
                 return
             if served := [group for group in self.check(node) if group in GROUPS]:
                 self.commit(node, served[turn % len(served)], [node])
+
+    def watch_ends(self):
+        """Asks the running gateways in turn for the ends of the clients' partitions. The wait comes after the
+        question, because a gateway may see the records of another one a moment later (docs/CLUSTER.md)."""
+        topics = [{"name": one.topic, "parts": [{"p": p, "ts": -1} for p in one.partitions]} for one in self.clients]
+        for turn in itertools.count():
+            questions = {client.topic: client.ledger.question() for client in self.clients}
+            if self.closing.wait(0.5):
+                return
+
+            for node in self.gateways.running()[turn % 3 :: 3]:
+                answer = self._ask(node, "ListOffsets", 5, {"topics": topics})
+                for (topic, partition), part in pparts(answer).items() if answer else ():
+                    if not part["err"]:
+                        questions[topic].answer_end(f"gateway {node}", partition, part["off"])
+                        self.ends += 1
 
     def fill(self, group, bytes_per_second):
         while not self.closing.wait(len(BALLAST) * BALLAST_BYTES / bytes_per_second):

@@ -8,6 +8,7 @@ import time
 from collections import defaultdict
 
 from kwire import Conn, batch, batches
+from ledger import GAP, Ledger
 
 PATIENCE_S = 120  # for an answer; the disk may be busy with other things
 PRODUCE_VERSION = 9
@@ -19,24 +20,20 @@ def digest(data):
     return hashlib.blake2b(data[HEAD_BYTES:], digest_size=12).digest()
 
 
-class Acknowledged:
-    """(topic, partition) -> base offset -> (digest, records), for every batch that the server acknowledged."""
+def entry(base, records, data):
+    """(offset, record) for the ledger. A batch counts as one record, at its last offset."""
+    return base + records - 1, (digest(data).hex(), records)
+
+
+class Acknowledged(Ledger):
+    """Every batch that the server acknowledged, by (topic, partition), and the topics that it created and deleted."""
 
     def __init__(self):
-        self.lock = threading.Lock()
-        self.batches = defaultdict(dict)
+        super().__init__()
         self.created, self.deleted = set(), set()
-        self.errors = []
 
     def add(self, topic, partition, base, data, records):
-        with self.lock:
-            known = self.batches[topic, partition]
-            if base in known:
-                self.errors.append(f"offset {base} of {topic}-{partition} was acknowledged twice")
-            known[base] = (digest(data), records)
-
-    def count(self):
-        return sum(len(known) for known in self.batches.values())
+        self.acknowledge((topic, partition), *entry(base, records, data))
 
 
 class Producer(threading.Thread):
@@ -167,21 +164,22 @@ def stored(conn, topic, partition, offset=0):
 def compare(bootstrap, acknowledged):
     """Reads everything from offset 0. Returns (batches read, complaints)."""
     conn = Conn(bootstrap, timeout=PATIENCE_S)
-    complaints, read = list(acknowledged.errors), 0
-    for (topic, partition), known in sorted(acknowledged.batches.items()):
-        missing, next_offset = dict(known), 0
-        for base, records, data in stored(conn, topic, partition):
+    read = 0
+
+    def log(place):
+        nonlocal read
+        next_offset = 0
+        for base, records, data in stored(conn, *place):
             read += 1
             if base != next_offset:
-                complaints.append(f"{topic}-{partition}: a batch at {base}, expected {next_offset}")
+                acknowledged.fault(GAP, f"{place}: a batch at {base}, expected {next_offset}")
             next_offset = base + records
-            want = missing.pop(base, None)
-            if want and want != (digest(data), records):
-                complaints.append(f"{topic}-{partition}: other bytes at acknowledged offset {base}")
-            elif not want and read % 16 == 0:
+            if read % 16 == 0 and (place, next_offset - 1) not in acknowledged.records:
                 batches(data)  # not acknowledged, yet it must be whole
-        for base in sorted(missing)[:5]:
-            complaints.append(f"{topic}-{partition}: acknowledged batch at {base} is lost (the log ends at {next_offset})")
+            yield entry(base, records, data)
+
+    acknowledged.check_logs(log)
+    complaints = acknowledged.verdict()
     listed = {topic["name"] for topic in conn.rq("Metadata", 4, {"topics": None})["topics"]}
     complaints += [f"acknowledged topic {name} is lost" for name in acknowledged.created - listed]
     complaints += [f"deleted topic {name} is back" for name in acknowledged.deleted & listed]

@@ -8,7 +8,7 @@ import threading
 
 import pytest
 from kwire import Conn
-from load import PATIENCE_S, Acknowledged, Producer, create, digest, stored
+from load import PATIENCE_S, Acknowledged, Producer, create, entry, stored
 from server import Server
 from test_kill import ROUNDS, SEED
 
@@ -61,21 +61,17 @@ class Deleter(threading.Thread):
 
 def check(bootstrap, starts, asked, acknowledged):
     """Whether the logs start where they were said to, or at what a request without an answer asked for, and hold all that was acknowledged from there on."""
-    conn, complaints = Conn(bootstrap, timeout=PATIENCE_S), list(acknowledged.errors)
+    conn, complaints = Conn(bootstrap, timeout=PATIENCE_S), []
     answer = conn.rq("ListOffsets", 5, {"topics": [{"name": TOPIC, "parts": [{"p": p, "ts": -2} for _, p in PARTITIONS]}]})
     for part in answer["topics"][0]["parts"]:
         p, start = part["p"], part["off"]
         if start < starts[p] or (start > starts[p] and asked.get(p, 0) not in (-1, start)):
             complaints.append(f"partition {p} starts at {start}, acknowledged {starts[p]}, asked {asked.get(p)}")
-        known = dict(acknowledged.batches[TOPIC, p])
-        for base, records, data in stored(conn, TOPIC, p, start):
-            want = known.pop(base, None)
-            if want and want != (digest(data), records):
-                complaints.append(f"partition {p}: other bytes at {base}")
-        complaints += [f"partition {p}: acknowledged batch at {base} is lost" for base, (_, records) in known.items() if base + records > start]
         starts[p] = start
+    first = {(TOPIC, p): start for p, start in starts.items()}
+    acknowledged.check_logs(lambda place: (entry(*one) for one in stored(conn, *place, first[place])), first)
     conn.close()
-    return complaints
+    return complaints + acknowledged.verdict()
 
 
 def test_an_acknowledged_start_survives_kill_9(server):  # D16-3

@@ -1,4 +1,4 @@
-"""What the members of one group processed and committed, and what that must look like."""
+"""Where the members of one group may begin a partition. The records themselves are judged by support/ledger.py."""
 
 import threading
 from collections import Counter
@@ -7,7 +7,7 @@ from collections import Counter
 REFUSED = {"ILLEGAL_GENERATION", "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "FENCED_MEMBER_EPOCH", "STALE_MEMBER_EPOCH"}
 
 
-class Ledger:
+class Starts:
     """A member reads a partition on from where it was, or it has just been given it: then it must begin exactly at the group's last commit. Where the
     outcome of a commit isn't known (its member was killed, the server went away) it may begin there too; and what a poll gives may have begun at what was
     the last commit when the poll before it started. carried: the client sends a commit that was interrupted once more when it has joined anew, maybe
@@ -20,7 +20,6 @@ class Ledger:
         self.open = {partition: Counter() for partition in range(partitions)}  # offset -> commits of it whose outcome is not known
         self.next = {}  # member, partition -> where it goes on
         self.polls = {}  # member -> how many commits there were of each partition when its last poll but one began, its last one, this one
-        self.numbers = {partition: {} for partition in range(partitions)}  # partition -> offset -> number
         self.complaints = []
         self.outages = 0
 
@@ -47,9 +46,6 @@ class Ledger:
                 self.commits[place].append(offset)
                 self.open[place] = Counter({one: count for one, count in self.open[place].items() if one > offset})
         self.next[member, place] = offset + 1
-        number = self.numbers[place].setdefault(offset, int(record.value))
-        if number != int(record.value):
-            self.complaints.append(f"partition {place}, offset {offset}: {number}, and for {member} {int(record.value)}")
 
     def committing(self, member, records):
         """The ends that a commit of these records would set; it begins now."""
@@ -85,12 +81,3 @@ class Ledger:
     def ends(self):
         with self.lock:
             return {place: commits[-1] for place, commits in self.commits.items()}
-
-    def counts(self):
-        with self.lock:
-            return {place: len(numbers) for place, numbers in self.numbers.items()}
-
-    def missing(self, acknowledged):
-        """What was acknowledged as (partition, offset) -> number and not processed as that."""
-        with self.lock:
-            return [(place, offset, number) for (place, offset), number in acknowledged.items() if self.numbers[place].get(offset) != number]
