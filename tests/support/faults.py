@@ -58,6 +58,7 @@ class Faults:
         self.in_view_change = False
         self.silent_from = 0.0  # when the next connection falls silent
         self.lost_operation = None  # lose_answer
+        self.refused_operation = None  # requests with this operation are answered 58
         self.loop = asyncio.new_event_loop()
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
@@ -210,6 +211,10 @@ class _Link:
         if frame[176] == BY_CODE:
             self.faults.commands[struct.unpack_from("<I", frame, 196)[0]] += 1
         (number,) = struct.unpack_from("<Q", frame, 168)
+        if frame[176] == self.faults.refused_operation:
+            self._count("58")
+            self.client.write(_reply(frame, number, NOT_TAKEN))
+            return None
         draw = draws[2]
         for chance, what, code in ((plan.refuse, "58", NOT_TAKEN), (plan.unknown, "57", OUTCOME_UNKNOWN)):
             if draw < chance or (self.faults.in_view_change and code == NOT_TAKEN):

@@ -20,6 +20,7 @@
 #include "backend/iggy/topics/feed.h"
 #include "backend/iggy/topics/listing.h"
 #include "backend/iggy/topics/topic_metadata.h"
+#include "backend/iggy/topics/turns.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -156,6 +157,8 @@ static enum status bridge_build(struct bridge *b) {
         st = ends_new(&b->ends);
     if (!st)
         st = seen_producers_new(&b->seen_producers);
+    if (!st)
+        st = turns_new(&b->turns);
     b->per_loop = mem_take_zeroed((size_t)b->settings.loops_count, sizeof *b->per_loop);
     if (!b->per_loop)
         return ST_NO_MEMORY;
@@ -247,6 +250,7 @@ void iggy_backend_free(struct backend *backend) {
     mem_free(b->per_loop);
     ends_free(b->ends);
     seen_producers_free(b->seen_producers);
+    turns_free(b->turns);
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);

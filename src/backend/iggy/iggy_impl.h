@@ -43,6 +43,7 @@ struct producers;
 struct seen_producers;
 struct metadata_cache;
 struct settings_log;
+struct turns;
 
 /* producer_ids.h */
 struct producer_ids {
@@ -68,6 +69,7 @@ struct bridge {
     struct cluster_log *log;           /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
     struct commits *commits;           /* owned; commits/commits.h. NULL without CLUSTER=on */
     struct settings_log *settings_log; /* owned; settings/settings_log.h */
+    struct turns *turns;               /* owned; topics/turns.h */
     struct bridge_loop *per_loop;      /* owned; settings.loops_count of them */
     sem_t closed;                      /* posted by each loop that has closed its connections */
 };

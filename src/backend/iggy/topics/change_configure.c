@@ -4,7 +4,8 @@
  *   configure_begin: look up -> configure_on_found: [update Iggy's options] -> store -> configure_on_stored
  *                 -> configure_on_defaults -> store -> configure_on_stored
  *
- * If another record for the topic came first, the part is done again on top of that one.
+ * If another record for the topic came first, the part is done again on top of that one. The size limit in
+ * Iggy depends on the number of partitions, so a part that sets it first takes the topic's turn.
  */
 #include "backend/iggy/topics/topic_changes.h"
 #include "net/loop.h"
@@ -91,9 +92,12 @@ static enum status configure_plan(struct change *c) {
 static void configure_on_found(struct op *op) {
     struct change *c = container_of(op, struct change, lookup.op);
     const enum status st = op->status ? op->status : configure_plan(c);
+    const bool updates = c->update.options_len > 0 || c->update.reset_count > 0;
     if (st || c->validate_only)
         change_end_part(c, st);
-    else if (c->update.options_len > 0 || c->update.reset_count > 0)
+    else if (updates && c->update.sets_size && !c->turn.is_held)
+        change_take_turn(c, true, configure_on_found);
+    else if (updates)
         change_send_update(c, configure_on_answer);
     else
         change_store(c, configure_on_stored);

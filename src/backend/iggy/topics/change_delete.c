@@ -1,7 +1,11 @@
 /*
  * DeleteTopics.
  *
- *   delete_begin: look up -> delete_on_found: delete_topic -> delete_on_answer -> [remove the settings]
+ *   delete_begin: look up -> delete_on_found: take the turn -> delete_on_found: delete_topic
+ *     -> delete_on_answer -> [remove the settings]
+ *
+ * The turn keeps partitions that are being added from reaching a new topic of the same name. A deletion stores
+ * no claim, so that it needs no write to the settings log.
  */
 #include "backend/iggy/topics/topic_changes.h"
 #include "net/loop.h"
@@ -41,6 +45,10 @@ static void delete_on_found(struct op *op) {
     struct change *c = container_of(op, struct change, lookup.op);
     if (op->status) {
         change_end_part(c, op->status);
+        return;
+    }
+    if (!c->turn.is_held) {
+        change_take_turn(c, false, delete_on_found);
         return;
     }
 

@@ -2,10 +2,12 @@
  * CreatePartitions. Iggy shares max_topic_size among the partitions, and would delete records when there are
  * more of them. So:
  *
- *   grow_begin: look up -> grow_on_found: [raise the size] -> grow_add: create_partitions
+ *   grow_begin: look up -> grow_on_found: take the turn -> grow_on_found: [raise the size] -> grow_add
  *     -> grow_on_added: [look up -> grow_on_counted: correct the size] -> grow_end
+ *                       no answer: look up -> grow_on_checked -> grow_end
  */
 #include "backend/iggy/topics/topic_changes.h"
+#include "base/logging.h"
 
 struct growth {
     struct change change;
@@ -49,13 +51,29 @@ static void grow_on_counted(struct op *op) {
     change_send_update(&g->change, grow_on_corrected);
 }
 
+/* The request had no answer. If the partitions do not exist, Iggy may still add them. */
+static void grow_on_checked(struct op *op) {
+    struct growth *g = container_of(op, struct growth, change.lookup.op);
+    const struct topic_facts *now = op->status ? &g->before : &g->change.lookup.metadata->facts;
+    const bool has_grown = uuid_equal(&now->id, &g->before.id) &&
+                           now->partitions_count >= (uint32_t)growth_part(g)->partitions_count;
+    if (has_grown)
+        log_line(LOG_INFO, "iggy", g->change.kind->log_text, LSTR("topic", g->change.part->topic));
+
+    g->change.turn.is_in_doubt = !has_grown;
+    grow_end(g, has_grown ? ST_OK : g->outcome);
+}
+
 static void grow_on_added(struct op *op) {
     struct growth *g = container_of(op, struct growth, change.request.op);
     struct change *c = &g->change;
     growth_part(g)->reason = iggy_policy_reason(c->request.code);
     g->outcome = change_result(c);
+    c->turn.is_in_doubt = g->outcome && c->request.may_have_landed;
 
-    if ((g->outcome && c->request.may_have_landed) || growth_size(g) == g->before.max_topic_size)
+    if (c->turn.is_in_doubt)
+        change_look_up(c, (struct topic_use){0}, grow_on_checked);
+    else if (growth_size(g) == g->before.max_topic_size)
         grow_end(g, g->outcome);
     else
         change_look_up(c, (struct topic_use){0}, grow_on_counted);
@@ -94,6 +112,8 @@ static void grow_on_found(struct op *op) {
     const enum status st = op->status ? op->status : grow_check(g);
     if (st || g->change.validate_only) {
         grow_end(g, st);
+    } else if (!g->change.turn.is_held) {
+        change_take_turn(&g->change, true, grow_on_found);
     } else if (growth_size(g) == g->before.max_topic_size) {
         grow_add(g);
     } else {

@@ -36,13 +36,45 @@ static void change_next(struct change *c) {
     op_complete(call, ST_OK);
 }
 
-void change_end_part(struct change *c, enum status st) {
-    c->part->status = st;
+static void change_release_part(struct change *c) {
     metadata_unref(c->lookup.metadata);
     c->lookup.metadata = NULL;
     iggy_request_release(&c->request);
     arena_release(&c->memory);
     change_next(c);
+}
+
+static void change_on_turn_ended(struct op *op) {
+    change_release_part(container_of(op, struct change, turn.op));
+}
+
+void change_end_part(struct change *c, enum status st) {
+    c->part->status = st;
+    if (c->turn.is_held)
+        turn_give_back(&c->turn, change_on_turn_ended);
+    else
+        change_release_part(c);
+}
+
+static void change_on_turn(struct op *op) {
+    struct change *c = container_of(op, struct change, turn.op);
+    if (!op->status) {
+        change_look_up(c, c->lookup.use, c->on_turn);
+        return;
+    }
+
+    op_init(&c->lookup.op, c->loop->loop, c->on_turn);
+    op_start(&c->lookup.op, NULL);
+    op_complete(&c->lookup.op, op->status);
+}
+
+void change_take_turn(struct change *c, bool claims, op_fn *done) {
+    const struct topic_metadata *m = c->lookup.metadata;
+    assert(!c->turn.is_held);
+
+    c->on_turn = done;
+    c->turn = (struct topic_turn){.deadline_ms = c->deadline_ms, .memory = &c->memory, .claims = claims};
+    turn_take(c->loop, &c->turn, &(struct iggy_place){m->stream, m->topic}, change_on_turn);
 }
 
 enum status change_result(struct change *c) {
@@ -86,7 +118,7 @@ void change_send_update(struct change *c, op_fn *done) {
     change_send(c, IGGY_CMD_update_resource, done);
 }
 
-/* Topics can grow and be deleted without their settings. change_next reports a deadline that has passed. */
+/* Topics can be deleted without their settings. change_next reports a deadline that has passed. */
 static void change_on_settings(struct op *op) {
     struct change *c = container_of(op, struct change, read.op);
     if (op->status && (c->stores || c->kind->needs_settings) && loop_now_ms(op->loop) < c->deadline_ms)

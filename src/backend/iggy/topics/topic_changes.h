@@ -10,6 +10,7 @@
 #define BACKEND_IGGY_TOPIC_CHANGES_H
 
 #include "backend/iggy/settings/settings_view.h"
+#include "backend/iggy/topics/turns.h"
 
 #define CHANGE_PART_BYTES_MAX ((size_t)4 << 20) /* memory for the settings of one part */
 #define CHANGE_STORE_MS_MIN   5000 /* for the record of a change that Iggy has made, even after the deadline */
@@ -46,6 +47,8 @@ struct change {
     struct settings_read read;
     struct settings_write record;
     struct topic_lookup lookup; /* its metadata is released with the part */
+    struct topic_turn turn;     /* it is given back with the part */
+    op_fn *on_turn;
     struct topic_update update;
     union {
         struct iggy_topic_req topic;
@@ -70,6 +73,12 @@ void change_end_part(struct change *c, enum status st);
 
 /* Asks Iggy's leader for the topic of the part. done gets c->lookup.op. Releases the earlier metadata. */
 void change_look_up(struct change *c, struct topic_use use, op_fn *done);
+
+/*
+ * Takes the turn of the topic in c->lookup, and looks that topic up again. done gets c->lookup.op, whose status
+ * may also be that of turn_take. claims: as in struct topic_turn.
+ */
+void change_take_turn(struct change *c, bool claims, op_fn *done);
 
 /* Sends c->body. done gets c->request.op. */
 void change_send(struct change *c, uint32_t command, op_fn *done);
