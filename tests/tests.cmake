@@ -300,6 +300,8 @@ foreach(name offsets switching)
   pytest(asan cluster.${name} cluster/test_${name}.py TIMEOUT 600 NEEDS setup.peers)
   pytest(release apache.${name} "cluster/test_${name}.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 endforeach()
+pytest(asan cluster.slot-room "cluster/test_slot_room.py -k 'not 1000_members'" TIMEOUT 600 NEEDS setup.peers)
+pytest(release cluster.large-group "cluster/test_slot_room.py -k 1000_members" TIMEOUT 600 NEEDS setup.peers)
 pytest(asan long.cluster.switching "cluster/test_switching.py -m long" LONG TIMEOUT 600 NEEDS setup.peers)
 
 # CLUSTER=on: the start of a gateway, and takeovers.

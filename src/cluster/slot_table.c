@@ -1,8 +1,6 @@
 #include "base/mem.h"
 #include "cluster/slot_table_impl.h"
 
-#define ENTRY_OVERHEAD_BYTES 64
-
 struct slot_group {
     struct str name;       /* first, for compare_str */
     struct sorted entries; /* owned */
@@ -17,7 +15,7 @@ static int compare_key(const void *key, const void *row) {
 }
 
 static int64_t cost_of(struct slot_change set) {
-    return (int64_t)ENTRY_OVERHEAD_BYTES + set.group.len + set.key.len + set.value.len;
+    return (int64_t)SLOT_KEY_OVERHEAD_BYTES + set.group.len + set.key.len + set.value.len;
 }
 
 /* ---- reading ---- */

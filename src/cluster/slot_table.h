@@ -33,7 +33,8 @@ const struct slot_group *slot_table_find(const struct slot_table *t, struct str 
 size_t slot_table_count(const struct slot_table *t);
 const struct slot_group *slot_table_at(const struct slot_table *t, size_t index);
 
-/* The size that table_bytes_max limits: for each key its group, key, value and 64 bytes. */
+/* The size that table_bytes_max limits: for each key its group, key, value and SLOT_KEY_OVERHEAD_BYTES. */
+#define SLOT_KEY_OVERHEAD_BYTES 64
 int64_t slot_table_bytes(const struct slot_table *t);
 
 /* A group's name, and its keys by an index from 0 to count - 1. */

@@ -13,6 +13,9 @@
 /* The first byte of a key is its kind. This kind holds the members of a group; the hooks own all others. */
 #define CLUSTER_LOG_MEMBERS 1
 
+/* The members of all groups in a slot may grow to this size. The rest of the slot belongs to the hooks. */
+#define CLUSTER_LOG_MEMBERS_BYTES_MAX (4 << 20)
+
 struct cluster_log;
 
 /* Before the loops run; iggy_backend_join starts the log. Sets the backend's coordination. ST_NO_MEMORY. */

@@ -243,7 +243,8 @@ struct members_write {
 struct members_writes {
     struct coordination_save *call;
     int32_t open_count;
-    struct members_write parts[]; /* one for each part of the call */
+    int64_t added_bytes[CLUSTER_SLOTS]; /* by the parts that were accepted */
+    struct members_write parts[];       /* one for each part of the call */
 };
 
 static void save_on_written(struct op *op) {
@@ -257,6 +258,27 @@ static void save_on_written(struct op *op) {
 
     op_complete(&all->call->op, ST_OK);
     mem_free(all);
+}
+
+static int64_t members_bytes(const struct slot_table *table, struct str group) {
+    const struct bytes state = slot_table_get(table, group, members_key);
+    return state.len > 0 ? (int64_t)SLOT_KEY_OVERHEAD_BYTES + group.len + members_key.len + state.len : 0;
+}
+
+/* False: the members would take room that belongs to offsets. added_bytes: not yet in the table. */
+static bool members_admit(const struct slot_table *table, const struct coordination_save_part *part,
+                          int64_t *added_bytes) {
+    const int64_t growth = (int64_t)SLOT_KEY_OVERHEAD_BYTES + part->group.len + members_key.len +
+                           part->state.len - members_bytes(table, part->group);
+    if (growth <= 0)
+        return true;
+
+    int64_t room = CLUSTER_LOG_MEMBERS_BYTES_MAX - *added_bytes - growth;
+    const bool is_small = slot_table_bytes(table) <= room;
+    for (size_t i = 0; !is_small && i < slot_table_count(table); i++)
+        room -= members_bytes(table, slot_group_name(slot_table_at(table, i)));
+    *added_bytes += room >= 0 ? growth : 0;
+    return room >= 0;
 }
 
 static void save_part(struct cluster_log *log, const struct coordination_save_part *part,
@@ -273,7 +295,13 @@ static void save_part(struct cluster_log *log, const struct coordination_save_pa
     if (is_empty && w->write.tenure != 0 && log->hooks)
         log->hooks->emptied(log->hooks, part->group);
     op_init(&w->write.op, log->loop->loop, save_on_written);
-    cluster_log_write(log, &w->write);
+    if (is_empty || w->write.tenure == 0 ||
+        members_admit(cluster_log_table(log, w->write.slot), part, &w->all->added_bytes[w->write.slot])) {
+        cluster_log_write(log, &w->write);
+    } else {
+        op_start(&w->write.op, NULL);
+        op_complete(&w->write.op, ST_POLICY);
+    }
 }
 
 static void coordination_save(struct coordination *c, struct coordination_save *call) {

@@ -1,6 +1,6 @@
 /*
  *   [any loop] job_submit -> [the log's loop] job_begin: queue at the slot -> look up the topics
- *     -> in the order of the queue: read the log, or write it -> job_end
+ *     -> in the order of the queue: [a commit waits for room] -> read the log, or write it -> job_end
  *
  * The caller's loop does not touch a call or its arena until the call is done.
  */
@@ -19,6 +19,7 @@ struct commits_job {
     struct commits *commits;
     struct op *call;
     void (*serve)(struct commits_job *job); /* in its turn */
+    bool (*waits)(struct commits_job *job); /* just before; true: its turn lasts. May be NULL */
     struct str group;                       /* len -1: a list of groups, which has no slot */
     int64_t deadline_ms;
     struct topic_use use;
@@ -34,6 +35,8 @@ struct commits_job {
     uint64_t tenure;
     uint64_t group_bit; /* one bit, by a hash of the group; 0 for a list */
     int64_t begun_ms;
+    uint64_t sweeps_before; /* the sweeps that began before this call */
+    int64_t added_bytes;    /* by a commit: needed until it is served, then promised */
     bool is_prepared;
     struct parts_lookup lookup;
     struct listing_lookup topics;
@@ -97,6 +100,14 @@ static void queue_run(struct link *queue) {
         if (st == ST_AGAIN && now_ms < job->deadline_ms)
             continue;
 
+        if (!st && job->waits && job->waits(job)) {
+            if (now_ms < job->deadline_ms) {
+                blocked |= job->group_bit;
+                continue;
+            }
+            st = ST_UNAVAILABLE;
+        }
+
         if (st)
             job_end(job, st == ST_AGAIN ? ST_LOADING : st);
         else if (job->topics.op.status)
@@ -149,6 +160,7 @@ static void job_on_listing(struct op *op) {
 static void job_begin(struct op *op) {
     struct commits_job *job = container_of(op, struct commits_job, post);
     job->begun_ms = clock_ms();
+    job->sweeps_before = job->commits->sweeps_count;
     if (job->group.len >= 0) {
         job->slot = commits_slot_of(job->commits, job->group);
         job->tenure = job->slot->tenure;
@@ -205,7 +217,12 @@ static void job_on_written(struct op *op) {
     if (job->edit.count > 0 && job->tenure == job->slot->tenure)
         mirror_touch(job->commits, job->group);
 
+    struct commits_slot *s = job->slot;
+    const bool has_added = job->added_bytes > 0;
+    room_written(&s->room, job->added_bytes);
     job_end(job, op->status == ST_POLICY ? job_refuse(job) : op->status);
+    if (has_added)
+        queue_run(&s->waiting);
 }
 
 static void job_write(struct commits_job *job) {
@@ -238,41 +255,80 @@ static void expiry_serve(struct commits_job *job) {
     job_write(job);
 }
 
-static void commit_add(struct commits_job *job, struct backend_commit_part *part, int64_t wall_ms) {
-    struct commits *c = job->commits;
-    const struct commit_entry e = {
+static struct commit_entry part_entry(const struct backend_commit_part *part, int64_t wall_ms) {
+    return (struct commit_entry){
         .key = {ENTRY_OFFSET, part->id, part->partition},
         .logged = {part->offset, wall_ms, part->leader_epoch, part->topic, part->metadata}};
-    if (part->offset < 0) {
-        edit_delete(&job->edit, e.key);
-        return;
-    }
+}
 
-    struct commit_entry old;
-    bool is_new = !entries_get(c->log, job->group, e.key, &old);
-    bool grows = is_new || e.logged.metadata.len > old.logged.metadata.len;
-    if (is_new)
-        c->added_ms = clock_ms();
-    if (grows && entries_are_crowded(c->log, job->slot->index))
-        part->status = job_refuse(job);
-    else
-        edit_set(&job->edit, &e);
+static int64_t part_room_needed(const struct commits_job *job, const struct backend_commit_part *part) {
+    const struct commit_entry e = part_entry(part, 0);
+    return part->status || part->offset < 0 ? 0 : room_needed(job->commits, job->group, &e);
+}
+
+/*
+ * Clients do not retry a refusal, so it must be certain. Commits in flight may add the same offsets as this
+ * one, and a sweep may free room.
+ */
+static bool commit_waits(struct commits_job *job) {
+    const struct backend_commit *call = container_of(job->call, struct backend_commit, op);
+    struct commits_slot *s = job->slot;
+    job->added_bytes = 0;
+    for (int32_t i = 0; i < call->parts_count; i++)
+        job->added_bytes += part_room_needed(job, &call->parts[i]);
+
+    if (room_has(job->commits, s, job->added_bytes))
+        return false;
+    if (s->room.promised_bytes > 0)
+        return true;
+    if (s->cleared_sweep > job->sweeps_before)
+        return false;
+
+    s->lacks_room = true;
+    sweep_run(job->commits);
+    return true;
+}
+
+/* Refuses the parts that find no room. */
+static void commit_take_room(struct commits_job *job) {
+    struct backend_commit *call = container_of(job->call, struct backend_commit, op);
+    job->added_bytes = 0;
+
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        struct backend_commit_part *part = &call->parts[i];
+        const int64_t bytes = part_room_needed(job, part);
+        if (!room_has(job->commits, job->slot, bytes)) {
+            part->status = job_refuse(job);
+        } else if (bytes > 0) {
+            room_promise(&job->slot->room, bytes);
+            job->added_bytes += bytes;
+            sweep_note_topic(job->slot, &part->id, part->topic);
+        }
+    }
+    job->commits->added_ms = clock_ms();
 }
 
 static void commit_serve(struct commits_job *job) {
     struct backend_commit *call = container_of(job->call, struct backend_commit, op);
     int64_t wall_ms = clock_wall_ms() + call->keep_longer_ms;
     edit_init(&job->edit, job->tenure, job->group);
+    if (job->added_bytes > 0)
+        commit_take_room(job);
 
-    for (int32_t i = 0; i < call->parts_count; i++)
-        if (!call->parts[i].status)
-            commit_add(job, &call->parts[i], wall_ms);
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        const struct commit_entry e = part_entry(&call->parts[i], wall_ms);
+        if (!call->parts[i].status && e.logged.offset < 0)
+            edit_delete(&job->edit, e.key);
+        else if (!call->parts[i].status)
+            edit_set(&job->edit, &e);
+    }
     job_write(job);
 }
 
 void commits_commit_op(struct backend *b, struct backend_commit *call) {
     job_submit(b, &(struct commits_job){.call = &call->op,
                                         .serve = call->age_min_ms > 0 ? expiry_serve : commit_serve,
+                                        .waits = call->age_min_ms > 0 ? NULL : commit_waits,
                                         .group = call->group,
                                         .deadline_ms = call->deadline_ms,
                                         .use = {call->user, ACTION_POLL},

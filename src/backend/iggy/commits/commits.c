@@ -7,53 +7,20 @@
 #include "base/metrics.h"
 #include "net/loop.h"
 
-#define UPKEEP_MS          ((int64_t)60000) /* for all slots, one after the other */
-#define UPKEEP_DELETES_MAX 1000
-/* A missing topic may only be hidden by a topic map, so its offsets stay this long after their commit. */
-#define ORPHAN_KEEP_MS ((int64_t)7 * 24 * 3600 * 1000)
-
-/* ---- upkeep: entries that have no use ---- */
-
-struct commits_sweep {
-    struct cluster_log *log;
-    const struct listing *topics;
-    int64_t wall_ms;
-    int32_t deletes_count;
-};
-
-static void sweep_entry(void *user, struct str group, const struct commit_entry *e) {
-    struct commits_sweep *sweep = user;
-    bool is_useless = false;
-    if (e->key.kind == ENTRY_EMPTIED)
-        is_useless = entries_count_offsets(sweep->log, group) == 0;
-    else if (e->key.kind == ENTRY_OFFSET && sweep->wall_ms - e->logged.wall_ms > ORPHAN_KEEP_MS)
-        is_useless = !entry_listed_topic(e, sweep->topics);
-
-    if (is_useless && sweep->deletes_count++ < UPKEEP_DELETES_MAX)
-        edit_in_background(sweep->log, group, e, true);
-}
-
-static void upkeep_on_topics(struct op *op) {
-    struct commits *c = container_of(op, struct commits, upkeep_topics.op);
-    struct commits_sweep sweep = {c->log, c->upkeep_topics.listing, clock_wall_ms(), 0};
-    if (!op->status && c->slots[c->upkeep_slot].state == COMMITS_READY)
-        entries_of_slot(c->log, c->upkeep_slot, sweep_entry, &sweep);
-    listing_unref(c->upkeep_topics.listing);
-}
+/* ---- the tick ---- */
 
 static void upkeep_next(struct commits *c, int64_t now_ms) {
-    c->upkeep_ms = now_ms + UPKEEP_MS / CLUSTER_SLOTS;
+    c->upkeep_ms = now_ms + COMMITS_UPKEEP_MS / CLUSTER_SLOTS;
     c->upkeep_slot = (c->upkeep_slot + 1) % CLUSTER_SLOTS;
-    if (c->slots[c->upkeep_slot].state != COMMITS_READY)
-        return;
 
-    mirror_scan(c, &c->slots[c->upkeep_slot]);
-    c->upkeep_topics =
-        (struct listing_lookup){.newer_than_ms = now_ms - UPKEEP_MS, .deadline_ms = now_ms + CALL_MS};
-    listing_get(c->loop, &c->upkeep_topics, upkeep_on_topics);
+    struct commits_slot *s = &c->slots[c->upkeep_slot];
+    if (s->state == COMMITS_READY) {
+        s->needs_survey = true;
+        room_invalidate(&s->room);
+        mirror_scan(c, s);
+    }
+    sweep_run(c);
 }
-
-/* ---- the tick ---- */
 
 static void commits_on_tick(struct timer *t);
 
@@ -72,7 +39,7 @@ static void commits_on_tick(struct timer *t) {
     import_run(c);
     commits_run_calls(c);
     mirror_tick(c);
-    if (now_ms >= c->upkeep_ms && !c->upkeep_topics.op.pending)
+    if (now_ms >= c->upkeep_ms)
         upkeep_next(c, now_ms);
 }
 
@@ -81,6 +48,8 @@ static void commits_on_tick(struct timer *t) {
 void commits_slot_open(struct commits *c, struct commits_slot *s) {
     assert(s->tenure != 0);
     s->state = COMMITS_READY;
+    s->needs_survey = true;
+    room_invalidate(&s->room);
     mirror_scan(c, s);
     commits_run_calls(c);
 }
@@ -127,6 +96,7 @@ static void slot_on_lost(struct cluster_log_hooks *hooks, int32_t slot) {
     s->state = COMMITS_ELSEWHERE;
     s->tenure = 0;
     mirror_drop(c, s);
+    sweep_drop(s);
     commits_run_calls(c);
 }
 
@@ -163,8 +133,10 @@ enum status commits_new(struct cluster_log *log, struct commits **out) {
 }
 
 void commits_free(struct commits *c) {
-    for (int32_t i = 0; c && i < CLUSTER_SLOTS; i++)
+    for (int32_t i = 0; c && i < CLUSTER_SLOTS; i++) {
         mirror_drop(c, &c->slots[i]);
+        sweep_drop(&c->slots[i]);
+    }
     mem_free(c);
 }
 

@@ -4,6 +4,8 @@
  *
  *   commits.c      slots that come and go, and their upkeep
  *   calls.c        the calls of the backend
+ *   room.c         how much of a slot the offsets may fill
+ *   sweep.c        deletes the offsets of deleted topics
  *   mirror.c       copies changes from the log to the mirror
  *   import.c       copies changes from the mirror to the log, after all gateways were down
  *   mirror_note.c  the rule that decides between the two

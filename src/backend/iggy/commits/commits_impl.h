@@ -16,6 +16,12 @@ enum commits_state {
     COMMITS_UNREADABLE, /* an entry has an unknown format; nothing is read or written */
 };
 
+struct commits_room {
+    int64_t free_bytes;     /* at least this much is free; may be negative */
+    int64_t promised_bytes; /* to commits that are being written */
+    bool is_measured;       /* nothing was written since free_bytes was measured */
+};
+
 struct commits_slot {
     int32_t index;
     enum commits_state state;
@@ -23,6 +29,13 @@ struct commits_slot {
 
     /* calls.c: calls that have not had their turn, in order; and those whose write has begun */
     struct link waiting, writing;
+    struct commits_room room;
+
+    /* sweep.c */
+    struct sorted topics;   /* that have offsets here, by id; owned */
+    bool needs_survey;      /* the next sweep visits all entries */
+    bool lacks_room;        /* a commit waits for the next sweep */
+    uint64_t cleared_sweep; /* the number of the last sweep that has freed all it could */
 
     /* mirror.c: groups whose mirror is behind, by name; and those of them that wait, by time */
     struct sorted behind;
@@ -39,7 +52,9 @@ struct commits {
     struct timer tick;
     int64_t upkeep_ms; /* when the next slot has its upkeep */
     int32_t upkeep_slot;
-    struct listing_lookup upkeep_topics;
+
+    bool is_sweeping;      /* sweep.c */
+    uint64_t sweeps_count; /* that have begun; the number of the last one */
 
     struct link lists; /* calls.c: lists of groups that wait for an import */
     int64_t added_ms;  /* when a partition last got the first offset of a group */
@@ -59,7 +74,8 @@ static inline struct commits_slot *commits_slot_of(struct commits *c, struct str
 
 /* ---- commits.c ---- */
 
-#define COMMITS_TICK_MS 100
+#define COMMITS_TICK_MS   100
+#define COMMITS_UPKEEP_MS ((int64_t)60000) /* for all slots, one after the other */
 
 /* The slot needs no import, or no longer. */
 void commits_slot_open(struct commits *c, struct commits_slot *s);
@@ -68,6 +84,32 @@ void commits_slot_open(struct commits *c, struct commits_slot *s);
 
 /* Continues or ends the calls that wait: after the state of a slot has changed, and at each tick. */
 void commits_run_calls(struct commits *c);
+
+/* ---- room.c ---- */
+
+/* The bytes that setting this offset adds; at least 0. */
+int64_t room_needed(const struct commits *c, struct str group, const struct commit_entry *e);
+
+/* Whether the offsets of the slot may grow by this many bytes. Always true for 0. */
+bool room_has(const struct commits *c, struct commits_slot *s, int64_t bytes);
+
+/* A write takes bytes that room_has has allowed. Each write ends with room_written, also if it took none. */
+void room_promise(struct commits_room *room, int64_t bytes);
+void room_written(struct commits_room *room, int64_t promised_bytes);
+
+/* Entries were added without a promise. */
+void room_invalidate(struct commits_room *room);
+
+/* ---- sweep.c ---- */
+
+/* The topic exists now, and gets an offset in the slot. Without memory, the next survey finds the topic. */
+void sweep_note_topic(struct commits_slot *s, const struct uuid *id, struct str name);
+
+/* Begins a sweep of all slots, unless one runs. It never calls commits_run_calls inside this call. */
+void sweep_run(struct commits *c);
+
+/* The tenure has ended. */
+void sweep_drop(struct commits_slot *s);
 
 /* ---- import.c ---- */
 

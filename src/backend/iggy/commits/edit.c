@@ -66,10 +66,6 @@ int32_t entries_count_offsets(const struct cluster_log *log, struct str group) {
     return count;
 }
 
-bool entries_are_crowded(const struct cluster_log *log, int32_t slot) {
-    return slot_table_bytes(cluster_log_table(log, slot)) > cluster_defaults().table_bytes_max / 2;
-}
-
 const struct listed_topic *entry_listed_topic(const struct commit_entry *e, const struct listing *list) {
     assert(e->key.kind == ENTRY_OFFSET);
     const struct listed_topic *t = listing_find(list, e->logged.topic);

@@ -23,9 +23,6 @@ void entries_of_group(const struct cluster_log *log, struct str group, entries_f
 
 int32_t entries_count_offsets(const struct cluster_log *log, struct str group);
 
-/* Whether offsets may no longer grow: the rest of the slot is kept for members and notes. */
-bool entries_are_crowded(const struct cluster_log *log, int32_t slot);
-
 /* The topic of an ENTRY_OFFSET. NULL: the topic was deleted or recreated, or lacks the partition. */
 const struct listed_topic *entry_listed_topic(const struct commit_entry *e, const struct listing *list);
 

@@ -168,6 +168,8 @@ static void round_confirm(struct mirror_round *r, const struct backend_commit_pa
         const struct entry_key key = {ENTRY_NOTE, part->id, part->partition};
         struct mirror_note note = entries_note(r->commits->log, r->write.group, key);
         note_confirm(&note, clock_wall_ms());
+        if (part->status == ST_UNKNOWN_ID)
+            note = NOTE_BLANK; /* no late write can reach a deleted topic, so its doubts have no use */
         edit_note(&r->confirm, key, &note);
     } else if (part->status == ST_UNKNOWN_ID) {
         *gone_topic(r->commits, &part->id) = part->id;

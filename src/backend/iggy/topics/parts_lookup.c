@@ -63,7 +63,7 @@ static bool lane_take(struct parts_lane *lane) {
 
     lane->end = run_end(call, lane->at);
     call->next = lane->end;
-    lane_look_up(lane, false);
+    lane_look_up(lane, call->at_leader);
     return true;
 }
 

@@ -29,6 +29,7 @@ struct parts_lookup {
     int32_t parts_count;
     struct topic_use use;
     int64_t newer_than_ms, deadline_ms; /* monotonic, as in struct waiter */
+    bool at_leader; /* only new answers of the leader count; then newer_than_ms is not used */
 
     /*
      * NULL, or the caller's zeroed array with a place for each part. A part that was found gets a counted
