@@ -313,6 +313,10 @@ foreach(name start takeover)
   endforeach()
 endforeach()
 
+# A rolling upgrade from the last release, which these suites build from the git history.
+pytest(release long.cluster-upgrade "cluster/test_upgrade.py -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
+pytest(release apache.cluster-upgrade "cluster/test_upgrade.py -m apache" APACHE TIMEOUT 2400 NEEDS setup.peers)
+
 # The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
 pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)
 foreach(name gateway outages load producers reads)

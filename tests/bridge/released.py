@@ -1,21 +1,24 @@
-"""The last release of the gateway: its program, a sample of what it stores in Iggy, and a recording of that.
+"""Earlier releases of the gateway: a sample of what they store in Iggy, and recordings of that.
 
-Run as a program, this file makes the recording anew (README.md).
+Run as a program, this file makes the recording of a release (README.md).
 """
 
 import json
-import os
-import subprocess
+import sys
 import tarfile
 import tempfile
 from pathlib import Path
 
+import releases
 from asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
 from bridge import GENERATIONS, Bridge
+from gateways import Gateways
 from kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
 from permissions import error
+from stored_settings import BROKER, Admin
 
 RELEASE = "9b780aa"
+CLUSTER_RELEASE = "2d23a3d"  # the first with a cluster log and a settings log
 ROOT = Path(__file__).resolve().parents[2]
 RECORDING = ROOT / "tests" / "golden" / "released-bridge"
 NO_EXPIRY = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1}  # a recording gets old
@@ -37,19 +40,7 @@ COMMITS = {
     "g" * 200: {("orders", 1): 1000},
     "deleted": {},
 }
-
-
-def program():
-    """RELEASED_BIN, or else a build of the release from the history of this repository."""
-    if given := os.environ.get("RELEASED_BIN"):
-        return given
-
-    folder = ROOT / "build" / RELEASE
-    folder.mkdir(parents=True, exist_ok=True)
-    sources = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-    subprocess.run(["tar", "x"], cwd=folder, input=sources, check=True)
-    subprocess.run(["tools/build", "release", "iggy-gateway-kafka"], cwd=folder, check=True)
-    return str(folder / "build" / "release" / "iggy-gateway-kafka")
+METADATA = "metadata of the noted commit"  # which only CLUSTER=on has
 
 
 def _store_records(conn):
@@ -107,19 +98,60 @@ def observe(bootstrap):
     return {what: str(value) for what, value in seen.items()}
 
 
-def record():
-    released = program()
-    RECORDING.mkdir(exist_ok=True)
+def store_more(gateway):
+    """What only the later release stores: settings, of which some are replaced or removed, and commit metadata."""
+    admin = Admin(gateway)
+    admin.create("tuned", {"max.message.bytes": "1000", "cleanup.policy": "compact"})
+    assert admin.alter("tuned", {"max.message.bytes": "2000", "message.timestamp.type": "LogAppendTime"}) == 0
+    assert admin.alter("orders", {"max.message.bytes": "3000", "min.compaction.lag.ms": "5"}) == 0
+    assert admin.alter("orders", {"max.message.bytes": None}) == 0
+    assert admin.alter("", {"message.max.bytes": "400000"}, BROKER) == 0
+
+    noted = [{"name": "orders", "parts": [{"p": 0, "off": 2, "epoch": 0, "meta": "Größe"}]}]
+    assert perr(admin.conn.rq("OffsetCommit", 8, {"group": "noted", "topics": noted}))["err"] == 0
+
+
+def observe_more(gateway):
+    admin = Admin(gateway)
+    seen = {f"settings of {topic}": sorted(admin.own(topic).items()) for topic in (*TOPICS, "tuned")}
+    seen["default size"] = setting(admin.conn, "recreated", "max.message.bytes")
+
+    noted = perr(admin.conn.rq("OffsetFetch", 7, {"group": "noted", "topics": None}))
+    seen |= {"noted commit": noted["off"], METADATA: (noted["epoch"], noted["meta"])}
+    return observe(gateway.bootstrap) | {what: str(value) for what, value in seen.items()}
+
+
+def save(name, seen, server):
+    with (RECORDING / f"{name}.json").open("x", encoding="ascii") as file:
+        file.write(json.dumps(seen, indent=1) + "\n")
+    with tarfile.open(RECORDING / f"{name}.tar.gz", "x:gz") as archive:
+        archive.add(server.data, "server/data")
+
+
+def record_cluster(release):
+    released = releases.program(release)
+    settings = {"server_settings": {"program": released}, "program": released, "ACCEPT_COMPACT": "true"}
+    for generation in GENERATIONS:
+        with tempfile.TemporaryDirectory() as folder:
+            with Gateways(generation, 1, folder, **settings) as gateways:
+                store(gateways.bootstrap)
+                store_more(gateways[1])
+                seen = observe_more(gateways[1])
+            save(f"{release}-{generation}", seen, gateways.server)
+
+
+def record_first():
+    released = releases.program(RELEASE)
     for generation in GENERATIONS:
         with tempfile.TemporaryDirectory() as folder:
             with Bridge(generation, folder, server_settings={"program": released}, program=released) as bridge:
                 store(bridge.bootstrap)
                 seen = observe(bridge.bootstrap)
-
-            (RECORDING / f"{generation}.json").write_text(json.dumps(seen, indent=1) + "\n", encoding="ascii")
-            with tarfile.open(RECORDING / f"{generation}.tar.gz", "w:gz") as archive:
-                archive.add(bridge.server.data, "server/data")
+            save(generation, seen, bridge.server)
 
 
 if __name__ == "__main__":
-    record()
+    if sys.argv[1] == RELEASE:
+        record_first()
+    else:
+        record_cluster(sys.argv[1])

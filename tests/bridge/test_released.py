@@ -1,4 +1,4 @@
-"""What the last release stored in Iggy is read unchanged, and that release works in front of our listener."""
+"""What earlier releases stored in Iggy is read unchanged, and the first one works in front of our listener."""
 
 import json
 import os
@@ -7,13 +7,15 @@ import tarfile
 
 import pytest
 import released
+import releases
 from asks import commit, commits, write
 from bridge import GENERATIONS, PINNED, Bridge, gateway
+from gateways import PROBES, Gateways
 from kinds import APACHE
 from kwire import Conn, fetch_all
-from released import COMMITS, NO_EXPIRY, RECORDING, RECORDS, observe, store
+from released import CLUSTER_RELEASE, COMMITS, METADATA, NO_EXPIRY, RECORDING, RECORDS, observe, observe_more, store
 from sdk import Client
-from server import ROOT_PASSWORD, ROOT_USER
+from server import ROOT_PASSWORD, ROOT_USER, wait_until
 from stored_settings import Admin
 
 LISTENERS = [pytest.param(kind, marks=pytest.mark.long) for kind in (*GENERATIONS, *PINNED)]
@@ -21,7 +23,7 @@ LISTENERS = [pytest.param(kind, marks=pytest.mark.long) for kind in (*GENERATION
 
 @pytest.fixture(scope="module")
 def program():
-    return released.program()
+    return releases.program(released.RELEASE)
 
 
 def go_on(bootstrap):
@@ -47,6 +49,30 @@ def test_the_recording_is_read_as_the_release_read_it(generation, kind, tmp_path
 
     with Bridge(kind, str(tmp_path), server_settings=NO_EXPIRY) as bridge:
         assert observe(bridge.bootstrap) == json.loads((RECORDING / f"{generation}.json").read_bytes())
+        go_on(bridge.bootstrap)
+
+
+@pytest.mark.parametrize("cluster", ["on", "off"])
+@pytest.mark.parametrize(("generation", "kind"), [("0.11", "0.11"), ("0.12", "0.12"), ("0.12", "cluster")])
+def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(generation, kind, cluster, tmp_path):
+    """Without CLUSTER, the commits come from the mirror."""
+    name = f"{CLUSTER_RELEASE}-{generation}"
+    with tarfile.open(RECORDING / f"{name}.tar.gz") as archive:
+        archive.extractall(tmp_path)
+    expected = json.loads((RECORDING / f"{name}.json").read_bytes())
+
+    settings = {"server_settings": NO_EXPIRY, "ACCEPT_COMPACT": "true"}
+    if cluster == "on":
+        bridge = Gateways(kind, 1, str(tmp_path), **settings, **NO_EXPIRY)
+    else:
+        bridge = Bridge(kind, str(tmp_path), **settings)
+        expected[METADATA] = str((-1, ""))
+
+    with bridge:
+        conn = Conn(bridge.bootstrap, timeout=60)
+        asked = {"groups": [{"group": group, "topics": None} for group in PROBES]}
+        wait_until(lambda: not any(one["err"] for one in conn.rq("OffsetFetch", 8, asked)["groups"]))
+        assert observe_more(bridge.gateway) == expected
         go_on(bridge.bootstrap)
 
 

@@ -3,13 +3,10 @@
 import re
 import shutil
 import subprocess
-import sys
 
 import pytest
+import releases
 from clean_root import ROOT, clean_root
-
-sys.path.append(str(ROOT / "tests/bridge"))
-import released
 
 pytestmark = pytest.mark.long
 
@@ -100,7 +97,7 @@ def test_the_package_serves_and_is_removed_without_touching_the_data(root):
 
 def test_an_upgrade_keeps_records_commits_settings_and_a_disabled_service(root):
     # 0.1.0 had no package, so its program goes into a copy of this one.
-    shutil.copy(released.program(), root.path / "released")
+    shutil.copy(releases.program("9b780aa"), root.path / "released")
     root.run(f"""
         dpkg-deb --raw-extract /new.deb /old
         cp /released /old/usr/bin/{NAME}
