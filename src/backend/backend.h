@@ -104,6 +104,8 @@ struct backend_topics {
     struct backend_topic *topics; /* with all */
     int32_t topics_count;
     enum status status; /* with all: ST_OK if the list is complete */
+    /* With with_settings; the caller sets ST_OK. Otherwise the settings of groups are unknown, too. */
+    enum status settings_status;
 };
 
 /* Create topics. ST_EXISTS, ST_BAD_NAME; ST_BAD_REPLICAS: the backend does not allow this number. */
@@ -369,7 +371,7 @@ struct backend_groups {
     struct backend_committed *offsets;
 };
 
-/* ---- settings of consumer groups; embedded log only ---- */
+/* ---- settings of consumer groups ---- */
 
 #define BACKEND_CONFIGURED_GROUPS_MAX 10000
 
@@ -380,12 +382,13 @@ struct backend_group_settings {
 
 /*
  * Change settings of groups (D9-14). ST_OK: they survive a crash, and backend_group_settings returns them. ST_AGAIN: the settings are no longer `before`.
- * ST_POLICY: BACKEND_CONFIGURED_GROUPS_MAX groups have settings.
+ * ST_POLICY: BACKEND_CONFIGURED_GROUPS_MAX groups have settings. ST_INVALID: the backend cannot store them, see reason.
  */
 struct backend_group_change {
     struct str group; /* 1 to BACKEND_GROUP_BYTES_MAX bytes */
     struct backend_group_settings before, settings;
     enum status status;
+    const char *reason; /* static text, or NULL */
 };
 struct backend_configure_groups {
     struct op op;
@@ -456,7 +459,7 @@ struct backend_ops {
     const char *name;
     bool controller; /* false: this server does not manage topics (stub) */
 #define CALL(name) void (*name)(struct backend * b, struct backend_##name * call);
-    BACKEND_CALLS(CALL) /* trim and configure_groups may be NULL: not supported */
+    BACKEND_CALLS(CALL) /* trim may be NULL: not supported; configure_groups without controller */
 #undef CALL
     void (*read_release)(struct backend *b, struct backend_read *r);
     /* The others may be NULL. */
@@ -501,6 +504,7 @@ static inline enum status backend_defaults(struct backend *b, struct arena *a, s
 static inline bool backend_group_has_offsets(struct backend *b, struct str group) {
     return b->ops->group_has_offsets(b, group);
 }
+/* Changes through other gateways are included as with backend_defaults, or else a little later (D9-19). */
 static inline struct backend_group_settings backend_group_settings(struct backend *b, struct str group) {
     return b->ops->group_settings ? b->ops->group_settings(b, group) : (struct backend_group_settings){0};
 }

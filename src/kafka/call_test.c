@@ -289,8 +289,6 @@ const struct backend_ops call_managing = {.name = "managing",
                                           .usage = fake_usage,
                                           .configure_groups = fake_configure_groups,
                                           .group_settings = fake_group_settings};
-const struct backend_ops call_bridge = {
-    .name = "bridge", .controller = true, .topics = fake_topics, .configure = fake_configure};
 const struct backend_ops call_stub = {.name = "stub",
                                       .topics = fake_topics,
                                       .create = fake_create,

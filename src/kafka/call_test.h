@@ -64,8 +64,8 @@ struct call_fake {
 };
 extern struct call_fake call_fake;
 
-/* call_bridge: as call_managing, but keeps no settings of groups; call_stub: not a controller. */
-extern const struct backend_ops call_managing, call_bridge, call_stub;
+/* call_stub: not a controller. */
+extern const struct backend_ops call_managing, call_stub;
 
 /* Groups with offsets: "committed" and "lost". Settings of the coordinator: the first generation waits for nobody. */
 struct call {

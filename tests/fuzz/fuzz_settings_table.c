@@ -1,4 +1,5 @@
 /* Any bytes as a record of the settings log. An entry is written as the same bytes, and counts only once. */
+#include "backend/iggy/settings/group_settings.h"
 #include "backend/iggy/settings/settings_table.h"
 
 #define AT_ID 4
@@ -17,6 +18,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         struct settings_entry entry = settings_table_find(&table, &id);
         struct topic_rules rules = topic_rules_standard();
         topic_rules_set_defaults(&rules, (struct setting_list){0}, entry.settings, 1);
+        for (int32_t i = 0; i < entry.settings.count; i++) {
+            const struct backend_group_settings group = group_settings_parse(entry.settings.items[i].value);
+            ASSERT_ALWAYS(group.session_ms >= 0 && group.heartbeat_ms >= 0);
+        }
 
         struct bytes again = BYTES_NULL;
         ASSERT_ALWAYS(settings_record_write(&entry, &a, &again) == ST_OK);

@@ -15,6 +15,7 @@
 #include "backend/iggy/produce/producer_ids.h"
 #include "backend/iggy/produce/producers.h"
 #include "backend/iggy/produce/seen_producers.h"
+#include "backend/iggy/settings/group_settings.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/start.h"
 #include "backend/iggy/topics/feed.h"
@@ -55,6 +56,9 @@ static const struct backend_ops iggy_ops = {
     .commit = iggy_commit_op,
     .committed = iggy_committed_op,
     .groups = iggy_groups_op,
+    .configure_groups = iggy_configure_groups_op,
+    .group_settings = iggy_group_settings_op,
+    .configured_groups = iggy_configured_groups_op,
     .producer_id = iggy_producer_id_op,
     .check = iggy_check_op,
     .usage = iggy_usage_op,
@@ -159,6 +163,8 @@ static enum status bridge_build(struct bridge *b) {
         st = seen_producers_new(&b->seen_producers);
     if (!st)
         st = turns_new(&b->turns);
+    if (!st)
+        st = group_renewal_new(&b->group_renewal);
     b->per_loop = mem_take_zeroed((size_t)b->settings.loops_count, sizeof *b->per_loop);
     if (!b->per_loop)
         return ST_NO_MEMORY;
@@ -244,6 +250,7 @@ void iggy_backend_free(struct backend *backend) {
         feed_free(l->feed);
         iggy_router_free(l->router);
     }
+    group_renewal_free(b->group_renewal);
     settings_log_free(b->settings_log);
     cluster_log_free(b->log);
     commits_free(b->commits);

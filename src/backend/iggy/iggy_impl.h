@@ -7,7 +7,7 @@
  *   commits/                                      committed offsets in the cluster log (CLUSTER=on)
  *   groups/                                       committed offsets
  *   cluster/                                      the log of groups and gateways (CLUSTER=on)
- *   settings/                                     Kafka's settings of topics, in a log of their own
+ *   settings/                                     Kafka's settings of topics and groups, in a log of their own
  *   topics/                                       calls about topics, and their metadata on each loop
  *   polls.c                                       pages of the messages of any Iggy topic
  *   connections.c                                 loops and requests
@@ -36,6 +36,7 @@ struct cluster_log;
 struct commits;
 struct ends;
 struct feed;
+struct group_renewal;
 struct listings;
 struct external_offsets;
 struct offsets_topic;
@@ -65,13 +66,14 @@ struct bridge {
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
     struct budget *answers;
-    struct ends *ends;                 /* owned; fetch/ends.h */
-    struct cluster_log *log;           /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
-    struct commits *commits;           /* owned; commits/commits.h. NULL without CLUSTER=on */
-    struct settings_log *settings_log; /* owned; settings/settings_log.h */
-    struct turns *turns;               /* owned; topics/turns.h */
-    struct bridge_loop *per_loop;      /* owned; settings.loops_count of them */
-    sem_t closed;                      /* posted by each loop that has closed its connections */
+    struct ends *ends;                   /* owned; fetch/ends.h */
+    struct cluster_log *log;             /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
+    struct commits *commits;             /* owned; commits/commits.h. NULL without CLUSTER=on */
+    struct settings_log *settings_log;   /* owned; settings/settings_log.h */
+    struct turns *turns;                 /* owned; topics/turns.h */
+    struct group_renewal *group_renewal; /* owned; settings/group_settings.h */
+    struct bridge_loop *per_loop;        /* owned; settings.loops_count of them */
+    sem_t closed;                        /* posted by each loop that has closed its connections */
 };
 
 struct bridge_metrics {

@@ -128,14 +128,12 @@ static void prepare_group(struct alter *a, struct alter_resource *x, struct back
     struct str problem = STR_NULL;
     *change =
         (struct backend_group_change){.group = x->name, .before = backend_group_settings(backend, x->name)};
-    enum status st =
-        group_configs_change(r->kafka, &r->arena, &change->before, &edits, &change->settings, &problem);
-    bool any_set = change->settings.session_ms || change->settings.heartbeat_ms;
+    enum status st = a->topics.settings_status;
+    if (!st)
+        st = group_configs_change(r->kafka, &r->arena, &change->before, &edits, &change->settings, &problem);
     if (st == ST_INVALID)
         set_outcome(x, KERR_INVALID_CONFIG, problem);
-    else if (!st && !backend->ops->configure_groups && any_set) /* D9-19 */
-        set_outcome(x, KERR_INVALID_REQUEST, STR("Settings of groups can't be kept by this server."));
-    else if (st || !backend->ops->configure_groups || a->validate_only)
+    else if (st || a->validate_only)
         set_group_outcome(a, x, st);
 }
 
@@ -159,9 +157,13 @@ static void alter_groups(struct alter *a) {
 
 static void alter_on_groups(struct op *op) {
     struct alter *a = container_of(op, struct alter, groups.op);
-    for (int32_t i = 0; i < a->resources_count; i++)
-        if (a->resources[i].is_open && a->groups.parts[i].status != ST_AGAIN)
-            set_group_outcome(a, &a->resources[i], a->groups.parts[i].status);
+    for (int32_t i = 0; i < a->resources_count; i++) {
+        const struct backend_group_change *part = &a->groups.parts[i];
+        if (a->resources[i].is_open && part->reason)
+            set_outcome(&a->resources[i], KERR_INVALID_CONFIG, str_of(part->reason));
+        else if (a->resources[i].is_open && part->status != ST_AGAIN)
+            set_group_outcome(a, &a->resources[i], part->status);
+    }
     alter_groups(a);
 }
 

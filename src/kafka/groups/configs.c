@@ -62,18 +62,16 @@ enum status group_configs_show(const struct kafka *k, struct arena *a,
         int32_t server = server_value(k, i), group = *value_of(&set, i);
         bool has_server_value = server != config->default_value;
         struct str server_text = arena_printf(a, "%" PRId32, server);
-        out[i] =
-            (struct config_entry){.name = config->name,
-                                  .value = group ? arena_printf(a, "%" PRId32, group) : server_text,
-                                  .default_value = arena_printf(a, "%" PRId32, config->default_value),
-                                  .server_value = has_server_value ? server_text : STR_NULL,
-                                  .server_name = config->server_name,
-                                  .documentation = config->documentation,
-                                  .type = CONFIG_INT,
-                                  .is_read_only = !k->settings.backend->ops->configure_groups, /* D9-19 */
-                                  .source = (int8_t)(group              ? CONFIG_OF_GROUP
-                                                     : has_server_value ? CONFIG_OF_SERVER
-                                                                        : CONFIG_DEFAULT)};
+        out[i] = (struct config_entry){.name = config->name,
+                                       .value = group ? arena_printf(a, "%" PRId32, group) : server_text,
+                                       .default_value = arena_printf(a, "%" PRId32, config->default_value),
+                                       .server_value = has_server_value ? server_text : STR_NULL,
+                                       .server_name = config->server_name,
+                                       .documentation = config->documentation,
+                                       .type = CONFIG_INT,
+                                       .source = (int8_t)(group              ? CONFIG_OF_GROUP
+                                                          : has_server_value ? CONFIG_OF_SERVER
+                                                                             : CONFIG_DEFAULT)};
         if (!out[i].value.ptr || !out[i].default_value.ptr || !server_text.ptr)
             return ST_NO_MEMORY;
     }

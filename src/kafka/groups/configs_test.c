@@ -268,16 +268,6 @@ TEST(what_the_backend_says_of_a_group_is_answered) {
     call_close(&c);
 }
 
-TEST(a_backend_that_keeps_none_shows_the_servers_and_takes_no_other) { /* D9-19 */
-    call_open(&c, &call_bridge);
-    CHECK(describe("g")->configs[0].read_only);
-    CHECK(str_equal(describe("g")->configs[0].value, STR("5000")));
-    CHECK_ALTER(SESSION, CONFIG_SET, STR("50000"), 42, "Settings of groups can't be kept by this server.");
-    CHECK_ALTER(SESSION, CONFIG_SET, STR("1"), 40, SESSION " must be in the range 45000 to 60000 inclusive.");
-    CHECK_ALTER(SESSION, CONFIG_DELETE, STR_NULL, 0, NULL); /* it isn't set */
-    call_close(&c);
-}
-
 TEST(the_stub_refuses_groups_before_all_else) { /* D9-2 */
     call_open(&c, &call_stub);
     struct incremental_alter_configs_req_config set = {STR("nope"), CONFIG_SET, STR("1")};

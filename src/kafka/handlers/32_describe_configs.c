@@ -250,7 +250,9 @@ static void describe_configs_on_topics(struct op *op) {
     for (int32_t i = 0; i < out.results_count; i++) {
         struct describe_configs_res_resource *one = &d->outcomes[i];
         bool is_topic = one->resource_type == RESOURCE_TOPIC;
-        enum status st = is_topic ? d->topics.parts[i].status : ST_OK;
+        enum status st = is_topic                               ? d->topics.parts[i].status
+                         : one->resource_type == RESOURCE_GROUP ? d->topics.settings_status
+                                                                : ST_OK;
         if (one->error_code)
             continue;
         if (st) {

@@ -2,7 +2,8 @@
  * ListConfigResources, v0 and v1: the resources that have settings (D18-9). v0 asks only for subscriptions to
  * client metrics, which this server does not have.
  *
- *   list_config_resources_handle -> backend_topics, if topics are asked for -> resources_answer
+ *   list_config_resources_handle -> [groups: backend_topics updates the settings] -> resources_list
+ *                                -> [topics: backend_topics] -> resources_answer
  */
 #include "kafka/admin.h"
 #include "kafka/brokers.h"
@@ -17,7 +18,7 @@
 struct config_resources {
     struct request *request;
     unsigned types;
-    struct backend_topics topics;
+    struct backend_topics settings, topics;
     struct list_config_resources_res out;
 };
 
@@ -70,6 +71,16 @@ static void resources_answer(struct op *op) {
     list_config_resources_reply(r, &c->out);
 }
 
+static void resources_list(struct op *op) {
+    struct config_resources *c = container_of(op, struct config_resources, settings.op);
+    if (c->settings.settings_status)
+        resources_refuse(c->request, kerr_of(c->settings.settings_status));
+    else if (c->types & RESOURCE_TOPIC)
+        backend_topics(c->request->kafka->settings.backend, &c->topics);
+    else
+        resources_answer(&c->topics.op);
+}
+
 /* 0: the request names an unknown type. */
 static unsigned types_asked(const struct request *r) {
     const struct int8s asked = list_config_resources_in(r)->resource_types;
@@ -97,13 +108,16 @@ void list_config_resources_handle(struct request *r) {
     c->topics = (struct backend_topics){
         .user = r->user, .arena = &r->arena, .all = true, .deadline_ms = r->arrived_ms + WAIT_MS};
     op_init(&c->topics.op, r->loop, resources_answer);
+    c->settings = (struct backend_topics){
+        .user = r->user, .arena = &r->arena, .with_settings = true, .deadline_ms = c->topics.deadline_ms};
+    op_init(&c->settings.op, r->loop, resources_list);
 
     if (refusal)
         resources_refuse(r, refusal);
     else if (!c->types)
         resources_refuse(r, KERR_UNSUPPORTED_VERSION);
-    else if (c->types & RESOURCE_TOPIC)
-        backend_topics(r->kafka->settings.backend, &c->topics);
+    else if (c->types & RESOURCE_GROUP)
+        backend_topics(r->kafka->settings.backend, &c->settings);
     else
-        resources_answer(&c->topics.op);
+        resources_list(&c->settings.op);
 }

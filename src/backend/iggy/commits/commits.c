@@ -1,6 +1,7 @@
 #include "backend/iggy/commits/commits.h"
 
 #include "backend/iggy/commits/commits_impl.h"
+#include "backend/iggy/settings/group_settings.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -39,6 +40,7 @@ static void commits_on_tick(struct timer *t) {
     import_run(c);
     commits_run_calls(c);
     mirror_tick(c);
+    group_settings_renew(c->loop->bridge); /* any group may move here, with the next heartbeat due at once */
     if (now_ms >= c->upkeep_ms)
         upkeep_next(c, now_ms);
 }

@@ -139,7 +139,9 @@ static void topics_look_up(struct topics_job *job) {
 }
 
 static void topics_on_settings(struct op *op) {
-    topics_look_up(container_of(op, struct topics_job, settings.op));
+    struct topics_job *job = container_of(op, struct topics_job, settings.op);
+    job->call->settings_status = op->status;
+    topics_look_up(job);
 }
 
 void iggy_topics_op(struct backend *b, struct backend_topics *call) {
