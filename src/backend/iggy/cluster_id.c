@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "backend/iggy/meta_topic.h"
+#include "backend/iggy/sends.h"
 #include "base/logging.h"
 #include "base/random.h"
 #include "base/utf8.h"
@@ -68,16 +69,14 @@ static enum status read_id(struct search *f) {
 }
 
 static enum status send_id(struct search *f, const char *id) {
-    struct iggy_send_messages_req send = {.target = {.stream = iggy_by_name(str_of(f->stream)),
-                                                     .topic = iggy_by_name(TOPIC),
-                                                     .partitioning = {.kind = IGGY_PARTITION_ID},
-                                                     .messages_count = 1}};
-    struct iggy_batch_builder b = {0};
+    const struct iggy_place place = {str_of(f->stream), TOPIC};
+    struct topic_send send;
+    topic_send_init(&send, &place, 0);
     enum status st =
-        meta_batch_build(&b, (struct bytes){(const uint8_t *)id, (int32_t)strlen(id)}, &send.batch);
+        topic_send_add(&send, (struct bytes){(const uint8_t *)id, (int32_t)strlen(id)}, (struct bytes){0});
     if (!st)
-        st = call(f, IGGY_CALL_SEND, IGGY_CMD_send_messages, &send);
-    iggy_batch_builder_release(&b);
+        st = call(f, IGGY_CALL_SEND, IGGY_CMD_send_messages, topic_send_finish(&send));
+    topic_send_release(&send);
     return st;
 }
 

@@ -79,6 +79,7 @@ static void loop_on_stop(struct op *op) {
     producers_stop(l->producers);
     prefetcher_stop(l->prefetcher);
     long_waits_stop(l);
+    offsets_topic_stop(l->bridge->offsets_topic, l);
     settings_log_stop(l->bridge->settings_log, l);
     op_init(&l->router_stopped, l->loop, loop_on_router_stopped);
     iggy_router_stop(l->router, &l->router_stopped);
@@ -88,6 +89,7 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
     l->bridge = b;
     l->loop = loop;
     list_init(&l->watches);
+    list_init(&l->topic_commits);
     for (size_t i = 0; i < LONG_WAIT_BUCKETS; i++)
         list_init(&l->long_waits[i]);
     const struct iggy_router_settings router = {.loop = loop,
@@ -102,8 +104,6 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
         st = metadata_cache_new(l, &l->metadata);
     if (!st)
         st = external_offsets_new(&l->external_offsets);
-    if (!st)
-        st = offsets_topic_new(l, &l->offsets_topic);
     if (!st)
         st = prefetcher_new(l, &l->prefetcher);
     if (!st)
@@ -172,6 +172,8 @@ static enum status bridge_build(struct bridge *b) {
         st = loop_build(&b->per_loop[i], b, b->settings.loops[i]);
     if (!st)
         st = settings_log_new(&b->per_loop[0], &b->settings_log);
+    if (!st)
+        st = offsets_topic_new(&b->per_loop[b->settings.loops_count - 1], &b->offsets_topic);
     if (!st && b->settings.has_cluster_log)
         st = cluster_log_new(&b->per_loop[b->settings.loops_count - 1], &b->log);
     return st ? st : bridge_choose_offsets(b);
@@ -242,7 +244,6 @@ void iggy_backend_free(struct backend *backend) {
     for (int i = 0; b->per_loop && i < b->settings.loops_count; i++) {
         struct bridge_loop *l = &b->per_loop[i];
         producers_free(l->producers);
-        offsets_topic_free(l->offsets_topic);
         external_offsets_free(l->external_offsets);
         prefetcher_free(l->prefetcher);
         metadata_cache_free(l->metadata);
@@ -251,6 +252,7 @@ void iggy_backend_free(struct backend *backend) {
         iggy_router_free(l->router);
     }
     group_renewal_free(b->group_renewal);
+    offsets_topic_free(b->offsets_topic);
     settings_log_free(b->settings_log);
     cluster_log_free(b->log);
     commits_free(b->commits);

@@ -8,8 +8,9 @@
  *   groups/                                       committed offsets
  *   cluster/                                      the log of groups and gateways (CLUSTER=on)
  *   settings/                                     Kafka's settings of topics and groups, in a log of their own
+ *   topic_log/                                    a table in an Iggy topic, for the offsets and the settings
  *   topics/                                       calls about topics, and their metadata on each loop
- *   polls.c                                       pages of the messages of any Iggy topic
+ *   polls.c sends.c                               pages and batches of the messages of any Iggy topic
  *   connections.c                                 loops and requests
  *   testing/                                      a fake server for the unit tests
  */
@@ -60,9 +61,7 @@ struct bridge {
     struct uuid cluster;                   /* what topic ids are derived from */
     uint32_t version;                      /* at the start */
     struct producer_ids producer_ids;
-    struct seen_producers *seen_producers; /* owned; produce/seen_producers.h */
-    _Atomic uint64_t offsets_end;          /* groups/offsets_topic.c */
-    _Atomic bool offsets_topic_logged;
+    struct seen_producers *seen_producers;    /* owned; produce/seen_producers.h */
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
     struct budget *answers;
@@ -72,6 +71,7 @@ struct bridge {
     struct settings_log *settings_log;   /* owned; settings/settings_log.h */
     struct turns *turns;                 /* owned; topics/turns.h */
     struct group_renewal *group_renewal; /* owned; settings/group_settings.h */
+    struct offsets_topic *offsets_topic; /* owned; groups/offsets_topic.h */
     struct bridge_loop *per_loop;        /* owned; settings.loops_count of them */
     sem_t closed;                        /* posted by each loop that has closed its connections */
 };
@@ -93,7 +93,7 @@ struct bridge_loop {
     struct listings *listings;                 /* listing.h: lists of all topics */
     struct feed *feed;                         /* feed.h: whether topics have changed */
     struct external_offsets *external_offsets; /* external_offsets.h */
-    struct offsets_topic *offsets_topic;       /* groups/offsets_topic.h */
+    struct link topic_commits;                 /* groups/offsets_topic.c: in the order of the calls */
     struct link long_waits[LONG_WAIT_BUCKETS]; /* long_waits.c, by topic id */
     int32_t long_waits_count;                  /* in all buckets */
     uint32_t fetch_turns[FETCH_TURNS];         /* fetch.c, by connection */

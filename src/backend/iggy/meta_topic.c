@@ -2,18 +2,19 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-
 void meta_stream_name(const struct bridge *b, char out[META_STREAM_BYTES]) {
     snprintf(out, META_STREAM_BYTES, "%s.meta", b->settings.topic_map->default_stream.ptr);
 }
 
 struct topic_plan meta_plan_keep_all(void) {
-    static const struct backend_setting keep_all[] = {{{"retention.ms", 12}, {"-1", 2}},
+    static const struct backend_setting settings[] = {{{"retention.ms", 12}, {"-1", 2}},
                                                       {{"retention.bytes", 15}, {"-1", 2}},
-                                                      {{"flush.messages", 14}, {"1", 1}}};
-    return (struct topic_plan){
-        .settings = keep_all, .settings_count = COUNT_OF(keep_all), .partitions_count = 1};
+                                                      {{"flush.messages", 14}, {"1", 1}},
+                                                      {{"segment.bytes", 13}, {"1048576", 7}}};
+    return (struct topic_plan){.settings = settings,
+                               .settings_count = COUNT_OF(settings),
+                               .partitions_count = 1,
+                               .save_at_once = true};
 }
 
 static enum status request_topic(const struct bridge *b, struct blocking *server,
@@ -44,20 +45,4 @@ enum status meta_topic_create(const struct bridge *b, struct blocking *server, s
             st = request_topic(b, server, topic, plan, deadline_ms);
     }
     return st == ST_EXISTS ? ST_OK : st;
-}
-
-enum status meta_batch_build(struct iggy_batch_builder *builder, struct bytes payload, struct bytes *out) {
-    const uint64_t now_us = (uint64_t)clock_wall_us();
-    uint8_t *body;
-    enum status st = iggy_batch_builder_init(builder, now_us, 0);
-    if (!st)
-        st = iggy_batch_builder_add(builder, NULL, now_us, payload.len, 0, &body);
-    if (st) {
-        iggy_batch_builder_release(builder);
-        return st;
-    }
-
-    memcpy(body, payload.ptr, (size_t)payload.len);
-    iggy_batch_builder_finish(builder, out);
-    return ST_OK;
 }

@@ -3,14 +3,13 @@
 #define BACKEND_IGGY_META_TOPIC_H
 
 #include "backend/iggy/topics/topic_facts.h"
-#include "iggy/batch.h"
 #include "iggy_client/blocking.h"
 
 #define META_STREAM_BYTES 256
 
 void meta_stream_name(const struct bridge *b, char out[META_STREAM_BYTES]);
 
-/* One persisted partition without retention. */
+/* One persisted partition without retention. Its segments are small, so that a topic log can be trimmed. */
 struct topic_plan meta_plan_keep_all(void);
 
 /*
@@ -19,8 +18,4 @@ struct topic_plan meta_plan_keep_all(void);
  */
 enum status meta_topic_create(const struct bridge *b, struct blocking *server, struct str name,
                               struct topic_plan *plan, int64_t deadline_ms) MUST_USE;
-
-/* A batch of one message. out is valid until the builder is released; a failure releases it. ST_NO_MEMORY. */
-enum status meta_batch_build(struct iggy_batch_builder *builder, struct bytes payload,
-                             struct bytes *out) MUST_USE;
 #endif

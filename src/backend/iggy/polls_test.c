@@ -1,6 +1,6 @@
 #include "backend/iggy/polls.h"
 
-#include "backend/iggy/meta_topic.h"
+#include "backend/iggy/sends.h"
 #include "base/le.h"
 #include "testing/test.h"
 
@@ -10,15 +10,16 @@ enum { BATCHES = 4, BASE_OFFSET_AT = 8 };
 static int64_t end_after_cut(const uint64_t offsets[BATCHES]) {
     uint8_t memory[2048];
     struct message_page page = {.messages.ptr = memory, .count = BATCHES};
-    struct iggy_batch_builder builder = {0};
-    struct bytes batch;
-    CHECK_EQ(meta_batch_build(&builder, (struct bytes){(const uint8_t *)"v", 1}, &batch), ST_OK);
+    struct topic_send send;
+    topic_send_init(&send, &(struct iggy_place){STR("s"), STR("t")}, 0);
+    CHECK_EQ(topic_send_add(&send, (struct bytes){(const uint8_t *)"v", 1}, (struct bytes){0}), ST_OK);
+    const struct bytes batch = topic_send_finish(&send)->batch;
 
     for (int i = 0; i < BATCHES; i++, page.messages.len += batch.len) {
         memcpy(memory + page.messages.len, batch.ptr, (size_t)batch.len);
         le_set(memory + page.messages.len + BASE_OFFSET_AT, 8, offsets[i]);
     }
-    iggy_batch_builder_release(&builder);
+    topic_send_release(&send);
 
     page_cut_at_hole(&page);
     CHECK_EQ(page_next_offset(&page), offsets[0] + page.count);

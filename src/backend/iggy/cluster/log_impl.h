@@ -13,6 +13,7 @@
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/cluster/log_topic.h"
 #include "backend/iggy/polls.h"
+#include "backend/iggy/sends.h"
 #include "base/logging.h"
 
 /* Values of log_slot.here_until_ms that are no times. */
@@ -34,8 +35,7 @@ struct log_partition {
     struct cluster_log *log;
     int32_t number;
     struct poll_request poll;
-    struct iggy_send_messages_req send;
-    struct iggy_batch_builder batch;
+    struct topic_send send;
     struct lone_message *lone; /* owned; only during the second poll of a read */
 };
 

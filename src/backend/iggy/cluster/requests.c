@@ -59,29 +59,27 @@ static void append_on_answer(struct op *op) {
     if (log->state && st) {
         request_failed(p, IGGY_CMD_send_messages, st);
     } else if (log->state) {
-        counter_add(&log->metrics.appended_bytes, p->send.batch.len);
+        counter_add(&log->metrics.appended_bytes, p->send.body.batch.len);
         histogram_add(&log->metrics.appends, clock_us() - r->began_us);
         check_history(p);
         cluster_appended(log->state, now_of(log), p->number, iggy_request_base_offset(r));
     }
 
     iggy_request_release(r);
-    iggy_batch_builder_release(&p->batch);
+    topic_send_release(&p->send);
     cluster_log_wake(log);
 }
 
 static void append_start(struct log_partition *p, struct bytes record) {
-    p->send.target = (struct iggy_send_target){
-        .stream = iggy_by_name(str_of(p->log->stream)),
-        .topic = iggy_by_name(STR(LOG_TOPIC)),
-        .partitioning = {.kind = IGGY_PARTITION_ID, .partition_id = (uint32_t)p->number},
-        .messages_count = 1};
+    const struct iggy_place place = {str_of(p->log->stream), STR(LOG_TOPIC)};
+    topic_send_init(&p->send, &place, (uint32_t)p->number);
 
-    const enum status st = meta_batch_build(&p->batch, record, &p->send.batch);
+    const enum status st = topic_send_add(&p->send, record, (struct bytes){0});
     if (st)
         request_failed(p, IGGY_CMD_send_messages, st);
     else
-        bridge_call(p->log->loop, &p->poll.request, IGGY_CMD_send_messages, &p->send, append_on_answer);
+        bridge_call(p->log->loop, &p->poll.request, IGGY_CMD_send_messages, topic_send_finish(&p->send),
+                    append_on_answer);
 }
 
 /* ---- reads ---- */

@@ -34,6 +34,7 @@ struct import_group {
     struct commits_import *import;
     const struct backend_committed *mirrored; /* NULL: the mirror lacks the group */
     bool may_be_wiped;                        /* by a late deletion of the whole group (mirror.c) */
+    int64_t changed_wall_ms;                  /* group_changed_wall_ms */
     struct entries_edit edit;
 };
 
@@ -89,7 +90,8 @@ static void partition_compare(struct import_group *g, struct str group, struct e
     if (note.settled == mirrored)
         return;
 
-    int64_t logged = entries_offset(log, group, key), value = note_import(&note, logged, mirrored);
+    int64_t logged = entries_offset(log, group, key),
+            value = note_import(&note, logged, mirrored, g->changed_wall_ms);
     if (mirrored == NO_OFFSET && g->may_be_wiped)
         value = logged;
 
@@ -137,7 +139,9 @@ static void group_compare(struct commits_import *im, struct str group,
         return;
     }
 
-    *g = (struct import_group){.import = im, .mirrored = mirrored};
+    *g = (struct import_group){.import = im,
+                               .mirrored = mirrored,
+                               .changed_wall_ms = group_changed_wall_ms(im->commits->loop, group)};
     edit_init(&g->edit, im->tenures[im->slot], group);
     entries_of_group(log, group, entry_find_wipe, g);
     entries_of_group(log, group, entry_compare_missing, g);
@@ -243,7 +247,7 @@ static void import_on_topics(struct op *op) {
                                          .deadline_ms = clock_ms() + IMPORT_READ_MS,
                                          .with_offsets = true};
     op_init(&im->mirror.op, op->loop, import_on_read);
-    iggy_groups_filtered(im->commits->loop, &im->mirror, import_reads_group);
+    iggy_groups_of_mirror(im->commits->loop, &im->mirror, import_reads_group);
 }
 
 void import_run(struct commits *c) {

@@ -209,7 +209,7 @@ static void round_on_written(struct op *op) {
     r->wipe = (struct backend_groups){
         .arena = &r->announce.memory, .to_delete = r->write.group, .deadline_ms = clock_ms() + CALL_MS};
     op_init(&r->wipe.op, c->loop->loop, round_on_wiped);
-    iggy_groups_op(&c->loop->bridge->base, &r->wipe);
+    iggy_groups_of_mirror(c->loop, &r->wipe, NULL);
 }
 
 static void round_on_announced(struct op *op) {

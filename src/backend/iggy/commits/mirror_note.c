@@ -30,10 +30,10 @@ static void doubt_add(struct mirror_note *n, int64_t value) {
 
 void note_announce(struct mirror_note *n, int64_t value, int64_t wall_ms) {
     ASSERT_ALWAYS(value >= NO_OFFSET);
-    if (n->announced != NO_WRITE) {
-        doubt_add(n, n->announced);
+    if (n->announced != NO_WRITE || n->doubts_count == 0)
         n->doubted_wall_ms = wall_ms;
-    }
+    if (n->announced != NO_WRITE)
+        doubt_add(n, n->announced);
     n->announced = value;
 }
 
@@ -52,9 +52,13 @@ bool note_doubts(const struct mirror_note *n, int64_t value) {
     return value == n->announced;
 }
 
-int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored) {
+int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored, int64_t changed_wall_ms) {
     ASSERT_ALWAYS(mirrored >= NO_OFFSET);
     bool is_from_cluster = mirrored == n->settled || note_doubts(n, mirrored);
+    bool is_loss = logged != NO_OFFSET && changed_wall_ms <= n->doubted_wall_ms;
+
     n->settled = mirrored;
-    return is_from_cluster ? logged : mirrored;
+    if (n->doubts_count == 0 && changed_wall_ms > n->doubted_wall_ms && changed_wall_ms != INT64_MAX)
+        n->doubted_wall_ms = changed_wall_ms;
+    return is_from_cluster || is_loss ? logged : mirrored;
 }

@@ -5,6 +5,9 @@
  * is not. So the log's note covers all values that the cluster can have left in the mirror, however late a
  * write arrives. Any other value was committed while CLUSTER was off, and replaces the offset in the log.
  *
+ * The mirror can also lose writes, or be deleted. So a value replaces an offset only if a gateway without
+ * CLUSTER may have changed the group after the time in the note.
+ *
  * A value is an offset or NO_OFFSET. No clock, no I/O; any thread.
  */
 #ifndef BACKEND_IGGY_COMMITS_MIRROR_NOTE_H
@@ -26,7 +29,7 @@ struct mirror_note {
     int64_t announced; /* the value that is being written, or NO_WRITE */
     struct note_doubt doubts[NOTE_DOUBTS_MAX]; /* values of earlier writes that were never confirmed */
     int32_t doubts_count;
-    int64_t doubted_wall_ms; /* when the last doubt was added */
+    int64_t doubted_wall_ms; /* when the last doubt was added; without doubts: of the last write or import */
 };
 
 /* The note of an offset that was never mirrored. The log does not store blank notes. */
@@ -45,6 +48,9 @@ void note_confirm(struct mirror_note *n, int64_t wall_ms);
 /* Whether a write of this value was never confirmed, and so may arrive at any time. */
 bool note_doubts(const struct mirror_note *n, int64_t value);
 
-/* The value `mirrored` was read from the mirror. Returns the value that the log must have. */
-int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored);
+/*
+ * The value `mirrored` was read from the mirror. Returns the value that the log must have.
+ * changed_wall_ms  no gateway without CLUSTER has changed the group after this time; INT64_MAX: unknown
+ */
+int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored, int64_t changed_wall_ms);
 #endif

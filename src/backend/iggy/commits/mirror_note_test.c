@@ -46,7 +46,7 @@ static bool commit_while_off(struct note_history *h, int64_t value) {
     bool is_covered = is_known || (h->unconfirmed_count > NOTE_DOUBTS_MAX && has_below && has_above);
 
     h->confirmed = h->mirrored = value;
-    h->logged = note_import(&h->note, h->logged, value);
+    h->logged = note_import(&h->note, h->logged, value, INT64_MAX);
     CHECK(is_covered || h->logged == value);
     return !is_covered;
 }
@@ -67,7 +67,7 @@ TEST(a_mirror_note_keeps_the_last_commit_in_random_histories) {
             } else if (action == 5) {
                 imports += commit_while_off(&h, draw(&h, VALUES) - 1);
             } else { /* all gateways restart */
-                CHECK_EQ(note_import(&h.note, h.logged, h.mirrored), h.logged);
+                CHECK_EQ(note_import(&h.note, h.logged, h.mirrored, INT64_MAX), h.logged);
                 h.confirmed = h.mirrored;
             }
         }
@@ -85,4 +85,25 @@ TEST(a_mirror_note_of_a_deleted_offset_stays_while_a_write_may_arrive) {
     note_announce(&n, NO_OFFSET, NOTE_DOUBT_MS);
     note_confirm(&n, NOTE_DOUBT_MS + 1);
     CHECK(note_is_blank(&n));
+}
+
+TEST(a_mirror_that_has_lost_a_write_does_not_overrule_the_log) {
+    enum { OFF_MS = 100, ON_MS = 200, LATER_MS = 300 };
+    struct mirror_note imported = NOTE_BLANK;
+    CHECK_EQ(note_import(&imported, NO_OFFSET, 10, OFF_MS), 10);
+
+    struct mirror_note written = imported, n = imported;
+    CHECK_EQ(note_import(&n, 10, NO_OFFSET, OFF_MS), 10);
+    note_announce(&written, 20, ON_MS);
+    note_confirm(&written, ON_MS);
+
+    const int64_t left[] = {10, NO_OFFSET};
+    for (size_t i = 0; i < COUNT_OF(left); i++) {
+        n = written;
+        CHECK_EQ(note_import(&n, 20, left[i], OFF_MS), 20);
+        CHECK(note_is_due(&n, 20, false));
+
+        n = written;
+        CHECK_EQ(note_import(&n, 20, left[i], LATER_MS), left[i]);
+    }
 }

@@ -266,14 +266,58 @@ static enum status offsets_apply(struct offsets_table *k, struct str group, stru
     return st;
 }
 
+static bool get_head(struct rbuf *in, uint64_t *kind, struct str *group) {
+    if (rbuf_left(in) < MAGIC_BYTES || memcmp(in->at, magic, MAGIC_BYTES) != 0)
+        return false;
+    in->at += MAGIC_BYTES;
+    return get_le(in, 1, kind) && get_text(in, TABLE_GROUP_BYTES_MAX, group);
+}
+
+bool offsets_message_is_newer(struct bytes message) {
+    return message.len >= MAGIC_BYTES && memcmp(message.ptr, magic, MAGIC_BYTES - 1) == 0 &&
+           message.ptr[MAGIC_BYTES - 1] > magic[MAGIC_BYTES - 1];
+}
+
+struct str offsets_message_group(struct bytes message) {
+    struct rbuf in = rbuf_of(message);
+    uint64_t kind;
+    struct str group;
+    return get_head(&in, &kind, &group) ? group : STR_NULL;
+}
+
+int32_t offsets_message_mark(uint8_t out[OFFSETS_MARK_BYTES]) {
+    memcpy(out, magic, MAGIC_BYTES);
+    out[MAGIC_BYTES] = KIND_OFFSETS;
+    le_set(out + MAGIC_BYTES + 1, 2, 1);
+    out[MAGIC_BYTES + 3] = '-';
+    return OFFSETS_MARK_BYTES;
+}
+
+bool offsets_table_differs(const struct offsets_table *k, struct bytes message) {
+    struct rbuf in = rbuf_of(message);
+    struct topic_incarnation topic;
+    uint64_t kind, count, partition, offset;
+    struct str group;
+    if (!get_head(&in, &kind, &group) || !entries_are_good(in))
+        return false;
+    if (kind != KIND_OFFSETS)
+        return kind == KIND_DELETE_GROUP && rbuf_left(&in) == 0 && offsets_table_has(k, group);
+
+    while (rbuf_left(&in) > 0 && get_topic(&in, &topic, &count)) {
+        /* Also a deletion replaces an earlier topic of that name, but such offsets are of no use. */
+        for (; count > 0 && get_le(&in, 4, &partition) && get_le(&in, 8, &offset); count--)
+            if (offsets_table_get(k, group, &topic, (uint32_t)partition) !=
+                ((int64_t)offset < 0 ? -1 : (int64_t)offset))
+                return true;
+    }
+    return false;
+}
+
 enum status offsets_table_apply(struct offsets_table *k, struct bytes message) {
     struct rbuf in = rbuf_of(message);
     uint64_t kind;
     struct str group;
-    if (rbuf_left(&in) < MAGIC_BYTES || memcmp(in.at, magic, MAGIC_BYTES) != 0)
-        return ST_INVALID;
-    in.at += MAGIC_BYTES;
-    if (!get_le(&in, 1, &kind) || !get_text(&in, TABLE_GROUP_BYTES_MAX, &group))
+    if (!get_head(&in, &kind, &group))
         return ST_INVALID;
     if (kind == KIND_OFFSETS)
         return offsets_apply(k, group, in);

@@ -40,6 +40,17 @@ void offsets_message_release(struct offsets_message *w); /* fine on zeroed and o
 /* Builds a whole message that deletes all offsets of the group. */
 enum status offsets_message_delete_group(struct offsets_message *w, struct str group) MUST_USE;
 
+/* A message without offsets, for the group "-". Returns its size. */
+#define OFFSETS_MARK_BYTES 8
+int32_t offsets_message_mark(uint8_t out[OFFSETS_MARK_BYTES]);
+
+/* For any bytes: the group, borrowed from the message, or STR_NULL; whether the message has a later version. */
+struct str offsets_message_group(struct bytes message);
+bool offsets_message_is_newer(struct bytes message);
+
+/* Whether the message has an offset or a deletion that the table does not have. */
+bool offsets_table_differs(const struct offsets_table *k, struct bytes message);
+
 /*
  * Apply a message to the table. ST_INVALID: the message is from another program, or has an unknown version; the table is unchanged.
  * ST_POLICY: over OFFSETS_TABLE_BYTES_MAX, or ST_NO_MEMORY: half of the message may have been applied, so clear the table.

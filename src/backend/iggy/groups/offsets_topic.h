@@ -1,70 +1,69 @@
 /*
- * The topic __kafka_offsets: committed offsets of consumer groups, for Iggy servers without external groups (D12-9). A server that got
- * external groups later still has the older offsets in this topic, and those of groups with long ids.
+ * The topic __kafka_offsets: committed offsets of consumer groups, for Iggy servers without external groups
+ * (D12-9). A server that got external groups later still has the older offsets in this topic, and those of
+ * groups with long ids.
  *
- * Each loop reads the whole topic at the first use, and afterwards only what is new. So several gateways and loops agree. Everything runs on
- * the loop.
+ * The topic is a topic log (topic_log/topic_log.h) on the last loop. The calls start on any loop.
  */
-#ifndef BACKEND_IGGY_V0_11_OFFSETS_TOPIC_H
-#define BACKEND_IGGY_V0_11_OFFSETS_TOPIC_H
+#ifndef BACKEND_IGGY_OFFSETS_TOPIC_H
+#define BACKEND_IGGY_OFFSETS_TOPIC_H
 
-#include "backend/iggy/fetch/topic_polls.h"
 #include "backend/iggy/groups/offsets_table.h"
+#include "backend/iggy/topic_log/topic_log.h"
 #include "backend/iggy/topics/listing.h"
 
 /*
- * Store the offsets of a commit in the topic, and complete the call.
- * deletes_only  only deleted offsets, and only if the topic exists: external groups have the others. Without this, an older offset in the
- *               topic would be valid again
+ * Stores the offsets of a commit in the topic, and completes the call. The commits of a loop keep their order.
+ * deletes_only  only deleted offsets, and only if the topic exists: external groups have the others. Without
+ *               this, an older offset in the topic would be valid again
  */
 void offsets_topic_commit(struct bridge_loop *l, struct backend_commit *call, bool deletes_only);
 
 /*
- * Update the table with everything that was appended before the call.
- * in   needs_listing
- * in, out  listing     a counted reference to all topics, which tells which entries are still valid; requested if it is NULL and there are
- *                      entries, or needs_listing is set
- * out      op.status   ST_OK; ST_POLICY: the table is larger than OFFSETS_TABLE_BYTES_MAX; ST_UNAVAILABLE, ST_TIMED_OUT, ST_DENIED, ...
- *          exists      the topic exists; otherwise the table is empty
+ * Updates the table with everything that was appended before the call.
+ * in       deadline_ms, needs_listing
+ * in, out  listing      a counted reference to all topics, which shows which entries are still valid; requested
+ *                       if it is NULL and there are entries, or needs_listing is set
+ * out      op.status    as topic_log_read_start and listing_get
+ *          has_offsets  false: treat the table as empty
  */
 struct offsets_topic_read {
-    struct waiter;
-    bool needs_listing, exists;
+    struct op op;
+    int64_t deadline_ms;
+    bool needs_listing, has_offsets;
     struct listing *listing;
-    struct listing_lookup lookup; /* private */
+
+    struct bridge_loop *loop; /* the rest is private */
+    struct topic_log_call round;
+    struct listing_lookup lookup;
 };
 void offsets_topic_read(struct bridge_loop *l, struct offsets_topic_read *read, op_fn *done);
 
-/* op.status of a read that is done, or ST_UNAVAILABLE if a later read has emptied the table since. */
-enum status offsets_topic_result(const struct offsets_topic_read *read) MUST_USE;
+/* The table does not change until the unlock. Any thread. */
+const struct offsets_table *offsets_topic_lock(struct bridge *b);
+void offsets_topic_unlock(struct bridge *b);
 
-/* Valid until the caller returns to the loop. */
-const struct offsets_table *offsets_topic_table(const struct bridge_loop *l);
+/* The topic of an entry of the table. NULL: the topic was deleted or recreated, or lacks the partition. */
+const struct listed_topic *offsets_listed_topic(const struct listing *list,
+                                                const struct topic_incarnation *topic, uint32_t partition);
 
-/*
- * Append a message. Messages of one loop are stored in the order of the calls.
- * in   message     borrowed until done
- *      create      create the topic if it is missing; otherwise nothing is stored then, and the status is ST_OK
- * out  op.status   ST_OK; ST_UNAVAILABLE: not stored; ST_TIMED_OUT: unknown; ST_TOO_BIG, ST_DENIED, ...
- *      end         with ST_OK: the offset after the message; 0: unknown
- */
+/* group_changed_wall_ms for the offsets in this topic. */
+int64_t offsets_topic_changed_wall_ms(struct bridge_loop *l, struct str group);
+
+/* Appends a copy of the message. `creates` and op.status are those of topic_log_append. */
 struct offsets_topic_append {
     struct op op;
-    const struct wbuf *message;
-    bool create;
+    bool creates;
+    bool is_mirrored; /* the cluster log has this change */
     int64_t deadline_ms;
-    uint64_t end;
 
-    struct link link; /* the rest is offsets_topic.c's */
-    struct offsets_topic *topic;
-    uint64_t end_before;             /* bridge.offsets_end when it was sent */
-    struct topic_metadata *metadata; /* a counted reference: the request borrows its names */
-    struct iggy_batch_builder batch;
-    struct iggy_send_messages_req body;
-    struct iggy_request request;
+    uint8_t *payload; /* private, as the next; owned */
+    struct topic_log_append append;
 };
-void offsets_topic_append(struct bridge_loop *l, struct offsets_topic_append *a, op_fn *done);
+void offsets_topic_append(struct bridge_loop *l, struct offsets_topic_append *a,
+                          const struct offsets_message *message, op_fn *done);
 
-enum status offsets_topic_new(struct bridge_loop *l, struct offsets_topic **out) MUST_USE;
-void offsets_topic_free(struct offsets_topic *topic); /* takes NULL */
+enum status offsets_topic_new(struct bridge_loop *l, struct offsets_topic **out) MUST_USE; /* ST_NO_MEMORY */
+void offsets_topic_stop(struct offsets_topic *topic, const struct bridge_loop *l);         /* on each loop */
+void offsets_topic_free(struct offsets_topic *topic);                                      /* takes NULL */
 #endif

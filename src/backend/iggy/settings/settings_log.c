@@ -4,9 +4,11 @@
  *   settings_read_start  -> read_begin -> a round -> read_on_round -> done
  *   settings_write_start -> write_begin -> write_on_sent -> a round, which meets the record -> done
  */
+#include "backend/iggy/settings/settings_log.h"
+
 #include <unistd.h>
 
-#include "backend/iggy/settings/settings_impl.h"
+#include "backend/iggy/meta_topic.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -18,23 +20,88 @@
 #define SHOW_WAIT_MS  3000
 #define LOAD_WAIT_MS  5000
 #define LOAD_PAUSE_US 100000
+#define REQUEST_MS    5000
 #define SENDS_MAX     3 /* of one record */
+
+struct settings_log {
+    struct topic_log_owner owner;
+    struct topic_log *topic; /* owned */
+    struct bridge_loop *loop;
+    char stream[META_STREAM_BYTES];
+
+    _Atomic int64_t read_ms;    /* when the last successful round began; 0: the table was never loaded */
+    _Atomic int64_t renewed_ms; /* when a round was last started in the background */
+    _Atomic bool is_open, is_failing;
+
+    /* Only on the log's loop. */
+    struct link writes;
+    bool denial_logged, outage_logged, version_logged, garbage_logged, limit_logged;
+};
 
 static const struct uuid defaults_id;
 
-/* ---- reads ---- */
+/* ---- events of the topic ---- */
 
-static void await_round(struct settings_log *log, struct waiter *w, op_fn *done) {
-    waiter_start(w, log->loop, done);
-    waiter_join(&log->waiters, w);
-    settings_round_start(log);
+static void warn_once(const struct settings_log *log, bool *is_logged, const char *text,
+                      struct log_field detail) {
+    if (!*is_logged && !log->loop->stopping)
+        log_line(LOG_WARN, "iggy", text, LTEXT("stream", log->stream), LTEXT("topic", SETTINGS_TOPIC),
+                 detail);
+    *is_logged = true;
 }
+
+static void topic_on_denied(struct topic_log_owner *owner, enum status st) {
+    struct settings_log *log = container_of(owner, struct settings_log, owner);
+    warn_once(log, &log->denial_logged,
+              "this gateway may not store Kafka's topic settings; only those that Iggy has itself are kept",
+              LTEXT("reason", status_text(st)));
+}
+
+static void writes_notify(struct settings_log *log, uint64_t nonce, enum status st) {
+    for (struct link *l = log->writes.next; l != &log->writes; l = l->next) {
+        struct settings_write *write = container_of(l, struct settings_write, link);
+        if (write->nonce == nonce && write->outcome) /* the first copy of a repeated record decides */
+            write->outcome = st;
+    }
+}
+
+/* Any Iggy client may write to the topic, so a bad message is skipped. */
+static void topic_on_message(struct topic_log_owner *owner, const struct log_message *m, enum status st,
+                             bool is_exact) {
+    struct settings_log *log = container_of(owner, struct settings_log, owner);
+    const struct log_field place = LINT("offset", (int64_t)m->offset);
+    if (st == ST_UNSUPPORTED)
+        warn_once(log, &log->version_logged,
+                  "topic settings in an unknown version are skipped; upgrade this gateway", place);
+    else if (st == ST_INVALID)
+        warn_once(log, &log->garbage_logged, "messages that are not topic settings are skipped", place);
+    else if (st == ST_POLICY)
+        warn_once(log, &log->limit_logged, "topic settings above the memory limit are skipped", place);
+    else if (is_exact)
+        writes_notify(log, settings_record_nonce(m->payload), st);
+}
+
+static void topic_on_round(struct topic_log_owner *owner, enum status st, int64_t began_ms) {
+    struct settings_log *log = container_of(owner, struct settings_log, owner);
+    if (st) {
+        warn_once(log, &log->outage_logged,
+                  atomic_load(&log->read_ms) ? "topic settings cannot be read; the known ones stay in effect"
+                                             : "topic settings cannot be read; producers must wait for them",
+                  LTEXT("reason", status_text(st)));
+    } else {
+        atomic_store(&log->read_ms, began_ms);
+        log->outage_logged = false;
+    }
+    atomic_store(&log->is_failing, st != ST_OK);
+}
+
+/* ---- reads ---- */
 
 static void renew_on_loop(struct bridge_loop *l, struct str name, int32_t partition) {
     (void)name;
     (void)partition;
     if (!l->stopping)
-        settings_round_start(l->bridge->settings_log);
+        topic_log_refresh(l->bridge->settings_log->topic);
 }
 
 static void renew(struct settings_log *log, int64_t now_ms) {
@@ -45,9 +112,9 @@ static void renew(struct settings_log *log, int64_t now_ms) {
 }
 
 static void read_on_round(struct op *op) {
-    struct settings_read *read = container_of(op, struct settings_read, waiter.op);
+    struct settings_read *read = container_of(op, struct settings_read, round.op);
     struct settings_log *log = read->log;
-    if (op->status && log->round.into && loop_now_ms(op->loop) - log->round.began_ms >= APPLY_WAIT_MS / 2)
+    if (op->status && topic_log_reading_ms(log->topic) >= APPLY_WAIT_MS / 2)
         atomic_store(&log->is_failing, true); /* until that round succeeds */
 
     const bool has_substitute = read->need != SETTINGS_CURRENT && atomic_load(&log->read_ms) > 0;
@@ -56,7 +123,7 @@ static void read_on_round(struct op *op) {
 
 static void read_begin(struct op *op) {
     struct settings_read *read = container_of(op, struct settings_read, begin);
-    await_round(read->log, &read->waiter, read_on_round);
+    topic_log_read_start(read->log->topic, &read->round, read->deadline_ms, read_on_round);
 }
 
 void settings_read_start(struct bridge_loop *l, struct settings_read *read, enum settings_need need,
@@ -65,7 +132,7 @@ void settings_read_start(struct bridge_loop *l, struct settings_read *read, enum
     const int64_t now_ms = loop_now_ms(l->loop);
     const int64_t soon_ms = now_ms + (need == SETTINGS_TO_SHOW ? SHOW_WAIT_MS : APPLY_WAIT_MS);
     *read = (struct settings_read){.log = log, .need = need};
-    read->waiter.deadline_ms = need == SETTINGS_CURRENT || deadline_ms < soon_ms ? deadline_ms : soon_ms;
+    read->deadline_ms = need == SETTINGS_CURRENT || deadline_ms < soon_ms ? deadline_ms : soon_ms;
     op_init(&read->op, l->loop, done);
     op_start(&read->op, NULL);
 
@@ -81,7 +148,7 @@ void settings_read_start(struct bridge_loop *l, struct settings_read *read, enum
 }
 
 int64_t settings_topics_changed_ms(struct settings_log *log) {
-    return atomic_load(&log->topics_changed_ms);
+    return topic_log_resized_ms(log->topic);
 }
 
 bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *metadata) {
@@ -103,10 +170,9 @@ bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *met
 enum status settings_write_prepare(struct settings_log *log, struct settings_entry entry, struct arena *a,
                                    struct settings_write *out) {
     assert(entry.revision != REVISION_MARK);
-    pthread_mutex_lock(&log->lock);
-    const bool is_full = log->known.table.bytes >= SETTINGS_TABLE_BYTES_MAX / 2 ||
-                         log->known.log_bytes >= SETTINGS_LOG_BYTES_MAX;
-    pthread_mutex_unlock(&log->lock);
+    const struct settings_table *table = topic_log_lock(log->topic);
+    const bool is_full = table->bytes >= SETTINGS_TABLE_BYTES_MAX / 2;
+    topic_log_unlock(log->topic);
     if (is_full && entry.revision != REVISION_DELETED) {
         log_line_limited(LOG_ERROR, "iggy", "the stored topic settings have reached their limit",
                          LTEXT("stream", log->stream), LTEXT("topic", SETTINGS_TOPIC));
@@ -114,7 +180,7 @@ enum status settings_write_prepare(struct settings_log *log, struct settings_ent
     }
 
     random_fill(&entry.nonce, sizeof entry.nonce);
-    *out = (struct settings_write){.log = log, .nonce = entry.nonce, .outcome = ST_TIMED_OUT};
+    *out = (struct settings_write){.log = log, .id = entry.id, .nonce = entry.nonce, .outcome = ST_TIMED_OUT};
     const enum status st = settings_record_write(&entry, a, &out->record);
     return st == ST_TOO_BIG ? ST_POLICY : st;
 }
@@ -128,33 +194,39 @@ static void write_end(struct settings_write *write, enum status st) {
 
 static void write_send(struct settings_write *write) {
     write->sends_count++;
-    settings_send_start(write->log, &write->send, write->record, write->waiter.deadline_ms, write_on_sent);
+    write->append =
+        (struct topic_log_append){.payload = write->record, .label.kind = LABEL_CHANGE, .creates = true};
+    topic_log_append_start(write->log->topic, &write->append, write->deadline_ms, write_on_sent);
+}
+
+/* A table that was loaded again has the record, although no message has shown that it counted. */
+static bool write_is_in_table(const struct settings_write *write) {
+    const struct settings_entry entry = settings_table_find(topic_log_lock(write->log->topic), &write->id);
+    topic_log_unlock(write->log->topic);
+    return entry.revision != REVISION_MARK && entry.nonce == write->nonce;
 }
 
 static void write_on_round(struct op *op) {
-    struct settings_write *write = container_of(op, struct settings_write, waiter.op);
-    if (write->outcome != ST_TIMED_OUT)
+    struct settings_write *write = container_of(op, struct settings_write, round.op);
+    if (write->outcome && write_is_in_table(write))
+        write_end(write, ST_OK);
+    else if (write->outcome != ST_TIMED_OUT)
         write_end(write, write->outcome);
-    else if (!op->status && write->log->is_denied)
+    else if (!op->status && topic_log_is_denied(write->log->topic))
         write_end(write, ST_DENIED);
-    else if (write->sends_count < SENDS_MAX && loop_now_ms(op->loop) < write->waiter.deadline_ms)
+    else if (write->sends_count < SENDS_MAX && loop_now_ms(op->loop) < write->deadline_ms)
         write_send(write);
     else
         write_end(write, ST_TIMED_OUT);
 }
 
-/* A round follows a failed send, too: the record may have arrived, or the topic must be created again. */
+/* A round follows a failed send, too, because the record may have arrived. */
 static void write_on_sent(struct op *op) {
-    struct settings_write *write = container_of(op, struct settings_write, send.request.op);
-    const enum status st = settings_send_end(&write->send);
-    if (st == ST_DENIED) {
-        settings_log_deny(write->log, st);
-        write_end(write, st);
-        return;
-    }
-
-    write->log->is_denied = false; /* the permissions may have changed */
-    await_round(write->log, &write->waiter, write_on_round);
+    struct settings_write *write = container_of(op, struct settings_write, append.op);
+    if (op->status == ST_DENIED)
+        write_end(write, ST_DENIED);
+    else
+        topic_log_read_start(write->log->topic, &write->round, write->deadline_ms, write_on_round);
 }
 
 static void write_begin(struct op *op) {
@@ -169,7 +241,7 @@ static void write_begin(struct op *op) {
 void settings_write_start(struct bridge_loop *l, struct settings_write *write, int64_t deadline_ms,
                           op_fn *done) {
     assert(write->record.len > 0 && write->sends_count == 0);
-    write->waiter.deadline_ms = deadline_ms;
+    write->deadline_ms = deadline_ms;
     op_init(&write->op, l->loop, done);
     op_start(&write->op, NULL);
     op_init(&write->begin, write->log->loop->loop, write_begin);
@@ -180,8 +252,7 @@ void settings_write_start(struct bridge_loop *l, struct settings_write *write, i
 
 enum status settings_log_entry(struct settings_log *log, const struct uuid *id, struct arena *a,
                                struct settings_entry *out) {
-    pthread_mutex_lock(&log->lock);
-    struct settings_entry entry = settings_table_find(&log->known.table, id);
+    struct settings_entry entry = settings_table_find(topic_log_lock(log->topic), id);
     struct backend_setting *items = arena_take_array(a, struct backend_setting, entry.settings.count);
     for (int32_t i = 0; items && i < entry.settings.count; i++) {
         items[i].key = arena_text(a, entry.settings.items[i].key);
@@ -189,7 +260,7 @@ enum status settings_log_entry(struct settings_log *log, const struct uuid *id, 
         if (items[i].key.len < 0 || items[i].value.len < 0)
             items = NULL;
     }
-    pthread_mutex_unlock(&log->lock);
+    topic_log_unlock(log->topic);
     if (!items)
         return ST_NO_MEMORY;
 
@@ -210,13 +281,12 @@ struct topic_rules settings_log_rules(struct settings_log *log, const struct uui
     const struct bridge *b = log->loop->bridge;
     struct topic_rules rules = bridge_rules(b);
 
-    pthread_mutex_lock(&log->lock);
+    const struct settings_table *table = topic_log_lock(log->topic);
     topic_rules_set_defaults(&rules, b->settings.topic_defaults,
-                             settings_table_find(&log->known.table, &defaults_id).settings,
-                             b->settings.node_id);
+                             settings_table_find(table, &defaults_id).settings, b->settings.node_id);
     if (id)
-        topic_rules_set_all(&rules, settings_table_find(&log->known.table, id).settings);
-    pthread_mutex_unlock(&log->lock);
+        topic_rules_set_all(&rules, settings_table_find(table, id).settings);
+    topic_log_unlock(log->topic);
     return rules;
 }
 
@@ -226,7 +296,7 @@ int32_t settings_log_replicas(struct settings_log *log, const struct topic_facts
 }
 
 const struct topic_rules *settings_cached_rules(struct settings_log *log, struct topic_metadata *metadata) {
-    const uint64_t generation = atomic_load(&log->generation);
+    const uint64_t generation = topic_log_generation(log->topic);
     if (metadata->rules_generation != generation) {
         metadata->rules = settings_log_rules(log, &metadata->facts.id);
         metadata->rules_generation = generation;
@@ -239,26 +309,24 @@ const struct topic_rules *settings_cached_rules(struct settings_log *log, struct
 struct settings_load {
     struct op begin;
     struct settings_log *log;
-    struct waiter waiter;
+    int64_t deadline_ms;
+    struct topic_log_call round;
     sem_t ended;
 };
 
 static void load_on_round(struct op *op) {
-    sem_post(&container_of(op, struct settings_load, waiter.op)->ended);
+    sem_post(&container_of(op, struct settings_load, round.op)->ended);
 }
 
-/* Without memory for a session of its own, the log shares those of the loop. */
 static void load_begin(struct op *op) {
     struct settings_load *load = container_of(op, struct settings_load, begin);
-    struct settings_log *log = load->log;
-    if (!atomic_exchange(&log->is_open, true))
-        log->session = iggy_writer_new(log->loop->router);
-    await_round(log, &load->waiter, load_on_round);
+    atomic_store(&load->log->is_open, true);
+    topic_log_read_start(load->log->topic, &load->round, load->deadline_ms, load_on_round);
 }
 
 void iggy_backend_load_settings(struct backend *b) {
     const int64_t deadline_ms = clock_ms() + LOAD_WAIT_MS;
-    struct settings_load load = {.log = bridge_of(b)->settings_log, .waiter.deadline_ms = deadline_ms};
+    struct settings_load load = {.log = bridge_of(b)->settings_log, .deadline_ms = deadline_ms};
     sem_init(&load.ended, 0, 0);
 
     for (;;) {
@@ -266,7 +334,7 @@ void iggy_backend_load_settings(struct backend *b) {
         loop_post(&load.begin);
         while (sem_wait(&load.ended) != 0)
             continue;
-        if (!load.waiter.op.status || clock_ms() >= deadline_ms)
+        if (!load.round.op.status || clock_ms() >= deadline_ms)
             break;
         usleep(LOAD_PAUSE_US);
     }
@@ -280,29 +348,31 @@ enum status settings_log_new(struct bridge_loop *l, struct settings_log **out) {
 
     log->loop = l;
     meta_stream_name(l->bridge, log->stream);
-    pthread_mutex_init(&log->lock, NULL);
-    atomic_init(&log->generation, 1);
-    list_init(&log->waiters);
     list_init(&log->writes);
+    log->owner = (struct topic_log_owner){.kind = &settings_table_kind,
+                                          .contents = "topic settings",
+                                          .place = {str_of(log->stream), STR(SETTINGS_TOPIC)},
+                                          .request_ms = REQUEST_MS,
+                                          .kafka_name = STR_NULL,
+                                          .asks_all_copies = true,
+                                          .on_message = topic_on_message,
+                                          .on_round = topic_on_round,
+                                          .on_denied = topic_on_denied};
+    if (topic_log_new(l, &log->owner, &log->topic)) {
+        mem_free(log);
+        return ST_NO_MEMORY;
+    }
+
     *out = log;
     return ST_OK;
 }
 
 void settings_log_stop(struct settings_log *log, const struct bridge_loop *l) {
-    if (l != log->loop)
-        return;
-
-    iggy_writer_close(log->session);
-    log->session = NULL;
-    log->round.poll.request.writer = NULL; /* a poll that has just ended may still ask other nodes */
+    topic_log_stop(log->topic, l);
 }
 
 void settings_log_free(struct settings_log *log) {
-    if (!log)
-        return;
-
-    settings_table_release(&log->known.table);
-    settings_table_release(&log->round.anew.table);
-    pthread_mutex_destroy(&log->lock);
+    if (log)
+        topic_log_free(log->topic);
     mem_free(log);
 }

@@ -1,25 +1,17 @@
 /*
  * Kafka's settings of topics, in the Iggy topic `<default stream>.meta/topic_settings` (D9-30 to D9-33).
  *
- * The first loop does all I/O, and only when a caller needs it. All loops share one table, under a lock.
+ * The topic is a topic log (topic_log/topic_log.h) on the first loop. All loops share its table.
  * Until iggy_backend_load_settings, the table is empty and writes end with ST_DENIED.
  */
 #ifndef BACKEND_IGGY_SETTINGS_LOG_H
 #define BACKEND_IGGY_SETTINGS_LOG_H
 
 #include "backend/iggy/settings/settings_table.h"
+#include "backend/iggy/topic_log/topic_log.h"
 #include "backend/iggy/topics/topic_metadata.h"
-#include "iggy/batch.h"
 
-#define SETTINGS_TOPIC         "topic_settings"
-#define SETTINGS_LOG_BYTES_MAX ((int64_t)1 << 30) /* as Iggy stores the records */
-
-/* One record on its way to Iggy. Private. */
-struct settings_send {
-    struct iggy_batch_builder batch;
-    struct iggy_send_messages_req body;
-    struct iggy_request request;
-};
+#define SETTINGS_TOPIC "topic_settings"
 
 /* How a read ends while Iggy does not answer. A table that was never loaded is no substitute. */
 enum settings_need {
@@ -33,18 +25,21 @@ struct settings_read {
     struct op op, begin;
     struct settings_log *log;
     enum settings_need need;
-    struct waiter waiter;
+    int64_t deadline_ms;
+    struct topic_log_call round;
 };
 struct settings_write {
     struct op op, begin;
     struct settings_log *log;
     struct link link;
     struct bytes record;
+    struct uuid id;
     uint64_t nonce;
+    int64_t deadline_ms;
     int32_t sends_count;
     enum status outcome;
-    struct settings_send send;
-    struct waiter waiter;
+    struct topic_log_append append;
+    struct topic_log_call round;
 };
 
 /* Adds all records to the table that were stored before the call. op.status: ST_UNAVAILABLE. */
@@ -53,7 +48,7 @@ void settings_read_start(struct bridge_loop *l, struct settings_read *read, enum
 
 /*
  * Encodes the record for settings_write_start, into an arena that stays until the write is done.
- * ST_POLICY: the record, the table or the log would be too large; ST_NO_MEMORY.
+ * ST_POLICY: the record or the table would be too large; ST_NO_MEMORY.
  */
 enum status settings_write_prepare(struct settings_log *log, struct settings_entry entry, struct arena *a,
                                    struct settings_write *out) MUST_USE;

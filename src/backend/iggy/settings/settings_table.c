@@ -16,6 +16,8 @@ static const uint8_t magic[AT_ID] = {'k', 't', 's', 1};
 struct settings_row {
     struct settings_entry entry;
     size_t bytes;
+    uint32_t rivals_count; /* other records with this revision, which came later and did not count */
+    bool follows_deletion; /* the record before it has deleted this id */
     struct backend_setting items[];
 };
 
@@ -93,6 +95,7 @@ static enum status row_new(struct bytes record, struct settings_row **out) {
     if (!row)
         return ST_NO_MEMORY;
     row->bytes = bytes;
+    row->rivals_count = 0;
     row->entry = (struct settings_entry){.revision = le_get64(record.ptr + AT_REVISION),
                                          .nonce = le_get64(record.ptr + AT_NONCE),
                                          .settings = {row->items, (int32_t)count}};
@@ -107,6 +110,11 @@ static enum status row_new(struct bytes record, struct settings_row **out) {
     return ST_OK;
 }
 
+uint64_t settings_record_nonce(struct bytes record) {
+    assert(record.len >= HEAD_BYTES);
+    return le_get64(record.ptr + AT_NONCE);
+}
+
 /* ---- the table ---- */
 
 /* A row begins with its id. */
@@ -114,9 +122,13 @@ static int compare_id(const void *a, const void *b) {
     return memcmp(a, b, sizeof(struct uuid));
 }
 
+static bool is_rival(const struct settings_entry *known, const struct settings_entry *other) {
+    return other->revision == known->revision && other->nonce != known->nonce;
+}
+
 static enum status table_admit(struct settings_table *t, const struct settings_row *row,
                                const struct settings_row *old) {
-    if (row->entry.revision <= (old ? old->entry.revision : REVISION_MARK))
+    if (old && row->entry.revision <= old->entry.revision)
         return ST_AGAIN;
     if (t->bytes - (old ? old->bytes : 0) + row->bytes > SETTINGS_TABLE_BYTES_MAX)
         return ST_POLICY;
@@ -130,8 +142,19 @@ enum status settings_table_apply(struct settings_table *t, struct bytes record, 
         return st;
     *nonce_out = row->entry.nonce;
 
+    if (row->entry.revision == REVISION_MARK) {
+        mem_free(row);
+        return ST_AGAIN;
+    }
+
     const size_t place = sorted_place(&t->rows, compare_id, &row->entry.id);
     struct settings_row *old = sorted_find(&t->rows, compare_id, &row->entry.id);
+    row->follows_deletion = t->has_just_deleted && uuid_equal(&t->deleted_id, &row->entry.id);
+    t->has_just_deleted = row->entry.revision == REVISION_DELETED;
+    t->deleted_id = row->entry.id;
+    if (old)
+        old->rivals_count += is_rival(&old->entry, &row->entry);
+
     st = table_admit(t, row, old);
     if (!st && old) {
         sorted_take(&t->rows, place, 1);
@@ -159,3 +182,101 @@ void settings_table_release(struct settings_table *t) {
     sorted_release(&t->rows);
     *t = (struct settings_table){0};
 }
+
+/* ---- the table in a topic log ---- */
+
+static enum status kind_apply(void *table, struct bytes record) {
+    uint64_t nonce = 0;
+    return settings_table_apply(table, record, &nonce);
+}
+
+static bool kind_check_copy(void *table, struct bytes record) {
+    struct settings_table *t = table;
+    struct settings_row *row = NULL;
+    const enum status st = row_new(record, &row);
+    if (st)
+        return st == ST_NO_MEMORY;
+
+    const struct settings_entry copy = row->entry;
+    struct settings_row *known = sorted_find(&t->rows, compare_id, &copy.id);
+    mem_free(row);
+    if (!known)
+        return copy.revision != REVISION_DELETED;
+
+    known->rivals_count += is_rival(&known->entry, &copy);
+    return copy.revision > known->entry.revision;
+}
+
+static enum status copy_add(struct log_copies *out, const struct settings_entry *e) {
+    struct bytes record = BYTES_NULL;
+    const enum status st = settings_record_write(e, &out->memory, &record);
+    return st ? st : log_copies_add(out, record);
+}
+
+static enum status copy_deletion(struct log_copies *out, const struct uuid *id) {
+    return copy_add(out, &(struct settings_entry){.id = *id, .revision = REVISION_DELETED});
+}
+
+/*
+ * A copy keeps its revision, so it cannot overrule a later change. But a reader that begins after a record
+ * and before its rival takes the rival, and would then ignore the copy. So that copy follows a deletion.
+ */
+static enum status row_copy(const struct settings_row *row, const struct settings_row *shadow,
+                            struct log_copies *out) {
+    const bool is_same =
+        shadow && shadow->entry.revision == row->entry.revision && shadow->entry.nonce == row->entry.nonce;
+    const bool is_blocked = shadow && !is_same && shadow->entry.revision >= row->entry.revision;
+    const bool has_earlier_rivals =
+        row->rivals_count > (is_same ? shadow->rivals_count : 0) && !(is_same && shadow->follows_deletion);
+    if (is_same && !has_earlier_rivals)
+        return ST_OK;
+
+    const enum status st = is_blocked || has_earlier_rivals ? copy_deletion(out, &row->entry.id) : ST_OK;
+    return st ? st : copy_add(out, &row->entry);
+}
+
+static enum status kind_copy(const void *table, const void *shadow_table, struct log_copies *out) {
+    const struct settings_table *t = table, *shadow = shadow_table;
+    enum status st = ST_OK;
+    for (size_t i = 0; !st && !log_copies_are_full(out) && i < shadow->rows.count; i++) {
+        const struct settings_row *row = shadow->rows.rows[i];
+        if (!sorted_find(&t->rows, compare_id, &row->entry.id))
+            st = copy_deletion(out, &row->entry.id);
+    }
+
+    for (size_t i = 0; !st && !log_copies_are_full(out) && i < t->rows.count; i++) {
+        const struct settings_row *row = t->rows.rows[i];
+        st = row_copy(row, sorted_find(&shadow->rows, compare_id, &row->entry.id), out);
+    }
+    return st;
+}
+
+static int64_t kind_bytes(const void *table) {
+    return (int64_t)((const struct settings_table *)table)->bytes;
+}
+
+static size_t kind_rows_count(const void *table) {
+    return ((const struct settings_table *)table)->rows.count;
+}
+
+static void kind_release(void *table) {
+    settings_table_release(table);
+}
+
+/* Older gateways compare only the payloads of messages, so each mark has its own nonce. */
+static int32_t kind_mark(uint64_t nonce, uint8_t out[LOG_MARK_BYTES_MAX]) {
+    memset(out, 0, HEAD_BYTES);
+    memcpy(out, magic, sizeof magic);
+    le_set64(out + AT_NONCE, nonce);
+    return HEAD_BYTES;
+}
+
+const struct table_kind settings_table_kind = {.size = sizeof(struct settings_table),
+                                               .skips_overflow = true,
+                                               .apply = kind_apply,
+                                               .check_copy = kind_check_copy,
+                                               .copy = kind_copy,
+                                               .bytes = kind_bytes,
+                                               .rows_count = kind_rows_count,
+                                               .release = kind_release,
+                                               .mark = kind_mark};

@@ -8,6 +8,7 @@
 #ifndef BACKEND_IGGY_SETTINGS_TABLE_H
 #define BACKEND_IGGY_SETTINGS_TABLE_H
 
+#include "backend/iggy/topic_log/table_kind.h"
 #include "backend/topic_settings.h"
 #include "base/arena.h"
 #include "base/sorted.h"
@@ -28,13 +29,20 @@ struct settings_entry {
 
 /* Zeroed: empty. */
 struct settings_table {
-    struct sorted rows; /* owned; by id */
-    size_t bytes;       /* the memory of the rows */
+    struct sorted rows;    /* owned; by id */
+    size_t bytes;          /* the memory of the rows */
+    bool has_just_deleted; /* the last record was a deletion */
+    struct uuid deleted_id;
 };
+
+extern const struct table_kind settings_table_kind;
 
 /* Encodes a record into the arena. No value is null. ST_TOO_BIG: over a limit of records; ST_NO_MEMORY. */
 enum status settings_record_write(const struct settings_entry *e, struct arena *a,
                                   struct bytes *out) MUST_USE;
+
+/* Of a record for which settings_table_apply has returned ST_OK or ST_AGAIN. */
+uint64_t settings_record_nonce(struct bytes record);
 
 /*
  * Applies a record, which is copied. After an error the table is unchanged.

@@ -1,0 +1,200 @@
+/*
+ *   iggy_groups_op -> group_scan -> offsets_topic_read -> done
+ *                                                      `-> [to_delete: offsets_topic_append] -> done
+ *                                                      `-> [with_offsets: committed_read_listed ..] -> done
+ */
+#include "backend/iggy/groups/committed.h"
+#include "backend/iggy/groups/external_offsets.h"
+#include "backend/iggy/groups/group_offsets.h"
+#include "base/mem.h"
+#include "net/loop.h"
+
+#define READERS_MAX 16 /* groups whose offsets a listing reads at a time */
+
+struct group_reader {
+    struct stored_groups_job *job;
+    int32_t group;
+    struct backend_committed call;
+};
+
+struct stored_groups_job {
+    struct group_scan scan;
+    struct bridge_loop *loop;
+    struct backend_groups *call;
+    group_filter_fn *reads;
+    struct offsets_topic_read read;
+    bool is_mirrored;
+    struct offsets_topic_append append;
+    struct group_reader readers[READERS_MAX];
+    int32_t next_group, readers_count;
+};
+
+static void groups_end(struct stored_groups_job *job, enum status st) {
+    struct backend_groups *call = job->call;
+    call->status = st;
+    listing_unref(job->read.listing);
+    mem_free(job->scan.has_group);
+    sorted_release(&job->scan.names);
+    mem_free(job);
+    op_complete(&call->op, ST_OK);
+}
+
+/* Ends offsets_table_each with ST_EXISTS at the first entry of an existing partition. */
+static enum status entry_exists(void *listing, const struct topic_incarnation *topic, uint32_t partition,
+                                int64_t offset) {
+    (void)offset;
+    return offsets_listed_topic(listing, topic, partition) ? ST_EXISTS : ST_OK;
+}
+
+static enum status groups_give(struct stored_groups_job *job) {
+    struct backend_groups *call = job->call;
+    struct sorted *names = &job->scan.names;
+    enum status st = ST_OK;
+
+    const struct offsets_table *table = offsets_topic_lock(job->loop->bridge);
+    for (size_t i = 0; !st && job->read.has_offsets && i < table->groups.count; i++) {
+        struct str name = offsets_table_group(table, i);
+        if (offsets_table_each(table, name, entry_exists, job->read.listing) == ST_EXISTS)
+            st = group_scan_add_name(&job->scan, name) ? ST_OK : ST_NO_MEMORY;
+    }
+    offsets_topic_unlock(job->loop->bridge);
+
+    call->groups = st ? NULL : arena_take_array(call->arena, struct str, names->count);
+    if (!call->groups)
+        return st ? st : ST_NO_MEMORY;
+    for (size_t i = 0; i < names->count; i++)
+        call->groups[call->groups_count++] = ((const struct scanned_group *)names->rows[i])->name;
+    return ST_OK;
+}
+
+static void reader_on_read(struct op *op);
+
+/* Reads only the topics in which the scan has found the next group. */
+static void reader_next(struct group_reader *reader) {
+    struct stored_groups_job *all = reader->job;
+    while (all->reads && all->next_group < all->call->groups_count &&
+           !all->reads(all->call, all->call->groups[all->next_group]))
+        all->next_group++;
+    if (all->next_group == all->call->groups_count) {
+        if (--all->readers_count == 0)
+            groups_end(all, ST_OK);
+        return;
+    }
+
+    reader->group = all->next_group++;
+    const struct scanned_group *g = all->scan.names.rows[reader->group];
+    reader->call = (struct backend_committed){
+        .arena = all->call->arena, .deadline_ms = all->call->deadline_ms, .group = g->name, .all = true};
+    op_init(&reader->call.op, all->loop->loop, reader_on_read);
+    committed_read_listed(all->loop, &reader->call, &all->read, g->topics);
+}
+
+static void reader_on_read(struct op *op) {
+    struct group_reader *reader = container_of(op, struct group_reader, call.op);
+    reader->job->call->offsets[reader->group] = reader->call;
+    reader_next(reader);
+}
+
+static void groups_read_offsets(struct stored_groups_job *job) {
+    struct backend_groups *call = job->call;
+    assert(job->read.listing && (size_t)call->groups_count == job->scan.names.count);
+    call->offsets = arena_take_array(call->arena, struct backend_committed, call->groups_count);
+    if (!call->offsets) {
+        groups_end(job, ST_NO_MEMORY);
+        return;
+    }
+
+    job->readers_count = READERS_MAX;
+    for (int i = 0; i < READERS_MAX; i++) {
+        job->readers[i].job = job;
+        reader_next(&job->readers[i]);
+    }
+}
+
+static void groups_on_deleted(struct op *op) {
+    groups_end(container_of(op, struct stored_groups_job, append.op), op->status);
+}
+
+/* The scan has deleted the group from the topics that had it. */
+static void groups_delete(struct stored_groups_job *job) {
+    const struct str group = job->call->to_delete;
+    const bool has_group = offsets_table_has(offsets_topic_lock(job->loop->bridge), group);
+    offsets_topic_unlock(job->loop->bridge);
+    if (!has_group) {
+        groups_end(job, job->scan.topics_found == 0 ? ST_NO_GROUP : ST_OK);
+        return;
+    }
+
+    struct offsets_message message;
+    const enum status st = offsets_message_delete_group(&message, group);
+    job->append =
+        (struct offsets_topic_append){.is_mirrored = job->is_mirrored, .deadline_ms = job->call->deadline_ms};
+    if (st)
+        groups_end(job, st);
+    else
+        offsets_topic_append(job->loop, &job->append, &message, groups_on_deleted);
+    offsets_message_release(&message);
+}
+
+static void groups_on_topic_read(struct op *op) {
+    struct stored_groups_job *job = container_of(op, struct stored_groups_job, read.op);
+    if (!op->status && job->call->to_delete.len >= 0) {
+        groups_delete(job);
+        return;
+    }
+
+    const enum status st = op->status ? op->status : groups_give(job);
+    if (!st && job->call->with_offsets && job->call->groups_count > 0)
+        groups_read_offsets(job);
+    else
+        groups_end(job, st);
+}
+
+static void groups_read_topic(struct stored_groups_job *job) {
+    job->read.deadline_ms = job->call->deadline_ms;
+    offsets_topic_read(job->loop, &job->read, groups_on_topic_read);
+}
+
+static void groups_on_scanned(struct op *op) {
+    struct stored_groups_job *job = container_of(op, struct stored_groups_job, scan.op);
+    job->read.listing = job->scan.listing;
+    if (op->status)
+        groups_end(job, op->status);
+    else
+        groups_read_topic(job);
+}
+
+static void groups_start(struct bridge_loop *l, struct backend_groups *call, group_filter_fn *reads,
+                         bool is_mirrored) {
+    struct stored_groups_job *job = mem_take_zeroed(1, sizeof *job);
+    op_start(&call->op, NULL);
+    call->groups = NULL;
+    call->groups_count = 0;
+    if (!job) {
+        call->status = ST_NO_MEMORY;
+        op_complete(&call->op, ST_OK);
+        return;
+    }
+    job->loop = l;
+    job->call = call;
+    job->reads = reads;
+    job->is_mirrored = is_mirrored;
+    job->scan.group = call->to_delete;
+    job->scan.delete_group = call->to_delete.len >= 0;
+    job->scan.with_topics = call->with_offsets;
+    job->scan.arena = call->arena;
+    job->scan.deadline_ms = call->deadline_ms;
+    if (!external_offsets_supported(l, call->to_delete)) {
+        groups_read_topic(job);
+        return;
+    }
+    group_scan_start(l, &job->scan, groups_on_scanned);
+}
+
+void iggy_groups_op(struct backend *b, struct backend_groups *g) {
+    groups_start(bridge_here(bridge_of(b)), g, NULL, false);
+}
+
+void iggy_groups_of_mirror(struct bridge_loop *l, struct backend_groups *call, group_filter_fn *reads) {
+    groups_start(l, call, reads, true);
+}

@@ -1,0 +1,96 @@
+#include "backend/iggy/groups/offsets_kind.h"
+
+static enum status kind_apply(void *table, struct bytes payload) {
+    return offsets_message_is_newer(payload) ? ST_UNSUPPORTED : offsets_table_apply(table, payload);
+}
+
+static bool kind_check_copy(void *table, struct bytes payload) {
+    return offsets_table_differs(table, payload);
+}
+
+/* ---- copies ---- */
+
+/* The offsets of one group that `other` does not have. */
+struct group_copy {
+    const struct offsets_table *other;
+    struct str group;
+    bool deletes;
+    int64_t room; /* bytes */
+    bool has_message;
+    struct offsets_message message;
+};
+
+/* ST_AGAIN: the message is full. */
+static enum status offset_copy(void *user, const struct topic_incarnation *topic, uint32_t partition,
+                               int64_t offset) {
+    struct group_copy *c = user;
+    const int64_t other = offsets_table_get(c->other, c->group, topic, partition);
+    if (c->deletes ? other >= 0 : other == offset)
+        return ST_OK;
+
+    enum status st = c->has_message ? ST_OK : offsets_message_begin(&c->message, c->group);
+    c->has_message = true;
+    if (!st)
+        st = offsets_message_put(&c->message, topic, partition, c->deletes ? -1 : offset);
+    return !st && (int64_t)c->message.out.bytes >= c->room ? ST_AGAIN : st;
+}
+
+static enum status group_copy_finish(struct group_copy *c, struct log_copies *out) {
+    offsets_message_end(&c->message);
+    uint8_t *payload = arena_take(&out->memory, c->message.out.bytes);
+    if (!payload)
+        return ST_NO_MEMORY;
+
+    wbuf_flatten(&c->message.out, payload);
+    return log_copies_add(out, (struct bytes){payload, (int32_t)c->message.out.bytes});
+}
+
+static enum status groups_copy(const struct offsets_table *from, const struct offsets_table *other,
+                               bool deletes, struct log_copies *out) {
+    enum status st = ST_OK;
+    for (size_t i = 0; !st && !log_copies_are_full(out) && i < from->groups.count; i++) {
+        struct group_copy c = {other, offsets_table_group(from, i), deletes,
+                               .room = LOG_COPIES_BYTES - out->bytes};
+        st = offsets_table_each(from, c.group, offset_copy, &c);
+        if (c.has_message && (!st || st == ST_AGAIN))
+            st = group_copy_finish(&c, out);
+        offsets_message_release(&c.message);
+    }
+    return st;
+}
+
+/* Deletions come first: offsets of a later topic with the same name would keep the others out. */
+static enum status kind_copy(const void *table, const void *shadow, struct log_copies *out) {
+    const enum status st = groups_copy(shadow, table, true, out);
+    return st ? st : groups_copy(table, shadow, false, out);
+}
+
+/* ---- sizes ---- */
+
+/* An offset takes 8 bytes in memory, and 12 in a message. */
+static int64_t kind_bytes(const void *table) {
+    const struct offsets_table *t = table;
+    return t->bytes + t->bytes / 2 + (int64_t)t->groups.count * LOG_MESSAGE_OVERHEAD;
+}
+
+static size_t kind_rows_count(const void *table) {
+    return ((const struct offsets_table *)table)->groups.count;
+}
+
+static void kind_release(void *table) {
+    offsets_table_clear(table);
+}
+
+static int32_t kind_mark(uint64_t nonce, uint8_t out[LOG_MARK_BYTES_MAX]) {
+    (void)nonce;
+    return offsets_message_mark(out);
+}
+
+const struct table_kind offsets_table_kind = {.size = sizeof(struct offsets_table),
+                                              .apply = kind_apply,
+                                              .check_copy = kind_check_copy,
+                                              .copy = kind_copy,
+                                              .bytes = kind_bytes,
+                                              .rows_count = kind_rows_count,
+                                              .release = kind_release,
+                                              .mark = kind_mark};

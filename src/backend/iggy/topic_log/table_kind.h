@@ -1,0 +1,57 @@
+/* What a topic log needs to know about its table. All functions are free of I/O, clocks and locks. */
+#ifndef BACKEND_IGGY_TABLE_KIND_H
+#define BACKEND_IGGY_TABLE_KIND_H
+
+#include "base/arena.h"
+
+#define LOG_MARK_BYTES_MAX   64
+#define LOG_COPIES_BYTES     (64 << 10) /* copies of this size fill one append */
+#define LOG_MESSAGE_OVERHEAD 64         /* bytes that Iggy stores with each payload */
+
+/* Messages that repeat rows of a table. */
+struct log_copies {
+    struct arena memory; /* for the payloads */
+    struct bytes *items; /* owned */
+    int32_t count, room;
+    int64_t bytes; /* as Iggy stores them */
+};
+
+void log_copies_init(struct log_copies *copies);
+void log_copies_release(struct log_copies *copies); /* copies may be zeroed, or released already */
+
+/* payload: in copies->memory. ST_NO_MEMORY. */
+enum status log_copies_add(struct log_copies *copies, struct bytes payload) MUST_USE;
+
+static inline bool log_copies_are_full(const struct log_copies *copies) {
+    return copies->bytes >= LOG_COPIES_BYTES;
+}
+
+struct table_kind {
+    size_t size;         /* of the table's struct, which is an empty table when it is zeroed */
+    bool skips_overflow; /* ST_POLICY from apply leaves the table unchanged, and the read goes on */
+
+    /*
+     * ST_AGAIN: the message does not count; ST_INVALID: it is from another program; ST_UNSUPPORTED: it has a
+     * later version; ST_POLICY: the table would be too large; ST_NO_MEMORY.
+     */
+    enum status (*apply)(void *table, struct bytes payload);
+
+    /* Whether a reader that applies this copy can then differ from the table. Changes no value. */
+    bool (*check_copy)(void *table, struct bytes payload);
+
+    /*
+     * Adds the messages that make `shadow` equal to `table`, and none if the two are equal. Ends early, after
+     * a whole row, when `out` is full. ST_NO_MEMORY.
+     */
+    enum status (*copy)(const void *table, const void *shadow, struct log_copies *out);
+
+    /* About how many bytes the copies of all rows take in Iggy. */
+    int64_t (*bytes)(const void *table);
+    size_t (*rows_count)(const void *table);
+
+    void (*release)(void *table);
+
+    /* Writes a message that changes no table, and returns its size. */
+    int32_t (*mark)(uint64_t nonce, uint8_t out[LOG_MARK_BYTES_MAX]);
+};
+#endif
