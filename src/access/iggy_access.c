@@ -234,7 +234,7 @@ static enum status server_ask(struct iggy_access *a, const char *name, const cha
     client.username = name;
     client.password = password;
     client.quiet = true;
-    client.checks_password = true;
+    client.rank = LOGIN_CHECK;
     enum status st = blocking_open(&server, &client);
     if (!st)
         st = blocking_connect(&server, deadline_ms);

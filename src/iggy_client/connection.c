@@ -125,7 +125,7 @@ static void connection_report_end(const struct iggy_connection *k) {
         connection_report(k, ROUTING_UNDECIDED, NULL);
     } else if (s->end == IGGY_END_REFUSED) {
         connection_report_refusal(k, s->end_code);
-    } else if (s->end == IGGY_END_BROKEN && c->settings.checks_password) {
+    } else if (s->end == IGGY_END_BROKEN && c->settings.rank == LOGIN_CHECK) {
         /* The server may have blocked this one name (L-12). A pause of the node would delay all users. */
         connection_report_refusal(k, IGGY_ERR_CONNECTION_CLOSED);
     } else if (s->end == IGGY_END_BUSY || s->end == IGGY_END_VERSION) {

@@ -29,8 +29,8 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
     if (login && now_ms - login->attempt.began_ms < ROUTING_MOVE_MS) /* later: its node may hang */
         return login;
 
-    struct routing_attempt attempt = {.node = node,
-                                      .logs_in = version < IGGY_0_12_0 || c->identity.session == 0};
+    struct routing_attempt attempt = {
+        .node = node, .rank = c->settings.rank, .logs_in = version < IGGY_0_12_0 || c->identity.session == 0};
     bool may_connect = routing_may_connect(cluster_lock(cluster), &attempt, now_ms);
     cluster_unlock(cluster);
 
@@ -88,6 +88,7 @@ void iggy_client_close(struct iggy_client *c, struct op *done) {
 }
 
 enum status iggy_client_new(const struct iggy_client_settings *settings, struct iggy_client **out) {
+    assert((settings->rank == LOGIN_SPARE) == (settings->shared != NULL));
     struct iggy_client *c = mem_take_zeroed(1, sizeof *c);
     if (!c)
         return ST_NO_MEMORY;

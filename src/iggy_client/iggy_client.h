@@ -17,7 +17,10 @@ struct iggy_client_settings {
     struct budget *budget;               /* memory for responses */
     struct iggy_client_metrics *metrics; /* may be NULL */
     bool quiet;                          /* do not log failures: the caller does */
-    bool checks_password;                /* a close during the login is a refusal, not an outage */
+    enum login_rank rank; /* with LOGIN_CHECK, a close during the login is a refusal, not an outage */
+
+    /* With LOGIN_SPARE: the client that takes the requests for which this one has no connection. */
+    struct iggy_client *shared;
 };
 
 /* Does not connect yet. ST_NO_MEMORY. */

@@ -53,6 +53,13 @@ static struct iggy_request *first_write(const struct iggy_request *r) {
     return NULL;
 }
 
+static void order_enter(struct iggy_request *r) {
+    if (!r->routing.writes)
+        return;
+    r->is_behind = first_write(r) != NULL;
+    list_push_tail(writes_of(r), &r->order_link);
+}
+
 /* The next write begins from its timer, so that a long row of failures does not grow the stack. */
 static void order_leave(struct iggy_request *r) {
     if (!link_in_list(&r->order_link))
@@ -189,7 +196,38 @@ static void request_send(struct iggy_request *r, struct iggy_connection *k, cons
     connection_wake(k);
 }
 
+/* A spare session connects only when the shared one makes its request wait for other writes (G-1). */
+static void request_share(struct iggy_request *r) {
+    struct iggy_client *spare = r->client, *shared = spare->settings.shared;
+    assert(!r->routing.in_doubt && !r->is_behind && !spare->closed && !shared->closed);
+
+    order_leave(r);
+    list_remove(&r->link);
+    spare->requests_count--;
+
+    r->client = shared;
+    shared->requests_count++;
+    list_push_tail(&shared->requests, &r->link);
+    order_enter(r);
+
+    if (r->is_behind && shared->ready >> r->routing.node & 1)
+        (void)client_connection(spare, r->routing.node);
+    request_wait(r, now_of(r));
+}
+
 static void request_go(struct iggy_request *r, const struct routing_step *step) {
+    const struct iggy_client *c = r->client;
+    if (c->settings.shared && (c->ready >> r->routing.node & 1) == 0) {
+        if (!r->routing.in_doubt) {
+            request_share(r);
+            return;
+        }
+        if (c->identity.session == 0) { /* only the lost session could have repeated the write */
+            request_fail(r, ST_UNAVAILABLE);
+            return;
+        }
+    }
+
     struct iggy_connection *k = client_connection(r->client, r->routing.node);
     if (!k) {
         /* The connection that holds this one back may belong to any thread. */
@@ -212,7 +250,7 @@ void request_continue(struct iggy_request *r) {
         request_give_up(r, ST_TIMED_OUT);
         return;
     }
-    if (now_ms < r->client->refused_ms && r->client->ready == 0) {
+    if (now_ms < r->client->refused_ms && r->client->ready == 0 && !r->client->settings.shared) {
         request_fail(r, ST_LOGIN_REFUSED);
         return;
     }
@@ -221,8 +259,10 @@ void request_continue(struct iggy_request *r) {
         return;
     }
 
+    const struct iggy_client *shared = r->routing.in_doubt ? NULL : r->client->settings.shared;
+    const uint64_t connected = r->client->ready | (shared ? shared->ready : 0);
     const struct routing_step step =
-        routing_next(cluster_lock(cluster_of(r)), &r->routing, r->client->ready, now_ms);
+        routing_next(cluster_lock(cluster_of(r)), &r->routing, connected, now_ms);
     cluster_unlock(cluster_of(r));
 
     if (step.action == ROUTING_FAIL) {
@@ -266,10 +306,7 @@ void iggy_client_call(struct iggy_client *c, struct iggy_request *r, uint32_t co
     routing_begin(routing, &r->routing, now_of(r));
     cluster_unlock(cluster_of(r));
 
-    if (r->routing.writes) {
-        r->is_behind = first_write(r) != NULL;
-        list_push_tail(writes_of(r), &r->order_link);
-    }
+    order_enter(r);
     request_continue(r);
 }
 

@@ -53,8 +53,7 @@ static struct iggy_client_settings client_settings(const struct iggy_router *rou
                                          .metrics = s->metrics};
 }
 
-static struct iggy_writer *session_new(struct iggy_router *router, bool reads_records) {
-    const struct iggy_client_settings settings = client_settings(router, reads_records);
+static struct iggy_writer *session_new(struct iggy_router *router, struct iggy_client_settings settings) {
     struct iggy_writer *w = router->stopped ? NULL : mem_take_zeroed(1, sizeof *w);
     if (!w || iggy_client_new(&settings, &w->client)) {
         mem_free(w);
@@ -67,7 +66,20 @@ static struct iggy_writer *session_new(struct iggy_router *router, bool reads_re
 }
 
 struct iggy_writer *iggy_writer_new(struct iggy_router *router) {
-    return session_new(router, false);
+    return session_new(router, client_settings(router, false));
+}
+
+struct iggy_writer *iggy_writer_new_urgent(struct iggy_router *router) {
+    struct iggy_client_settings settings = client_settings(router, false);
+    settings.rank = LOGIN_URGENT;
+    return session_new(router, settings);
+}
+
+struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared) {
+    struct iggy_client_settings settings = client_settings(shared->router, false);
+    settings.rank = LOGIN_SPARE;
+    settings.shared = shared->client;
+    return session_new(shared->router, settings);
 }
 
 static void router_closed_one(struct iggy_router *router) {
@@ -142,7 +154,8 @@ void iggy_router_call(struct iggy_router *router, struct iggy_request *r, uint32
     if (!w) {
         int number = session_of(router, r, code, in);
         if (!router->sessions[number])
-            router->sessions[number] = session_new(router, number >= SESSION_POLLERS);
+            router->sessions[number] =
+                session_new(router, client_settings(router, number >= SESSION_POLLERS));
         w = router->sessions[number];
     }
 

@@ -104,9 +104,10 @@ static void watcher_check(struct iggy_watcher *w, int32_t number) {
 static void watcher_on_timer(struct timer *t) {
     struct iggy_watcher *w = container_of(t, struct iggy_watcher, timer);
     struct loop *loop = w->settings.loop;
-    enum status st = timer_set(loop_timers(loop), t, watcher_on_timer, loop_now_ms(loop) + ROUTING_WATCH_MS);
 
     struct routing *routing = cluster_lock(w->settings.cluster);
+    int64_t due_ms = loop_now_ms(loop) + routing_watch_ms(routing, loop_now_ms(loop));
+    enum status st = timer_set(loop_timers(loop), t, watcher_on_timer, due_ms);
     int32_t count = routing->nodes_count;
     if (!routing->is_watched)
         routing->agreed_ms = loop_now_ms(loop);

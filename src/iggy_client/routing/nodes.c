@@ -1,6 +1,7 @@
 /*
  * Each login costs Iggy a password hash on the thread that also runs its elections. Many logins that are
- * repeated quickly keep a cluster down. So after any trouble one login probes, and the others wait for it.
+ * repeated quickly keep a cluster down. So few logins are under way at once. After any trouble one login
+ * probes, and the others wait for it.
  */
 #include "iggy_client/routing/routing_impl.h"
 
@@ -12,6 +13,9 @@
 #define VOTE_MS                (3 * (int64_t)ROUTING_WATCH_MS)
 #define ELECTION_MS            8000
 #define SETTLE_MS              1500
+#define ELECTION_WATCH_MS      200
+#define SPARE_PAUSE_TIMES      9 /* the duration of the last login, so spare ones take a tenth of Iggy's time */
+#define SPARE_PAUSE_MS_MAX     5000
 #define DOUBLINGS_MAX          16
 #define ROLE_LEADER            0
 
@@ -116,6 +120,21 @@ bool routing_has_quorum(const struct routing *r, int64_t now_ms) {
     return !r->is_watched || r->members_count == 0 || now_ms - r->agreed_ms < ELECTION_MS;
 }
 
+/* The leader that a node names, if that leader has gone down lately. */
+static int32_t lost_leader_of(const struct routing *r, int32_t node, int64_t now_ms) {
+    const int32_t leader = node_votes(&r->nodes[node], now_ms) ? r->nodes[node].vote : ROUTING_NO_NODE;
+    const bool is_lost = leader != ROUTING_NO_NODE && r->nodes[leader].is_down &&
+                         now_ms - r->nodes[leader].down_ms < ELECTION_MS;
+    return is_lost ? leader : ROUTING_NO_NODE;
+}
+
+int64_t routing_watch_ms(const struct routing *r, int64_t now_ms) {
+    for (int32_t i = 0; i < r->nodes_count; i++)
+        if (lost_leader_of(r, i, now_ms) != ROUTING_NO_NODE)
+            return ELECTION_WATCH_MS;
+    return ROUTING_WATCH_MS;
+}
+
 int32_t routing_members_answering(const struct routing *r, int64_t now_ms) {
     int32_t count = 0;
     for (int32_t i = 0; i < r->nodes_count; i++)
@@ -179,9 +198,8 @@ static bool login_meets_election(const struct routing *r, int32_t node, int64_t 
         return false;
 
     for (int32_t i = 0; i < r->nodes_count; i++) {
-        int32_t leader = node_votes(&r->nodes[i], now_ms) ? r->nodes[i].vote : ROUTING_NO_NODE;
-        if (leader != ROUTING_NO_NODE && leader != node && r->nodes[leader].is_down &&
-            now_ms - r->nodes[leader].down_ms < ELECTION_MS)
+        int32_t leader = lost_leader_of(r, i, now_ms);
+        if (leader != ROUTING_NO_NODE && leader != node)
             return true;
     }
     return now_ms < r->settled_ms;
@@ -190,6 +208,31 @@ static bool login_meets_election(const struct routing *r, int32_t node, int64_t 
 bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms) {
     return r->nodes[node].pause.count > 0 || r->login_pause.count > 0 ||
            login_meets_election(r, node, now_ms);
+}
+
+/* The entry for another login of this rank. NULL: it must wait. */
+static struct routing_login *login_room(struct routing *r, enum login_rank rank, int64_t now_ms) {
+    static const int32_t counts_max[] = {
+        [LOGIN_URGENT] = ROUTING_LOGINS_MAX, [LOGIN_USUAL] = 3, [LOGIN_CHECK] = 2, [LOGIN_SPARE] = 1};
+    struct routing_login *room = NULL;
+    int32_t count = 0;
+
+    for (struct routing_login *l = r->logins; l < r->logins + ROUTING_LOGINS_MAX; l++) {
+        if (now_ms < l->until_ms)
+            count++;
+        else
+            room = l;
+    }
+    return count < counts_max[rank] && (rank != LOGIN_SPARE || now_ms >= r->spare_ms) ? room : NULL;
+}
+
+static void login_end(struct routing *r, const struct routing_attempt *a, int64_t now_ms) {
+    for (struct routing_login *l = r->logins; l < r->logins + ROUTING_LOGINS_MAX; l++)
+        if (l->attempt == a->number)
+            l->until_ms = 0;
+
+    const int64_t pause_ms = SPARE_PAUSE_TIMES * (now_ms - a->began_ms);
+    r->spare_ms = now_ms + (pause_ms < SPARE_PAUSE_MS_MAX ? pause_ms : SPARE_PAUSE_MS_MAX);
 }
 
 bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t now_ms) {
@@ -204,11 +247,17 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
         return false;
     }
 
+    struct routing_login *login = a->logs_in ? login_room(r, a->rank, now_ms) : NULL;
+    if (a->logs_in && !login)
+        return false;
+
     a->number = ++r->attempts;
     a->epoch = n->epoch;
     a->began_ms = now_ms;
     if (n->pause.count > 0)
         n->pause.until_ms = now_ms + PROBE_MS;
+    if (login)
+        *login = (struct routing_login){a->number, now_ms + PROBE_MS};
     if (probes) {
         r->probe = a->number;
         r->probe_until_ms = now_ms + PROBE_MS;
@@ -242,6 +291,8 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
     struct routing_node *n = &r->nodes[a->node];
     if (r->probe == a->number)
         r->probe_until_ms = 0;
+    if (a->logs_in)
+        login_end(r, a, now_ms);
 
     /* The node has answered the watcher in the meantime, so only the login hangs. */
     if (result == ROUTING_UNREACHABLE && node_votes(n, now_ms) && n->vote_ms - a->began_ms > ROUTING_WATCH_MS)

@@ -28,6 +28,8 @@
 
 #define ROUTING_WATCH_MS 1000 /* between two checks of a node by the watcher */
 
+#define ROUTING_LOGINS_MAX 4 /* under way at the same time (G-16) */
+
 /* Where a node serves clients. */
 struct iggy_address {
     char host[IGGY_HOST_BYTES_MAX + 1];
@@ -70,6 +72,12 @@ struct route {
     struct routing_pause pause;
 };
 
+/* A login that is under way. */
+struct routing_login {
+    uint64_t attempt;
+    int64_t until_ms; /* then it no longer holds back others; 0: it has ended */
+};
+
 struct routing {
     struct routing_node nodes[ROUTING_NODES_MAX]; /* a node's number is its index */
     int32_t nodes_count;
@@ -85,6 +93,8 @@ struct routing {
     uint64_t probe;    /* the attempt of that login */
     int64_t probe_until_ms;
     struct routing_pause login_pause;
+    struct routing_login logins[ROUTING_LOGINS_MAX];
+    int64_t spare_ms; /* no LOGIN_SPARE begins before this time */
 
     struct route leader;
     struct cache routes; /* of struct route */
@@ -97,9 +107,18 @@ void routing_release(struct routing *r);
 
 /* ---- connections ---- */
 
+/* Which logins wait for others (G-16). */
+enum login_rank {
+    LOGIN_USUAL,
+    LOGIN_URGENT, /* a lease depends on it */
+    LOGIN_CHECK,  /* of a Kafka client's password */
+    LOGIN_SPARE,  /* another session does the work meanwhile */
+};
+
 /* One new connection. */
 struct routing_attempt {
     int32_t node;
+    enum login_rank rank;
     bool logs_in;     /* false: it continues a session, which costs the server no password hash */
     uint64_t number;  /* out */
     uint32_t epoch;   /* out */
@@ -130,6 +149,8 @@ int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_
 
 /* False: no majority of a watched cluster has named one leader for longer than an election takes. */
 bool routing_has_quorum(const struct routing *r, int64_t now_ms);
+/* The time until the watcher's next check. It is shorter while the nodes elect a leader. */
+int64_t routing_watch_ms(const struct routing *r, int64_t now_ms);
 /* The members that have answered the watcher lately. */
 int32_t routing_members_answering(const struct routing *r, int64_t now_ms);
 

@@ -144,6 +144,56 @@ TEST(with_0_11_a_login_waits_for_the_end_of_an_election) {
     CHECK(routing_may_connect(&r, &login, now));
 }
 
+/* Begins logins until one must wait. Returns their number. */
+static int logins_begin(enum login_rank rank, struct routing_attempt *last_out) {
+    int count = 0;
+    for (struct routing_attempt a = {.node = 1, .logs_in = true, .rank = rank};
+         count < 100 && routing_may_connect(&r, &a, now); count++)
+        *last_out = a;
+    return count;
+}
+
+/* G-16 */
+TEST(few_logins_are_under_way_and_each_rank_leaves_room_for_the_next) {
+    struct routing_attempt last, bind = {.node = 1};
+    start(IGGY_NEWEST);
+    CHECK_EQ(logins_begin(LOGIN_SPARE, &last), 1);
+    CHECK_EQ(logins_begin(LOGIN_CHECK, &last), 1);
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 1);
+    CHECK_EQ(logins_begin(LOGIN_URGENT, &last), 1);
+    CHECK(routing_may_connect(&r, &bind, now));
+
+    routing_on_attempt(&r, &last, ROUTING_CONNECTED, now);
+    CHECK_EQ(logins_begin(LOGIN_URGENT, &last), 1);
+
+    now += 2000; /* without an answer */
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 3);
+}
+
+TEST(spare_logins_take_a_tenth_of_the_time) {
+    struct routing_attempt last;
+    start(IGGY_NEWEST);
+    CHECK_EQ(logins_begin(LOGIN_SPARE, &last), 1);
+    now += 30;
+    routing_on_attempt(&r, &last, ROUTING_CONNECTED, now);
+
+    now += 269;
+    CHECK_EQ(logins_begin(LOGIN_SPARE, &last), 0);
+    now += 1;
+    CHECK_EQ(logins_begin(LOGIN_SPARE, &last), 1);
+}
+
+/* G-15 */
+TEST(the_nodes_are_checked_more_often_until_they_name_a_new_leader) {
+    start(IGGY_0_11);
+    list_nodes(1, 0);
+    CHECK_EQ(routing_watch_ms(&r, now), ROUTING_WATCH_MS);
+    routing_on_silence(&r, 0, now);
+    CHECK(routing_watch_ms(&r, now) <= ROUTING_WATCH_MS / 4);
+    list_nodes(1, 1);
+    CHECK_EQ(routing_watch_ms(&r, now), ROUTING_WATCH_MS);
+}
+
 TEST(a_login_that_hangs_does_not_make_a_node_down_that_answers) {
     struct routing_attempt login = {.node = 1, .logs_in = true};
     start(IGGY_NEWEST);

@@ -259,7 +259,7 @@ static void log_on_join(struct op *op) {
     struct cluster_log *log = container_of(op, struct cluster_log, join);
     log->is_joining = true;
     log->give_up_ms = loop_now_ms(op->loop) + log->loop->bridge->settings.start_ms;
-    log->list_session = iggy_writer_new(log->loop->router);
+    log->list_session = iggy_writer_new_urgent(log->loop->router);
     log->slots_session = iggy_writer_new(log->loop->router);
 
     enum status st = log->list_session && log->slots_session ? state_new(log) : ST_NO_MEMORY;

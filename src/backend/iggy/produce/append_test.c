@@ -1,4 +1,5 @@
 #include <sched.h>
+#include <unistd.h>
 
 #include "backend/iggy/produce/lanes.h"
 #include "backend/iggy/testing/bridge_rig_test.h"
@@ -266,19 +267,67 @@ TEST(a_waiting_batch_ends_at_its_own_deadline) { /* D1-34 */
     rig_close(&rig);
 }
 
+static int conn_of(int64_t id) {
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = id})),
+             ST_OK);
+    return rig.server.sends[rig.server.sends_count - 1].conn;
+}
+
+/* The connection of a producer's batch that comes while the server holds one of the shared session. */
+static int conn_in_a_queue(int64_t id) {
+    struct turn turns[2];
+    const int seen = fake_seen(&rig.server, IGGY_CMD_send_messages);
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+    for (int i = 0; i < 2; i++) {
+        append_of(&rig, &turns[i], "t",
+                  rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = i * id}));
+        turn_begin(&rig, 0, &turns[i], start_append);
+        fake_expect(&rig.server, IGGY_CMD_send_messages, seen + 1);
+    }
+
+    expect_queued(2);
+    fake_let_go(&rig.server);
+    for (int i = 0; i < 2; i++)
+        check_end(&turns[i], ST_OK, seen + i);
+    return rig.server.sends[seen + 1].conn;
+}
+
+/* Lets a producer wait for the shared session until it has its own. */
+static int own_conn_of(int64_t id) {
+    const int shared = conn_of(0);
+    int conn = shared;
+    for (int64_t end_ms = clock_ms() + RIG_WAIT_MS; conn == shared; usleep(10000)) {
+        CHECK(clock_ms() < end_ms);
+        conn = conn_in_a_queue(id);
+    }
+    return conn;
+}
+
 /* G-1 */
-TEST(producers_have_connections_of_their_own_and_others_share_one) {
+TEST(a_producer_gets_a_session_of_its_own_only_after_it_has_waited_for_the_shared_one) {
     rig_open(&rig, (struct rig_options){.sessions = 8});
     fake_add_topic(&rig.server, "kafka", "t", 1);
-    const int64_t ids[] = {7, 0, 8, 7, 0, 8};
-    for (size_t i = 0; i < COUNT_OF(ids); i++)
-        CHECK_EQ(
-            append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = ids[i]})),
-            ST_OK);
-    for (size_t i = 0; i < 3; i++) {
-        CHECK_EQ(rig.server.sends[i].conn, rig.server.sends[i + 3].conn);
-        CHECK(rig.server.sends[i].conn != rig.server.sends[(i + 1) % 3].conn);
-    }
+    const int shared = conn_of(0), conns_count = rig.server.serials;
+    for (int64_t id = 1; id <= 20; id++)
+        CHECK_EQ(conn_of(id), shared);
+    CHECK_EQ(rig.server.serials, conns_count);
+    CHECK_EQ(conn_in_a_queue(7), shared);
+
+    const int seven = own_conn_of(7), eight = own_conn_of(8);
+    CHECK(seven != eight && conn_of(7) == seven && conn_of(8) == eight && conn_of(0) == shared);
+    rig_close(&rig);
+}
+
+TEST(a_producer_whose_connection_is_lost_goes_on_in_the_shared_session) {
+    rig_open(&rig, (struct rig_options){.sessions = 8, .version = IGGY_0_11});
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+    const int shared = conn_of(0);
+    own_conn_of(7);
+
+    fake_refuse(&rig.server, IGGY_CMD_send_messages, 0, 1);
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = 7})),
+             ST_TIMED_OUT);
+    CHECK_EQ(conn_of(7), shared);
     rig_close(&rig);
 }
 
@@ -288,24 +337,34 @@ static void age_producers(struct bridge_loop *l, void *arg) {
         producer_take(l, *ids)->used_ms -= PRODUCER_UNUSED_MS + 1;
 }
 
-static int conn_of(int64_t id) {
-    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = id})),
-             ST_OK);
-    return rig.server.sends[rig.server.sends_count - 1].conn;
+static void take_producer(struct bridge_loop *l, void *id) {
+    *(int64_t *)id = producer_take(l, *(int64_t *)id)->id;
+}
+
+static bool may_have_session(int64_t id) {
+    rig_run(&rig, take_producer, &id);
+    return id != PRODUCER_NONE;
 }
 
 /* G-2 */
 TEST(a_new_producer_replaces_the_least_recently_used_one_or_shares) {
     rig_open(&rig, (struct rig_options){.sessions = 2});
     fake_add_topic(&rig.server, "kafka", "t", 1);
-    int shared = conn_of(0), one = conn_of(1), two = conn_of(2);
-    CHECK(one != shared && two != shared && one != two);
-    CHECK_EQ(conn_of(3), shared); /* both were used just now */
+    int shared = conn_of(0), one = own_conn_of(1), two = own_conn_of(2);
+    CHECK(one != two);
+    CHECK(!may_have_session(3)); /* both were used just now */
     int64_t unused[] = {2, 1, 0};
     rig_run(&rig, age_producers, unused);
-    CHECK(conn_of(3) != shared);
+    CHECK(may_have_session(3));
     CHECK_EQ(conn_of(1), one); /* it was used after 2 */
     CHECK_EQ(conn_of(2), shared);
+    rig_close(&rig);
+}
+
+TEST(with_0_11_a_crowd_shares_the_lanes_that_join_batches) {
+    rig_open(&rig, (struct rig_options){.sessions = 256, .version = IGGY_0_11});
+    for (int64_t id = 1; id <= 20; id++)
+        CHECK_EQ(may_have_session(id), id <= 8);
     rig_close(&rig);
 }
 

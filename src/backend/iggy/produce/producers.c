@@ -8,6 +8,12 @@
 
 #define SWEEP_MS 30000 /* G-3 */
 
+/*
+ * Own sessions of a loop with protocol 0.11 (G-2). There, the shared lanes join the batches of many producers,
+ * which serves a crowd better than sessions that each need a login at every new primary.
+ */
+#define JOINING_SESSIONS_MAX 8
+
 static struct link *bucket_of(struct producers *ps, int64_t id) {
     return &ps->ids[(uint64_t)id % PRODUCER_BUCKETS];
 }
@@ -67,7 +73,7 @@ static void sweep_on_time(struct timer *t) {
         if (producer_is_unused(p, since))
             producer_close(ps, p);
     }
-    if (ps->shared.writer && producer_is_unused(&ps->shared, since))
+    if (ps->count == 0 && ps->shared.writer && producer_is_unused(&ps->shared, since))
         writer_close(&ps->shared);
     sequence_gaps_sweep(&ps->sequence_gaps, now);
     record_gaps_sweep(&ps->record_gaps, now);
@@ -79,21 +85,25 @@ static void sweep_on_time(struct timer *t) {
 
 /* A new connection, if there is room or an unused one can be closed (G-2). NULL: use the shared one. */
 static struct producer *producer_add(struct producers *ps, int64_t id, int64_t now) {
-    /* Batches that the producer has in flight on the shared connection must not be overtaken. */
-    for (const struct link *i = ps->shared.calls.next; i != &ps->shared.calls; i = i->next)
-        if (container_of(i, struct producer_call, link)->producer_id == id)
-            return NULL;
     for (struct link *i = ps->used.next; ps->count >= ps->count_max && i != &ps->used;) {
         struct producer *unused = container_of(i, struct producer, use_link);
         i = i->next;
         if (producer_is_unused(unused, now - PRODUCER_UNUSED_MS))
             producer_close(ps, unused);
     }
-    struct producer *p = ps->count < ps->count_max ? mem_take_zeroed(1, sizeof *p) : NULL;
+    if (ps->count >= ps->count_max)
+        return NULL;
+
+    /* Batches that the producer has in flight on the shared connection must not be overtaken. */
+    for (const struct link *i = ps->shared.calls.next; i != &ps->shared.calls; i = i->next)
+        if (container_of(i, struct producer_call, link)->producer_id == id)
+            return NULL;
+
+    struct producer *p = mem_take_zeroed(1, sizeof *p);
     if (!p)
         return NULL;
     producer_init(p, ps->loop, id);
-    p->writer = iggy_writer_new(ps->loop->router);
+    p->writer = iggy_writer_new_spare(ps->shared.writer);
     if (!p->writer) {
         mem_free(p);
         return NULL;
@@ -107,6 +117,11 @@ static struct producer *producer_add(struct producers *ps, int64_t id, int64_t n
 struct producer *producer_take(struct bridge_loop *l, int64_t id) {
     struct producers *ps = l->producers;
     int64_t now = loop_now_ms(l->loop);
+    if (!ps->shared.writer)
+        ps->shared.writer = iggy_writer_new(l->router);
+    if (!ps->shared.writer)
+        return NULL;
+
     struct producer *p = NULL;
     struct link *bucket = bucket_of(ps, id);
     for (struct link *i = bucket->next; !p && i != bucket; i = i->next)
@@ -120,10 +135,6 @@ struct producer *producer_take(struct bridge_loop *l, int64_t id) {
     } else {
         p = &ps->shared;
     }
-    if (!p->writer)
-        p->writer = iggy_writer_new(l->router);
-    if (!p->writer)
-        return NULL;
     p->used_ms = now;
     if (ps->sweep.place == 0)
         sweep_start(ps, now);
@@ -141,6 +152,8 @@ enum status producers_new(struct bridge_loop *l, struct producers **out) {
     int32_t loops_count = s->loops_count - s->has_cluster_log; /* those that serve connections */
     ps->loop = l;
     ps->count_max = s->produce_sessions / loops_count + (number < s->produce_sessions % loops_count);
+    if (l->bridge->version < IGGY_0_12_0 && ps->count_max > JOINING_SESSIONS_MAX)
+        ps->count_max = JOINING_SESSIONS_MAX;
     random_fill(&ps->record_gaps.seed, sizeof ps->record_gaps.seed);
     for (int i = 0; i < LANE_BUCKETS; i++)
         list_init(&ps->lanes[i]);

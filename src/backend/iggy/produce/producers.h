@@ -1,7 +1,7 @@
 /*
- * The sessions that send records (G-1). Each producer id has one of its own, so that producers of the same
- * partition do not wait for each other's commits. Producers without an id share one, as do those for whom no
- * session is left. lanes.h has the way of a batch. Everything runs on the loop.
+ * The sessions that send records (G-1). A producer id has lanes of its own, and a spare session, so that
+ * producers of the same partition do not wait for each other's commits. Producers without an id share lanes and
+ * a session, as do those over the limit. lanes.h has the way of a batch. Everything runs on the loop.
  */
 #ifndef BACKEND_IGGY_PRODUCERS_H
 #define BACKEND_IGGY_PRODUCERS_H

@@ -195,7 +195,7 @@ void iggy_write_metrics(const struct backend *backend, FILE *to) {
     metric_single(to, GATEWAY "iggy_reconnects_total", METRIC_COUNTER,
                   "Lost connections to the Iggy server that were made again.", reconnects);
     metric_single(to, GATEWAY "produce_sessions", METRIC_GAUGE,
-                  "Producers that have their own connection to the Iggy server.", sessions);
+                  "Producers that may use a session of their own with the Iggy server.", sessions);
     metric_single(
         to, GATEWAY "produce_sends_in_doubt_total", METRIC_COUNTER,
         "Sends of records whose result is unknown, because the connection was lost or the time was up.",
