@@ -322,6 +322,7 @@ static enum status build_kafka(struct parts *p) {
         .in_flight_max = (int32_t)c->max_in_flight,
         .instance_id = (uint16_t)c->instance_id,
         .node_id = (int32_t)c->node_id,
+        .rack = c->broker_rack,
         .auto_create_topics = c->auto_create_topics,
         .partitions_default = (int32_t)c->default_partitions,
         .accept_compact = keeps_log || c->accept_compact,

@@ -186,9 +186,11 @@ static enum status join_cluster(struct parts *p) {
         listeners[i] =
             (struct gateway_listener){bound[i].name, bound[i].advertised_host, bound[i].advertised_port};
 
-    const struct iggy_membership membership = {.self = {(int32_t)p->config->node_id, listeners, count},
-                                               .is_canceled = stop_is_pending,
-                                               .on_expelled = server_on_expelled};
+    const struct iggy_membership membership = {
+        .self = {(int32_t)p->config->node_id, listeners, count,
+                 str_of(p->config->broker_rack ? p->config->broker_rack : "")},
+        .is_canceled = stop_is_pending,
+        .on_expelled = server_on_expelled};
     char reason[512];
     monitor_waits(p->monitor, "starting: joining the cluster");
     enum status st = iggy_backend_join(p->backend, &membership, reason);

@@ -76,6 +76,7 @@ struct backend_topic {
     struct uuid id; /* zero: the backend has none */
     int32_t partitions_count;
     int16_t replicas_count;       /* as accepted at its creation: 1 to BACKEND_REPLICAS_MAX */
+    int8_t copies_count;          /* that Iggy keeps; only on the bridge */
     bool is_internal;             /* the backend's own: appends and changes get ST_BAD_NAME */
     uint32_t stream_id, topic_id; /* for access_may */
     /* Only with with_settings. settings: what clients have set. defaults: those of the storage that differ from this server's. */
@@ -93,9 +94,10 @@ struct backend_topics {
     struct backend_call;
     bool all;           /* list topics; there are no parts */
     bool with_settings; /* fill in settings and defaults */
-    bool with_replicas; /* replicas_count must be current, also for a new topic of another gateway */
-    bool for_change;    /* the caller will add partitions, or with with_settings change the settings */
-    bool for_delete;    /* the caller will delete the topics */
+    bool
+        with_replicas; /* replicas_count and backend_assignment must be current, also for a new topic of another gateway */
+    bool for_change; /* the caller will add partitions, or with with_settings change the settings */
+    bool for_delete; /* the caller will delete the topics */
     int32_t
         create_max; /* create missing topics (Kafka's auto-creation), at most this many, until deadline_ms. Counts down */
     int32_t partitions_default;
@@ -464,6 +466,7 @@ struct backend_ops {
     void (*read_release)(struct backend *b, struct backend_read *r);
     /* The others may be NULL. */
     enum status (*defaults)(struct backend *b, struct arena *a, struct setting_list *out);
+    enum status (*assignment)(struct backend *b, const struct uuid *id, struct arena *a, struct str *out);
     bool (*group_has_offsets)(struct backend *b, struct str group);
     struct backend_group_settings (*group_settings)(struct backend *b, struct str group);
     enum status (*configured_groups)(struct backend *b, struct arena *a, struct str **out,
@@ -475,7 +478,8 @@ struct backend_ops {
 struct backend {
     const struct backend_ops *ops;
     struct coordination *coordination; /* coordination.h; NULL: the backend stores no members */
-    int32_t leader_epoch; /* of all partitions; constant. Only the embedded log has another than 0 (D4-1) */
+    int32_t
+        leader_epoch; /* of all partitions; constant (D4-1). With CLUSTER=on, coordination has the epoch */
 };
 
 #define CALL(name)                                                                      \
@@ -499,6 +503,12 @@ static inline void backend_read_release(struct backend *b, struct backend_read *
 static inline enum status backend_defaults(struct backend *b, struct arena *a, struct setting_list *out) {
     *out = (struct setting_list){0};
     return b->ops->defaults ? b->ops->defaults(b, a, out) : ST_OK;
+}
+/* Copy a topic's TOPIC_KEY_ASSIGNMENT to the arena; null without one, or without CLUSTER=on. ST_NO_MEMORY. */
+static inline enum status backend_assignment(struct backend *b, const struct uuid *id, struct arena *a,
+                                             struct str *out) {
+    *out = STR_NULL;
+    return b->ops->assignment ? b->ops->assignment(b, id, a, out) : ST_OK;
 }
 /* Whether a group has committed offsets. Only if ops->group_has_offsets is set. */
 static inline bool backend_group_has_offsets(struct backend *b, struct str group) {

@@ -64,11 +64,19 @@ struct gateway {
     int32_t node_id;
     const struct gateway_listener *listeners;
     int32_t listeners_count;
+    struct str rack; /* empty: none */
 };
 
 struct gateways {
     const struct gateway *all; /* the live ones, by node id; at least one */
     int32_t count;
+
+    /*
+     * Their leader epoch (D4-11). Even: all gateways show the same list with it. Odd: this gateway is cut off,
+     * and has left itself out. Without has_epochs it is 0 or -1, because a gateway of an older release is live.
+     */
+    int32_t epoch;
+    bool has_epochs;
 };
 
 /* ---- calls ---- */
@@ -87,6 +95,9 @@ struct coordination {
 
     /* Valid until the caller returns to its loop. */
     struct gateways (*gateways)(struct coordination *c);
+
+    /* Makes the epoch of `gateways` rise to at least this number soon. */
+    void (*raise_epoch)(struct coordination *c, int32_t epoch_min);
 
     /* The node id of the live gateway that coordinates the group; -1: no gateway does at present. */
     int32_t (*owner)(struct coordination *c, struct str group);

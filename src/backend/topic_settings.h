@@ -25,8 +25,9 @@ struct setting_list {
 #define BACKEND_REPLICAS_MAX 32
 
 #define TOPIC_KEY_POLICY "cleanup.policy"
-/* A backend stores the next two among the settings of a topic. Clients can neither set nor see them. */
-#define TOPIC_KEY_REPLICAS "server.replication.factor"
+/* A backend stores the next three among the settings of a topic. Clients can neither set nor see them. */
+#define TOPIC_KEY_REPLICAS   "server.replication.factor"
+#define TOPIC_KEY_ASSIGNMENT "server.assignment" /* kafka/assignment.h */
 #define TOPIC_KEY_KEEPS_ALL \
     "server.keeps.all" /* the topic got its policy from a release without compaction */
 

@@ -26,6 +26,7 @@ struct cluster_settings cluster_defaults(void) {
         .poll_ms = 200,
         .lease_ms = 4000,
         .silence_ms = 5000,
+        .grace_ms = 1500,
         .restart_ms = 2500,
         .flush_ms = 1000,
         .last_flush_ms = 20000,
@@ -281,11 +282,35 @@ enum cluster_phase cluster_phase(const struct cluster_state *c) {
 }
 
 int32_t cluster_gateways(const struct cluster_state *c, struct cluster_gateway out[CLUSTER_GATEWAYS_MAX]) {
-    const struct roster_row *live[CLUSTER_GATEWAYS_MAX];
-    int32_t count = roster_live(&c->presence.roster, live);
-    for (int32_t i = 0; i < count; i++)
-        out[i] = live[i]->gateway;
+    const struct cluster_view *view = &c->presence.agreement.used;
+    int32_t count = 0;
+    for (int32_t i = 0; i < view->count; i++) {
+        const struct roster_row *row = roster_find(&c->presence.roster, view->node_ids[i]);
+        if (row)
+            out[count++] = row->gateway;
+    }
+
+    if (count == 0)
+        out[count++] = c->presence.roster.self.gateway;
     return count;
+}
+
+struct cluster_epoch cluster_epoch(const struct cluster_state *c) {
+    const struct cluster_view *view = &c->presence.agreement.used;
+    if (view->has_older)
+        return (struct cluster_epoch){view->has_risen ? -1 : 0, false};
+    return (struct cluster_epoch){view->epoch, true};
+}
+
+void cluster_raise_epoch(struct cluster_state *c, int32_t epoch_min) {
+    agreement_raise(&c->presence.agreement, epoch_min);
+}
+
+int32_t cluster_epoch_in(const struct cluster_message *message) {
+    struct cluster_record r;
+    struct cluster_view view;
+    bool is_proposal;
+    return !format_decode(0, message, &r) && view_decode(r.view, &view, &is_proposal) ? view.epoch : -1;
 }
 
 int64_t cluster_lease_until_ms(const struct cluster_state *c) {

@@ -18,7 +18,8 @@
 #define CLUSTER_SLOTS          16
 #define CLUSTER_PARTITIONS     (1 + CLUSTER_SLOTS) /* 0 lists the gateways; slot s is partition s + 1 */
 #define CLUSTER_GATEWAYS_MAX   64
-#define CLUSTER_LISTENERS_MAX  32
+#define CLUSTER_LISTENERS_MAX  32 /* of a record; two of them hold the rack and the view */
+#define CLUSTER_EPOCH_MAX      (1 << 30)
 #define CLUSTER_RETAINED_BYTES (64 << 20) /* with the default limits, each partition must keep this much */
 
 struct cluster_state;
@@ -34,6 +35,7 @@ struct cluster_gateway {
     int32_t node_id;
     const struct cluster_listener *listeners;
     int32_t listeners_count;
+    struct str rack; /* empty: none */
 };
 
 struct cluster_settings {
@@ -44,6 +46,7 @@ struct cluster_settings {
     int32_t poll_ms;       /* between two reads of the list */
     int32_t lease_ms;      /* an owner answers for this long after it sent a HELLO that was confirmed */
     int32_t silence_ms;    /* after this time without a HELLO a gateway is dead; above lease_ms */
+    int32_t grace_ms;      /* after a stall of the list, silent gateways get at most this long to return */
     int32_t restart_ms;    /* a start waits this long for an answer of a gateway with the same node id */
     int32_t flush_ms;      /* at most, from the event `leaving` to the release */
     int32_t last_flush_ms; /* instead, at a stop that leaves no gateway to take over */
@@ -59,11 +62,12 @@ struct cluster_settings {
 struct cluster_settings cluster_defaults(void);
 
 enum cluster_problem {
-    CLUSTER_ID_IN_USE,   /* at the start, a live gateway has this node id: CLUSTER_FAILED */
-    CLUSTER_ID_TAKEN,    /* a later start took the node id while this gateway was silent: CLUSTER_FAILED */
-    CLUSTER_FULL,        /* at the start, CLUSTER_GATEWAYS_MAX gateways are live: CLUSTER_FAILED */
-    CLUSTER_UNREADABLE,  /* unknown version or damage. In the list: CLUSTER_FAILED; a slot is not served */
+    CLUSTER_ID_IN_USE,  /* at the start, a live gateway has this node id: CLUSTER_FAILED */
+    CLUSTER_ID_TAKEN,   /* a later start took the node id while this gateway was silent: CLUSTER_FAILED */
+    CLUSTER_FULL,       /* at the start, CLUSTER_GATEWAYS_MAX gateways are live: CLUSTER_FAILED */
+    CLUSTER_UNREADABLE, /* a later version in the list: CLUSTER_FAILED. That or damage in a slot: not served */
     CLUSTER_LOG_CHANGED, /* a warning: records have disappeared from the log */
+    CLUSTER_SKIPPED,     /* a warning: a message is no record of a gateway */
     CLUSTER_SLOT_STUCK,  /* a warning: see stuck_ms */
 };
 
@@ -78,7 +82,7 @@ struct cluster_events {
     /* Once for each `won`. The gateway no longer owns the slot: all writes have ended, the table is freed. */
     void (*lost)(struct cluster_events *events, int32_t slot);
 
-    /* The result of cluster_gateways has changed. */
+    /* The result of cluster_gateways or cluster_epoch may have changed. */
     void (*listed)(struct cluster_events *events);
 
     /* text: a whole line for the server's log, borrowed for the call. */
@@ -185,8 +189,26 @@ void cluster_flushed(struct cluster_state *c, int32_t slot);
 
 /* ---- gateways ---- */
 
-/* The live gateways by node id, always with this one; returns their number. Borrowed as a table's content. */
+/*
+ * The gateways of the agreed view (view.h) by node id, always with this one; returns their number. Borrowed as
+ * a table's content.
+ */
 int32_t cluster_gateways(const struct cluster_state *c, struct cluster_gateway out[CLUSTER_GATEWAYS_MAX]);
+
+/* The leader epoch of those gateways, from CLUSTER_SERVING on. */
+struct cluster_epoch {
+    int32_t number; /* even, and higher with each view; the same number always has the same gateways */
+
+    /* False: a gateway of a release without epochs is live. Then the number is 0, or -1 if it had risen. */
+    bool is_agreed;
+};
+struct cluster_epoch cluster_epoch(const struct cluster_state *c);
+
+/* Makes the gateways agree on a view with at least this epoch, also if they stay the same. */
+void cluster_raise_epoch(struct cluster_state *c, int32_t epoch_min);
+
+/* The epoch of the view in a message of the list; -1: it has none. Any thread. */
+int32_t cluster_epoch_in(const struct cluster_message *message);
 
 /* Until this time the gateway is in contact with the list, whether it owns slots or not. 0: not yet. */
 int64_t cluster_lease_until_ms(const struct cluster_state *c);

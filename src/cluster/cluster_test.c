@@ -132,6 +132,19 @@ TEST(an_election_in_any_partition_moves_no_slot) {
     }
 }
 
+TEST(the_silence_of_a_gateway_counts_during_an_election) {
+    for (int32_t i = 0; i < 40; i++) {
+        begin_cluster((uint64_t)i, 3);
+        sim_kill(&gateways[i % 3]);
+        for (int32_t partition = 0; partition < CLUSTER_PARTITIONS; partition++)
+            sim.partitions[partition].down_until_ms = sim.now_ms + 6000;
+        sim_run(6000);
+        sim_await_owners(4000);
+        CHECK_EQ(gateways[(i + 1) % 3].listed, 2);
+        end_calm();
+    }
+}
+
 TEST(a_gateway_that_cannot_reach_one_partition_leaves_that_slot) {
     begin_cluster(1, 2);
     struct sim_gateway *g = sim_owner(0);
@@ -214,6 +227,20 @@ TEST(a_full_cluster_ends_the_start) {
 }
 
 /* ---- damaged logs ---- */
+
+TEST(foreign_messages_are_skipped_in_all_partitions_with_one_warning_each) {
+    begin_cluster(1, 1);
+    write_many(0, 20);
+    for (int32_t i = 0; i < 10 * CLUSTER_PARTITIONS; i++)
+        sim_store(i % CLUSTER_PARTITIONS, (struct bytes){(const uint8_t *)"hello", 5});
+    sim_store(0, (struct bytes){(const uint8_t *)"\1damaged", 8});
+
+    restart_alone();
+    sim_check_calm();
+    CHECK_EQ(gateways->problems[CLUSTER_SKIPPED], CLUSTER_PARTITIONS);
+    CHECK_EQ(gateways->problems[CLUSTER_UNREADABLE] + gateways->problems[CLUSTER_LOG_CHANGED], 0);
+    sim_end();
+}
 
 static const struct bytes version_2 = {(const uint8_t *)"\2later", 6};
 

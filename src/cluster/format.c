@@ -66,8 +66,12 @@ static bool decode_list_fields(struct bytes in, struct cluster_record *r) {
 
     struct cluster_listener listener;
     int32_t count = 0;
-    while (count < CLUSTER_LISTENERS_MAX && format_next_listener(&in, &listener))
-        count++;
+    for (; count < CLUSTER_LISTENERS_MAX && format_next_listener(&in, &listener); count++) {
+        if (str_equal(listener.name, FORMAT_VIEW)) {
+            r->view = (struct bytes){(const uint8_t *)listener.host.ptr, listener.host.len};
+            r->sent_ms = (uint16_t)listener.port;
+        }
+    }
     return in.len == 0 && r->type >= FORMAT_JOIN && r->type <= FORMAT_BYE && r->joined >= -1;
 }
 
@@ -87,8 +91,11 @@ static bool decode_slot_fields(struct bytes in, struct cluster_record *r) {
 enum status format_decode(int32_t partition, const struct cluster_message *message,
                           struct cluster_record *out) {
     struct bytes in = message->record;
-    if (take_number(&in, 1) != FORMAT_VERSION)
-        return in.len < 0 ? ST_CORRUPT : ST_UNSUPPORTED;
+    const uint64_t version = take_number(&in, 1);
+    if (in.len < 0)
+        return ST_CORRUPT;
+    if (version != FORMAT_VERSION)
+        return version > FORMAT_VERSION && version <= FORMAT_VERSION_LAST ? ST_UNSUPPORTED : ST_INVALID;
 
     struct cluster_record r = {.type = (enum format_type)take_number(&in, 1)};
     r.node_id = (int32_t)take_number(&in, 4);

@@ -6,6 +6,11 @@
 
 #define FORMAT_VERSION        1
 #define FORMAT_HEAD_BYTES_MAX 50 /* of a record without its body */
+#define FORMAT_VERSION_LAST   7  /* a message with another first byte than 1 to this one is no record */
+
+/* The hosts of these listeners hold other data. Releases without them match no client to such a name. */
+#define FORMAT_RACK STR("\1rack")
+#define FORMAT_VIEW STR("\1view")
 
 enum format_type { FORMAT_JOIN = 1, FORMAT_HELLO, FORMAT_BYE, FORMAT_CLAIM, FORMAT_WRITE };
 
@@ -31,13 +36,18 @@ struct cluster_record {
     int64_t joined;
     uint64_t twin, era;
     uint16_t held, refused;
+    struct bytes view; /* set by format_decode, in the body; empty: none */
+    uint16_t sent_ms;  /* with a view: the low bits of the writer's monotonic clock */
 
     /* In a slot. */
     struct log_mark previous;
     int64_t base;
 };
 
-/* Checks the body too, which stays borrowed. ST_UNSUPPORTED: an unknown version; ST_CORRUPT. */
+/*
+ * Checks the body too, which stays borrowed.
+ * ST_UNSUPPORTED: a later version; ST_INVALID: a message of another program; ST_CORRUPT.
+ */
 enum status format_decode(int32_t partition, const struct cluster_message *message,
                           struct cluster_record *out) MUST_USE;
 

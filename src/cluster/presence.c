@@ -25,7 +25,9 @@ static void end_round(struct cluster_presence *p, const struct cluster_record *r
     int64_t sent_ms = p->sent_ms[r->serial % PRESENCE_ROUNDS_MAX];
     int64_t gap_ms = x->now_ms - p->round_ms, hello_ms = x->settings.hello_ms;
     bool was_stalled = !p->is_current || gap_ms > 2 * hello_ms;
-    roster_expire(&p->roster, sent_ms, was_stalled ? MAX(gap_ms - hello_ms / 4, 0) : 0);
+    roster_excuse(&p->roster, was_stalled ? MAX(gap_ms - hello_ms / 4, 0) : 0,
+                  p->is_current && is_admitted(p) ? x->settings.grace_ms : x->settings.silence_ms);
+    roster_expire(&p->roster, sent_ms);
 
     p->round = r->serial;
     p->round_ms = x->now_ms;
@@ -46,8 +48,6 @@ static void end_round(struct cluster_presence *p, const struct cluster_record *r
         }
         p->lease_until_ms = sent_ms + x->settings.lease_ms;
         p->is_era_shared = true;
-        if (p->phase == CLUSTER_JOINING)
-            p->phase = CLUSTER_SERVING;
     }
 }
 
@@ -85,6 +85,7 @@ static void share_era(struct cluster_presence *p, uint64_t era, bool was_live) {
 
 static void on_record(struct log_reader *reader, const struct cluster_record *r) {
     struct cluster_presence *p = container_of(reader, struct cluster_presence, reader);
+    agreement_note(&p->agreement, &p->roster, r);
     if (r->incarnation == p->roster.self.incarnation) {
         end_round(p, r);
         return;
@@ -126,7 +127,22 @@ static void try_admission(struct cluster_presence *p) {
                x->now_ms - p->joined_ms >= (live ? x->settings.hello_ms : x->settings.restart_ms)) {
         p->roster.self.state = ROSTER_LIVE;
         p->is_urgent = true;
+
+        /* A gateway without CLUSTER may have shown the odd epoch after the last view. */
+        agreement_raise(&p->agreement, p->agreement.read.epoch + 1);
     }
+}
+
+/* An open round may have the proposal already. */
+static void follow_view(struct cluster_presence *p, bool is_round_open) {
+    struct cluster_view next;
+    if (!is_admitted(p) || !p->is_current || p->phase > CLUSTER_SERVING)
+        return;
+
+    p->is_urgent |= !is_round_open && agreement_next(&p->agreement, &p->roster, false, &next);
+    p->roster.has_changed |= agreement_settle(&p->agreement, &p->roster);
+    if (p->agreement.used.epoch >= 0 && p->lease_until_ms > 0)
+        p->phase = CLUSTER_SERVING;
 }
 
 static void on_outcome(struct log_reader *reader, enum log_outcome outcome) {
@@ -154,6 +170,7 @@ static void on_outcome(struct log_reader *reader, enum log_outcome outcome) {
             reader->ready_ms = reader->pause_ms = 0;
         if (p->phase == CLUSTER_JOINING && p->is_current && !is_admitted(p))
             try_admission(p);
+        follow_view(p, is_round_open);
     }
 }
 
@@ -173,13 +190,22 @@ static bool append(struct cluster_presence *p, struct cluster_request *out) {
     if (p->phase == CLUSTER_STOPPING && !self->held)
         r.type = FORMAT_BYE;
 
-    const uint8_t *record_end = log_reader_compose(&p->reader, r, 0);
-    if (!record_end)
+    uint8_t view_bytes[VIEW_BYTES_MAX];
+    struct cluster_view view = p->agreement.read;
+    const bool is_proposal = is_admitted(p) && p->is_current &&
+                             agreement_next(&p->agreement, &p->roster, r.type == FORMAT_BYE, &view);
+    const struct cluster_listener carrier = {
+        FORMAT_VIEW,
+        {(const char *)view_bytes, view_encode(&view, is_proposal, view_bytes)},
+        (uint16_t)p->reader.context->now_ms};
+
+    uint8_t *at = log_reader_compose(&p->reader, r, format_listener_bytes(&carrier));
+    if (!at)
         return false;
 
     p->sent_ms[p->reader.serial % PRESENCE_ROUNDS_MAX] = p->reader.context->now_ms;
     p->is_urgent = false;
-    *out = log_reader_append(&p->reader, record_end);
+    *out = log_reader_append(&p->reader, format_put_listener(at, &carrier));
     return true;
 }
 
@@ -227,10 +253,13 @@ enum status presence_init(struct cluster_presence *p, struct cluster_context *x)
         .gateway.node_id = self->node_id, .incarnation = x->settings.incarnation, .joined = -1};
     p->era = x->settings.incarnation;
     p->is_urgent = true;
+    agreement_init(&p->agreement);
 
-    for (int32_t i = 0; i < self->listeners_count; i++) {
-        int64_t bytes = format_listener_bytes(&self->listeners[i]);
-        if (bytes < 0 || i == CLUSTER_LISTENERS_MAX)
+    const struct cluster_listener rack = {FORMAT_RACK, self->rack, 0};
+    const int32_t count = self->listeners_count + (self->rack.len > 0);
+    for (int32_t i = 0; i < count; i++) {
+        int64_t bytes = format_listener_bytes(i < self->listeners_count ? &self->listeners[i] : &rack);
+        if (bytes < 0 || i == CLUSTER_LISTENERS_MAX - 1)
             return ST_INVALID;
         p->listeners_bytes += (int32_t)bytes;
     }
@@ -238,8 +267,8 @@ enum status presence_init(struct cluster_presence *p, struct cluster_context *x)
     uint8_t *at = p->listeners = mem_take((size_t)p->listeners_bytes + 1);
     if (!at)
         return ST_NO_MEMORY;
-    for (int32_t i = 0; i < self->listeners_count; i++)
-        at = format_put_listener(at, &self->listeners[i]);
+    for (int32_t i = 0; i < count; i++)
+        at = format_put_listener(at, i < self->listeners_count ? &self->listeners[i] : &rack);
     return roster_row_describe(&p->roster.self, (struct bytes){p->listeners, p->listeners_bytes});
 }
 

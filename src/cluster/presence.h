@@ -5,8 +5,8 @@
 #ifndef CLUSTER_PRESENCE_H
 #define CLUSTER_PRESENCE_H
 
+#include "cluster/agreement.h"
 #include "cluster/reader.h"
-#include "cluster/roster.h"
 
 #define PRESENCE_ROUNDS_MAX 32 /* that are open at the same time */
 
@@ -20,9 +20,10 @@ struct presence_news {
 struct cluster_presence {
     struct log_reader reader;
     struct cluster_roster roster; /* self is ROSTER_LIVE once the gateway may send HELLO */
+    struct view_agreement agreement;
     struct presence_news news;
     enum cluster_phase phase;
-    uint8_t *listeners; /* owned; the body of each record */
+    uint8_t *listeners; /* owned; the body of each record, without the view */
     int32_t listeners_bytes;
     uint64_t era;
     uint64_t twin; /* the incarnation of the twin that was read last; 0: none */

@@ -4,7 +4,8 @@
 
 #include "base/mem.h"
 
-#define PAGE_MESSAGES 1000
+#define PAGE_MESSAGES  1000
+#define SKIP_REPORT_MS 60000
 
 void log_reader_rewind(struct log_reader *reader) {
     reader->last = MARK_NONE;
@@ -89,11 +90,19 @@ static void finish(struct log_reader *reader, enum log_outcome outcome) {
     reader->on_outcome(reader, outcome);
 }
 
-static bool decode(const struct log_reader *reader, const struct cluster_message *m,
-                   struct cluster_record *out) {
+/*
+ * ST_INVALID: skip the message. A damaged record of a slot may be a link of its chain, but the list needs no
+ * single record. Other errors are reported.
+ */
+static enum status decode(const struct log_reader *reader, const struct cluster_message *m,
+                          struct cluster_record *out) {
     const char *effect = reader->partition == 0 ? "this gateway cannot be part of the cluster"
                                                 : "this gateway does not serve the groups of that partition";
     enum status st = format_decode(reader->partition, m, out);
+    if (st == ST_INVALID || (st == ST_CORRUPT && reader->partition == 0)) {
+        out->mark = (struct log_mark){m->offset, 0};
+        return ST_INVALID;
+    }
 
     if (st == ST_UNSUPPORTED)
         context_report(reader->context, CLUSTER_UNREADABLE,
@@ -104,7 +113,21 @@ static bool decode(const struct log_reader *reader, const struct cluster_message
         context_report(reader->context, CLUSTER_UNREADABLE,
                        "the record at offset %" PRId64 " in partition %d of the cluster log is damaged: %s",
                        m->offset, reader->partition, effect);
-    return st == ST_OK;
+    return st;
+}
+
+static void skip(struct log_reader *reader, struct log_mark mark) {
+    const struct cluster_context *x = reader->context;
+    reader->last = mark;
+    reader->pause_ms = reader->missing_ms = 0;
+    if (x->now_ms < reader->skip_report_ms)
+        return;
+
+    reader->skip_report_ms = x->now_ms + SKIP_REPORT_MS;
+    context_report(x, CLUSTER_SKIPPED,
+                   "the message at offset %" PRId64 " in partition %d of the cluster log is no record of a "
+                   "gateway, and is skipped; no other program should write to that topic",
+                   mark.offset, reader->partition);
 }
 
 static void deliver(struct log_reader *reader, const struct cluster_record *r) {
@@ -145,13 +168,17 @@ static enum log_outcome take_page(struct log_reader *reader, const struct cluste
 
     for (int32_t i = 0; i < count && !reader->is_canceled; i++) {
         struct cluster_record r;
-        if (!decode(reader, &messages[i], &r))
+        const enum status st = decode(reader, &messages[i], &r);
+        if (st && st != ST_INVALID)
             return LOG_UNREADABLE;
         if (i == 0 && known.offset >= 0 && !mark_equal(r.mark, known))
             return LOG_CHANGED;
 
         if (r.mark.offset > reader->last.offset) {
-            deliver(reader, &r);
+            if (st)
+                skip(reader, r.mark);
+            else
+                deliver(reader, &r);
             has_news = true;
         }
     }

@@ -35,7 +35,8 @@ struct log_reader {
     int32_t sent_bytes;
     int64_t ready_ms;
     int32_t pause_ms;
-    int32_t missing_ms; /* the sum of the pauses after pages that lacked a known record */
+    int64_t skip_report_ms; /* no skipped message is reported before this time */
+    int32_t missing_ms;     /* the sum of the pauses after pages that lacked a known record */
 };
 
 /* Drop the position, and ignore the answer to the open request. */

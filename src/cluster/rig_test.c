@@ -324,10 +324,23 @@ static void on_listed(struct cluster_events *events) {
     struct sim_gateway *g = container_of(events, struct sim_gateway, events);
     struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
     g->listed = cluster_gateways(g->state, all);
+    uint64_t nodes = 0;
     for (int32_t i = 0; i < g->listed; i++) {
+        nodes |= UINT64_C(1) << all[i].node_id % 64;
+        SIM_CHECK(str_equal(all[i].rack, STR("zone")) ==
+                  (all[i].node_id == 2 && all[i].listeners[0].host.len > 0));
         SIM_CHECK(i == 0 || all[i - 1].node_id < all[i].node_id);
         SIM_CHECK(all[i].listeners_count == 1 && all[i].listeners[0].port == 9000 + all[i].node_id);
     }
+
+    /* An epoch never goes back, and has the same gateways wherever it is shown. */
+    const struct cluster_epoch epoch = cluster_epoch(g->state);
+    if (epoch.number < 0 || !epoch.is_agreed)
+        return;
+    SIM_CHECK(epoch.number >= g->epoch && epoch.number < SIM_EPOCHS_MAX);
+    SIM_CHECK(sim.has_lost_records || !sim.views[epoch.number] || sim.views[epoch.number] == nodes);
+    g->epoch = epoch.number;
+    sim.views[epoch.number] = nodes;
 }
 
 static void on_problem(struct cluster_events *events, enum cluster_problem problem, const char *text) {
@@ -352,7 +365,7 @@ struct sim_gateway *sim_start(int32_t index, int32_t node_id) {
 
     struct cluster_listener listener = {STR("PLAIN"), STR("host"), 9000 + node_id};
     struct cluster_settings settings = sim.settings;
-    settings.self = (struct cluster_gateway){node_id, &listener, 1};
+    settings.self = (struct cluster_gateway){node_id, &listener, 1, node_id == 2 ? STR("zone") : STR("")};
     settings.incarnation = g->incarnation;
     enum status st = cluster_new(&settings, &g->events, &g->state);
     SIM_CHECK(st == ST_OK || st == ST_NO_MEMORY);
@@ -476,7 +489,9 @@ void sim_check_calm(void) {
         for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++)
             share += g->tenures[slot] != 0;
         SIM_CHECK(abs(share * count - CLUSTER_SLOTS) < count);
-        SIM_CHECK(g->listed == count);
+        SIM_CHECK(g->listed == count && g->epoch == sim_owner(0)->epoch);
+        for (int32_t later = g->epoch + 1; !sim.has_lost_records && later < SIM_EPOCHS_MAX; later++)
+            SIM_CHECK(!sim.views[later]);
         SIM_CHECK(cluster_era(g->state) == cluster_era(sim_owner(0)->state));
     }
 

@@ -9,6 +9,7 @@
 #include "testing/test.h"
 
 enum { SIM_GATEWAYS = 6, SIM_GROUPS = 6, SIM_KEYS = 4, SIM_LATE_MAX = 64, SIM_WRITES_MAX = 1 << 16 };
+enum { SIM_EPOCHS_MAX = 2000 };
 
 struct sim_row {
     int64_t offset, stored_ms;
@@ -46,7 +47,7 @@ struct sim_gateway {
     struct sim_flight flights[CLUSTER_PARTITIONS];
     uint64_t digests[CLUSTER_SLOTS]; /* of the true table after the gateway's last record that counted */
     uint64_t tenures[CLUSTER_SLOTS];
-    int32_t problems[CLUSTER_SLOT_STUCK + 1], losses, listed;
+    int32_t problems[CLUSTER_SLOT_STUCK + 1], losses, listed, epoch;
     bool has_twin, never_flushes;
 };
 
@@ -64,6 +65,7 @@ struct sim_world {
     struct sim_row late[SIM_LATE_MAX]; /* offset: the partition */
     int32_t late_count;
 
+    uint64_t views[SIM_EPOCHS_MAX]; /* by epoch: a bit for each node id that a gateway has listed */
     uint32_t writes;
     bool has_counted[SIM_WRITES_MAX];
     int32_t acks, open_writes;

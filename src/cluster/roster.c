@@ -15,8 +15,12 @@ enum status roster_row_describe(struct roster_row *row, struct bytes body) {
 
     int32_t count = 0;
     body.ptr = memcpy(all + CLUSTER_LISTENERS_MAX, body.ptr, (size_t)body.len);
-    while (count < CLUSTER_LISTENERS_MAX && format_next_listener(&body, &all[count]))
-        count++;
+    while (count < CLUSTER_LISTENERS_MAX && format_next_listener(&body, &all[count])) {
+        if (str_equal(all[count].name, FORMAT_RACK))
+            row->gateway.rack = all[count].host;
+        else if (!str_equal(all[count].name, FORMAT_VIEW))
+            count++;
+    }
 
     row->gateway.listeners = row->memory = all;
     row->gateway.listeners_count = count;
@@ -69,6 +73,16 @@ static bool displace_twins(struct cluster_roster *roster, const struct roster_ro
     return wins;
 }
 
+/*
+ * The latest time at which a record can have been sent. The last HELLO of a dead gateway may become readable
+ * only after an election, and must not count as a sign of life from that time.
+ */
+static int64_t sent_ms_max(const struct roster_row *row, const struct cluster_record *r, int64_t now_ms) {
+    if (!row->has_views || row->state != ROSTER_LIVE || now_ms - row->read_ms > UINT16_MAX)
+        return now_ms;
+    return MIN(now_ms, row->read_ms + (uint16_t)(r->sent_ms - row->sent_ms));
+}
+
 void roster_note(struct cluster_roster *roster, struct roster_row *row, const struct cluster_record *r,
                  bool is_fresh) {
     assert(r->serial > row->serial);
@@ -76,9 +90,13 @@ void roster_note(struct cluster_roster *roster, struct roster_row *row, const st
         row->gateway.node_id = r->node_id;
     row->serial = r->serial;
     row->joined = r->joined >= 0 ? r->joined : r->mark.offset;
-    row->heard_ms = roster->context->now_ms;
+    row->heard_ms = MAX(row->heard_ms, sent_ms_max(row, r, roster->context->now_ms));
+    row->read_ms = roster->context->now_ms;
+    row->sent_ms = r->sent_ms;
     row->held = r->held;
     row->refused = r->refused;
+    row->has_views = r->view.len > 0;
+    row->is_after_view = true;
 
     if (r->type == FORMAT_JOIN)
         set_state(roster, row, ROSTER_JOINING);
@@ -96,13 +114,35 @@ static int64_t expiry_ms(const struct cluster_roster *roster, const struct roste
     return row->heard_ms + (is_twin ? settings->restart_ms : settings->silence_ms);
 }
 
-void roster_expire(struct cluster_roster *roster, int64_t sent_ms, int64_t excused_ms) {
+void roster_excuse(struct cluster_roster *roster, int64_t excused_ms, int64_t left_ms) {
+    const struct cluster_context *x = roster->context;
+    const int64_t heard_ms_max = x->now_ms - MAX(x->settings.silence_ms - left_ms, 0);
     for (int32_t i = 0; i < roster->rows_count; i++) {
         struct roster_row *row = &roster->rows[i];
-        row->heard_ms = MIN(row->heard_ms + excused_ms, roster->context->now_ms);
-        if (sent_ms >= expiry_ms(roster, row))
-            set_state(roster, row, ROSTER_GONE);
+        row->heard_ms = MAX(row->heard_ms, MIN(row->heard_ms + excused_ms, heard_ms_max));
     }
+}
+
+void roster_expire(struct cluster_roster *roster, int64_t sent_ms) {
+    for (int32_t i = 0; i < roster->rows_count; i++)
+        if (sent_ms >= expiry_ms(roster, &roster->rows[i]))
+            set_state(roster, &roster->rows[i], ROSTER_GONE);
+}
+
+const struct roster_row *roster_find(const struct cluster_roster *roster, int32_t node_id) {
+    const struct roster_row *last = NULL;
+    if (node_id == roster->self.gateway.node_id)
+        return &roster->self;
+
+    for (const struct roster_row *row = roster->rows; row < roster->rows + roster->rows_count; row++) {
+        if (row->gateway.node_id != node_id || !row->memory)
+            continue;
+        if (row->state == ROSTER_LIVE)
+            return row;
+        if (!last || row->heard_ms > last->heard_ms)
+            last = row;
+    }
+    return last;
 }
 
 int64_t roster_expiry_ms(const struct cluster_roster *roster, int64_t after_ms) {

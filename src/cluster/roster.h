@@ -21,7 +21,11 @@ struct roster_row {
     uint64_t incarnation, serial;
     int64_t joined;
     int64_t heard_ms; /* the silence counts from here */
+    int64_t read_ms;  /* when its last record was read */
+    uint16_t sent_ms; /* of that record */
     uint16_t held, refused;
+    bool has_views;     /* its release takes part in the agreement */
+    bool is_after_view; /* its last record follows the one that began the present view */
 };
 
 struct cluster_roster {
@@ -33,7 +37,7 @@ struct cluster_roster {
 
 void roster_release(struct cluster_roster *roster);
 
-/* Copies the listeners from a record's body. ST_NO_MEMORY. */
+/* Copies the listeners and the rack from a record's body. ST_NO_MEMORY. */
 enum status roster_row_describe(struct roster_row *row, struct bytes body) MUST_USE;
 
 /* Whether `a` keeps the node id against its twin `b`, once both have sent HELLO. */
@@ -46,8 +50,14 @@ struct roster_row *roster_row_of(struct cluster_roster *roster, uint64_t incarna
 void roster_note(struct cluster_roster *roster, struct roster_row *row, const struct cluster_record *r,
                  bool is_fresh);
 
-/* The list was read up to an own record from sent_ms. excused_ms do not count as silence. */
-void roster_expire(struct cluster_roster *roster, int64_t sent_ms, int64_t excused_ms);
+/* excused_ms do not count as silence, but that leaves no gateway more than left_ms until its expiry. */
+void roster_excuse(struct cluster_roster *roster, int64_t excused_ms, int64_t left_ms);
+
+/* The list was read up to an own record from sent_ms. */
+void roster_expire(struct cluster_roster *roster, int64_t sent_ms);
+
+/* The row with the listeners of a node id: the live one, or else the last one. NULL: none. */
+const struct roster_row *roster_find(const struct cluster_roster *roster, int32_t node_id);
 
 /* The first time after after_ms at which a gateway's silence reaches its limit; INT64_MAX: never. */
 int64_t roster_expiry_ms(const struct cluster_roster *roster, int64_t after_ms);

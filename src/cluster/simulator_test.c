@@ -43,6 +43,9 @@ static void cause_fault(int32_t nodes, bool may_lose) {
         sim.partitions[any_partition()].down_until_ms = sim.now_ms + 9000 + sim_below(3000);
     } else if (kind == 13 && !sim.gateways[NODES].state) {
         sim_start(NODES, node);
+    } else if (kind == 14 && sim_below(2)) {
+        sim_store(any_partition(), (struct bytes){(const uint8_t *)"foreign", 7});
+        cluster_raise_epoch(g->state, g->epoch + 2);
     } else if (may_lose) {
         lose_records();
     }

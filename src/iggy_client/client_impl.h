@@ -25,6 +25,7 @@ struct iggy_cluster {
     struct routing routing;
     char failure[IGGY_FAILURE_BYTES];
     int32_t unusable_count; /* nodes of the last list */
+    _Atomic int64_t troubled_ms;
     char addresses[];
 };
 

@@ -40,6 +40,7 @@ enum status iggy_cluster_new(const struct iggy_cluster_settings *settings, struc
     routing_init(&c->routing, seeds, count, random);
     pthread_mutex_init(&c->lock, NULL);
     memcpy(c->addresses, settings->addresses, text_bytes);
+    c->troubled_ms = clock_ms();
     c->tls = settings->tls;
     c->tls_name = settings->tls_name;
     *out = c;
@@ -103,6 +104,10 @@ bool iggy_cluster_majority_answers(struct iggy_cluster *c) {
     bool answers = routing_members_answering(r, clock_ms()) * 2 > r->members_count;
     cluster_unlock(c);
     return answers;
+}
+
+int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c) {
+    return c->troubled_ms;
 }
 
 void iggy_cluster_failure(struct iggy_cluster *c, char out[IGGY_FAILURE_BYTES]) {

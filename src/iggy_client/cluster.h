@@ -46,6 +46,9 @@ bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_b
 /* Whether most nodes have answered lately, with or without a leader. False for a single server. */
 bool iggy_cluster_majority_answers(struct iggy_cluster *c);
 
+/* When a connection has last failed or was lost, or else when c was made; monotonic. */
+int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c);
+
 #define IGGY_FAILURE_BYTES 192
 
 /* Why the last connection has failed, in English; "": a later one has succeeded. */

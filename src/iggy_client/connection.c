@@ -66,6 +66,8 @@ static void connection_report(const struct iggy_connection *k, enum routing_resu
     struct iggy_cluster *cluster = c->settings.cluster;
     if (why)
         snprintf(c->failure, sizeof c->failure, "%s", why);
+    if (k->was_ready || result == ROUTING_UNREACHABLE)
+        cluster->troubled_ms = loop_now_ms(loop_of(k));
 
     struct routing *routing = cluster_lock(cluster);
     const struct iggy_address node = routing->nodes[k->attempt.node].address;

@@ -11,8 +11,22 @@ static struct gateways gateways_of(const struct request *r) {
     return coordination_is_cluster(c) ? c->gateways(c) : (struct gateways){0};
 }
 
+bool brokers_are_several(const struct request *r) {
+    return coordination_is_cluster(r->kafka->settings.backend->coordination);
+}
+
+int32_t brokers_epoch(const struct request *r, int32_t asked) {
+    if (!brokers_are_several(r))
+        return r->kafka->settings.backend->leader_epoch;
+
+    const int32_t epoch = gateways_of(r).epoch;
+    return asked >= 0 && (epoch < 0 || (asked < epoch && asked % 2 != 0)) ? asked : epoch;
+}
+
 static struct broker broker_here(const struct request *r) {
-    return (struct broker){r->kafka->node_id, r->listener->advertised_host, r->listener->advertised_port};
+    const char *rack = r->kafka->settings.rack;
+    return (struct broker){r->kafka->node_id, r->listener->advertised_host, r->listener->advertised_port,
+                           rack ? str_of(rack) : STR_NULL};
 }
 
 /* False: the gateway lacks the client's listener. */
@@ -21,7 +35,8 @@ static bool broker_at(const struct request *r, const struct gateway *gateway, st
     for (int32_t i = 0; i < gateway->listeners_count; i++) {
         const struct gateway_listener *l = &gateway->listeners[i];
         if (str_equal_ignoring_case(l->name, name)) {
-            *out = (struct broker){gateway->node_id, l->host, l->port};
+            *out = (struct broker){gateway->node_id, l->host, l->port,
+                                   gateway->rack.len > 0 ? gateway->rack : STR_NULL};
             return true;
         }
     }
@@ -47,22 +62,62 @@ bool brokers_list(struct request *r, struct brokers *out) {
     return true;
 }
 
+/* The ids are a copy of assignment_read, so they may be changed. */
+static void keep_live(const struct brokers *b, struct int32s *choice) {
+    int32_t *ids = (int32_t *)(uintptr_t)choice->items, kept = 0;
+    for (int32_t i = 0; i < choice->count; i++) {
+        bool is_live = false;
+        for (int32_t k = 0; k < b->count && !is_live; k++)
+            is_live = b->all[k].node_id == ids[i];
+        if (is_live)
+            ids[kept++] = ids[i];
+    }
+    choice->count = kept;
+}
+
+bool topic_leaders_of(struct request *r, const struct brokers *b, const struct backend_topic *topic,
+                      struct topic_leaders *out) {
+    *out = (struct topic_leaders){.brokers = b,
+                                  .id = topic->id,
+                                  .replicas_count = topic->replicas_count,
+                                  .epoch = brokers_epoch(r, -1)};
+    struct str text;
+    if (backend_assignment(r->kafka->settings.backend, &topic->id, &r->arena, &text) ||
+        assignment_read(text, 0, &r->arena, &out->chosen)) {
+        request_close(r, status_text(ST_NO_MEMORY));
+        return false;
+    }
+    for (int32_t i = 0; i < out->chosen.count; i++)
+        keep_live(b, &out->chosen.choices[i]);
+
+    /* A new choice is shown with its epoch at once, and the gateways catch up. */
+    if (out->chosen.epoch > out->epoch && gateways_of(r).has_epochs) {
+        struct coordination *c = r->kafka->settings.backend->coordination;
+        out->epoch = out->chosen.epoch;
+        c->raise_epoch(c, out->epoch);
+    }
+    return true;
+}
+
 /* Rendezvous hashing: a broker that joins or leaves moves only its own partitions. */
-struct int32s brokers_replicas(const struct brokers *b, const struct uuid *topic, int32_t partition,
-                               int32_t replicas_count) {
-    assert(b->count > 0 && partition >= 0 && replicas_count <= BACKEND_REPLICAS_MAX);
+struct int32s topic_leaders_replicas(const struct topic_leaders *t, int32_t partition) {
+    const struct brokers *b = t->brokers;
+    assert(b->count > 0 && partition >= 0 && t->replicas_count <= BACKEND_REPLICAS_MAX);
+    if (partition < t->chosen.count && t->chosen.choices[partition].count > 0)
+        return t->chosen.choices[partition];
+
     int32_t leader = 0;
     uint64_t greatest = 0;
 
     for (int32_t i = 0; b->count > 1 && i < b->count; i++) {
         const uint64_t seed = (uint64_t)partition << 32 | (uint32_t)b->all[i].node_id;
-        const uint64_t weight = XXH64(topic->b, sizeof topic->b, seed);
+        const uint64_t weight = XXH64(t->id.b, sizeof t->id.b, seed);
         if (weight > greatest) {
             greatest = weight;
             leader = i;
         }
     }
-    return (struct int32s){&b->ring[leader], replicas_count};
+    return (struct int32s){&b->ring[leader], t->replicas_count};
 }
 
 bool broker_find(const struct request *r, int32_t node_id, struct broker *out) {

@@ -5,12 +5,14 @@
 #ifndef KAFKA_BROKERS_H
 #define KAFKA_BROKERS_H
 
+#include "kafka/assignment.h"
 #include "kafka/request.h"
 
 struct broker {
     int32_t node_id;
     struct str host; /* valid until the caller returns to its loop */
     int32_t port;
+    struct str rack; /* as host; null: none */
 };
 
 /* In the request's arena. */
@@ -23,13 +25,33 @@ struct brokers {
 /* False: the request has been closed. */
 bool brokers_list(struct request *r, struct brokers *out) MUST_USE;
 
+/* Whether CLUSTER is on, so that clients can choose among brokers. */
+bool brokers_are_several(const struct request *r);
+
+/*
+ * The leader epoch with which to compare a client's (D4-11); asked -1: the present one. It is the client's own
+ * where gateways cannot judge that: beside an older release, and if a gateway that was cut off has shown it.
+ */
+int32_t brokers_epoch(const struct request *r, int32_t asked);
+
+/* What decides the leaders of one topic. It borrows the brokers, and is in the request's arena. */
+struct topic_leaders {
+    const struct brokers *brokers;
+    struct uuid id;
+    int32_t replicas_count;   /* at most BACKEND_REPLICAS_MAX */
+    struct assignment chosen; /* without brokers that are not live */
+    int32_t epoch;
+};
+
+/* False: the request has been closed. */
+bool topic_leaders_of(struct request *r, const struct brokers *b, const struct backend_topic *topic,
+                      struct topic_leaders *out) MUST_USE;
+
 /*
  * The node ids of a partition's replicas, of which the first is the leader. The copies are on Iggy nodes,
  * which are no brokers. So brokers stand for them, repeatedly if there are fewer brokers than copies.
- * replicas_count: at most BACKEND_REPLICAS_MAX
  */
-struct int32s brokers_replicas(const struct brokers *b, const struct uuid *topic, int32_t partition,
-                               int32_t replicas_count);
+struct int32s topic_leaders_replicas(const struct topic_leaders *t, int32_t partition);
 
 /* False: no broker has this node id. */
 bool broker_find(const struct request *r, int32_t node_id, struct broker *out) MUST_USE;

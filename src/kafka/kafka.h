@@ -40,7 +40,8 @@ struct kafka_settings {
     int64_t login_lifetime_ms; /* after this time a client must log in again; 0: never */
     int32_t in_flight_max;     /* requests of one connection that run at the same time */
     uint16_t instance_id;
-    int32_t node_id; /* at least 0 */
+    int32_t node_id;  /* at least 0 */
+    const char *rack; /* borrowed; NULL: none */
     bool auto_create_topics;
     int32_t partitions_default;
     bool accept_compact, accept_any_replication;

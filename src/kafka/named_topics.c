@@ -29,6 +29,7 @@ void named_topics_find(struct request *r, const void *elements, size_t element_b
 
     *n = (struct named_topics){.request = r, .done = done};
     n->call = (struct backend_topics){.arena = &r->arena,
+                                      .with_replicas = true,
                                       .parts = parts,
                                       .parts_count = count,
                                       .deadline_ms = admin_deadline_ms(r, timeout_ms)};

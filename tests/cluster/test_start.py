@@ -13,7 +13,7 @@ from server import ROOT_PASSWORD, ROOT_USER, ready
 from stored_log import LOG, RECORDINGS, SECONDS, SETTINGS, Member
 
 APACHE = pytest.param("apache", marks=pytest.mark.apache)
-FUTURE_RECORD = message(bytes([99]) + bytes(60))
+FUTURE_RECORD = message(bytes([2]) + bytes(60))
 
 # Apache's 0.9.0-edge.5 refuses the options with which the SDK creates a topic.
 ON_OUR_LISTENER = pytest.mark.parametrize("gateways", ["any"], indirect=True)
@@ -144,13 +144,27 @@ def test_a_record_of_an_unknown_version_is_left_alone(gateways, iggy):
     gateways.stop(1)
     (line,) = errors(gateway)
     assert "partition 4" in line
-    assert "unknown version 99" in line
+    assert "unknown version 2" in line
     assert len(records(iggy, [4])[0]) == 1
 
     iggy.send(**LOG, to={"partition": 0}, messages=[FUTURE_RECORD])
     before = records(iggy)
-    assert "unknown version 99" in refusal(gateway)
+    assert "unknown version 2" in refusal(gateway)
     assert records(iggy) == before
+
+
+@ON_OUR_LISTENER
+def test_a_foreign_message_in_the_log_is_skipped(gateways, iggy):
+    gateway = gateways.add(1).start()
+    gateways.settle()
+    for partition in (0, 4):
+        iggy.send(**LOG, to={"partition": partition}, messages=[message(b"hello")])
+    eventually("the warning", lambda: "is no record of a gateway" in gateway.log(), SECONDS)
+
+    gateways.stop(1)
+    gateways.restart(1)
+    gateways.settle()
+    assert not errors(gateway)
 
 
 def test_a_signal_ends_a_start_that_waits_for_the_log():

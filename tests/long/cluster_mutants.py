@@ -45,6 +45,13 @@ MUTANTS = {
     "late HELLO after a crash": ("presence.c", "r->twin == self->incarnation", "true"),
     "node id taken": ("presence.c", "FORMAT_HELLO && is_later", "FORMAT_HELLO && false"),
     "late records in the list": ("presence.c", "r->serial <= row->serial", "false"),
+    "silence during an election": ("presence.c", "? x->settings.grace_ms", "? x->settings.silence_ms"),
+    "the first view of an epoch counts": ("agreement.c", "view.epoch > a->read.epoch", "view.epoch >= a->read.epoch"),
+    "different views of one epoch": ("agreement.c", "agreement_raise(a, view.epoch + 1);", ""),
+    "no return without a HELLO": ("agreement.c", "&& !live[i]->is_after_view", "&& false"),
+    "no epochs beside older gateways": ("agreement.c", "!is_self && !live[i]->has_views", "false"),
+    "a new epoch with each start": ("presence.c", "p->agreement.read.epoch + 1", "0"),
+    "age of a late HELLO": ("roster.c", "if (!row->has_views ||", "if (true ||"),
     "one era": ("presence.c", "p->era = era;", ""),
 }
 

@@ -143,6 +143,7 @@ static enum status bridge_choose_offsets(struct bridge *b) {
     if (!b->log)
         return ST_OK;
 
+    b->ops.assignment = iggy_assignment_op;
     b->ops.commit = commits_commit_op;
     b->ops.committed = commits_committed_op;
     b->ops.groups = commits_groups_op;

@@ -146,6 +146,8 @@ void iggy_delete_op(struct backend *b, struct backend_delete *d);
 void iggy_grow_op(struct backend *b, struct backend_grow *g);
 void iggy_configure_op(struct backend *b, struct backend_configure *c);
 enum status iggy_defaults_op(struct backend *b, struct arena *a, struct setting_list *out) MUST_USE;
+enum status iggy_assignment_op(struct backend *b, const struct uuid *id, struct arena *a,
+                               struct str *out) MUST_USE;
 void iggy_append_op(struct backend *b, struct backend_append *a);
 void iggy_read_op(struct backend *b, struct backend_read *r);
 void iggy_read_release_op(struct backend *b, struct backend_read *r);

@@ -14,7 +14,8 @@ static void poll_send(struct poll_request *p) {
                                .writer = r->writer,
                                .deadline_ms = r->deadline_ms,
                                .for_offsets = r->for_offsets,
-                               .copy = p->repeats == 0                 ? p->copy
+                               .copy = p->surveyed > 0                 ? p->surveyed
+                                       : p->repeats == 0               ? p->copy
                                        : p->repeats <= p->copies_count ? p->repeats
                                                                        : 0,
                                .once = p->body.count > POLL_SAFE_MESSAGES};
@@ -23,8 +24,8 @@ static void poll_send(struct poll_request *p) {
 
 /* Repeats 1 to copies_count ask one node each. A last one asks any node, and its answer counts. */
 static bool poll_needs_repeat(const struct poll_request *p) {
-    if (p->copies_count == 1 || p->repeats > p->copies_count || p->body.strategy.kind != IGGY_FROM_OFFSET ||
-        p->request.op.status == ST_CANCELED)
+    if (p->copies_count == 1 || p->repeats > p->copies_count || p->wants_end ||
+        p->body.strategy.kind != IGGY_FROM_OFFSET || p->request.op.status == ST_CANCELED)
         return false;
 
     struct message_page page;
@@ -34,8 +35,33 @@ static bool poll_needs_repeat(const struct poll_request *p) {
     return (uint64_t)head.offset > p->body.strategy.value;
 }
 
+/* Takes one node's answer. Returns whether another request follows: to the next node, or to the best one. */
+static bool survey_continues(struct poll_request *p) {
+    struct message_page page;
+    const bool has_page = poll_result(p, &page) == ST_OK;
+    p->has_all_copies &= has_page;
+    if (has_page && page_end(&page) >= p->best_end) {
+        p->best_end = page_end(&page);
+        p->best_copy = p->surveyed;
+    }
+
+    if (p->request.op.status == ST_CANCELED)
+        return false;
+    if (p->surveyed++ < p->copies_count)
+        return true;
+
+    p->surveyed = 0;
+    p->copy = p->best_copy;
+    return p->best_copy != p->copies_count;
+}
+
 static void poll_on_answer(struct op *op) {
     struct poll_request *p = container_of(op, struct poll_request, request.op);
+    if (p->surveyed > 0 && survey_continues(p)) {
+        poll_send(p);
+        return;
+    }
+
     if (p->repeats == 0 && p->request.version < IGGY_0_12_0)
         p->copies_count = iggy_cluster_nodes_count(p->loop->bridge->settings.cluster);
 
@@ -53,6 +79,15 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
     p->done = done;
     p->copies_count = 1;
     p->repeats = 0;
+    p->surveyed = 0;
+    if (p->wants_end) {
+        struct iggy_cluster *cluster = l->bridge->settings.cluster;
+        p->copies_count = iggy_cluster_version(cluster) < IGGY_0_12_0 ? iggy_cluster_nodes_count(cluster) : 1;
+        p->surveyed = p->copies_count > 1;
+        p->has_all_copies = true;
+        p->copy = p->best_copy = 0;
+        p->best_end = 0;
+    }
     p->request.context = context ? *context : (struct iggy_partition_context){0};
 
     p->body.consumer = (struct iggy_consumer){.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(POLL_CONSUMER))};

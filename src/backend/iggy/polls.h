@@ -28,10 +28,17 @@ struct poll_request {
     struct iggy_poll_messages_req body;
     int32_t copy; /* in: the node to ask first, as request.copy */
 
+    /* in: where any copy may answer, ask each node that is up, and return the answer with the highest end. */
+    bool wants_end;
+    bool has_all_copies; /* out, with wants_end: no node was left out, so no copy has a higher end */
+
     struct bridge_loop *loop; /* the rest is private */
     op_fn *done;
     int32_t copies_count; /* nodes that can answer the poll */
     int32_t repeats;
+    int32_t surveyed; /* with wants_end: the node that is being asked; 0: none */
+    int32_t best_copy;
+    int64_t best_end;
 };
 
 /*

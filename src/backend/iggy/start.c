@@ -194,6 +194,12 @@ static enum status find_cluster_id(struct start *s) {
     return s->bridge->settings.cluster_id ? ST_OK : ST_NO_MEMORY;
 }
 
+/* An outage of the log's partition must not keep a gateway from starting that does not use the log. */
+static void find_epoch(struct start *s) {
+    if (log_topic_epoch(s->bridge, &s->server, clock_ms() + CALL_MS / 3, &s->bridge->base.leader_epoch))
+        log_line(LOG_WARN, "iggy", "the cluster log can't be read; restart clients that ran with CLUSTER=on");
+}
+
 enum status bridge_connect(struct bridge *b, char reason_out[512]) {
     const struct iggy_backend_settings *settings = &b->settings;
     struct start s = {.bridge = b,
@@ -218,6 +224,8 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
             again = false;
         }
     }
+    if (!st && !settings->has_cluster_log)
+        find_epoch(&s);
     blocking_close(&s.server);
 
     if (!st && !settings->persist_topics && iggy_cluster_nodes_count(settings->cluster) == 1)

@@ -496,6 +496,7 @@ enum status server_configs_show(const struct kafka *k, const struct kafka_listen
         {"advertised.listeners", CONFIG_LIST, set, 0, address},
         {"auto.create.topics.enable", CONFIG_BOOLEAN, set, s->auto_create_topics, {0}},
         {"broker.id", CONFIG_INT, set, k->node_id, {0}},
+        {"broker.rack", CONFIG_STRING, set, 0, s->rack ? str_of(s->rack) : STR("")},
         {"connections.max.idle.ms", CONFIG_LONG, set, s->idle_ms, {0}},
         {"default.replication.factor", CONFIG_INT, fixed, 1, {0}},
         {"delete.topic.enable", CONFIG_BOOLEAN, fixed, s->backend->ops->controller, {0}},
@@ -510,6 +511,8 @@ enum status server_configs_show(const struct kafka *k, const struct kafka_listen
         return ST_NO_MEMORY;
     for (size_t i = 0; i < COUNT_OF(own); i++) {
         struct str name = str_of(own[i].name), value = own[i].text;
+        if (value.ptr && value.len == 0) /* not set */
+            continue;
         if (!value.ptr && own[i].type == CONFIG_BOOLEAN)
             value = own[i].number ? STR("true") : STR("false");
         else if (!value.ptr)

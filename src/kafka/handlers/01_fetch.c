@@ -16,6 +16,7 @@
  * - From v13 on, topics have ids (KIP-516).
  */
 #include "base/clock.h"
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/fetch_session.h"
 #include "kafka/fetch_turn.h"
@@ -141,18 +142,18 @@ static int16_t read_error(const struct fetch_req_partition *asked, enum status s
         return kerr_of_read(st);
     if (asked->current_leader_epoch > epoch)
         return KERR_UNKNOWN_LEADER_EPOCH;
-    return asked->last_fetched_epoch > epoch ? KERR_OFFSET_OUT_OF_RANGE : KERR_NONE;
+    return epoch >= 0 && asked->last_fetched_epoch > epoch ? KERR_OFFSET_OUT_OF_RANGE : KERR_NONE;
 }
 
 /* Puts what was read into the response. True: the client must see an error at once. */
 static bool fetch_take(struct fetch *f) {
-    const int32_t epoch = f->request->kafka->settings.backend->leader_epoch;
     bool is_urgent = false;
     for (int32_t i = 0; i < f->targets_count; i++) {
         const struct backend_read_part *part = f->targets[i].part;
         struct fetch_res_partition *out = f->targets[i].out;
         if (!part)
             continue;
+        const int32_t epoch = brokers_epoch(f->request, f->targets[i].asked->current_leader_epoch);
         out->error_code = read_error(f->targets[i].asked, part->status, epoch);
         bool is_good = out->error_code == KERR_NONE;
         bool is_unknown =

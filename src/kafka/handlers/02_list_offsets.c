@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/search.h"
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
@@ -70,10 +71,10 @@ static struct list_offsets_res_partition *next_open(const struct list_offsets *l
 static void list_offsets_on_found(struct op *op) {
     struct list_offsets *l = container_of(op, struct list_offsets, offsets.op);
     struct str topic;
-    const int32_t epoch = l->request->kafka->settings.backend->leader_epoch;
     for (int32_t i = 0; i < l->offsets.parts_count; i++) {
         const struct backend_offset_part *part = &l->offsets.parts[i];
         struct list_offsets_res_partition *out = next_open(l, &l->answered, &topic);
+        const int32_t epoch = brokers_epoch(l->request, out->leader_epoch);
         bool finds_nothing = out->timestamp < 0 && specials[-out->timestamp].finds_nothing;
         int16_t code = part->status == ST_OK          ? leader_epoch_error(out->leader_epoch, epoch)
                        : part->status == ST_TIMED_OUT ? KERR_REQUEST_TIMED_OUT

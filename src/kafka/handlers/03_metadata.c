@@ -59,6 +59,9 @@ static int32_t operations_of(const struct request *r, struct str name, const str
 /* False: the request has been closed. */
 static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
     struct request *r = m->request;
+    struct topic_leaders leaders;
+    if (!topic_leaders_of(r, &m->brokers, topic, &leaders))
+        return false;
     struct metadata_res_topic *out = &m->out.topics[m->out.topics_count++];
     *out = (struct metadata_res_topic){
         .name = topic->name,
@@ -69,13 +72,12 @@ static bool topic_add(struct metadata *m, const struct backend_topic *topic) {
         .partitions_count = topic->partitions_count,
     };
     for (int32_t i = 0; out->partitions && i < topic->partitions_count; i++) {
-        const struct int32s replicas = brokers_replicas(&m->brokers, &topic->id, i, topic->replicas_count);
-        out->partitions[i] =
-            (struct metadata_res_partition){.partition_index = i,
-                                            .leader_id = replicas.items[0],
-                                            .leader_epoch = r->kafka->settings.backend->leader_epoch,
-                                            .replica_nodes = replicas,
-                                            .isr_nodes = replicas};
+        const struct int32s replicas = topic_leaders_replicas(&leaders, i);
+        out->partitions[i] = (struct metadata_res_partition){.partition_index = i,
+                                                             .leader_id = replicas.items[0],
+                                                             .leader_epoch = leaders.epoch,
+                                                             .replica_nodes = replicas,
+                                                             .isr_nodes = replicas};
     }
     return out->partitions != NULL;
 }
@@ -141,7 +143,7 @@ static void metadata_on_topics(struct op *op) {
         return;
     for (const struct broker *b = m->brokers.all; b < m->brokers.all + m->brokers.count; b++)
         m->out.brokers[m->out.brokers_count++] =
-            (struct metadata_res_broker){b->node_id, b->host, b->port, STR_NULL};
+            (struct metadata_res_broker){b->node_id, b->host, b->port, b->rack};
     for (int32_t i = 0; i < found->topics_count; i++)
         if (!topic_add(m, &found->topics[i]))
             return;

@@ -14,8 +14,10 @@
 
 #include "base/search.h"
 #include "kafka/admin.h"
+#include "kafka/brokers.h"
 #include "kafka/configs/defaults.h"
 #include "kafka/errors.h"
+#include "kafka/reassign.h"
 #include "kafka/topic_name.h"
 #include "kafka/topic_outcomes.h"
 
@@ -61,13 +63,29 @@ static void check_configs(struct create_topics *c, int32_t i) {
         topic_outcomes_refuse(&c->outcomes, i, st == ST_INVALID ? KERR_INVALID_CONFIG : kerr_of(st), problem);
 }
 
+/* Adds the chosen brokers to the settings of the new topic. */
+static enum status part_assign(struct backend_create_part *part, const struct assignment *chosen,
+                               struct arena *a) {
+    struct backend_setting *settings = arena_take_array(a, struct backend_setting, part->settings_count + 1);
+    if (!settings)
+        return ST_NO_MEMORY;
+
+    for (int32_t i = 0; i < part->settings_count; i++)
+        settings[i] = part->settings[i];
+    part->settings = settings;
+
+    struct backend_setting *last = &settings[part->settings_count++];
+    last->key = STR(TOPIC_KEY_ASSIGNMENT);
+    return assignment_write(chosen, a, &last->value);
+}
+
 /* Each index from 0 on must be there once, and all on equally many brokers (D6-4). */
 static void check_assignments(struct create_topics *c, int32_t i) {
     struct request *r = c->outcomes.request;
     const struct create_topics_req_topic *topic = &create_topics_in(r)->topics[i];
     const int32_t count = topic->assignments_count, factor = topic->assignments[0].broker_ids.count;
-    bool *seen = arena_take_array(&r->arena, bool, count);
-    if (!seen) {
+    struct assignment chosen;
+    if (assignment_read(STR_NULL, count, &r->arena, &chosen)) {
         topic_outcomes_refuse(&c->outcomes, i, kerr_of(ST_NO_MEMORY), STR_NULL);
         return;
     }
@@ -76,16 +94,21 @@ static void check_assignments(struct create_topics *c, int32_t i) {
         struct str problem = admin_assignment_problem(r, topic->assignments[a].broker_ids, factor);
         if (problem.len < 0 && (index < 0 || index >= count))
             problem = STR("partitions should be a consecutive 0-based integer sequence");
-        else if (problem.len < 0 && seen[index])
+        else if (problem.len < 0 && chosen.choices[index].count > 0)
             problem = STR("Found multiple manual partition assignments for a partition");
         if (problem.len >= 0) {
             topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_REPLICA_ASSIGNMENT, problem);
             return;
         }
-        seen[index] = true;
+        chosen.choices[index] = topic->assignments[a].broker_ids;
     }
     c->create.parts[i].partitions_count = count;
     c->create.parts[i].replicas_count = factor;
+
+    const enum status st =
+        brokers_are_several(r) ? part_assign(&c->create.parts[i], &chosen, &r->arena) : ST_OK;
+    if (st)
+        topic_outcomes_refuse(&c->outcomes, i, reassign_error(st), reassign_message(st));
 }
 
 /* The partition count is checked before the replication factor (K6-2). */

@@ -6,6 +6,7 @@
  * The current epoch has not ended, so its offset is the end of the log. For a later or negative epoch: no
  * error, and -1 as epoch and offset.
  */
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/request.h"
 
@@ -20,7 +21,6 @@ static void offset_for_leader_epoch_on_found(struct op *op) {
     struct offset_for_leader_epoch *o = container_of(op, struct offset_for_leader_epoch, offsets.op);
     struct request *r = o->request;
     const struct offset_for_leader_epoch_req *in = offset_for_leader_epoch_in(r);
-    const int32_t epoch = r->kafka->settings.backend->leader_epoch;
     const struct backend_offset_part *part = o->offsets.parts;
     struct offset_for_leader_epoch_res out = {
         .topics = request_array(r, struct offset_for_leader_epoch_res_topic, in->topics_count),
@@ -34,9 +34,11 @@ static void offset_for_leader_epoch_on_found(struct op *op) {
         out.topics[t] = (struct offset_for_leader_epoch_res_topic){topic->topic, to, topic->partitions_count};
         for (int32_t i = 0; i < topic->partitions_count; i++, part++, to++) {
             const struct offset_for_leader_epoch_req_partition *asked = &topic->partitions[i];
+            const int32_t epoch = brokers_epoch(r, asked->current_leader_epoch);
             int16_t code = part->status ? kerr_of_read(part->status)
                                         : leader_epoch_error(asked->current_leader_epoch, epoch);
-            bool is_known = !code && asked->leader_epoch >= 0 && asked->leader_epoch <= epoch;
+            bool is_known = !code && asked->leader_epoch >= 0 &&
+                            asked->leader_epoch <= brokers_epoch(r, asked->leader_epoch);
             *to = (struct offset_for_leader_epoch_res_partition){
                 code, asked->partition, is_known ? asked->leader_epoch : -1, is_known ? part->offset : -1};
         }
@@ -59,8 +61,7 @@ void offset_for_leader_epoch_handle(struct request *r) {
     for (int32_t t = 0; t < in->topics_count; t++)
         for (int32_t i = 0; i < in->topics[t].partitions_count; i++) {
             const struct offset_for_leader_epoch_req_partition *asked = &in->topics[t].partitions[i];
-            bool has_ended =
-                asked->leader_epoch >= 0 && asked->leader_epoch < r->kafka->settings.backend->leader_epoch;
+            bool has_ended = asked->leader_epoch >= 0 && asked->leader_epoch < brokers_epoch(r, -1);
             *part++ = (struct backend_offset_part){.topic = in->topics[t].topic,
                                                    .partition = asked->partition,
                                                    .kind = has_ended ? OFFSET_EPOCH_END : OFFSET_LATEST,

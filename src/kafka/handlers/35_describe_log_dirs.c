@@ -21,10 +21,9 @@ struct describe_log_dirs {
     struct backend_usage usage;
 };
 
-static bool is_replica(const struct request *r, const struct brokers *brokers,
-                       const struct backend_topic_usage *t, int32_t partition) {
-    const struct int32s replicas = brokers_replicas(brokers, &t->id, partition, t->replicas_count);
-    bool found = brokers->count == 1;
+static bool is_replica(const struct request *r, const struct topic_leaders *leaders, int32_t partition) {
+    const struct int32s replicas = topic_leaders_replicas(leaders, partition);
+    bool found = leaders->brokers->count == 1;
     for (int32_t i = 0; i < replicas.count; i++)
         found |= replicas.items[i] == r->kafka->node_id;
     return found;
@@ -33,12 +32,16 @@ static bool is_replica(const struct request *r, const struct brokers *brokers,
 /* asked: partitions; NULL: all. False: the request has been closed. */
 static bool topic_fill(struct request *r, const struct brokers *brokers, const struct backend_topic_usage *t,
                        const struct int32s *asked, struct describe_log_dirs_res_topic *out) {
+    const struct backend_topic topic = {.id = t->id, .replicas_count = (int16_t)t->replicas_count};
+    struct topic_leaders leaders;
+    if (!topic_leaders_of(r, brokers, &topic, &leaders))
+        return false;
     int32_t count = asked ? asked->count : (int32_t)t->partitions_count;
     *out = (struct describe_log_dirs_res_topic){
         .name = t->name, .partitions = request_array(r, struct describe_log_dirs_res_partition, count)};
     for (int32_t i = 0; out->partitions && i < count; i++) {
         int32_t index = asked ? asked->items[i] : i;
-        if (index >= 0 && index < t->partitions_count && is_replica(r, brokers, t, index))
+        if (index >= 0 && index < t->partitions_count && is_replica(r, &leaders, index))
             out->partitions[out->partitions_count++] = (struct describe_log_dirs_res_partition){
                 .partition_index = index, .partition_size = t->partitions[index].size_bytes};
     }

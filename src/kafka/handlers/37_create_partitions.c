@@ -1,21 +1,25 @@
 /*
  * CreatePartitions, v0-v3: more partitions for topics (KIP-195).
  *
- *   create_partitions_handle -> backend_topics -> create_partitions_on_known -> backend_grow -> create_partitions_on_grown: answer
+ *   create_partitions_handle -> backend_topics -> create_partitions_on_known -> backend_grow -> create_partitions_on_grown
+ *     -> reassign_start -> create_partitions_on_assigned: answer
  *
- * - The count is that of all partitions. If it is not higher than before: 37 (D8-1). Assignments are those of the new partitions, each on this node
- *   alone, otherwise: 39.
+ * - The count is that of all partitions. If it is not higher than before: 37 (D8-1). Assignments are those of the new partitions, each on equally
+ *   many live brokers, otherwise: 39.
  * - A repeated name gets 42 once. A topic that does not exist, or has an invalid name: 3.
  * - A timeout of 0 or less gives 7 for all topics, as on Kafka; otherwise see D6-7.
  */
 #include "kafka/admin.h"
+#include "kafka/brokers.h"
 #include "kafka/errors.h"
+#include "kafka/reassign.h"
 #include "kafka/topic_name.h"
 #include "kafka/topic_outcomes.h"
 
 struct create_partitions {
     struct topic_outcomes outcomes;
     struct backend_grow grow;
+    struct reassign_topic *assigned; /* one for each topic */
 };
 
 static void create_partitions_answer(struct create_partitions *c) {
@@ -44,6 +48,39 @@ static void refuse_no_increase(struct create_partitions *c, int32_t i, int32_t b
                            (int)part->topic.len, part->topic.ptr, (int)before, (int)part->partitions_count));
 }
 
+static void create_partitions_on_assigned(void *user) {
+    struct create_partitions *c = user;
+    for (int32_t i = 0; i < c->outcomes.count; i++)
+        if (c->assigned[i].status)
+            topic_outcomes_refuse(&c->outcomes, i, KERR_REQUEST_TIMED_OUT,
+                                  STR("The partitions were added, but their assignment may not be stored."));
+    topic_outcomes_finish(&c->outcomes, c->grow.validate_only);
+    create_partitions_answer(c);
+}
+
+/* The assignments are those of the last partitions. */
+static void create_partitions_assign(struct create_partitions *c) {
+    struct request *r = c->outcomes.request;
+    c->assigned = request_array(r, struct reassign_topic, c->outcomes.count);
+    if (!c->assigned)
+        return;
+
+    for (int32_t i = 0; brokers_are_several(r) && !c->grow.validate_only && i < c->outcomes.count; i++) {
+        const struct create_partitions_req_topic *topic = &create_partitions_in(r)->topics[i];
+        const int32_t count =
+            c->grow.parts[i].status || topic->assignments_count < 0 ? 0 : topic->assignments_count;
+        struct reassign_choice *choices = request_array(r, struct reassign_choice, count);
+        if (!choices)
+            return;
+
+        for (int32_t a = 0; a < count; a++)
+            choices[a] = (struct reassign_choice){topic->count - count + a, topic->assignments[a].broker_ids};
+        c->assigned[i] =
+            (struct reassign_topic){.name = topic->name, .choices = choices, .choices_count = count};
+    }
+    reassign_start(r, c->assigned, c->outcomes.count, c->grow.deadline_ms, create_partitions_on_assigned, c);
+}
+
 static void create_partitions_on_grown(struct op *op) {
     struct create_partitions *c = container_of(op, struct create_partitions, grow.op);
     for (int32_t i = 0; i < c->outcomes.count; i++)
@@ -51,8 +88,7 @@ static void create_partitions_on_grown(struct op *op) {
             refuse_no_increase(c, i, c->grow.parts[i].partitions_before);
         else if (c->grow.parts[i].status == ST_POLICY && c->grow.parts[i].reason)
             topic_outcomes_refuse(&c->outcomes, i, KERR_POLICY_VIOLATION, str_of(c->grow.parts[i].reason));
-    topic_outcomes_finish(&c->outcomes, c->grow.validate_only);
-    create_partitions_answer(c);
+    create_partitions_assign(c);
 }
 
 static void create_partitions_start(struct create_partitions *c) {

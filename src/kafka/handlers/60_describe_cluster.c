@@ -27,7 +27,7 @@ void describe_cluster_handle(struct request *r) {
         out.controller_id = brokers.all[0].node_id;
         for (const struct broker *b = brokers.all; b < brokers.all + brokers.count; b++)
             out.brokers[out.brokers_count++] = (struct describe_cluster_res_broker){
-                .broker_id = b->node_id, .host = b->host, .port = b->port, .rack = STR_NULL};
+                .broker_id = b->node_id, .host = b->host, .port = b->port, .rack = b->rack};
         if (in->include_cluster_authorized_operations)
             out.cluster_authorized_operations = operations_on_cluster(r);
     } else if (in->endpoint_type == ENDPOINT_CONTROLLER) {

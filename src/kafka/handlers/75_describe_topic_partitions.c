@@ -64,20 +64,21 @@ static bool topic_add(struct describe_topic_partitions *d, struct str name, cons
                                                        : operations_on_missing_topic(r, name)};
     if (!topic)
         return true;
+    struct topic_leaders leaders;
+    if (!topic_leaders_of(r, &d->brokers, topic, &leaders))
+        return false;
     int32_t first = cursor && str_equal(cursor->topic_name, name) ? cursor->partition_index : 0;
     int32_t left = first < topic->partitions_count ? topic->partitions_count - first : 0;
     out->topic_id = topic->id;
     out->partitions_count = left < d->room ? left : d->room;
     out->partitions = request_array(r, struct describe_topic_partitions_res_partition, out->partitions_count);
     for (int32_t i = 0; out->partitions && i < out->partitions_count; i++) {
-        const struct int32s replicas =
-            brokers_replicas(&d->brokers, &topic->id, first + i, topic->replicas_count);
-        out->partitions[i] = (struct describe_topic_partitions_res_partition){
-            .partition_index = first + i,
-            .leader_id = replicas.items[0],
-            .leader_epoch = r->kafka->settings.backend->leader_epoch,
-            .replica_nodes = replicas,
-            .isr_nodes = replicas};
+        const struct int32s replicas = topic_leaders_replicas(&leaders, first + i);
+        out->partitions[i] = (struct describe_topic_partitions_res_partition){.partition_index = first + i,
+                                                                              .leader_id = replicas.items[0],
+                                                                              .leader_epoch = leaders.epoch,
+                                                                              .replica_nodes = replicas,
+                                                                              .isr_nodes = replicas};
     }
     d->room -= out->partitions_count;
     if (out->partitions_count < left)

@@ -17,6 +17,8 @@
 
 #define LEAVE_MS     4000 /* a longer wait gains little: other gateways soon take over by themselves */
 #define BYE_MS       1000 /* at least, after the last slot was released */
+#define STEP_MS      500  /* at most, between two steps */
+#define AWAKE_MS     2000 /* to read the requests that have waited in sockets during a pause */
 #define JOIN_WAIT_MS 100  /* between two calls of is_canceled */
 
 /* ---- tables ---- */
@@ -114,7 +116,8 @@ static void log_on_listed(struct cluster_events *events) {
 
 static void log_on_problem(struct cluster_events *events, enum cluster_problem problem, const char *text) {
     struct cluster_log *log = container_of(events, struct cluster_log, events);
-    const bool is_warning = problem == CLUSTER_LOG_CHANGED || problem == CLUSTER_SLOT_STUCK;
+    const bool is_warning =
+        problem == CLUSTER_LOG_CHANGED || problem == CLUSTER_SKIPPED || problem == CLUSTER_SLOT_STUCK;
     if (log->is_joining && !is_warning)
         snprintf(log->reason, sizeof log->reason, "%s", text);
     else
@@ -136,6 +139,7 @@ static void log_close(struct cluster_log *log) {
     struct cluster_state *state = log->state;
     log->state = NULL;
     atomic_store(&log->lease_until_ms, 0);
+    atomic_store(&log->step_due_ms, 0);
     for (int32_t i = 0; state && i < CLUSTER_SLOTS; i++) {
         if (cluster_slot(state, i).tenure != 0)
             log_on_lost(&log->events, i);
@@ -194,6 +198,24 @@ static int64_t check_lease(struct cluster_log *log, int64_t now_ms) {
     return now_ms < until_ms ? until_ms : INT64_MAX;
 }
 
+static bool stands_still(const struct cluster_log *log, int64_t now_ms) {
+    const int64_t due_ms = atomic_load(&log->step_due_ms);
+    return due_ms > 0 && now_ms > due_ms;
+}
+
+bool cluster_log_was_away(const struct cluster_log *log, int64_t arrived_ms, int64_t now_ms) {
+    return stands_still(log, now_ms) || arrived_ms < atomic_load(&log->awake_ms);
+}
+
+/* awake_ms is set first, so that cluster_log_was_away has no gap. */
+static void check_pause(struct cluster_log *log, int64_t now_ms) {
+    if (stands_still(log, now_ms)) {
+        atomic_store(&log->awake_ms, now_ms + AWAKE_MS);
+        log_line(LOG_WARN, "cluster", "this gateway stood still; producers must send waiting batches again");
+    }
+    atomic_store(&log->step_due_ms, now_ms + cluster_defaults().lease_ms);
+}
+
 static void log_on_timer(struct timer *t);
 
 /* The timer is always set, and only a timer that is not set needs memory. */
@@ -215,9 +237,11 @@ static void log_on_step(struct op *op) {
     if (!log->state)
         return;
 
+    check_pause(log, now_ms);
+    cluster_raise_epoch(log->state, atomic_load(&log->epoch_min));
     while (cluster_next(log->state, now_ms, &request))
         log_request_start(log, &request);
-    const int64_t wake_ms = cluster_wake_ms(log->state);
+    const int64_t wake_ms = MIN(cluster_wake_ms(log->state), now_ms + STEP_MS);
     const int64_t lease_ms = check_lease(log, now_ms);
     const int64_t publish_ms = log_publish(log);
 
@@ -243,7 +267,11 @@ static enum status state_new(struct cluster_log *log) {
     }
 
     struct cluster_settings settings = cluster_defaults();
-    settings.self = (struct cluster_gateway){self->node_id, listeners, self->listeners_count};
+    settings.self = (struct cluster_gateway){self->node_id, listeners, self->listeners_count, self->rack};
+
+    /* A single server has no election to overlap with, and gateways return to it at very different times. */
+    if (iggy_cluster_nodes_count(log->loop->bridge->settings.cluster) == 1)
+        settings.grace_ms = settings.silence_ms;
 
     /* A record has copies and writes, each of at most batch_bytes plus write_bytes_max. */
     const int64_t send_bytes = log->loop->bridge->settings.send_bytes_max;

@@ -26,6 +26,12 @@ void cluster_log_free(struct cluster_log *log); /* after the loops have stopped;
 bool cluster_log_has_lease(const struct cluster_log *log);
 void cluster_log_write_metrics(const struct cluster_log *log, FILE *to);
 
+/*
+ * Whether the process has stood still for longer than a lease since a request arrived, or just before. The
+ * request may then be much older, and its client may have gone on at another gateway (G-17). Any thread.
+ */
+bool cluster_log_was_away(const struct cluster_log *log, int64_t arrived_ms, int64_t now_ms);
+
 /* Any thread, as the next function. */
 struct bridge_loop *cluster_log_loop(const struct cluster_log *log);
 enum group_place cluster_log_place(const struct cluster_log *log, int32_t slot, int64_t now_ms);

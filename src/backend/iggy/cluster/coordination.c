@@ -5,6 +5,7 @@
  * Clients keep asking the same gateway for brokers and coordinators. So a gateway that is cut off from Iggy
  * sends them away once the other gateways may have taken over: it leaves itself out of the list, drops its
  * groups, and names one of the others as their owner. A slot that no other gateway took is restored later.
+ * That list gets the odd epoch after the last agreed one: clients follow it, and any later view outranks it.
  */
 #include <stdio.h>
 #include <sys/param.h>
@@ -31,6 +32,7 @@ struct gateway_list {
     struct op delivery;
     struct gateway_list **place; /* in cluster_log.lists */
     struct arena memory;
+    struct cluster_epoch epoch;
     int32_t count;
     struct gateway all[];
 };
@@ -54,8 +56,10 @@ static bool gateway_copy(const struct cluster_gateway *from, struct arena *a, st
         if (listeners[i].name.len < 0 || listeners[i].host.len < 0)
             return false;
     }
-    *out = (struct gateway){from->node_id, listeners, from->listeners_count};
-    return true;
+
+    const struct str rack = from->rack.len > 0 ? arena_text(a, from->rack) : STR("");
+    *out = (struct gateway){from->node_id, listeners, from->listeners_count, rack};
+    return rack.len >= 0;
 }
 
 /* NULL: no memory. */
@@ -80,8 +84,17 @@ static void gateway_list_on_delivery(struct op *op) {
     *list->place = list;
 }
 
-/* Without memory, lists_are_old stays set, and the next step tries again. */
+/* Without memory, or until a view outranks the shown one, lists_are_old stays set for the next step. */
 static void publish_gateways(struct cluster_log *log) {
+    struct cluster_epoch epoch = cluster_epoch(log->state);
+    if (epoch.is_agreed) {
+        epoch.number += log->is_cut_off;
+        if (epoch.number < log->shown_epoch)
+            return;
+        log->shown_epoch = epoch.number;
+        cluster_raise_epoch(log->state, epoch.number);
+    }
+
     const struct bridge *b = log->loop->bridge;
     struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
     int32_t count = 0;
@@ -94,6 +107,7 @@ static void publish_gateways(struct cluster_log *log) {
         struct gateway_list *list = gateway_list_new(all, count);
         if (!list)
             return;
+        list->epoch = epoch;
         list->place = &log->lists[i];
         op_init(&list->delivery, b->per_loop[i].loop, gateway_list_on_delivery);
         loop_post(&list->delivery);
@@ -104,14 +118,22 @@ static void publish_gateways(struct cluster_log *log) {
     char ids[CLUSTER_GATEWAYS_MAX * sizeof ",2147483647"] = "";
     for (int32_t i = 0, len = 0; i < count; i++)
         len += snprintf(ids + len, sizeof ids - (size_t)len, "%s%d", i > 0 ? "," : "", all[i].node_id);
-    log_line(LOG_INFO, "cluster", "the live gateways have changed", LTEXT("node_ids", ids));
+    log_line(LOG_INFO, "cluster", "the live gateways have changed", LTEXT("node_ids", ids),
+             LINT("epoch", epoch.number));
 }
 
 static struct gateways coordination_gateways(struct coordination *c) {
     struct bridge *b = log_of(c)->loop->bridge;
     const struct gateway_list *list = log_of(c)->lists[bridge_here(b) - b->per_loop];
     assert(list); /* posted before the listeners open */
-    return (struct gateways){list->all, list->count};
+    return (struct gateways){list->all, list->count, list->epoch.number, list->epoch.is_agreed};
+}
+
+static void coordination_raise_epoch(struct coordination *c, int32_t epoch_min) {
+    _Atomic int32_t *asked = &log_of(c)->epoch_min;
+    int32_t before = atomic_load(asked);
+    while (before < epoch_min && !atomic_compare_exchange_weak(asked, &before, epoch_min))
+        continue;
 }
 
 /* The owner can be newer than this loop's list. After a wrong guess, the client asks again. */
@@ -331,6 +353,7 @@ enum status log_coordination_init(struct cluster_log *log) {
                                               .save = coordination_save,
                                               .place = coordination_place,
                                               .gateways = coordination_gateways,
+                                              .raise_epoch = coordination_raise_epoch,
                                               .owner = coordination_owner,
                                               .is_moving = coordination_is_moving};
     for (int32_t i = 0; i < CLUSTER_SLOTS; i++)

@@ -55,6 +55,8 @@ struct cluster_log {
     struct timer timer;
     _Atomic int64_t lease_until_ms; /* cluster_lease_until_ms, for any thread */
     bool has_lapsed;                /* the server's log says that the lease has run out */
+    _Atomic int64_t step_due_ms;    /* without a step until then, the process stands still; 0: no steps */
+    _Atomic int64_t awake_ms;       /* shortly after the end of the last such pause */
     struct log_metrics metrics;
 
     /* The main thread waits for `joined` and `left`, which are posted once each. */
@@ -79,6 +81,8 @@ struct cluster_log {
     struct coordination_events *coordinator; /* NULL: not attached yet */
     struct gateway_list **lists;             /* owned; each loop of the bridge uses only its own */
     int64_t contact_ms;                      /* the end of the last lease */
+    int32_t shown_epoch;                     /* of the last list that had epochs */
+    _Atomic int32_t epoch_min;               /* that any loop has asked for */
     bool lists_are_old;
     _Atomic bool is_cut_off;
 };

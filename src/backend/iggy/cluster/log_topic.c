@@ -2,10 +2,12 @@
 
 #include <stdio.h>
 
+#include "backend/iggy/polls.h"
 #include "base/logging.h"
 #include "cluster/cluster.h"
 
 #define ANSWER_BYTES_MAX ((size_t)1 << 20)
+#define TAIL_RECORDS     64
 #define SEGMENT_BYTES    (4 << 20)
 
 void log_topic_explain(const struct bridge *b, uint32_t command, enum status st, char out[LOG_REASON_BYTES]) {
@@ -104,5 +106,40 @@ enum status log_topic_find(const struct bridge *b, struct blocking *server, int6
         log_line(LOG_WARN, "cluster",
                  "the cluster log lacks durability=persisted; a crash of Iggy can lose the last commits",
                  LTEXT("stream", stream), LTEXT("topic", LOG_TOPIC));
+    return ST_OK;
+}
+
+enum status log_topic_epoch(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
+                            int32_t *out) {
+    char stream[META_STREAM_BYTES];
+    meta_stream_name(b, stream);
+    const struct iggy_poll_messages_req poll = {
+        .consumer = {.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(POLL_CONSUMER))},
+        .stream = iggy_by_name(str_of(stream)),
+        .topic = iggy_by_name(STR(LOG_TOPIC)),
+        .partition = {.present = true},
+        .strategy = {.kind = IGGY_FROM_LAST},
+        .count = TAIL_RECORDS,
+    };
+    blocking_call(server, IGGY_CMD_poll_messages, &poll, deadline_ms);
+    const enum status st = bridge_status(&server->request, IGGY_CALL_READ);
+    if (st == ST_UNAVAILABLE)
+        return st;
+
+    struct iggy_poll_messages_res res = {0};
+    struct arena a;
+    int32_t epoch = -1;
+    arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
+    if (!st && iggy_request_decode(&server->request, &a, &res) == ST_OK) {
+        struct page_iter iter = {.left = res.batches};
+        struct iggy_message m;
+        for (uint64_t offset; page_next(&iter, &m, &offset) == ST_OK;) {
+            const int32_t seen = cluster_epoch_in(&(struct cluster_message){.record = m.payload});
+            epoch = seen > epoch ? seen : epoch;
+        }
+    }
+
+    arena_release(&a);
+    *out = epoch + 1;
     return ST_OK;
 }

@@ -15,6 +15,13 @@
 enum status log_topic_find(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
                            char reason_out[LOG_REASON_BYTES]) MUST_USE;
 
+/*
+ * The leader epoch for a gateway without CLUSTER: above all that gateways with CLUSTER=on have agreed on, which
+ * running clients may know; 0 without a readable cluster log. Blocks. ST_UNAVAILABLE: a later call may succeed.
+ */
+enum status log_topic_epoch(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
+                            int32_t *out) MUST_USE;
+
 /* One sentence about a request for the topic that has failed with st. command: enum iggy_command_code. */
 void log_topic_explain(const struct bridge *b, uint32_t command, enum status st, char out[LOG_REASON_BYTES]);
 #endif

@@ -18,6 +18,7 @@ static int64_t part_take_end(struct read_part *p, const struct message_page *pag
     /* A page without messages looks the same for the ends 0 and 1. */
     int64_t shown = page_end(page) == 0 && p->end == 1 && p->offset > 0 ? 1 : page_end(page);
     p->is_ahead = p->offset > shown;
+    p->is_exact = p->is_ahead && page_source(p->topic->loop->bridge, p->topic->metadata) != END_COPY;
     return shown;
 }
 
@@ -86,6 +87,7 @@ static void part_on_start(struct read_part *p, const struct message_page *page) 
     struct page_head head;
     bool was_ahead = p->is_ahead, has_messages = p->page.count > 0;
     (void)part_take_end(p, page);
+    p->is_exact |= p->is_ahead && p->poll.wants_end && p->poll.has_all_copies;
     if (was_ahead)
         return;
 
@@ -114,6 +116,8 @@ static void part_on_poll(struct op *op) {
         part_on_start(p, &page);
 
     iggy_request_release(&p->poll.request);
+    p->poll.wants_end = false;
+    p->poll.copy = 0;
     if (--p->topic->polls == 0)
         read_topic_judge(p->topic);
 }
@@ -149,6 +153,9 @@ void read_topic_judge(struct read_topic *t) {
         if (p->status || (p->question != ASK_END && p->question != ASK_START))
             continue;
 
+        /* With several gateways, the offset may come from another one, so only all copies can judge it. */
+        p->poll.wants_end =
+            p->question == ASK_START && p->is_ahead && p->offset > p->end && t->loop->bridge->log;
         p->poll.body.count = 1;
         p->poll.body.strategy = p->question == ASK_END
                                     ? (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset}

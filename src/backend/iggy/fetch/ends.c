@@ -253,7 +253,7 @@ static enum status reader_check(struct ends *e, const struct partition_end *p, c
 
     /* Long after a loss, the new history may have reached the offset without a late copy showing it. */
     bool was_lost = r->offset <= p->lost && (r->is_exact || r->now_us - p->lowered_us < END_PRIMARY_US);
-    return was_lost || (has_waited && p->known.offset > 1) ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
+    return r->is_final || was_lost || (has_waited && p->known.offset > 1) ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
 }
 
 static struct label *label_of(struct ends *e, struct str topic, int32_t partition) {

@@ -66,6 +66,7 @@ struct end_reader {
     int64_t offset;
     bool is_ahead; /* the answer shows an end below the offset */
     bool is_exact; /* no late copy can have answered */
+    bool is_final; /* nor a server that still loads, and the gateway is one of a cluster (D2-26) */
     int64_t now_us;
     int64_t wait_us; /* for the log to reach the offset */
 };
@@ -73,7 +74,7 @@ struct end_reader {
 /*
  * ST_OK            the offset is not beyond the known end
  * ST_UNAVAILABLE   it is, but for less than wait_us, or the partition looks empty (D2-26)
- * ST_OUT_OF_RANGE  after that, or if the offset belongs to an earlier history
+ * ST_OUT_OF_RANGE  after that, with is_final, or if the offset belongs to an earlier history
  */
 enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t partition,
                        const struct end_reader *reader) MUST_USE;

@@ -159,7 +159,7 @@ static void search_on_scan(struct offset_search *s, const struct message_page *p
 static void search_on_edge(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
     enum status st = ST_OK;
-    if (s->call->kind == OFFSET_LATEST) {
+    if (s->poll.wants_end) {
         s->offset = end;
     } else if (page_head(page, &head)) {
         s->offset = head.offset;
@@ -204,7 +204,9 @@ static void search_start(struct offset_search *s) {
     s->end = INT64_MAX;
     s->hurry_ms = loop_now_ms(l->loop) / 2 + s->all->call->deadline_ms / 2;
 
-    if (s->call->kind == OFFSET_LATEST)
+    /* All records belong to the first epoch, so each epoch ends where the log ends (D4-11). */
+    s->poll.wants_end = s->call->kind == OFFSET_LATEST || s->call->kind == OFFSET_EPOCH_END;
+    if (s->poll.wants_end)
         search_poll(s, STEP_EDGE, IGGY_FROM_OFFSET,
                     ends_get(l->bridge->ends, s->metadata, s->call->partition).offset);
     else if (s->call->kind == OFFSET_BY_TIME)

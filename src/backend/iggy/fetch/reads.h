@@ -42,6 +42,7 @@ struct read_part {
     enum status status;
     bool settled;  /* status is final, or the server has answered */
     bool is_ahead; /* the server has shown an end below the offset */
+    bool is_exact; /* no copy has a higher end than that */
     enum read_question question;
     struct message_page page;
     int64_t end;         /* the known end: from before the request, until the server shows one */

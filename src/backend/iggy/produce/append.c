@@ -1,3 +1,4 @@
+#include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/produce/lanes.h"
 #include "backend/iggy/produce/seen_producers.h"
 #include "base/clock.h"
@@ -61,8 +62,9 @@ void part_end(struct producer_part *part, enum status st) {
 enum status part_refusal(struct producer_part *part) {
     struct producer_call *c = part->call;
     struct producers *ps = c->producer->loop->producers;
+    const struct cluster_log *log = ps->loop->bridge->log;
 
-    if (!c->producer->writer)
+    if (!c->producer->writer || (log && cluster_log_was_away(log, c->source.arrived_ms, now_of(c))))
         return ST_UNAVAILABLE;
     if (now_of(c) >= c->append->deadline_ms ||
         sequence_gaps_before(&ps->sequence_gaps, c->append->connection, part->part, now_of(c)))

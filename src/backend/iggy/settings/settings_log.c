@@ -295,6 +295,17 @@ int32_t settings_log_replicas(struct settings_log *log, const struct topic_facts
     return accepted >= 1 && accepted <= BACKEND_REPLICAS_MAX ? (int32_t)accepted : facts->replicas_count;
 }
 
+enum status iggy_assignment_op(struct backend *b, const struct uuid *id, struct arena *a, struct str *out) {
+    struct settings_log *log = bridge_of(b)->settings_log;
+    pthread_mutex_lock(&log->lock);
+    const struct str text =
+        setting_value(settings_table_find(&log->known.table, id).settings, STR(TOPIC_KEY_ASSIGNMENT));
+    if (text.len > 0)
+        *out = arena_text(a, text);
+    pthread_mutex_unlock(&log->lock);
+    return text.len > 0 && out->len < 0 ? ST_NO_MEMORY : ST_OK;
+}
+
 const struct topic_rules *settings_cached_rules(struct settings_log *log, struct topic_metadata *metadata) {
     const uint64_t generation = topic_log_generation(log->topic);
     if (metadata->rules_generation != generation) {

@@ -50,6 +50,9 @@ void rig_begin(struct bridge_rig *rig) {
     enum status st = iggy_backend_new(&rig->settings, &rig->backend, reason);
     if (st)
         fail_msg("%s", reason);
+    fake_lock(&rig->server);
+    rig->server.seen[IGGY_CMD_poll_messages] = 0; /* the start has looked for a cluster log */
+    fake_unlock(&rig->server);
     rig->bridge = container_of(rig->backend, struct bridge, base);
     for (int i = 0; i < rig->loops_count; i++)
         CHECK_EQ(loop_start(rig->loops[i]), ST_OK);

@@ -39,6 +39,7 @@ static enum status topic_fill(struct topics_job *job, struct str name, const str
                                   .id = facts->id,
                                   .partitions_count = (int32_t)facts->partitions_count,
                                   .replicas_count = (int16_t)settings_log_replicas(b->settings_log, facts),
+                                  .copies_count = (int8_t)facts->replicas_count,
                                   .is_internal = facts->is_internal,
                                   .stream_id = facts->stream,
                                   .topic_id = facts->topic_id};
