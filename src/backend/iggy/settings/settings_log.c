@@ -297,12 +297,11 @@ int32_t settings_log_replicas(struct settings_log *log, const struct topic_facts
 
 enum status iggy_assignment_op(struct backend *b, const struct uuid *id, struct arena *a, struct str *out) {
     struct settings_log *log = bridge_of(b)->settings_log;
-    pthread_mutex_lock(&log->lock);
-    const struct str text =
-        setting_value(settings_table_find(&log->known.table, id).settings, STR(TOPIC_KEY_ASSIGNMENT));
+    const struct str text = setting_value(settings_table_find(topic_log_lock(log->topic), id).settings,
+                                          STR(TOPIC_KEY_ASSIGNMENT));
     if (text.len > 0)
         *out = arena_text(a, text);
-    pthread_mutex_unlock(&log->lock);
+    topic_log_unlock(log->topic);
     return text.len > 0 && out->len < 0 ? ST_NO_MEMORY : ST_OK;
 }
 
