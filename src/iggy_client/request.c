@@ -108,7 +108,7 @@ static void request_fail(struct iggy_request *r, enum status st) {
 static void log_given_up(const struct iggy_request *r) {
     struct iggy_get_partition_route_req target;
     const struct iggy_address node = cluster_address(cluster_of(r), r->routing.node);
-    if (r->client->settings.quiet)
+    if (r->client->settings.quiet || r->copy > 0) /* the caller asks other copies, too */
         return;
 
     if (r->code != 0)
