@@ -128,7 +128,7 @@ static void follow_plan(struct cluster_state *c) {
             x->now_ms >= c->vacant_ms[slot] + turn * x->settings.silence_ms)
             holder_take(h);
         else if (may_release && h->step == HOLDER_OWNING && plan[slot] != self &&
-                 x->now_ms - live[plan[slot]]->heard_ms < x->settings.hello_ms)
+                 x->now_ms - live[plan[slot]]->read_ms < x->settings.hello_ms)
             holder_leave(h);
     }
     c->vacant = vacant;

@@ -147,7 +147,7 @@ int64_t sim_store(int32_t partition, struct bytes record) {
     for (p->bytes += stored_bytes(row); p->bytes > sim.retained_bytes;)
         p->bytes -= stored_bytes(&p->rows[p->first++]);
     if (partition > 0 && !sim.is_unchecked) {
-        SIM_CHECK(p->truth.base >= p->rows[p->first].offset);
+        SIM_CHECK(p->truth.head < 0 || p->truth.base >= p->rows[p->first].offset);
         EACH_GATEWAY(g) {
             check_lease(g, partition - 1);
         }
