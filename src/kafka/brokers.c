@@ -62,17 +62,22 @@ bool brokers_list(struct request *r, struct brokers *out) {
     return true;
 }
 
-/* The ids are a copy of assignment_read, so they may be changed. */
-static void keep_live(const struct brokers *b, struct int32s *choice) {
-    int32_t *ids = (int32_t *)(uintptr_t)choice->items, kept = 0;
-    for (int32_t i = 0; i < choice->count; i++) {
-        bool is_live = false;
-        for (int32_t k = 0; k < b->count && !is_live; k++)
-            is_live = b->all[k].node_id == ids[i];
-        if (is_live)
-            ids[kept++] = ids[i];
-    }
-    choice->count = kept;
+static bool is_live(const struct brokers *b, int32_t node_id) {
+    for (int32_t i = 0; i < b->count; i++)
+        if (b->all[i].node_id == node_id)
+            return true;
+    return false;
+}
+
+/* False: the request has been closed. */
+static bool keep_live(struct request *r, const struct brokers *b, struct int32s *choice) {
+    int32_t *ids = request_array(r, int32_t, choice->count), kept = 0;
+    for (int32_t i = 0; ids && i < choice->count; i++)
+        if (is_live(b, choice->items[i]))
+            ids[kept++] = choice->items[i];
+
+    *choice = (struct int32s){ids, kept};
+    return ids != NULL;
 }
 
 bool topic_leaders_of(struct request *r, const struct brokers *b, const struct backend_topic *topic,
@@ -88,7 +93,8 @@ bool topic_leaders_of(struct request *r, const struct brokers *b, const struct b
         return false;
     }
     for (int32_t i = 0; i < out->chosen.count; i++)
-        keep_live(b, &out->chosen.choices[i]);
+        if (!keep_live(r, b, &out->chosen.choices[i]))
+            return false;
 
     /* A new choice is shown with its epoch at once, and the gateways catch up. */
     if (out->chosen.epoch > out->epoch && gateways_of(r).has_epochs) {

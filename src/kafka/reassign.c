@@ -26,7 +26,7 @@ struct reassignment {
 static void reassign_look_up(struct reassignment *job);
 
 int16_t reassign_error(enum status st) {
-    return st == ST_TOO_BIG || st == ST_INVALID ? KERR_POLICY_VIOLATION : kerr_of(st);
+    return kerr_of(st == ST_TOO_BIG || st == ST_INVALID ? ST_POLICY : st);
 }
 
 struct str reassign_message(enum status st) {

@@ -62,7 +62,9 @@ static bool topic_plan(struct reassignments *job, const struct brokers *brokers,
         const struct int32s wanted = asked->partitions[i].replicas;
         const enum status st = named_topic_has(topic, out->partition_index);
         out->error_message = admin_message(st);
-        out->error_code = st ? kerr_of(st) : wanted.count < 0 ? KERR_NO_REASSIGNMENT_IN_PROGRESS : KERR_NONE;
+        out->error_code = kerr_of(st);
+        if (!st && wanted.count < 0) /* a cancellation */
+            out->error_code = KERR_NO_REASSIGNMENT_IN_PROGRESS;
         if (out->error_code)
             continue;
 
