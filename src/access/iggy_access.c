@@ -6,7 +6,6 @@
 #include "access/iggy_access.h"
 
 #include <pthread.h>
-#include <semaphore.h>
 #include <stdatomic.h>
 #include <time.h>
 
@@ -59,7 +58,7 @@ struct iggy_access {
 
     bool has_thread; /* the next fields belong to the thread, except stop */
     pthread_t thread;
-    sem_t stop;
+    struct loop_call stop;
     struct blocking server; /* connection of the gateway's own user */
     bool rights_checked;
 };
@@ -542,14 +541,9 @@ static void refresh(struct iggy_access *a) {
 
 static void *refresh_main(void *arg) {
     struct iggy_access *a = arg;
-    for (;;) {
-        int64_t until_ms = clock_wall_ms() + PAUSE_MS;
-        const struct timespec until = {.tv_sec = (time_t)(until_ms / 1000),
-                                       .tv_nsec = (long)(until_ms % 1000) * 1000000};
-        if (sem_timedwait(&a->stop, &until) == 0)
-            return NULL;
+    while (!loop_call_wait(&a->stop, clock_ms() + PAUSE_MS))
         refresh(a);
-    }
+    return NULL;
 }
 
 /* ---- start and end ---- */
@@ -580,7 +574,7 @@ enum status iggy_access_new(const struct iggy_access_settings *settings, struct 
     a->settings = *settings;
     pthread_rwlock_init(&a->lock, NULL);
     pthread_mutex_init(&a->finder_lock, NULL);
-    sem_init(&a->stop, 0, 0);
+    loop_call_init(&a->stop);
     enum status st = budget_new((int64_t)ANSWER_BYTES_MAX, &a->budget);
     if (!st && settings->username)
         st = refreshing_start(a);
@@ -595,7 +589,7 @@ void iggy_access_free(struct iggy_access *a) {
     if (!a)
         return;
     if (a->has_thread) {
-        sem_post(&a->stop);
+        loop_call_end(&a->stop);
         pthread_join(a->thread, NULL);
         blocking_close(&a->server);
     }
@@ -607,7 +601,7 @@ void iggy_access_free(struct iggy_access *a) {
     mem_free(a->stream_ids);
     budget_free(a->budget);
     pthread_mutex_destroy(&a->finder_lock);
-    sem_destroy(&a->stop);
+    loop_call_release(&a->stop);
     pthread_rwlock_destroy(&a->lock);
     mem_free(a);
 }

@@ -26,6 +26,7 @@
 #include "kafka/kafka.h"
 #include "net/listener.h"
 #include "net/loop.h"
+#include "net/loop_call.h"
 #include "net/work.h"
 
 #define FILE_NUMBERS_MAX  65536 /* they take 8 bytes each */
@@ -265,11 +266,11 @@ static int wait_for_stop(struct parts *p) {
     return signal_number;
 }
 
-static uv_sem_t drained;
+static struct loop_call drained;
 
 static void server_on_drained(struct op *op) {
     (void)op;
-    uv_sem_post(&drained);
+    loop_call_end(&drained);
 }
 
 static void server_close(struct parts *p) { /* B-50 */
@@ -284,9 +285,9 @@ static void server_close(struct parts *p) { /* B-50 */
         iggy_backend_leave(p->backend);
     if (p->iggy_server) {
         iggy_server_stop(p->iggy_server, drain_ms, &iggy_drain);
-        uv_sem_wait(&drained);
+        loop_call_wait(&drained, LOOP_CALL_NO_DEADLINE);
     }
-    uv_sem_wait(&drained);
+    loop_call_wait(&drained, LOOP_CALL_NO_DEADLINE);
     monitor_drain(p->monitor);
     if (p->config->backend == BACKEND_EMBEDDED)
         embedded_stop(p->backend);
@@ -298,7 +299,8 @@ int server_run(const struct config *config) {
     struct monitor monitor = {0};
     struct parts p = {.config = config, .monitor = &monitor};
     prepare_process(&p);
-    enum status st = uv_sem_init(&drained, 0) == 0 ? monitor_start(&monitor, config) : ST_NO_MEMORY;
+    loop_call_init(&drained);
+    enum status st = monitor_start(&monitor, config);
     p.has_wrong_file = st == ST_CORRUPT;
     if (!st)
         st = parts_build(&p);

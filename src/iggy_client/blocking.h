@@ -5,9 +5,8 @@
 #ifndef IGGY_CLIENT_BLOCKING_H
 #define IGGY_CLIENT_BLOCKING_H
 
-#include <semaphore.h>
-
 #include "iggy_client/iggy_client.h"
+#include "net/loop_call.h"
 
 struct blocking {
     struct loop *loop;          /* owned, as the client */
@@ -17,10 +16,9 @@ struct blocking {
     struct iggy_request request; /* the last one, until the next */
     uint32_t code;
     const void *in;
-    struct op step; /* what runs next on the loop */
-    sem_t ended;
-    enum status status; /* of the last step */
-    bool at_leader;     /* the caller may set it after blocking_open, for all requests (request.h) */
+    struct loop_call step; /* what runs next on the loop */
+    enum status status;    /* of the last step */
+    bool at_leader;        /* the caller may set it after blocking_open, for all requests (request.h) */
 
     /* After blocking_connect. */
     uint32_t version;

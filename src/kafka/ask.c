@@ -1,16 +1,14 @@
 #include "kafka/ask.h"
 
-#include <errno.h>
-
 #include "kafka/server.h"
 #include "net/loop.h"
 
 static void ask_on_wake(struct op *op) {
-    sem_post(&container_of(op, struct ask, op)->ended);
+    loop_call_end(&container_of(op, struct ask, op)->call);
 }
 
 static void ask_begin(struct op *op) {
-    struct ask *a = container_of(op, struct ask, begin);
+    struct ask *a = container_of(op, struct ask, call.begin);
     op_init(&a->op, op->loop, ask_on_wake);
     a->start(a->kafka, a);
 
@@ -22,13 +20,10 @@ static void ask_wait(struct kafka *k, struct ask *a, ask_start_fn *start, bool e
     a->start = start;
     a->ends_at_once = ends_at_once;
     a->kafka = k;
-    sem_init(&a->ended, 0, 0);
 
-    op_init(&a->begin, k->settings.loops[0], ask_begin);
-    loop_post(&a->begin);
-    while (sem_wait(&a->ended) != 0 && errno == EINTR)
-        continue;
-    sem_destroy(&a->ended);
+    loop_call_init(&a->call);
+    loop_call_run(&a->call, k->settings.loops[0], ask_begin);
+    loop_call_release(&a->call);
 }
 
 void ask(struct kafka *k, struct ask *a, ask_start_fn *start) {

@@ -6,11 +6,10 @@
 #ifndef KAFKA_ASK_H
 #define KAFKA_ASK_H
 
-#include <semaphore.h>
-
 #include "access/access.h"
 #include "backend/backend.h"
 #include "kafka/groups/groups.h"
+#include "net/loop_call.h"
 
 struct ask;
 struct kafka;
@@ -33,11 +32,10 @@ struct ask {
         struct groups_job job;
     };
 
-    struct op begin; /* private, as the next ones */
+    struct loop_call call; /* private, as the next ones */
     ask_start_fn *start;
     bool ends_at_once;
     struct kafka *kafka;
-    sem_t ended;
 };
 
 void ask(struct kafka *k, struct ask *a, ask_start_fn *start);

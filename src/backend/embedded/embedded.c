@@ -10,6 +10,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"
+#include "net/loop_call.h"
 #include "store/store_offsets.h"
 
 #define CLUSTER_ID_KEY "cluster.id"
@@ -269,12 +270,18 @@ static void timers_begin(struct op *op) {
         background_on_time(&b->sync.timer);
 }
 
+struct timers_stop {
+    struct loop_call call;
+    struct embedded *backend;
+};
+
 static void timers_end(struct op *op) {
-    struct embedded *b = container_of(op, struct embedded, stop_op);
+    struct timers_stop *stop = container_of(op, struct timers_stop, call.begin);
+    struct embedded *b = stop->backend;
     timer_clear(loop_timers(b->settings.home), &b->upkeep.timer);
     timer_clear(loop_timers(b->settings.home), &b->sync.timer);
     timer_clear(loop_timers(b->settings.home), &b->compaction.timer);
-    atomic_store(&b->timers_stopped, true);
+    loop_call_end(&stop->call);
 }
 
 void embedded_start(struct backend *backend) {
@@ -286,10 +293,13 @@ void embedded_start(struct backend *backend) {
 void embedded_stop(struct backend *backend) {
     struct embedded *b = embedded_of(backend);
     atomic_store(&b->stopping, true);
-    op_init(&b->stop_op, b->settings.home, timers_end);
-    loop_post(&b->stop_op);
-    while (!atomic_load(&b->timers_stopped) || atomic_load(&b->upkeep.busy) || atomic_load(&b->sync.busy) ||
-           atomic_load(&b->compaction.busy))
+
+    struct timers_stop stop = {.backend = b};
+    loop_call_init(&stop.call);
+    loop_call_run(&stop.call, b->settings.home, timers_end);
+    loop_call_release(&stop.call);
+
+    while (atomic_load(&b->upkeep.busy) || atomic_load(&b->sync.busy) || atomic_load(&b->compaction.busy))
         usleep(WAIT_STEP_US);
     /* Several threads sync at the same time. store_close would sync one partition after the other. */
     sync_run(b);

@@ -81,9 +81,9 @@ struct embedded {
     struct store *store;
     struct embedded_settings settings; /* texts owned */
     struct str stream;
-    char *cluster_id;            /* owned */
-    struct uuid cluster;         /* topic ids are derived from it */
-    struct op start_op, stop_op; /* start and stop the timers on the home loop */
+    char *cluster_id;    /* owned */
+    struct uuid cluster; /* topic ids are derived from it */
+    struct op start_op;  /* starts the timers on the home loop */
     struct background upkeep, sync, compaction;
     struct cleaner cleaner;
     int disk_steps; /* of report_disk */
@@ -95,7 +95,7 @@ struct embedded {
     struct configured_groups configured_groups;
     struct stored_groups stored_groups;
     struct stored_defaults defaults;
-    _Atomic bool stopping, timers_stopped;
+    _Atomic bool stopping;
     _Atomic bool disk_was_full;                   /* a write of records found no space; see disk_is_full */
     struct histogram syncs;                       /* of records */
     struct counter failed_appends, damaged_reads; /* since the start */

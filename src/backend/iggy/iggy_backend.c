@@ -1,8 +1,6 @@
 #include "backend/iggy/iggy_backend.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/commits.h"
@@ -69,7 +67,7 @@ static const struct backend_ops iggy_ops = {
 /* ---- loops ---- */
 
 static void loop_on_router_stopped(struct op *op) {
-    sem_post(&container_of(op, struct bridge_loop, router_stopped)->bridge->closed);
+    loop_call_end(&container_of(op, struct bridge_loop, router_stopped)->bridge->closed);
 }
 
 static void loop_on_stop(struct op *op) {
@@ -189,7 +187,7 @@ enum status iggy_backend_new(const struct iggy_backend_settings *settings, struc
         goto fail;
     b->ops = iggy_ops;
     b->base.ops = &b->ops;
-    sem_init(&b->closed, 0, 0);
+    loop_call_init(&b->closed);
     st = settings_copy(b, settings);
     if (!st)
         st = bridge_connect(b, reason_out);
@@ -223,17 +221,14 @@ uint32_t iggy_backend_version(const struct backend *b) {
 
 void iggy_backend_stop(struct backend *backend) {
     struct bridge *b = bridge_of(backend);
-    const struct timespec until = {.tv_sec = (time_t)((clock_wall_ms() + CLOSE_WAIT_MS) / 1000)};
+    const int64_t deadline_ms = clock_ms() + CLOSE_WAIT_MS;
     for (int i = 0; i < b->settings.loops_count; i++) {
         struct bridge_loop *l = &b->per_loop[i];
         op_init(&l->stop_op, l->loop, loop_on_stop);
         loop_post(&l->stop_op);
     }
     for (int i = 0; i < b->settings.loops_count; i++) {
-        int failed;
-        while ((failed = sem_timedwait(&b->closed, &until)) != 0 && errno == EINTR)
-            continue;
-        if (failed)
+        if (!loop_call_wait(&b->closed, deadline_ms))
             log_line(LOG_WARN, "iggy", "connections to the Iggy server did not close in time");
     }
 }
@@ -264,7 +259,7 @@ void iggy_backend_free(struct backend *backend) {
     budget_free(b->decoding);
     budget_free(b->decoding_small);
     budget_free(b->answers);
-    sem_destroy(&b->closed);
+    loop_call_release(&b->closed);
     settings_release(&b->settings);
     mem_free(b);
 }

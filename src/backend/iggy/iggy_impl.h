@@ -17,12 +17,12 @@
 #ifndef BACKEND_IGGY_IGGY_IMPL_H
 #define BACKEND_IGGY_IGGY_IMPL_H
 
-#include <semaphore.h>
 #include <stdatomic.h>
 
 #include "backend/iggy/iggy_backend.h"
 #include "iggy_client/router.h"
 #include "mapping/error_map.h"
+#include "net/loop_call.h"
 #include "net/timer.h"
 #include "net/work.h"
 
@@ -73,7 +73,7 @@ struct bridge {
     struct group_renewal *group_renewal; /* owned; settings/group_settings.h */
     struct offsets_topic *offsets_topic; /* owned; groups/offsets_topic.h */
     struct bridge_loop *per_loop;        /* owned; settings.loops_count of them */
-    sem_t closed;                        /* posted by each loop that has closed its connections */
+    struct loop_call closed;             /* ended by each loop that has closed its connections */
 };
 
 struct bridge_metrics {

@@ -4,10 +4,8 @@
  *
  * A step follows each answer of Iggy, each write and the timer. After log_close no group is coordinated here.
  */
-#include <errno.h>
 #include <stdio.h>
 #include <sys/param.h>
-#include <time.h>
 
 #include "backend/iggy/cluster/log_impl.h"
 #include "base/clock.h"
@@ -131,7 +129,7 @@ static void join_end(struct cluster_log *log, enum status st) {
     log->is_joining = false;
     log->join_status = st;
     log->give_up_ms = INT64_MAX;
-    sem_post(&log->joined);
+    loop_call_end(&log->join);
 }
 
 /* Open requests end later, and find no state. */
@@ -151,7 +149,7 @@ static void log_close(struct cluster_log *log) {
     timer_clear(loop_timers(log->loop->loop), &log->timer);
     iggy_writer_close(log->list_session);
     iggy_writer_close(log->slots_session);
-    sem_post(&log->left);
+    loop_call_end(&log->leave);
 }
 
 /* Returns false when the log has to close. */
@@ -284,7 +282,7 @@ static enum status state_new(struct cluster_log *log) {
 }
 
 static void log_on_join(struct op *op) {
-    struct cluster_log *log = container_of(op, struct cluster_log, join);
+    struct cluster_log *log = container_of(op, struct cluster_log, join.begin);
     log->is_joining = true;
     log->give_up_ms = loop_now_ms(op->loop) + log->loop->bridge->settings.start_ms;
     log->list_session = iggy_writer_new_urgent(log->loop->router);
@@ -303,13 +301,9 @@ enum status iggy_backend_join(struct backend *b, const struct iggy_membership *m
                               char reason_out[512]) {
     struct cluster_log *log = bridge_of(b)->log;
     log->membership = *membership;
-    loop_post(&log->join);
+    loop_call_start(&log->join, log->loop->loop, log_on_join);
 
-    for (;;) {
-        const int64_t until_ms = clock_wall_ms() + JOIN_WAIT_MS;
-        const struct timespec until = {.tv_sec = until_ms / 1000, .tv_nsec = until_ms % 1000 * 1000000};
-        if (sem_timedwait(&log->joined, &until) == 0)
-            break;
+    while (!loop_call_wait(&log->join, clock_ms() + JOIN_WAIT_MS)) {
         if (membership->is_canceled()) {
             iggy_backend_leave(b);
             return ST_CANCELED;
@@ -324,7 +318,7 @@ enum status iggy_backend_join(struct backend *b, const struct iggy_membership *m
 /* ---- the stop ---- */
 
 static void log_on_leave(struct op *op) {
-    struct cluster_log *log = container_of(op, struct cluster_log, leave);
+    struct cluster_log *log = container_of(op, struct cluster_log, leave.begin);
     if (!log->state)
         return;
 
@@ -336,9 +330,7 @@ static void log_on_leave(struct op *op) {
 
 void iggy_backend_leave(struct backend *b) {
     struct cluster_log *log = bridge_of(b)->log;
-    loop_post(&log->leave);
-    while (sem_wait(&log->left) != 0 && errno == EINTR)
-        continue;
+    loop_call_run(&log->leave, log->loop->loop, log_on_leave);
 }
 
 /* ---- life ---- */
@@ -356,10 +348,8 @@ enum status cluster_log_new(struct bridge_loop *l, struct cluster_log **out) {
                                           .problem = log_on_problem};
     meta_stream_name(l->bridge, log->stream);
     op_init(&log->step, l->loop, log_on_step);
-    op_init(&log->join, l->loop, log_on_join);
-    op_init(&log->leave, l->loop, log_on_leave);
-    sem_init(&log->joined, 0, 0);
-    sem_init(&log->left, 0, 0);
+    loop_call_init(&log->join);
+    loop_call_init(&log->leave);
 
     const enum status st = log_coordination_init(log);
     if (st) {
@@ -377,7 +367,7 @@ void cluster_log_free(struct cluster_log *log) {
     assert(!log->state);
 
     log_coordination_release(log);
-    sem_destroy(&log->joined);
-    sem_destroy(&log->left);
+    loop_call_release(&log->join);
+    loop_call_release(&log->leave);
     mem_free(log);
 }

@@ -59,12 +59,11 @@ struct cluster_log {
     _Atomic int64_t awake_ms;       /* shortly after the end of the last such pause */
     struct log_metrics metrics;
 
-    /* The main thread waits for `joined` and `left`, which are posted once each. */
+    /* The main thread waits for `join` and `leave`, which end once each. */
     struct iggy_membership membership; /* the listeners are valid only during the join */
-    struct op join, leave;
-    sem_t joined, left;
+    struct loop_call join, leave;
     int64_t give_up_ms;            /* of the join or the stop */
-    enum status join_status;       /* constant after `joined`, as reason */
+    enum status join_status;       /* constant after the join, as reason */
     char reason[LOG_REASON_BYTES]; /* the last failure of the join */
     bool is_joining;
 

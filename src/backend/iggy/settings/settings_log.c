@@ -317,19 +317,18 @@ const struct topic_rules *settings_cached_rules(struct settings_log *log, struct
 /* ---- start and stop ---- */
 
 struct settings_load {
-    struct op begin;
+    struct loop_call call;
     struct settings_log *log;
     int64_t deadline_ms;
     struct topic_log_call round;
-    sem_t ended;
 };
 
 static void load_on_round(struct op *op) {
-    sem_post(&container_of(op, struct settings_load, round.op)->ended);
+    loop_call_end(&container_of(op, struct settings_load, round.op)->call);
 }
 
 static void load_begin(struct op *op) {
-    struct settings_load *load = container_of(op, struct settings_load, begin);
+    struct settings_load *load = container_of(op, struct settings_load, call.begin);
     atomic_store(&load->log->is_open, true);
     topic_log_read_start(load->log->topic, &load->round, load->deadline_ms, load_on_round);
 }
@@ -337,18 +336,15 @@ static void load_begin(struct op *op) {
 void iggy_backend_load_settings(struct backend *b) {
     const int64_t deadline_ms = clock_ms() + LOAD_WAIT_MS;
     struct settings_load load = {.log = bridge_of(b)->settings_log, .deadline_ms = deadline_ms};
-    sem_init(&load.ended, 0, 0);
+    loop_call_init(&load.call);
 
     for (;;) {
-        op_init(&load.begin, load.log->loop->loop, load_begin);
-        loop_post(&load.begin);
-        while (sem_wait(&load.ended) != 0)
-            continue;
+        loop_call_run(&load.call, load.log->loop->loop, load_begin);
         if (!load.round.op.status || clock_ms() >= deadline_ms)
             break;
         usleep(LOAD_PAUSE_US);
     }
-    sem_destroy(&load.ended);
+    loop_call_release(&load.call);
 }
 
 enum status settings_log_new(struct bridge_loop *l, struct settings_log **out) {

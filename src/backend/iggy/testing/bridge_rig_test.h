@@ -2,6 +2,8 @@
 #ifndef BACKEND_IGGY_BRIDGE_RIG_TEST_H
 #define BACKEND_IGGY_BRIDGE_RIG_TEST_H
 
+#include <semaphore.h>
+
 #include "backend/iggy/iggy_impl.h"
 #include "backend/iggy/testing/fake_server_test.h"
 #include "wire/records.h"
