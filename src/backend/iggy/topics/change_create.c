@@ -90,7 +90,8 @@ static bool create_needs_record(struct change *c) {
 
     return part->settings_count > 0 ||
            (part->replicas_count > 0 && part->replicas_count != made->replicas_count) ||
-           len != made->topic.options.len || memcmp(options, made->options, (size_t)len) != 0;
+           len != made->creation.topic.options.len ||
+           memcmp(options, made->creation.options, (size_t)len) != 0;
 }
 
 static void create_on_created(struct op *op) {

@@ -12,7 +12,55 @@
 
 #define ANSWER_BYTES_MAX ((size_t)16 << 20)
 
-static void create_on_topic(struct op *op);
+/* ---- the requests ---- */
+
+static void creation_ask_topic(struct topic_creation *c) {
+    c->topic.options = (struct bytes){c->options, topic_options_write(c->bridge, c->plan, c->options)};
+    c->code = IGGY_CMD_create_topic;
+    c->body = &c->topic;
+}
+
+void topic_creation_init(struct topic_creation *c, const struct bridge *b, const struct iggy_place *place,
+                         struct topic_plan *plan) {
+    *c = (struct topic_creation){.bridge = b,
+                                 .plan = plan,
+                                 .topic = {.stream = iggy_by_name(place->stream),
+                                           .partitions_count = (uint32_t)plan->partitions_count,
+                                           .name = place->topic},
+                                 .stream = {.name = place->stream}};
+    creation_ask_topic(c);
+}
+
+bool topic_creation_continue(struct topic_creation *c, const struct iggy_request *r,
+                             enum status *status_out) {
+    const bool was_stream = c->code == IGGY_CMD_create_stream;
+    if (!was_stream && topic_plan_adapt(c->plan, r)) {
+        creation_ask_topic(c);
+        return true;
+    }
+
+    /* Another client may have created the stream at the same time (D6-11). */
+    const enum status st = bridge_status(r, IGGY_CALL_ADMIN);
+    if (was_stream && (!st || st == ST_EXISTS)) {
+        creation_ask_topic(c);
+    } else if (st == ST_NOT_FOUND && !c->has_tried_stream) {
+        c->has_tried_stream = true;
+        c->code = IGGY_CMD_create_stream;
+        c->body = &c->stream;
+    } else if (st == ST_BAD_REPLICAS && c->plan->replicas_count > 0 &&
+               c->bridge->settings.accept_any_replication) {
+        c->plan->replicas_count = 0;
+        creation_ask_topic(c);
+    } else {
+        *status_out = st;
+        return false;
+    }
+    return true;
+}
+
+/* ---- on a loop ---- */
+
+static void create_on_answer(struct op *op);
 
 static void create_end(struct topic_create *c, enum status st) {
     iggy_request_release(&c->request);
@@ -25,13 +73,8 @@ static void create_end(struct topic_create *c, enum status st) {
 }
 
 static void create_request(struct topic_create *c) {
-    int32_t len = topic_options_write(c->loop->bridge, &c->plan, c->options);
-    c->topic = (struct iggy_create_topic_req){.stream = iggy_by_name(c->place.stream),
-                                              .partitions_count = (uint32_t)c->plan.partitions_count,
-                                              .name = c->place.topic,
-                                              .options = {c->options, len}};
-    bridge_control_call(c->loop, &c->request, c->deadline_ms, IGGY_CMD_create_topic, &c->topic,
-                        create_on_topic);
+    bridge_control_call(c->loop, &c->request, c->deadline_ms, c->creation.code, c->creation.body,
+                        create_on_answer);
 }
 
 bool topic_may_have_replicas(const struct bridge *b, int32_t count) {
@@ -50,17 +93,8 @@ void topic_create_start(struct bridge_loop *l, struct topic_create *c, op_fn *do
     }
     if (c->name.len >= 0)
         topic_map_find(l->bridge->settings.topic_map, c->name, &c->place);
+    topic_creation_init(&c->creation, l->bridge, &c->place, &c->plan);
     create_request(c);
-}
-
-/* Another client may have created the stream at the same time (D6-11). */
-static void create_on_stream(struct op *op) {
-    struct topic_create *c = container_of(op, struct topic_create, request.op);
-    enum status st = bridge_status(&c->request, IGGY_CALL_ADMIN);
-    if (st && st != ST_EXISTS)
-        create_end(c, st);
-    else
-        create_request(c);
 }
 
 static void create_set_facts(struct topic_create *c, const struct topic_facts *facts) {
@@ -93,22 +127,10 @@ static bool create_read(struct topic_create *c) {
     return good;
 }
 
-static void create_on_topic(struct op *op) {
+static void create_on_answer(struct op *op) {
     struct topic_create *c = container_of(op, struct topic_create, request.op);
-    if (topic_plan_adapt(&c->plan, &c->request)) {
-        create_request(c);
-        return;
-    }
-
-    enum status st = bridge_status(&c->request, IGGY_CALL_ADMIN);
-    if (st == ST_NOT_FOUND && !c->stream_created) {
-        c->stream_created = true;
-        c->stream = (struct iggy_create_stream_req){.name = c->place.stream};
-        bridge_control_call(c->loop, &c->request, c->deadline_ms, IGGY_CMD_create_stream, &c->stream,
-                            create_on_stream);
-    } else if (st == ST_BAD_REPLICAS && c->plan.replicas_count > 0 &&
-               c->loop->bridge->settings.accept_any_replication) {
-        c->plan.replicas_count = 0;
+    enum status st = ST_OK;
+    if (topic_creation_continue(&c->creation, &c->request, &st)) {
         create_request(c);
     } else if (st || c->name.len < 0 || create_read(c)) {
         create_end(c, st);
