@@ -25,6 +25,7 @@ if(KGW_FUZZ)
   target_link_libraries(fuzz_iggy_server PRIVATE igk_iggy_server)
   target_link_libraries(fuzz_journal PRIVATE igk_store)
   target_link_libraries(fuzz_offsets_table PRIVATE igk_backend_iggy)
+  target_link_libraries(fuzz_log_labels PRIVATE igk_backend_iggy)
   target_link_libraries(fuzz_pem PRIVATE igk_net)
   target_link_libraries(fuzz_producer_states PRIVATE igk_backend_embedded)
   target_link_libraries(fuzz_scram PRIVATE igk_kafka)
@@ -314,6 +315,12 @@ foreach(name start takeover)
     pytest(${build} long.cluster.${name} "cluster/test_${name}.py -m 'not apache'" LONG TIMEOUT 1800 NEEDS setup.peers)
   endforeach()
 endforeach()
+
+# The topics of offsets and of settings stay small.
+pytest(release cluster.table-sizes cluster/test_table_sizes.py TIMEOUT 600 NEEDS setup.peers)
+pytest(release long.table-sizes "cluster/test_table_sizes.py -s -m long" LONG TIMEOUT 5400 NEEDS setup.peers)
+pytest(release apache.table-sizes "cluster/test_table_sizes.py -m apache" APACHE TIMEOUT 1200 NEEDS setup.peers)
+suite(long.table-histories LONG TIMEOUT 1800 COMMAND env TABLE_HISTORIES=200 build/dev/backend_iggy_tests table_histories)
 
 # A rolling upgrade from the last release, which these suites build from the git history.
 pytest(release long.cluster-upgrade "cluster/test_upgrade.py -m long" LONG TIMEOUT 3600 NEEDS setup.peers)

@@ -64,6 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         data += 2;
         size -= 2;
         len = len < size ? len : size;
+        (void)offsets_table_differs(&k, (struct bytes){data, (int32_t)len});
         enum status st = offsets_table_apply(&k, (struct bytes){data, (int32_t)len});
         require(st == ST_OK || st == ST_INVALID || st == ST_POLICY);
         require(k.bytes >= 0 && k.bytes <= OFFSETS_TABLE_BYTES_MAX + (1 << 20));

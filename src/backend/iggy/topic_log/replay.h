@@ -15,7 +15,7 @@
 #include "backend/iggy/topic_log/table_kind.h"
 
 #define REPLAY_WINDOW_BYTES  ((int64_t)256 << 10)      /* with twice the table: the distance of checkpoints */
-#define REPLAY_SPAN_MESSAGES 256                       /* the first range that is searched for a checkpoint */
+#define REPLAY_SPAN_MESSAGES 16                        /* the first range that is searched for a checkpoint */
 #define REPLAY_QUIET_MS      ((int64_t)10 * 60 * 1000) /* after a message of an older gateway */
 #define REPLAY_FLUSH_MS      ((int64_t)2 * 60 * 1000)  /* until a message that is not synced is on disk */
 

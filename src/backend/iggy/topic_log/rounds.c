@@ -14,9 +14,10 @@
 
 #include "base/logging.h"
 
-#define MARK_PAUSE_MS     1000 /* after a mark that could not be read */
-#define PAGE_BYTES        ((int64_t)1 << 20)
-#define PAGE_MESSAGES_MAX 8192
+#define MARK_PAUSE_MS       1000 /* after a mark that could not be read */
+#define PAGE_BYTES          ((int64_t)1 << 20)
+#define PAGE_MESSAGES_FIRST 256
+#define PAGE_MESSAGES_MAX   8192
 
 static void pass_begin(struct topic_log *log, enum round_pass pass);
 static void pass_on_page(struct op *op);
@@ -266,7 +267,7 @@ static void pass_begin(struct topic_log *log, enum round_pass pass) {
         r->end_min = 0;
 
     replay_recheck(round_replay(log));
-    r->poll.body.count = r->count_max < REPLAY_SPAN_MESSAGES ? r->count_max : REPLAY_SPAN_MESSAGES;
+    r->poll.body.count = r->count_max < PAGE_MESSAGES_FIRST ? r->count_max : PAGE_MESSAGES_FIRST;
     r->poll.copy = log->owner->asks_all_copies && copies_count(log) > 1 ? 1 : 0;
     pass_poll(log);
 }
