@@ -1,15 +1,15 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady suites, and bench_sdk, which "all"
-# leaves out because only bench/run needs it, like bench_producer. Everything goes to $PEERS_HOME (default
+# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent suites, and bench_sdk,
+# which "all" leaves out because only bench/run needs it, like bench_producer. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
 # groups test and clients.
 # env: FORCE=1 does parts again. Logs: $PEERS_HOME/log/PART.log. Exit 1: a part failed.
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node iggy_rust standin rust go kafka java steady iggy_python c bench librdkafka nodejs python" # the longest ones start first
+ALL="suites node iggy_rust standin rust go kafka java steady iggy_python old_confluent c bench librdkafka nodejs python" # the longest ones start first
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -134,6 +134,16 @@ do_iggy_python() { # the SDK of both protocol generations, each in a venv of its
     done
 }
 
+do_old_confluent() { # earlier releases of confluent-kafka, each in a venv of its own; only the wheel has the librdkafka of the same version
+    local version
+    for version in 2.3.0 2.6.1; do
+        rm -rf "$H/confluent-py-$version"
+        python3 -m venv --without-pip "$H/confluent-py-$version" || return 1
+        "$H/py/bin/python" -m pip --python "$H/confluent-py-$version/bin/python" install -q --no-input --no-deps --only-binary :all: \
+            "confluent-kafka==$version" || return 1
+    done
+}
+
 rdkafka_cc() { # OUT SOURCE OPTIONS...: against the librdkafka compiled above
     gcc -O2 -pthread -I"$H/librdkafka/include" -o "$@" -L"$H/librdkafka/lib" -Wl,-rpath,"$H/librdkafka/lib" -lrdkafka
 }
@@ -167,7 +177,7 @@ needs() { # PART: the parts that must be there first
         java) echo kafka ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
-        nodejs | go | iggy_python) echo python ;;
+        nodejs | go | iggy_python | old_confluent) echo python ;;
         librdkafka) echo nodejs ;;
         node | rust | c | bench) echo librdkafka ;;
         suites) echo librdkafka go ;;
@@ -180,7 +190,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;
         python) echo requirements.txt ;;
-        nodejs) echo /dev/null ;;
+        nodejs | old_confluent) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json clients/matrix/js-confluent ;;
         librdkafka) echo clients/matrix/js-confluent ;;
         go | rust | c) echo "clients/matrix/$1" ;;

@@ -47,7 +47,8 @@ def read_and_commit(consumer, group, ends):
 
 def consume(member, group, protocol):
     manual = {"enable.auto.commit": False, "auto.offset.reset": "earliest"}
-    consumer = Consumer(SETTINGS | manual | {"group.id": group, "group.protocol": protocol})
+    chosen = {} if protocol == "classic" else {"group.protocol": protocol}  # version 2.3 lacks the setting
+    consumer = Consumer(SETTINGS | manual | chosen | {"group.id": group})
     ends = {}
     consumer.subscribe([TOPIC], on_assign=lambda *_: say("assigned", group), on_revoke=lambda *_: ends.clear())
 
