@@ -27,6 +27,10 @@ services:
     build: *build
     image: iggy-gateway-kafka
     environment:
+      # Connect, Debezium and Streams need compacted topics. Iggy keeps all their records.
+      IGGY_KAFKA_ACCEPT_COMPACT: "true"
+      # Connect asks for three copies of its topics, and there is one node.
+      IGGY_KAFKA_ACCEPT_ANY_REPLICATION: "true"
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_BACKEND: iggy
       IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9094
@@ -70,6 +74,8 @@ services:
     build: *build
     image: iggy-gateway-kafka
     environment: &cluster-settings
+      # Connect, Debezium and Streams need compacted topics. Iggy keeps all their records.
+      IGGY_KAFKA_ACCEPT_COMPACT: "true"
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_BACKEND: iggy
       IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9095
@@ -79,7 +85,10 @@ services:
       IGGY_KAFKA_NODE_ID: "1"
       # The three nodes share one machine, and lose their memory together.
       IGGY_KAFKA_TOPIC_DURABILITY: persisted
-    depends_on: [iggy-0, iggy-1, iggy-2]
+    depends_on:
+      iggy-0: {condition: service_healthy}
+      iggy-1: {condition: service_healthy}
+      iggy-2: {condition: service_healthy}
     # A gateway waits one minute for Iggy's first election, and then ends.
     restart: on-failure
     networks: [cluster]
@@ -106,6 +115,9 @@ services:
       IGGY_WEBSOCKET_ENABLED: "false"
       IGGY_ROOT_USERNAME: iggy
       IGGY_ROOT_PASSWORD: iggy
+      # Otherwise each of the three nodes takes and pins all cores of the machine.
+      IGGY_SHARDING_CPU_ALLOCATION: "2"
+      IGGY_SHARDING_PIN_CORES: "false"
       IGGY_CLUSTER_ENABLED: "true"
       IGGY_CLUSTER_AUTH_ENABLED: "true"
       IGGY_CLUSTER_AUTH_SHARED_SECRET: an-example-of-at-least-thirty-two-bytes
@@ -126,6 +138,11 @@ services:
       IGGY_CLUSTER_NODES_2_PORTS_TCP: "8090"
       IGGY_CLUSTER_NODES_2_PORTS_TCP_REPLICA: "9090"
     command: [--replica-id=0]
+    healthcheck:
+      test: [CMD, /usr/local/bin/iggy, --tcp-server-address, "127.0.0.1:8090", ping]
+      interval: 5s
+      timeout: 5s
+      start_period: 5m
     networks:
       cluster:
         ipv4_address: 172.30.90.10
@@ -139,6 +156,8 @@ services:
   iggy-1:
     <<: *iggy-0
     command: [--replica-id=1]
+    depends_on:
+      iggy-0: {condition: service_healthy}
     networks:
       cluster:
         ipv4_address: 172.30.90.11
@@ -148,6 +167,8 @@ services:
   iggy-2:
     <<: *iggy-0
     command: [--replica-id=2]
+    depends_on:
+      iggy-0: {condition: service_healthy}
     networks:
       cluster:
         ipv4_address: 172.30.90.12

@@ -87,6 +87,10 @@ spec:
             - {name: IGGY_KAFKA_BIND_ADDR, value: "0.0.0.0:9093"}
             - {name: IGGY_KAFKA_HTTP_ADDR, value: "0.0.0.0:9096"}
             - {name: IGGY_KAFKA_ADVERTISED_HOST, value: "$(POD).kafka-gateways.$(NAMESPACE).svc"}
+            # Connect, Debezium and Streams need compacted topics. Iggy keeps all their records.
+            - {name: IGGY_KAFKA_ACCEPT_COMPACT, value: "true"}
+            # Connect asks for three copies of its topics, also if Iggy has fewer nodes.
+            - {name: IGGY_KAFKA_ACCEPT_ANY_REPLICATION, value: "true"}
             - {name: IGGY_KAFKA_AUTO_CREATE_TOPICS, value: "true"}
             - {name: IGGY_KAFKA_DEFAULT_PARTITIONS, value: "6"}
             - {name: IGGY_KAFKA_TOPIC_DURABILITY, value: persisted}

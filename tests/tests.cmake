@@ -331,7 +331,7 @@ pytest(release apache.cluster-upgrade "cluster/test_upgrade.py -m apache" APACHE
 
 # The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
 pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)
-foreach(name gateway outages load producers reads)
+foreach(name deletions gateway outages load producers reads)
   pytest(asan standin.${name} standin/test_${name}.py TIMEOUT 900 NEEDS setup.peers)
 endforeach()
 foreach(build release tsan)

@@ -162,10 +162,6 @@ static void check_groups(const struct config *c, struct config_report *report) {
 }
 
 static void check_backend(const struct config *c, struct config_report *report) {
-    if (c->backend == BACKEND_IGGY && c->retention_ms > IGGY_RETENTION_MS_MAX)
-        report_add(report,
-                   "IGGY_KAFKA_RETENTION_MS=%" PRId64 ": an Iggy server allows at most %" PRId64 ", or -1",
-                   c->retention_ms, IGGY_RETENTION_MS_MAX);
     if (c->topic_map_path && c->backend == BACKEND_EMBEDDED)
         report_add(report, "IGGY_KAFKA_TOPIC_MAP_PATH=%s: the embedded log has no topic map yet",
                    c->topic_map_path);
@@ -174,8 +170,7 @@ static void check_backend(const struct config *c, struct config_report *report) 
 static void settle_topic_defaults(struct config *c, struct config_report *report) {
     const bool is_bridge = c->backend == BACKEND_IGGY;
     const struct kafka_settings accepted = {.accept_compact = !is_bridge || c->accept_compact,
-                                            .accept_any_replication = c->accept_any_replication,
-                                            .retention_ms_max = is_bridge ? IGGY_RETENTION_MS_MAX : 0};
+                                            .accept_any_replication = c->accept_any_replication};
     struct str problem = STR_NULL;
     if (!c->topic_defaults || !config_has_effect(c, CONFIG_TOPIC_DEFAULTS))
         return;

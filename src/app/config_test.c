@@ -677,10 +677,8 @@ TEST(the_bridge_needs_a_password) { /* A-17 */
     char *bridge[] = {"IGGY_KAFKA_BRIDGE_ENABLED=true", "IGGY_KAFKA_IGGY_PASSWORD=x", NULL};
     CHECK_EQ(load(NULL, bridge), ST_OK);
     CHECK_EQ(config.backend, BACKEND_IGGY);
-    char *too_long[] = {"--backend=iggy", "--iggy-password=x", "--retention-ms=4294967295001", NULL};
-    CHECK_EQ(load(too_long, NULL), ST_INVALID);
-    CHECK(reported(
-        "IGGY_KAFKA_RETENTION_MS=4294967295001: an Iggy server allows at most 4294967295000, or -1"));
+    char *very_long[] = {"--backend=iggy", "--iggy-password=x", "--retention-ms=4294967295001", NULL};
+    CHECK_EQ(load(very_long, NULL), ST_OK); /* D6-11 */
 }
 
 static bool warned(const char *line) {

@@ -334,7 +334,6 @@ static enum status build_kafka(struct parts *p) {
         .topic_defaults = c->defaults,
         .retention_ms = c->retention_ms,
         .retention_bytes = c->retention_bytes,
-        .retention_ms_max = c->backend == BACKEND_IGGY ? IGGY_RETENTION_MS_MAX : 0,
         .segment_bytes = keeps_log ? c->segment_bytes : 0,
         .segment_ms = keeps_log ? c->segment_ms : 0,
         .offsets_retention_ms = keeps_log || c->cluster ? c->offsets_retention_minutes * MINUTE_MS : 0,

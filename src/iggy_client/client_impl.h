@@ -61,6 +61,7 @@ struct iggy_client {
     struct link writes[CLIENT_WRITE_BUCKETS]; /* by routing.key, in the order of the calls */
     int32_t requests_count;
 
+    int64_t paused_ms;  /* until then it begins no connection */
     int64_t refused_ms; /* until then the login counts as refused */
     uint32_t refusal;   /* its code; 0: the name or password has a length that cannot be sent */
     bool distrusts;     /* the last attempt has failed because of the server's certificate */

@@ -15,7 +15,8 @@
 #include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
-#define CONNECT_MS        5000  /* DNS, connect and TLS */
+#define CONNECT_MS        5000 /* DNS, connect and TLS */
+#define CHECK_PAUSE_MS    1000
 #define REFUSED_MS        1000  /* between a refused login and the next one */
 #define LOGOUT_MS         2000  /* */
 #define EPOCH_MS          250   /* between two checks whether the watcher has given up the node */
@@ -131,8 +132,12 @@ static void connection_report_end(const struct iggy_connection *k) {
         /* The server may have blocked this one name (L-12). A pause of the node would delay all users. */
         connection_report_refusal(k, IGGY_ERR_CONNECTION_CLOSED);
     } else if (s->end == IGGY_END_BUSY || s->end == IGGY_END_VERSION) {
+        /* Iggy's external authentication may fail for this one name, so only this client pauses (G-21). */
+        const bool is_alone =
+            s->end == IGGY_END_BUSY && c->settings.rank == LOGIN_CHECK && s->version >= IGGY_0_12_0;
+        c->paused_ms = is_alone ? loop_now_ms(loop_of(k)) + CHECK_PAUSE_MS : 0;
         snprintf(why, sizeof why, "the node takes no login now: %s", iggy_error_name(s->end_code));
-        connection_report(k, ROUTING_BUSY, why);
+        connection_report(k, is_alone ? ROUTING_UNDECIDED : ROUTING_BUSY, why);
     } else {
         connection_report(k, ROUTING_UNREACHABLE,
                           is_silent ? "the login has timed out"

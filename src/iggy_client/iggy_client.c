@@ -20,7 +20,7 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
     struct iggy_cluster *cluster = c->settings.cluster;
     int64_t now_ms = loop_now_ms(c->settings.loop);
     assert(!c->closed && node >= 0 && node < ROUTING_NODES_MAX);
-    if (c->connections[node] || now_ms < c->refused_ms)
+    if (c->connections[node] || now_ms < c->refused_ms || now_ms < c->paused_ms)
         return c->connections[node];
 
     uint32_t version = c->next_version ? c->next_version : iggy_cluster_version(cluster);

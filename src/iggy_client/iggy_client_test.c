@@ -560,3 +560,32 @@ TEST(waiting_for_a_connection_has_its_own_end) {
     CHECK_EQ(rig_connect(&rig, 20), ST_TIMED_OUT);
     stop();
 }
+
+static void make_it_a_check(void *arg) {
+    (void)arg;
+    rig.client->settings.rank = LOGIN_CHECK;
+}
+
+/* G-21 */
+TEST(a_postponed_check_of_a_password_is_repeated_and_pauses_no_other_login) {
+    struct rig_call call;
+    start(IGGY_NEWEST, (struct rig_options){0});
+    rig_run(&rig, make_it_a_check, NULL);
+    rig_call(&rig, &call, IGGY_LOG_IN, NULL, LONG_MS);
+    peer_accept(&peer);
+    peer_expect(&peer, IGGY_CMD_login_password);
+    peer_answer(&peer, IGGY_ERR_TRANSIENT_NOT_ACCEPTED, NULL);
+    peer_expect_end(&peer);
+    peer_accept(&peer);
+    peer_expect(&peer, IGGY_CMD_login_password);
+
+    const struct routing *routing = cluster_lock(rig.cluster);
+    const bool are_paused = !routing->logins_work || routing->login_pause.count > 0;
+    cluster_unlock(rig.cluster);
+    CHECK(!are_paused);
+
+    peer_finish_login(&peer);
+    CHECK_EQ(rig_wait(&call), ST_OK);
+    rig_release(&call);
+    stop();
+}

@@ -254,6 +254,8 @@ void request_continue(struct iggy_request *r) {
         request_fail(r, ST_LOGIN_REFUSED);
         return;
     }
+    if (r->routing.writes && !link_in_list(&r->order_link) && now_ms >= r->routing.pause.until_ms)
+        order_enter(r); /* it was blocked */
     if (r->is_behind || r->write.op.pending) {
         request_wait(r, r->deadline_ms);
         return;
@@ -360,9 +362,15 @@ static bool request_take_answer(struct iggy_request *r, const struct iggy_event 
     r->code = e->outcome.code;
     r->header = e->header;
 
-    bool continues =
-        routing_on_answer(cluster_lock(cluster_of(r)), &r->routing, r->code, committed, now_of(r));
+    struct routing *routing = cluster_lock(cluster_of(r));
+    const bool continues = routing_on_answer(routing, &r->routing, r->code, committed, now_of(r));
+    const bool is_blocked = routing_is_blocked(routing, &r->routing, r->code);
     cluster_unlock(cluster_of(r));
+
+    if (is_blocked && !r->routing.in_doubt) /* its next try has a new number */
+        order_leave(r);
+    if (r->informed && r->code == 0 && r->informed->numbers.watermark < e->header.commit)
+        r->informed->numbers.watermark = e->header.commit;
     return continues;
 }
 

@@ -32,7 +32,8 @@ enum {
  *
  * Refusals that may pass are repeated, at the right node. The writes of one session to one partition are sent
  * one at a time, in the order of the calls, and so are its changes of metadata. A write that may have been
- * executed is repeated only where the server recognizes it. A write that fails does not stop later ones.
+ * executed is repeated only where the server recognizes it. A write that fails does not stop later ones, and
+ * they pass a change of metadata that Iggy blocks (G-18).
  *
  * op.status  ST_OK             there is a response: see code. It can be the last of many refusals
  *            ST_UNAVAILABLE    no connection or no primary, or the protocol version has changed; not executed
@@ -67,9 +68,11 @@ struct iggy_request {
     struct frame *frame; /* owned */
 
     struct iggy_client *client; /* from here on the client's own */
-    uint32_t wanted;            /* the command's code */
-    const void *in;             /* NULL: no body */
-    int64_t began_us;           /* clock_us */
+    struct iggy_client
+        *informed;    /* NULL, or another session: nodes must know this change before they answer it */
+    uint32_t wanted;  /* the command's code */
+    const void *in;   /* NULL: no body */
+    int64_t began_us; /* clock_us */
     struct routing_call routing;
     struct link link;                   /* in client->requests */
     struct link order_link;             /* of a write, in client->writes */

@@ -117,11 +117,12 @@ TEST(writes_to_one_partition_or_to_the_metadata_go_one_at_a_time_and_others_over
         answer(&a, IGGY_CMD_send_messages, 0);
         expect_done(&other);
 
+        const bool is_passed = commands[i] == IGGY_CMD_create_topic; /* G-18 */
         peer_answer_to(&a, &held, IGGY_ERR_TRANSIENT_NOT_ACCEPTED, NULL);
         answer(&a, commands[i], 0);
-        expect_done(&first);
+        expect_done(is_passed ? &second : &first);
         answer(&a, commands[i], 0);
-        expect_done(&second);
+        expect_done(is_passed ? &first : &second);
     }
     stop();
 }

@@ -12,6 +12,7 @@
 #define WAITS_MAX        60  /* of one session; the server still counts those that were just cancelled */
 #define POLLERS_MAX      4   /* sessions for reads that the server answers at once (G-10) */
 #define WAITERS_MAX      12  /* sessions for reads that wait for messages */
+#define DELETERS_MAX     8   /* sessions for deletions, which stay pending for a while (G-19) */
 
 enum {
     SESSION_CONTROL, /* lookups and changes of topics */
@@ -19,7 +20,8 @@ enum {
     SESSION_SENDS,
     SESSION_OFFSET_CHANGES, /* D12-21 */
     SESSION_OFFSET_READS,
-    SESSION_POLLERS,
+    SESSION_DELETERS,
+    SESSION_POLLERS = SESSION_DELETERS + DELETERS_MAX,
     SESSION_WAITERS = SESSION_POLLERS + POLLERS_MAX,
     SESSIONS_COUNT = SESSION_WAITERS + WAITERS_MAX
 };
@@ -120,7 +122,31 @@ static int waiter_of(const struct iggy_router *router) {
     return number;
 }
 
-static int session_of(const struct iggy_router *router, const struct iggy_request *r, uint32_t code,
+int32_t iggy_router_deletions_max(const struct iggy_router *router) {
+    return iggy_cluster_version(router->settings.cluster) >= IGGY_0_12_0 ? DELETERS_MAX : 1;
+}
+
+/* The first one with the fewest requests. Later requests of the session `usual` see the deletion. */
+static int deleter_of(const struct iggy_router *router, struct iggy_request *r, int usual) {
+    int best = usual;
+    int32_t best_count = INT32_MAX;
+    if (iggy_router_deletions_max(router) == 1)
+        return usual;
+
+    for (int number = SESSION_DELETERS; number < SESSION_DELETERS + DELETERS_MAX; number++) {
+        const struct iggy_writer *w = router->sessions[number];
+        const int32_t count = w ? w->client->requests_count : 0;
+        if (count < best_count) {
+            best = number;
+            best_count = count;
+        }
+    }
+
+    r->informed = router->sessions[usual] ? router->sessions[usual]->client : NULL;
+    return best;
+}
+
+static int session_of(const struct iggy_router *router, struct iggy_request *r, uint32_t code,
                       const void *in) {
     const struct iggy_poll_messages_req *poll = in;
     const struct iggy_fetch_messages_req *fetch = in;
@@ -138,8 +164,11 @@ static int session_of(const struct iggy_router *router, const struct iggy_reques
     case IGGY_CMD_store_consumer_offset:
     case IGGY_CMD_delete_consumer_offset:
     case IGGY_CMD_create_group: /* a primary sees the earlier changes of the same session */
-    case IGGY_CMD_delete_group:
         return SESSION_OFFSET_CHANGES;
+    case IGGY_CMD_delete_group:
+        return deleter_of(router, r, SESSION_OFFSET_CHANGES);
+    case IGGY_CMD_delete_topic:
+        return deleter_of(router, r, SESSION_CONTROL);
     case IGGY_CMD_get_consumer_offset:
     case IGGY_CMD_get_group:
     case IGGY_CMD_get_groups:

@@ -60,6 +60,9 @@ struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared) MUST_USE;
 /* Ends its requests with ST_CANCELED, logs out, and frees it. Takes NULL. */
 void iggy_writer_close(struct iggy_writer *w);
 
+/* How many deletions of topics and groups can be under way at once. Further ones wait for them. */
+int32_t iggy_router_deletions_max(const struct iggy_router *router);
+
 /* ---- reads ---- */
 
 /*

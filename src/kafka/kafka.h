@@ -51,7 +51,6 @@ struct kafka_settings {
     struct setting_list topic_defaults;    /* from kafka_topic_defaults; borrowed */
     int64_t retention_ms, retention_bytes; /* defaults of topics; -1: unlimited */
     int64_t segment_bytes, segment_ms;     /* 0: the backend has no such settings */
-    int64_t retention_ms_max;              /* of a topic; 0: no limit */
     int64_t offsets_retention_ms; /* of inactive groups; 0: forever, or the backend deletes them itself */
     bool groups_have_owners; /* GROUP_OWNERS=prefix: users can only use groups that are named after them */
     const struct coordinator_settings *groups; /* without functions; NULL: the defaults */

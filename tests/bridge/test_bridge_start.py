@@ -7,7 +7,7 @@ import subprocess
 import time
 
 import pytest
-from bridge import gateway, iggy_server
+from bridge import Bridge, gateway, iggy_server
 from fast_clock import fast_clock
 from kinds import ALL
 from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready
@@ -104,3 +104,10 @@ def test_a_server_that_comes_later_is_taken(tmp_path):
     with server.start():
         one.port = one._listening("Kafka", time.monotonic() + SECONDS)
         assert one.stop() == 0
+
+
+def test_a_topic_map_that_points_into_the_gateways_own_stream_is_warned_of(tmp_path):
+    topic_map = tmp_path / "topics.toml"
+    topic_map.write_text('default_stream = "kafka"\n[topics.ids]\nstream = "kafka.meta"\ntopic = "cluster_id"\n')
+    with Bridge("0.12", TOPIC_MAP_PATH=topic_map) as bridge:
+        assert bridge.gateway.log().count("the topic map points into") == 1

@@ -1,6 +1,7 @@
 """Kafka's topic settings are stored in Iggy, and all gateways show and apply them (D9-30 to D9-33)."""
 
 import contextlib
+import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -89,6 +90,35 @@ def test_the_factor_and_a_small_size_limit_outlive_more_partitions(one, two):
     grow = {"topics": [{"name": "grown", "count": 3}], "timeout": 60_000}
     assert error(one.conn.rq("CreatePartitions", 1, grow)) == 0
     assert (two.own("grown"), two.factor("grown")) == (limit, 5)
+
+
+def test_a_retention_beyond_136_years_reads_back(one, two):
+    """Debezium creates its schema history with the largest Java long."""
+    longest = {"retention.ms": str(2**63 - 1)}
+    one.create("history", longest)
+    assert two.own("history") == longest
+
+    for value in ("9000", "4294967295001", "-1", "4294967295000", str(2**62), None):
+        assert one.alter("history", {"retention.ms": value}) == 0
+        assert one.alter("history", {"segment.ms": "60000"}) == 0
+        assert two.own("history").get("retention.ms") == value
+
+
+def test_a_retention_beyond_136_years_is_endless_in_iggy_and_for_older_gateways():
+    with Bridge("0.11") as bridge, iggy_client(bridge) as iggy:
+        admin = Admin(bridge.gateway)
+        admin.create("endless", {"retention.ms": "-1"})
+        admin.create("long", {"retention.ms": str(2**63 - 1)})
+        assert admin.alter("", {"log.retention.ms": str(2**63 - 1)}, BROKER) == 0
+        admin.create("by-default", {})
+        expiries = {iggy.topic(stream="kafka", topic=name)["expiry_us"] for name in ("endless", "long", "by-default")}
+        assert expiries == {None}
+
+        conn = Connection(bridge.server.iggy_address, seconds=SECONDS)
+        conn.login(ROOT_USER, ROOT_PASSWORD)
+        stored = conn.poll(*LOG, 0, count=100)
+        values = re.findall(rb"\x0c\0retention\.ms.\0([-\d]+)", b"".join(one["payload"] for one in stored[-1]))
+        assert values == [b"-1"] * 3
 
 
 def test_a_removed_retention_is_no_longer_in_effect(one):

@@ -7,6 +7,7 @@ from pathlib import Path
 import kubernetes_validate
 import pytest
 import yaml
+from compose import check_topics_of_connect
 from gateways import Gateways
 from server import BINARY, ROOT_PASSWORD, ROOT_USER, TESTS, page, wait_until
 
@@ -76,4 +77,5 @@ def test_three_pods_pass_their_probes_and_serve_as_one_cluster(iggy, tmp_path):
         subprocess.run(["kcat", "-b", gateways[0].bootstrap, "-P", "-t", "orders"], input=b"record", check=True)
         read = ["kcat", "-b", gateways[2].bootstrap, "-C", "-t", "orders", "-o", "beginning", "-c", "1"]
         assert subprocess.check_output(read, timeout=120) == b"record\n"
+        check_topics_of_connect(gateways[1].bootstrap)
         assert not (tmp_path / "data").exists()  # a pod cannot write files

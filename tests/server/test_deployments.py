@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from compose import SERVICES, settings_of
+from compose import SERVICES, environment_of, settings_of
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 from gateway import ROOT, run
@@ -57,6 +57,17 @@ def test_the_gateway_of_compose_waits_for_a_released_iggy_that_stores_on_disk():
     port = settings["IGGY_ADDR"].removeprefix("iggy:")
     assert f"IGGY_TCP_ADDRESS: 0.0.0.0:{port}\n" in iggy and f'"127.0.0.1:{port}", ping]' in iggy
     assert re.search(r"depends_on:\s+iggy:\s+condition: service_healthy", SERVICES["gateway"])
+
+
+def test_the_iggy_nodes_of_compose_share_the_cores_and_start_in_order():
+    port = environment_of("iggy-0")["IGGY_TCP_ADDRESS"].rpartition(":")[2]
+    assert f'"127.0.0.1:{port}", ping]' in SERVICES["iggy-0"]
+
+    for node in range(3):
+        variables = environment_of(f"iggy-{node}")
+        assert (variables["IGGY_SHARDING_CPU_ALLOCATION"], variables["IGGY_SHARDING_PIN_CORES"]) == ("2", "false")
+        assert ("iggy-0: {condition: service_healthy}" in SERVICES[f"iggy-{node}"]) == (node > 0)
+        assert f"iggy-{node}: {{condition: service_healthy}}" in SERVICES["gateway-1"]
 
 
 def test_the_image_installs_the_roots_that_tls_to_iggy_trusts_by_default():

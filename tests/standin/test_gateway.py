@@ -6,9 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import kwire
 import pytest
+import wire
 from bridge import Bridge
+from compose import check_topics_of_connect, settings_of
 from confluent_kafka import Consumer, Producer, TopicPartition
-from raw import Raw
+from raw import CREATE_STREAM, Raw
 from report import eventually
 from rig import EARLIEST, Requests, Rig, offsets_of
 from sdk import PASSWORD, USER, Client, payloads
@@ -191,6 +193,37 @@ def test_a_new_topic_is_usable_on_every_connection_while_the_old_leader_is_late(
         assert other.fill(0, topic="new") == offset
 
 
+def test_a_primary_that_is_late_with_other_metadata_refuses_nothing(cluster, rig):
+    def use_the_partition(offset):
+        assert rig.fill(0) == offset
+        assert offsets_of(rig.fetch(0, offset, wait_ms=60_000)) == [offset]
+        assert rig.offset(0)["off"] == offset + 1
+
+    use_the_partition(0)
+    cluster.lag(1)
+    for offset in range(1, 4):
+        Raw(cluster.address).call(CREATE_STREAM, wire.name(f"s{offset}"))
+        rig.conn.rq("DescribeConfigs", 2, {"res": [{"type": 2, "name": "t"}]})  # reads the topic again
+        use_the_partition(offset)
+    assert cluster.counters().refusals[58] == 0
+
+
+def test_a_factor_without_failover_is_warned_of(rig):
+    rig.create("three", factor=3)
+    for factor in (1, 2):
+        rig.create(f"few-{factor}", factor=factor)
+    eventually("a warning", lambda: "no failover" in rig.gateway.log())
+    assert "few-1" in next(line for line in rig.gateway.log().splitlines() if "no failover" in line)
+
+
+@pytest.mark.parametrize("code", [4103, 4104])
+def test_an_option_that_iggy_does_not_let_change_is_an_invalid_config(cluster, rig, code):
+    cluster.fault("resource.update", code)
+    change = {"type": 2, "name": "t", "configs": [{"name": "retention.ms", "op": 0, "value": "9000"}]}
+    (answer,) = rig.conn.rq("IncrementalAlterConfigs", 1, {"res": [change]})["res"]
+    assert (answer["err"], "Iggy topic" in answer["msg"]) == (40, True)
+
+
 def test_ends_and_commits_do_not_come_from_a_late_follower(cluster, rig, tmp_path):
     rig.fill(0, 5)
     with Rig(cluster, tmp_path) as other:
@@ -250,6 +283,14 @@ def test_durability_and_segment_size_reach_the_server(cluster, tmp_path):
     options, _ = Raw(cluster.address).topic()
     assert options["durability"] == options["consumer_offset_durability"] == b"persisted"
     assert options["segment_size"] == struct.pack("<Q", 16 << 20)
+
+
+@pytest.mark.parametrize(("service", "iggy"), [("gateway", "node"), ("gateway-2", "cluster")])
+def test_the_gateways_of_compose_accept_the_topics_of_connect_and_debezium(service, iggy):
+    settings = {name: value for name, value in settings_of(service).items()
+                if name != "BACKEND" and not name.endswith(("_ADDR", "_PASSWORD"))}
+    with Bridge(iggy, **settings) as bridge:
+        check_topics_of_connect(bridge.bootstrap)
 
 
 def test_it_logs_out_when_it_stops(cluster, rig):

@@ -231,6 +231,47 @@ def test_a_late_follower_lacks_a_new_topic_until_a_request_names_its_operation(c
     assert follower.read(raw.GET_TOPIC, raw.NAMES, context=(0, leader.route(0).metadata_op)) != b""
 
 
+def test_a_late_primary_refuses_a_newer_metadata_operation_until_the_next_broadcast(cluster, nodes):
+    old = nodes[0].route(0)
+    cluster.lag(1)
+    Raw(cluster.address).call(raw.CREATE_STREAM, wire.name("s"))
+    new = nodes[0].route(0)
+    assert nodes[1].route(0).metadata_op == old.metadata_op < new.metadata_op
+
+    assert 58 not in refusals(nodes[1], old)
+    assert refusal(nodes[1].call, raw.SEND, raw.send_body(0), context=new) == 58
+    eventually("the broadcast", lambda: 58 not in refusals(nodes[1], new))
+
+
+def test_a_deletion_gets_57_and_blocks_the_changes_of_its_topic_until_it_is_done(cluster, nodes):
+    leader, other = nodes[0], Raw(cluster.address)
+    cluster.hold_deletions()
+    number = leader.begin(raw.DELETE_TOPIC, raw.NAMES)
+    assert refusal(leader.end, number) == refusal(leader.call, raw.DELETE_TOPIC, raw.NAMES, number=number) == 57
+
+    assert leader.read(raw.GET_TOPIC, raw.NAMES) != b""
+    assert refusal(other.call, raw.DELETE_TOPIC, raw.NAMES) == 58
+    assert refusal(other.call, raw.CREATE_PARTITIONS, raw.NAMES + struct.pack("<I", 1)) == 58
+    assert refusal(other.call, raw.CREATE_STREAM, wire.name("s")) == 0
+
+    cluster.hold_deletions(False)
+    eventually("the result", lambda: refusal(leader.call, raw.DELETE_TOPIC, raw.NAMES, number=number) == 0)
+    assert leader.read(raw.GET_TOPIC, raw.NAMES) == b""
+
+
+def test_only_a_ping_passes_an_uncommitted_change_on_its_connection(cluster, nodes):
+    leader = nodes[0]
+    cluster.hold_changes()
+    change = leader.begin(raw.CREATE_STREAM, wire.name("s"))
+    read = leader.begin(raw.BY_CODE, code=raw.NODES)
+    leader.read(raw.PING)
+    assert not leader.replies
+
+    cluster.hold_changes(False)
+    leader.end(read)
+    assert change in leader.replies
+
+
 @pytest.mark.parametrize("why", ["election", "two nodes down"])
 def test_without_a_quorum_a_node_answers_only_from_its_own_metadata(cluster, nodes, why):
     if why == "election":

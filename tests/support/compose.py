@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
+
 TEXT = (Path(__file__).parents[2] / "compose.yaml").read_text(encoding="utf-8")
 SERVICES = dict(re.findall(r"^  ([\w-]+):.*\n((?:    .*\n)+)", TEXT.partition("\nnetworks:")[0], re.M))
 
@@ -16,3 +18,17 @@ def environment_of(service):
 
 def settings_of(service):
     return {name.removeprefix("IGGY_KAFKA_"): value for name, value in environment_of(service).items()}
+
+
+def check_topics_of_connect(bootstrap):
+    """Creates the topics of a Connect worker with its defaults, and Debezium's schema history."""
+    admin = AdminClient({"bootstrap.servers": bootstrap})
+    wanted = {
+        "connect-configs": (3, {"cleanup.policy": "compact"}),
+        "schema-history": (1, {"cleanup.policy": "delete", "retention.ms": str(2**63 - 1), "retention.bytes": "-1"}),
+    }
+    for name, (factor, settings) in wanted.items():
+        admin.create_topics([NewTopic(name, 1, factor, config=settings)])[name].result(60)
+        topic = ConfigResource("topic", name)
+        shown = admin.describe_configs([topic])[topic].result(60)
+        assert {key: shown[key].value for key in settings} == settings

@@ -23,6 +23,7 @@ class Counters:
     overlaps: int  # writes that were refused because the session had an uncommitted one
     invalid: list  # why requests were invalid
     uncommitted: int  # writes, now
+    deleting: int  # topics whose deletion, or that of one of their groups, is pending now
     sessions: int  # now
     deferred: int  # polls and fetches, now
 
@@ -85,7 +86,7 @@ class Standin:
 
     def lag(self, node, on=True):
         """The node's routes and counters stay as they are, except where it is the primary. As a follower it
-        also lacks new topics."""
+        also lacks new topics, and for 500 ms refuses requests to partitions that name newer metadata."""
         self._do("lag", node=node, on=on)
 
     def cut(self):
@@ -115,6 +116,14 @@ class Standin:
     def hold_commits(self, on=True):
         """Writes to partitions are admitted, and stay uncommitted."""
         self._do("hold_commits", on=on)
+
+    def hold_changes(self, on=True):
+        """The same for changes of metadata."""
+        self._do("hold_changes", on=on)
+
+    def hold_deletions(self, on=True):
+        """Deletions of topics and groups stay pending, as when a partition has no quorum."""
+        self._do("hold_deletions", on=on)
 
     def step(self):
         """The writes that are held now commit. Later ones are held."""

@@ -12,9 +12,6 @@
 
 struct iggy_cluster;
 
-/* The longest message_expiry of an Iggy topic, apart from "never". The caller refuses topics with a longer retention.ms. */
-#define IGGY_RETENTION_MS_MAX ((int64_t)UINT32_MAX * 1000)
-
 #define IGGY_START_PAUSE_MS 1000
 
 struct iggy_backend_settings {
@@ -29,7 +26,7 @@ struct iggy_backend_settings {
     bool read_below_start; /* a read before the start of the log begins at the start (FETCH_BELOW_START) */
     bool skip_unmappable;
     bool accept_compact; /* a topic without limits and without stored settings counts as compacted (D6-14) */
-    /* For new topics, where the client sets nothing. -1: the Iggy server's default. At most IGGY_RETENTION_MS_MAX; for one partition. */
+    /* For new topics, where the client sets nothing. -1: the Iggy server's default. Bytes are for one partition. */
     int64_t retention_ms, retention_bytes;
     struct setting_list topic_defaults; /* borrowed; with node_id, for topic_rules_set_defaults */
     int32_t node_id;

@@ -8,6 +8,7 @@
 
 #include "backend/iggy/cluster/log_topic.h"
 #include "backend/iggy/cluster_id.h"
+#include "backend/iggy/meta_topic.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "base/clock.h"
 #include "base/le.h"
@@ -200,6 +201,19 @@ static void find_epoch(struct start *s) {
         log_line(LOG_WARN, "iggy", "the cluster log can't be read; restart clients that ran with CLUSTER=on");
 }
 
+static void warn_of_meta_stream(const struct bridge *b) {
+    char meta[META_STREAM_BYTES];
+    struct str stream;
+    meta_stream_name(b, meta);
+
+    for (size_t at = 0; topic_map_next_stream(b->settings.topic_map, &at, &stream);)
+        if (str_equal(stream, str_of(meta)))
+            log_line(LOG_WARN, "iggy",
+                     "the topic map points into the stream with the gateway's own state; Kafka clients can "
+                     "damage it",
+                     LSTR("stream", stream));
+}
+
 enum status bridge_connect(struct bridge *b, char reason_out[512]) {
     const struct iggy_backend_settings *settings = &b->settings;
     struct start s = {.bridge = b,
@@ -228,6 +242,8 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
         find_epoch(&s);
     blocking_close(&s.server);
 
+    if (!st)
+        warn_of_meta_stream(b);
     if (!st && !settings->persist_topics && iggy_cluster_nodes_count(settings->cluster) == 1)
         log_line(LOG_WARN, "iggy",
                  "a single Iggy node can lose acknowledged records when it is killed; "

@@ -144,7 +144,8 @@ struct routing_step routing_next(struct routing *r, struct routing_call *c, uint
         return (struct routing_step){.action = ROUTING_SEND};
     if (c->asks_nodes) {
         c->asks_nodes = false;
-        return step_anywhere(r, c, ROUTING_ASK_NODES, 0, connected, now_ms);
+        const uint32_t turn = r->is_watched ? 0 : (uint32_t)c->pause.count; /* a watcher asks the others */
+        return step_anywhere(r, c, ROUTING_ASK_NODES, turn, connected, now_ms);
     }
     if (c->copy > 0 && call_reads_a_copy(r, c))
         return step_at(r, c, ROUTING_SEND, node_of_copy(r, c), connected, now_ms);
@@ -169,6 +170,15 @@ static bool on_refused(struct routing *r, struct routing_call *c, uint32_t code,
     if (!route_is_good(r, route) || route->primary == c->node || !r->nodes[c->node].is_member)
         route_fail(r, route, now_ms);
     return !c->is_fetch;
+}
+
+/*
+ * From 0.12 on, a node that is not the leader answers 89. The leader itself refuses the changes of a topic
+ * while a deletion there is pending. So only this call pauses, and the list of nodes decides about the route.
+ */
+bool routing_is_blocked(const struct routing *r, const struct routing_call *c, uint32_t code) {
+    return (code == IGGY_ERR_TRANSIENT_NOT_ACCEPTED || code == IGGY_ERR_LIFECYCLE_BUSY) &&
+           c->target == ROUTING_TO_LEADER && c->writes && r->version >= IGGY_0_12_0;
 }
 
 /* A write may have been executed. Returns whether the server would recognize its repetition. */
@@ -214,6 +224,10 @@ bool routing_on_answer(struct routing *r, struct routing_call *c, uint32_t code,
                        int64_t now_ms) {
     if (c->target == ROUTING_TO_NODE)
         return false;
+    if (code == IGGY_ERR_TRANSIENT_NOT_ACCEPTED && routing_is_blocked(r, c, code)) {
+        c->asks_nodes = r->members_count > 0;
+        return call_pause(r, c, now_ms);
+    }
     if (code == IGGY_ERR_NOT_PRIMARY || code == IGGY_ERR_TRANSIENT_NOT_ACCEPTED)
         return on_refused(r, c, code, now_ms);
 

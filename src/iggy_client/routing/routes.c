@@ -96,8 +96,11 @@ void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_par
         route->failures = 0;
     route->view = res->view;
     route->doubted_ms = 0;
-    route->context =
-        (struct iggy_partition_context){.incarnation = res->incarnation, .metadata_op = res->metadata_op};
+
+    /* A primary refuses a newer change of metadata than it knows, so the first number stays. */
+    if (!is_same || res->metadata_op < route->context.metadata_op)
+        route->context =
+            (struct iggy_partition_context){.incarnation = res->incarnation, .metadata_op = res->metadata_op};
     route_take(r, route, node_of_replica(r, res->primary_replica), now_ms);
 }
 

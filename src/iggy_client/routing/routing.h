@@ -214,6 +214,9 @@ bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms) 
 /* code 0: no usable response. */
 bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) MUST_USE;
 
+/* Whether the code refuses only this change of metadata, so that later changes need not wait for it. */
+bool routing_is_blocked(const struct routing *r, const struct routing_call *c, uint32_t code);
+
 /* A route of a lower view than the known one counts as a failure. */
 void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_partition_route_res *res,
                       int64_t now_ms);

@@ -249,3 +249,39 @@ TEST(the_number_of_routes_is_limited) {
     CHECK_EQ(routing_primary(&r, KEY), ROUTING_NO_NODE);
     routing_release(&r);
 }
+
+/* G-18 */
+TEST(a_blocked_change_gives_up_the_leader_only_if_the_nodes_name_another_one) {
+    start(IGGY_NEWEST);
+    struct routing_call change = {.target = ROUTING_TO_LEADER, .writes = true};
+    routing_begin(&r, &change, now);
+
+    for (int i = 0; i < 20; i++) {
+        struct routing_call read = {.target = ROUTING_TO_LEADER};
+        CHECK_EQ(sends_to(&change), 0);
+        CHECK(routing_on_answer(&r, &change, IGGY_ERR_TRANSIENT_NOT_ACCEPTED, false, now));
+        routing_begin(&r, &read, now);
+        CHECK_EQ(sends_to(&read), 0);
+
+        now = routing_next(&r, &change, ALL, now).until_ms;
+        CHECK_EQ(routing_next(&r, &change, ALL, now).action, ROUTING_ASK_NODES);
+        list_nodes(change.node, i < 19 ? 0 : 2);
+    }
+    CHECK_EQ(sends_to(&change), 2);
+}
+
+/* G-20 */
+TEST(a_route_keeps_the_first_metadata_operation_of_its_incarnation) {
+    static const struct {
+        uint64_t incarnation, named, sent;
+    } steps[] = {{1, 10, 10}, {1, 20, 10}, {1, 5, 5}, {2, 30, 30}};
+    start(IGGY_NEWEST);
+
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        const struct iggy_get_partition_route_res res = {
+            .incarnation = steps[i].incarnation, .metadata_op = steps[i].named, .primary_replica = 10};
+        struct routing_call c = begin(true);
+        routing_on_route(&r, KEY, &res, now);
+        CHECK_EQ(routing_next(&r, &c, ALL, now).context.metadata_op, steps[i].sent);
+    }
+}

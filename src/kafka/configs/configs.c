@@ -17,7 +17,7 @@ enum config_rule {
     RULE_REPLICATION,
     RULE_KEPT,
     RULE_NOT_ZERO,     /* 0 is not valid */
-    RULE_RETENTION_MS, /* the backend may have a lower limit */
+    RULE_RETENTION_MS, /* its default may not be 0 */
     RULE_REPLICAS,     /* "*", or a list of partition:broker */
 };
 
@@ -107,14 +107,12 @@ static bool number_parse(struct str s, int64_t *out) {
 
 static enum status check_number(const struct check *c, int64_t *out) {
     const struct config_row *row = c->row;
-    int64_t max = row->max;
+    const int64_t max = row->max;
     bool is_int = row->type == CONFIG_INT;
     if (!number_parse(c->value, out) || (is_int && (*out > INT32_MAX || *out < INT32_MIN)))
         return refuse(c, "Not a number of type %s", is_int ? "INT" : "LONG");
     if (row->rule == RULE_NOT_ZERO && (*out == 0 || *out < row->min || *out > max))
         return refuse(c, "Value must be between 1 and 9 or equal to -1");
-    if (row->rule == RULE_RETENTION_MS && c->settings->retention_ms_max > 0)
-        max = c->settings->retention_ms_max;
     if (*out < row->min)
         return refuse(c, "Value must be at least %" PRId64, row->min);
     return *out > max ? refuse(c, "Value must be no more than %" PRId64, max) : ST_OK;

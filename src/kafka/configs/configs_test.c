@@ -76,16 +76,6 @@ TEST(the_defaults_that_clients_see_are_those_that_backends_apply) {
     arena_release(&arena);
 }
 
-TEST(a_retention_that_the_backend_cannot_keep_is_refused) { /* D6-11 */
-    struct kafka_settings settings = some_settings();
-    char text[512];
-    settings.retention_ms_max = 5000;
-    CHECK_EQ(set_one(&settings, "retention.ms", STR("5000"), text), ST_OK);
-    CHECK_EQ(set_one(&settings, "retention.ms", STR("-1"), text), ST_OK);
-    CHECK_EQ(set_one(&settings, "retention.ms", STR("5001"), text), ST_INVALID);
-    CHECK_TEXT(text, "Invalid value 5001 for configuration retention.ms: Value must be no more than 5000");
-}
-
 /* D6-3: a client that sends back what it was shown changes nothing. */
 TEST(every_standard_value_is_accepted) {
     struct arena arena;

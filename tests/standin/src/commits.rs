@@ -10,6 +10,8 @@ use tokio::sync::{Notify, oneshot};
 pub struct Commits {
     /// While this is set, admitted writes to partitions stay uncommitted.
     pub held: Cell<bool>,
+    /// The same for changes of metadata.
+    pub changes_held: Cell<bool>,
     /// Each increase lets the writes commit that are held at that time.
     pub steps: Cell<u64>,
     /// Notified after messages were stored in any partition.
@@ -28,7 +30,14 @@ impl Commits {
                 let _ = done.send(());
             }
         });
-        Self { held: Cell::new(false), steps: Cell::new(0), appended: Notify::new(), duration, timer }
+        Self {
+            held: Cell::new(false),
+            changes_held: Cell::new(false),
+            steps: Cell::new(0),
+            appended: Notify::new(),
+            duration,
+            timer,
+        }
     }
 
     /// The listener's work counts as a part of the commit's time.

@@ -59,6 +59,7 @@ fn counters(world: &World) -> Value {
         "overlaps": counters.overlaps,
         "invalid": counters.invalid,
         "uncommitted": counters.uncommitted,
+        "deleting": world.deletions.pending.borrow().len(),
         "sessions": world.sessions.borrow().len(),
         "deferred": world.cluster.borrow().nodes.iter().map(|node| node.deferred).sum::<usize>(),
     })
@@ -122,6 +123,8 @@ async fn execute(world: &'static World, command: &Command) -> Value {
         "stop" => set_health(world, command.place(), Health::Stopped, command.flag("failover")).await,
         "hang" => set_health(world, command.place(), Health::Hung, command.flag("failover")).await,
         "hold_commits" => world.commits.held.set(command.flag("on")),
+        "hold_changes" => world.commits.changes_held.set(command.flag("on")),
+        "hold_deletions" => world.deletions.held.set(command.flag("on")),
         "step" => world.commits.steps.update(|steps| steps + 1),
         "lease" => world.lease.set(Duration::from_millis(command.number("ms"))),
         "end_sessions" => sessions::end(world, |_| true),

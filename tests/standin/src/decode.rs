@@ -35,7 +35,21 @@ pub enum Body {
     CreateTopic(CreateTopicRequest),
     /// Stream and topic whose number of partitions changes.
     Resize(WireIdentifier, WireIdentifier),
+    /// Stream and topic whose options change.
+    ChangeTopic(WireIdentifier, WireIdentifier),
+    /// Of a topic, or of one of its groups.
+    Delete,
     Other,
+}
+
+impl Body {
+    pub fn is_for_a_partition(&self) -> bool {
+        use Body::*;
+        matches!(
+            self,
+            Send(..) | StoreOffset(_) | DeleteOffset(_) | GetOffset(_) | Poll(_) | DeferredPoll(_) | Fetch(_)
+        )
+    }
 }
 
 pub fn header(head: &[u8]) -> Decoded<RequestHeader> {
@@ -118,7 +132,10 @@ pub fn body(code: u32, bytes: &[u8]) -> Decoded<Body> {
         GET_STATS_CODE => other::<GetStatsRequest>(bytes),
         GET_CLUSTER_METADATA_CODE => other::<GetClusterMetadataRequest>(bytes),
         DESCRIBE_OPTIONS_CODE => other::<DescribeOptionsRequest>(bytes),
-        UPDATE_RESOURCE_CODE => other::<UpdateResourceRequest>(bytes),
+        UPDATE_RESOURCE_CODE => whole(bytes).map(|request: UpdateResourceRequest| match request.target {
+            ResourceTarget::Topic { stream_id, topic_id } => Body::ChangeTopic(stream_id, topic_id),
+            _ => Body::Other,
+        }),
         GET_METADATA_CHANGES_CODE => other::<GetMetadataChangesRequest>(bytes),
         GET_ME_CODE => other::<GetMeRequest>(bytes),
         GET_CLIENT_CODE => other::<GetClientRequest>(bytes),
@@ -139,12 +156,12 @@ pub fn body(code: u32, bytes: &[u8]) -> Decoded<Body> {
         DELETE_STREAM_CODE => other::<DeleteStreamRequest>(bytes),
         GET_TOPIC_CODE => other::<GetTopicRequest>(bytes),
         GET_TOPICS_CODE => other::<GetTopicsRequest>(bytes),
-        DELETE_TOPIC_CODE => other::<DeleteTopicRequest>(bytes),
+        DELETE_TOPIC_CODE => whole::<DeleteTopicRequest>(bytes).map(|_| Body::Delete),
         DELETE_SEGMENTS_CODE => other::<DeleteSegmentsRequest>(bytes),
         GET_CONSUMER_GROUP_CODE => other::<GetConsumerGroupRequest>(bytes),
         GET_CONSUMER_GROUPS_CODE => other::<GetConsumerGroupsRequest>(bytes),
         CREATE_CONSUMER_GROUP_CODE => other::<CreateConsumerGroupRequest>(bytes),
-        DELETE_CONSUMER_GROUP_CODE => other::<DeleteConsumerGroupRequest>(bytes),
+        DELETE_CONSUMER_GROUP_CODE => whole::<DeleteConsumerGroupRequest>(bytes).map(|_| Body::Delete),
         JOIN_CONSUMER_GROUP_CODE => other::<JoinConsumerGroupRequest>(bytes),
         LEAVE_CONSUMER_GROUP_CODE => other::<LeaveConsumerGroupRequest>(bytes),
         SYNC_CONSUMER_GROUP_CODE => other::<SyncConsumerGroupRequest>(bytes),

@@ -1,11 +1,13 @@
 //! From a frame to its handler, and from the outcome to a frame (core/server/src/dispatch/mod.rs).
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use bytes::Bytes;
 use iggy::prelude::IggyError;
 use iggy_binary_protocol::codes::*;
 use iggy_binary_protocol::{EvictionReason, Operation, ReplyHeader, RequestHeader, WireEncode};
+use tokio::sync::OwnedMutexGuard;
 
 use crate::decode::{self, Body};
 use crate::frame::{Failure, Frame, Outcome, Reply};
@@ -22,6 +24,8 @@ pub struct Call<'a> {
     pub session: &'a Session,
     pub header: &'a RequestHeader,
     pub bytes: Bytes,
+    /// Of a change of metadata, until it is answered.
+    lane: RefCell<Option<OwnedMutexGuard<()>>>,
 }
 
 impl Call<'_> {
@@ -40,11 +44,33 @@ impl Call<'_> {
     }
 }
 
-async fn with_session(call: &Call<'_>, code: u32, body: Body) -> Outcome {
-    if call.header.minimum_metadata_op > METADATA_OP.get() {
-        return Err(IggyError::TransientNotAccepted.into());
+fn refusal(world: &World, header: &RequestHeader, status: u32) -> Frame {
+    world.count_refusal(status);
+    let reply = Reply::to(header, Bytes::new());
+    Frame::new(&ReplyHeader { status, ..reply.header }, reply.body)
+}
+
+/// Answers a change of metadata that continues. Its outcome is not sent.
+pub fn answer_early(call: &Call<'_>, status: u32) {
+    let _ = call.connection.out.send(Some(refusal(call.world, call.header, status)));
+    call.lane.take().expect("a change that was not answered");
+}
+
+/// A late node refuses a request to a partition at once (dispatch/partition.rs). Other requests wait.
+fn check_frontier(call: &Call<'_>, body: &Body) -> Result<(), IggyError> {
+    let op = call.header.minimum_metadata_op;
+    let mut cluster = call.world.cluster.borrow_mut();
+    let frontier = cluster.frontier(call.connection.place);
+    if op > METADATA_OP.get() || (body.is_for_a_partition() && !frontier.admits(op)) {
+        return Err(IggyError::TransientNotAccepted);
     }
-    call.world.cluster.borrow_mut().frontier(call.connection.place).reach(call.header.minimum_metadata_op);
+
+    frontier.reach(op);
+    Ok(())
+}
+
+async fn with_session(call: &Call<'_>, code: u32, body: Body) -> Outcome {
+    check_frontier(call, &body)?;
 
     match (body, code) {
         (Body::Send(target, producer), _) => writes::send(call, &target, producer).await,
@@ -77,6 +103,14 @@ async fn execute(world: &World, connection: &Connection, header: &RequestHeader,
     }
 
     *world.counters.borrow_mut().requests.entry(command.name).or_default() += 1;
+    let lane = if command.code == PING_CODE {
+        None
+    } else {
+        Some(connection.metadata_lane.clone().lock_owned().await)
+    };
+    let is_change = header.operation != Operation::NonReplicated && !body.is_for_a_partition();
+    let lane = lane.filter(|_| is_change);
+
     let fault = world.take_fault(command.name);
     if let Some(Fault::Refuse(status)) = fault {
         return Err(Failure::Status(status));
@@ -90,8 +124,9 @@ async fn execute(world: &World, connection: &Connection, header: &RequestHeader,
         (Body::Login(secret), _) => sessions::log_in(world, connection, header, bytes, secret).await,
         (Body::Bind(request), _) => sessions::bind(world, connection, header, &request),
         (body, Some(session)) => {
-            let call = Call { world, connection, session: &session, header, bytes };
-            with_session(&call, command.code, body).await
+            let call = Call { world, connection, session: &session, header, bytes, lane: RefCell::new(lane) };
+            let outcome = with_session(&call, command.code, body).await;
+            if is_change && call.lane.borrow().is_none() { Err(Failure::Silence) } else { outcome }
         }
         _ if command.code == PING_CODE => Ok(Reply::to(header, Bytes::new())),
         _ if header.operation == Operation::NonReplicated => Err(IggyError::Unauthenticated.into()),
@@ -112,11 +147,7 @@ pub async fn serve(world: &World, connection: Rc<Connection>, frame: Frame) {
 
     let frame = match execute(world, &connection, &header, frame.body).await {
         Ok(reply) => Some(Frame::new(&reply.header, reply.body)),
-        Err(Failure::Status(status)) => {
-            world.count_refusal(status);
-            let reply = Reply::to(&header, Bytes::new());
-            Some(Frame::new(&ReplyHeader { status, ..reply.header }, reply.body))
-        }
+        Err(Failure::Status(status)) => Some(refusal(world, &header, status)),
         Err(Failure::Eviction(eviction)) => Some(Frame::new(&*eviction, Bytes::new())),
         Err(Failure::Disconnect) => None,
         Err(Failure::Silence) => return,

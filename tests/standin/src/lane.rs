@@ -94,7 +94,8 @@ pub async fn commit(call: &Call<'_>, plane: Plane, write: impl Future<Output = O
     }
 
     let (commits, step) = (&world.commits, world.commits.steps.get());
-    world.until(|| plane == Plane::Metadata || !commits.held.get() || commits.steps.get() > step).await;
+    let held = if plane == Plane::Metadata { &commits.changes_held } else { &commits.held };
+    world.until(|| !held.get() || commits.steps.get() > step).await;
     let outcome = commits.run(write).await;
 
     call.session.lanes.borrow_mut().entry(plane).or_default().finish(plane, &outcome);

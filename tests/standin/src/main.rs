@@ -9,6 +9,7 @@ mod cluster;
 mod commits;
 mod control;
 mod decode;
+mod deletions;
 mod dispatch;
 mod fetch;
 mod frame;

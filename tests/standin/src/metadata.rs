@@ -15,6 +15,7 @@ use iggy_binary_protocol::{
 
 use crate::cluster::Cluster;
 use crate::decode::Body;
+use crate::deletions;
 use crate::dispatch::Call;
 use crate::frame::Outcome;
 use crate::lane::{self, Plane};
@@ -53,6 +54,7 @@ fn show_topic(call: &Call<'_>, mut found: GetTopicResponse) -> GetTopicResponse 
         let end = end_of(partition).min(cluster.late_end(call.connection.place, key).unwrap_or(u64::MAX));
         partition.messages_count = partition.messages_count.saturating_sub(end_of(partition) - end);
         partition.current_offset = end.checked_sub(1).map_or(0, |last| cluster.group(key).gaps.shown(last));
+        partition.context.metadata_op = cluster.frontier(call.connection.place).op();
         partition.members = (0..cluster.nodes.len() as u8).collect();
         partition.in_sync_members = partition.members.clone();
     }
@@ -93,6 +95,7 @@ pub async fn route(call: &Call<'_>, request: &GetPartitionRouteRequest) -> Outco
 
     let mut cluster = call.world.cluster.borrow_mut();
     route.view = cluster.known_view(call.connection.place, (route.incarnation, request.partition_id));
+    route.metadata_op = cluster.frontier(call.connection.place).op();
     route.primary_replica = cluster.replica_of(route.view);
     call.reply(route.to_bytes())
 }
@@ -132,11 +135,14 @@ async fn resize(call: &Call<'_>, stream_id: WireIdentifier, topic_id: WireIdenti
 }
 
 pub async fn change(call: &Call<'_>, body: Body) -> Outcome {
-    let _turn = call.connection.turn(b"metadata").await;
     call.world.cluster.borrow().check_leader(call.connection.place)?;
 
     let write = async {
+        if let Body::Resize(stream, topic) | Body::ChangeTopic(stream, topic) = &body {
+            deletions::check(call, stream, topic).await?;
+        }
         match body {
+            Body::Delete => deletions::delete(call).await,
             Body::CreateTopic(request) => create_topic(call, request).await,
             Body::Resize(stream, topic) => resize(call, stream, topic).await,
             _ => call.forward().await,

@@ -28,12 +28,15 @@ pub struct Connection {
     pub cancelled: Notify,
     /// `None` closes the connection.
     pub out: mpsc::UnboundedSender<Option<Frame>>,
+    /// A change of metadata, a login or a logout holds it until its reply. All later frames except pings
+    /// wait for it (core/server/src/dispatch/mod.rs, `ClientDrain`).
+    pub metadata_lane: Arc<Mutex<()>>,
     turns: RefCell<HashMap<Vec<u8>, Arc<Mutex<()>>>>,
 }
 
 impl Connection {
-    /// Requests of a connection about the same subject run one after the other (core/server/src/dispatch:
-    /// `Admission::MetadataLane`, `progress_key`).
+    /// Requests of a connection about the same subject run one after the other (core/server/src/dispatch,
+    /// `progress_key`).
     pub async fn turn(&self, subject: &[u8]) -> OwnedMutexGuard<()> {
         let queue = self.turns.borrow_mut().entry(subject.to_vec()).or_default().clone();
         queue.lock_owned().await
@@ -114,6 +117,7 @@ async fn serve(world: &'static World, place: usize, cuts: u64, socket: TcpStream
         deferred: RefCell::default(),
         cancelled: Notify::new(),
         out,
+        metadata_lane: Arc::default(),
         turns: RefCell::default(),
     });
 

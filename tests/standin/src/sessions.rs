@@ -31,6 +31,8 @@ pub struct Session {
     pub lanes: RefCell<HashMap<Plane, Lane>>,
     /// The number of deferred requests at each node.
     pub deferred: RefCell<HashMap<usize, usize>>,
+    /// The number and the status of a deletion that the listener has refused after its intent.
+    pub refused_deletion: Cell<Option<(u64, u32)>>,
     secret: BindSecret,
     login: Reply,
     heard: Cell<Instant>,
@@ -92,6 +94,7 @@ async fn register(
         link,
         lanes: RefCell::default(),
         deferred: RefCell::default(),
+        refused_deletion: Cell::new(None),
         secret,
         login,
         heard: Cell::new(Instant::now()),
@@ -110,7 +113,6 @@ pub async fn log_in(
     bytes: Bytes,
     secret: BindSecret,
 ) -> Outcome {
-    let _turn = connection.turn(b"metadata").await;
     if !world.cluster.borrow().commits_sessions() {
         return Ok(postpone(world, header, &IggyError::TransientNotAccepted));
     }
@@ -148,7 +150,6 @@ pub fn bind(
 }
 
 pub async fn log_out(call: &Call<'_>) -> Outcome {
-    let _turn = call.connection.turn(b"metadata").await;
     if !call.world.cluster.borrow().commits_sessions() {
         return Err(IggyError::TransientNotAccepted.into());
     }

@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 
 use crate::cluster::Cluster;
 use crate::commits::Commits;
+use crate::deletions::Deletions;
 use crate::sessions::{LEASE, Session};
 use crate::upstream::Root;
 
@@ -40,6 +41,7 @@ pub enum Fault {
 pub struct World {
     pub root: Root,
     pub commits: Commits,
+    pub deletions: Deletions,
     pub cluster: RefCell<Cluster>,
     /// By client id. `None`: the login is running.
     pub sessions: RefCell<HashMap<u128, Option<Rc<Session>>>>,
@@ -56,6 +58,7 @@ impl World {
         Self {
             root,
             commits: Commits::new(commit),
+            deletions: Deletions::default(),
             cluster: RefCell::new(Cluster::new(ports)),
             sessions: RefCell::default(),
             lease: Cell::new(LEASE),

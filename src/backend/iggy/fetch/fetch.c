@@ -9,7 +9,7 @@
 #include "net/loop.h"
 
 #define DECODED_BYTES_MAX  ((size_t)1 << 20) /* at most 1000 partitions of about 100 bytes */
-#define RESPONSE_WITHIN_MS 2000              /* after the wait */
+#define RESPONSE_WITHIN_MS 10000             /* after the wait, as in Iggy's SDK; less than CALL_MS */
 
 static uint32_t limit_u32(int64_t bytes) {
     if (bytes < (int64_t)IGGY_POLL_BYTES_MIN)

@@ -18,6 +18,13 @@ static bool is_overruled(struct str key, const struct topic_facts *f, const stru
            (str_equal(key, KEY_RETENTION_BYTES) && !topic_size_follows(f, rules));
 }
 
+static struct backend_setting as_asked(struct setting_list stored, struct backend_setting item) {
+    const struct str asked = setting_value(stored, KEY_RETENTION_MS_LONG);
+    if (asked.len >= 0 && str_equal(item.key, KEY_RETENTION_MS) && str_equal(item.value, STR("-1")))
+        item.value = asked;
+    return item;
+}
+
 enum status settings_view(const struct bridge *b, const struct topic_facts *f,
                           const struct settings_entry *entry, struct arena *a, struct backend_topic *out) {
     const enum status st =
@@ -40,7 +47,7 @@ enum status settings_view(const struct bridge *b, const struct topic_facts *f,
     for (int32_t i = 0; i < stored.count; i++)
         if (!is_overruled(stored.items[i].key, f, &rules) &&
             !str_begins_with(stored.items[i].key, STR(HIDDEN_PREFIX)))
-            out->settings[out->settings_count++] = stored.items[i];
+            out->settings[out->settings_count++] = as_asked(stored, stored.items[i]);
 
     for (int32_t i = 0; i < derived.count; i++) {
         if (is_overruled(derived.items[i].key, f, &rules))

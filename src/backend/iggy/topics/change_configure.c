@@ -26,6 +26,7 @@ static void configure_on_stored(struct op *op) {
     struct change *c = container_of(op, struct change, record.op);
     struct backend_configure_part *part = (void *)c->part;
     if (op->status == ST_AGAIN) {
+        assert(c->running_count == 1);
         c->next--;
         change_end_part(c, ST_OK);
     } else if (op->status == ST_DENIED) {
@@ -44,9 +45,10 @@ static void configure_on_answer(struct op *op) {
     }
 
     enum status st = change_result(c);
-    ((struct backend_configure_part *)c->part)->reason = TOO_SMALL; /* the only cause of ST_INVALID */
+    const char *policy = iggy_policy_reason(c->request.code);
+    ((struct backend_configure_part *)c->part)->reason = policy ? policy : TOO_SMALL;
     if (st)
-        change_end_part(c, st);
+        change_end_part(c, policy ? ST_INVALID : st);
     else
         change_store(c, configure_on_stored);
 }
@@ -76,7 +78,7 @@ static enum status configure_plan(struct change *c) {
                                     .shown = {view.settings, view.settings_count}};
     if (entry.revision == 0)
         entry.settings = changes.shown;
-    st = settings_after(entry.settings, part->changes, part->changes_count, &c->memory, &entry.settings);
+    st = change_entry(c, part->changes, part->changes_count, &entry);
     if (st)
         return st;
 
@@ -114,7 +116,7 @@ static void configure_on_defaults(struct op *op) {
     for (int32_t i = 0; !st && i < part->changes_count; i++)
         differs |= !str_equal(setting_value(entry.settings, part->changes[i].key), part->changes[i].value);
     if (differs)
-        st = settings_after(entry.settings, part->changes, part->changes_count, &c->memory, &entry.settings);
+        st = change_entry(c, part->changes, part->changes_count, &entry);
     if (differs && !st)
         st = configure_prepare_record(c, entry);
 

@@ -36,7 +36,7 @@ static enum status create_prepare_record(struct change *c, struct settings_entry
         changes[count++] = (struct backend_change){.key = STR(TOPIC_KEY_REPLICAS), .value = replicas};
 
     entry.revision++;
-    enum status st = settings_after(entry.settings, changes, count, &c->memory, &entry.settings);
+    enum status st = change_entry(c, changes, count, &entry);
     struct topic_rules rules = creation_of(c)->defaults;
     topic_rules_set_all(&rules, entry.settings);
     if (!st)

@@ -15,14 +15,15 @@ struct topic_deletion {
     bool keeps_entries; /* of deleted topics, after the settings log has failed once */
 };
 
+/* Shared by all lanes. */
 static struct topic_deletion *deletion_of(struct change *c) {
-    return container_of(c, struct topic_deletion, change);
+    return container_of(c->first, struct topic_deletion, change);
 }
 
 /* An entry that stays only takes memory: no later topic has its id. */
 static void delete_on_stored(struct op *op) {
     struct change *c = container_of(op, struct change, record.op);
-    deletion_of(c)->keeps_entries = op->status != ST_OK;
+    deletion_of(c)->keeps_entries |= op->status != ST_OK;
     change_end_part(c, ST_OK);
 }
 
@@ -69,5 +70,6 @@ static const struct change_kind delete_kind = {
     .bytes = sizeof(struct topic_deletion), .begin = delete_begin, .log_text = "topic deleted"};
 
 void iggy_delete_op(struct backend *b, struct backend_delete *call) {
-    change_start(b, &(struct change){.kind = &delete_kind, CHANGE_OF(call)});
+    const int32_t lanes_count = iggy_router_deletions_max(bridge_here(bridge_of(b))->router);
+    change_start(b, &(struct change){.kind = &delete_kind, CHANGE_OF(call), .lanes_count = lanes_count});
 }

@@ -93,6 +93,7 @@ static void grow_add(struct growth *g) {
 static void grow_on_raised(struct op *op) {
     struct growth *g = container_of(op, struct growth, change.request.op);
     const enum status st = bridge_status(&g->change.request, IGGY_CALL_ADMIN);
+    growth_part(g)->reason = iggy_policy_reason(g->change.request.code);
     if (st)
         grow_end(g, st);
     else

@@ -17,8 +17,9 @@ void change_look_up(struct change *c, struct topic_use use, op_fn *done) {
 }
 
 static void change_next(struct change *c) {
-    while (c->next < c->parts_count) {
-        c->part = (void *)((char *)c->parts + (size_t)c->next++ * c->part_bytes);
+    struct change *first = c->first;
+    while (first->next < c->parts_count) {
+        c->part = (void *)((char *)c->parts + (size_t)first->next++ * c->part_bytes);
         if (!c->part->status && loop_now_ms(c->loop->loop) >= c->deadline_ms)
             c->part->status = ST_TIMED_OUT;
         if (!c->part->status && c->kind->check)
@@ -31,8 +32,12 @@ static void change_next(struct change *c) {
         return;
     }
 
+    assert(first->running_count > 0);
+    if (--first->running_count > 0)
+        return;
+
     struct op *call = c->call;
-    mem_free(c);
+    mem_free(first);
     op_complete(call, ST_OK);
 }
 
@@ -87,6 +92,38 @@ enum status change_result(struct change *c) {
     return st;
 }
 
+/* The key of a default for one gateway begins with its node id and a slash. */
+static bool is_retention_ms(struct str key) {
+    const char *slash = key.len > 0 ? memchr(key.ptr, '/', (size_t)key.len) : NULL;
+    const int32_t prefix = slash ? (int32_t)(slash + 1 - key.ptr) : 0;
+    return str_equal((struct str){key.ptr + prefix, key.len - prefix}, KEY_RETENTION_MS);
+}
+
+/* Older gateways would overflow with a retention above RETENTION_MS_MAX, so none is stored under its key. */
+enum status change_entry(struct change *c, const struct backend_change *changes, int32_t count,
+                         struct settings_entry *entry) {
+    struct backend_change *stored = arena_take_array(&c->memory, struct backend_change, count + 1);
+    int32_t stored_count = count;
+    if (!stored)
+        return ST_NO_MEMORY;
+
+    for (int32_t i = 0; i < count; i++) {
+        struct topic_rules rules = {0};
+        stored[i] = changes[i];
+        if (!is_retention_ms(changes[i].key))
+            continue;
+
+        topic_rules_set(&rules, KEY_RETENTION_MS, changes[i].value);
+        const bool is_long = rules.retention_ms > RETENTION_MS_MAX;
+        if (is_long)
+            stored[i].value = STR("-1");
+        if (!uuid_is_zero(&entry->id) && stored_count == count)
+            stored[stored_count++] = (struct backend_change){.key = KEY_RETENTION_MS_LONG,
+                                                             .value = is_long ? changes[i].value : STR_NULL};
+    }
+    return settings_after(entry->settings, stored, stored_count, &c->memory, &entry->settings);
+}
+
 void change_store(struct change *c, op_fn *done) {
     int64_t soonest_ms = loop_now_ms(c->loop->loop) + CHANGE_STORE_MS_MIN;
     settings_write_start(c->loop, &c->record, c->deadline_ms > soonest_ms ? c->deadline_ms : soonest_ms,
@@ -118,17 +155,26 @@ void change_send_update(struct change *c, op_fn *done) {
     change_send(c, IGGY_CMD_update_resource, done);
 }
 
+static struct change *change_lane(struct change *first, int32_t number) {
+    return (void *)((char *)first + (size_t)number * first->kind->bytes);
+}
+
 /* Topics can be deleted without their settings. change_next reports a deadline that has passed. */
 static void change_on_settings(struct op *op) {
     struct change *c = container_of(op, struct change, read.op);
     if (op->status && (c->stores || c->kind->needs_settings) && loop_now_ms(op->loop) < c->deadline_ms)
         parts_fail(c->parts, c->parts_count, c->part_bytes, op->status);
-    change_next(c);
+
+    /* The first lane begins last, because the last lane to end frees all. */
+    for (int32_t i = c->running_count - 1; i >= 0; i--)
+        change_next(change_lane(c, i));
 }
 
 void change_start(struct backend *b, const struct change *input) {
     assert(input->kind->bytes >= sizeof *input);
-    struct change *c = mem_take_zeroed(1, input->kind->bytes);
+    int32_t count = input->lanes_count < input->parts_count ? input->lanes_count : input->parts_count;
+    count = count > 1 ? count : 1;
+    struct change *c = mem_take_zeroed((size_t)count, input->kind->bytes);
     op_start(input->call, NULL);
     if (!c) {
         parts_fail(input->parts, input->parts_count, input->part_bytes, ST_NO_MEMORY);
@@ -138,6 +184,11 @@ void change_start(struct backend *b, const struct change *input) {
 
     *c = *input;
     c->loop = bridge_here(bridge_of(b));
+    c->first = c;
+    for (int32_t i = 1; i < count; i++)
+        *change_lane(c, i) = *c;
+    c->running_count = count;
+
     settings_read_start(c->loop, &c->read, c->stores ? SETTINGS_CURRENT : SETTINGS_TO_APPLY, c->deadline_ms,
                         change_on_settings);
 }

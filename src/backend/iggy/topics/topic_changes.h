@@ -3,8 +3,8 @@
  *
  *   change_start -> read the settings log -> kind->begin -> .. -> change_end_part -> kind->begin ..
  *
- * The parts of a call are handled one after the other. A part that has not begun at the deadline is not done
- * (D6-7, D7-3). All functions run on the loop of the call.
+ * A call has one or more lanes. Each is a struct change, and takes one part after the other. A part that has
+ * not begun at the deadline is not done (D6-7, D7-3). All functions run on the loop of the call.
  */
 #ifndef BACKEND_IGGY_TOPIC_CHANGES_H
 #define BACKEND_IGGY_TOPIC_CHANGES_H
@@ -28,7 +28,7 @@ struct change_kind {
     const char *log_text;                   /* of change_result */
 };
 
-/* One call. The first group of fields is the input of change_start. */
+/* One lane of a call. The first group of fields is the input of change_start. */
 struct change {
     const struct change_kind *kind;
     struct op *call; /* of the backend */
@@ -38,10 +38,13 @@ struct change {
     int32_t parts_count;
     int64_t deadline_ms;
     bool validate_only;
-    bool stores; /* the call fails if the settings log cannot be read now */
+    bool stores;         /* the call fails if the settings log cannot be read now */
+    int32_t lanes_count; /* at most; 0: one */
 
     struct bridge_loop *loop;
-    int32_t next; /* the index of the part after the current one */
+    struct change *first;  /* the lane that has the next two fields, and owns the memory of all */
+    int32_t next;          /* the index of the first part that no lane has taken */
+    int32_t running_count; /* lanes */
     struct backend_part *part;
     struct arena memory; /* of the part */
     struct settings_read read;
@@ -88,6 +91,10 @@ void change_send_update(struct change *c, op_fn *done);
 
 /* The status of the request that makes the change. Invalidates the topic's metadata, and logs a success. */
 enum status change_result(struct change *c) MUST_USE;
+
+/* settings_after for an entry of the settings log, in the memory of the part. ST_AGAIN; ST_NO_MEMORY. */
+enum status change_entry(struct change *c, const struct backend_change *changes, int32_t count,
+                         struct settings_entry *entry) MUST_USE;
 
 /* Writes c->record, which settings_write_prepare has set. done gets c->record.op. */
 void change_store(struct change *c, op_fn *done);

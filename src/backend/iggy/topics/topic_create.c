@@ -10,7 +10,8 @@
 #include "base/logging.h"
 #include "net/loop.h"
 
-#define ANSWER_BYTES_MAX ((size_t)16 << 20)
+#define ANSWER_BYTES_MAX    ((size_t)16 << 20)
+#define COPIES_FOR_FAILOVER 3
 
 /* ---- the requests ---- */
 
@@ -62,13 +63,26 @@ bool topic_creation_continue(struct topic_creation *c, const struct iggy_request
 
 static void create_on_answer(struct op *op);
 
+/* A partition with fewer than three copies has no quorum without any one of them. */
+static void create_warn_of_copies(const struct topic_create *c) {
+    const int32_t nodes_count = iggy_cluster_nodes_count(c->loop->bridge->settings.cluster);
+    if (c->replicas_count < COPIES_FOR_FAILOVER && c->replicas_count < nodes_count)
+        log_line_limited(
+            LOG_WARN, "iggy",
+            "this replication factor has no failover, and factor 1 can lose acknowledged records "
+            "unless the topic is persisted",
+            LSTR("topic", c->name), LINT("factor", c->replicas_count), LINT("nodes", nodes_count));
+}
+
 static void create_end(struct topic_create *c, enum status st) {
     iggy_request_release(&c->request);
     if (c->name.len >= 0)
         metadata_invalidate(c->loop->bridge, c->name);
-    if (!st && c->name.len >= 0)
+    if (!st && c->name.len >= 0) {
         log_line(LOG_INFO, "iggy", "topic created", LSTR("topic", c->name),
                  LINT("partitions", c->plan.partitions_count));
+        create_warn_of_copies(c);
+    }
     op_complete(&c->op, st);
 }
 

@@ -184,7 +184,7 @@ static uint8_t *option_write_uint(uint8_t *at, struct str key, uint8_t kind, uin
 
 /* retention.ms -1 is unlimited. Iggy has no expiry of 0, so that becomes the shortest one. */
 static uint64_t expiry_us(int64_t ms) {
-    return ms < 0 ? IGGY_NEVER : (uint64_t)(ms > 0 ? ms : 1) * US_PER_MS;
+    return ms < 0 || ms > RETENTION_MS_MAX ? IGGY_NEVER : (uint64_t)(ms > 0 ? ms : 1) * US_PER_MS;
 }
 
 /* max_topic_size for retention.bytes; below 0: unlimited. */

@@ -38,6 +38,11 @@ enum status name_may(const struct bridge *b, struct topic_use use, struct str na
 #define RETENTION_OF_IGGY   INT64_MIN /* in struct topic_rules: the Iggy server's default applies */
 #define FACTS_SETTINGS_MAX  5
 
+/* 136 years. A longer retention.ms is unlimited in Iggy, which adds it to a time without a check (D6-11). */
+#define RETENTION_MS_MAX ((int64_t)UINT32_MAX * 1000)
+/* Such a retention.ms is stored as -1, and this key has the value that reads back. */
+#define KEY_RETENTION_MS_LONG STR("server.retention.ms.long")
+
 /* The rules of a topic without any settings or defaults. Sizes and times of records have no limit. */
 struct topic_rules bridge_rules(const struct bridge *b);
 

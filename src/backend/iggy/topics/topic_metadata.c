@@ -224,6 +224,19 @@ static void cache_list(struct metadata_cache *cache) {
 
 /* ---- answers of get_topic ---- */
 
+/*
+ * A context names the last change of metadata that the answering node knows, and every login is one. A primary
+ * that lacks that change refuses the request. The first number that was seen for a partition is enough.
+ */
+static void metadata_keep_first_ops(struct topic_metadata *m, const struct topic_metadata *known) {
+    for (uint32_t i = 0; i < m->partitions_count && i < known->partitions_count; i++) {
+        struct iggy_partition_context *context = &m->partitions[i].context;
+        const struct iggy_partition_context *first = &known->partitions[i].context;
+        if (first->incarnation == context->incarnation && first->metadata_op < context->metadata_op)
+            context->metadata_op = first->metadata_op;
+    }
+}
+
 /* NULL: no memory. */
 static struct topic_metadata *metadata_new(const struct topic_request *r,
                                            const struct iggy_get_topic_res *res) {
@@ -245,15 +258,17 @@ static struct topic_metadata *metadata_new(const struct topic_request *r,
     m->partitions_count = count;
     topic_facts_of(b, m->version, place.stream, &res->topic, &m->facts);
     const struct topic_metadata *known = r->entry->metadata;
-    m->first_seen_ms = known && uuid_equal(&known->facts.id, &m->facts.id)
-                           ? known->first_seen_ms
-                           : loop_now_ms(r->cache->loop->loop);
+    const bool is_known = known && uuid_equal(&known->facts.id, &m->facts.id);
+    m->first_seen_ms = is_known ? known->first_seen_ms : loop_now_ms(r->cache->loop->loop);
     for (uint32_t i = 0; i < count; i++) {
         const struct iggy_partition *from = &res->partitions[i];
         if (from->id < count)
             m->partitions[from->id] = (struct partition_metadata){from->messages_count, from->current_offset,
                                                                   from->size_bytes, from->context};
     }
+
+    if (is_known)
+        metadata_keep_first_ops(m, known);
     return m;
 }
 
