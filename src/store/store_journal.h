@@ -44,4 +44,7 @@ bool partition_is_journaled(struct partition *p);
 
 /* The first damage that store_open has found in the journal; its offset is -1. False: none. Any thread. */
 bool store_journal_damage(const struct store *s, struct store_damage *out);
+
+/* Whether store_open has ignored a last block that is half written, or damaged. Any thread. */
+bool store_journal_was_torn(const struct store *s);
 #endif

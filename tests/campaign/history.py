@@ -328,9 +328,9 @@ class History:
             is_reported = True
         except Finding as finding:
             self.note("difference", str(finding))
-            if not any(machine.complaints() or self.is_known_limit(flip, finding) for _ in machine.attempts()):
+            if not any(machine.complaints() or self.is_known_limit(finding) for _ in machine.attempts()):
                 raise Finding(f"damage is silent, {finding.args[0]}", flip.text, *finding.args[1:]) from None
-            if self.is_known_limit(flip, finding):
+            if self.is_known_limit(finding):
                 raise Over("a wrong bit in the last write before a crash") from finding
 
         # The server may store a batch again if the damage has hit that batch, or the only trace of it.
@@ -347,13 +347,12 @@ class History:
             raise Finding(f"with damage, {finding.args[0]}", flip.text, *finding.args[1:]) from None
         return is_reported or bool(machine.complaints())
 
-    def is_known_limit(self, flip, finding):
+    def is_known_limit(self, finding):
         """After a crash, a wrong bit in the last write to a file can look like an unfinished write (STORE.md)."""
         is_cut = any("half-written" in line for line in self.machine.complaints("warn"))
-        is_in_journal = flip.name.startswith("journal") and "cut power" in self.crashes
         if finding.args[0] == COMMIT_LOST:  # lost records also move commits back
-            return is_in_journal or (is_cut and bool(self.crashes))
-        return finding.args[0] in RECORDS_LOST and (is_in_journal or (is_cut and bool(self.crashes - {"kill"})))
+            return is_cut and bool(self.crashes)
+        return finding.args[0] in RECORDS_LOST and is_cut and bool(self.crashes - {"kill"})
 
     # ---- the server goes on ----
 

@@ -44,6 +44,8 @@ void report_recovery(const struct store *s) {
     if (store_offsets_cut_bytes(s) > 0)
         log_line(LOG_WARN, "store", "a half-written end of the committed offsets was cut",
                  LINT("bytes", store_offsets_cut_bytes(s)));
+    if (store_journal_was_torn(s))
+        log_line(LOG_WARN, "store", "a half-written end of the journal was ignored");
 
     struct store_damage damage;
     if (store_journal_damage(s, &damage))

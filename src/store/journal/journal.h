@@ -57,6 +57,7 @@ struct journal {
     pthread_rwlock_t earlier_lock; /* for the index, which only a checkpoint changes */
     struct journal_index earlier;
     _Atomic bool has_earlier;
+    bool was_torn;              /* constant after journal_open */
     struct store_damage damage; /* constant after journal_open; no file name: none */
 };
 

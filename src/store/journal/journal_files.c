@@ -75,6 +75,9 @@ enum status journal_open(struct store *s) {
         topic_unref(t);
     }
 
+    for (int32_t i = 0; i < j->earlier.files_count; i++)
+        j->was_torn |= j->earlier.files[i].is_torn;
+
     for (int32_t i = 0; i < j->earlier.files_count && !j->damage.file[0]; i++) {
         const struct indexed_file *file = &j->earlier.files[i];
         j->damage = (struct store_damage){.offset = -1, .byte = file->damaged_byte};
@@ -87,6 +90,10 @@ enum status journal_open(struct store *s) {
 bool store_journal_damage(const struct store *s, struct store_damage *out) {
     *out = s->journal.damage;
     return out->file[0] != '\0';
+}
+
+bool store_journal_was_torn(const struct store *s) {
+    return s->journal.was_torn;
 }
 
 enum status journal_replay(const struct partition *p, int64_t segment_base, int64_t from, int fd,

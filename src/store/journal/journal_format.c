@@ -13,11 +13,12 @@
 
 #include "base/le.h"
 
-#define NAME_PREFIX "journal-"
-#define MAGIC       0x4a4b4749 /* "IGKJ" */
-#define VERSION     1
+#define NAME_PREFIX          "journal-"
+#define MAGIC                0x4a4b4749 /* "IGKJ" */
+#define VERSION              1
+#define STAMP_WRONG_BITS_MAX 2
 
-enum { AT_VERSION = 4, AT_CHECK = 8, AT_USED = 16, AT_RESERVED = 20 };
+enum { AT_VERSION = 4, AT_CHECK = 8, AT_USED = 16, AT_STAMP = 20 };
 enum { AT_PARTITION = 16, AT_POSITION = 20, AT_SEGMENT_BASE = 24, AT_BYTES = 32 };
 
 void journal_name(uint64_t seed, char out[JOURNAL_NAME_BYTES]) {
@@ -72,7 +73,7 @@ void journal_block_finish(uint8_t *block, int32_t used, uint64_t seed, int64_t p
     le_set32(block, MAGIC);
     le_set32(block + AT_VERSION, VERSION);
     le_set32(block + AT_USED, (uint32_t)used);
-    le_set32(block + AT_RESERVED, 0);
+    le_set32(block + AT_STAMP, (uint32_t)(seed + (uint64_t)position));
     le_set64(block + AT_CHECK, check_of(block, used, seed, position));
     memset(block + used, 0, (size_t)(journal_block_bytes(used) - used));
 }
@@ -86,4 +87,10 @@ int32_t journal_block_used(const uint8_t header[JOURNAL_BLOCK_HEADER_BYTES]) {
 
 bool journal_block_is_good(const uint8_t *block, int32_t used, uint64_t seed, int64_t position) {
     return le_get64(block + AT_CHECK) == check_of(block, used, seed, position);
+}
+
+bool journal_block_was_begun(const uint8_t header[JOURNAL_BLOCK_HEADER_BYTES], uint64_t seed,
+                             int64_t position) {
+    const uint32_t wrong_bits = le_get32(header + AT_STAMP) ^ (uint32_t)(seed + (uint64_t)position);
+    return __builtin_popcount(wrong_bits) <= STAMP_WRONG_BITS_MAX;
 }

@@ -48,4 +48,8 @@ int32_t journal_block_used(const uint8_t header[JOURNAL_BLOCK_HEADER_BYTES]);
 
 /* Whether a block with `used` bytes was written completely, with this seed and at this position. */
 bool journal_block_is_good(const uint8_t *block, int32_t used, uint64_t seed, int64_t position) MUST_USE;
+
+/* Whether an invalid block was written with this seed and at this position, and not in an earlier use of the file. */
+bool journal_block_was_begun(const uint8_t header[JOURNAL_BLOCK_HEADER_BYTES], uint64_t seed,
+                             int64_t position) MUST_USE;
 #endif

@@ -77,6 +77,12 @@ static enum status load_blocks(struct journal_index *x, struct indexed_file *fil
         }
     }
 
+    const uint8_t *next;
+    size_t got = 0;
+    if (!st && end < w.limit)
+        st = file_window_get(&w, end, JOURNAL_BLOCK_HEADER_BYTES, &next, &got);
+    file->is_torn = !st && got >= JOURNAL_BLOCK_HEADER_BYTES && journal_block_was_begun(next, seed, end);
+
     mem_free(w.bytes);
     return st;
 }

@@ -11,6 +11,7 @@ struct indexed_file {
     char name[JOURNAL_NAME_BYTES];
     int fd;               /* owned */
     int64_t damaged_byte; /* of an invalid block with valid ones after it; -1: none */
+    bool is_torn;         /* the last block is half written, or damaged */
 };
 
 struct journal_entry {

@@ -98,7 +98,7 @@ static void check_has(const char *dir, int64_t end, int32_t size) {
 TEST(a_block_of_the_journal_has_these_bytes) {
     static const uint8_t golden[] = "IGKJ\1\0\0\0"
                                     "CHECKSUM"
-                                    "\x3e\0\0\0\0\0\0\0"
+                                    "\x3e\0\0\0\7\x10\0\0"
                                     "0123456789abcdef\3\0\0\0\4\1\0\0\5\0\0\0\1\0\0\0\2\0\0\0hi";
     const struct journal_range range = {.topic = {"0123456789abcdef"},
                                         .segment_base = 0x100000005,
@@ -322,15 +322,18 @@ TEST(a_replay_of_the_journal_without_memory_loses_nothing) {
     }
 }
 
-TEST(a_torn_last_block_of_the_journal_is_ignored) {
-    struct store_damage damage;
-    const char *dir = nine_after_power_cut();
-    flip_in_block(dir, 3, 2000);
+TEST(a_torn_last_block_of_the_journal_is_ignored_but_not_in_silence) {
+    const int places[] = {0, 4, 8, 16, 20, 2000};
+    for (size_t i = 0; i < COUNT_OF(places); i++) {
+        struct store_damage damage;
+        const char *dir = nine_after_power_cut();
+        flip_in_block(dir, 3, places[i]);
 
-    struct log l = log_open(dir, SEGMENT_BYTES);
-    CHECK(!store_journal_damage(l.s, &damage));
-    log_close(&l);
-    check_has(dir, 7, SIZE);
+        struct log l = log_open(dir, SEGMENT_BYTES);
+        CHECK(!store_journal_damage(l.s, &damage) && store_journal_was_torn(l.s));
+        log_close(&l);
+        check_has(dir, 7, SIZE);
+    }
 }
 
 TEST(a_partition_with_a_gap_from_a_damaged_journal_refuses_appends) {
@@ -368,6 +371,7 @@ TEST(a_recycled_file_of_the_journal_has_only_its_new_blocks) {
     const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     CHECK_EQ(journal_index_load(&x, fd), ST_OK);
     CHECK(x.count == 1 && x.entries[0].range.position == 11 * STORED);
+    CHECK(x.files_count == 2 && !x.files[0].is_torn && !x.files[1].is_torn);
     journal_index_release(&x);
     close(fd);
 
