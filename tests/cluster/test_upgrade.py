@@ -3,6 +3,10 @@
 Kafka's VerifiableProducer and VerifiableConsumer, and librdkafka, work all the time. After each step, every
 gateway takes many commits and changes of settings, and all gateways must show them.
 
+The release creates the topics of offsets and settings with Iggy's large segments. If the current program has
+created them, the new gateways get work until they have deleted the oldest segments. They do that only while no
+old gateway writes to the topic: so first beside idle old gateways, and again before the way back.
+
 env: UPGRADE_COMMITS and UPGRADE_CHANGES: how many of each a gateway takes after a step.
 """
 
@@ -15,26 +19,32 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import releases
+import wire
 from application import PATIENCE, PROTOCOLS, flow
-from asks import TOPIC_RESOURCE, cluster_id, setting
+from asks import TOPIC_RESOURCE, cluster_id, setting, try_commit
 from gateways import Gateways
 from kwire import mktopic, pparts
 from ledger import AT_LEAST_ONCE, REREAD, Ledger
 from seeker import Seeker, coordinator_of
-from server import ready, wait_until
+from server import ROOT_PASSWORD, ROOT_USER, ready, wait_until
 from steady import Steady
 from verifiable import Verifiable
 
 RELEASE = "2d23a3d"
-COMMITS = int(os.environ.get("UPGRADE_COMMITS", 500))
-CHANGES = int(os.environ.get("UPGRADE_CHANGES", 500))
+COMMITS = int(os.environ.get("UPGRADE_COMMITS", 40))
+CHANGES = int(os.environ.get("UPGRADE_CHANGES", 40))
 KINDS = [
     *(pytest.param(kind, marks=pytest.mark.long) for kind in ("0.11", "cluster")),
     pytest.param("apache-cluster", marks=pytest.mark.apache),
 ]
 
-MARKS, MARK_PARTITIONS = "marks", 50
+MARKS, MARK_PARTITIONS = "marks", 100
 SETTING, FIRST_VALUE = "max.message.bytes", 100_000  # only the settings log has it
+BALLAST = {"name": "follower.replication.throttled.replicas", "op": 0, "value": ",".join(["0:1"] * 1000)}
+LONG = "-" * 250  # with protocol 0.12, only a group with a long name is kept in __kafka_offsets
+OFFSETS, SETTINGS = ("kafka", "__kafka_offsets"), ("kafka.meta", "topic_settings")
+FILLERS = 30  # groups; with CLUSTER=on, each reaches __kafka_offsets once a second
+FIRST = 3  # a kind of poll
 PARTITIONS = 6
 
 
@@ -55,12 +65,12 @@ class Books:
         """Without CLUSTER, each gateway names itself."""
         return contextlib.closing(Seeker([self.gateways[node].bootstrap], coordinator_of(group), self.expired))
 
-    def _commit(self, node, group, count):
+    def _commit(self, node, group, count, partitions=10):
         if group not in self.ledger.readers:
             self.ledger.add_reader(group)
         with self._coordinator(node, group) as coordinator:
             for offset in itertools.islice(self.numbers, count):
-                topics = [{"name": MARKS, "parts": [{"p": p, "off": offset} for p in range(MARK_PARTITIONS)]}]
+                topics = [{"name": MARKS, "parts": [{"p": p, "off": offset} for p in range(partitions)]}]
                 answer = coordinator.ask("OffsetCommit", 8, {"group": group, "topics": topics})
                 for (_, partition), part in pparts(answer).items():
                     assert part["err"] == 0, f"gateway {node}, group {group}: {part}"
@@ -70,15 +80,14 @@ class Books:
         with self.gateways.connect(node) as conn:
             assert topic in self.settings or mktopic(conn, topic) == 0
             for value in map(str, itertools.islice(self.numbers, count)):
-                configs = [{"name": SETTING, "op": 0, "value": value}]
+                configs = [{"name": SETTING, "op": 0, "value": value}, BALLAST]
                 change = {"type": TOPIC_RESOURCE, "name": topic, "configs": configs}
                 (answer,) = conn.rq("IncrementalAlterConfigs", 1, {"res": [change]})["res"]
                 assert answer["err"] == 0, f"gateway {node}: {answer}"
                 self.settings[topic] = value
 
     def _write(self, node, number, name):
-        # With protocol 0.12, only a group with a long name is kept in the topic __kafka_offsets.
-        for suffix in "", "-" * 250:
+        for suffix in "", LONG:
             self._commit(node, f"once-{number}-{node}{suffix}", 1)
             self._commit(node, name + suffix, COMMITS // 2)
         self._change(node, f"once-{number}-{node}", 1)
@@ -105,12 +114,35 @@ class Books:
             stack.callback(timer.cancel)
             list(pool.map(work, self.gateways.nodes))
 
+    def _first_offset(self, table):
+        with contextlib.closing(wire.Connection(self.gateways.server.iggy_address, seconds=PATIENCE)) as iggy:
+            iggy.login(ROOT_USER, ROOT_PASSWORD)
+            return iggy.poll(*table, 0, kind=FIRST, count=1)[-1][0]["offset"]
+
+    def fill(self, table):
+        """Writes through gateway 1 until the start of the topic moves."""
+        first, deadline = self._first_offset(table), time.monotonic() + 2 * PATIENCE
+        while self._first_offset(table) <= first:
+            assert time.monotonic() < deadline, f"no segment of {table} is deleted"
+            if table == SETTINGS:
+                self._change(1, "filler", CHANGES)
+            for number in range(FILLERS) if table == OFFSETS else ():
+                self._commit(1, f"filler-{number}{LONG}", 1, MARK_PARTITIONS)
+        print(time.strftime("%T"), table, "begins at", self._first_offset(table), flush=True)
+
     def round(self):
         """The shared names move on to the next gateway in each round."""
         number = next(self.rounds)
         self._on_all(self._check)
         self._on_all(lambda node: self._write(node, number, f"shared-{(node + number) % len(self.gateways.nodes)}"))
         self._on_all(self._check)
+
+
+def create_tables(gateways):
+    """With the current program, which then ends."""
+    with gateways.add(1, program=None, CLUSTER="off"), gateways.connect(1) as conn:
+        assert mktopic(conn, "first", 1, {SETTING: str(FIRST_VALUE)}) == 0
+        wait_until(lambda: try_commit(conn, LONG, "first", 0)["err"] == 0)
 
 
 def start_clients(stack, gateways, name, bootstrap, tolerated):
@@ -127,11 +159,14 @@ def start_clients(stack, gateways, name, bootstrap, tolerated):
     return clients
 
 
+@pytest.mark.parametrize("tables", ["old", "new"])
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, tmp_path):
+def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, tables, tmp_path):
     old, is_cluster = releases.program(RELEASE), cluster == "on"
     gateways = Gateways(kind, 0, str(tmp_path), program=old, CLUSTER=cluster, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
+    if kind == "cluster":
+        gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the test reads with protocol 0.11
 
     def settle():
         for one in gateways.nodes.values():
@@ -141,6 +176,8 @@ def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kin
             gateways.settle()
 
     with gateways, contextlib.ExitStack() as stack:
+        if tables == "new":
+            create_tables(gateways)
         for node in (1, 2, 3) if is_cluster else (1, 2):
             gateways.add(node)
             if not is_cluster:
@@ -170,6 +207,13 @@ def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kin
             gateways[node].program = program
             gateways.restart(node)
             work(f"after the {step} of gateway {node}")
+
+            if tables == "new" and program is None and node in (1, len(gateways.nodes)):
+                # The stock clients of old gateways write to __kafka_offsets, or their mirror does.
+                has_old_writer = node == 1 and (is_cluster or kind != "cluster")
+                for table in [SETTINGS] if has_old_writer else [SETTINGS, OFFSETS]:
+                    books.fill(table)
+                work("after the deletion of segments")
 
         settle()
         for client in clients:

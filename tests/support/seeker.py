@@ -4,7 +4,7 @@ import contextlib
 import itertools
 
 from gateways import NOT_SERVED
-from kwire import CLOSED, SILENT, Conn, perr
+from kwire import CLOSED, SILENT, Conn, pparts
 
 RETRIED = (5, 6, 7, *NOT_SERVED)
 REQUEST_SECONDS = 30  # this and the pauses are the defaults of Java's client
@@ -62,12 +62,13 @@ class Seeker:
             raise ConnectionError(answer)
         assert isinstance(answer, dict), f"{request[0]}: {answer}"
 
-        errors = {answer.get("err", 0), perr(answer).get("err", 0) if "topics" in answer else 0}
+        parts = pparts(answer).values() if "topics" in answer else ()
+        errors = {one.get("err", 0) for one in (answer, *parts)}
         self.is_found = errors.isdisjoint(RETRIED)
         return answer if self.is_found else None
 
     def ask(self, *request):
-        """The first answer without an error that clients retry, in its head or its first partition."""
+        """The first answer without an error that clients retry, in its head or in any partition."""
         for pause in itertools.chain(PAUSES, itertools.repeat(1)):
             try:
                 if answer := self._try(request):
