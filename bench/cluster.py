@@ -5,10 +5,12 @@ Three gateways stand in front of the stand-in for Iggy 0.10 or, with IGGY_SERVER
 
 import contextlib
 import itertools
+import math
 import os
 import re
 import statistics
 import sys
+import tempfile
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +19,7 @@ from typing import Any
 
 TESTS = Path(__file__).resolve().parent.parent / "tests"
 sys.path[:0] = [str(TESTS / folder) for folder in ("support", "iggy", "standin", "apache")]
+import crowd as crowds  # noqa: E402
 import kwire  # noqa: E402
 import nodes  # noqa: E402
 import raw  # noqa: E402
@@ -31,6 +34,7 @@ KIND = "apache-cluster" if os.environ.get("IGGY_SERVER") else "cluster"
 IDLE_SECONDS = 10
 WATCH_SECONDS = 6  # after a takeover: each member sends a heartbeat, which would start a rebalance
 GROUPS, TOPICS, PARTITIONS = 10_000, 10, 10
+PRODUCERS = 1000
 NOT_COORDINATOR = 16
 
 Message = dict[str, Any]
@@ -230,8 +234,34 @@ def load(_repeats: int) -> None:
         gateways.kill(1)
 
 
+# ---- crowd ----
+
+
+def crowd(repeats: int) -> None:
+    if KIND == "cluster":
+        print("crowd: needs IGGY_SERVER")
+        return
+
+    runs = []
+    for _ in range(repeats):
+        with tempfile.TemporaryDirectory() as folder:
+            runs.append(crowds.trial(folder, PRODUCERS)[0])
+        print(f"  {runs[-1]}; load {os.getloadavg()[0]:.1f}", flush=True)
+
+    # The goals of the start hold for every run, and those of the failover for 9 runs of 10.
+    for title, times, goal, share in (
+        (f"{PRODUCERS:,} producers have written", [run.first_writes for run in runs], 10, 1.0),
+        ("longest pause of a bystander", [run.bystander for run in runs], 2, 1.0),
+        ("kill -9, all write again", [run.writes for run in runs], 10, 0.9),
+        ("kill -9, all groups commit again", [run.commits for run in runs], 10, 0.9),
+    ):
+        times.sort()
+        detail = f"{times[0]:.2f} to {times[-1]:.2f}; met in {sum(one <= goal for one in times)} of {repeats} runs"
+        show(f"crowd: {title}", times[math.ceil(share * repeats) - 1], "s", goal, detail)
+
+
 def main(repeats: str, only: str = "") -> int:
-    rows = [row for row in (idle, commit, takeover, load) if only in row.__name__]
+    rows = [row for row in (idle, commit, takeover, load, crowd) if only in row.__name__]
     if not rows:
         print(f"bench: no row has {only!r} in its title", file=sys.stderr)
         return 2

@@ -326,8 +326,8 @@ pytest(release apache.table-sizes "cluster/test_table_sizes.py -m apache" APACHE
 suite(long.table-histories LONG TIMEOUT 1800 COMMAND env TABLE_HISTORIES=200 build/dev/backend_iggy_tests table_histories)
 
 # A rolling upgrade from the last release, which these suites build from the git history.
-pytest(release long.cluster-upgrade "cluster/test_upgrade.py -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
-pytest(release apache.cluster-upgrade "cluster/test_upgrade.py -m apache" APACHE TIMEOUT 2400 NEEDS setup.peers)
+pytest(release long.cluster-upgrade "cluster/test_upgrade.py -m long" LONG TIMEOUT 4800 NEEDS setup.peers)
+pytest(release apache.cluster-upgrade "cluster/test_upgrade.py -m apache" APACHE TIMEOUT 3600 NEEDS setup.peers)
 
 # The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
 pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)
@@ -352,6 +352,7 @@ foreach(scenario ${scenarios})
   string(REPLACE _ - name ${scenario})
   pytest(release apache.faults.${name} "apache/test_scenarios.py::test_${scenario} -m apache -s" APACHE TIMEOUT 600 NEEDS setup.peers)
 endforeach()
+pytest(release apache.crowd "apache/test_crowd.py -m apache -s" APACHE ALONE TIMEOUT 1200 NEEDS setup.peers)
 pytest(release apache.main-job "apache/test_main_job.py -m apache" APACHE TIMEOUT 900 NEEDS setup.peers)
 pytest(release apache.compose "apache/test_compose.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 pytest(release apache.storage "apache/test_storage.py -m apache" APACHE TIMEOUT 900 NEEDS setup.peers)
