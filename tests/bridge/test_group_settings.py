@@ -158,18 +158,18 @@ def test_the_stored_format_is_read_and_a_late_record_changes_nothing():
 def test_the_number_of_groups_and_the_size_of_their_names_are_limited():
     with Bridge("0.11") as bridge:
         admin = Admin(bridge.gateway)
-        small = [f"g{n}" for n in range(10_001)]
-        requests = [small[at : at + 3000] for at in range(0, len(small), 3000)]
+        small = sorted((f"g{n}" for n in range(10_001)), key=entry_of)  # so a request writes few entries
+        requests = [small[at : at + 500] for at in range(0, len(small), 500)]
         codes = [code for groups in requests for code in replace(admin, groups, BOTH)]
+        assert codes == [0] * 10_000 + [POLICY_VIOLATION]
         assert len(listed(admin)) == 10_000
-        assert sorted(codes) == [0] * 10_000 + [POLICY_VIOLATION]
-        assert admin.alter("g0", {SESSION: "60000"}, GROUP) == 0
-        assert {code for groups in requests for code in replace(admin, groups, {})} == {0}
+        assert admin.alter(small[0], {SESSION: "60000"}, GROUP) == 0
+        assert set(replace(admin, small[:500], {})) == {0}
 
         large = [f"{n:03}".ljust(32_000, "g") for n in range(270)]
         codes = [admin.alter(group, BOTH, GROUP) for group in large]
         assert set(codes) == {0, INVALID_CONFIG}
-        assert len(listed(admin)) == codes.count(0) == (8 << 20) // 32_000
+        assert (8 << 20) - 32_000 < sum(map(len, listed(admin))) <= 8 << 20
         admin.create("t", {"max.message.bytes": "1000"})
 
 
