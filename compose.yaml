@@ -138,8 +138,8 @@ services:
       IGGY_CLUSTER_NODES_2_PORTS_TCP: "8090"
       IGGY_CLUSTER_NODES_2_PORTS_TCP_REPLICA: "9090"
     command: [--replica-id=0]
-    healthcheck:
-      test: [CMD, /usr/local/bin/iggy, --tcp-server-address, "127.0.0.1:8090", ping]
+    healthcheck: &iggy-0-check
+      test: [CMD, /usr/local/bin/iggy, --tcp-server-address, "172.30.90.10:8090", ping]
       interval: 5s
       timeout: 5s
       start_period: 5m
@@ -156,6 +156,9 @@ services:
   iggy-1:
     <<: *iggy-0
     command: [--replica-id=1]
+    healthcheck:
+      <<: *iggy-0-check
+      test: [CMD, /usr/local/bin/iggy, --tcp-server-address, "172.30.90.11:8090", ping]
     depends_on:
       iggy-0: {condition: service_healthy}
     networks:
@@ -167,6 +170,9 @@ services:
   iggy-2:
     <<: *iggy-0
     command: [--replica-id=2]
+    healthcheck:
+      <<: *iggy-0-check
+      test: [CMD, /usr/local/bin/iggy, --tcp-server-address, "172.30.90.12:8090", ping]
     depends_on:
       iggy-0: {condition: service_healthy}
     networks:

@@ -60,11 +60,10 @@ def test_the_gateway_of_compose_waits_for_a_released_iggy_that_stores_on_disk():
 
 
 def test_the_iggy_nodes_of_compose_share_the_cores_and_start_in_order():
-    port = environment_of("iggy-0")["IGGY_TCP_ADDRESS"].rpartition(":")[2]
-    assert f'"127.0.0.1:{port}", ping]' in SERVICES["iggy-0"]
-
     for node in range(3):
         variables = environment_of(f"iggy-{node}")
+        address = ":".join(variables[f"IGGY_CLUSTER_NODES_{node}_{name}"] for name in ("IP", "PORTS_TCP"))
+        assert f'"{address}", ping]' in SERVICES[f"iggy-{node}"]
         assert (variables["IGGY_SHARDING_CPU_ALLOCATION"], variables["IGGY_SHARDING_PIN_CORES"]) == ("2", "false")
         assert ("iggy-0: {condition: service_healthy}" in SERVICES[f"iggy-{node}"]) == (node > 0)
         assert f"iggy-{node}: {{condition: service_healthy}}" in SERVICES["gateway-1"]
