@@ -259,7 +259,7 @@ enum backend_offset_kind {
     OFFSET_MAX_TIME,
     OFFSET_BY_APPEND, /* the first batch that was appended at append_us or later; embedded log only */
     OFFSET_BY_COUNT,  /* where the last `count` records begin; embedded log only */
-    OFFSET_EPOCH_END, /* the end of a leader epoch before the current one */
+    OFFSET_EPOCH_END, /* the end of a leader epoch before the current one; with CLUSTER=on of any (D4-11) */
 };
 
 /* Find offsets. ST_OK with offset -1: no record matches. */

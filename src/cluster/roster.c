@@ -96,6 +96,7 @@ void roster_note(struct cluster_roster *roster, struct roster_row *row, const st
     row->held = r->held;
     row->refused = r->refused;
     row->has_views = r->view.len > 0;
+    row->has_left = r->type == FORMAT_BYE;
     row->is_after_view = true;
 
     if (r->type == FORMAT_JOIN)
@@ -119,7 +120,8 @@ void roster_excuse(struct cluster_roster *roster, int64_t excused_ms, int64_t le
     const int64_t heard_ms_max = x->now_ms - MAX(x->settings.silence_ms - left_ms, 0);
     for (int32_t i = 0; i < roster->rows_count; i++) {
         struct roster_row *row = &roster->rows[i];
-        row->heard_ms = MAX(row->heard_ms, MIN(row->heard_ms + excused_ms, heard_ms_max));
+        const int64_t limit_ms = row->has_views ? heard_ms_max : x->now_ms;
+        row->heard_ms = MAX(row->heard_ms, MIN(row->heard_ms + excused_ms, limit_ms));
     }
 }
 

@@ -24,6 +24,7 @@ struct roster_row {
     int64_t read_ms;  /* when its last record was read */
     uint16_t sent_ms; /* of that record */
     uint16_t held, refused;
+    bool has_left;      /* with BYE */
     bool has_views;     /* its release takes part in the agreement */
     bool is_after_view; /* its last record follows the one that began the present view */
 };
@@ -50,7 +51,7 @@ struct roster_row *roster_row_of(struct cluster_roster *roster, uint64_t incarna
 void roster_note(struct cluster_roster *roster, struct roster_row *row, const struct cluster_record *r,
                  bool is_fresh);
 
-/* excused_ms do not count as silence, but that leaves no gateway more than left_ms until its expiry. */
+/* excused_ms do not count as silence, but leave a gateway with views at most left_ms until its expiry. */
 void roster_excuse(struct cluster_roster *roster, int64_t excused_ms, int64_t left_ms);
 
 /* The list was read up to an own record from sent_ms. */

@@ -99,7 +99,9 @@ TEST(beside_an_older_gateway_the_epoch_stays_0_or_is_not_shown) {
         CHECK(!cluster_epoch(gateways->state).is_agreed);
         CHECK_EQ(cluster_epoch(gateways->state).number, epoch == 0 ? 0 : -1);
 
-        sim_run(10000);
+        sim_run(30000);
+        CHECK(!cluster_epoch(gateways->state).is_agreed && gateways->listed == count);
+        sim_run(32000);
         CHECK(cluster_epoch(gateways->state).is_agreed && gateways->epoch > epoch);
         sim_check_calm();
         sim_end();

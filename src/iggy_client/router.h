@@ -47,13 +47,13 @@ void iggy_router_call(struct iggy_router *router, struct iggy_request *r, uint32
  */
 struct iggy_writer *iggy_writer_new(struct iggy_router *router) MUST_USE;
 
-/* The same for requests on which a lease depends. Its logins come before those of other sessions. */
+/* The same for requests on which a lease depends. Its logins do not wait for those of other sessions. */
 struct iggy_writer *iggy_writer_new_urgent(struct iggy_router *router) MUST_USE;
 
 /*
  * The same, but no request waits for its login: without a connection, the request goes through `shared`. So
- * start a write only after the last one to that partition has ended. Close it before `shared`, which ends the
- * requests that it has taken.
+ * start a write only after the last one to that partition has ended. A request that went through
+ * `shared` ends only with that session, which must be closed after this one.
  */
 struct iggy_writer *iggy_writer_new_spare(struct iggy_writer *shared) MUST_USE;
 

@@ -30,7 +30,7 @@ bool brokers_are_several(const struct request *r);
 
 /*
  * The leader epoch with which to compare a client's (D4-11); asked -1: the present one. It is the client's own
- * where gateways cannot judge that: beside an older release, and if a gateway that was cut off has shown it.
+ * where gateways cannot judge that: beside an older release, and for an odd one, which lies between two views.
  */
 int32_t brokers_epoch(const struct request *r, int32_t asked);
 

@@ -45,7 +45,8 @@ def agreed(gateways, topic):
 
     def same():
         first, *others = [shown(gateways, node, topic) for node in gateways.running()]
-        return all(one == first for one in others) and all(serves(node, first[0]) for node in nodes) and first
+        is_same = first[0] % 2 == 0 and all(one == first for one in others)
+        return is_same and all(serves(node, first[0]) for node in nodes) and first
 
     def serves(node, epoch):
         with gateways.connect(node) as conn:
@@ -85,7 +86,7 @@ def test_reads_fit_the_epoch(gateways):  # D4-11
     epoch, _ = agreed(gateways, topic)
     with gateways.connect(3) as conn:
         write(conn, topic, [b"a", b"b"])
-        for asked, error in ((-1, 0), (epoch, 0), (0, FENCED), (epoch - 1, 0), (epoch + 2, UNKNOWN_EPOCH)):
+        for asked, error in ((-1, 0), (epoch, 0), (0, FENCED), (epoch - 1, 0), (epoch + 1, 0), (epoch + 2, UNKNOWN_EPOCH)):
             assert perr(fetch(conn, [(topic, 0, 0, {"cle": asked})]))["err"] == error
             assert list_offset(conn, topic, 0, LATEST, cle=asked)["err"] == error
         assert [one["ple"] for one in batches(perr(fetch(conn, [(topic, 0, 0)]))["rec"])] == [0]
@@ -94,6 +95,16 @@ def test_reads_fit_the_epoch(gateways):  # D4-11
             body = {"topics": [{"name": topic, "parts": [{"p": 0, "cle": epoch, "epoch": asked}]}]}
             answer = perr(conn.rq("OffsetForLeaderEpoch", 3, body))
             assert (answer["err"], (answer["epoch"], answer["end"])) == (0, expected)
+
+
+def test_an_epoch_has_no_end_while_iggy_may_still_load_the_partition(gateways):  # D4-11
+    topic = new_topic(gateways, 1)
+    gateways.stop(2)
+    gateways.restart(2)
+
+    body = {"topics": [{"name": topic, "parts": [{"p": 0, "epoch": 0}]}]}
+    answer = perr(ask(gateways, 2, "OffsetForLeaderEpoch", 3, body))
+    assert (answer["err"], answer["end"]) == (0, 2**63 - 1)
 
 
 def test_a_gateway_that_is_cut_off_names_others_with_an_epoch_between_the_agreed_ones(gateways):
@@ -124,10 +135,10 @@ def test_chosen_brokers_read_back_while_they_live(gateways):  # D6-4, D18-1
     assert reassign(gateways, topic, {0: [1], 1: [9], 4: [3]}) == [0, BAD_ASSIGNMENT, 0]
     epoch, replicas = shown(gateways, 2, topic)
     assert epoch > before and replicas == [[1], [1], [2], [2], [3]]
-    assert agreed(gateways, topic) == (epoch, replicas)
 
     gateways.stop(2)
-    assert [2] not in agreed(gateways, topic)[1]
+    later, others = agreed(gateways, topic)
+    assert later > epoch and [2] not in others
     gateways.restart(2)
     assert agreed(gateways, topic)[1] == replicas
 

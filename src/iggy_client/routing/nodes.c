@@ -240,7 +240,8 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
     bool probes = a->logs_in && !r->logins_work;
     if (now_ms < n->pause.until_ms)
         return false;
-    if (probes && (now_ms < r->probe_until_ms || now_ms < r->login_pause.until_ms))
+    if (probes &&
+        ((now_ms < r->probe_until_ms && a->rank != LOGIN_URGENT) || now_ms < r->login_pause.until_ms))
         return false;
     if (a->logs_in && login_meets_election(r, a->node, now_ms)) {
         r->logins_work = false;

@@ -61,7 +61,8 @@ void offset_for_leader_epoch_handle(struct request *r) {
     for (int32_t t = 0; t < in->topics_count; t++)
         for (int32_t i = 0; i < in->topics[t].partitions_count; i++) {
             const struct offset_for_leader_epoch_req_partition *asked = &in->topics[t].partitions[i];
-            bool has_ended = asked->leader_epoch >= 0 && asked->leader_epoch < brokers_epoch(r, -1);
+            bool has_ended = asked->leader_epoch >= 0 &&
+                             (brokers_are_several(r) || asked->leader_epoch < brokers_epoch(r, -1));
             *part++ = (struct backend_offset_part){.topic = in->topics[t].topic,
                                                    .partition = asked->partition,
                                                    .kind = has_ended ? OFFSET_EPOCH_END : OFFSET_LATEST,

@@ -52,7 +52,7 @@ static void create_partitions_on_assigned(void *user) {
     struct create_partitions *c = user;
     for (int32_t i = 0; i < c->outcomes.count; i++)
         if (c->assigned[i].status)
-            topic_outcomes_refuse(&c->outcomes, i, KERR_REQUEST_TIMED_OUT,
+            topic_outcomes_refuse(&c->outcomes, i, reassign_error(c->assigned[i].status),
                                   STR("The partitions were added, but their assignment may not be stored."));
     topic_outcomes_finish(&c->outcomes, c->grow.validate_only);
     create_partitions_answer(c);

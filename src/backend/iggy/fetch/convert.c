@@ -58,12 +58,6 @@ static int64_t part_known_end(const struct read_part *p, int64_t now_us) {
     return p->offset < known.offset || (p->offset == known.offset && is_fresh) ? known.offset : -1;
 }
 
-/* After a restart, Iggy shows a partition as empty until it has loaded it. A newer topic needs no load. */
-static bool topic_is_loaded(const struct read_topic *t, int64_t now_us) {
-    const int64_t calm_us = now_us - 1000 * iggy_cluster_troubled_ms(t->loop->bridge->settings.cluster);
-    return calm_us >= END_PRIMARY_US || t->metadata->facts.created_us > (uint64_t)(clock_wall_us() - calm_us);
-}
-
 static enum status part_check(struct read_part *p, int64_t now_us) {
     const struct read_topic *t = p->topic;
     struct bridge *b = t->loop->bridge;
@@ -72,8 +66,8 @@ static enum status part_check(struct read_part *p, int64_t now_us) {
                                       .offset = p->offset,
                                       .is_ahead = p->is_ahead,
                                       .is_exact = p->is_ahead && p->is_exact,
-                                      .is_final =
-                                          p->is_ahead && p->is_exact && b->log && topic_is_loaded(t, now_us),
+                                      .is_final = p->is_ahead && p->is_exact && b->log &&
+                                                  topic_is_loaded(b, t->metadata),
                                       .now_us = now_us,
                                       .wait_us = b->settings.beyond_end_ms * 1000};
 
@@ -139,7 +133,6 @@ static void result_map(struct read_result *out, struct message_map *map, int64_t
     if (!finished) {
         p->end = map->next_offset > p->end ? map->next_offset : p->end;
         result_trim(out);
-        batch_set_leader_epoch(out->buffer.ptr, 0); /* Iggy keeps none, so all have the first (D4-11) */
         return;
     }
 
@@ -173,6 +166,8 @@ static int64_t reading_map(struct reading *r, int64_t slice_bytes) {
 
         left = left < p->bytes_max ? left : p->bytes_max;
         result_map(out, &map, left > 0 ? left : 0, r->loop->bridge->settings.skip_unmappable);
+        if (out->batch.len > 0)
+            batch_set_leader_epoch(out->buffer.ptr, r->leader_epoch);
         if (r->mapped_bytes > 0 && out->batch.len > left)
             out->batch = BYTES_NULL;
         r->mapped_bytes += out->batch.len > 0 ? out->batch.len : 0;

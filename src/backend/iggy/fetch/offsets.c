@@ -159,7 +159,12 @@ static void search_on_scan(struct offset_search *s, const struct message_page *p
 static void search_on_edge(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
     enum status st = ST_OK;
-    if (s->poll.wants_end) {
+    if (s->call->kind == OFFSET_EPOCH_END) {
+        /* A client would seek back to an end that is too low. Without an end, its next Fetch decides. */
+        bool is_exact =
+            s->poll.has_all_copies && (end > 1 || topic_is_loaded(s->all->loop->bridge, s->metadata));
+        s->offset = is_exact ? end : INT64_MAX;
+    } else if (s->call->kind == OFFSET_LATEST) {
         s->offset = end;
     } else if (page_head(page, &head)) {
         s->offset = head.offset;

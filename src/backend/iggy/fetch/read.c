@@ -5,6 +5,7 @@
  * In a cluster, a round waits only briefly for the other groups once one has its answer. Their requests go
  * on, and serve a later round or the client's next Fetch.
  */
+#include "backend/coordination.h"
 #include "backend/iggy/fetch/ends.h"
 #include "backend/iggy/fetch/long_waits.h"
 #include "base/mem.h"
@@ -256,6 +257,10 @@ static void reading_new(struct backend *backend, struct backend_read *call) {
 
     r->loop = bridge_here(bridge_of(backend));
     r->call = call;
+
+    /* With an epoch, clients check their position at a new leader. An older release may ask a late copy then. */
+    struct coordination *c = backend->coordination;
+    r->leader_epoch = !coordination_is_cluster(c) || c->gateways(c).has_epochs ? 0 : -1;
     list_init(&r->topics);
     call->backend_state = r;
     if (!reading_fill(r))

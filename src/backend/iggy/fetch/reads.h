@@ -105,6 +105,7 @@ struct reading {
     struct backend_read *call;
     struct link topics;
     int32_t topics_count;
+    int32_t leader_epoch; /* of all batches (D4-11) */
     bool in_round;
     int32_t asking;        /* groups that the round waits for, and one more while they are started */
     struct timer patience; /* with slow nodes */

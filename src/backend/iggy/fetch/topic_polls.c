@@ -14,6 +14,11 @@ enum end_source page_source(struct bridge *b, const struct topic_metadata *metad
     return metadata->version >= IGGY_0_12_0 ? END_PRIMARY : END_COPY;
 }
 
+bool topic_is_loaded(struct bridge *b, const struct topic_metadata *metadata) {
+    const int64_t calm_us = clock_us() - 1000 * iggy_cluster_troubled_ms(b->settings.cluster);
+    return calm_us >= END_PRIMARY_US || metadata->facts.created_us > (uint64_t)(clock_wall_us() - calm_us);
+}
+
 int64_t page_report(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
                     const struct message_page *page) {
     struct end_report report = {page_source(b, metadata), page->asked_us, clock_us(), .end = page_end(page)};

@@ -18,4 +18,7 @@ int64_t page_report(struct bridge *b, const struct topic_metadata *metadata, int
 
 /* The number of messages to poll for about this many bytes. */
 uint32_t poll_count(const struct partition_metadata *partition, int64_t bytes, uint32_t count_max);
+
+/* False: Iggy may have restarted lately, and shows a partition as empty until it has loaded it (D2-26). */
+bool topic_is_loaded(struct bridge *b, const struct topic_metadata *metadata);
 #endif
