@@ -447,3 +447,45 @@ TEST(table_histories_with_late_doubled_and_lost_requests_lose_no_row) {
 TEST(table_histories_with_power_cuts_lose_only_the_last_changes) {
     histories_run((struct model_faults){.delays = true, .loses_tails = true});
 }
+
+/* ---- single situations ---- */
+
+static enum status mark_add(struct log_replay *r, uint64_t offset, struct log_label label) {
+    uint8_t payload[LOG_MARK_BYTES_MAX];
+    const struct log_message m = {.offset = offset,
+                                  .payload = {payload, r->kind->mark(1, payload)},
+                                  .label = label,
+                                  .begins_page = true};
+    enum status outcome = ST_OK;
+    return replay_add(r, &m, &outcome);
+}
+
+TEST(a_table_reader_crosses_a_gap_only_while_its_last_message_is_there) {
+    const struct log_label mark = {.kind = LABEL_MARK};
+    struct log_replay r;
+    CHECK_EQ(replay_init(&r, &offsets_table_kind), ST_OK);
+    CHECK_EQ(mark_add(&r, 0, mark), ST_OK);
+    CHECK_EQ(mark_add(&r, 50, mark), ST_AGAIN);
+    CHECK_EQ(replay_from(&r), 0);
+
+    CHECK_EQ(mark_add(&r, 50, mark), ST_AGAIN);
+    CHECK(r.is_overtaken && !replay_end_page(&r, 50));
+
+    CHECK(!mark_add(&r, 0, mark) && !mark_add(&r, 50, mark));
+    CHECK(replay_end_page(&r, 50));
+    replay_release(&r);
+}
+
+TEST(a_table_that_is_not_persisted_is_trimmed_only_when_its_checkpoint_is_on_disk) {
+    struct log_replay r;
+    struct trim_need need;
+    CHECK_EQ(replay_init(&r, &offsets_table_kind), ST_OK);
+    CHECK_EQ(mark_add(&r, 0, (struct log_label){.kind = LABEL_MARK}), ST_OK);
+    CHECK(!replay_need(&r, true, 0, &need));
+
+    CHECK_EQ(mark_add(&r, 1, replay_offer_checkpoint(&r, 7)), ST_OK);
+    CHECK(replay_need(&r, true, 0, &need));
+    CHECK(!replay_need(&r, false, REPLAY_FLUSH_MS - 1, &need));
+    CHECK(replay_need(&r, false, REPLAY_FLUSH_MS, &need));
+    replay_release(&r);
+}

@@ -1,6 +1,5 @@
 #include "backend/iggy/topic_log/replay.h"
 
-#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "base/mem.h"
