@@ -28,6 +28,7 @@ struct stored_message {
 /* A batch on its way to Iggy. Without messages: a DeleteSegments. */
 struct model_request {
     int32_t count;
+    bool is_repetition;
     struct stored_message messages[3 * KEYS];
 };
 
@@ -175,8 +176,10 @@ static void request_run(const struct model_request *request) {
 /* A deletion is never doubled, because its sender does not repeat it. */
 static void request_send(const struct model_request *request) {
     const int32_t fate = model.faults.delays && model.requests_count < REQUESTS_MAX ? below(8) : 0;
-    if (fate == 5 || (fate == 6 && request->count > 0) || (fate == 4 && request->count == 0))
-        model.requests[model.requests_count++] = *request;
+    if (fate == 5 || (fate == 6 && request->count > 0) || (fate == 4 && request->count == 0)) {
+        model.requests[model.requests_count] = *request;
+        model.requests[model.requests_count++].is_repetition = fate == 6;
+    }
     if (fate < 4 || fate == 6 || (fate == 4 && request->count > 0))
         request_run(request);
 }
@@ -187,7 +190,12 @@ static void request_arrive(void) {
     model.requests[i] = model.requests[--model.requests_count];
 }
 
+/* A lost message whose repetition gets the same offset would hide the loss (docs/internals/TOPIC_LOG.md). */
 static void power_cut(void) {
+    for (int32_t i = model.requests_count - 1; i >= 0; i--)
+        if (model.requests[i].is_repetition)
+            model.requests[i] = model.requests[--model.requests_count];
+
     for (int32_t lost = below(40); lost > 0 && model.count > model.first + 1; lost--) {
         if (model.now_ms - model.log[model.count - 1].stored_ms >= REPLAY_FLUSH_MS)
             break;
@@ -394,7 +402,7 @@ static void history_calm_down(void) {
     model.read_count = 0;
     gateway_start(g);
     gateway_read(g);
-    CHECK(model.read_count < 7 * WINDOW_MESSAGES);
+    CHECK(model.read_count < (int64_t)7 * WINDOW_MESSAGES);
 }
 
 static void history_run(uint64_t seed) {
