@@ -1,6 +1,6 @@
 /*
  *   offsets_topic_read   -> topic_log_read_start -> [listing_get] -> done
- *   offsets_topic_commit -> parts_look_up -> wait for the earlier commits of the loop -> offsets_topic_append -> done
+ *   offsets_topic_commit -> parts_look_up -> wait for earlier commits -> offsets_topic_append -> done
  */
 #include "backend/iggy/groups/offsets_topic.h"
 

@@ -13,7 +13,7 @@
 #include "backend/iggy/topics/listing.h"
 
 /*
- * Stores the offsets of a commit in the topic, and completes the call. The commits of a loop keep their order.
+ * Stores the offsets of a commit in the topic, and completes the call. Commits of a loop keep their order.
  * deletes_only  only deleted offsets, and only if the topic exists: external groups have the others. Without
  *               this, an older offset in the topic would be valid again
  */
@@ -22,7 +22,7 @@ void offsets_topic_commit(struct bridge_loop *l, struct backend_commit *call, bo
 /*
  * Updates the table with everything that was appended before the call.
  * in       deadline_ms, needs_listing
- * in, out  listing      a counted reference to all topics, which shows which entries are still valid; requested
+ * in, out  listing      a counted reference to all topics, which shows the valid entries; requested
  *                       if it is NULL and there are entries, or needs_listing is set
  * out      op.status    as topic_log_read_start and listing_get
  *          has_offsets  false: treat the table as empty

@@ -26,7 +26,7 @@ struct topic_log_owner {
     int64_t request_ms; /* the time for one request of the log itself */
 
     /*
-     * The topic's name for Kafka clients, or STR_NULL. A topic with such a name is created by the first append
+     * The topic's name for Kafka clients, or STR_NULL. A topic with a name is created by the first append
      * that asks for it, and until then the table is empty. Any other topic is also created by a read.
      */
     struct str kafka_name;
@@ -45,7 +45,7 @@ struct topic_log_owner {
     void (*on_round)(struct topic_log_owner *owner, enum status st, int64_t began_ms);
 
     /*
-     * NULL, or: Iggy has refused the use of the topic. With this function, a refusal does not fail a read, and
+     * NULL, or: Iggy has refused the use of the topic. With this function a refusal fails no read, and
      * the table is what the gateway's user may read.
      */
     void (*on_denied)(struct topic_log_owner *owner, enum status st);

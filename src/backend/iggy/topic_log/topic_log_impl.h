@@ -1,4 +1,4 @@
-/* What the files of this folder share. Everything runs on the log's loop, unless its comment says otherwise. */
+/* What the files of this folder share. Everything runs on the log's loop, unless a comment differs. */
 #ifndef BACKEND_IGGY_TOPIC_LOG_IMPL_H
 #define BACKEND_IGGY_TOPIC_LOG_IMPL_H
 

@@ -3,7 +3,7 @@
 #define STORED_FACTOR 2 /* a server is assumed to store a message in at most this many times its size */
 
 /*
- * Iggy does not show where a segment ends. The first bound fails if a foreign batch was larger than batch_max,
+ * Iggy does not show the ends of segments. The first bound fails if a foreign batch has exceeded batch_max,
  * and the second if Iggy has closed needed segments early. So the lower one holds unless both have happened.
  */
 static int64_t needless_segments(const struct trim_view *view, const struct trim_need *need) {

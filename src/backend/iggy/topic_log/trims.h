@@ -1,10 +1,10 @@
 /*
  * The rule that decides when the oldest segment of a topic log may be deleted. No I/O and no clock.
  *
- * DeleteSegments names a count, not an offset. A request that arrives late, or beside that of another gateway,
- * deletes a later segment than its sender has meant. So each request is first claimed in the log. A claim is a
- * debt until a later claim shows that the start of the topic has moved, and the topic must have a needless
- * segment for each debt.
+ * DeleteSegments names a count, not an offset. A request that arrives late, or beside that of another
+ * gateway, deletes a later segment than its sender has meant. So each request is first claimed in the log. A
+ * claim is a debt until a later claim shows that the start of the topic has moved, and the topic must have a
+ * needless segment for each debt.
  */
 #ifndef BACKEND_IGGY_TRIMS_H
 #define BACKEND_IGGY_TRIMS_H

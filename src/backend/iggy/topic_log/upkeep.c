@@ -3,8 +3,8 @@
  *
  *   a checkpoint is due, rows are missing:  hold the appends -> read -> append copies -> read
  *   a checkpoint is due, none is missing:   append the checkpoint -> read
- *   a newer checkpoint is known:            poll the first message -> GetTopic -> read -> append a claim -> read
- *                                           -> DeleteSegments -> pause
+ *   a newer checkpoint is known:            poll the first message -> GetTopic -> read -> append a claim
+ *                                           -> read -> DeleteSegments -> pause
  *
  * The hold keeps this gateway's own changes from passing between the read and the copies.
  */
@@ -57,7 +57,7 @@ static void upkeep_pause(struct topic_log *log, int64_t pause_ms, timer_fn *fire
     u->state = is_set ? UPKEEP_PAUSED : UPKEEP_IDLE;
 }
 
-/* Only a copy that may be outdated is a reason to try again. Otherwise the upkeep waits for the next round. */
+/* Only a copy that may be outdated is a reason to try again. Otherwise the upkeep waits for a round. */
 static void failure_on_end(struct timer *t) {
     struct topic_log *log = container_of(t, struct topic_log, upkeep.timer);
     const bool repeats = log->upkeep.has_unread_copies || (log->is_loaded && log->known.stale_until > 0);
