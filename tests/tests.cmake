@@ -279,7 +279,7 @@ pytest(asan cluster.brokers "cluster/test_brokers.py cluster/test_leaders.py" TI
 pytest(asan cluster.epochs cluster/test_epochs.py TIMEOUT 600 NEEDS setup.peers)
 pytest(release cluster.following cluster/test_following.py TIMEOUT 900 NEEDS setup.peers)
 pytest(release long.cluster-following "cluster/test_following.py -m long" LONG TIMEOUT 900 NEEDS setup.peers)
-pytest(release apache.cluster-following "cluster/test_following.py -m apache" APACHE TIMEOUT 900 NEEDS setup.peers)
+pytest(release apache.cluster-following "cluster/test_following.py -m apache" APACHE ALONE TIMEOUT 900 NEEDS setup.peers)
 pytest(release long.cluster-leaders "cluster/test_leaders.py -m long" LONG ALONE TIMEOUT 1800 NEEDS setup.peers)
 
 suite(long.clients.bridge-0.12 LONG TIMEOUT 1200 NEEDS build.release setup.peers COMMAND tests/clients/matrix/compare --on bridge-0.12 --all)
@@ -327,7 +327,7 @@ suite(long.table-histories LONG TIMEOUT 1800 COMMAND env TABLE_HISTORIES=200 bui
 
 # A rolling upgrade from the last release, which these suites build from the git history.
 pytest(release long.cluster-upgrade "cluster/test_upgrade.py -m long" LONG TIMEOUT 4800 NEEDS setup.peers)
-pytest(release apache.cluster-upgrade "cluster/test_upgrade.py -m apache" APACHE TIMEOUT 3600 NEEDS setup.peers)
+pytest(release apache.cluster-upgrade "cluster/test_upgrade.py -m apache" APACHE ALONE TIMEOUT 3600 NEEDS setup.peers)
 
 # The stand-in for a cluster of Iggy 0.10: its own rules, and the gateway in front of it.
 pytest(release standin.rules "standin/test_rules.py standin/test_fairness.py" TIMEOUT 600 NEEDS setup.peers)
@@ -353,6 +353,7 @@ foreach(scenario ${scenarios})
   pytest(release apache.faults.${name} "apache/test_scenarios.py::test_${scenario} -m apache -s" APACHE TIMEOUT 600 NEEDS setup.peers)
 endforeach()
 pytest(release apache.crowd "apache/test_crowd.py -m apache -s" APACHE ALONE TIMEOUT 1200 NEEDS setup.peers)
+pytest(release apache.ends "apache/test_ends.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 pytest(release apache.main-job "apache/test_main_job.py -m apache" APACHE TIMEOUT 900 NEEDS setup.peers)
 pytest(release apache.compose "apache/test_compose.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 pytest(release apache.storage "apache/test_storage.py -m apache" APACHE TIMEOUT 900 NEEDS setup.peers)

@@ -141,7 +141,9 @@ class Books:
 def create_tables(gateways):
     """With the current program, which then ends."""
     with gateways.add(1, program=None, CLUSTER="off"), gateways.connect(1) as conn:
-        assert mktopic(conn, "first", 1, {SETTING: str(FIRST_VALUE)}) == 0
+        assert mktopic(conn, "first") == 0
+        change = {"type": TOPIC_RESOURCE, "name": "first", "configs": [BALLAST]}
+        wait_until(lambda: conn.rq("IncrementalAlterConfigs", 1, {"res": [change]})["res"][0]["err"] == 0)
         wait_until(lambda: try_commit(conn, LONG, "first", 0)["err"] == 0)
 
 
@@ -167,6 +169,8 @@ def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kin
     gateways = Gateways(kind, 0, str(tmp_path), program=old, CLUSTER=cluster, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
     if kind == "cluster":
         gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the test reads with protocol 0.11
+    elif kind == "apache-cluster":
+        gateways.server.inbox = 65_536  # a node never gets back the writes that a full inbox drops
 
     def settle():
         for one in gateways.nodes.values():

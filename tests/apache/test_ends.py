@@ -1,0 +1,46 @@
+"""The end of a partition, as a gateway that has not written to it sees it in front of Apache's three nodes."""
+
+import time
+
+import nodes
+import pytest
+from asks import LATEST
+from gateways import Gateways
+from kwire import batch, list_offset, mktopic, perr, produce
+from ledger import Ledger
+from traffic import until
+
+pytestmark = pytest.mark.apache
+
+ELECTION_SECONDS = 9  # keeps the logins of the test out of an election, where one can block Iggy (README.md)
+
+
+def served(request):
+    """The answer for one partition, once it has no error."""
+    part = until(lambda: (one := request())["err"] == 0 and one, 120)
+    assert part, request()
+    return part
+
+
+def test_after_a_failover_another_gateway_knows_the_end_of_a_new_topic(tmp_path):
+    """The primary of a new partition is then not the leader of the metadata, and a gateway that has not
+    written to the partition has not met its primary."""
+    with Gateways("apache-cluster", 2, str(tmp_path)) as gateways:
+        iggy, ledger = gateways.server, Ledger()
+        iggy.stop(0)
+        time.sleep(ELECTION_SECONDS)
+        iggy.start(0)
+        time.sleep(ELECTION_SECONDS)
+        assert until(lambda: set(nodes.leaders(iggy).values()) in ({1}, {2}), 120), nodes.leaders(iggy)
+        gateways.settle()
+
+        with gateways.connect(1) as writer, gateways.connect(2) as asker:
+            assert mktopic(writer, "new") == 0
+            for number in range(20):
+                data = batch([(None, b"%d" % number)])
+                offset = served(lambda data=data: perr(produce(writer, [("new", 0, data)])))["base"]
+                ledger.acknowledge(0, offset, number)
+
+                question = ledger.question()
+                question.answer_end("gateway 2", 0, served(lambda: list_offset(asker, "new", 0, LATEST))["off"])
+        assert not ledger.verdict()
