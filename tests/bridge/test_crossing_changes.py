@@ -141,3 +141,19 @@ def test_the_turn_of_a_paused_gateway_expires_and_it_adds_nothing_when_it_wakes(
         assert error(held.recv()) != 0
         assert grow(holder, "t", 7) == 0
         assert has_partitions(admin, "t", 7)
+
+
+def test_a_deletion_removes_the_claim_of_a_killed_gateway():
+    def deleted(admin, timeout_ms):
+        return error(admin.conn.rq("DeleteTopics", 4, {"names": ["t"], "timeout": timeout_ms})) == 0
+
+    with Bridge("0.11") as bridge, behind_a_proxy(bridge) as (holder, proxy):
+        admin = Admin(bridge.gateway)
+        admin.create("t", {})
+        hold_the_turn(holder, proxy, 2000)
+        holder.gateway.kill()
+        assert deleted(admin, 30000)
+
+        admin.create("t", {})
+        assert bridge.gateway.stop() == 0
+        assert deleted(Admin(bridge.gateway.start()), 4000)  # the claim lasted longer

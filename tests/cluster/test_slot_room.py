@@ -156,6 +156,9 @@ def test_offsets_go_with_a_deleted_topic_but_not_with_a_hidden_one(one, tmp_path
         # A list of groups reads the list of topics, which the gateway would otherwise do within a minute.
         wait_until(lambda: conn.rq("ListGroups", 4) and slot_bytes(one) < len(METADATA))
 
+        assert mktopic(conn, "large", 1000) == 0
+        assert REFUSED in stored(conn, offsets("g", "large", 1000))
+
     with restarted(one, TOPIC_MAP_PATH=topic_map) as conn:
         request = {"group": "g", "topics": [{"name": "hidden", "parts": [0]}]}
         wait_until(lambda: conn.rq("OffsetFetch", 7, request)["err"] == 0)

@@ -14,7 +14,7 @@ static struct rig rig;
 
 static enum status set(const char *group, struct backend_group_settings before,
                        struct backend_group_settings settings) {
-    struct backend_group_change change = {str_of(group), before, settings, ST_OK};
+    struct backend_group_change change = {str_of(group), before, settings, ST_OK, NULL};
     struct backend_configure_groups call = {
         .parts = &change, .parts_count = 1, .deadline_ms = clock_ms() + LONG_MS};
     RUN(&rig, configure_groups, &call);
@@ -59,8 +59,8 @@ TEST(a_change_of_what_is_no_longer_there_is_not_made) {
 }
 
 TEST(a_group_change_past_its_deadline_or_refused_before_is_not_made) {
-    struct backend_group_change changes[] = {{STR("a"), NONE, SETTINGS(50000, 0), ST_OK},
-                                             {STR("b"), NONE, SETTINGS(50000, 0), ST_INVALID}};
+    struct backend_group_change changes[] = {{STR("a"), NONE, SETTINGS(50000, 0), ST_OK, NULL},
+                                             {STR("b"), NONE, SETTINGS(50000, 0), ST_INVALID, NULL}};
     struct backend_configure_groups call = {.parts = changes, .parts_count = 2, .deadline_ms = clock_ms()};
     rig_open(&rig, test_dir(), false);
     RUN(&rig, configure_groups, &call);
@@ -104,7 +104,7 @@ TEST(groups_with_settings_have_a_number_that_ends_somewhere) {
 }
 
 TEST(a_group_change_without_memory_changes_nothing) {
-    struct backend_group_change change = {STR("g"), NONE, SETTINGS(50000, 0), ST_OK};
+    struct backend_group_change change = {STR("g"), NONE, SETTINGS(50000, 0), ST_OK, NULL};
     struct backend_configure_groups call = {
         .parts = &change, .parts_count = 1, .deadline_ms = clock_ms() + LONG_MS};
     rig_open(&rig, test_dir(), false);

@@ -6,11 +6,8 @@
  *
  * Only an answer of the leader to a request after the topic's last commit counts, and never an error. Even
  * that answer can mislead: a deposed leader lacks new topics, and a wrong topic map hides old ones. So a
- * topic's offsets are deleted in three cases:
- *
- *   - the topic existed in this tenure, and has been missing for GONE_MS;
- *   - it has been missing for GONE_MS, and its last commit is older than UNSEEN_KEEP_MS;
- *   - it is missing, and a commit finds no room in the slot.
+ * topic's offsets are deleted only if it existed in this tenure, or its last commit is older than
+ * UNSEEN_KEEP_MS. It must have been missing for GONE_MS, unless a commit finds no room in the slot.
  */
 #include "backend/iggy/commits/commits_impl.h"
 #include "backend/iggy/topics/parts_lookup.h"
@@ -45,6 +42,7 @@ struct commits_sweep {
     struct commits *commits;
     uint64_t tenures[CLUSTER_SLOTS]; /* of the slots that it sweeps; 0 for the others */
     bool is_pressed[CLUSTER_SLOTS];  /* a commit waits for room */
+    bool is_unsure[CLUSTER_SLOTS];   /* the lookup of one of its topics has failed */
     int64_t asked_ms;                /* when the lookups began */
     struct listing_lookup topics;
     struct arena memory;
@@ -133,8 +131,10 @@ static struct commits_slot *sweep_slot(const struct commits_sweep *sweep, int32_
 /* After an error, the next tick continues the commits that wait, so that no sweep is repeated at once. */
 static void sweep_end(struct commits_sweep *sweep, enum status st) {
     struct commits *c = sweep->commits;
+    bool is_unsure = false;
     for (int32_t i = 0; i < CLUSTER_SLOTS; i++) {
-        if (sweep->is_pressed[i] && !st)
+        is_unsure |= sweep->is_unsure[i];
+        if (sweep->is_pressed[i] && !st && !sweep->is_unsure[i])
             c->slots[i].cleared_sweep = c->sweeps_count;
         c->slots[i].lacks_room &= !sweep->is_pressed[i]; /* a commit that still waits sets it again */
         c->slots[i].room.is_measured = false;
@@ -145,7 +145,7 @@ static void sweep_end(struct commits_sweep *sweep, enum status st) {
     mem_free(sweep->suspects);
     mem_free(sweep);
     c->is_sweeping = false;
-    if (!st)
+    if (!st && !is_unsure)
         commits_run_calls(c);
 }
 
@@ -223,7 +223,7 @@ static bool suspect_judge(struct commits_sweep *sweep, const struct sweep_suspec
     const struct commits_slot *s = sweep_slot(sweep, suspect->slot);
     struct swept_topic *t = s ? topic_find(s, &suspect->old_id) : NULL;
     if (suspect->status && suspect->status != ST_NOT_FOUND) {
-        sweep->problem = suspect->status;
+        sweep->is_unsure[suspect->slot] = true;
         return false;
     }
     if (!t || t->seen_ms > sweep->asked_ms)
@@ -299,11 +299,12 @@ static bool topic_is_suspect(struct swept_topic *t, const struct listing *list, 
         return false;
     }
 
-    const bool is_kept = t->seen_ms == 0 ? t->is_recent : list->requested_ms < t->seen_ms;
+    const bool may_be_hidden = t->seen_ms == 0 && t->is_recent;
+    const bool is_kept = list->requested_ms < t->seen_ms;
     const bool is_due = t->missing_ms == 0 || clock_ms() - t->missing_ms >= GONE_MS;
 
     /* A topic that an Iggy client has renamed keeps its id, and may get its name back. */
-    return (is_pressed || (!is_kept && is_due)) && !listing_find_id(list, &t->id);
+    return !may_be_hidden && (is_pressed || (!is_kept && is_due)) && !listing_find_id(list, &t->id);
 }
 
 static enum status slot_find_suspects(struct commits_sweep *sweep, struct commits_slot *s) {

@@ -83,7 +83,8 @@ enum status settings_after(struct setting_list before, const struct backend_chan
 enum status settings_note_limits(struct setting_list *list, const struct topic_rules *rules,
                                  const struct topic_update *update, struct arena *a) {
     const struct topic_rules limits = as_limits(*rules);
-    const struct str ms = arena_printf(a, "%lld", (long long)limits.retention_ms);
+    const struct str ms =
+        arena_printf(a, "%lld", limits.retention_ms > RETENTION_MS_MAX ? -1 : (long long)limits.retention_ms);
     const struct str bytes = arena_printf(a, "%lld", (long long)limits.retention_bytes);
     if (ms.len < 0 || bytes.len < 0)
         return ST_NO_MEMORY;

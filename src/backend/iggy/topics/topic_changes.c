@@ -45,6 +45,7 @@ static void change_release_part(struct change *c) {
     metadata_unref(c->lookup.metadata);
     c->lookup.metadata = NULL;
     iggy_request_release(&c->request);
+    c->request = (struct iggy_request){0};
     arena_release(&c->memory);
     change_next(c);
 }
@@ -55,6 +56,7 @@ static void change_on_turn_ended(struct op *op) {
 
 void change_end_part(struct change *c, enum status st) {
     c->part->status = st;
+    c->turn.is_in_doubt |= st && c->turn.claims && c->request.op.status && c->request.may_have_landed;
     if (c->turn.is_held)
         turn_give_back(&c->turn, change_on_turn_ended);
     else

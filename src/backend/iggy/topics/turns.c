@@ -68,6 +68,7 @@ static void slot_take(struct topic_turn *t, const struct settings_entry *entry) 
     t->is_held = !slot->holder && now_ms >= slot->doubt_until_ms && now_ms >= slot->expires_ms;
     if (t->is_held) {
         slot->holder = t;
+        t->claims |= claim_ms > 0; /* so that giving the turn back ends the abandoned claim for all */
         t->follows_doubt = claim_ms > 0 || slot->doubt_until_ms > 0;
     }
     pthread_mutex_unlock(&turns->lock);

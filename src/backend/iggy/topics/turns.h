@@ -7,7 +7,7 @@
  * which it lasts. Only the first claim of a revision counts. The revision after it gives the turn back.
  *
  * A holder sends no request after its deadline. Its claim lasts TURN_GRACE_MS longer, and other gateways count
- * that time from the moment at which they first read it. So no two clocks are compared.
+ * that time from their first wait for it. So no two clocks are compared.
  */
 #ifndef BACKEND_IGGY_TURNS_H
 #define BACKEND_IGGY_TURNS_H
