@@ -91,7 +91,7 @@ static void partition_compare(struct import_group *g, struct str group, struct e
         return;
 
     int64_t logged = entries_offset(log, group, key),
-            value = note_import(&note, logged, mirrored, g->changed_wall_ms);
+            value = note_import(&note, logged, mirrored, g->changed_wall_ms, clock_wall_ms());
     if (mirrored == NO_OFFSET && g->may_be_wiped)
         value = logged;
 

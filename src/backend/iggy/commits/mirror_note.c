@@ -52,13 +52,27 @@ bool note_doubts(const struct mirror_note *n, int64_t value) {
     return value == n->announced;
 }
 
-int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored, int64_t changed_wall_ms) {
+/*
+ * With equal times the mirror still has the change that the note knows. Another value then comes from a commit
+ * that the time of this change hides.
+ */
+static bool is_loss(const struct mirror_note *n, int64_t mirrored, int64_t changed_wall_ms) {
+    if (changed_wall_ms == n->doubted_wall_ms)
+        return changed_wall_ms == 0 || mirrored == NO_OFFSET;
+    return changed_wall_ms < n->doubted_wall_ms;
+}
+
+int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored, int64_t changed_wall_ms,
+                    int64_t wall_ms) {
     ASSERT_ALWAYS(mirrored >= NO_OFFSET);
-    bool is_from_cluster = mirrored == n->settled || note_doubts(n, mirrored);
-    bool is_loss = logged != NO_OFFSET && changed_wall_ms <= n->doubted_wall_ms;
+    const bool has_times = changed_wall_ms <= wall_ms && n->doubted_wall_ms <= wall_ms;
+    const bool is_from_cluster = mirrored == n->settled || note_doubts(n, mirrored);
+    const bool is_lost = logged != NO_OFFSET && has_times && is_loss(n, mirrored, changed_wall_ms);
 
     n->settled = mirrored;
-    if (n->doubts_count == 0 && changed_wall_ms > n->doubted_wall_ms && changed_wall_ms != INT64_MAX)
+    if (n->doubted_wall_ms > wall_ms)
+        n->doubted_wall_ms = wall_ms;
+    if (n->doubts_count == 0 && has_times && changed_wall_ms > n->doubted_wall_ms)
         n->doubted_wall_ms = changed_wall_ms;
-    return is_from_cluster || is_loss ? logged : mirrored;
+    return is_from_cluster || is_lost ? logged : mirrored;
 }

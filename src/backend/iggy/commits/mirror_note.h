@@ -51,6 +51,8 @@ bool note_doubts(const struct mirror_note *n, int64_t value);
 /*
  * The value `mirrored` was read from the mirror. Returns the value that the log must have.
  * changed_wall_ms  no gateway without CLUSTER has changed the group after this time; INT64_MAX: unknown
+ * wall_ms          the present. A later time, also in the note, counts as unknown
  */
-int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored, int64_t changed_wall_ms);
+int64_t note_import(struct mirror_note *n, int64_t logged, int64_t mirrored, int64_t changed_wall_ms,
+                    int64_t wall_ms);
 #endif

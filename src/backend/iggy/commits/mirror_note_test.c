@@ -46,7 +46,7 @@ static bool commit_while_off(struct note_history *h, int64_t value) {
     bool is_covered = is_known || (h->unconfirmed_count > NOTE_DOUBTS_MAX && has_below && has_above);
 
     h->confirmed = h->mirrored = value;
-    h->logged = note_import(&h->note, h->logged, value, INT64_MAX);
+    h->logged = note_import(&h->note, h->logged, value, INT64_MAX, 0);
     CHECK(is_covered || h->logged == value);
     return !is_covered;
 }
@@ -67,7 +67,7 @@ TEST(a_mirror_note_keeps_the_last_commit_in_random_histories) {
             } else if (action == 5) {
                 imports += commit_while_off(&h, draw(&h, VALUES) - 1);
             } else { /* all gateways restart */
-                CHECK_EQ(note_import(&h.note, h.logged, h.mirrored, INT64_MAX), h.logged);
+                CHECK_EQ(note_import(&h.note, h.logged, h.mirrored, INT64_MAX, 0), h.logged);
                 h.confirmed = h.mirrored;
             }
         }
@@ -90,20 +90,41 @@ TEST(a_mirror_note_of_a_deleted_offset_stays_while_a_write_may_arrive) {
 TEST(a_mirror_that_has_lost_a_write_does_not_overrule_the_log) {
     enum { OFF_MS = 100, ON_MS = 200, LATER_MS = 300 };
     struct mirror_note imported = NOTE_BLANK;
-    CHECK_EQ(note_import(&imported, NO_OFFSET, 10, OFF_MS), 10);
+    CHECK_EQ(note_import(&imported, NO_OFFSET, 10, OFF_MS, LATER_MS), 10);
 
     struct mirror_note written = imported, n = imported;
-    CHECK_EQ(note_import(&n, 10, NO_OFFSET, OFF_MS), 10);
+    CHECK_EQ(note_import(&n, 10, NO_OFFSET, OFF_MS, LATER_MS), 10);
     note_announce(&written, 20, ON_MS);
     note_confirm(&written, ON_MS);
 
     const int64_t left[] = {10, NO_OFFSET};
     for (size_t i = 0; i < COUNT_OF(left); i++) {
         n = written;
-        CHECK_EQ(note_import(&n, 20, left[i], OFF_MS), 20);
+        CHECK_EQ(note_import(&n, 20, left[i], OFF_MS, LATER_MS), 20);
         CHECK(note_is_due(&n, 20, false));
 
         n = written;
-        CHECK_EQ(note_import(&n, 20, left[i], LATER_MS), left[i]);
+        CHECK_EQ(note_import(&n, 20, left[i], LATER_MS, LATER_MS), left[i]);
     }
+}
+
+TEST(a_time_in_the_future_hides_no_commit_from_the_import) {
+    enum { OFF_MS = 100, NOW_MS = 200, AHEAD_MS = 300, LATER_MS = 400 };
+    struct mirror_note imported = NOTE_BLANK;
+    CHECK_EQ(note_import(&imported, NO_OFFSET, 10, AHEAD_MS, NOW_MS), 10);
+    CHECK(imported.doubted_wall_ms <= NOW_MS);
+
+    struct mirror_note ahead = imported, n = imported;
+    ahead.doubted_wall_ms = AHEAD_MS;
+    const int64_t presents[] = {NOW_MS, LATER_MS};
+    for (size_t i = 0; i < COUNT_OF(presents); i++) {
+        n = imported;
+        CHECK_EQ(note_import(&n, 10, 50, AHEAD_MS, presents[i]), 50);
+        n = ahead;
+        CHECK_EQ(note_import(&n, 10, 50, AHEAD_MS, presents[i]), 50);
+        CHECK(n.doubted_wall_ms <= presents[i]);
+    }
+
+    n = ahead;
+    CHECK_EQ(note_import(&n, 10, 50, OFF_MS, NOW_MS), 50);
 }
