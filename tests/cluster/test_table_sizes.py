@@ -12,6 +12,7 @@ from bridge import gateway
 from gateways import PROBES, Gateways
 from kwire import Conn, encode, fetch_all, mktopic
 from metrics import metrics
+from permissions import PASSWORD, Root
 from relay import Relay
 from server import wait_until
 
@@ -21,6 +22,7 @@ OFFSETS, SETTINGS = b"kgo\1", b"kts\1"
 TOPIC, OWN = 2, 1
 LIST_KEYS = [f"{side}.replication.throttled.replicas" for side in ("leader", "follower")]
 LONG_ID = "x" * 250  # with protocol 0.12, only such groups use the topic of offsets
+READ_ONLY = b"\0\0\0\0\0\1\0\1\1\0\0"  # read_streams, read_topics, poll_messages
 APACHE = [pytest.param(kind, marks=pytest.mark.apache) for kind in ("apache", "apache-cluster")]
 
 
@@ -143,6 +145,25 @@ def test_two_gateways_trim_both_topics_and_keep_every_row(kind):
             work.check(conn)
         assert start_bytes(gateways, work.check) <= START_MAX
         assert not any("has lost" in gateways[node].log() for node in (1, 2, 3))
+
+
+def test_small_requests_trim_the_offsets_and_a_gateway_that_may_only_read_follows():
+    idle, busy = [f"{'x' * 12_000}idle-{n}" for n in range(8)], ["x" * 12_000]
+    with plain("0.11", IGGY_MAX_MESSAGE_SIZE="48KiB") as gateways:
+        writer = start(gateways, 1)
+        assert mktopic(writer, "t") == 0
+        wait_until(lambda: try_commit(writer, idle[0], "t", 7)["err"] == 0)
+        commit_rounds(writer, idle, 1, [7])
+
+        Root(gateways.server.iggy_address).create("reader", READ_ONLY)
+        gateways.add(2, IGGY_USERNAME="reader", IGGY_PASSWORD=PASSWORD).start()
+        reader = gateways.cleanup.enter_context(gateways.connect(2))
+        assert has_commits(reader, idle, 1, 7)
+
+        commit_rounds(writer, busy, 1, range(750))
+        wait_until(lambda: 0 < space(gateways, OFFSETS) <= SPACE_MAX)
+        assert has_commits(reader, idle, 1, 7)
+        assert has_commits(reader, busy, 1, 749)
 
 
 @pytest.mark.long

@@ -289,7 +289,7 @@ static bool gateway_checkpoint(struct log_replay *g) {
     struct log_copies copies;
     struct model_request request;
     request.count = 0;
-    log_copies_init(&copies);
+    log_copies_init(&copies, model.faults.delays && below(2) ? 300 : LOG_COPIES_BYTES);
     CHECK_EQ(replay_copy(g, &copies), ST_OK);
     for (int32_t i = 0; i < copies.count; i++) {
         struct stored_message *m = message_add(&request, &(struct log_label){.kind = LABEL_COPY});
@@ -297,6 +297,7 @@ static bool gateway_checkpoint(struct log_replay *g) {
         memcpy(m->payload, copies.items[i].ptr, (size_t)copies.items[i].len);
         m->payload_len = copies.items[i].len;
     }
+    g->copy_rows_left = copies.rows_left;
     log_copies_release(&copies);
 
     if (request.count > 0)

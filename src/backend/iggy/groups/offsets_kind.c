@@ -1,5 +1,7 @@
 #include "backend/iggy/groups/offsets_kind.h"
 
+#define OFFSET_BYTES_MAX 30 /* in a message, with the head of its topic but without the name */
+
 static enum status kind_apply(void *table, struct bytes payload) {
     return offsets_message_is_newer(payload) ? ST_UNSUPPORTED : offsets_table_apply(table, payload);
 }
@@ -28,11 +30,12 @@ static enum status offset_copy(void *user, const struct topic_incarnation *topic
     if (c->deletes ? other >= 0 : other == offset)
         return ST_OK;
 
-    enum status st = c->has_message ? ST_OK : offsets_message_begin(&c->message, c->group);
+    if (c->has_message && (int64_t)c->message.out.bytes + OFFSET_BYTES_MAX + topic->name.len > c->room)
+        return ST_AGAIN;
+
+    const enum status st = c->has_message ? ST_OK : offsets_message_begin(&c->message, c->group);
     c->has_message = true;
-    if (!st)
-        st = offsets_message_put(&c->message, topic, partition, c->deletes ? -1 : offset);
-    return !st && (int64_t)c->message.out.bytes >= c->room ? ST_AGAIN : st;
+    return st ? st : offsets_message_put(&c->message, topic, partition, c->deletes ? -1 : offset);
 }
 
 static enum status group_copy_finish(struct group_copy *c, struct log_copies *out) {
@@ -45,24 +48,27 @@ static enum status group_copy_finish(struct group_copy *c, struct log_copies *ou
     return log_copies_add(out, (struct bytes){payload, (int32_t)c->message.out.bytes});
 }
 
-static enum status groups_copy(const struct offsets_table *from, const struct offsets_table *other,
-                               bool deletes, struct log_copies *out) {
-    enum status st = ST_OK;
-    for (size_t i = 0; !st && !log_copies_are_full(out) && i < from->groups.count; i++) {
-        struct group_copy c = {other, offsets_table_group(from, i), deletes,
-                               .room = LOG_COPIES_BYTES - out->bytes};
-        st = offsets_table_each(from, c.group, offset_copy, &c);
-        if (c.has_message && (!st || st == ST_AGAIN))
-            st = group_copy_finish(&c, out);
-        offsets_message_release(&c.message);
-    }
-    return st;
+/* Deletions come first: offsets of a later topic with the same name would keep the others out. */
+static enum status row_copy(const struct log_rows *rows, size_t number, struct log_copies *out) {
+    const struct offsets_table *table = rows->table, *shadow = rows->shadow;
+    const bool deletes = number < shadow->groups.count;
+    const struct offsets_table *from = deletes ? shadow : table;
+    struct group_copy c = {.other = deletes ? table : shadow,
+                           .group =
+                               offsets_table_group(from, deletes ? number : number - shadow->groups.count),
+                           .deletes = deletes,
+                           .room = out->bytes_max - out->bytes - LOG_MESSAGE_OVERHEAD};
+
+    const enum status st = offsets_table_each(from, c.group, offset_copy, &c);
+    const enum status finished =
+        c.has_message && (!st || st == ST_AGAIN) ? group_copy_finish(&c, out) : ST_OK;
+    offsets_message_release(&c.message);
+    return finished ? finished : st;
 }
 
-/* Deletions come first: offsets of a later topic with the same name would keep the others out. */
 static enum status kind_copy(const void *table, const void *shadow, struct log_copies *out) {
-    const enum status st = groups_copy(shadow, table, true, out);
-    return st ? st : groups_copy(table, shadow, false, out);
+    const struct offsets_table *t = table, *s = shadow;
+    return log_copies_walk(out, &(struct log_rows){t, s, s->groups.count + t->groups.count, row_copy});
 }
 
 /* ---- sizes ---- */

@@ -235,20 +235,20 @@ static enum status row_copy(const struct settings_row *row, const struct setting
     return st ? st : copy_add(out, &row->entry);
 }
 
-static enum status kind_copy(const void *table, const void *shadow_table, struct log_copies *out) {
-    const struct settings_table *t = table, *shadow = shadow_table;
-    enum status st = ST_OK;
-    for (size_t i = 0; !st && !log_copies_are_full(out) && i < shadow->rows.count; i++) {
-        const struct settings_row *row = shadow->rows.rows[i];
-        if (!sorted_find(&t->rows, compare_id, &row->entry.id))
-            st = copy_deletion(out, &row->entry.id);
+static enum status row_copy_at(const struct log_rows *rows, size_t number, struct log_copies *out) {
+    const struct settings_table *t = rows->table, *shadow = rows->shadow;
+    if (number < shadow->rows.count) {
+        const struct settings_row *row = shadow->rows.rows[number];
+        return sorted_find(&t->rows, compare_id, &row->entry.id) ? ST_OK : copy_deletion(out, &row->entry.id);
     }
 
-    for (size_t i = 0; !st && !log_copies_are_full(out) && i < t->rows.count; i++) {
-        const struct settings_row *row = t->rows.rows[i];
-        st = row_copy(row, sorted_find(&shadow->rows, compare_id, &row->entry.id), out);
-    }
-    return st;
+    const struct settings_row *row = t->rows.rows[number - shadow->rows.count];
+    return row_copy(row, sorted_find(&shadow->rows, compare_id, &row->entry.id), out);
+}
+
+static enum status kind_copy(const void *table, const void *shadow, struct log_copies *out) {
+    const struct settings_table *t = table, *s = shadow;
+    return log_copies_walk(out, &(struct log_rows){t, s, s->rows.count + t->rows.count, row_copy_at});
 }
 
 static int64_t kind_bytes(const void *table) {

@@ -86,6 +86,10 @@ static void batch_on_sent(struct op *op) {
     appends_continue(log);
 }
 
+int64_t appends_room(const struct topic_log *log) {
+    return log->loop->bridge->settings.send_bytes_max - SEND_HEAD_BYTES;
+}
+
 static int64_t append_bytes(const struct topic_log_append *a) {
     return a->copies ? a->copies->bytes : LOG_MESSAGE_OVERHEAD + a->payload.len;
 }
@@ -105,7 +109,7 @@ static enum status batch_add(struct topic_send *send, const struct topic_log_app
 /* Moves the appends of one batch to `sent`. Returns their earliest deadline. */
 static int64_t batch_fill(struct topic_log *log) {
     struct log_appends *all = &log->appends;
-    const int64_t room = log->loop->bridge->settings.send_bytes_max - SEND_HEAD_BYTES;
+    const int64_t room = appends_room(log);
     const int64_t shared_room =
         room < LOG_BATCH_BYTES - SEND_HEAD_BYTES ? room : LOG_BATCH_BYTES - SEND_HEAD_BYTES;
     int64_t bytes = 0, deadline_ms = INT64_MAX;

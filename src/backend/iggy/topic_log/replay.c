@@ -139,6 +139,7 @@ static void range_add(struct log_replay *r, const struct log_message *m) {
 static void shadow_restart(struct log_replay *r) {
     r->kind->release(r->shadow);
     r->range.has_begun = false;
+    r->copy_rows_left = 0;
 }
 
 static enum status table_apply(struct log_replay *r, const struct log_message *m) {
@@ -215,6 +216,7 @@ static enum status follow_add(struct log_replay *r, const struct log_message *m,
         if (r->kind->check_copy(r->table, m->payload)) {
             r->stale_from = r->stale_until == 0 ? m->offset : r->stale_from;
             r->stale_until = m->offset + 1;
+            r->copy_rows_left = 0; /* the repair comes first */
         }
     } else if (has_rows(m)) {
         *outcome_out = table_apply(r, m);
@@ -326,6 +328,7 @@ bool replay_is_due(const struct log_replay *r, int64_t wall_ms) {
 
 enum status replay_copy(const struct log_replay *r, struct log_copies *out) {
     ASSERT_ALWAYS(r->phase == REPLAY_EXACT && !r->has_unknown);
+    out->rows_left = r->copy_rows_left;
     return r->kind->copy(r->table, r->shadow, out);
 }
 

@@ -73,6 +73,7 @@ struct log_replay {
     /* The table of a reader that begins at range.base and applies copies. Also the range of a restore. */
     void *shadow; /* owned */
     struct replay_range range;
+    size_t copy_rows_left; /* log_copies.rows_left of the last copies that were sent; the caller sets it */
     uint64_t stale_from, stale_until; /* these offsets have outdated copies, which no checkpoint covers */
     bool has_unknown;                 /* a message has a later version, so this reader cannot copy all rows */
 

@@ -78,14 +78,14 @@ static void round_succeed(struct topic_log *log) {
 
 /* ---- marks ---- */
 
-static bool is_refusal(enum status st) {
-    return st == ST_DENIED || st == ST_POLICY || st == ST_BAD_NAME || st == ST_INVALID || st == ST_REFUSED;
-}
-
+/* A gateway that may not write loads the table again, as far as it knows the end. */
 static void round_on_marked(struct op *op) {
     struct topic_log *log = container_of(op, struct topic_log, round.mark.op);
     struct log_round *r = &log->round;
-    if (is_refusal(op->status) && log_deny(log, op->status)) {
+    if (log_is_refusal(op->status)) {
+        log_deny(log, op->status);
+        if (r->is_overtaken && log->known.next > r->end_min)
+            r->end_min = log->known.next;
         pass_begin(log, PASS_ANEW);
     } else if (op->status || r->mark.end == 0) {
         round_end(log, op->status ? op->status : ST_UNAVAILABLE);
@@ -110,7 +110,8 @@ static void round_mark(struct topic_log *log) {
 
 static void pass_end(struct topic_log *log) {
     const struct log_round *r = &log->round;
-    const bool is_empty = log->is_denied && !r->problem && round_replay(log)->phase == REPLAY_BEGIN;
+    const bool may_be_empty = log->is_denied || (log_is_refusal(r->mark.op.status) && r->end_min == 0);
+    const bool is_empty = may_be_empty && !r->problem && round_replay(log)->phase == REPLAY_BEGIN;
 
     if (r->is_whole || is_empty) {
         round_succeed(log);
@@ -157,6 +158,15 @@ static enum status message_add(struct topic_log *log, const struct log_message *
     if (is_known && !outcome)
         atomic_fetch_add(&log->generation, 1);
     pthread_mutex_unlock(&log->lock);
+
+    if (replay->has_unknown && !log->has_warned_of_unknown)
+        log_line(LOG_WARN, "iggy",
+                 "a topic of the gateways keeps growing: a message has an unknown label or version. Upgrade "
+                 "this gateway. If no later version wrote it, save the values, delete the topic and set them "
+                 "again",
+                 LSTR("stream", log->owner->place.stream), LSTR("topic", log->owner->place.topic),
+                 LINT("offset", m->offset));
+    log->has_warned_of_unknown |= replay->has_unknown;
 
     if (!st && outcome != ST_NOT_FOUND)
         log->owner->on_message(log->owner, m, outcome, replay->phase == REPLAY_EXACT && !was_restoring);

@@ -5,7 +5,7 @@
 #include "base/arena.h"
 
 #define LOG_MARK_BYTES_MAX   64
-#define LOG_COPIES_BYTES     (64 << 10) /* copies of this size fill one append */
+#define LOG_COPIES_BYTES     (64 << 10) /* of one append of copies, unless a single row is larger */
 #define LOG_MESSAGE_OVERHEAD 64         /* bytes that Iggy stores with each payload */
 
 /* Messages that repeat rows of a table. */
@@ -13,18 +13,28 @@ struct log_copies {
     struct arena memory; /* for the payloads */
     struct bytes *items; /* owned */
     int32_t count, room;
-    int64_t bytes; /* as Iggy stores them */
+    int64_t bytes, bytes_max; /* as Iggy stores them */
+    size_t rows_left; /* where log_copies_walk continues, counted from the last row; 0: at the first */
 };
 
-void log_copies_init(struct log_copies *copies);
+/* bytes_max: what one append can take. */
+void log_copies_init(struct log_copies *copies, int64_t bytes_max);
 void log_copies_release(struct log_copies *copies); /* copies may be zeroed, or released already */
 
 /* payload: in copies->memory. ST_NO_MEMORY. */
 enum status log_copies_add(struct log_copies *copies, struct bytes payload) MUST_USE;
 
-static inline bool log_copies_are_full(const struct log_copies *copies) {
-    return copies->bytes >= LOG_COPIES_BYTES;
-}
+/* The rows of a shadow and then those of its table, numbered from 0. */
+struct log_rows {
+    const void *table, *shadow;
+    size_t count;
+
+    /* Adds the copies that one row needs. ST_AGAIN: some of them, because the next would exceed bytes_max. */
+    enum status (*copy)(const struct log_rows *rows, size_t number, struct log_copies *out);
+};
+
+/* Does the work of table_kind.copy. out: empty. ST_NO_MEMORY. */
+enum status log_copies_walk(struct log_copies *out, const struct log_rows *rows) MUST_USE;
 
 struct table_kind {
     size_t size;         /* of the table's struct, which is an empty table when it is zeroed */
@@ -40,8 +50,8 @@ struct table_kind {
     bool (*check_copy)(void *table, struct bytes payload);
 
     /*
-     * Adds the messages that make `shadow` equal to `table`, and none if the two are equal. Ends early, after
-     * a whole row, when `out` is full. ST_NO_MEMORY.
+     * Adds messages that make `shadow` equal to `table`, and none only if the two are equal. Continues at
+     * out->rows_left, and ends before the row that does not fit, unless that is the first. ST_NO_MEMORY.
      */
     enum status (*copy)(const void *table, const void *shadow, struct log_copies *out);
 

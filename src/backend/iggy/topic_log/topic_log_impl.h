@@ -57,10 +57,11 @@ enum upkeep_state {
 
 struct log_upkeep {
     enum upkeep_state state;
-    struct timer timer;    /* ends a pause, or a hold of the appends */
-    uint64_t tried_base;   /* no segment before this base could be deleted */
-    int32_t waits_count;   /* of TRIM_WAIT in a row */
-    int64_t trim_after_ms; /* 0, or after Iggy has denied a trim */
+    struct timer timer;     /* ends a pause, or a hold of the appends */
+    uint64_t tried_base;    /* no segment before this base could be deleted */
+    int32_t waits_count;    /* of TRIM_WAIT in a row */
+    int64_t trim_after_ms;  /* 0, or after Iggy has denied a trim */
+    int64_t write_after_ms; /* 0, or after a copy, a checkpoint or a claim was refused */
     bool has_unread_copies;
     struct topic_log_call read;
     struct topic_log_append append;
@@ -89,6 +90,7 @@ struct topic_log {
     bool is_loaded;         /* `known` can be continued */
     bool exists;            /* the topic, as far as the last answer has shown */
     bool is_denied;         /* no marks are written */
+    bool has_warned_of_unknown;
     int64_t mark_after_ms;
     struct link reads; /* topic_log_call.waiter */
 
@@ -99,6 +101,11 @@ struct topic_log {
 
 static inline int64_t log_now_ms(const struct topic_log *log) {
     return loop_now_ms(log->loop->loop);
+}
+
+/* Whether an append has failed in a way that a repetition does not mend. */
+static inline bool log_is_refusal(enum status st) {
+    return st == ST_DENIED || st == ST_POLICY || st == ST_BAD_NAME || st == ST_INVALID || st == ST_REFUSED;
 }
 
 /* ---- topic_log.c ---- */
@@ -117,6 +124,9 @@ bool log_deny(struct topic_log *log, enum status st);
 void log_warn_of_loss(const struct topic_log *log);
 
 /* ---- appends.c ---- */
+
+/* The bytes of the largest append, with LOG_MESSAGE_OVERHEAD for each message. May be negative. */
+int64_t appends_room(const struct topic_log *log);
 
 /* Sends the next batch, unless one is under way. */
 void appends_run(struct topic_log *log);

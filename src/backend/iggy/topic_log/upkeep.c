@@ -70,6 +70,24 @@ static void upkeep_fail(struct topic_log *log) {
     upkeep_pause(log, RETRY_MS, failure_on_end);
 }
 
+static void append_fail(struct topic_log *log, enum status st) {
+    struct log_upkeep *u = &log->upkeep;
+    if (!log_is_refusal(st)) {
+        upkeep_fail(log);
+        return;
+    }
+
+    if (u->write_after_ms == 0)
+        log_line(LOG_WARN, "iggy",
+                 "this gateway cannot shorten a topic of the gateways: check the permission send_messages "
+                 "and IGGY_MAX_MESSAGE_SIZE",
+                 LSTR("stream", log->owner->place.stream), LSTR("topic", log->owner->place.topic),
+                 LTEXT("cause", status_text(st)));
+    u->write_after_ms = log_now_ms(log) + DENIED_PAUSE_MS;
+    u->has_unread_copies = false;
+    upkeep_step(log);
+}
+
 /* Of upkeep_read. A round that was denied, or has found no topic, has not loaded the table. */
 static bool read_has_failed(const struct topic_log *log) {
     return log->upkeep.read.op.status || !log->is_loaded || log->is_denied || log->loop->stopping;
@@ -92,7 +110,7 @@ static void checkpoint_on_appended(struct op *op) {
     hold_end(log);
 
     if (op->status)
-        upkeep_fail(log);
+        append_fail(log, op->status);
     else
         upkeep_read(log, checkpoint_on_read);
 }
@@ -136,12 +154,13 @@ static void hold_begin(struct topic_log *log) {
 
 static void checkpoint_prepare(struct topic_log *log) {
     struct log_upkeep *u = &log->upkeep;
-    log_copies_init(&u->copies);
+    log_copies_init(&u->copies, appends_room(log));
     const enum status st = replay_copy(&log->known, &u->copies);
     const bool has_copies = u->copies.count > 0;
 
     if (!st && has_copies && log->appends.is_held) {
         u->has_unread_copies = true;
+        log->known.copy_rows_left = u->copies.rows_left;
         u->append = (struct topic_log_append){.label.kind = LABEL_COPY, .copies = &u->copies};
         topic_log_append_start(log, &u->append, log_now_ms(log) + HOLD_MS, checkpoint_on_appended);
         return;
@@ -194,7 +213,7 @@ static void trim_on_claim_read(struct op *op) {
 static void trim_on_claimed(struct op *op) {
     struct topic_log *log = container_of(op, struct topic_log, upkeep.append.op);
     if (op->status)
-        upkeep_fail(log);
+        append_fail(log, op->status);
     else
         upkeep_read(log, trim_on_claim_read);
 }
@@ -305,7 +324,8 @@ static void trim_begin(struct topic_log *log) {
 static void upkeep_step(struct topic_log *log) {
     struct log_upkeep *u = &log->upkeep;
     const struct log_replay *known = &log->known;
-    const bool can_write = log->is_loaded && !log->is_denied && !log->loop->stopping;
+    const bool can_write =
+        log->is_loaded && !log->is_denied && !log->loop->stopping && log_now_ms(log) >= u->write_after_ms;
     const bool is_due = can_write && replay_is_due(known, clock_wall_ms());
     const bool may_trim = can_write && known->newest.has_begun && known->newest.base != u->tried_base &&
                           log_now_ms(log) >= u->trim_after_ms;
