@@ -96,6 +96,9 @@ struct coordination {
     /* Valid until the caller returns to its loop. */
     struct gateways (*gateways)(struct coordination *c);
 
+    /* Whether `gateways` is likely to lose one within two seconds, after an outage of Iggy. */
+    bool (*is_changing)(struct coordination *c);
+
     /* Makes the epoch of `gateways` rise to at least this number soon. */
     void (*raise_epoch)(struct coordination *c, int32_t epoch_min);
 

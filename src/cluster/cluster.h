@@ -204,6 +204,9 @@ struct cluster_epoch {
 };
 struct cluster_epoch cluster_epoch(const struct cluster_state *c);
 
+/* Whether a gateway of that view has not returned after a stall of the list, and is about to be left out. */
+bool cluster_is_changing(const struct cluster_state *c);
+
 /* Makes the gateways agree on a view with at least this epoch, also if they stay the same. */
 void cluster_raise_epoch(struct cluster_state *c, int32_t epoch_min);
 

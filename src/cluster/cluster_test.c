@@ -136,11 +136,17 @@ TEST(the_silence_of_a_gateway_counts_during_an_election) {
     for (int32_t i = 0; i < 40; i++) {
         begin_cluster((uint64_t)i, 3);
         sim_kill(&gateways[i % 3]);
+        const int64_t election_end_ms = sim.now_ms + 6000;
         for (int32_t partition = 0; partition < CLUSTER_PARTITIONS; partition++)
-            sim.partitions[partition].down_until_ms = sim.now_ms + 6000;
+            sim.partitions[partition].down_until_ms = election_end_ms;
         sim_run(6000);
-        sim_await_owners(4000);
-        CHECK_EQ(gateways[(i + 1) % 3].listed, 2);
+        const struct sim_gateway *other = &gateways[(i + 1) % 3];
+        while (cluster_lease_until_ms(other->state) < sim.now_ms)
+            sim_run(1);
+        CHECK(cluster_is_changing(other->state) || other->listed == 2);
+
+        sim_await_owners(election_end_ms + 4000 - sim.now_ms);
+        CHECK(other->listed == 2 && !cluster_is_changing(other->state));
         end_calm();
     }
 }

@@ -62,28 +62,21 @@ enum status assignment_read(struct str text, int32_t count_min, struct arena *a,
     return ST_OK;
 }
 
-/* Returns the length of the text. to: NULL, or room for all of it. */
-static size_t print(const struct assignment *from, char *to, size_t room) {
-    size_t len = (size_t)snprintf(to, room, "%d", from->epoch);
-    for (const struct int32s *choice = from->choices; choice < from->choices + from->count; choice++) {
-        len += (size_t)snprintf(to ? to + len : NULL, to ? room - len : 0, ";");
-        for (int32_t i = 0; i < choice->count; i++)
-            len += (size_t)snprintf(to ? to + len : NULL, to ? room - len : 0, "%s%d", i > 0 ? "," : "",
-                                    choice->items[i]);
-    }
-    return len;
-}
-
 enum status assignment_write(const struct assignment *from, struct arena *a, struct str *out) {
     assert(from->epoch >= 0 && from->epoch <= ASSIGNMENT_EPOCH_MAX);
-    const size_t len = print(from, NULL, 0);
+    char text[ASSIGNMENT_BYTES_MAX + sizeof ",2147483647"];
+    int32_t len = snprintf(text, sizeof text, "%d", from->epoch);
+
+    for (int32_t p = 0; p < from->count && len <= ASSIGNMENT_BYTES_MAX; p++) {
+        const struct int32s *choice = &from->choices[p];
+        text[len++] = ';';
+        for (int32_t i = 0; i < choice->count && len <= ASSIGNMENT_BYTES_MAX; i++)
+            len +=
+                snprintf(text + len, sizeof text - (size_t)len, "%s%d", i > 0 ? "," : "", choice->items[i]);
+    }
     if (len > ASSIGNMENT_BYTES_MAX)
         return ST_TOO_BIG;
 
-    char *text = arena_take(a, len + 1);
-    if (!text)
-        return ST_NO_MEMORY;
-
-    *out = (struct str){text, (int32_t)print(from, text, len + 1)};
-    return ST_OK;
+    *out = arena_text(a, (struct str){text, len});
+    return out->len < 0 ? ST_NO_MEMORY : ST_OK;
 }

@@ -150,10 +150,10 @@ def test_a_deletion_removes_the_claim_of_a_killed_gateway():
     with Bridge("0.11") as bridge, behind_a_proxy(bridge) as (holder, proxy):
         admin = Admin(bridge.gateway)
         admin.create("t", {})
-        hold_the_turn(holder, proxy, 2000)
+        hold_the_turn(holder, proxy, 10_000)
         holder.gateway.kill()
         assert deleted(admin, 30000)
 
         admin.create("t", {})
         assert bridge.gateway.stop() == 0
-        assert deleted(Admin(bridge.gateway.start()), 4000)  # the claim lasted longer
+        assert deleted(Admin(bridge.gateway.start()), 12_000)  # the claim lasted 15 s

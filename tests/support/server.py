@@ -183,6 +183,7 @@ def wait_until(condition):
     deadline = time.monotonic() + 60
     while not condition():
         assert time.monotonic() < deadline
+        time.sleep(0.002)
 
 
 def free_ports(taken=()):

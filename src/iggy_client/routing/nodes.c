@@ -13,6 +13,7 @@
 #define VOTE_MS                (3 * (int64_t)ROUTING_WATCH_MS)
 #define ELECTION_MS            8000
 #define SETTLE_MS              1500
+#define URGENT_LEAD_MS         300 /* after an election, for the urgent logins of all gateways */
 #define ELECTION_WATCH_MS      200
 #define SPARE_PAUSE_TIMES      9 /* the duration of the last login, so spare ones take a tenth of Iggy's time */
 #define SPARE_PAUSE_MS_MAX     5000
@@ -193,7 +194,7 @@ int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attemp
  * A new leader of Iggy 0.9 takes a login before its followers are ready. They drop it, and the metadata never
  * change again. So logins wait for the end of an election, except those at the old leader.
  */
-static bool login_meets_election(const struct routing *r, int32_t node, int64_t now_ms) {
+static bool login_meets_election(const struct routing *r, int32_t node, bool is_urgent, int64_t now_ms) {
     if (r->version >= IGGY_0_12_0 || !r->is_watched)
         return false;
 
@@ -202,12 +203,12 @@ static bool login_meets_election(const struct routing *r, int32_t node, int64_t 
         if (leader != ROUTING_NO_NODE && leader != node)
             return true;
     }
-    return now_ms < r->settled_ms;
+    return r->settled_ms > 0 && now_ms < r->settled_ms + (is_urgent ? 0 : URGENT_LEAD_MS);
 }
 
 bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms) {
     return r->nodes[node].pause.count > 0 || r->login_pause.count > 0 ||
-           login_meets_election(r, node, now_ms);
+           login_meets_election(r, node, true, now_ms);
 }
 
 /* The entry for another login of this rank. NULL: it must wait. */
@@ -243,7 +244,7 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
     if (probes &&
         ((now_ms < r->probe_until_ms && a->rank != LOGIN_URGENT) || now_ms < r->login_pause.until_ms))
         return false;
-    if (a->logs_in && login_meets_election(r, a->node, now_ms)) {
+    if (a->logs_in && login_meets_election(r, a->node, a->rank == LOGIN_URGENT, now_ms)) {
         r->logins_work = false;
         return false;
     }

@@ -170,6 +170,17 @@ TEST(few_logins_are_under_way_and_each_rank_leaves_room_for_the_next) {
     CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 3);
 }
 
+TEST(after_an_election_an_urgent_login_comes_first) {
+    struct routing_attempt last;
+    start(IGGY_0_11);
+    list_nodes(1, 0);
+    list_nodes(1, 1);
+
+    now += 1500;
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 0);
+    CHECK(logins_begin(LOGIN_URGENT, &last) > 0);
+}
+
 TEST(spare_logins_take_a_tenth_of_the_time) {
     struct routing_attempt last;
     start(IGGY_NEWEST);

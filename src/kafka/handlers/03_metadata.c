@@ -1,27 +1,32 @@
 /*
  * Metadata, v0-v13: the brokers, and topics with the leaders of their partitions (D4-1, D4-10).
  *
- *   metadata_handle -> backend_topics (finds, lists, creates) -> metadata_on_topics: answer
+ *   metadata_handle -> backend_topics (finds, lists, creates) -> metadata_on_topics -> [wait for a view] -> answer
  *
  * - v0 empty, v1+ null: all topics. v1+ empty: none (D4-2). A repeated topic is answered once (D4-4).
  * - With auto-creation, missing topics are created before the response, if the request allows it (D4-5).
  * - Topic ids are in the response from v10, and in the request from v12 (KIP-516). In v10 and v11, an id or a missing name is an invalid request.
  * - v13 has an error for the whole response (KIP-1102).
  */
+#include "backend/coordination.h"
 #include "kafka/admin.h"
 #include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
+#include "net/loop.h"
+#include "net/timer.h"
 
 #define METADATA_WAIT_MS 20000 /* D4-3 */
+#define VIEW_POLL_MS     20
 #define ASK_BY_ID_FROM   12
 #define CREATED_MAX      1000 /* topics that one request creates (D4-5) */
 
 struct metadata {
     struct request *request;
     struct backend_topics topics;
+    struct timer view_poll;
     struct brokers brokers;
     struct metadata_res out;
 };
@@ -120,8 +125,7 @@ static bool parts_add(struct metadata *m) {
     return places != NULL;
 }
 
-static void metadata_on_topics(struct op *op) {
-    struct metadata *m = container_of(op, struct metadata, topics.op);
+static void metadata_answer(struct metadata *m) {
     struct request *r = m->request;
     const struct backend_topics *found = &m->topics;
     if (found->all && found->status) {
@@ -148,6 +152,23 @@ static void metadata_on_topics(struct op *op) {
         if (!topic_add(m, &found->topics[i]))
             return;
     metadata_reply(r, &m->out);
+}
+
+/* A client that gets a leader which is about to be replaced would try it, and then pause (D4-12). */
+static void metadata_on_view_poll(struct timer *t) {
+    struct metadata *m = container_of(t, struct metadata, view_poll);
+    struct request *r = m->request;
+    struct coordination *c = r->kafka->settings.backend->coordination;
+    const int64_t due_ms = loop_now_ms(r->loop) + VIEW_POLL_MS;
+
+    const bool waits = coordination_is_cluster(c) && c->is_changing(c) && due_ms < m->topics.deadline_ms &&
+                       !request_must_end(r);
+    if (!waits || timer_set(loop_timers(r->loop), t, metadata_on_view_poll, due_ms))
+        metadata_answer(m);
+}
+
+static void metadata_on_topics(struct op *op) {
+    metadata_on_view_poll(&container_of(op, struct metadata, topics.op)->view_poll);
 }
 
 /* ---- the request ---- */

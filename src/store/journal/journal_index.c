@@ -77,7 +77,7 @@ static enum status load_blocks(struct journal_index *x, struct indexed_file *fil
         }
     }
 
-    const uint8_t *next;
+    const uint8_t *next = NULL;
     size_t got = 0;
     if (!st && end < w.limit)
         st = file_window_get(&w, end, JOURNAL_BLOCK_HEADER_BYTES, &next, &got);

@@ -138,6 +138,7 @@ static void log_close(struct cluster_log *log) {
     log->state = NULL;
     atomic_store(&log->lease_until_ms, 0);
     atomic_store(&log->step_due_ms, 0);
+    atomic_store(&log->is_changing, false);
     for (int32_t i = 0; state && i < CLUSTER_SLOTS; i++) {
         if (cluster_slot(state, i).tenure != 0)
             log_on_lost(&log->events, i);

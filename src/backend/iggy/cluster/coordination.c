@@ -129,6 +129,10 @@ static struct gateways coordination_gateways(struct coordination *c) {
     return (struct gateways){list->all, list->count, list->epoch.number, list->epoch.is_agreed};
 }
 
+static bool coordination_is_changing(struct coordination *c) {
+    return atomic_load(&log_of(c)->is_changing);
+}
+
 static void coordination_raise_epoch(struct coordination *c, int32_t epoch_min) {
     _Atomic int32_t *asked = &log_of(c)->epoch_min;
     int32_t before = atomic_load(asked);
@@ -213,6 +217,7 @@ int64_t log_publish(struct cluster_log *log) {
     const int64_t due_ms = check_contact(log, now_ms);
     if (log->lists_are_old && cluster_phase(log->state) == CLUSTER_SERVING)
         publish_gateways(log);
+    atomic_store(&log->is_changing, cluster_is_changing(log->state));
 
     /* A lease that ran out during a pause of the process is reported before its renewal. */
     log_report_places(log);
@@ -353,6 +358,7 @@ enum status log_coordination_init(struct cluster_log *log) {
                                               .save = coordination_save,
                                               .place = coordination_place,
                                               .gateways = coordination_gateways,
+                                              .is_changing = coordination_is_changing,
                                               .raise_epoch = coordination_raise_epoch,
                                               .owner = coordination_owner,
                                               .is_moving = coordination_is_moving};

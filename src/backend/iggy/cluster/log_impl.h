@@ -83,7 +83,7 @@ struct cluster_log {
     int32_t shown_epoch;                     /* of the last list that had epochs */
     _Atomic int32_t epoch_min;               /* that any loop has asked for */
     bool lists_are_old;
-    _Atomic bool is_cut_off;
+    _Atomic bool is_cut_off, is_changing;
 };
 
 /* ---- cluster_log.c ---- */

@@ -5,7 +5,7 @@
  *     -> delete_on_answer -> [remove the settings]
  *
  * The turn keeps partitions that are being added from reaching a new topic of the same name. A deletion stores
- * no claim, so that it needs no write to the settings log.
+ * a claim only to end an abandoned one, so it usually needs no write to the settings log.
  */
 #include "backend/iggy/topics/topic_changes.h"
 #include "net/loop.h"
