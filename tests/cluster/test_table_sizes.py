@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import releases
-from asks import commit, commits, try_commit, write
+from asks import EARLIEST, commit, commits, offset_at, try_commit, write
 from bridge import gateway
 from gateways import PROBES, Gateways
 from kwire import Conn, encode, fetch_all, mktopic
@@ -145,6 +145,23 @@ def test_two_gateways_trim_both_topics_and_keep_every_row(kind):
             work.check(conn)
         assert start_bytes(gateways, work.check) <= START_MAX
         assert not any("has lost" in gateways[node].log() for node in (1, 2, 3))
+
+
+def test_the_offsets_of_a_deleted_topic_are_not_copied_forward():
+    busy = ["x" * 12_000]
+    with plain("0.11") as gateways:
+        one, two = start(gateways, 1), start(gateways, 2)
+        assert mktopic(one, "t") == mktopic(one, "shortlived") == 0
+        wait_until(lambda: try_commit(one, "g", "t", 7)["err"] == 0)
+        commit(one, "g", "shortlived", 5)
+        assert two.rq("DeleteTopics", 4, {"names": ["shortlived"], "timeout": 60_000})["topics"][0]["err"] == 0
+
+        commit_rounds(one, busy, 1, range(750))
+        wait_until(lambda: 0 < space(gateways, OFFSETS) <= SPACE_MAX)
+        with contextlib.closing(Conn(gateways.server.bootstrap, timeout=60)) as iggy:
+            stored = fetch_all(iggy, "__kafka_offsets", off=offset_at(iggy, "__kafka_offsets", EARLIEST), t=60)
+        assert stored and not any(b"shortlived" in message.val for message in stored)
+        assert commits(two, "g") == {("t", 0): 7}
 
 
 def test_small_requests_trim_the_offsets_and_a_gateway_that_may_only_read_follows():

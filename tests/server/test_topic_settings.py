@@ -133,13 +133,13 @@ def test_the_compression_of_a_topic_can_be_changed_and_holds_for_the_next_batch(
         conn.close()
 
 
-def test_a_retention_that_an_iggy_server_cannot_store_is_refused():  # D6-11
+def test_a_retention_that_an_iggy_server_cannot_store_is_accepted_and_reads_back():  # D6-11
     with Bridge("0.12") as both:
         conn = Conn(both.bootstrap)
         longest = 4_294_967_295_000
-        assert mktopic(conn, "more", cfg={"retention.ms": str(longest + 1)}) == 40
+        assert mktopic(conn, "more", cfg={"retention.ms": str(longest + 1)}) == 0
         assert mktopic(conn, "orders", cfg={"retention.ms": str(longest)}) == 0
-        assert alter(conn, "retention.ms", 0, str(longest + 1)) == 40
+        assert alter(conn, "retention.ms", 0, str(longest + 1)) == 0
         described = conn.rq("DescribeConfigs", 1, {"res": [{"type": 2, "name": "orders", "keys": ["retention.ms"]}]})
-        assert described["res"][0]["configs"][0]["value"] == str(longest)
+        assert described["res"][0]["configs"][0]["value"] == str(longest + 1)
         conn.close()

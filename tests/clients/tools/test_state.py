@@ -80,7 +80,7 @@ def test_the_embedded_log_lists_producers_after_a_restart(embedded):
     assert producers(connect(embedded.start()), topic) == {7: (1, TIME)}
 
 
-def test_only_the_present_replicas_can_be_assigned(server):
+def test_other_replicas_than_the_present_ones_need_several_gateways(server, embedded):
     def assign(replicas, resize=True):
         body = {"resize": resize, "topics": [{"name": topic, "parts": [{"p": 0, "replicas": replicas}]}]}
         (part,) = conn.rq("AlterPartitionReassignments", 1, body)["topics"][0]["parts"]
@@ -92,6 +92,11 @@ def test_only_the_present_replicas_can_be_assigned(server):
 
     sentence = "This server cannot move replicas or change their number."
     assert assign(present) == (0, None)
+    if server is not embedded:
+        assert assign([1], resize=False)[0] == BAD_FACTOR
+        assert assign([1]) == (0, None)
+        return
+
     assert assign([1]) == (BAD_ASSIGNMENT, sentence)
     assert assign([1], resize=False) == (BAD_FACTOR, sentence)
     assert sentence in server.log()

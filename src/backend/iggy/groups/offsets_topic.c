@@ -60,6 +60,10 @@ int64_t offsets_topic_changed_wall_ms(struct bridge_loop *l, struct str group) {
 
 /* ---- reads ---- */
 
+struct topic_log *offsets_topic_log(struct bridge *b) {
+    return b->offsets_topic->log;
+}
+
 const struct offsets_table *offsets_topic_lock(struct bridge *b) {
     return topic_log_lock(b->offsets_topic->log);
 }

@@ -39,6 +39,9 @@ struct offsets_topic_read {
 };
 void offsets_topic_read(struct bridge_loop *l, struct offsets_topic_read *read, op_fn *done);
 
+/* For a read that needs no listing. Any thread. */
+struct topic_log *offsets_topic_log(struct bridge *b);
+
 /* The table does not change until the unlock. Any thread. */
 const struct offsets_table *offsets_topic_lock(struct bridge *b);
 void offsets_topic_unlock(struct bridge *b);

@@ -2,17 +2,20 @@
  * DeleteTopics.
  *
  *   delete_begin: look up -> delete_on_found: take the turn -> delete_on_found: delete_topic
- *     -> delete_on_answer -> [remove the settings]
+ *     -> delete_on_answer -> [remove the offsets] -> delete_on_dropped -> [remove the settings]
  *
  * The turn keeps partitions that are being added from reaching a new topic of the same name. A deletion stores
  * a claim only to end an abandoned one, so it usually needs no write to the settings log.
  */
+#include "backend/iggy/groups/offsets_drop.h"
 #include "backend/iggy/topics/topic_changes.h"
 #include "net/loop.h"
 
 struct topic_deletion {
     struct change change;
+    struct offsets_drop offsets;
     bool keeps_entries; /* of deleted topics, after the settings log has failed once */
+    bool keeps_offsets; /* the same for the topic of offsets */
 };
 
 /* Shared by all lanes. */
@@ -27,19 +30,40 @@ static void delete_on_stored(struct op *op) {
     change_end_part(c, ST_OK);
 }
 
-static void delete_on_answer(struct op *op) {
-    struct change *c = container_of(op, struct change, request.op);
+static void delete_settings(struct change *c) {
     const struct settings_entry removal = {.id = c->lookup.metadata->facts.id, .revision = REVISION_DELETED};
     struct settings_entry entry;
-    enum status st = change_result(c);
 
-    if (st || deletion_of(c)->keeps_entries ||
-        settings_log_entry(change_log(c), &removal.id, &c->memory, &entry) || entry.revision == 0 ||
-        settings_write_prepare(change_log(c), removal, &c->memory, &c->record))
-        change_end_part(c, st);
+    if (deletion_of(c)->keeps_entries || settings_log_entry(change_log(c), &removal.id, &c->memory, &entry) ||
+        entry.revision == 0 || settings_write_prepare(change_log(c), removal, &c->memory, &c->record))
+        change_end_part(c, ST_OK);
     else
         settings_write_start(c->loop, &c->record, loop_now_ms(c->loop->loop) + CHANGE_STORE_MS_MIN,
                              delete_on_stored);
+}
+
+/* Offsets that stay only take room: no later topic has their incarnation. */
+static void delete_on_dropped(struct op *op) {
+    struct change *c = &container_of(op, struct topic_deletion, offsets.op)->change;
+    deletion_of(c)->keeps_offsets |= op->status != ST_OK;
+    delete_settings(c);
+}
+
+static void delete_on_answer(struct op *op) {
+    struct change *c = container_of(op, struct change, request.op);
+    struct offsets_drop *drop = &container_of(c, struct topic_deletion, change)->offsets;
+    const struct topic_metadata *m = c->lookup.metadata;
+    const enum status st = change_result(c);
+
+    if (st) {
+        change_end_part(c, st);
+    } else if (deletion_of(c)->keeps_offsets) {
+        delete_settings(c);
+    } else {
+        *drop = (struct offsets_drop){.topic = {m->name, m->facts.topic_id, m->facts.created_us},
+                                      .deadline_ms = loop_now_ms(c->loop->loop) + CHANGE_STORE_MS_MIN};
+        offsets_drop_start(c->loop, drop, delete_on_dropped);
+    }
 }
 
 static void delete_on_found(struct op *op) {
