@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -230,6 +231,13 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     st = journal_open(s);
     if (st)
         return refuse_folder(s, error, st, "its journal can't be read");
+
+    /* Nobody knows whose entries the block had, so any partition could use its last offsets again. */
+    struct store_damage damage;
+    if (store_journal_damage(s, &damage) && !s->accepts_loss)
+        return store_refuse(error, ST_CORRUPT,
+                            "%s: damaged journal at byte %" PRId64 ". Restore a backup" ACCEPT_LOSS_TEXT,
+                            damage.file, damage.byte);
 
     st = begin_run(s);
     return st ? refuse_folder(s, error, st, "can't write its epoch file") : ST_OK;

@@ -52,7 +52,7 @@ struct store_error {
  * Open the data folder, and create it if it is missing. Partitions are opened when they are first used, so the time does not grow with the log.
  * Only after a crash, the journal is read, and some partitions with committed offsets are opened at once
  * (rewind.h).
- * ST_IN_USE: by another process; ST_INVALID: not a folder; ST_CORRUPT: the catalog is damaged, or of a newer version; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
+ * ST_IN_USE: by another process; ST_INVALID: not a folder; ST_CORRUPT: the catalog or the journal is damaged, or of a newer version; ST_READ_ONLY; ST_NO_SPACE; ST_IO;
  * ST_NO_MEMORY. All of them fill in error.
  */
 enum status store_open(const struct store_settings *settings, struct store **out,

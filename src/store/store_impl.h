@@ -33,6 +33,7 @@ struct store {
     struct change_list changes;
     int64_t parts_count; /* topic_parts of all topics; under catalog_lock */
     int32_t leftovers_removed;
+    bool accepts_loss; /* the start has found the file accept-loss */
     struct run_file run;
     _Atomic int32_t unrewound_count; /* partitions whose commits are not compared with their logs yet */
     int64_t stale_commits_until_ms;  /* see store_offset_check; 0: the last run has stopped in order */

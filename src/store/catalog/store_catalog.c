@@ -70,9 +70,9 @@ static enum status prepare_folder(struct store *s, struct store_error *error) {
 
 enum status store_catalog_open(struct store *s, struct store_error *error) {
     char reason[CATALOG_REASON_BYTES];
-    struct catalog_opening how = {.dir_fd = s->env.dir_fd,
-                                  .reserve = &s->env.reserve,
-                                  .accepts_loss = faccessat(s->env.dir_fd, ACCEPT_LOSS_FILE, F_OK, 0) == 0};
+    s->accepts_loss = faccessat(s->env.dir_fd, ACCEPT_LOSS_FILE, F_OK, 0) == 0;
+    struct catalog_opening how = {
+        .dir_fd = s->env.dir_fd, .reserve = &s->env.reserve, .accepts_loss = s->accepts_loss};
     enum status st = run_file_find(s->env.dir_fd, &s->run);
     if (st)
         return refuse_folder(s, error, st, "can't be read");

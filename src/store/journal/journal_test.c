@@ -336,10 +336,25 @@ TEST(a_torn_last_block_of_the_journal_is_ignored_but_not_in_silence) {
     }
 }
 
+TEST(a_damaged_journal_refuses_the_start_and_stays_for_a_repair) {
+    const char *dir = nine_after_power_cut();
+    const struct store_settings settings = fixture_settings(dir, SEGMENT_BYTES);
+    struct store_error error;
+    struct store *s = NULL;
+
+    flip_in_block(dir, 1, 40);
+    CHECK_EQ(store_open(&settings, &s, &error), ST_CORRUPT);
+    CHECK(strstr(error.text, "damaged journal") && strstr(error.text, "accept-loss"));
+
+    flip_in_block(dir, 1, 40);
+    check_has(dir, 9, SIZE);
+}
+
 TEST(a_partition_with_a_gap_from_a_damaged_journal_refuses_appends) {
     struct store_damage damage;
     const char *dir = nine_after_power_cut();
     flip_in_block(dir, 1, 0);
+    accept_loss(dir);
 
     struct log l = log_open(dir, SEGMENT_BYTES);
     CHECK(store_journal_damage(l.s, &damage));
