@@ -3,6 +3,7 @@
 #include "testing/test.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -173,6 +174,32 @@ TEST(a_power_cut_that_keeps_unsynced_batches_but_not_the_empty_state_does_not_sh
     struct log l = open_with_state(dir, 60 * MIB);
     CHECK_EQ(loaded_offset(&l, 0, false), 0);
     log_close(&l);
+}
+
+static struct log inherited; /* by the child of as_nobody */
+
+static bool loads_from_the_beginning(const char *dir) {
+    struct store_state state;
+    inherited.s->env.settings.user_state = end_as_state;
+    return partition_open(inherited.p, NULL) == ST_OK && file_bytes(log_file(dir, 0, "producers")) < 0 &&
+           partition_state_load(inherited.p, &state) == ST_OK && state.offset == 0;
+}
+
+TEST(a_start_that_cannot_create_the_empty_state_does_not_shorten_the_load) {
+    const char *dir = log_dir();
+    log_crash(dir, 60 * MIB, append_40_mib_after_a_sync);
+    inherited = log_open(dir, 60 * MIB);
+
+    static const char *const folders[] = {".", "topics", "topics/1", "topics/1/1", "topics/1/1/0"};
+    for (size_t i = 0; i < COUNT_OF(folders); i++)
+        CHECK_EQ(fchmodat(inherited.s->env.dir_fd, folders[i], 0555, 0), 0);
+    CHECK(chmod(log_file(dir, 0, "log"), 0666) == 0 && chmod(log_file(dir, 0, "idx"), 0666) == 0);
+    const bool has_loaded = as_nobody(loads_from_the_beginning, dir);
+
+    for (size_t i = 0; i < COUNT_OF(folders); i++)
+        CHECK_EQ(fchmodat(inherited.s->env.dir_fd, folders[i], 0755, 0), 0);
+    CHECK(has_loaded);
+    log_close(&inherited);
 }
 
 TEST(the_lag_of_a_state_does_not_count_a_closed_segment_whole) {
