@@ -73,6 +73,11 @@ static void poll_on_answer(struct op *op) {
     }
 }
 
+int32_t poll_copies_count(const struct bridge_loop *l) {
+    struct iggy_cluster *cluster = l->bridge->settings.cluster;
+    return iggy_cluster_version(cluster) < IGGY_0_12_0 ? iggy_cluster_nodes_count(cluster) : 1;
+}
+
 void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,
                    uint32_t partition, const struct iggy_partition_context *context, op_fn *done) {
     p->loop = l;
@@ -81,8 +86,7 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
     p->repeats = 0;
     p->surveyed = 0;
     if (p->wants_end) {
-        struct iggy_cluster *cluster = l->bridge->settings.cluster;
-        p->copies_count = iggy_cluster_version(cluster) < IGGY_0_12_0 ? iggy_cluster_nodes_count(cluster) : 1;
+        p->copies_count = poll_copies_count(l);
         p->surveyed = p->copies_count > 1;
         p->has_all_copies = true;
         p->copy = p->best_copy = 0;

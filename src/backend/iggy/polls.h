@@ -41,6 +41,9 @@ struct poll_request {
     int64_t best_end;
 };
 
+/* The nodes that answer polls from their own copy of a partition; 1 if only its primary does. */
+int32_t poll_copies_count(const struct bridge_loop *l);
+
 /*
  * Sends the request, also if it was used before. The names are borrowed until done.
  * context NULL: of the present partition.

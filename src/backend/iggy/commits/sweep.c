@@ -157,7 +157,7 @@ static void sweep_advance(struct commits_sweep *sweep, enum status st) {
         sweep_end(sweep, sweep->problem);
 }
 
-/* The notes stay until the mirror has found that their topic is gone. */
+/* The mirror deletes the notes of these offsets, once it has found that their topic is gone. */
 static void sweep_on_written(struct op *op) {
     struct sweep_edit *w = container_of(op, struct sweep_edit, edit.op);
     struct commits_sweep *sweep = w->sweep;

@@ -24,9 +24,7 @@ static void drop_on_appended(struct op *op) {
 static enum status offset_delete(void *user, const struct topic_incarnation *topic, uint32_t partition,
                                  int64_t offset) {
     struct offsets_drop *drop = user;
-    const bool is_gone = topic->topic_id == drop->topic.topic_id &&
-                         topic->created_us == drop->topic.created_us &&
-                         str_equal(topic->name, drop->topic.name);
+    const bool is_gone = topic_is_same(topic, &drop->topic);
     (void)offset;
     return is_gone ? offsets_message_put(&drop->message, &drop->topic, partition, -1) : ST_OK;
 }

@@ -58,7 +58,7 @@ enum status offsets_message_delete_group(struct offsets_message *w, struct str g
     return message_begin(w, KIND_DELETE_GROUP, group);
 }
 
-static bool topic_is_same(const struct topic_incarnation *a, const struct topic_incarnation *b) {
+bool topic_is_same(const struct topic_incarnation *a, const struct topic_incarnation *b) {
     return a->topic_id == b->topic_id && a->created_us == b->created_us && str_equal(a->name, b->name);
 }
 

@@ -18,6 +18,7 @@ struct topic_incarnation {
     uint32_t topic_id;
     uint64_t created_us;
 };
+bool topic_is_same(const struct topic_incarnation *a, const struct topic_incarnation *b);
 
 struct offsets_table {
     struct sorted groups; /* struct table_group, owned, in name order */

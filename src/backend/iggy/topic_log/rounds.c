@@ -26,11 +26,6 @@ static struct log_replay *round_replay(struct topic_log *log) {
     return log->is_loaded && log->round.pass != PASS_ANEW ? &log->known : &log->anew;
 }
 
-static int32_t copies_count(const struct topic_log *log) {
-    struct iggy_cluster *cluster = log->loop->bridge->settings.cluster;
-    return iggy_cluster_version(cluster) < IGGY_0_12_0 ? iggy_cluster_nodes_count(cluster) : 1;
-}
-
 /* ---- the end of a round ---- */
 
 static void table_replace(struct topic_log *log) {
@@ -256,7 +251,7 @@ static void pass_on_page(struct op *op) {
 
     if (!st && !is_at_end && replay->steps != steps) {
         pass_poll(log);
-    } else if (r->poll.copy > 0 && r->poll.copy < copies_count(log)) {
+    } else if (r->poll.copy > 0 && r->poll.copy < poll_copies_count(log->loop)) {
         r->poll.copy++;
         replay_recheck(replay);
         pass_poll(log);
@@ -278,7 +273,7 @@ static void pass_begin(struct topic_log *log, enum round_pass pass) {
 
     replay_recheck(round_replay(log));
     r->poll.body.count = r->count_max < PAGE_MESSAGES_FIRST ? r->count_max : PAGE_MESSAGES_FIRST;
-    r->poll.copy = log->owner->asks_all_copies && copies_count(log) > 1 ? 1 : 0;
+    r->poll.copy = log->owner->asks_all_copies && poll_copies_count(log->loop) > 1 ? 1 : 0;
     pass_poll(log);
 }
 
@@ -287,7 +282,7 @@ static void pass_begin(struct topic_log *log, enum round_pass pass) {
 /* A node that was not shown to be the primary may lack appends from before the start of this gateway. */
 static void round_read(struct topic_log *log) {
     const bool may_be_late =
-        !log->owner->asks_all_copies && copies_count(log) > 1 && log->appends.end == 0 && !log->is_loaded;
+        !log->owner->asks_all_copies && poll_copies_count(log->loop) > 1 && log->appends.end == 0 && !log->is_loaded;
     if (log->appends.is_end_unknown || may_be_late)
         round_mark(log);
     else
