@@ -1,8 +1,11 @@
 """Requests about the settings of topics, and the records of the settings log as MAPPING.md describes them."""
 
+import contextlib
 import struct
 
+from bridge import gateway
 from kwire import Conn, batch, perr, produce
+from sdk import eventually
 
 TOPIC, BROKER = 2, 4
 OWN = 1
@@ -50,3 +53,14 @@ class Admin:
 
     def lines(self, text):
         return self.gateway.log().count(text)
+
+
+@contextlib.contextmanager
+def another(bridge, **settings):
+    address = bridge.proxy.address if bridge.proxy else bridge.server.iggy_address
+    with gateway(address, **(bridge.settings | settings)) as running:
+        yield Admin(running)
+
+
+def soon(check):
+    eventually("the gateway follows", check, 90)

@@ -5,31 +5,19 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bridge import Bridge, gateway
+from bridge import Bridge
 from gateways import Gateways
 from joins import join_consumer
 from kinds import APACHE
 from kwire import crc32c, rnd
 from permissions import PASSWORD, Root
-from sdk import eventually
-from stored_settings import LOG, Admin, record
+from stored_settings import LOG, Admin, another, record, soon
 from wire import name, to_partition
 
 GROUP, OF_GROUP = 32, 8
 SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
 NOT_LEADER, UNKNOWN_MEMBER, INVALID_CONFIG, POLICY_VIOLATION = 6, 25, 40, 44
 BOTH = {SESSION: "50000", HEARTBEAT: "6000"}
-
-
-@contextlib.contextmanager
-def another(bridge, **settings):
-    address = bridge.proxy.address if bridge.proxy else bridge.server.iggy_address
-    with gateway(address, **(bridge.settings | settings)) as running:
-        yield Admin(running)
-
-
-def soon(check):
-    eventually("the gateway follows", check, 90)
 
 
 def own(admin, group):

@@ -7,14 +7,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from asks import offset_at, setting
-from bridge import Bridge, gateway
+from bridge import Bridge
 from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, Consumer, TopicPartition
 from kinds import APACHE
 from kwire import topic_id
 from permissions import error
-from sdk import Client, eventually
+from sdk import Client
 from server import ROOT_PASSWORD, ROOT_USER
-from stored_settings import BROKER, LOG, Admin, record
+from stored_settings import BROKER, LOG, Admin, another, record, soon
 from wire import Connection, to_partition
 
 SECONDS = 90
@@ -27,21 +27,10 @@ ENDLESS = {"retention.ms": "-1", "retention.bytes": "-1"}
 
 
 @contextlib.contextmanager
-def another(bridge, **settings):
-    address = bridge.proxy.address if bridge.proxy else bridge.server.iggy_address
-    with gateway(address, **(bridge.settings | settings)) as running:
-        yield Admin(running)
-
-
-@contextlib.contextmanager
 def iggy_client(bridge):
     with contextlib.closing(Client("python-0.11", bridge.server.iggy_address)) as client:
         client.login(user=ROOT_USER, password=ROOT_PASSWORD)
         yield client
-
-
-def soon(check):
-    eventually("the gateway follows", check, SECONDS)
 
 
 @pytest.fixture(scope="module", params=["0.11", "cluster", *APACHE])
