@@ -281,8 +281,8 @@ static void pass_begin(struct topic_log *log, enum round_pass pass) {
 
 /* A node that was not shown to be the primary may lack appends from before the start of this gateway. */
 static void round_read(struct topic_log *log) {
-    const bool may_be_late =
-        !log->owner->asks_all_copies && poll_copies_count(log->loop) > 1 && log->appends.end == 0 && !log->is_loaded;
+    const bool may_be_late = !log->owner->asks_all_copies && poll_copies_count(log->loop) > 1 &&
+                             log->appends.end == 0 && !log->is_loaded;
     if (log->appends.is_end_unknown || may_be_late)
         round_mark(log);
     else
