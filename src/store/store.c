@@ -236,7 +236,8 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     struct store_damage damage;
     if (store_journal_damage(s, &damage) && !s->accepts_loss)
         return store_refuse(error, ST_CORRUPT,
-                            "%s: damaged journal at byte %" PRId64 ". Restore a backup" ACCEPT_LOSS_TEXT,
+                            "%s: damaged journal at byte %" PRId64 ". After a power cut, the latest records "
+                            "may be missing. Copy the file again if you can" ACCEPT_LOSS_TEXT,
                             damage.file, damage.byte);
 
     st = begin_run(s);
