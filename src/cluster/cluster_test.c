@@ -141,8 +141,10 @@ TEST(the_silence_of_a_gateway_counts_during_an_election) {
             sim.partitions[partition].down_until_ms = election_end_ms;
         sim_run(6000);
         const struct sim_gateway *other = &gateways[(i + 1) % 3];
-        while (cluster_lease_until_ms(other->state) < sim.now_ms)
+        while (cluster_lease_until_ms(other->state) < sim.now_ms) {
+            CHECK(sim.now_ms < election_end_ms + 4000);
             sim_run(1);
+        }
         CHECK(cluster_is_changing(other->state) || other->listed == 2);
 
         sim_await_owners(election_end_ms + 4000 - sim.now_ms);

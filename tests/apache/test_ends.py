@@ -1,6 +1,6 @@
 """The end of a partition, as a gateway that has not written to it sees it in front of Apache's three nodes."""
 
-import time
+import re
 
 import nodes
 import pytest
@@ -12,7 +12,16 @@ from traffic import until
 
 pytestmark = pytest.mark.apache
 
-ELECTION_SECONDS = 9  # keeps the logins of the test out of an election, where one can block Iggy (README.md)
+ELECTION_IS_OVER = re.compile(r'plane="metadata".* view=[1-9].* status="normal"')
+
+
+def wait_for_election(iggy, *voters):
+    """Reads the logs, because a login during an election can block Iggy (README.md)."""
+
+    def is_over(node):
+        return ELECTION_IS_OVER.search(re.sub(r"\x1b\[[0-9;]*m", "", iggy.log(node)))
+
+    assert until(lambda: all(map(is_over, voters)), 120)
 
 
 def served(request):
@@ -28,9 +37,9 @@ def test_after_a_failover_another_gateway_knows_the_end_of_a_new_topic(tmp_path)
     with Gateways("apache-cluster", 2, str(tmp_path)) as gateways:
         iggy, ledger = gateways.server, Ledger()
         iggy.stop(0)
-        time.sleep(ELECTION_SECONDS)
+        wait_for_election(iggy, 1, 2)
         iggy.start(0)
-        time.sleep(ELECTION_SECONDS)
+        wait_for_election(iggy, 0)
         assert until(lambda: set(nodes.leaders(iggy).values()) in ({1}, {2}), 120), nodes.leaders(iggy)
         gateways.settle()
 
