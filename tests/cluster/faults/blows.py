@@ -1,7 +1,7 @@
 """The faults. Each is a context manager that takes the Ordeal and a node, and mends the fault at its end."""
 
 import time
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 import log_audit
 import wire
@@ -148,7 +148,6 @@ def election(run, node):
 # ---- Apache's nodes ----
 
 ELECTION_SECONDS = 15
-CATCH_UP_SECONDS = 3
 PARTITIONS = [
     *((log_audit.STREAM, log_audit.TOPIC, number) for number in range(SLOTS + 1)),
     *(("kafka", topic, number) for topic in TOPICS for number in range(3)),
@@ -169,19 +168,20 @@ def last_offsets(run, address):
     return offsets
 
 
-def restart_stuck_nodes(run):
-    """A node that has missed a write can stay behind until it is restarted. With a fault of another node,
-    that partition would have no quorum."""
-    server = run.gateways.server
-    goals = list(map(max, *(last_offsets(run, address) for address in server.addresses)))
-    run.wait(CATCH_UP_SECONDS)
+def let_nodes_catch_up(run):
+    """A node that has missed a write refuses all later ones, until it has caught up in a moment without writes.
+    With a fault of another node, those partitions would have no quorum. So all gateways pause."""
 
-    for node, address in enumerate(server.addresses):
-        if any(offset < goal for offset, goal in zip(last_offsets(run, address), goals, strict=True)):
-            run.note("stuck_node_restarts", node)
-            server.stop(node)
-            server.start(node)
-            run.wait(ELECTION_SECONDS)
+    def are_level():
+        run.wait(1)  # each question costs Iggy a login
+        first, *others = (last_offsets(run, address) for address in run.gateways.server.addresses)
+        return all(other == first for other in others)
+
+    run.note("all_pause", sorted(run.started))
+    with ExitStack() as stack:
+        for node in run.started - run.gateways.paused:
+            stack.enter_context(pause(run, node))
+        run.until("Iggy's nodes have the same records", are_level)
 
 
 @contextmanager
@@ -192,7 +192,7 @@ def node_is_away(run, node, leave, come_back):
     yield
     come_back(node)
     run.wait(ELECTION_SECONDS)
-    restart_stuck_nodes(run)
+    let_nodes_catch_up(run)
 
 
 def node_is_killed(run, node):
