@@ -1,6 +1,7 @@
-"""Fetches whose partitions have different primaries. Node 1 is the primary of partitions 0 and 3."""
+"""Fetches with several primaries, and with slow reads. Node 1 is the primary of partitions 0 and 3."""
 
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import kwire
 import pytest
@@ -84,3 +85,47 @@ def test_an_offset_beyond_the_end_is_retried_first_and_is_reported(cluster, tmp_
 
         assert metrics(rig.gateway)["fetches_beyond_end_total"][("topic", "t"), ("partition", "1")] >= 2
         eventually("the warning", lambda: 'topic="t" partition=1 offset=9 end=3' in rig.gateway.log())
+
+
+def test_consumers_that_exceed_the_read_budget_of_the_session_all_get_their_records(cluster, tmp_path):
+    """A nearby client gets 1 MiB for each Fetch (D2-3), so the limit of 64 reads is reached first."""
+    partitions = (0, 3, 6)
+
+    def consume() -> None:
+        def has_all_records() -> bool:
+            wanted = [("t", p, len(offsets), {"max": 16 << 20}) for p, offsets in got.items()]
+            for part in kwire.fetch(conn, wanted, max=50 << 20)["topics"][0]["parts"]:
+                assert part["err"] in (0, NOT_LEADER), part
+                got[part["p"]] += offsets_of(part)
+            return all(offsets == [0, 1, 2] for offsets in got.values())
+
+        conn, got = kwire.Conn(rig.bootstrap, timeout=120), {p: [] for p in partitions}
+        eventually("the records", has_all_records)
+        conn.close()
+
+    with Rig(cluster, tmp_path, THREADS=1) as rig, ThreadPoolExecutor(32) as pool:
+        rig.create("t", 7)
+        for partition in partitions:
+            rig.fill(partition, 3)
+
+        cluster.hold_reads()
+        consumers = [pool.submit(consume) for _ in range(32)]
+        eventually("a full budget", lambda: cluster.counters().refusals[90] > 0)
+
+        cluster.hold_reads(False)
+        for consumer in consumers:
+            consumer.result()
+
+
+@pytest.mark.parametrize(("read_ms", "error", "offsets"), [(2_000, 0, [0]), (11_000, NOT_LEADER, [])])
+def test_a_slow_read_gives_its_records_or_an_error_that_clients_retry(cluster, rig, read_ms, error, offsets):
+    rig.fill(0)
+    cluster.hold_reads()
+    with ThreadPoolExecutor(1) as pool:
+        fetch = pool.submit(rig.fetch, 0, 0, 0)
+        eventually("the read", lambda: cluster.counters().reading == 1)
+        cluster.age_reads(read_ms)
+        cluster.hold_reads(False)
+        assert (fetch.result()["err"], offsets_of(fetch.result())) == (error, offsets)
+
+    assert offsets_of(rig.fetch(0, 0)) == [0]

@@ -222,6 +222,42 @@ def test_a_late_follower_has_old_counters_and_routes(cluster, nodes):
     eventually("new counters", lambda: nodes[0].topic()[1] == (1, 2))
 
 
+def test_a_session_reads_at_most_64_mib_at_a_time_at_each_node(cluster, nodes):
+    def begin(node, starts, mib):
+        return node.begin_fetch(starts, wait_s=30, limits=(16 << 20, mib << 20))
+
+    for node, partition in ((1, 0), (1, 3), (2, 1)):
+        nodes[node].send(partition)
+    other = Raw(cluster.addresses[1])
+    cluster.hold_reads()
+    held = [(nodes[1], begin(nodes[1], {0: 0}, mib)) for mib in (16, 16, 16, 8)]
+    eventually("56 MiB of reads", lambda: cluster.counters().reading == 4)
+
+    # Only one of these two partitions has room.
+    held.append((nodes[1], begin(nodes[1], {0: 0, 3: 0}, 8)))
+    eventually("64 MiB of reads", lambda: cluster.counters().reading == 5)
+    assert refusal(nodes[1].fetch, {0: 0}) == 90
+
+    held += [(other, begin(other, {0: 0}, 16)), (nodes[2], begin(nodes[2], {1: 0}, 16))]
+    eventually("reads of another session, and at another node", lambda: cluster.counters().reading == 7)
+
+    cluster.hold_reads(False)
+    for node, number in held:
+        assert list(raw.sections_in(node.end(number)).values()) == [(0, [0])]
+    assert nodes[1].fetch({0: 0}) == {0: (0, [0])}
+
+
+def test_a_read_that_misses_the_deadline_of_its_fetch_gets_11001(cluster, nodes):
+    nodes[1].send(0)
+    cluster.hold_reads()
+    assert nodes[1].fetch({0: 0, 3: 0}) == {0: (11001, [])}
+
+    number = nodes[1].begin_fetch({0: 0}, wait_s=30)
+    eventually("the read", lambda: cluster.counters().reading == 1)
+    cluster.age_reads(30_600)  # the timeout of 31 s, less 400 ms
+    assert raw.sections_in(nodes[1].end(number)) == {0: (11001, [])}
+
+
 def test_a_late_follower_lacks_a_new_topic_until_a_request_names_its_operation(cluster, leader):
     follower = Raw(cluster.addresses[1])
     cluster.lag(1)

@@ -24,6 +24,7 @@ class Counters:
     invalid: list  # why requests were invalid
     uncommitted: int  # writes, now
     deleting: int  # topics whose deletion, or that of one of their groups, is pending now
+    reading: int  # held reads of fetches, one for each partition, now
     sessions: int  # now
     deferred: int  # polls and fetches, now
 
@@ -124,6 +125,15 @@ class Standin:
     def hold_deletions(self, on=True):
         """Deletions of topics and groups stay pending, as when a partition has no quorum."""
         self._do("hold_deletions", on=on)
+
+    def hold_reads(self, on: bool = True) -> None:
+        """The reads of fetches do not finish, as on a slow disk. They keep their part of the session's budget,
+        and get 11001 at their deadline."""
+        self._do("hold_reads", on=on)
+
+    def age_reads(self, ms: int) -> None:
+        """The reads that are held now come so much closer to their deadline."""
+        self._do("age_reads", ms=ms)
 
     def step(self):
         """The writes that are held now commit. Later ones are held."""

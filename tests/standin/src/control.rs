@@ -60,6 +60,7 @@ fn counters(world: &World) -> Value {
         "invalid": counters.invalid,
         "uncommitted": counters.uncommitted,
         "deleting": world.deletions.pending.borrow().len(),
+        "reading": world.reads.running.get(),
         "sessions": world.sessions.borrow().len(),
         "deferred": world.cluster.borrow().nodes.iter().map(|node| node.deferred).sum::<usize>(),
     })
@@ -125,6 +126,8 @@ async fn execute(world: &'static World, command: &Command) -> Value {
         "hold_commits" => world.commits.held.set(command.flag("on")),
         "hold_changes" => world.commits.changes_held.set(command.flag("on")),
         "hold_deletions" => world.deletions.held.set(command.flag("on")),
+        "hold_reads" => world.reads.held.set(command.flag("on")),
+        "age_reads" => world.reads.aged.update(|aged| aged + Duration::from_millis(command.number("ms"))),
         "step" => world.commits.steps.update(|steps| steps + 1),
         "lease" => world.lease.set(Duration::from_millis(command.number("ms"))),
         "end_sessions" => sessions::end(world, |_| true),

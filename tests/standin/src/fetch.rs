@@ -16,6 +16,7 @@ use iggy_binary_protocol::responses::messages::{
 };
 use iggy_binary_protocol::responses::topics::GetTopicResponse;
 use iggy_binary_protocol::{KIND_CONSUMER_GROUP, PartitionContext, WireEncode, WirePollingStrategy};
+use tokio::time::Instant;
 
 use crate::allot::{Amount, allot};
 use crate::cluster::Key;
@@ -23,7 +24,8 @@ use crate::dispatch::Call;
 use crate::frame::{Failure, Outcome};
 use crate::partition::{end_of, fence};
 use crate::polls::{self, Polled};
-use crate::waits::{READ_BYTES_MAX, SESSION_MAX, Wait};
+use crate::reads::{self, Reservation};
+use crate::waits::{READ_BYTES_MAX, Wait};
 
 struct Target {
     key: Key,
@@ -38,6 +40,7 @@ struct Target {
 struct Fetch<'a> {
     call: &'a Call<'a>,
     request: &'a FetchMessagesRequest,
+    read_deadline: Instant,
 }
 
 impl Fetch<'_> {
@@ -121,7 +124,7 @@ impl Fetch<'_> {
     }
 
     /// With `all`, every target is read, so that each reports its own error.
-    async fn read(&self, mut targets: Vec<&mut Target>, all: bool) {
+    async fn read(&self, mut targets: Vec<&mut Target>, all: bool) -> Outcome<()> {
         let messages = u64::from(self.request.count);
         let limit = Amount { messages, bytes: self.request.max_bytes.min(READ_BYTES_MAX).into() };
         targets.retain(|target| all || target.available > 0);
@@ -131,11 +134,25 @@ impl Fetch<'_> {
         };
         let given = allot(&targets.iter().map(ready).collect::<Vec<_>>(), limit, all);
 
-        // `reserve_fetch_read` limits the number of reads.
-        let reads = targets.into_iter().zip(given).filter_map(|(target, amount)| Some((target, amount?)));
-        let reads: Vec<_> = reads.take(SESSION_MAX).collect();
+        // A target without room in the budget gets no section. If none has room, the fetch is refused.
+        let has_ready = !targets.is_empty();
+        let (reads, reservations): (Vec<_>, Vec<_>) = targets
+            .into_iter()
+            .zip(given)
+            .filter_map(|(target, amount)| {
+                Some(((target, amount?), Reservation::new(self.call, amount?.bytes)?))
+            })
+            .unzip();
+        if has_ready && reads.is_empty() {
+            return Err(IggyError::DeferredPollCapacityExceeded.into());
+        }
+
         let results =
-            join_all(reads.iter().map(|(target, amount)| self.read_one(target, *amount, false))).await;
+            join_all(reads.iter().zip(reservations).map(|((target, amount), reservation)| async move {
+                reservation.finish(self.read_deadline).await?;
+                self.read_one(target, *amount, false).await
+            }))
+            .await;
 
         // `read_allotted`: only the first message of the reply may exceed a limit, and then it comes alone.
         let (mut is_first, mut is_full) = (true, false);
@@ -156,6 +173,7 @@ impl Fetch<'_> {
             }
             target.section = Some(result);
         }
+        Ok(())
     }
 
     fn reply(&self, targets: &[Target]) -> Outcome {
@@ -198,7 +216,7 @@ pub async fn fetch(call: &Call<'_>, request: &FetchMessagesRequest) -> Outcome {
     let keys = request.targets.iter().map(|target| (target.incarnation, target.partition_id)).collect();
     let mut wait = Wait::begin(call, keys, request.wait_us)?;
 
-    let fetch = Fetch { call, request };
+    let fetch = Fetch { call, request, read_deadline: reads::deadline(request.request_timeout_us) };
     let (allowed, topic) = tokio::join!(fetch.may_read(0), fetch.topic());
     let mut topic = allowed.and(topic)?;
     let mut targets = Vec::new();
@@ -217,6 +235,6 @@ pub async fn fetch(call: &Call<'_>, request: &FetchMessagesRequest) -> Outcome {
         topic = fetch.topic().await?;
     };
 
-    fetch.read(open, failed).await;
+    fetch.read(open, failed).await?;
     fetch.reply(&targets)
 }

@@ -20,6 +20,7 @@ mod metadata;
 mod node;
 mod partition;
 mod polls;
+mod reads;
 mod sessions;
 mod upstream;
 mod waits;

@@ -20,6 +20,7 @@ use crate::dispatch::Call;
 use crate::frame::{Failure, Outcome, Reply};
 use crate::lane::{Lane, Plane};
 use crate::node::Connection;
+use crate::reads::Budget;
 use crate::upstream::{Link, METADATA_OP};
 use crate::world::World;
 
@@ -31,6 +32,8 @@ pub struct Session {
     pub lanes: RefCell<HashMap<Plane, Lane>>,
     /// The number of deferred requests at each node.
     pub deferred: RefCell<HashMap<usize, usize>>,
+    /// By node.
+    pub budgets: RefCell<HashMap<usize, Budget>>,
     /// The number and the status of a deletion that the listener has refused after its intent.
     pub refused_deletion: Cell<Option<(u64, u32)>>,
     secret: BindSecret,
@@ -94,6 +97,7 @@ async fn register(
         link,
         lanes: RefCell::default(),
         deferred: RefCell::default(),
+        budgets: RefCell::default(),
         refused_deletion: Cell::new(None),
         secret,
         login,

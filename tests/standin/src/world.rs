@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use crate::cluster::Cluster;
 use crate::commits::Commits;
 use crate::deletions::Deletions;
+use crate::reads::Reads;
 use crate::sessions::{LEASE, Session};
 use crate::upstream::Root;
 
@@ -42,6 +43,7 @@ pub struct World {
     pub root: Root,
     pub commits: Commits,
     pub deletions: Deletions,
+    pub reads: Reads,
     pub cluster: RefCell<Cluster>,
     /// By client id. `None`: the login is running.
     pub sessions: RefCell<HashMap<u128, Option<Rc<Session>>>>,
@@ -59,6 +61,7 @@ impl World {
             root,
             commits: Commits::new(commit),
             deletions: Deletions::default(),
+            reads: Reads::default(),
             cluster: RefCell::new(Cluster::new(ports)),
             sessions: RefCell::default(),
             lease: Cell::new(LEASE),
