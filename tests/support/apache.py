@@ -1,6 +1,7 @@
 """Apache Iggy's own server, as one node or as a cluster on 127.0.0.1. IGGY_SERVER names its program."""
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -100,12 +101,24 @@ class Apache:
     def log(self, node=0):
         return (self.folder / f"node-{node}.log").read_text(encoding="utf-8", errors="replace")
 
+    def _cut_broken_journal(self, node):
+        """A node of a cluster can refuse its own journal of metadata (../apache/README.md). It gets the rest from the others."""
+        broken = re.search(r"interior WAL corruption at pos (\d+)", self.log(node)[-2000:])
+        journal = self.folder / f"data-{node}/metadata/journal.wal"
+        if not broken or len(self.nodes) == 1 or journal.stat().st_size <= int(broken[1]):
+            return False
+
+        os.truncate(journal, int(broken[1]))
+        return True
+
     def start(self, *nodes):
         """Returns when the nodes listen. If one does not start, all nodes are ended."""
         for node in sorted(nodes or self.nodes, reverse=True):  # a node dials those with higher numbers
             self.processes[node] = self._spawn(node)
             deadline = time.monotonic() + SECONDS
             while not self._listens(node):
+                if self.processes[node].poll() is not None and self._cut_broken_journal(node):
+                    self.processes[node] = self._spawn(node)
                 if self.processes[node].poll() is not None or time.monotonic() > deadline:
                     self.kill()
                     raise RuntimeError(f"node {node} does not start: {self.log(node)[-2000:]}")
