@@ -148,6 +148,7 @@ def election(run, node):
 # ---- Apache's nodes ----
 
 ELECTION_SECONDS = 15
+CATCH_UP_SECONDS, CATCH_UP_ATTEMPTS = 12, 8
 PARTITIONS = [
     *((log_audit.STREAM, log_audit.TOPIC, number) for number in range(SLOTS + 1)),
     *(("kafka", topic, number) for topic in TOPICS for number in range(3)),
@@ -168,20 +169,41 @@ def last_offsets(run, address):
     return offsets
 
 
+def late_nodes(run):
+    """The nodes that still lack records of another one after CATCH_UP_SECONDS."""
+    deadline = time.monotonic() + CATCH_UP_SECONDS
+    while True:
+        run.wait(1)  # each question costs Iggy a login
+        copies = [last_offsets(run, address) for address in run.gateways.server.addresses]
+        late = [node for node, copy in enumerate(copies) if copy != list(map(max, *copies))]
+        if not late or time.monotonic() > deadline:
+            return late
+
+
 def let_nodes_catch_up(run):
     """A node that has missed a write refuses all later ones, until it has caught up in a moment without writes.
-    With a fault of another node, those partitions would have no quorum. So all gateways pause."""
+    With a fault of another node, those partitions would have no quorum. So all gateways pause. Sometimes the
+    node also needs a restart."""
+    server = run.gateways.server
+    for attempt in range(CATCH_UP_ATTEMPTS):
+        run.note("all_pause", sorted(run.started))
+        with ExitStack() as stack:
+            for node in run.started - run.gateways.paused:
+                stack.enter_context(pause(run, node))
+            late = late_nodes(run)
 
-    def are_level():
-        run.wait(1)  # each question costs Iggy a login
-        first, *others = (last_offsets(run, address) for address in run.gateways.server.addresses)
-        return all(other == first for other in others)
+            # First the next writes may help, because they show a node what it lacks.
+            if late and attempt % 2 == 1:
+                run.note("late_node_restarts", late[0])
+                server.stop(late[0])
+                server.start(late[0])
+                run.wait(ELECTION_SECONDS)
+                late = late_nodes(run)
 
-    run.note("all_pause", sorted(run.started))
-    with ExitStack() as stack:
-        for node in run.started - run.gateways.paused:
-            stack.enter_context(pause(run, node))
-        run.until("Iggy's nodes have the same records", are_level)
+        if not late:
+            return
+        run.wait(CATCH_UP_SECONDS)
+    raise AssertionError(f"the nodes {late} of Iggy do not catch up")
 
 
 @contextmanager
