@@ -245,7 +245,7 @@ uint64_t replay_from(const struct log_replay *r) {
 
 uint64_t replay_wanted(const struct log_replay *r) {
     if (r->phase == REPLAY_BEGIN)
-        return r->span_messages;
+        return 1; /* it shows where the log begins and ends; more may be far before the last checkpoint */
     if (r->phase == REPLAY_SEARCH && r->search.until > r->next)
         return r->search.until - replay_from(r);
     return UINT64_MAX;
