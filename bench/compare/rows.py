@@ -7,9 +7,8 @@ from .results import Bound, Goal
 RATE = "records/s"
 MEMORY_MB_MAX = 64  # the goal for the embedded log
 
-PLAIN = ("kafka", "log", "old-log", "bridge")
+PLAIN = ("kafka", "log", "old-log", "bridge", "old-bridge")
 SYNCING = (*PLAIN, "kafka-sync")
-READING = (*PLAIN, "old-bridge")
 WIDE_SERVERS = ("kafka", "log")  # with 5,000 partitions, Apache Iggy's server needs more than 20,000 open files
 
 
@@ -69,7 +68,7 @@ def acks_all(shape: Shape, ratio: float = 1) -> Row:
 
 def consume(shape: Shape, *goals: Goal) -> Row:
     goals = (at_least(1.1), at_least(0.9, "sdk", "bridge"), *goals)
-    return Row(f"consume, {describe(shape)}", "consume", shape, (*READING, "sdk"), goals)
+    return Row(f"consume, {describe(shape)}", "consume", shape, (*PLAIN, "sdk"), goals)
 
 
 SMALL, LARGE, SPREAD, SINGLE = Shape(1, 150, 100), Shape(6, 64, 1024), Shape(48, 16, 1024), Shape(48, 1, 200)
@@ -94,7 +93,7 @@ ROWS = (
     Row("librdkafka consumer, one record, 500 partitions", "trickle", Shape(500, backlog=1), PLAIN, (at_least(1),),
         unit="p50 ms", length=0.5),
     Row("Java producer, 100 B, 6 partitions", "java_produce", Shape(6), SYNCING, (at_least(1),)),
-    Row("Java consumer, 100 B, 6 partitions", "java_consume", Shape(6, 150, 100, backlog=5000), READING,
+    Row("Java consumer, 100 B, 6 partitions", "java_consume", Shape(6, 150, 100, backlog=5000), PLAIN,
         (at_least(1.1),)),
     # The run ends with the backlog, because its first fetches are not typical.
     Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, WIDE_SERVERS, (at_least(1.1),), length=30),
