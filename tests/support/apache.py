@@ -108,6 +108,7 @@ class Apache:
         if not broken or len(self.nodes) == 1 or journal.stat().st_size <= int(broken[1]):
             return False
 
+        print(f"node {node} refuses its journal of metadata, which is now cut at {broken[1]}", flush=True)
         os.truncate(journal, int(broken[1]))
         return True
 
@@ -117,9 +118,10 @@ class Apache:
             self.processes[node] = self._spawn(node)
             deadline = time.monotonic() + SECONDS
             while not self._listens(node):
-                if self.processes[node].poll() is not None and self._cut_broken_journal(node):
+                has_ended = self.processes[node].poll() is not None
+                if has_ended and self._cut_broken_journal(node):
                     self.processes[node] = self._spawn(node)
-                if self.processes[node].poll() is not None or time.monotonic() > deadline:
+                elif has_ended or time.monotonic() > deadline:
                     self.kill()
                     raise RuntimeError(f"node {node} does not start: {self.log(node)[-2000:]}")
                 time.sleep(0.02)

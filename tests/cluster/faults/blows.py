@@ -1,6 +1,7 @@
 """The faults. Each is a context manager that takes the Ordeal and a node, and mends the fault at its end."""
 
 import time
+from collections import Counter
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import log_audit
@@ -170,21 +171,26 @@ def last_offsets(run, address):
 
 
 def late_nodes(run):
-    """The nodes that still lack records of another one after CATCH_UP_SECONDS."""
+    """The nodes that still lack records of another one after CATCH_UP_SECONDS. Notes the offsets that differ."""
     deadline = time.monotonic() + CATCH_UP_SECONDS
     while True:
         run.wait(1)  # each question costs Iggy a login
         copies = [last_offsets(run, address) for address in run.gateways.server.addresses]
         late = [node for node, copy in enumerate(copies) if copy != list(map(max, *copies))]
-        if not late or time.monotonic() > deadline:
-            return late
+        if late and time.monotonic() <= deadline:
+            continue
+
+        if late:
+            ends = zip(PARTITIONS, *copies, strict=True)
+            run.note("copies_differ", [row for row in ends if len(set(row[1:])) > 1])
+        return late
 
 
 def let_nodes_catch_up(run):
     """A node that has missed a write refuses all later ones, until it has caught up in a moment without writes.
-    With a fault of another node, those partitions would have no quorum. So all gateways pause. Sometimes the
-    node also needs a restart."""
-    server = run.gateways.server
+    With a fault of another node, those partitions would have no quorum. So all gateways pause. Sometimes a
+    node also needs a restart: first the late ones, then the others, which makes them elect."""
+    server, restarts = run.gateways.server, Counter()
     for attempt in range(CATCH_UP_ATTEMPTS):
         run.note("all_pause", sorted(run.started))
         with ExitStack() as stack:
@@ -194,9 +200,11 @@ def let_nodes_catch_up(run):
 
             # First the next writes may help, because they show a node what it lacks.
             if late and attempt % 2 == 1:
-                run.note("late_node_restarts", late[0])
-                server.stop(late[0])
-                server.start(late[0])
+                node = min(range(len(server.addresses)), key=lambda one: (restarts[one], one not in late))
+                restarts[node] += 1
+                run.note("node_restarts", node)
+                server.stop(node)
+                server.start(node)
                 run.wait(ELECTION_SECONDS)
                 late = late_nodes(run)
 
