@@ -62,13 +62,24 @@ static struct group_times consumer_times(const struct group *g) {
 
 /* --- OffsetCommit and OffsetFetch: D11-95 --------------------------------------------------------------------------------------- */
 
+/* No other member can have committed for these partitions since the epoch of the commit (KIP-1251). */
+static bool has_kept_partitions(const struct group_member *m, const struct group_check *check) {
+    bool has_kept = !member_is_classic(m) && check->generation > 0 && check->generation < m->epoch;
+    for (int32_t i = 0; has_kept && i < check->parts_count; i++) {
+        struct str topic;
+        const int32_t part = check->part_at(check, i, &topic);
+        has_kept = consumer_owns_since(m, topic, part, check->generation);
+    }
+    return has_kept;
+}
+
 enum group_outcome consumer_check_commit(const struct group *g, struct group_check *check) {
     const struct group_member *m = member_find(g, check->member);
     if (!m)
         return GROUP_UNKNOWN_MEMBER;
     if (!member_is_classic(m) && !check->knows_epochs)
         return GROUP_UNSUPPORTED_VERSION;
-    if (check->generation != m->epoch)
+    if (check->generation != m->epoch && !has_kept_partitions(m, check))
         return member_is_classic(m) ? GROUP_ILLEGAL_GENERATION : GROUP_STALE_EPOCH;
     check->session_ms = member_is_classic(m) ? m->session_ms : consumer_times(g).session_ms;
     return GROUP_OK;

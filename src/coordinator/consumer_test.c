@@ -461,6 +461,34 @@ TEST(commits_and_fetches_of_members_have_their_epoch) {
     rig_end(&r);
 }
 
+#define COMMIT_OF(r, who, epoch, digits) \
+    CHECK_COMMIT((r), .member = (who), .generation = (epoch), .v9 = true, .parts = (digits))
+
+TEST(a_commit_with_an_earlier_epoch_counts_for_partitions_that_the_member_has_had_since_then) {
+    struct rig r;
+    begin(&r);
+    CBEAT(&r, &a, .member = "a", .topics = "t");
+    CBEAT(&r, &b, .member = "b", .topics = "t");
+    CBEAT(&r, &a, .member = "a", .epoch = 1, .owned = "t:0,1,2;");
+    CBEAT(&r, &b, .member = "b", .epoch = 2);
+    CHECK_TEXT(consumer_described(&r, "g"), "Stable uniform 2 2 a:2 t:0,1,2;>t:0,1,2; b:2 t:3,4,5;>t:3,4,5;");
+    CHECK_EQ(COMMIT_OF(&r, "a", 1, "012"), GROUP_OK);
+    CHECK_EQ(COMMIT_OF(&r, "a", 1, "03"), GROUP_STALE_EPOCH);
+    CHECK_EQ(COMMIT_OF(&r, "b", 1, "3"), GROUP_STALE_EPOCH);
+    CHECK_EQ(COMMIT_OF(&r, "a", 0, "0"), GROUP_STALE_EPOCH);
+    CHECK_EQ(COMMIT_OF(&r, "a", 3, "0"), GROUP_STALE_EPOCH);
+
+    /* a had partition 3 in epoch 1, but b had it in between. */
+    CBEAT(&r, &b, .member = "b", .epoch = -1);
+    CBEAT(&r, &a, .member = "a", .epoch = 2);
+    CHECK_TEXT(a.assignment, "t:0,1,2,3,4,5;");
+    CHECK_EQ(COMMIT_OF(&r, "a", 1, "012"), GROUP_OK);
+    CHECK_EQ(COMMIT_OF(&r, "a", 1, "3"), GROUP_STALE_EPOCH);
+    CHECK_EQ(COMMIT_OF(&r, "a", 2, "3"), GROUP_STALE_EPOCH);
+    CHECK_EQ(COMMIT_OF(&r, "a", 3, "3"), GROUP_OK);
+    rig_end(&r);
+}
+
 TEST(an_empty_group_changes_its_protocol) { /* D11-96 */
     struct rig r;
     struct joined j;

@@ -29,11 +29,11 @@ void consumer_topics_tidy(struct group *g) {
     }
 }
 
-/* A longer copy of an array of pointers, in its place. NULL: out of memory, and the old array remains. */
-static void *pointers_grow(struct coordinator *c, void *old, int32_t old_count, int32_t count) {
-    void **grown = counted_alloc(c, (size_t)count * sizeof *grown);
+/* A longer copy of an array, in its place. NULL: out of memory, and the old array remains. */
+static void *array_grow(struct coordinator *c, void *old, int32_t old_count, int32_t count, size_t size) {
+    void *grown = counted_alloc(c, (size_t)count * size);
     if (grown && old) {
-        memcpy(grown, old, (size_t)old_count * sizeof *grown);
+        memcpy(grown, old, (size_t)old_count * size);
         counted_free(c, old);
     }
     return grown;
@@ -45,7 +45,8 @@ struct consumer_topic *consumer_topic_open(struct group *g, const struct group_t
         g->topics_full++;
     if (!t && g->topics_full == g->topics_room) {
         int32_t room = g->topics_room + g->topics_room / 2 + 4;
-        struct consumer_topic **topics = pointers_grow(g->c, g->topics, g->topics_room, room);
+        struct consumer_topic **topics =
+            array_grow(g->c, g->topics, g->topics_room, room, sizeof(struct consumer_topic *));
         if (!topics)
             return NULL;
         g->topics = topics;
@@ -61,7 +62,8 @@ struct consumer_topic *consumer_topic_open(struct group *g, const struct group_t
         sorted_put(&g->topics_by_id, sorted_place(&g->topics_by_id, compare_id, &t->id), t);
     }
     if (found->parts_count > t->owners_room) {
-        struct group_member **owners = pointers_grow(g->c, t->owners, t->owners_room, found->parts_count);
+        struct partition_holder *owners =
+            array_grow(g->c, t->owners, t->owners_room, found->parts_count, sizeof *owners);
         if (!owners)
             return NULL;
         t->owners = owners;

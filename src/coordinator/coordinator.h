@@ -308,6 +308,10 @@ struct group_check {
     bool fetch;         /* OffsetFetch: checks only members of consumer groups; member may have length -1 */
     bool knows_epochs;  /* v9 and later of both */
 
+    /* The partitions of a commit. part_at sets the topic, and returns the partition; only during the call. */
+    int32_t parts_count;
+    int32_t (*part_at)(const struct group_check *check, int32_t index, struct str *topic_out);
+
     int32_t session_ms; /* as in group_heartbeat; 0 with GROUP_OK: allowed without being a member */
 };
 void coordinator_check(struct coordinator *c, struct group_check *check, int64_t now_ms);

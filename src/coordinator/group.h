@@ -52,15 +52,20 @@ struct unclaimed_id {
 
 /* --- the consumer protocol ----------------------------------------------------------------------------------------------------- */
 
+struct partition_holder {
+    struct group_member *member; /* NULL: the partition is free */
+    int32_t since_epoch;         /* the member has had the partition at least since this epoch; not stored */
+};
+
 /* A topic that members subscribe to, or still have partitions of. */
 struct consumer_topic {
     struct uuid id;
-    int32_t index;                /* in group.topics */
-    struct subscribed_name *name; /* NULL: the topic was deleted, or has no subscribers */
-    int32_t parts_count;          /* at the last lookup */
-    int32_t owners_room;          /* length of owners; never shrinks */
-    int32_t owned_count;          /* partitions with an owner */
-    struct group_member **owners; /* of each partition, also while it is revoked; owned array */
+    int32_t index;                   /* in group.topics */
+    struct subscribed_name *name;    /* NULL: the topic was deleted, or has no subscribers */
+    int32_t parts_count;             /* at the last lookup */
+    int32_t owners_room;             /* length of owners; never shrinks */
+    int32_t owned_count;             /* partitions with an owner */
+    struct partition_holder *owners; /* of each partition, also while it is revoked; owned array */
 };
 
 /* A topic name that members subscribe to, or that matches one of their patterns. */

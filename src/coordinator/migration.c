@@ -139,7 +139,7 @@ static bool partitions_adopt(struct group_member *m, struct topic_parts all) {
         const struct consumer_topic *t = consumer_topic_named(g, topic);
         for (int32_t i = 0; t && i < parts.len; i += 4) {
             int32_t part = (int32_t)be_get(parts.ptr + i, 4);
-            if (part < 0 || part >= t->parts_count || t->owners[part])
+            if (part < 0 || part >= t->parts_count || t->owners[part].member)
                 continue;
             partition_own(g, part_key(t->index, part), m);
             m->assigned.keys[m->assigned.count++] = part_key(t->index, part);

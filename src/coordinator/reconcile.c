@@ -11,14 +11,21 @@ bool partitions_have(const struct partitions *p, uint64_t key) {
 }
 
 struct group_member *partition_owner(const struct group *g, uint64_t key) {
-    return key_topic(g, key)->owners[key_part(key)];
+    return key_topic(g, key)->owners[key_part(key)].member;
 }
 
 void partition_own(struct group *g, uint64_t key, struct group_member *m) {
     struct consumer_topic *t = key_topic(g, key);
-    struct group_member **owner = &t->owners[key_part(key)];
-    t->owned_count += (m != NULL) - (*owner != NULL);
-    *owner = m;
+    struct partition_holder *owner = &t->owners[key_part(key)];
+    t->owned_count += (m != NULL) - (owner->member != NULL);
+    if (owner->member != m)
+        *owner = (struct partition_holder){m, g->epoch};
+}
+
+bool consumer_owns_since(const struct group_member *m, struct str topic, int32_t part, int32_t epoch) {
+    const struct consumer_topic *t = consumer_topic_named(m->group, topic);
+    return t && part >= 0 && part < t->owners_room && t->owners[part].member == m &&
+           t->owners[part].since_epoch <= epoch;
 }
 
 void partitions_release(struct group *g, struct partitions *p) {
@@ -110,8 +117,13 @@ static bool assign(struct group_member *m, uint32_t count) {
         if (is_free(m, m->target.keys[i]))
             next.keys[next.count++] = m->target.keys[i];
     }
+
     partitions_release(g, &m->revoking);
-    partitions_release(g, &m->assigned);
+    for (uint32_t i = 0; i < m->assigned.count; i++)
+        if (!partitions_have(&next, m->assigned.keys[i]))
+            partition_own(g, m->assigned.keys[i], NULL);
+    counted_free(g->c, m->assigned.keys);
+
     m->assigned = next;
     for (uint32_t i = 0; i < next.count; i++)
         partition_own(g, next.keys[i], m);

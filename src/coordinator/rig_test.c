@@ -206,14 +206,25 @@ enum group_outcome leave_who(struct rig *r, struct who who) {
     return l.call.outcome;
 }
 
+static const char *committed_parts;
+
+static int32_t committed_part_at(const struct group_check *check, int32_t index, struct str *topic_out) {
+    (void)check;
+    *topic_out = STR("t");
+    return committed_parts[index] - '0';
+}
+
 enum group_outcome check_who(struct rig *r, struct who who) {
+    committed_parts = who.parts ? who.parts : "9";
     struct group_check k = {.call.done = count_done,
                             .group = group_or_g(who.group),
                             .member = who.fetch ? text_or_null(who.member) : text_or_empty(who.member),
                             .instance = text_or_null(who.instance),
                             .generation = who.generation,
                             .fetch = who.fetch,
-                            .knows_epochs = who.v9};
+                            .knows_epochs = who.v9,
+                            .parts_count = (int32_t)strlen(committed_parts),
+                            .part_at = committed_part_at};
     plain_done = 0;
     coordinator_check(r->c, &k, r->now);
     CHECK_EQ(plain_done, 1);

@@ -59,6 +59,7 @@ struct who {
     const char *group, *member, *instance;
     int32_t generation;
     bool v9, fetch;
+    const char *parts; /* of a commit: a digit for each partition of the topic "t" */
 };
 enum group_outcome beat_who(struct rig *r, struct who who);
 enum group_outcome leave_who(struct rig *r, struct who who);

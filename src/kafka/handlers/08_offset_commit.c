@@ -173,7 +173,7 @@ static void offset_commit_on_checked(struct op *op) {
         offset_commit_answer(o->request, NULL, code);
     else if (o->is_in_cluster)
         offset_commit_on_stored(&o->commit.op);
-    else if (commit_prepare(o))
+    else
         commit_start(o, offset_commit_on_stored);
 }
 
@@ -191,6 +191,12 @@ static void check_done(struct group_call *call) {
         groups_job_end(&o->job);
 }
 
+static int32_t check_part_at(const struct group_check *check, int32_t index, struct str *topic_out) {
+    const struct backend_commit *commit = &container_of(check, const struct offset_commit, check)->commit;
+    *topic_out = commit->parts[index].topic;
+    return commit->parts[index].partition;
+}
+
 static void check_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
     coordinator_check(c, &container_of(job, struct offset_commit, job)->check, now_ms);
 }
@@ -206,6 +212,9 @@ void offset_commit_handle(struct request *r) {
     if (!o)
         return;
     o->request = r;
+    if (!commit_prepare(o))
+        return;
+
     o->check = (struct group_check){
         .call.done = check_done,
         .group = in->group_id,
@@ -213,9 +222,9 @@ void offset_commit_handle(struct request *r) {
         .instance = in->group_instance_id,
         .generation = in->generation_id_or_member_epoch,
         .knows_epochs = r->version >= EPOCHS_FROM,
+        .parts_count = o->commit.parts_count,
+        .part_at = check_part_at,
     };
     o->is_in_cluster = coordination_is_cluster(r->kafka->settings.backend->coordination);
-    if (o->is_in_cluster && !commit_prepare(o))
-        return;
     groups_submit(r->kafka->groups, &o->job, check_begin, r->loop, offset_commit_on_checked);
 }
