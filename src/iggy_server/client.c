@@ -4,6 +4,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "iggy_server/groups.h"
+#include "net/guess.h"
 #include "net/listener.h"
 #include "net/loop.h"
 
@@ -121,6 +122,22 @@ static int64_t client_frame_bytes(const uint8_t *head, int64_t frame_bytes_max) 
     return good ? (int64_t)size : -1;
 }
 
+/* Only a log line, because the checksum with which an Iggy frame begins can look like anything. */
+static void client_on_first_bytes(struct conn *conn, struct bytes first) {
+    static const char *const problems[] = {
+        [GUESS_TLS] = "a client uses TLS at the port for Iggy clients, which has none",
+        [GUESS_HTTP] = "a client speaks HTTP at the port for Iggy's binary protocol",
+        [GUESS_KAFKA] = "a Kafka client has connected to the port for Iggy clients"};
+    static const char *const settings[] = {[GUESS_TLS] = "IGGY_KAFKA_IGGY_LISTEN_TLS",
+                                           [GUESS_HTTP] = "IGGY_KAFKA_HTTP_ADDR",
+                                           [GUESS_KAFKA] = "IGGY_KAFKA_BIND_ADDR"};
+    const enum protocol_guess guess = protocol_guess(first);
+    if (guess != GUESS_NONE &&
+        (first.len < IGGY_HEADER_BYTES || client_frame_bytes(first.ptr, INT32_MAX) < 0))
+        log_line_limited(LOG_WARN, "iggy", problems[guess], LTEXT("peer", conn_peer(conn)),
+                         LTEXT("setting", settings[guess]));
+}
+
 static void client_on_open(struct conn *conn) {
     struct iggy_server *s = listener_user(conn);
     struct client *c = mem_take_zeroed(1, sizeof *c);
@@ -198,6 +215,7 @@ const struct conn_protocol client_protocol = {
     .head_bytes = IGGY_HEADER_BYTES,
     .frame_bytes = client_frame_bytes,
     .on_open = client_on_open,
+    .on_first_bytes = client_on_first_bytes,
     .on_frame = client_on_frame,
     .on_hangup = client_on_hangup,
     .on_reading_end = client_on_reading_end,

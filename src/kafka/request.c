@@ -24,6 +24,7 @@
 #define RESPONSE_MAX    ((size_t)INT32_MAX)
 #define ELEMENTS_MAX    65536 /* B-41 */
 #define STRING_MAX      65536
+#define TOKEN_API_KEY   36
 #define SMALL_ELEMENTS  2048                 /* more may keep a loop busy for milliseconds */
 #define SMALL_BYTES     ((int64_t)64 * 1024) /* smaller requests never count as large */
 
@@ -176,10 +177,30 @@ static void request_start_large(struct request *r) {
         request_start_on_large_loop(r);
 }
 
+static void request_start_bare(struct request *r) {
+    struct sasl_authenticate_req *in = request_array(r, struct sasl_authenticate_req, 1);
+    if (!in)
+        return;
+
+    in->auth_bytes = (struct bytes){r->body.at, (int32_t)rbuf_left(&r->body)};
+    r->in = in;
+    r->is_bare = true;
+    r->client_id = STR_NULL;
+    r->user = login_user(r->session);
+    r->api = api_find(TOKEN_API_KEY);
+    r->api->handle(r);
+}
+
 void request_run(struct request *r) {
     struct session *s = r->session;
     struct request_header header;
     r->body = (struct rbuf){r->frame->data + FRAME_PREFIX, r->frame->data + r->frame->size_bytes};
+    if (s->login.state == LOGIN_TOKENS && s->login.has_bare_tokens) {
+        request_start_bare(r);
+        return;
+    }
+
+    s->may_expect_logins = false;
     enum status st = request_header_decode(&r->body, &header);
     if (st) {
         request_close(r, "unreadable request header");
@@ -243,6 +264,10 @@ static void request_end(struct request *r, enum request_state outcome) {
         request_move(r, r->conn_loop, request_finish);
 }
 
+static enum status token_encode(const struct sasl_authenticate_res *out, struct wbuf *w) {
+    return out->auth_bytes.len > 0 ? wbuf_put(w, out->auth_bytes.ptr, (size_t)out->auth_bytes.len) : ST_OK;
+}
+
 /* Length prefix, response header and body. */
 static enum status request_encode(struct request *r, int16_t version, const void *out) {
     struct wbuf *w = &r->write.out;
@@ -251,8 +276,9 @@ static enum status request_encode(struct request *r, int16_t version, const void
     uint8_t *prefix = wbuf_reserve(w, FRAME_PREFIX);
     if (!prefix)
         return ST_NO_MEMORY;
-    enum status st = response_header_encode(r->api->key, version, r->correlation_id, w);
-    if (!st)
+    enum status st = r->is_bare ? token_encode(out, w)
+                                : response_header_encode(r->api->key, version, r->correlation_id, w);
+    if (!st && !r->is_bare)
         st = kmsg_encode(r->api->response(), version, out, w);
     if (!st)
         be_set(prefix, FRAME_PREFIX, w->bytes - FRAME_PREFIX);
@@ -266,7 +292,9 @@ void request_reply_as(struct request *r, int16_t version, const void *out) {
         return;
     }
     metrics_response(request_metrics(r), r, version, out);
-    request_end(r, REQUEST_ANSWERED);
+
+    /* A bare answer has no room for an error, so a refusal only closes the connection. */
+    request_end(r, r->is_bare && r->is_last ? REQUEST_SILENT : REQUEST_ANSWERED);
 }
 
 void request_reply(struct request *r, const void *out) {

@@ -59,6 +59,7 @@ struct request {
     int64_t own_bytes;      /* of the request and of all that quota has counted */
     int64_t reserved_bytes; /* in the memory budget; at least own_bytes */
     bool over_budget;       /* quota has refused memory */
+    bool is_bare;           /* a SASL token without a header, which is handled as SaslAuthenticate v0 */
     bool is_last;           /* the connection closes after the response */
     int16_t denial;         /* an error code of the response that means a missing right; or KERR_NONE */
     enum request_state outcome;

@@ -5,12 +5,12 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "kafka/metrics.h"
+#include "net/guess.h"
 #include "net/loop.h"
 #include "net/refusals.h"
 
-#define REQUEST_BYTES_MIN 8      /* of a header */
-#define TLS_HANDSHAKE     0x1603 /* the first two bytes of a client that uses TLS */
-#define CONNECTION_SHARE  8      /* one connection's requests use at most about 1/8 of the memory budget */
+#define REQUEST_BYTES_MIN 8 /* of a header */
+#define CONNECTION_SHARE  8 /* one connection's requests use at most about 1/8 of the memory budget */
 
 /* ---- why a connection closes ---- */
 
@@ -26,10 +26,17 @@ void session_warn(struct session *s, const struct session_warning *w) {
         level = LOG_WARN;
     }
     refusals_add(session_peer(s), s->name, s->login.user.name, w->why);
+
+    struct log_field more[3] = {0}, *next = more;
+    if (w->served.len > 0) {
+        *next++ = LSTR("asked", w->asked);
+        *next++ = LSTR("served", w->served);
+    }
+    if (w->setting)
+        *next = LTEXT("setting", w->setting);
     log_line(level, "kafka", "connection closes", LTEXT("why", w->why), LSTR("client", str_of(s->name)),
              LTEXT("peer", session_peer(s)), LTEXT("api", w->api ? w->api : "?"), LINT("version", w->version),
-             LINT("bytes", w->bytes), LINT("suppressed", suppressed),
-             w->setting ? LTEXT("setting", w->setting) : (struct log_field){0});
+             LINT("bytes", w->bytes), LINT("suppressed", suppressed), more[0], more[1], more[2]);
 }
 
 static void session_on_limit(struct conn *c, enum conn_limit limit, const uint8_t *head) {
@@ -47,8 +54,14 @@ static void session_on_limit(struct conn *c, enum conn_limit limit, const uint8_
         w.setting = fits ? "IGGY_KAFKA_MEMORY_BUDGET" : "IGGY_KAFKA_MAX_FRAME_SIZE";
         if (s->login.state != LOGIN_DONE && fits)
             w = (struct session_warning){.why = "a request before the login is too large", .bytes = w.bytes};
-        if (w.bytes >> 16 == TLS_HANDSHAKE)
+
+        const enum protocol_guess guess = protocol_guess((struct bytes){head, FRAME_PREFIX});
+        if (guess == GUESS_TLS)
             w = (struct session_warning){.why = "the client uses TLS, and this listener does not"};
+        if (guess == GUESS_HTTP)
+            w = (struct session_warning){
+                .why = "the client speaks HTTP, but the console and the metrics have another port",
+                .setting = "IGGY_KAFKA_HTTP_ADDR"};
     }
     if (s)
         session_warn(s, &w);
@@ -110,7 +123,8 @@ void session_advance(struct session *s) {
             return;
         }
         list_remove(&r->link);
-        if (r->outcome == REQUEST_CLOSES && s->conn && !s->closing) {
+        const bool closes = r->outcome == REQUEST_CLOSES || (r->outcome == REQUEST_SILENT && r->is_last);
+        if (closes && s->conn && !s->closing) {
             s->closing = true;
             conn_close_gently(s->conn);
         }
@@ -190,6 +204,13 @@ static void session_on_reading_end(struct conn *c) {
     struct session *s = conn_user(c);
     if (!s)
         return;
+    if (s->may_expect_logins && !atomic_load(&s->kafka->stopping))
+        log_line_limited(
+            LOG_INFO, "kafka",
+            "a client has left after ApiVersions, as it does if it wants to log in; this listener "
+            "has no logins",
+            LSTR("client", str_of(s->name)), LTEXT("peer", conn_peer(c)), LTEXT("setting", LOGINS_SETTING));
+
     s->ending = true;
     session_cancel(s);
     if (s->in_flight == 0)

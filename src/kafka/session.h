@@ -35,6 +35,7 @@ struct session {
     bool closing;                  /* a response that closes the connection was reached */
     bool will_close;               /* such a response waits; no later batch may pass its request (G-6) */
     bool overlaps;                 /* it has had several requests in flight */
+    bool may_expect_logins;        /* librdkafka has only asked for ApiVersions, which listed no logins */
     bool held;                     /* a request is on the large loop; later ones wait */
 };
 
@@ -54,7 +55,8 @@ struct session_warning {
     const char *setting; /* the one to raise; NULL: none */
     const char *api;     /* NULL: not known */
     int16_t version;
-    int64_t bytes; /* size of the request */
+    int64_t bytes;            /* size of the request */
+    struct str asked, served; /* the client's choice, and the choices that it has; served empty: none */
 };
 
 /* Logs a warning, once for each client id and reason, and then at debug level. */

@@ -57,6 +57,8 @@ struct conn_protocol {
     int64_t (*frame_bytes)(const uint8_t *head, int64_t frame_bytes_max);
     void (*on_open)(struct conn *c);                   /* the first call; usually calls conn_set_user */
     void (*on_frame)(struct conn *c, struct frame *f); /* owns f */
+    /* The first bytes of a connection, before they are parsed. This function may be NULL. */
+    void (*on_first_bytes)(struct conn *c, struct bytes first);
     /* The connection is about to be closed for a limit. head: what was refused, or NULL. This function may be NULL. */
     void (*on_limit)(struct conn *c, enum conn_limit limit, const uint8_t *head);
     /* The client has closed its side while reading was paused. Its last requests may be unread. At most once, before on_reading_end. */

@@ -106,6 +106,11 @@ static bool conn_make_room(struct conn *c, const uint8_t *p, size_t len) {
 
 /* Returns how many of the len bytes at p belong to frames now. If c is closing afterwards, p may be freed. */
 static size_t conn_parse(struct conn *c, const uint8_t *p, size_t len) {
+    if (!c->has_input && len > 0 && c->home->protocol->on_first_bytes) {
+        c->has_input = true;
+        c->home->protocol->on_first_bytes(c, (struct bytes){p, (int32_t)len});
+    }
+
     size_t used = 0;
     while (used < len && conn_reads(c)) {
         if (!c->frame && len - used < c->home->protocol->head_bytes)

@@ -9,7 +9,7 @@
 #include <ctype.h>
 
 #include "kafka/features.h"
-#include "kafka/request.h"
+#include "kafka/session.h"
 
 /* Letters and digits, and '-' and '.' between them (KIP-511). */
 static bool software_is_valid(struct str s) {
@@ -51,6 +51,13 @@ static bool features_fill(struct request *r, struct api_versions_res *out) {
     return true;
 }
 
+/* librdkafka and the clients around it end a connection without a word if SaslHandshake is not listed. */
+static bool is_librdkafka(const struct request *r) {
+    const struct str name = api_versions_in(r)->client_software_name;
+    return r->version >= 3 &&
+           (str_equal(name, STR("librdkafka")) || str_begins_with(name, STR("confluent-kafka")));
+}
+
 void api_versions_handle(struct request *r) {
     struct api_versions_res out = {.error_code = api_versions_error(r), .finalized_features_epoch = -1};
     if (out.error_code == KERR_UNSUPPORTED_VERSION) {
@@ -62,6 +69,9 @@ void api_versions_handle(struct request *r) {
         return;
     }
     if (out.error_code == KERR_NONE) {
+        if (r->loop == r->conn_loop)
+            r->session->may_expect_logins = !r->listener->has_logins && is_librdkafka(r);
+
         int32_t count;
         const struct api *rows = api_all(&count);
         out.api_keys = request_array(r, struct api_versions_res_api, count);

@@ -15,14 +15,24 @@ static const struct login_mechanism mechanisms[] = {
 
 static_assert(COUNT_OF(mechanisms) == LOGIN_MECHANISMS_MAX, "login_mechanisms returns at most all");
 
+/* COUNT_OF(mechanisms): there is none. */
+static size_t mechanism_index(struct str name) {
+    size_t i = 0;
+    while (i < COUNT_OF(mechanisms) && !str_equal(mechanisms[i].name, name))
+        i++;
+    return i;
+}
+
+bool login_mechanism_exists(struct str name) {
+    return mechanism_index(name) < COUNT_OF(mechanisms);
+}
+
 uint32_t kafka_sasl_mechanisms(const char *names) {
     static const char separators[] = " ,";
     uint32_t chosen = 0;
     for (const char *at = names + strspn(names, separators); *at; at += strspn(at, separators)) {
         const struct str name = {at, (int32_t)strcspn(at, separators)};
-        size_t i = 0;
-        while (i < COUNT_OF(mechanisms) && !str_equal(mechanisms[i].name, name))
-            i++;
+        const size_t i = mechanism_index(name);
         if (i == COUNT_OF(mechanisms))
             return 0;
         chosen |= 1U << i;
@@ -101,6 +111,7 @@ bool login_allows(struct request *r) {
 
 void login_choose(struct request *r, const struct login_mechanism *mechanism) {
     r->session->login.mechanism = mechanism;
+    r->session->login.has_bare_tokens = r->version == 0;
     r->session->login.state = LOGIN_TOKENS;
 }
 

@@ -4,6 +4,8 @@
  *   LOGIN_HANDSHAKE -- SaslHandshake --> LOGIN_TOKENS -- SaslAuthenticate, accepted --> LOGIN_DONE
  *   LOGIN_CERTIFICATE -- any request, and the Iggy server has the user --> LOGIN_DONE
  *
+ * After SaslHandshake v0, each token and its answer are bare: a length and the bytes, without Kafka's headers.
+ *
  * During SASL a connection has one small request at a time, and any request that does not belong to the login closes it (D13-20 to D13-24). If logins
  * expire (KIP-368), a SaslHandshake in LOGIN_DONE begins another login of the same user (D13-27).
  */
@@ -15,6 +17,7 @@
 #define LOGIN_REQUEST_BYTES_MAX 65536
 #define LOGIN_API_VERSIONS_MAX  2 /* the first may have a version that is not served */
 #define LOGIN_MECHANISMS_MAX    3
+#define LOGINS_SETTING          "IGGY_KAFKA_SASL_ENABLED"
 
 struct kafka;
 struct login_scram;
@@ -35,6 +38,7 @@ struct login {
     enum login_state state;
     int api_versions_count;                  /* requests before the handshake */
     const struct login_mechanism *mechanism; /* from LOGIN_TOKENS on */
+    bool has_bare_tokens;                    /* the same */
     struct login_scram *scram;               /* owned; between the two tokens of SCRAM; otherwise NULL */
     struct access_user user;                 /* set at the first LOGIN_DONE */
     int64_t expires_ms; /* monotonic; after this time only another login is allowed; 0: never */
@@ -51,6 +55,9 @@ bool login_allows(struct request *r) MUST_USE;
 
 /* Lists the mechanisms for SaslHandshake, and returns their number. SCRAM is only there if the source of users supports it. */
 int32_t login_mechanisms(const struct kafka *k, const struct login_mechanism *out[LOGIN_MECHANISMS_MAX]);
+
+/* Whether any source of users has a mechanism of this name. */
+bool login_mechanism_exists(struct str name);
 
 /* The client has chosen a mechanism. */
 void login_choose(struct request *r, const struct login_mechanism *mechanism);

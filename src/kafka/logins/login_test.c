@@ -348,7 +348,7 @@ TEST(another_mechanism_is_refused_with_the_list) {
         int16_t version;
         const char *mechanism;
         int16_t error;
-    } rows[] = {{1, "plain", 33}, {1, "GSSAPI", 33}, {1, "", 33}, {0, "PLAIN", 35}};
+    } rows[] = {{1, "plain", 33}, {1, "GSSAPI", 33}, {1, "", 33}, {0, "GSSAPI", 33}};
     struct rig rig;
     rig_open(&rig, true);
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
