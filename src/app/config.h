@@ -26,6 +26,7 @@ enum config_action {
 enum config_backend { BACKEND_EMBEDDED, BACKEND_IGGY, BACKEND_STUB };
 enum config_authorization { BY_PRINCIPAL, BY_GATEWAY };
 enum config_group_owners { OWNERS_NONE, OWNERS_PREFIX };
+enum config_http_login { HTTP_LOGIN_REMOTE, HTTP_LOGIN_ALWAYS };
 enum config_client_auth { CLIENT_AUTH_NONE, CLIENT_AUTH_REQUESTED, CLIENT_AUTH_REQUIRED };
 
 enum config_variable {
@@ -111,6 +112,9 @@ bool config_has_iggy_listener(const struct config *c);
 
 /* Whether the certificates of clients name their users on this listener. c must be loaded. */
 bool config_certificates_name_users(const struct config *c, const struct config_listener *l);
+
+/* Whether HTTP_ADDR is meant for other machines, directly or through a proxy. c must be loaded. */
+bool config_http_is_remote(const struct config *c);
 
 /* Whether the users of the embedded log are needed: for a listener, or for HTTP_ADDR from other machines. c must be loaded. */
 bool config_has_users(const struct config *c);

@@ -50,11 +50,15 @@ bool config_certificates_name_users(const struct config *c, const struct config_
            l->has_tls && !l->has_logins;
 }
 
+bool config_http_is_remote(const struct config *c) {
+    return strcmp(c->http_addr, "off") != 0 &&
+           (!address_is_loopback(c->http_addr) || c->http_login == HTTP_LOGIN_ALWAYS);
+}
+
 bool config_has_users(const struct config *c) {
-    bool http_is_remote = strcmp(c->http_addr, "off") != 0 && !address_is_loopback(c->http_addr);
     return config_has_iggy_listener(c) ||
            (c->backend == BACKEND_EMBEDDED &&
-            (http_is_remote || c->sasl_enabled || c->tls_principal_mapping_rules));
+            (config_http_is_remote(c) || c->sasl_enabled || c->tls_principal_mapping_rules));
 }
 
 /* A listener, by the setting that has its address. */

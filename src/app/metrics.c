@@ -26,34 +26,20 @@ void usage_cache_init(struct usage_cache *c) {
 }
 
 void usage_cache_release(struct usage_cache *c) {
-    for (size_t i = 0; i < COUNT_OF(c->pages); i++) {
-        mem_free(c->pages[i].text);
-        c->pages[i].text = NULL;
-    }
+    if (c->until_ms != 0)
+        snapshot_release(&c->snapshot);
+    c->until_ms = 0;
 }
 
-/* With the lock. */
-static void collect_usage(struct usage_page *page, struct kafka *k, bool partitions) {
-    mem_free(page->text);
-    page->text = NULL;
-    FILE *to = open_memstream(&page->text, &page->text_bytes);
-    if (!to)
-        return;
-    kafka_write_usage(k, partitions, to);
-    if (fclose(to) != 0) {
-        mem_free(page->text);
-        page->text = NULL;
-    }
-    page->until_ms = clock_ms() + USAGE_MS;
-}
-
-void metrics_write_usage(struct usage_cache *c, struct kafka *k, bool partitions, FILE *to) {
-    struct usage_page *page = &c->pages[partitions];
+void metrics_write_usage(struct usage_cache *c, struct kafka *k, const struct access_user *user,
+                         bool partitions, FILE *to) {
     pthread_mutex_lock(&c->lock);
-    if (!page->text || clock_ms() >= page->until_ms)
-        collect_usage(page, k, partitions);
-    if (page->text)
-        fwrite(page->text, 1, page->text_bytes, to);
+    if (clock_ms() >= c->until_ms) {
+        usage_cache_release(c);
+        snapshot_take(k, &c->snapshot);
+        c->until_ms = clock_ms() + USAGE_MS;
+    }
+    kafka_write_usage(k, &c->snapshot, user, partitions, to);
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -150,7 +136,7 @@ static void write_connections(const struct parts *p, FILE *to) {
                          {"cause", str_of(conn_cause_name((enum conn_cause)cause))});
 }
 
-void metrics_write(const struct parts *p, FILE *to) {
+void metrics_write(const struct parts *p, const struct access_user *user, FILE *to) {
     metric_begin(to, GATEWAY "build_info", METRIC_GAUGE, "Always 1.");
     metric_write(to, GATEWAY "build_info", 1, {"version", STR(KGW_VERSION)},
                  {"backend", str_of(p->backend->ops->name)});
@@ -165,5 +151,5 @@ void metrics_write(const struct parts *p, FILE *to) {
                   p->config->memory_budget - budget_free_bytes(p->budget));
     access_write_metrics(p->access, to);
     kafka_write_metrics(p->kafka, to);
-    backend_write_metrics(p->backend, to);
+    backend_write_metrics(p->backend, user, to);
 }

@@ -30,79 +30,52 @@ static const char *phase_text(const struct monitor *m, enum monitor_phase phase)
     return phase != MONITOR_STARTING ? "the server is shutting down" : waits_for ? waits_for : STARTING;
 }
 
-/* Returns why clients cannot be served now, and the details in problem. NULL: they are served. */
-static const char *find_problem(const struct monitor *m, char problem[BACKEND_PROBLEM_BYTES]) {
+/* out->summary: why clients cannot be served now. NULL: they are served. */
+static void find_problem(const struct monitor *m, struct backend_check *out) {
     enum monitor_phase phase = atomic_load(&m->phase);
-    if (phase == MONITOR_SERVING)
-        return kafka_check(m->parts->kafka, problem);
-    const char *summary = phase_text(m, phase);
-    snprintf(problem, BACKEND_PROBLEM_BYTES, "%s", summary);
-    return summary;
+    if (phase == MONITOR_SERVING) {
+        kafka_check(m->parts->kafka, out);
+        return;
+    }
+
+    *out = (struct backend_check){.summary = phase_text(m, phase)};
+    snprintf(out->problem, sizeof out->problem, "%s", out->summary);
 }
 
 /* Only local clients get the details, which can contain names and addresses. */
 static int write_ready(void *user, const struct http_request *r, FILE *to) {
-    char problem[BACKEND_PROBLEM_BYTES];
-    const char *summary = find_problem(user, problem);
-    if (!summary) {
+    struct backend_check check;
+    find_problem(user, &check);
+    if (!check.summary) {
         fputs("ready\n", to);
         return 200;
     }
-    fprintf(to, "not ready: %s\n", r->local ? problem : summary);
+    fprintf(to, "not ready: %s\n", r->local ? check.problem : check.summary);
     return 503;
 }
 
-static int write_metrics(void *user, const struct http_request *r, FILE *to) {
-    struct monitor *m = user;
-    char problem[BACKEND_PROBLEM_BYTES];
-    const char *detail = http_argument(r, "detail");
-    bool partitions = detail && strcmp(detail, "partitions") == 0;
-    bool ready = find_problem(m, problem) == NULL;
-    metric_single(to, GATEWAY "ready", METRIC_GAUGE, "Whether /ready answers 200.", ready);
-    if (m->config->backend == BACKEND_IGGY)
-        metric_single(to, GATEWAY "iggy_reachable", METRIC_GAUGE, "Whether the Iggy server answers.", ready);
-    metrics_write_process(m->started_ms, to);
-    if (atomic_load(&m->phase) != MONITOR_STARTING)
-        metrics_write(m->parts, to);
-    if (atomic_load(&m->phase) == MONITOR_SERVING)
-        metrics_write_usage(&m->usage, m->parts->kafka, partitions, to);
-    return 200;
-}
-
-static const struct http_page pages[] = {
-    {"/live", TEXT, true, write_live},
-    {"/ready", TEXT, true, write_ready},
-    {"/metrics", METRICS_CONTENT_TYPE, false, write_metrics},
+struct metrics_reader {
+    const struct monitor *monitor;
+    struct access_user user;
 };
 
-static int write_console(void *user, const struct http_request *r, const char *path, const char **type_out,
-                         FILE *to) {
-    const struct monitor *m = user;
-    const enum monitor_phase phase = atomic_load(&m->phase);
-    return console_answer(m->console, phase == MONITOR_SERVING ? NULL : phase_text(m, phase), r, path,
-                          type_out, to);
-}
-
-/* ---- logins ---- */
-
 /* Returns an HTTP status. Blocks. */
-static int check_user(const struct parts *p, const char *peer, struct str name, struct str password) {
-    struct access_user user;
-    int status = console_log_in(p->kafka, peer, name, password, &user);
+static int check_user(struct metrics_reader *reader, const char *peer, struct str name, struct str password) {
+    int status = console_log_in(reader->monitor->parts->kafka, peer, name, password, &reader->user);
     if (status != 200)
         return status;
-    enum status may = access_may(&user, ACTION_READ_SERVER, 0, ACCESS_NO_TOPIC);
+    enum status may = access_may(&reader->user, ACTION_READ_SERVER, 0, ACCESS_NO_TOPIC);
     return !may ? 200 : may == ST_DENIED ? 403 : 503;
 }
 
 static int check_login(void *user, const struct http_request *r, struct str name, struct str password,
                        FILE *to) {
-    const struct monitor *m = user;
-    if (atomic_load(&m->phase) == MONITOR_STARTING) {
+    struct metrics_reader *reader = user;
+    if (atomic_load(&reader->monitor->phase) == MONITOR_STARTING) {
         fputs("not ready: " STARTING "\n", to);
         return 503;
     }
-    int status = name.len >= 0 ? check_user(m->parts, r->peer, name, password) : 401;
+    int status = name.len >= 0 ? check_user(reader, r->peer, name, password) : 401;
     if (status == 429 || status == 503)
         fputs("The login was not checked. Try again later.\n", to);
     else if (status != 200)
@@ -114,13 +87,53 @@ static int check_login(void *user, const struct http_request *r, struct str name
     return status;
 }
 
+static int write_metrics(void *monitor, const struct http_request *r, FILE *to) {
+    struct monitor *m = monitor;
+    struct metrics_reader reader = {.monitor = m};
+    const int status = r->local ? 200 : http_log_in(r, check_login, &reader, to);
+    if (status != 200)
+        return status;
+
+    const struct access_user *user = r->local ? NULL : &reader.user;
+    const char *detail = http_argument(r, "detail");
+    bool partitions = detail && strcmp(detail, "partitions") == 0;
+    struct backend_check check;
+    find_problem(m, &check);
+    const enum monitor_phase phase = atomic_load(&m->phase);
+
+    metric_single(to, GATEWAY "ready", METRIC_GAUGE, "Whether /ready answers 200.", !check.summary);
+    if (m->config->backend == BACKEND_IGGY && phase != MONITOR_STOPPING) /* a stop does not ask Iggy */
+        metric_single(to, GATEWAY "iggy_reachable", METRIC_GAUGE, "Whether the Iggy server answers.",
+                      check.has_reached_iggy);
+    metrics_write_process(m->started_ms, to);
+    if (phase != MONITOR_STARTING)
+        metrics_write(m->parts, user, to);
+    if (phase == MONITOR_SERVING)
+        metrics_write_usage(&m->usage, m->parts->kafka, user, partitions, to);
+    return 200;
+}
+
+static const struct http_page pages[] = {
+    {"/live", TEXT, write_live},
+    {"/ready", TEXT, write_ready},
+    {"/metrics", METRICS_CONTENT_TYPE, write_metrics},
+};
+
+static int write_console(void *user, const struct http_request *r, const char *path, const char **type_out,
+                         FILE *to) {
+    const struct monitor *m = user;
+    const enum monitor_phase phase = atomic_load(&m->phase);
+    return console_answer(m->console, phase == MONITOR_SERVING ? NULL : phase_text(m, phase), r, path,
+                          type_out, to);
+}
+
 /* ---- life ---- */
 
 enum status monitor_start(struct monitor *m, const struct config *c) {
     const struct http_settings settings = {.address = c->http_addr,
                                            .pages = pages,
                                            .pages_count = COUNT_OF(pages),
-                                           .login = check_login,
+                                           .trusts_nobody = c->http_login == HTTP_LOGIN_ALWAYS,
                                            .site = write_console,
                                            .user = m,
                                            .cert_file = c->http_tls ? c->tls_cert_file : NULL,

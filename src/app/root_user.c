@@ -14,9 +14,7 @@ static const char *public_address(const struct config *c) {
 
     if (config_has_iggy_listener(c) && !address_is_loopback(c->iggy_listen_addr))
         return c->iggy_listen_addr;
-    if (strcmp(c->http_addr, "off") != 0 && !address_is_loopback(c->http_addr))
-        return c->http_addr;
-    return NULL;
+    return config_http_is_remote(c) ? c->http_addr : NULL;
 }
 
 static bool setting_is_well_known(const struct config *c) {

@@ -409,6 +409,7 @@ struct backend_check {
     int64_t deadline_ms; /* an Iggy server without an answer by then is not reachable */
     const char *summary; /* a clause without names and addresses, static text; NULL: no problem */
     char problem[BACKEND_PROBLEM_BYTES]; /* the same with all details */
+    bool has_reached_iggy; /* of the bridge: the server has answered, and a cluster has its quorum */
 };
 
 struct backend_partition_usage {
@@ -472,7 +473,7 @@ struct backend_ops {
     enum status (*configured_groups)(struct backend *b, struct arena *a, struct str **out,
                                      int32_t *count_out);
     enum status (*producer_id)(struct backend *b, int64_t *out);
-    void (*write_metrics)(const struct backend *b, FILE *to);
+    void (*write_metrics)(const struct backend *b, const struct access_user *user, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
 };
 struct backend {
@@ -529,9 +530,9 @@ static inline enum status backend_producer_id(struct backend *b, int64_t *out) {
     return b->ops->producer_id ? b->ops->producer_id(b, out) : ST_UNSUPPORTED;
 }
 /* Write the metrics of this kind of backend (base/metrics.h). */
-static inline void backend_write_metrics(const struct backend *b, FILE *to) {
+static inline void backend_write_metrics(const struct backend *b, const struct access_user *user, FILE *to) {
     if (b->ops->write_metrics)
-        b->ops->write_metrics(b, to);
+        b->ops->write_metrics(b, user, to);
 }
 /* The id of the stream that new Kafka topics belong to, for access_may. */
 #define BACKEND_NO_STREAM UINT32_MAX /* it does not exist yet: only global permissions apply */

@@ -97,12 +97,13 @@ static json_t *disk_show(const struct backend_usage *u) {
 
 json_t *route_overview(struct visit *v) {
     struct kafka *k = v->kafka;
-    char details[BACKEND_PROBLEM_BYTES];
-    const char *problem = kafka_check(k, details);
+    struct backend_check check;
+    kafka_check(k, &check);
+    const char *problem = check.summary;
     const bool sees_server = visit_may(v, RIGHT_READ_SERVER, STR_NULL);
     const bool sees_clients = sees_server && visit_may(v, RIGHT_READ_USERS, STR_NULL);
     if (problem && (!v->user || (sees_server && v->iggy))) /* the embedded log's details name topics */
-        problem = details;
+        problem = check.problem;
 
     const struct snapshot *topics = problem && v->iggy ? NULL : visit_snapshot(v, SURVEY_TOPICS, false);
     const struct snapshot *groups = topics ? visit_snapshot(v, SURVEY_GROUPS, false) : NULL;

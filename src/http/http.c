@@ -8,10 +8,10 @@
 
 #include "base/mem.h"
 #include "http/host.h"
+#include "http/places.h"
 #include "net/listener.h"
 
-#define CONNECTIONS_MAX    64U
-#define OF_ONE_ADDRESS_MAX 16U /* so that one machine cannot keep out the health checks of another */
+#define THREADS_MAX        (4U * PLACES_MAX) /* a connection that was replaced takes a moment to end */
 #define THREAD_STACK_BYTES ((size_t)256 << 10)
 #define IDLE_SECONDS       5U
 #define TEXT               "text/plain; charset=utf-8"
@@ -26,6 +26,7 @@ struct http {
     struct http_settings settings;
     int fd, port; /* the daemon has a copy of fd */
     struct MHD_Daemon *daemon;
+    struct places places;
 };
 
 /* ---- pages ---- */
@@ -37,13 +38,30 @@ static int write_pages(const struct http *h, FILE *to) {
     return MHD_HTTP_NOT_FOUND;
 }
 
-static struct http_request read_request(struct MHD_Connection *c) {
+static const char *header_of(struct MHD_Connection *c, const char *name) {
+    return MHD_lookup_connection_value(c, MHD_HEADER_KIND, name);
+}
+
+static bool is_forwarded(struct MHD_Connection *c) {
+    static const char *const headers[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
+                                          "X-Forwarded-Proto", "X-Real-IP",       "Via"};
+    for (size_t i = 0; i < COUNT_OF(headers); i++)
+        if (header_of(c, headers[i]))
+            return true;
+    return false;
+}
+
+/* Returns whether the peer has a loopback address. */
+static bool read_peer(struct MHD_Connection *c, char out[PLACE_PEER_BYTES]) {
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
-    const char *host = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_HOST);
+    return info && http_peer_is_loopback(info->client_addr, out, PLACE_PEER_BYTES);
+}
+
+static struct http_request read_request(const struct http *h, struct MHD_Connection *c) {
+    const char *host = header_of(c, MHD_HTTP_HEADER_HOST);
     struct http_request r = {.peer = "?", .connection = c};
-    r.has_safe_host = http_host_is_safe(host ? str_of(host) : STR_NULL);
-    if (info)
-        r.local = http_peer_is_loopback(info->client_addr, r.peer, sizeof r.peer) && r.has_safe_host;
+    r.has_safe_host = http_host_is_safe(host ? str_of(host) : STR_NULL) && !is_forwarded(c);
+    r.local = read_peer(c, r.peer) && r.has_safe_host && !h->settings.trusts_nobody;
     return r;
 }
 
@@ -87,7 +105,7 @@ int http_log_in(const struct http_request *r, http_login_fn *login, void *user, 
 /* Returns the HTTP status. page: NULL if no page has the path. site_type_out: set if the site has answered. */
 static int write_body(const struct http *h, const struct http_page *page, struct MHD_Connection *c,
                       const char *method, const char *path, const char **site_type_out, FILE *to) {
-    const struct http_request r = read_request(c);
+    const struct http_request r = read_request(h, c);
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         fputs("This server only answers GET and HEAD.\n", to);
         return MHD_HTTP_METHOD_NOT_ALLOWED;
@@ -96,9 +114,7 @@ static int write_body(const struct http *h, const struct http_page *page, struct
         int status = h->settings.site ? h->settings.site(h->settings.user, &r, path, site_type_out, to) : 0;
         return status ? status : write_pages(h, to);
     }
-    int status =
-        page->open || r.local ? MHD_HTTP_OK : http_log_in(&r, h->settings.login, h->settings.user, to);
-    return status == MHD_HTTP_OK ? page->write(h->settings.user, &r, to) : status;
+    return page->write(h->settings.user, &r, to);
 }
 
 static const struct http_page *find_page(const struct http *h, const char *path) {
@@ -138,34 +154,60 @@ static enum MHD_Result send_answer(struct MHD_Connection *c, int status, const c
     return done;
 }
 
+static bool has_body(struct MHD_Connection *c) {
+    const char *length = header_of(c, MHD_HTTP_HEADER_CONTENT_LENGTH);
+    return (length && strcmp(length, "0") != 0) || header_of(c, MHD_HTTP_HEADER_TRANSFER_ENCODING);
+}
+
+static struct place *place_of(struct MHD_Connection *c) {
+    return MHD_get_connection_info(c, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
 static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, const char *path,
                                       const char *method, const char *version, const char *upload,
                                       size_t *upload_bytes, void **begun) {
-    const struct http *h = user;
+    struct http *h = user;
     const struct http_page *page = find_page(h, path);
     char *body = NULL;
     size_t body_bytes = 0;
     (void)version;
     (void)upload;
-    if (!*begun) { /* only the head was read; a response now would reset the connection */
+    (void)upload_bytes;
+
+    /* A response to the head alone closes the connection. So a body is never read. */
+    if (!*begun && !has_body(c)) {
         *begun = c;
         return MHD_YES;
     }
-    if (*upload_bytes > 0) {
-        *upload_bytes = 0;
-        return MHD_YES;
-    }
+
     FILE *to = open_memstream(&body, &body_bytes);
     if (!to)
         return MHD_NO;
     const char *site_type = NULL;
+    place_set_busy(&h->places, place_of(c), true);
     int status = write_body(h, page, c, method, path, &site_type, to);
+    place_set_busy(&h->places, place_of(c), false);
     if (fclose(to) != 0) {
         mem_free(body);
         return MHD_NO;
     }
     const char *type = page ? page->content_type : site_type ? site_type : TEXT;
     return send_answer(c, status, type, site_type != NULL, body, body_bytes);
+}
+
+static void on_connection(void *user, struct MHD_Connection *c, void **place,
+                          enum MHD_ConnectionNotificationCode code) {
+    struct http *h = user;
+    if (code == MHD_CONNECTION_NOTIFY_CLOSED) {
+        place_leave(&h->places, *place);
+        *place = NULL;
+        return;
+    }
+
+    char peer[PLACE_PEER_BYTES] = "?";
+    read_peer(c, peer);
+    *place = place_take(&h->places, MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
+                        peer);
 }
 
 /* ---- life ---- */
@@ -193,8 +235,8 @@ static struct MHD_Daemon *start_daemon(struct http *h, char *cert, char *key) {
 
     /* libmicrohttpd closes fd also when it refuses the certificate or gets no thread. */
     return MHD_start_daemon(flags, 0, NULL, NULL, answer_request, h, MHD_OPTION_LISTEN_SOCKET, fd,
-                            MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
-                            OF_ONE_ADDRESS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS,
+                            MHD_OPTION_CONNECTION_LIMIT, THREADS_MAX, MHD_OPTION_NOTIFY_CONNECTION,
+                            on_connection, h, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS,
                             MHD_OPTION_THREAD_STACK_SIZE, THREAD_STACK_BYTES, MHD_OPTION_ARRAY, tls,
                             MHD_OPTION_END);
 }
@@ -229,6 +271,7 @@ enum status http_new(const struct http_settings *settings, struct http **out) {
     if (!h)
         return ST_NO_MEMORY;
     h->settings = *settings;
+    places_init(&h->places);
     enum status st = listener_socket(settings->address, &h->fd, &h->port);
     if (!st && (st = http_reload(h)))
         close(h->fd);
@@ -248,5 +291,6 @@ void http_free(struct http *h) {
         return;
     MHD_stop_daemon(h->daemon);
     close(h->fd);
+    places_release(&h->places);
     mem_free(h);
 }

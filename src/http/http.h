@@ -1,8 +1,8 @@
 /*
  * A small HTTP server for health checks, metrics and the console. It only answers GET and HEAD. Pages may block, because the server has its own threads.
  *
- * A request is local if it comes from a loopback address and its Host header is an IP address or localhost. Other requests need a login, except for
- * open pages. Without the check of the Host header, a web page could point its own name to a loopback address, and read the pages through the browser of
+ * A request is local if it comes from a loopback address, its Host header is an IP address or localhost, and no proxy has marked it as forwarded. Each
+ * page decides whether other requests need a login. Without the check of the Host header, a web page could point its own name to a loopback address, and read the pages through the browser of
  * a user of this machine (DNS rebinding).
  */
 #ifndef HTTP_HTTP_H
@@ -17,7 +17,7 @@ struct http;
 
 struct http_request {
     bool local;
-    bool has_safe_host; /* an IP address or localhost */
+    bool has_safe_host; /* an IP address or localhost, and not through a proxy */
     char peer[64];      /* its IP address */
     struct MHD_Connection *connection;
 };
@@ -36,13 +36,12 @@ int http_arguments(const struct http_request *r, struct http_pair *out, int coun
 struct http_page {
     const char *path;         /* "/live" */
     const char *content_type; /* of the body */
-    bool open;                /* needs no login */
     /* Write the body, and return the HTTP status. Several threads call this at the same time. */
     int (*write)(void *user, const struct http_request *r, FILE *to);
 };
 
 /*
- * Check a login with HTTP Basic; name.len -1: the request has none. Returns 200 if the user may read all pages. Otherwise writes the reason, and
+ * Check a login with HTTP Basic; name.len -1: the request has none. Returns 200 if the user may read the page. Otherwise writes the reason, and
  * returns the HTTP status. May block.
  */
 typedef int http_login_fn(void *user, const struct http_request *r, struct str name, struct str password,
@@ -54,7 +53,7 @@ int http_log_in(const struct http_request *r, http_login_fn *login, void *user, 
 /*
  * As http_page.write, for all other paths; checks logins itself. Returns 0 for an unknown path, and otherwise
  * sets type_out to a static text. The connection closes after the answer, because the idle connections of
- * browsers would keep out health checks.
+ * browsers would use up the places.
  */
 typedef int http_site_fn(void *user, const struct http_request *r, const char *path, const char **type_out,
                          FILE *to);
@@ -63,7 +62,7 @@ struct http_settings {
     const char *address;           /* "IP:port"; port 0: any */
     const struct http_page *pages; /* borrowed as long as the server */
     int pages_count;
-    http_login_fn *login;
+    bool trusts_nobody; /* no request is local */
     http_site_fn *site; /* may be NULL */
     void *user;
     const char *cert_file, *key_file; /* PEM; borrowed as long as the server; NULL: without TLS */

@@ -7,12 +7,6 @@
 
 #include "testing/test.h"
 
-static int write_fine(void *user, const struct http_request *r, FILE *to) {
-    (void)r;
-    fprintf(to, "hello %s\n", (const char *)user);
-    return 200;
-}
-
 static int write_busy(void *user, const struct http_request *r, FILE *to) {
     (void)user;
     fputs(r->local ? "busy with you\n" : "busy\n", to);
@@ -30,16 +24,20 @@ static int check_login(void *user, const struct http_request *r, struct str name
     return 401;
 }
 
-static const struct http_page pages[] = {{"/fine", "text/plain", false, write_fine},
-                                         {"/busy", "text/plain", true, write_busy}};
+static int write_fine(void *user, const struct http_request *r, FILE *to) {
+    const int status = r->local ? 200 : http_log_in(r, check_login, user, to);
+    if (status == 200)
+        fprintf(to, "hello %s\n", (const char *)user);
+    return status;
+}
+
+static const struct http_page pages[] = {{"/fine", "text/plain", write_fine},
+                                         {"/busy", "text/plain", write_busy}};
 
 static struct http *start(char address_out[32]) {
     struct http *h = NULL;
-    const struct http_settings settings = {.address = "127.0.0.1:0",
-                                           .pages = pages,
-                                           .pages_count = 2,
-                                           .login = check_login,
-                                           .user = (void *)(uintptr_t) "you"};
+    const struct http_settings settings = {
+        .address = "127.0.0.1:0", .pages = pages, .pages_count = 2, .user = (void *)(uintptr_t) "you"};
     CHECK_EQ(http_new(&settings, &h), ST_OK);
     snprintf(address_out, 32, "127.0.0.1:%d", http_port(h));
     return h;

@@ -96,13 +96,18 @@ struct kafka_listener {
 const struct kafka_listener *kafka_listeners(const struct kafka *k, int *count_out);
 
 /*
- * Checks whether records can be stored and read now. Returns the summary of struct backend_check, and copies its problem. Blocks for some seconds at most, so
- * it must not run on a loop. The loops must run. The same holds for kafka_write_usage.
+ * Checks whether records can be stored and read now. Blocks for some seconds at most, so it must not run on a loop. The
+ * loops must run.
  */
-const char *kafka_check(struct kafka *k, char problem[BACKEND_PROBLEM_BYTES]);
+void kafka_check(struct kafka *k, struct backend_check *out);
 
-/* Writes the sizes of topics, and members and lag of consumer groups. partitions: also the offsets of partitions. */
-void kafka_write_usage(struct kafka *k, bool partitions, FILE *to);
+/*
+ * Writes the sizes of topics, and members and lag of consumer groups, as far as the user may describe them.
+ * Any thread. user NULL: all. partitions: also the offsets of partitions.
+ */
+struct snapshot;
+void kafka_write_usage(struct kafka *k, const struct snapshot *s, const struct access_user *user,
+                       bool partitions, FILE *to);
 
 /* Writes the metrics of requests (base/metrics.h). Any thread. */
 void kafka_write_metrics(const struct kafka *k, FILE *to);

@@ -13,11 +13,10 @@
 
 /* ---- health ---- */
 
-const char *kafka_check(struct kafka *k, char problem[BACKEND_PROBLEM_BYTES]) {
+void kafka_check(struct kafka *k, struct backend_check *out) {
     struct ask a = {.check.deadline_ms = clock_ms() + CHECK_MS};
     ask(k, &a, ask_check);
-    memcpy(problem, a.check.problem, sizeof a.check.problem);
-    return a.check.summary;
+    *out = a.check;
 }
 
 /* ---- the groups of the coordinator ---- */

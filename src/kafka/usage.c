@@ -2,12 +2,16 @@
  * Prints a snapshot (snapshot.h) as metrics of topics and consumer groups.
  *
  * The first LABELS_MAX topics and groups have their own samples; the label "other" has the sum of all others.
+ * Topics and groups that the reader may not describe are left out, also of the sums.
  */
 #include <inttypes.h>
 
+#include "access/access.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/search.h"
 #include "base/utf8.h"
+#include "kafka/rights.h"
 #include "kafka/server.h"
 #include "kafka/snapshot.h"
 
@@ -20,6 +24,21 @@
 /* For metric_write_rows. kind: GAUGE or COUNTER. */
 #define ROW(kind, type, member, name, help) \
     { GATEWAY name, help, METRIC_##kind, offsetof(struct type, member) }
+
+struct usage_reader {
+    struct kafka *kafka;
+    const struct access_user *user; /* NULL: sees everything */
+    struct backend_usage usage;     /* with only the topics that the user sees; `topics` is owned */
+};
+
+static bool sees_group(const struct usage_reader *r, struct str name) {
+    return right_of_user(r->kafka, r->user, RIGHT_DESCRIBE_GROUPS, name) == ST_OK;
+}
+
+static bool sees_topic(const struct usage_reader *r, struct str name) {
+    const struct backend_usage *u = &r->usage;
+    return !r->user || search_find(&name, u->topics, (size_t)u->topics_count, sizeof *u->topics, compare_str);
+}
 
 /* ---- topics ---- */
 
@@ -100,7 +119,7 @@ static void write_disk(const struct backend_usage *u, FILE *to) {
 
 /* ---- groups ---- */
 
-static void write_groups(const struct snapshot *s, FILE *to) {
+static void write_groups(const struct usage_reader *r, const struct snapshot *s, FILE *to) {
     static const struct metric_row rows[] = {
         ROW(GAUGE, snapshot_group, members_count, "group_members", "Members of a consumer group."),
         ROW(COUNTER, snapshot_group, rebalances, "group_rebalances_total",
@@ -112,6 +131,9 @@ static void write_groups(const struct snapshot *s, FILE *to) {
     int32_t groups_count = 0, sources_count = 0;
 
     for (const struct snapshot_group *g = s->groups; g; g = g->next) {
+        if (!sees_group(r, g->name))
+            continue;
+
         states[g->state]++;
         if (has_label(g->name, groups_count++)) {
             sources[sources_count++] = (struct metric_source){g->name, g};
@@ -129,14 +151,18 @@ static void write_groups(const struct snapshot *s, FILE *to) {
         metric_write(to, GATEWAY "groups", states[state], {"state", str_of(group_state_text(state))});
 }
 
-static void write_lag(const struct snapshot *s, FILE *to) {
+static void write_lag(const struct usage_reader *r, const struct snapshot *s, FILE *to) {
     const struct backend_groups *groups = &s->stored;
     const char *name = GATEWAY "group_lag_records";
     int64_t others = -1; /* -1: there are no others */
-    int32_t samples_count = 0;
+    int32_t samples_count = 0, groups_count = 0;
     metric_begin(to, name, METRIC_GAUGE, "Records behind the committed offsets of a consumer group.");
     for (int32_t g = 0; g < groups->groups_count; g++) {
         struct str group = groups->groups[g];
+        if (!sees_group(r, group))
+            continue;
+
+        const bool group_has_label = has_label(group, groups_count++);
         const struct backend_committed *offsets = &groups->offsets[g];
         const struct backend_committed_part *part = offsets->parts;
         const struct backend_committed_part *end = offsets->status ? part : part + offsets->parts_count;
@@ -145,7 +171,10 @@ static void write_lag(const struct snapshot *s, FILE *to) {
             int64_t records = 0;
             for (; part < end && str_equal(part->topic, topic); part++)
                 records += snapshot_lag(s, part);
-            if (has_label(group, g) && has_label(topic, 0) && samples_count < LAG_SAMPLES_MAX) {
+            if (!sees_topic(r, topic))
+                continue;
+
+            if (group_has_label && has_label(topic, 0) && samples_count < LAG_SAMPLES_MAX) {
                 samples_count++;
                 metric_write(to, name, records, {"group", group}, {"topic", topic});
             } else {
@@ -159,15 +188,26 @@ static void write_lag(const struct snapshot *s, FILE *to) {
 
 /* ---- all ---- */
 
-void kafka_write_usage(struct kafka *k, bool partitions, FILE *to) {
-    struct snapshot s;
-    snapshot_take(k, &s);
-    write_topics(&s.usage, to);
+void kafka_write_usage(struct kafka *k, const struct snapshot *s, const struct access_user *user,
+                       bool partitions, FILE *to) {
+    struct usage_reader r = {k, user, s->usage};
+    r.usage.topics = mem_take_zeroed((size_t)s->usage.topics_count + 1, sizeof *r.usage.topics);
+    r.usage.topics_count = 0;
+    if (!r.usage.topics)
+        return;
+
+    for (int32_t i = 0; i < s->usage.topics_count; i++) {
+        const struct backend_topic_usage *t = &s->usage.topics[i];
+        if (!access_ask(user, &(struct question){ACTION_DESCRIBE_TOPIC, t->stream_id, t->topic_id, t->name}))
+            r.usage.topics[r.usage.topics_count++] = *t;
+    }
+
+    write_topics(&r.usage, to);
     if (partitions)
-        write_partitions(&s.usage, to);
-    write_disk(&s.usage, to);
-    write_groups(&s, to);
-    if (s.usage.status == ST_OK && s.stored.status == ST_OK)
-        write_lag(&s, to);
-    snapshot_release(&s);
+        write_partitions(&r.usage, to);
+    write_disk(&r.usage, to);
+    write_groups(&r, s, to);
+    if (s->usage.status == ST_OK && s->stored.status == ST_OK)
+        write_lag(&r, s, to);
+    mem_free(r.usage.topics);
 }

@@ -269,7 +269,7 @@ struct backend_group_settings embedded_group_settings(struct backend *b, struct 
 enum status embedded_configured_groups(struct backend *b, struct arena *a, struct str **out,
                                        int32_t *count_out);
 uint32_t embedded_stream_id(struct backend *b);
-void embedded_write_metrics(const struct backend *b, FILE *to);
+void embedded_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
 
 /* ---- group_settings.c ---- */
 

@@ -19,7 +19,9 @@ static void check_on_pong(struct op *op) {
     if (op->status != ST_TIMED_OUT)
         iggy_cluster_failure(cluster, why);
 
-    if (!iggy_cluster_has_quorum(cluster, call->problem, sizeof call->problem)) {
+    const bool has_quorum = iggy_cluster_has_quorum(cluster, call->problem, sizeof call->problem);
+    call->has_reached_iggy = has_quorum && !op->status;
+    if (!has_quorum) {
         call->summary = "the Iggy cluster has no quorum";
     } else if (op->status) {
         call->summary = "the Iggy server is not reachable";
@@ -39,6 +41,7 @@ void iggy_check_op(struct backend *b, struct backend_check *call) {
     struct server_check *k = l->stopping ? NULL : mem_take_zeroed(1, sizeof *k);
     op_start(&call->op, NULL);
     call->summary = NULL;
+    call->has_reached_iggy = false;
     call->problem[0] = '\0';
     if (!k) {
         call->summary = l->stopping ? "the server is shutting down" : status_text(ST_NO_MEMORY);

@@ -156,5 +156,5 @@ void iggy_offsets_op(struct backend *b, struct backend_offsets *o);
 void iggy_producers_op(struct backend *b, struct backend_producers *call);
 void iggy_check_op(struct backend *b, struct backend_check *c);
 void iggy_usage_op(struct backend *b, struct backend_usage *u);
-void iggy_write_metrics(const struct backend *b, FILE *to);
+void iggy_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
 #endif

@@ -45,6 +45,7 @@ struct reader_ahead {
 struct label {
     char *topic; /* owned */
     int32_t partition;
+    uint32_t stream, topic_id; /* for access_may */
     int64_t count;
 };
 
@@ -273,8 +274,11 @@ enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t p
     struct partition_end spare, *p = partition_lock(e, m, partition, &spare);
     enum status st = reader_check(e, p, reader);
     bool is_first = st && !p->label;
-    if (is_first)
+    if (is_first) {
         p->label = label_of(e, m->name, partition);
+        p->label->stream = m->facts.stream;
+        p->label->topic_id = m->facts.topic_id;
+    }
     if (st)
         p->label->count++;
 
@@ -290,13 +294,16 @@ enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t p
     return st;
 }
 
-void ends_write_metrics(struct ends *e, FILE *to) {
+void ends_write_metrics(struct ends *e, const struct access_user *user, FILE *to) {
     metric_begin(to, METRIC, METRIC_COUNTER,
                  "Reads at an offset that the partition has lost, or has not reached.");
 
     pthread_mutex_lock(&e->lock);
     for (int32_t i = 0; i < e->labels_count; i++) {
         const struct label *l = &e->labels[i];
+        if (access_may(user, ACTION_DESCRIBE_TOPIC, l->stream, l->topic_id))
+            continue;
+
         char number[16];
         (void)snprintf(number, sizeof number, "%d", l->partition);
         metric_write(to, METRIC, l->count, {"topic", str_of(l->topic)}, {"partition", str_of(number)});

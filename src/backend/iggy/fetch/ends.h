@@ -79,5 +79,6 @@ struct end_reader {
 enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t partition,
                        const struct end_reader *reader) MUST_USE;
 
-void ends_write_metrics(struct ends *e, FILE *to);
+/* Leaves out the topics that the user may not describe; NULL may describe all. */
+void ends_write_metrics(struct ends *e, const struct access_user *user, FILE *to);
 #endif

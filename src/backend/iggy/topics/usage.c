@@ -177,7 +177,7 @@ static void write_durations(const struct bridge *b, FILE *to) {
     }
 }
 
-void iggy_write_metrics(const struct backend *backend, FILE *to) {
+void iggy_write_metrics(const struct backend *backend, const struct access_user *user, FILE *to) {
     const struct bridge *b = container_of(backend, const struct bridge, base);
     int64_t reconnects = 0, sessions = 0, in_doubt = 0;
     for (int i = 0; i < b->settings.loops_count; i++) {
@@ -187,7 +187,7 @@ void iggy_write_metrics(const struct backend *backend, FILE *to) {
         in_doubt += counter_get(&m->sends_in_doubt);
     }
     write_durations(b, to);
-    ends_write_metrics(b->ends, to);
+    ends_write_metrics(b->ends, user, to);
     if (b->commits)
         commits_write_metrics(b->commits, to);
     if (b->log)
