@@ -42,8 +42,8 @@ static int64_t now_ms(const struct access_login *l) {
 }
 
 /* Each token counts as a name, so that an expired token does not block the other tokens at its address. */
-static struct str name_to_block(const struct access_login *l) {
-    return l->by_token ? l->password : l->name;
+static struct peer_login login_to_block(const struct access_login *l) {
+    return l->by_token ? (struct peer_login){.name = l->password} : (struct peer_login){l->name, l->password};
 }
 
 /* ---- the end of a login ---- */
@@ -64,7 +64,7 @@ static void login_accept(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
     if (!l->by_certificate)
-        peers_clear(&a->peers, l->address, name_to_block(l));
+        peers_clear(&a->peers, l->address, login_to_block(l));
     pthread_mutex_unlock(&a->lock);
     if (!l->by_token && l->name.len < ACCESS_NAME_BYTES)
         memcpy(l->user.name, l->name.ptr, (size_t)l->name.len);
@@ -78,7 +78,7 @@ static void login_on_delayed(struct timer *t) {
 static void login_refuse(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    int64_t delay_ms = peers_refuse(&a->peers, l->address, name_to_block(l), now_ms(l));
+    int64_t delay_ms = peers_refuse(&a->peers, l->address, login_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
     l->blocked_ms = delay_ms;
     if (delay_ms > ACCESS_DELAY_MS_MAX)
@@ -126,7 +126,7 @@ static void login_on_timeout(struct timer *t) {
 static bool login_is_blocked(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    bool blocked = !l->by_certificate && peers_blocks(&a->peers, l->address, name_to_block(l), now_ms(l));
+    bool blocked = !l->by_certificate && peers_blocks(&a->peers, l->address, login_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
     return blocked;
 }
@@ -174,7 +174,7 @@ static void login_submit(struct access_login *l) {
     struct access *a = l->access;
     if (a->settings.source->is_remote && !l->by_certificate) {
         pthread_mutex_lock(&a->lock);
-        peers_hold(&a->peers, l->address, name_to_block(l), now_ms(l));
+        peers_hold(&a->peers, l->address, login_to_block(l), now_ms(l));
         pthread_mutex_unlock(&a->lock);
     }
     work_submit(WORK_PASSWORDS, &l->work, login_on_pool);

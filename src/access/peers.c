@@ -51,54 +51,94 @@ static struct peer *peer_add(struct peers *p, uint64_t address) {
     return row;
 }
 
-static uint32_t hash_of(const struct peers *p, struct str name) {
-    return (uint32_t)XXH3_64bits_withSeed(name.ptr, name.len > 0 ? (size_t)name.len : 0, p->seed);
+static uint64_t hash_of(struct str text, uint64_t seed) {
+    return XXH3_64bits_withSeed(text.ptr, text.len > 0 ? (size_t)text.len : 0, seed);
+}
+
+static uint32_t name_hash_of(const struct peers *p, struct peer_login login) {
+    return (uint32_t)hash_of(login.name, p->seed);
+}
+
+static uint32_t password_hash_of(const struct peers *p, struct peer_login login) {
+    return (uint32_t)hash_of(login.password, hash_of(login.name, p->seed));
 }
 
 /* NULL: not found. */
-static struct peer_block *block_find(struct peer *row, uint32_t name_hash) {
-    for (int i = 0; i < PEER_NAMES_MAX; i++)
-        if (row->names[i].length_ms > 0 && row->names[i].name_hash == name_hash)
-            return &row->names[i];
+static struct peer_block *block_find(struct peer_block *blocks, int count, uint32_t hash) {
+    for (int i = 0; i < count; i++)
+        if (blocks[i].length_ms > 0 && blocks[i].hash == hash)
+            return &blocks[i];
     return NULL;
 }
 
+static struct peer_block *name_find(const struct peers *p, struct peer *row, struct peer_login login) {
+    return row ? block_find(row->names, PEER_NAMES_MAX, name_hash_of(p, login)) : NULL;
+}
+
+static struct peer_block *password_find(const struct peers *p, struct peer *row, struct peer_login login) {
+    return row && login.password.len > 0
+               ? block_find(row->passwords, PEER_PASSWORDS_MAX, password_hash_of(p, login))
+               : NULL;
+}
+
 static bool block_is_free(const struct peer_block *block, int64_t now_ms) {
-    return block->length_ms == 0 || now_ms >= block->until_ms + PEER_EXPIRY_MS;
+    return !block || block->length_ms == 0 || now_ms >= block->until_ms + PEER_EXPIRY_MS;
+}
+
+static bool block_lasts(const struct peer_block *block, int64_t now_ms) {
+    return block && now_ms < block->until_ms;
+}
+
+static void block_lengthen(struct peer *row, struct peer_block *block, int64_t now_ms) {
+    int32_t length_ms = block_is_free(block, now_ms) ? PEER_BLOCK_MS : block->length_ms * 2;
+    assert(length_ms >= PEER_BLOCK_MS);
+    block->length_ms = length_ms < PEER_BLOCK_MS_MAX ? length_ms : PEER_BLOCK_MS_MAX;
+    block->until_ms = now_ms + block->length_ms;
+    if (row->until_ms < block->until_ms)
+        row->until_ms = block->until_ms;
 }
 
 /* Returns the block of the whole address if there is no room for the name. */
-static struct peer_block *block_add(struct peer *row, uint32_t name_hash, int64_t now_ms) {
+static struct peer_block *name_add(struct peer *row, uint32_t hash, int64_t now_ms) {
     for (int i = 0; i < PEER_NAMES_MAX; i++) {
         if (!block_is_free(&row->names[i], now_ms))
             continue;
 
         /* Earlier refusals of this name may have been counted for the whole address. */
         row->names[i] = row->whole;
-        row->names[i].name_hash = name_hash;
+        row->names[i].hash = hash;
         return &row->names[i];
     }
     return &row->whole;
 }
 
-bool peers_blocks(struct peers *p, uint64_t address, struct str name, int64_t now_ms) {
-    struct peer *row = peer_find(p, address);
-    if (!row)
-        return false;
+static struct peer_block *password_add(struct peer *row, uint32_t hash) {
+    struct peer_block *block = row->passwords;
+    for (int i = 1; i < PEER_PASSWORDS_MAX; i++)
+        if (row->passwords[i].until_ms < block->until_ms)
+            block = &row->passwords[i];
 
-    const struct peer_block *block = block_find(row, hash_of(p, name));
-    return now_ms < row->whole.until_ms || (block && now_ms < block->until_ms);
+    *block = (struct peer_block){.hash = hash};
+    return block;
 }
 
-void peers_hold(struct peers *p, uint64_t address, struct str name, int64_t now_ms) {
+bool peers_blocks(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
     struct peer *row = peer_find(p, address);
-    struct peer_block *block = row ? block_find(row, hash_of(p, name)) : NULL;
-    if (block && block->length_ms > PEER_BLOCK_MS && block->until_ms <= now_ms &&
-        !block_is_free(block, now_ms))
+    return row && (block_lasts(&row->whole, now_ms) || block_lasts(name_find(p, row, login), now_ms) ||
+                   block_lasts(password_find(p, row, login), now_ms));
+}
+
+void peers_hold(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
+    struct peer *row = peer_find(p, address);
+    struct peer_block *block = password_find(p, row, login);
+    if (block_is_free(block, now_ms))
+        block = name_find(p, row, login);
+
+    if (!block_is_free(block, now_ms) && block->length_ms > PEER_BLOCK_MS && block->until_ms <= now_ms)
         block->until_ms = now_ms + PEER_HOLD_MS;
 }
 
-int64_t peers_refuse(struct peers *p, uint64_t address, struct str name, int64_t now_ms) {
+int64_t peers_refuse(struct peers *p, uint64_t address, struct peer_login login, int64_t now_ms) {
     if (address == 0)
         return 0;
 
@@ -106,23 +146,26 @@ int64_t peers_refuse(struct peers *p, uint64_t address, struct str name, int64_t
     if (!row)
         row = peer_add(p, address);
 
-    uint32_t name_hash = hash_of(p, name);
-    struct peer_block *block = block_find(row, name_hash);
-    if (!block)
-        block = block_add(row, name_hash, now_ms);
+    struct peer_block *password = password_find(p, row, login);
+    if (!block_is_free(password, now_ms)) {
+        block_lengthen(row, password, now_ms);
+        return password->length_ms;
+    }
 
-    int32_t length_ms = block_is_free(block, now_ms) ? PEER_BLOCK_MS : block->length_ms * 2;
-    assert(length_ms >= PEER_BLOCK_MS);
-    block->length_ms = length_ms < PEER_BLOCK_MS_MAX ? length_ms : PEER_BLOCK_MS_MAX;
-    block->until_ms = now_ms + block->length_ms;
-    if (row->until_ms < block->until_ms)
-        row->until_ms = block->until_ms;
-    return block->length_ms;
+    if (login.password.len > 0)
+        block_lengthen(row, password ? password : password_add(row, password_hash_of(p, login)), now_ms);
+
+    struct peer_block *name = name_find(p, row, login);
+    if (!name)
+        name = name_add(row, name_hash_of(p, login), now_ms);
+    block_lengthen(row, name, now_ms);
+    return name->length_ms;
 }
 
-void peers_clear(struct peers *p, uint64_t address, struct str name) {
+void peers_clear(struct peers *p, uint64_t address, struct peer_login login) {
     struct peer *row = peer_find(p, address);
-    struct peer_block *block = row ? block_find(row, hash_of(p, name)) : NULL;
-    if (block)
-        *block = (struct peer_block){0};
+    struct peer_block *blocks[] = {name_find(p, row, login), password_find(p, row, login)};
+    for (size_t i = 0; i < COUNT_OF(blocks); i++)
+        if (blocks[i])
+            *blocks[i] = (struct peer_block){0};
 }

@@ -4,8 +4,8 @@
 
 #include "testing/test.h"
 
-#define ALICE   STR("alice")
-#define BOB     STR("bob")
+#define ALICE   ((struct peer_login){.name = STR("alice")})
+#define BOB     ((struct peer_login){.name = STR("bob")})
 #define HOUR_MS 3600000
 
 static struct peers peers;
@@ -73,7 +73,7 @@ static int64_t refuse_names(int first, int count, int64_t now_ms) {
     for (int i = first; i < first + count; i++) {
         char name[32];
         snprintf(name, sizeof name, "user-%d", i);
-        length_ms = peers_refuse(&peers, 7, str_of(name), now_ms);
+        length_ms = peers_refuse(&peers, 7, (struct peer_login){.name = str_of(name)}, now_ms);
     }
     return length_ms;
 }
@@ -113,7 +113,7 @@ TEST(a_name_that_gets_room_continues_the_block_of_the_address) {
     reset();
     refuse_names(0, PEER_NAMES_MAX, 0);
     CHECK_EQ(peers_refuse(&peers, 7, ALICE, 0), 500);
-    peers_clear(&peers, 7, STR("user-0"));
+    peers_clear(&peers, 7, (struct peer_login){.name = STR("user-0")});
     CHECK_EQ(peers_refuse(&peers, 7, ALICE, 500), 1000);
 }
 
@@ -154,4 +154,48 @@ TEST(a_name_that_was_refused_twice_has_one_check_at_a_time) {
 
     CHECK_EQ(peers_refuse(&peers, 7, ALICE, 1600), 2000);
     CHECK(!peers_blocks(&peers, 7, ALICE, 3600));
+}
+
+#define ALICE_WITH(text) ((struct peer_login){STR("alice"), str_of(text)})
+
+TEST(a_repeated_wrong_password_blocks_only_itself) {
+    reset();
+    CHECK_EQ(peers_refuse(&peers, 7, ALICE_WITH("old"), 0), 500);
+    CHECK(peers_blocks(&peers, 7, ALICE_WITH("new"), 499));
+
+    for (int64_t now_ms = 500; now_ms < HOUR_MS; now_ms += 100) {
+        if (!peers_blocks(&peers, 7, ALICE_WITH("old"), now_ms)) {
+            peers_hold(&peers, 7, ALICE_WITH("old"), now_ms);
+            CHECK(!peers_blocks(&peers, 7, ALICE_WITH("new"), now_ms));
+            CHECK(peers_refuse(&peers, 7, ALICE_WITH("old"), now_ms) > 500);
+        }
+        CHECK(!peers_blocks(&peers, 7, ALICE_WITH("new"), now_ms));
+        peers_clear(&peers, 7, ALICE_WITH("new"));
+    }
+}
+
+TEST(a_refused_password_that_has_become_right_is_no_longer_blocked_after_its_login) {
+    reset();
+    peers_refuse(&peers, 7, ALICE_WITH("early"), 0);
+    peers_refuse(&peers, 7, ALICE_WITH("early"), 500);
+    peers_hold(&peers, 7, ALICE_WITH("early"), 1500);
+    CHECK(peers_blocks(&peers, 7, ALICE_WITH("early"), 1500));
+
+    peers_clear(&peers, 7, ALICE_WITH("early"));
+    CHECK(!peers_blocks(&peers, 7, ALICE_WITH("early"), 1500));
+}
+
+TEST(repetitions_between_guesses_do_not_make_guessing_faster) {
+    int guesses = 0;
+    reset();
+    for (int64_t now_ms = 0; now_ms < HOUR_MS; now_ms += 100) {
+        char guess[32];
+        snprintf(guess, sizeof guess, "guess-%d", guesses);
+        if (!peers_blocks(&peers, 7, ALICE_WITH(guess), now_ms)) {
+            peers_refuse(&peers, 7, ALICE_WITH(guess), now_ms);
+            peers_refuse(&peers, 7, ALICE_WITH(guess), now_ms);
+            guesses++;
+        }
+    }
+    CHECK_EQ(guesses, 125);
 }
