@@ -70,8 +70,10 @@ static void loading_set(struct loading *l, int v, enum setting_source source, co
 /* what: "unknown option --bind", for example. Adds the most similar name, or see --help. */
 static void report_unknown(struct loading *l, const char *what, const char *name, size_t len,
                            enum setting_source style) {
-    char near[CONFIG_NAME_BYTES];
-    if (variable_nearest(name, len, style, near))
+    char near[CONFIG_NAME_BYTES], advice[CONFIG_ADVICE_BYTES];
+    if (kafka_setting_advice((struct str){name, (int32_t)len}, style, advice))
+        report_add(l->report, "%s; for this setting of Apache Kafka, %s", what, advice);
+    else if (variable_nearest(name, len, style, near))
         report_add(l->report, "%s; did you mean %s?", what, near);
     else
         report_add(l->report, "%s; see --help", what);
@@ -231,6 +233,7 @@ static void take_file(struct loading *l) {
     if (!l->file)
         return;
 
+    const int count_before = l->report->count;
     enum status st = value_clean(&type, l->file, l->home, &l->config->file, error);
     if (!st)
         st = text_file_read(l->config->file, &text, &why);
@@ -241,6 +244,14 @@ static void take_file(struct loading *l) {
         report_add(l->report, "%s: %s (--config)", l->file, why);
     else if (toml_read(l->config->file, text, take_key, l, error, sizeof error) != 0)
         report_add(l->report, "%s", error);
+
+    /* The errors of TOML would not help with such a file, so they are replaced. */
+    const int count_after = l->report->count;
+    if (!st && count_after > count_before) {
+        l->report->count = count_before;
+        if (!kafka_properties_report(l->config->file, text, l->report))
+            l->report->count = count_after;
+    }
     text_free(text);
 }
 

@@ -104,6 +104,9 @@ enum status config_load(char **argv, char **environment, struct config *out,
 /* Valid settings that are probably a mistake, or a risk. c must be loaded. */
 void config_warnings(const struct config *c, struct config_report *report);
 
+/* Adds a warning for each variable of Apache Kafka's images that would matter, such as KAFKA_LISTENERS. */
+void config_warn_of_kafka(const struct config *c, char *const *environment, struct config_report *report);
+
 /* Variables of Apache's own Kafka gateway that are set and accepted, but have no effect here. */
 void config_notes(char *const *environment, struct config_report *report);
 

@@ -55,6 +55,13 @@ int apache_variable_find(char *const *environment, const char *entry, size_t len
 /* config_apache.c: settles c->cluster with BROKERS and COORDINATOR_LOG. c->node_id must be settled. */
 void apache_settle_cluster(struct config *c, char *const *environment, struct config_report *report);
 
+/* config_kafka.c: what to set instead of an unknown name in this style. False: Apache Kafka has no such setting. */
+#define CONFIG_ADVICE_BYTES 192
+bool kafka_setting_advice(struct str name, enum setting_source style, char out[CONFIG_ADVICE_BYTES]);
+
+/* config_kafka.c: reports the lines of a file that looks like Kafka's server.properties. False: it does not. */
+bool kafka_properties_report(const char *path, const char *text, struct config_report *report);
+
 /* config_rules.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
 void config_settle_backend(struct config *c, struct config_report *report);
 

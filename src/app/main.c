@@ -12,13 +12,13 @@
 #include "base/crash.h"
 #include "base/logging.h"
 
-static void print_report(const char *kind, const struct config_report *report) {
+static void print_report(enum log_level level, const char *kind, const struct config_report *report) {
     for (int i = 0; i < report->count && i < CONFIG_REPORT_MAX; i++)
-        fprintf(stderr, "iggy-gateway-kafka: %s%s\n", kind, report->lines[i]);
+        fprintf(stderr, "%siggy-gateway-kafka: %s%s\n", log_journal_prefix(level), kind, report->lines[i]);
 }
 
 static int refuse(enum status st, const struct config_report *report) {
-    print_report("", report);
+    print_report(LOG_ERROR, "", report);
     if (report->count > CONFIG_REPORT_MAX)
         fprintf(stderr, "iggy-gateway-kafka: and %d more\n", report->count - CONFIG_REPORT_MAX);
     if (st == ST_INVALID)
@@ -32,7 +32,10 @@ static int check(const struct config *config, struct config_report *report) {
         return EXIT_SETTINGS;
     config_print(config, stdout);
     config_warnings(config, report);
-    print_report("warning: ", report);
+    print_report(LOG_WARN, "warning: ", report);
+    report->count = 0;
+    config_warn_of_kafka(config, environ, report);
+    print_report(LOG_WARN, "warning: ", report);
     root_user_check_settings(config, stderr);
     return 0;
 }
@@ -45,6 +48,9 @@ static void log_report(enum log_level level, const struct config_report *report)
 static int run(const struct config *config, struct config_report *report) {
     log_setup((enum log_level)config->log_level, config->log_format == 1);
     config_warnings(config, report);
+    log_report(LOG_WARN, report);
+    report->count = 0;
+    config_warn_of_kafka(config, environ, report);
     log_report(LOG_WARN, report);
     config_notes(environ, report);
     log_report(LOG_INFO, report);

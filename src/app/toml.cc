@@ -30,6 +30,13 @@ static int line_of(const toml::node &value) {
     return static_cast<int>(value.source().begin.line);
 }
 
+// Whether the line is `key = value`, with a value that begins like no text, list or table of TOML.
+static bool lacks_quotes(const std::string &line, size_t error_column) {
+    const size_t equals = line.find('=');
+    const size_t value = equals == std::string::npos ? equals : line.find_first_not_of(" \t\r", equals + 1);
+    return value != std::string::npos && error_column > value && !std::strchr("\"'[{#", line[value]);
+}
+
 // The description of toml++ quotes the input, so a line with a password gets a fixed text.
 static std::string cause_of(const toml::parse_error &e, const char *content) {
     std::istringstream lines(content);
@@ -39,7 +46,12 @@ static std::string cause_of(const toml::parse_error &e, const char *content) {
 
     if (strcasestr(line.c_str(), "passw"))
         return "the line is not TOML; write a password once, in UTF-8 and in quotes: key = 'text'";
-    return std::string(e.description());
+
+    // A repeated key is reported at its value, too.
+    const std::string description(e.description());
+    if (lacks_quotes(line, e.source().begin.column) && description.find("redefine") == std::string::npos)
+        return "put the value in quotes: " + line.substr(0, line.find('=')) + "= \"...\"";
+    return description;
 }
 
 // Parse the file and call read(table). An exception becomes the error text.

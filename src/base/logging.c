@@ -8,6 +8,8 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -21,6 +23,7 @@
 
 static enum log_level level_least = LOG_INFO;
 static bool as_json;
+static const char *prefixes[LOG_ERROR + 1] = {"", "", "", ""};
 
 const char *const log_level_names[] = {"debug", "info", "warn", "error"};
 
@@ -30,7 +33,22 @@ struct line {
     bool full; /* the last field did not fit */
 };
 
+/* JOURNAL_STREAM has the device and inode of the journal's socket, and is inherited (systemd.exec). */
+const char *log_journal_prefix(enum log_level level) {
+    static const char *const priorities[] = {"<7>", "<6>", "<4>", "<3>"};
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat output;
+    char own[48];
+    if (!stream || fstat(STDERR_FILENO, &output) != 0)
+        return "";
+
+    snprintf(own, sizeof own, "%ju:%ju", (uintmax_t)output.st_dev, (uintmax_t)output.st_ino);
+    return strcmp(own, stream) == 0 ? priorities[level] : "";
+}
+
 void log_setup(enum log_level least, bool json) {
+    for (enum log_level level = LOG_DEBUG; level <= LOG_ERROR; level++)
+        prefixes[level] = log_journal_prefix(level);
     level_least = least;
     as_json = json;
 }
@@ -127,6 +145,7 @@ static void line_put_head(struct line *l, enum log_level level, const char *comp
     time_t now_s = (time_t)(now_ms / 1000);
     struct tm t;
     gmtime_r(&now_s, &t);
+    line_put(l, prefixes[level], strlen(prefixes[level]));
     line_put(l, "{\"time\":\"", as_json ? 9 : 0);
     line_printf(l, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", t.tm_year + 1900, t.tm_mon + 1, t.tm_mday,
                 t.tm_hour, t.tm_min, t.tm_sec, (int)(now_ms % 1000));

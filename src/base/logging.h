@@ -13,6 +13,9 @@ enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 void log_setup(enum log_level least, bool json);
 bool log_enabled(enum log_level level);
 
+/* The priority before each line, such as "<4>", if stderr is systemd's journal. Otherwise "". Static text. */
+const char *log_journal_prefix(enum log_level level);
+
 /* Made by the macros below. An array of fields ends with a zeroed one. */
 struct log_field {
     const char *key;
