@@ -6,7 +6,6 @@ from typing import NamedTuple
 
 import bindings as acl
 from bindings import ALL, ALLOW, CLIENTS, CLUSTER, DENY, GROUP, TOPIC
-from server import ROOT_USER
 
 USE_GROUP = {acl.READ, acl.DESCRIBE, acl.DESCRIBE_CONFIGS}
 MANAGE_GROUP = {acl.DELETE, acl.ALTER_CONFIGS}
@@ -100,12 +99,6 @@ def no_cluster_action(d):
     return is_refused and acl.CLUSTER_ACTION in d.operations(ALLOW, CLUSTER)
 
 
-def root_is_listed(d):
-    """The root user's Iggy permissions are listed as bindings."""
-    others = [word for word in str(d.ours).split() if f",User:{ROOT_USER}," not in word]
-    return d.question.endswith("DescribeAcls") and " ".join(others) == d.kafka
-
-
 def own_bindings(d):
     """Without Describe on the cluster, a user sees the bindings with that user's name."""
     if (d.question, d.kafka) != ("cluster DescribeAcls", "31") or acl.DESCRIBE in d.operations(DENY, CLUSTER):
@@ -131,7 +124,7 @@ def invalid_code(d):
     return d.kafka in ("closed", "-1; -1") and d.ours == expected[d.question]
 
 
-RULES = [unnamed_group, topic_denial_wins, no_cluster_action, root_is_listed]
+RULES = [unnamed_group, topic_denial_wins, no_cluster_action]
 RULES += [own_bindings, own_credentials, open_quotas, invalid_code]
 
 

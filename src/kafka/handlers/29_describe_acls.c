@@ -3,7 +3,8 @@
  *
  *   describe_acls_handle -> backend_topics -> [work pool] describe_run -> describe_reply
  *
- * A user sees its own ACLs, or those of all users with the right to read users.
+ * A user sees its own ACLs, or those of all users with the right to read users. Where ACLs can be deleted, only
+ * those are listed that DeleteAcls would remove.
  */
 #include "kafka/logins/acl_list.h"
 #include "kafka/logins/user_admin.h"
@@ -23,13 +24,18 @@ static enum status describe_user(struct describing_acls *d, const struct iggy_us
     struct arena a;
     int32_t count = 0;
     const struct iggy_identifier id = iggy_by_id(user->id);
+    const bool can_delete = access_has_users(d->admin.access);
+    if (can_delete && user->id == USERS_ROOT_ID)
+        return ST_OK;
+
     arena_init(&a, NULL, 0, USER_BYTES_MAX);
     enum status st = access_find_user(d->admin.access, &id, &a, &details);
     if (!st)
         st = acls_of(&details.permissions, &d->admin.topics, &a, &entries, &count);
     for (int32_t i = 0; i < count && !st; i++)
-        st =
-            acl_list_add_entry(&d->found, user->username, &entries[i], acl_selected(&d->filter, &entries[i]));
+        if (!can_delete || entries[i].resource != ACL_GROUP)
+            st = acl_list_add_entry(&d->found, user->username, &entries[i],
+                                    acl_selected(&d->filter, &entries[i]));
     arena_release(&a);
     return st == ST_NOT_FOUND ? ST_OK : st; /* the user was deleted just now */
 }

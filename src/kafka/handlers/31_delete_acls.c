@@ -117,7 +117,7 @@ static bool revoke(void *arg, struct arena *a, struct iggy_permissions *p) {
     v->status = acls_of(p, topics, a, &after, &count); /* the same resources in the same order */
     for (int32_t i = 0; !v->status && i < count; i++) {
         before[i].operations &= ~after[i].operations;
-        if (before[i].operations)
+        if (before[i].operations && before[i].resource != ACL_GROUP)
             v->status = note_loss(v, &before[i]);
     }
     return !v->status;
