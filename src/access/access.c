@@ -240,6 +240,19 @@ enum status access_find_active(struct access *a, struct str name, struct access_
     return ST_OK;
 }
 
+enum status access_find_principal(struct access *a, struct str name, struct access_user *out) {
+    const enum status st = access_find_active(a, name, out);
+    if (st != ST_NOT_FOUND || name.len == 0 || !a->settings.users ||
+        !users_never_had(a->settings.users, name))
+        return st;
+    if (name.len >= ACCESS_PRINCIPAL_BYTES)
+        return ST_TOO_BIG;
+
+    *out = (struct access_user){.access = a, .id = ACCESS_NO_USER};
+    memcpy(out->name, name.ptr, (size_t)name.len);
+    return ST_OK;
+}
+
 void access_log_in_checked(struct access *a, struct access_login *l, uint32_t user_id, enum status checked) {
     login_start(a, l);
     l->user.id = user_id;
@@ -272,6 +285,8 @@ void access_log_in(struct access *a, struct access_login *l) {
 
 enum verdict access_verdict(const struct access_user *user, const struct question *q) {
     struct users *users = user ? user->access->settings.users : NULL;
+    if (users && user->id == ACCESS_NO_USER)
+        return users_decide_principal(users, str_of(user->name), user->host, q);
     return users ? users_decide(users, user->id, user->host, q) : VERDICT_NO_RULE;
 }
 
@@ -285,7 +300,8 @@ enum status access_ask(const struct access_user *user, const struct question *q)
     const struct access_settings *settings = &user->access->settings;
     enum user_action action = action_in_iggy(q->action);
     uint32_t stream_id = q->stream_id, topic_id = q->topic_id;
-    if (settings->by_gateway && action != ACTION_READ_USERS && action != ACTION_MANAGE_USERS) {
+    if (settings->by_gateway && user->id != ACCESS_NO_USER && action != ACTION_READ_USERS &&
+        action != ACTION_MANAGE_USERS) {
         if (action != ACTION_MANAGE_TOPIC)
             return ST_OK;
         stream_id = UINT32_MAX; /* none: only global permissions count */
@@ -310,6 +326,8 @@ bool access_is_active(const struct access_user *user) {
     if (!user || user->id == ACCESS_ANONYMOUS)
         return true;
     const struct access_settings *settings = &user->access->settings;
+    if (user->id == ACCESS_NO_USER) /* the next connection gets the new user of that name */
+        return settings->users && users_never_had(settings->users, str_of(user->name));
     return !settings->source->is_active || settings->source->is_active(settings->ctx, user);
 }
 

@@ -18,7 +18,9 @@
 #include "net/work.h"
 #include "users/users.h"
 
-#define ACCESS_NAME_BYTES   51   /* of a user, terminated */
+#define ACCESS_NAME_BYTES 51 /* of a user, terminated */
+#define ACCESS_PRINCIPAL_BYTES \
+    (ACL_TEXT_BYTES_MAX - 4)     /* the same of a name that an ACL can have after "User:" */
 #define ACCESS_DELAY_MS_MAX 4000 /* clients time out if a response takes much longer */
 
 /* For the log, when a login ends with ST_POLICY. */
@@ -28,11 +30,12 @@
 struct access;
 
 #define ACCESS_ANONYMOUS UINT32_MAX
+#define ACCESS_NO_USER   (UINT32_MAX - 1) /* a name from a certificate, which has only the rights of its ACLs */
 struct access_user {
     struct access *access; /* that accepted the login */
-    uint32_t id;           /* of an Iggy user; or ACCESS_ANONYMOUS, which has no permissions */
-    uint64_t created_us;   /* of a user of an Iggy server, which gives the id of a deleted user to the next */
-    char name[ACCESS_NAME_BYTES];
+    uint32_t id;         /* of an Iggy user; ACCESS_NO_USER; or ACCESS_ANONYMOUS, which has no permissions */
+    uint64_t created_us; /* of a user of an Iggy server, which gives the id of a deleted user to the next */
+    char name[ACCESS_PRINCIPAL_BYTES];
     struct acl_host host; /* of the client */
 };
 
@@ -119,8 +122,14 @@ void access_log_in_checked(struct access *a, struct access_login *login, uint32_
 /* The user of clients that need no login. */
 struct access_user access_anonymous(struct access *a);
 
-/* The user of a client that proved its name by a certificate. ST_NOT_FOUND: no active user has this name; ST_UNSUPPORTED: use access_log_in with by_certificate. */
+/* The active user with this name. ST_NOT_FOUND; ST_UNSUPPORTED: use access_log_in with by_certificate. */
 enum status access_find_active(struct access *a, struct str name, struct access_user *out) MUST_USE;
+
+/*
+ * As access_find_active, for a name that a certificate has proved. If the embedded log has never had such a user,
+ * the result is ACCESS_NO_USER. ST_TOO_BIG: no ACL can have that name.
+ */
+enum status access_find_principal(struct access *a, struct str name, struct access_user *out) MUST_USE;
 
 /*
  * Whether a user may do something now. Any thread; does not block.

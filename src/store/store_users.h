@@ -52,6 +52,11 @@ enum status store_user_add(struct store *s, const struct store_user *u, uint32_t
 enum status store_user_set(struct store *s, const struct store_user *u) MUST_USE;
 enum status store_user_remove(struct store *s, uint32_t id) MUST_USE; /* and the tokens. ST_NOT_FOUND */
 
+/* The names that users have had before a deletion or a renaming. A name is added once, and never removed. */
+enum status store_each_former_user(struct store *s, enum status (*fn)(void *, struct str name),
+                                   void *user) MUST_USE;
+enum status store_former_user_add(struct store *s, struct str name) MUST_USE;
+
 /* ST_EXISTS: the name, or the hash; ST_NOT_FOUND: the user. */
 enum status store_token_add(struct store *s, const struct store_token *t) MUST_USE;
 /* ST_NOT_FOUND */

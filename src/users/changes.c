@@ -118,6 +118,9 @@ static uint32_t user_update(struct users *u, const struct iggy_identifier *id, s
         const struct user *other = user_by_name(u, name);
         if (other && other != old)
             return IGGY_ERR_USER_ALREADY_EXISTS;
+        const enum status st = other ? ST_OK : former_names_add(u, old->row.name);
+        if (st)
+            return users_code(st);
         changed.name = name;
     }
     if (status != 0)
@@ -194,7 +197,9 @@ uint32_t users_delete(struct users *u, const struct iggy_identifier *id) {
     struct user *user = user_find(u, id);
     uint32_t code = !user                           ? IGGY_ERR_RESOURCE_NOT_FOUND
                     : user->row.id == USERS_ROOT_ID ? IGGY_ERR_CANNOT_DELETE_USER
-                                                    : users_code(store_user_remove(u->store, user->row.id));
+                                                    : users_code(former_names_add(u, user->row.name));
+    if (!code)
+        code = users_code(store_user_remove(u->store, user->row.id));
     if (!code) { /* the store has also removed the tokens */
         size_t first;
         pthread_rwlock_wrlock(&u->lock);

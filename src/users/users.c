@@ -287,6 +287,8 @@ enum status users_open(struct store *store, const char *root_name, const char *r
     if (!st)
         st = users_load_acls(u);
     if (!st)
+        st = former_names_load(u);
+    if (!st)
         st = load_salt_secret(u);
     u->root_is_new = u->by_id.count == 0;
     if (!st && u->root_is_new && !root_password)
@@ -313,6 +315,7 @@ void users_close(struct users *u) {
     for (size_t i = 0; i < u->tokens_by_name.count; i++)
         mem_free(u->tokens_by_name.rows[i]);
     bindings_release(&u->bindings);
+    former_names_release(u);
     sorted_release(&u->by_id);
     sorted_release(&u->by_name);
     sorted_release(&u->tokens_by_name);

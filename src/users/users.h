@@ -129,6 +129,13 @@ enum verdict {
 /* By ACLs and Iggy's permissions (decision.h). A deleted or inactive user is denied, root never. */
 enum verdict users_decide(struct users *u, uint32_t user_id, struct acl_host host, const struct question *q);
 
+/* The same for a name from a certificate, by ACLs alone. Denied unless users_never_had that name. */
+enum verdict users_decide_principal(struct users *u, struct str name, struct acl_host host,
+                                    const struct question *q);
+
+/* Whether no user has this name, or has had it. */
+bool users_never_had(struct users *u, struct str name);
+
 /* By Iggy's permissions alone. Actions without a stream or topic ignore stream_id and topic_id. A deleted or inactive user may do nothing, root everything. */
 bool users_may(struct users *u, uint32_t user_id, enum user_action action, uint32_t stream_id,
                uint32_t topic_id);

@@ -110,3 +110,13 @@ enum verdict users_decide(struct users *u, uint32_t user_id, struct acl_host hos
     pthread_rwlock_unlock(&u->lock);
     return verdict;
 }
+
+enum verdict users_decide_principal(struct users *u, struct str name, struct acl_host host,
+                                    const struct question *q) {
+    const struct decision_facts facts = {.bindings = &u->bindings, .client = {name, host}};
+
+    pthread_rwlock_rdlock(&u->lock);
+    const enum verdict verdict = name_is_unclaimed(u, name) ? decision_of(&facts, q) : VERDICT_DENIED;
+    pthread_rwlock_unlock(&u->lock);
+    return verdict;
+}

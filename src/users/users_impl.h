@@ -32,6 +32,7 @@ struct users {
     struct bindings bindings;
     struct sorted by_id, by_name;                 /* struct user; owned */
     struct sorted tokens_by_name, tokens_by_hash; /* struct store_token; owned; by_name: by user and name */
+    struct sorted former_names;                   /* of former_names.c; owned */
     int64_t (*now_us)(void);                      /* wall clock; tests replace it */
     uint8_t login_key[LOGIN_KEY_BYTES];           /* for login_mac; random */
     bool root_is_new;                             /* users_open has created the root user */
@@ -67,6 +68,14 @@ void tokens_take(struct users *u, const struct store_token *token);
 
 /* For users_open. ST_CORRUPT: an ACL is not valid; others as the store's. */
 enum status users_load_acls(struct users *u) MUST_USE;
+
+/* former_names.c. Statuses as the store's. add: with `changes` held, before the user loses the name. */
+enum status former_names_load(struct users *u) MUST_USE;
+enum status former_names_add(struct users *u, struct str name) MUST_USE;
+void former_names_release(struct users *u);
+
+/* users_never_had, with a lock held. */
+bool name_is_unclaimed(const struct users *u, struct str name);
 
 /* Iggy's error code for a status. */
 uint32_t users_code(enum status st);

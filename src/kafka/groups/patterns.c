@@ -88,7 +88,10 @@ void group_patterns_free(struct group_patterns *t) {
 
 /* ---- patterns of users ---- */
 
-/* Before the text: a byte with which no UTF-8 begins, then the user's id, time of creation, host and name. */
+/*
+ * Before the text: a byte with which no UTF-8 begins, then the user's id, time of creation, host and name. The name
+ * of ACCESS_NO_USER has more room.
+ */
 #define USER_MARK    '\xff'
 #define USER_CREATED (1 + (int32_t)sizeof(uint32_t))
 #define USER_HOST    (USER_CREATED + (int32_t)sizeof(uint64_t))
@@ -96,14 +99,25 @@ void group_patterns_free(struct group_patterns *t) {
 #define USER_BYTES   (USER_NAME + ACCESS_NAME_BYTES)
 _Static_assert(USER_BYTES == 80, "patterns are stored with their group, so this layout must stay");
 
-static bool pattern_has_user(struct str pattern) {
-    return pattern.len >= USER_BYTES && pattern.ptr[0] == USER_MARK;
+static int32_t user_bytes_of(uint32_t id) {
+    return id == ACCESS_NO_USER ? USER_NAME + ACCESS_PRINCIPAL_BYTES : USER_BYTES;
+}
+
+/* The bytes before the text. 0: the pattern has no user. */
+static int32_t pattern_user_bytes(struct str pattern) {
+    uint32_t id;
+    if (pattern.len < USER_BYTES || pattern.ptr[0] != USER_MARK)
+        return 0;
+
+    memcpy(&id, pattern.ptr + 1, sizeof id);
+    return pattern.len >= user_bytes_of(id) ? user_bytes_of(id) : 0;
 }
 
 struct str group_patterns_of(struct arena *a, const struct access_user *user, struct str text) {
     if (!user || text.len <= 0)
         return text;
-    char *out = arena_take(a, (size_t)(USER_BYTES + text.len));
+    const int32_t user_bytes = user_bytes_of(user->id);
+    char *out = arena_take(a, (size_t)(user_bytes + text.len));
     if (!out)
         return STR_NULL;
     out[0] = USER_MARK;
@@ -111,14 +125,14 @@ struct str group_patterns_of(struct arena *a, const struct access_user *user, st
     memcpy(out + USER_CREATED, &user->created_us, sizeof user->created_us);
     if (access_has_users(user->access)) /* otherwise no ACL names a host, and all hosts share the pattern */
         memcpy(out + USER_HOST, &user->host, sizeof user->host);
-    memcpy(out + USER_NAME, user->name, strnlen(user->name, sizeof user->name));
-    memcpy(out + USER_BYTES, text.ptr, (size_t)text.len);
-    return (struct str){out, USER_BYTES + text.len};
+    memcpy(out + USER_NAME, user->name, strnlen(user->name, (size_t)(user_bytes - USER_NAME)));
+    memcpy(out + user_bytes, text.ptr, (size_t)text.len);
+    return (struct str){out, user_bytes + text.len};
 }
 
 struct str group_patterns_text(struct str pattern) {
-    return pattern_has_user(pattern) ? (struct str){pattern.ptr + USER_BYTES, pattern.len - USER_BYTES}
-                                     : pattern;
+    const int32_t user_bytes = pattern_user_bytes(pattern);
+    return user_bytes > 0 ? (struct str){pattern.ptr + user_bytes, pattern.len - user_bytes} : pattern;
 }
 
 /* ---- rows ---- */
@@ -249,12 +263,13 @@ static enum status row_match(const struct group_patterns *t, struct pattern_row 
     struct pattern *p = NULL;
     const char *ignored;
     struct access_user user = {0};
-    if (pattern_has_user(row->text)) {
+    const int32_t user_bytes = pattern_user_bytes(row->text);
+    if (user_bytes > 0) {
         user.access = *t->settings.access;
         memcpy(&user.id, row->text.ptr + 1, sizeof user.id);
         memcpy(&user.created_us, row->text.ptr + USER_CREATED, sizeof user.created_us);
         memcpy(&user.host, row->text.ptr + USER_HOST, sizeof user.host);
-        memcpy(user.name, row->text.ptr + USER_NAME, sizeof user.name - 1);
+        memcpy(user.name, row->text.ptr + USER_NAME, (size_t)(user_bytes - USER_NAME - 1));
     }
     row->next_bits = mem_take_zeroed((size_t)list->count / 64 + 1, sizeof *row->next_bits);
     if (!row->next_bits)
@@ -306,7 +321,8 @@ static void round_run(struct work *work) {
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     for (int32_t i = 0; !st && i < t->matching_count; i++) {
         struct pattern_row *row = t->matching[i];
-        bool is_current = same && row->bits && !pattern_has_user(row->text); /* permissions may change */
+        bool is_current =
+            same && row->bits && pattern_user_bytes(row->text) == 0; /* permissions may change */
         if (!row->is_refused && !is_current)
             st = row_match(t, row, list);
     }

@@ -1,7 +1,7 @@
 /*
  * The certificate of a client names its user (D13-28).
  *
- *   users of the embedded log:  the connection opens -> access_find_active
+ *   users of the embedded log:  the connection opens -> access_find_principal
  *   users of an Iggy server:    the first request -> access_log_in -> that request runs
  */
 #include "base/logging.h"
@@ -10,7 +10,9 @@
 #include "kafka/session.h"
 #include "net/refusals.h"
 
-#define NO_USER "there is no active user with this name"
+#define NO_USER    "there is no active user with this name"
+#define LOCKED_OUT NO_USER ": it was deactivated, deleted or renamed"
+#define TOO_LONG   "the name is too long for an ACL; shorten it with IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES"
 
 struct certificate_names {
     char subject[CONN_SUBJECT_BYTES], user[PRINCIPAL_BYTES];
@@ -47,13 +49,13 @@ void certificate_on_open(struct session *s) {
 
     const char *problem = names_read(s, &names);
     enum status st =
-        problem ? ST_INVALID : access_find_active(s->kafka->access, str_of(names.user), &s->login.user);
+        problem ? ST_INVALID : access_find_principal(s->kafka->access, str_of(names.user), &s->login.user);
     s->login.user.host = acl_host_of(conn_peer(s->conn));
 
     if (st == ST_UNSUPPORTED) {
         s->login.state = LOGIN_CERTIFICATE;
     } else if (st) {
-        log_refusal(s, &names, problem ? problem : NO_USER);
+        log_refusal(s, &names, problem ? problem : st == ST_TOO_BIG ? TOO_LONG : LOCKED_OUT);
         conn_close(s->conn);
     }
 }

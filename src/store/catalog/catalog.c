@@ -62,9 +62,15 @@ static const char *const steps[] = {
     /* No table changes. An older program would ignore the journal, and lose records after a power cut. */
     "",
 
-    /* The folder also has a witness, and can have the states of producers. */
+    /*
+     * The folder also has a witness, and can have the states of producers. ACLs without a user may be those of
+     * a deleted one, whose certificate must stay locked out.
+     */
     ("CREATE TABLE seal (changes_count INTEGER NOT NULL, sum INTEGER NOT NULL);"
-     "INSERT INTO seal VALUES (0, 0);"),
+     "INSERT INTO seal VALUES (0, 0);"
+     "INSERT OR IGNORE INTO meta SELECT '" FORMER_USER_KEY "' || substr(principal, 6), '' FROM acls"
+     " WHERE substr(principal, 1, 5) = 'User:' AND length(CAST(principal AS BLOB)) BETWEEN 8 AND 55"
+     " AND substr(principal, 6) NOT IN (SELECT name FROM users);"),
 };
 #define SEALED_VERSION 9 /* the first one with a seal */
 #define SCHEMA_VERSION ((int)COUNT_OF(steps))

@@ -8,6 +8,8 @@
 #include "store/catalog/catalog.h"
 #include "store/catalog/catalog_files.h"
 
+#define FORMER_USER_KEY "former_user." /* in the table meta, before a name */
+
 enum catalog_change_kind {
     CHANGE_ORDINARY, /* may use half of the reserve */
     CHANGE_VITAL,    /* is a part of the start, helps to make room, or withdraws a right: may use all of it */

@@ -61,6 +61,19 @@ enum status store_each_token(struct store *s, enum status (*fn)(void *, const st
     return store_unlock(s, st);
 }
 
+enum status store_each_former_user(struct store *s, enum status (*fn)(void *, struct str name), void *user) {
+    sqlite3_stmt *q = NULL;
+    struct catalog *c = store_lock(s);
+    enum status st = catalog_query(
+        c, &q,
+        "SELECT substr(key, length(?1) + 1) FROM meta WHERE substr(key, 1, length(?1)) = ?1 ORDER BY key",
+        "s", STR(FORMER_USER_KEY));
+    while (catalog_next(c, q, &st))
+        st = fn(user, catalog_column_str(q, 0));
+    sqlite3_finalize(q);
+    return store_unlock(s, st);
+}
+
 enum status store_each_group(struct store *s, enum status (*fn)(void *, const struct store_group *),
                              void *user) {
     sqlite3_stmt *q = NULL;
@@ -105,6 +118,12 @@ enum status store_value_set(struct store *s, const char *key, const char *value)
     return store_unlock(s, catalog_change(store_lock(s), CHANGE_VITAL,
                                           "INSERT OR REPLACE INTO meta (key, value) VALUES (?, ?)", "ss",
                                           str_of(key), str_of(value)));
+}
+
+enum status store_former_user_add(struct store *s, struct str name) {
+    return store_unlock(s, catalog_change(store_lock(s), CHANGE_VITAL,
+                                          "INSERT OR IGNORE INTO meta (key, value) VALUES (? || ?, '')", "ss",
+                                          STR(FORMER_USER_KEY), name));
 }
 
 /* Ids continue after the greatest one ever used, which SQLite keeps for an AUTOINCREMENT key. The first is 0. */
