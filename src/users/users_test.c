@@ -3,6 +3,7 @@
 
 #include <ftw.h>
 #include <pthread.h>
+#include <sqlite3.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <time.h>
@@ -751,5 +752,42 @@ TEST(changes_without_memory_change_nothing) {
     fixture_open(&f, test_dir());
     CHECK_EQ(create_good(&f, "alice"), 1);
     oom_loop(&f, change_one);
+    fixture_close(&f);
+}
+
+static void make_version_8(const char *dir) {
+    char path[512];
+    sqlite3 *db;
+    snprintf(path, sizeof path, "%s/catalog.db", dir);
+    CHECK_EQ(sqlite3_open(path, &db), SQLITE_OK);
+    CHECK_EQ(sqlite3_exec(db, "DROP TABLE seal; PRAGMA user_version = 8", NULL, NULL, NULL), SQLITE_OK);
+    CHECK_EQ(sqlite3_close(db), SQLITE_OK);
+
+    snprintf(path, sizeof path, "%s/catalog.witness", dir);
+    CHECK_EQ(remove(path), 0);
+}
+
+TEST(an_upgrade_locks_out_the_names_that_have_acls_but_no_user) {
+    static const char *const names[] = {"User:deleted",
+                                        "User:CN=billing.example.test,OU=Payments,O=Example Shop,C=DE"};
+    struct fixture f;
+    fixture_open(&f, test_dir());
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        const struct acl acl = {.resource = ACL_TOPIC,
+                                .pattern = ACL_LITERAL,
+                                .operation = ACL_READ,
+                                .permission = ACL_ALLOW,
+                                .name = STR("t"),
+                                .principal = str_of(names[i]),
+                                .host = STR("*")};
+        CHECK_EQ(users_add_acls(f.users, &acl, 1), ST_OK);
+    }
+    CHECK(users_never_had(f.users, STR("deleted")));
+    fixture_close(&f);
+
+    make_version_8(f.dir);
+    fixture_open(&f, f.dir);
+    CHECK(!users_never_had(f.users, STR("deleted")));
+    CHECK(users_never_had(f.users, acl_user(str_of(names[1]))));
     fixture_close(&f);
 }

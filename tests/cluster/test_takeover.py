@@ -116,6 +116,18 @@ def test_an_election_in_iggy_moves_no_client():
         go_on(gateways, members, 2)
 
 
+def test_iggy_counts_as_reachable_while_it_renews_no_lease():
+    with Gateways("cluster", 1, **SETTINGS) as gateways:
+        gateways.cluster.hold_commits()
+
+        def shows_only_the_lease():
+            found = metrics(gateways[1])
+            return (found["ready"][()], found["iggy_reachable"][()]) == (0, 1)
+
+        eventually("the end of the lease", shows_only_the_lease, SECONDS)
+        gateways.cluster.hold_commits(False)
+
+
 def test_a_partition_without_a_primary_does_not_hold_up_the_others():
     with Gateways("cluster", 1) as gateways, gateways.connect(1) as conn, gateways.connect(1) as waiting:
         assert mktopic(conn, TOPIC, 1) == 0

@@ -198,6 +198,16 @@ def test_removing_one_operation_of_an_iggy_permission_keeps_the_others(site):
     assert (site.operations(), site.commit("other")) == (set(), 30)
 
 
+def test_each_listed_acl_can_be_deleted(site):
+    def listed():
+        resources = site.admin.rq("DescribeAcls", 3, {"type": 1, "pattern": 1})["resources"]
+        return [{key: one[key] for key in ("type", "name", "pattern")} | acl for one in resources for acl in one["acls"]]
+
+    site.users.permit("bob", permissions(everywhere=True))
+    while acls := listed():
+        assert site.remove(**acls[-1]) and acls[-1] not in listed(), acls[-1]
+
+
 def test_a_denial_holds_when_the_gateway_decides():
     with with_logins(AUTHORIZATION="gateway") as server:
         site = Site(server)

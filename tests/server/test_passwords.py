@@ -4,6 +4,8 @@ import base64
 import contextlib
 import hashlib
 import hmac
+import re
+import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -36,10 +38,21 @@ def by_plain(server, user, password, source=None):
     return outcome(conn.rq("SaslAuthenticate", 2, {"data": f"\0{user}\0{password}".encode()}))
 
 
-def by_scram(server, user, password, bits=256, before_proof=lambda: None):
+def in_request(conn, token):
+    return conn.rq("SaslAuthenticate", 2, {"data": token})
+
+
+def bare(conn, token):
+    """After SaslHandshake v0. A refusal has no answer."""
+    conn.raw(struct.pack(">i", len(token)) + token)
+    answer = conn.frame()
+    return answer if answer == CLOSED else {"err": 0, "data": answer}
+
+
+def by_scram(server, user, password, bits=256, before_proof=lambda: None, exchange=in_request):
     conn, digest, first = Conn(server.bootstrap, timeout=60), f"sha{bits}", f"n={user},r=nonce"
-    conn.rq("SaslHandshake", 1, {"mech": f"SCRAM-SHA-{bits}"})
-    challenge = conn.rq("SaslAuthenticate", 2, {"data": f"n,,{first}".encode()})["data"].decode()
+    conn.rq("SaslHandshake", int(exchange is in_request), {"mech": f"SCRAM-SHA-{bits}"})
+    challenge = exchange(conn, f"n,,{first}".encode())["data"].decode()
     before_proof()
 
     nonce, salt, iterations = (field[2:] for field in challenge.split(","))
@@ -47,7 +60,7 @@ def by_scram(server, user, password, bits=256, before_proof=lambda: None):
     key, last = hmac.digest(salted, b"Client Key", digest), f"c=biws,r={nonce}"
     signature = hmac.digest(hashlib.new(digest, key).digest(), f"{first},{challenge},{last}".encode(), digest)
     proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True))).decode()
-    return outcome(conn.rq("SaslAuthenticate", 2, {"data": f"{last},p={proof}".encode()}))
+    return outcome(exchange(conn, f"{last},p={proof}".encode()))
 
 
 def by_scram_512(server, user, password):
@@ -164,6 +177,52 @@ def test_an_old_password_blocks_no_other_user_of_the_embedded_log():
 def test_an_old_password_blocks_no_other_user_of_the_bridge():
     with Bridge("0.12", MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as both:
         expect_no_block_beside_an_old_password(both.gateway, (by_plain, by_http))
+
+
+def expect_no_block_beside_its_own_old_password(server):
+    """Six clients repeat an old password, until its block is longer than that of a first refusal can be."""
+    done = threading.Event()
+
+    def keep_trying():
+        while not done.wait(0.02):
+            by_plain(server, ROOT_USER, "last-month")
+
+    with ThreadPoolExecutor(6) as pool:
+        clients = [pool.submit(keep_trying) for _ in range(6)]
+        try:
+            wait_until(lambda: re.search(r"address_blocked_ms=\d{4}", server.log()))
+            wait_until(lambda: by_plain(server, ROOT_USER, ROOT_PASSWORD) == ACCEPTED)  # after the first refusal
+            for _ in range(20):
+                assert by_plain(server, ROOT_USER, ROOT_PASSWORD) == ACCEPTED
+        finally:
+            done.set()
+        for client in clients:
+            client.result()
+
+
+def test_an_old_password_does_not_block_the_right_one_of_the_same_user():
+    with Server(iggy=True, **LOGINS) as own:
+        expect_no_block_beside_its_own_old_password(own)
+    with Bridge("0.12", **LOGINS) as both:
+        expect_no_block_beside_its_own_old_password(both.gateway)
+
+
+def expect_bare_plain(server):
+    for password, answer in (ROOT_PASSWORD, {"err": 0, "data": b""}), ("a-wrong-one", CLOSED):
+        conn = Conn(server.bootstrap, timeout=60)
+        assert conn.rq("SaslHandshake", 0, {"mech": "PLAIN"})["err"] == 0
+        assert bare(conn, f"\0{ROOT_USER}\0{password}".encode()) == answer
+        assert (conn.rq("Metadata", 1, {"topics": []}) == CLOSED) == (answer == CLOSED)
+    assert "refused the login of a Kafka client" in server.log() and "connection closes" not in server.log()
+
+
+def test_tokens_are_bare_after_the_first_version_of_the_handshake():
+    with Server(iggy=True, **LOGINS) as own:
+        for bits in 256, 512:
+            assert by_scram(own, ROOT_USER, ROOT_PASSWORD, bits, exchange=bare) == ACCEPTED
+        expect_bare_plain(own)
+    with Bridge("0.12", **LOGINS) as both:
+        expect_bare_plain(both.gateway)
 
 
 def test_a_name_that_the_iggy_server_blocks_is_no_outage():

@@ -7,8 +7,10 @@ import subprocess
 import pytest
 from authority import files_of
 from clients import CLIENTS, Trust
-from kwire import Conn
+from kwire import CLOSED, Conn, mktopic, topic_id
+from permissions import Root, error, read_by_pattern
 from server import ROOT_PASSWORD, ROOT_USER, TESTS, Server, page, wait_until
+from wire import ident, name
 
 RULES = r"RULE:^CN=([^,]+),O=Shop$/$1/L"
 
@@ -35,8 +37,8 @@ def test_a_certificate_is_a_login(name, named, authority):
     assert client.receive(1) == ["hello"]
 
 
-@pytest.mark.parametrize("subject, reason", [("/O=Shop/CN=nobody", "there is no active user"), ("/O=Other/CN=iggy", "no rule of")])
-def test_a_certificate_of_nobody_is_refused_with_a_line(subject, reason, named, authority):
+def test_a_certificate_of_nobody_is_refused_with_a_line(named, authority):
+    subject, reason = "/O=Other/CN=iggy", "no rule of"
     trust = Trust(authority.ca, authority.issue(subject=subject))
 
     def is_refused_with_a_line():
@@ -64,6 +66,63 @@ def test_acls_hold_for_the_user_and_the_host_of_a_certificate(named, authority):
     till = connect(named, Trust(authority.ca, authority.issue(subject="/O=Shop/CN=till")))
     topics = till.rq("Metadata", 9, {"topics": [{"name": topic} for topic in hosts]})["topics"]
     assert {topic["name"]: topic["err"] for topic in topics} == {"near": 3, "far": 29}
+
+
+def allow_reading(admin, principal, topic):
+    assert error(admin.rq("CreateAcls", 3, {"acls": [{"type": 2, "name": topic, "principal": f"User:{principal}", "host": "*", "op": 3}]})) == 0
+
+
+def visible(conn):
+    answer = conn.rq("Metadata", 9, {"topics": None})
+    return answer if answer == CLOSED else {topic["name"] for topic in answer["topics"]}
+
+
+@pytest.mark.parametrize("authorization", ["principal", "gateway"])
+def test_a_whole_subject_without_a_user_has_the_rights_of_its_acls(authorization, authority):
+    settings = files_of(authority.issue(), authority.ca) | {"AUTHORIZATION": authorization}
+    with Server(TLS_PRINCIPAL_MAPPING_RULES="RULE:^CN=(iggy)$/$1/,DEFAULT", **settings) as server:
+        admin = connect(server, Trust(authority.ca, authority.issue(subject=f"/CN={ROOT_USER}")))
+        assert {mktopic(admin, topic) for topic in ("own", "public", "other")} == {0}
+        allow_reading(admin, "CN=billing.example.test,OU=Payments,O=Example Shop,L=Berlin,C=DE", "own")
+        allow_reading(admin, "*", "public")
+
+        subject = "/C=DE/L=Berlin/O=Example Shop/OU=Payments/CN=billing.example.test"
+        conn = connect(server, Trust(authority.ca, authority.issue(subject=subject)))
+        assert visible(conn) == {"own", "public"}
+        assert read_by_pattern(conn, "g") == {topic_id(admin, "own"), topic_id(admin, "public")}
+        assert mktopic(conn, "new") == 29
+
+
+def test_the_certificate_of_a_former_or_inactive_user_gets_nothing(authority):
+    users = ("deleted", "renamed", "inactive")
+    trusts = {user: Trust(authority.ca, authority.issue(subject=f"/O=Shop/CN={user}")) for user in (ROOT_USER, *users)}
+
+    def seen():
+        return [visible(connect(server, trusts[user])) for user in users]
+
+    with Server(iggy=True, TLS_PRINCIPAL_MAPPING_RULES=RULES, **files_of(authority.issue(), authority.ca)) as server:
+        admin, root = connect(server, trusts[ROOT_USER]), Root(server.iggy_address)
+        assert mktopic(admin, "t") == 0
+        for user in ("*", *users):
+            allow_reading(admin, user, "t")
+
+        early = connect(server, trusts["deleted"])
+        assert visible(early) == {"t"}
+        for user in users:
+            root.create(user)
+        assert visible(early) == CLOSED and seen() == [{"t"}] * 3
+
+        root.delete("deleted")
+        root.client.call(142, ident("renamed") + b"\1" + name("another") + b"\0")
+        root.client.call(142, ident("inactive") + b"\0\1\2")
+        assert seen() == [CLOSED] * 3
+        assert "it was deactivated, deleted or renamed" in server.log()
+
+        server.kill()
+        server.start()
+        assert seen() == [CLOSED] * 3
+        Root(server.iggy_address).create("deleted")
+        assert seen() == [{"t"}, CLOSED, CLOSED]
 
 
 def test_java_logs_in_again_before_its_login_expires(authority, tmp_path):

@@ -1,0 +1,110 @@
+"""HTTP_ADDR behind a proxy, with uploads and slow clients, and with users who may see only some topics."""
+
+import contextlib
+import select
+
+import pytest
+from asks import commit
+from bridge import Bridge
+from kwire import Conn, mktopic
+from permissions import PASSWORD, Root, error, log_in
+from server import ROOT_PASSWORD, ROOT_USER, Server, page, ready, wait_until
+
+ROOT_LOGIN = f"{ROOT_USER}:{ROOT_PASSWORD}"
+CLOSED_PAGES = ("/metrics", "/api/v1/topics")
+TOPIC, GROUP, CLUSTER = 2, 3, 4
+DESCRIBE, DENY = 8, 2
+
+
+@pytest.fixture(scope="module")
+def server():
+    with Server(iggy=True, HTTP_ADDR="127.0.0.1:0") as running:
+        yield running
+
+
+@pytest.mark.parametrize("header", ["Forwarded", "X-Forwarded-For", "x-real-ip", "Via"])
+@pytest.mark.parametrize("path", CLOSED_PAGES)
+def test_a_forwarded_request_needs_a_login(server, path, header):
+    address, forwarded = server.http_address, {header: "203.0.113.9"}
+    assert page(address, path)[0] == 200
+    assert page(address, path, **forwarded)[0] == 401
+    assert page(address, path, ROOT_LOGIN, **forwarded)[0] == 200
+
+
+def expect_logins_of_everyone(address):
+    wait_until(lambda: ready(address) == (200, "ready"))
+    for path in CLOSED_PAGES:
+        assert page(address, path)[0] == 401
+        assert page(address, path, ROOT_LOGIN)[0] == 200
+
+
+def test_a_setting_asks_everyone_to_log_in():
+    settings = {"HTTP_ADDR": "127.0.0.1:0", "HTTP_LOGIN": "always"}
+    with Server(ROOT_PASSWORD=ROOT_PASSWORD, **settings) as own:
+        expect_logins_of_everyone(own.http_address)
+    with Bridge("0.12", **settings) as both:
+        expect_logins_of_everyone(both.gateway.http_address)
+
+
+@pytest.mark.parametrize("method", ["POST", "GET"])
+@pytest.mark.parametrize("header", ["Content-Length: 10000000000", "Transfer-Encoding: chunked"])
+def test_an_upload_is_answered_after_its_head(server, method, header):
+    conn = Conn(server.http_address, timeout=60)
+    conn.raw(f"{method} /live HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\n{header}\r\n\r\n".encode())
+    assert conn.eof().endswith(", closed")
+    assert conn.buf.startswith(b"HTTP/1.1 405" if method == "POST" else b"HTTP/1.1 200")
+
+
+@pytest.mark.parametrize(("addresses", "each"), [(1, 40), (8, 12)])
+def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
+    with Server(HTTP_ADDR="127.0.0.1:0") as own, contextlib.ExitStack() as stack:
+        wait_until(lambda: ready(own.http_address)[0] == 200)
+        slow = []
+        for number in range(addresses * each):
+            conn = Conn(own.http_address, source=f"127.0.0.{1 + number % addresses}")
+            stack.callback(conn.close)
+            conn.raw(b"GET /live HTTP/1.1\r\nX-Slow: ")
+            slow.append(conn.s)
+
+        assert ready(own.http_address) == (200, "ready")
+        assert "too many HTTP connections" in own.log()
+        wait_until(lambda: len(slow) - len(select.select(slow, [], [], 0)[0]) <= min(16 * addresses, 64))
+
+
+def names_in_metrics(server, login):
+    status, text = page(server.http_address, "/metrics?detail=partitions", login, Host="kafka.example")
+    assert status == 200
+    return {name for name in ("open-topic", "hidden-topic", "open-group", "hidden-group") if f'"{name}"' in text}
+
+
+def prepare(admin):
+    for topic in "open-topic", "hidden-topic":
+        assert mktopic(admin, topic) == 0
+        for group in "open-group", "hidden-group":
+            commit(admin, group, topic, 0)
+
+
+def test_metrics_have_only_what_the_user_may_describe():
+    with Server(iggy=True, SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as own:
+        admin = log_in(own.bootstrap, ROOT_USER, ROOT_PASSWORD)
+        prepare(admin)
+        Root(own.iggy_address).create("watcher")
+        rows = [(CLUSTER, "kafka-cluster", {}), (TOPIC, "*", {}), (GROUP, "*", {})]
+        rows += [(TOPIC, "hidden-topic", {"perm": DENY}), (GROUP, "hidden-group", {"perm": DENY})]
+        own_acl = {"principal": "User:watcher", "host": "*", "op": DESCRIBE}
+        acls = [own_acl | {"type": kind, "name": name} | more for kind, name, more in rows]
+        assert error(admin.rq("CreateAcls", 3, {"acls": acls})) == 0
+
+        wait_until(lambda: len(names_in_metrics(own, ROOT_LOGIN)) == 4)
+        assert names_in_metrics(own, f"watcher:{PASSWORD}") == {"open-topic", "open-group"}
+
+
+def test_metrics_of_the_bridge_follow_the_permissions_in_iggy():
+    with Bridge("0.12", SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as both:
+        prepare(log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD))
+        users = Root(both.server.iggy_address)
+        read_servers = b"\0\1"
+        users.create("watcher", read_servers + users.rights_on("open-topic", (0, 1, 0, 0))[len(read_servers) :])
+
+        wait_until(lambda: len(names_in_metrics(both.gateway, ROOT_LOGIN)) == 4)
+        assert names_in_metrics(both.gateway, f"watcher:{PASSWORD}") == {"open-topic", "open-group", "hidden-group"}

@@ -1,0 +1,162 @@
+"""Frequent mistakes of operators and clients get a message that names the cause."""
+
+import os
+import socket
+import subprocess
+
+import pytest
+from bridge import Bridge
+from confluent_kafka import Producer
+from gateway import BINARY, environment, run
+from kwire import Conn
+from server import Server, wait_until
+
+NAMED = {"name": "tests", "ver": "1"}
+
+
+@pytest.fixture(scope="module")
+def server():
+    with Server(iggy=True, HTTP_ADDR="127.0.0.1:0") as running:
+        yield running
+
+
+def line_after(server, text, mistake):
+    """Repeats the mistake, because a kind of line is written at most once a second."""
+
+    def is_logged():
+        mistake()
+        return text in server.log()
+
+    wait_until(is_logged)
+    return next(line for line in server.log().splitlines() if text in line)
+
+
+def send_once(address, send):
+    conn = Conn(address)
+    send(conn)
+    conn.close()
+
+
+def kafka(conn):
+    conn.send("ApiVersions", 3, NAMED)
+
+
+def http(conn):
+    conn.raw(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+
+
+# ---- clients ----
+
+
+@pytest.mark.parametrize(
+    ("port", "send", "text", "setting"),
+    [
+        ("bootstrap", http, "the client speaks HTTP", "HTTP_ADDR"),
+        ("iggy_address", http, "a client speaks HTTP at the port for Iggy", "HTTP_ADDR"),
+        ("iggy_address", kafka, "a Kafka client has connected to the port for Iggy", "BIND_ADDR"),
+        ("http_address", kafka, "a client has sent no HTTP request", "BIND_ADDR"),
+    ],
+)
+def test_a_client_at_the_wrong_port_is_named(server, port, send, text, setting):
+    line = line_after(server, text, lambda: send_once(getattr(server, port), send))
+    assert f"setting=IGGY_KAFKA_{setting}" in line
+    assert "MAX_FRAME_SIZE" not in server.log()
+
+
+def test_a_login_at_a_listener_without_logins_is_named(server):
+    def shake_hands():
+        assert Conn(server.bootstrap, timeout=60).rq("SaslHandshake", 1, {"mech": "PLAIN"})["err"] == 34
+
+    assert "IGGY_KAFKA_SASL_ENABLED" in line_after(server, "the client tries to log in", shake_hands)
+
+    login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "a", "sasl.password": "b"}
+    producer = Producer({"bootstrap.servers": server.bootstrap, "log_level": 0} | login)
+    producer.produce("t", b"x")
+    line_after(server, "has left after ApiVersions", lambda: producer.poll(0.05))
+    producer.purge()
+
+
+def refused_mechanism(server, mechanism):
+    def shake_hands():
+        assert Conn(server.bootstrap, timeout=60).rq("SaslHandshake", 1, {"mech": mechanism})["err"] == 33
+
+    return line_after(server, f'asked="{mechanism}"', shake_hands)
+
+
+def test_a_wrong_mechanism_is_named_with_the_served_ones_and_a_setting_only_if_that_helps():
+    with Server(SASL_ENABLED="true", SASL_MECHANISMS="PLAIN,SCRAM-SHA-512") as own:
+        line = refused_mechanism(own, "SCRAM-SHA-256")
+        assert 'served="PLAIN,SCRAM-SHA-512" setting=IGGY_KAFKA_SASL_MECHANISMS' in line
+
+    with Bridge("0.12", SASL_ENABLED="true") as both:
+        line = refused_mechanism(both.gateway, "SCRAM-SHA-256")
+        assert "SCRAM needs the embedded log" in line and line.endswith('served="PLAIN"')
+
+
+# ---- settings ----
+
+
+def test_the_variables_of_kafka_are_named_and_stop_no_start(monkeypatch):
+    ignored = {
+        "KAFKA_ADVERTISED_LISTENERS": "set IGGY_KAFKA_ADVERTISED_LISTENERS",
+        "KAFKA_CFG_LOG_RETENTION_HOURS": "set IGGY_KAFKA_RETENTION_MS, with a unit such as 168h",
+        "KAFKA_MESSAGE_MAX_BYTES": "add message.max.bytes=VALUE to IGGY_KAFKA_TOPIC_DEFAULTS",
+        "KAFKA_LOG_DIRS": "IGGY_KAFKA_DATA_DIR counts",
+    }
+    for name in (*ignored, "KAFKA_PORT", "KAFKA_SERVICE_HOST", "KAFKA_BOOTSTRAP_SERVERS"):
+        monkeypatch.setenv(name, "a-secret")
+
+    with Server() as own:
+        for output in own.log(), run("--check-config", DATA_DIR=own.data + "-other").stderr:
+            lines = [line for line in output.splitlines() if "is a setting of Apache Kafka" in line]
+            assert len(lines) == len(ignored) and "a-secret" not in output
+            for name, advice in ignored.items():
+                assert any(name in line and advice in line for line in lines), name
+
+
+def test_a_name_of_kafka_in_our_forms_gets_our_setting():
+    result = run("--log-dirs=x", NUM_PARTITIONS="3")
+    assert result.returncode == 2
+    assert "--log-dirs; for this setting of Apache Kafka, set --data-dir" in result.stderr
+    assert "for this setting of Apache Kafka, set IGGY_KAFKA_DEFAULT_PARTITIONS" in result.stderr
+
+
+@pytest.mark.parametrize("folder", ["/var/lib/kafka", '"valid as TOML"'])
+def test_server_properties_are_recognized(tmp_path, folder):
+    (tmp_path / "server.properties").write_text(f"# A broker\r\nnum.partitions=3\r\nlog.dirs = {folder}\r\n")
+    result = run("--config=server.properties", cwd=tmp_path)
+    assert result.returncode == 2
+    assert [line.partition("server.properties")[2] for line in result.stderr.splitlines()] == [
+        " has settings of Apache Kafka, but --config needs a TOML file with those of this server",
+        ", line 2: for num.partitions, set default_partitions",
+        ", line 3: for log.dirs, set data_dir, as one new folder",
+    ]
+
+
+@pytest.mark.parametrize("value", ["127.0.0.1:9093", "/srv/kafka", "256MiB", "7d", "text", "off", "~/log", "~"])
+def test_forgotten_quotes_are_named(tmp_path, value):
+    (tmp_path / "c.toml").write_text(f"threads = 1\ndata_dir = {value}\n")
+    result = run("--config=c.toml", cwd=tmp_path)
+    assert result.returncode == 2
+    assert result.stderr.endswith('line 2: put the value in quotes: data_dir = "..."\n')
+
+
+def test_a_repeated_key_is_not_blamed_on_quotes(tmp_path):
+    (tmp_path / "c.toml").write_text("threads = 1\nthreads = 2\n")
+    assert "quotes" not in run("--config=c.toml", cwd=tmp_path).stderr
+
+
+# ---- systemd ----
+
+
+@pytest.mark.parametrize(("option", "prefix"), [("--threads=0", "<3>iggy"), ("--data-dir=/dev/null/data", "<3>20")])
+@pytest.mark.parametrize("is_inherited", [False, True])
+def test_lines_have_their_level_only_in_the_journal(option, prefix, is_inherited):
+    journal, stream = socket.socketpair()
+    with journal, stream:
+        file = os.fstat(stream.fileno())
+        variables = environment({"HTTP_ADDR": "off", "IGGY_LISTEN_ADDR": "off", "LOG_LEVEL": "error"})
+        variables["JOURNAL_STREAM"] = f"{file.st_dev}:{file.st_ino + is_inherited}"
+        subprocess.run([BINARY, "--bind-addr=127.0.0.1:0", option], env=variables, stderr=stream, timeout=60, check=False)
+        stream.close()
+        assert journal.recv(4096).decode().startswith(prefix[3:] if is_inherited else prefix)
