@@ -58,7 +58,8 @@ static enum group_outcome sync_classic(struct group_member *m, struct group_sync
                                  (g->chosen && !str_equal(sync->protocol_name, g->chosen->name))))
         return GROUP_INCONSISTENT_PROTOCOL;
     for (int32_t i = 0; i < sync->assignments_count; i++) {
-        if (sync->assignments[i].blob.len > g->c->settings.blob_bytes_max)
+        if (limit_refuses(&g->c->settings, LIMIT_BLOB,
+                          sync->assignments[i].blob.len > g->c->settings.blob_bytes_max))
             return GROUP_INVALID_REQUEST;
     }
     if (g->state == GROUP_STATE_PREPARING_REBALANCE)

@@ -9,13 +9,14 @@ static enum group_outcome check_request(const struct coordinator_settings *s, co
     int32_t instance_max = GROUP_TEXT_BYTES_MAX - (join->member.len > 0 ? 0 : GROUP_UUID_TEXT_BYTES + 1);
     if (join->group.len <= 0 || join->group.len > GROUP_TEXT_BYTES_MAX)
         return GROUP_INVALID_ID;
-    if (join->session_ms < s->session_min_ms || join->session_ms > s->session_max_ms)
+    if (limit_refuses(s, LIMIT_SESSION_MIN, join->session_ms < s->session_min_ms) ||
+        limit_refuses(s, LIMIT_SESSION_MAX, join->session_ms > s->session_max_ms))
         return GROUP_INVALID_SESSION_TIMEOUT;
     if (join->protocols_count > s->protocols_max || join->protocol_type.len > GROUP_TEXT_BYTES_MAX ||
         join->member.len > GROUP_TEXT_BYTES_MAX || join->instance.len > instance_max)
         return GROUP_INVALID_REQUEST;
     for (int32_t i = 0; i < join->protocols_count; i++) {
-        if (join->protocols[i].metadata.len > s->blob_bytes_max)
+        if (limit_refuses(s, LIMIT_BLOB, join->protocols[i].metadata.len > s->blob_bytes_max))
             return GROUP_INVALID_REQUEST;
     }
     return GROUP_OK;

@@ -106,9 +106,11 @@ static int64_t bytes_of(const struct group_consumer_heartbeat *h) {
 static enum group_outcome check_request(const struct coordinator_settings *s,
                                         const struct group_consumer_heartbeat *h) {
     bool joins = h->epoch == 0;
-    if (h->group.len <= 0 || h->instance.len == 0 || h->rack.len == 0 || bytes_of(h) > s->blob_bytes_max ||
-        h->regex.len > s->blob_bytes_max || h->topics_count > s->blob_bytes_max ||
-        h->member.len > GROUP_TEXT_BYTES_MAX || h->group.len > GROUP_TEXT_BYTES_MAX)
+    const bool is_large = bytes_of(h) > s->blob_bytes_max || h->regex.len > s->blob_bytes_max ||
+                          h->topics_count > s->blob_bytes_max;
+    if (h->group.len <= 0 || h->instance.len == 0 || h->rack.len == 0 ||
+        limit_refuses(s, LIMIT_BLOB, is_large) || h->member.len > GROUP_TEXT_BYTES_MAX ||
+        h->group.len > GROUP_TEXT_BYTES_MAX)
         return GROUP_INVALID_REQUEST;
     if (h->epoch < EPOCH_LEAVE_STATIC || (h->epoch == EPOCH_LEAVE_STATIC && h->instance.len < 0) ||
         (!joins && h->member.len <= 0))

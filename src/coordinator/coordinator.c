@@ -59,9 +59,16 @@ struct counted {
     _Alignas(max_align_t) size_t size;
 };
 
+bool limit_refuses(const struct coordinator_settings *s, enum group_limit limit, bool is_exceeded) {
+    if (is_exceeded && s->refused)
+        s->refused(s->ctx, limit);
+    return is_exceeded;
+}
+
 void *counted_alloc(struct coordinator *c, size_t size) {
     size_t whole = size + sizeof(struct counted);
-    if (whole < size || whole > (uint64_t)INT64_MAX || (int64_t)whole > c->settings.bytes_max - c->bytes)
+    if (whole < size || whole > (uint64_t)INT64_MAX ||
+        limit_refuses(&c->settings, LIMIT_MEMORY, (int64_t)whole > c->settings.bytes_max - c->bytes))
         return NULL;
     struct counted *block = mem_take_zeroed(1, whole);
     if (!block)
@@ -178,7 +185,8 @@ enum group_outcome group_create(struct coordinator *c, struct str id, enum group
     struct group *old = group_find(c, id);
     if (old)
         group_remove(old, GROUP_UNKNOWN_MEMBER);
-    if (c->groups.count >= (size_t)c->settings.groups_max && !group_evict(c))
+    if (limit_refuses(&c->settings, LIMIT_GROUPS,
+                      c->groups.count >= (size_t)c->settings.groups_max && !group_evict(c)))
         return GROUP_NOT_AVAILABLE;
     struct group *g = group_add(c, id);
     if (!g)

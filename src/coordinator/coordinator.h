@@ -94,6 +94,19 @@ struct group_times {
 };
 
 /* Limits and callbacks. coordinator_settings_default sets the limits (D11-80). Callbacks must not block; NULL is allowed except for `random`. */
+/* The settings that can refuse a call. */
+enum group_limit {
+    LIMIT_SESSION_MIN,
+    LIMIT_SESSION_MAX,
+    LIMIT_GROUPS,
+    LIMIT_GROUP_SIZE,
+    LIMIT_MEMBERS,
+    LIMIT_BLOB,
+    LIMIT_ROSTER,
+    LIMIT_MEMORY,
+    LIMIT_UPGRADE,
+};
+
 struct coordinator_settings {
     int32_t session_min_ms, session_max_ms; /* of classic members */
     int32_t rebalance_max_ms;               /* longer rebalance timeouts are cut to this */
@@ -128,6 +141,8 @@ struct coordinator_settings {
     enum group_outcome (*place)(void *ctx, struct str group, int64_t now_ms);
     /* The group has changed or was removed, and must be exported again after this call of the coordinator. */
     void (*changed)(void *ctx, struct str group);
+    /* A call is refused because of this setting. May be NULL. */
+    void (*refused)(void *ctx, enum group_limit limit);
     void *ctx; /* for all callbacks; borrowed */
 };
 

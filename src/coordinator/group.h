@@ -184,6 +184,9 @@ static inline bool member_is_classic(const struct group_member *m) {
 
 /* --- coordinator.c ------------------------------------------------------------------------------------------------------------- */
 
+/* Returns is_exceeded, and then reports the limit to coordinator_settings.refused. */
+bool limit_refuses(const struct coordinator_settings *s, enum group_limit limit, bool is_exceeded);
+
 /* Zeroed memory that counts towards bytes_max. NULL: over the limit, or out of memory. counted_free takes NULL. */
 void *counted_alloc(struct coordinator *c, size_t size) MUST_USE;
 void *counted_copy(struct coordinator *c, const void *from, int32_t len) MUST_USE;

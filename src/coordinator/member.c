@@ -146,13 +146,18 @@ struct str member_id_make(struct coordinator *c, struct str prefix, char *out) {
 
 enum group_outcome group_has_room(const struct group *g) {
     const struct coordinator *c = g->c;
-    if (g->members.count >= (size_t)c->settings.members_per_group_max)
+    if (limit_refuses(&c->settings, LIMIT_GROUP_SIZE,
+                      g->members.count >= (size_t)c->settings.members_per_group_max))
         return GROUP_MAX_SIZE_REACHED;
-    return c->members_count >= c->settings.members_max ? GROUP_NOT_AVAILABLE : GROUP_OK;
+    return limit_refuses(&c->settings, LIMIT_MEMBERS, c->members_count >= c->settings.members_max)
+               ? GROUP_NOT_AVAILABLE
+               : GROUP_OK;
 }
 
 bool roster_fits(const struct group *g, const struct group_member *m, int64_t bytes) {
-    return g->roster_bytes - (m ? m->sent_bytes : 0) + bytes <= g->c->settings.roster_bytes_max;
+    const struct coordinator_settings *s = &g->c->settings;
+    return !limit_refuses(s, LIMIT_ROSTER,
+                          g->roster_bytes - (m ? m->sent_bytes : 0) + bytes > s->roster_bytes_max);
 }
 
 void member_sent_set(struct group_member *m, int64_t bytes) {

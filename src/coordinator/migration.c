@@ -182,7 +182,8 @@ static enum group_outcome assignment_adopt(struct group_member *m) {
 enum group_outcome migrate_to_consumer(struct group *g) {
     enum group_outcome outcome = GROUP_OK;
     bool ignored = false;
-    if (!g->c->settings.can_upgrade || !str_equal(g->protocol_type, STR(CONSUMER_TYPE)))
+    if (!str_equal(g->protocol_type, STR(CONSUMER_TYPE)) ||
+        limit_refuses(&g->c->settings, LIMIT_UPGRADE, !g->c->settings.can_upgrade))
         return GROUP_ID_NOT_FOUND;
     for (size_t i = 0; !outcome && i < g->members.count; i++)
         outcome = subscription_adopt(member_at(g, i));

@@ -93,7 +93,8 @@ struct str admin_message(enum status st) {
     case ST_BAD_NAME:
         return STR("The topic is internal, or the storage behind this server does not allow its name.");
     case ST_BAD_REPLICAS:
-        return STR("The replication factor must be -1, or from 1 to the number of nodes of the Iggy server.");
+        return STR("The replication factor must be -1, or from 1 to the number of nodes of the Iggy server. "
+                   "ACCEPT_ANY_REPLICATION accepts any factor.");
     default:
         return str_of(status_text(st));
     }

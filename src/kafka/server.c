@@ -3,6 +3,7 @@
 #include "backend/coordination.h"
 #include "base/address.h"
 #include "base/clock.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "base/random.h"
 #include "kafka/groups/configs.h"
@@ -88,6 +89,27 @@ static void groups_on_change(void *ctx, struct str group) {
     groups_changed(((struct kafka *)ctx)->groups, group);
 }
 
+/* Clients get only an error code, and retry many of them without a word. */
+static void groups_on_refusal(void *ctx, enum group_limit limit) {
+    static const char *const settings[] = {[LIMIT_SESSION_MIN] = "IGGY_KAFKA_GROUP_MIN_SESSION_TIMEOUT_MS",
+                                           [LIMIT_SESSION_MAX] = "IGGY_KAFKA_GROUP_MAX_SESSION_TIMEOUT_MS",
+                                           [LIMIT_GROUPS] = "IGGY_KAFKA_GROUP_MAX_GROUPS",
+                                           [LIMIT_GROUP_SIZE] = "IGGY_KAFKA_GROUP_MAX_SIZE",
+                                           [LIMIT_MEMBERS] = "IGGY_KAFKA_GROUP_MAX_MEMBERS",
+                                           [LIMIT_BLOB] = "IGGY_KAFKA_GROUP_MAX_METADATA_SIZE",
+                                           [LIMIT_ROSTER] = "IGGY_KAFKA_GROUP_MAX_ROSTER_SIZE",
+                                           [LIMIT_MEMORY] = "IGGY_KAFKA_GROUP_MEMORY",
+                                           [LIMIT_UPGRADE] = "IGGY_KAFKA_GROUP_CONSUMER_MIGRATION_POLICY"};
+    static struct log_limit lines[COUNT_OF(settings)];
+    int64_t suppressed;
+    (void)ctx;
+    assert(limit < COUNT_OF(settings));
+
+    if (log_limit_pass(&lines[limit], LOG_LIMIT_MS, &suppressed))
+        log_line(LOG_WARN, "kafka", "a setting refuses a member of a consumer group",
+                 LTEXT("setting", settings[limit]), LINT("suppressed", suppressed));
+}
+
 static enum status kafka_init_groups(struct kafka *k) {
     const struct kafka_settings *s = &k->settings;
     /* Some calls of the coordinator take 10 ms and more, so it should not share a loop with connections. */
@@ -108,6 +130,7 @@ static enum status kafka_init_groups(struct kafka *k) {
     settings.omits_empty = coordination_is_cluster(s->backend->coordination);
     settings.place = groups_place;
     settings.changed = groups_on_change;
+    settings.refused = groups_on_refusal;
     settings.ctx = k;
     enum status st = group_topics_new(&topics, &k->group_topics);
     if (!st)

@@ -116,10 +116,11 @@ static void listener_take(struct listener *l, int fd, const struct sockaddr_stor
     address_print_socket((const struct sockaddr *)from, peer, sizeof peer);
     bool is_full = atomic_load(&l->connections) >= l->connections_max;
     if (is_full || !listener_count_ip(l, peer, 1)) {
-        log_line_limited(LOG_WARN, "net",
-                         is_full ? "connection refused: too many"
-                                 : "connection refused: too many from this IP address",
-                         LINT("limit", is_full ? l->connections_max : l->per_ip_max), LTEXT("peer", peer));
+        log_line_limited(
+            LOG_WARN, "net",
+            is_full ? "connection refused: too many" : "connection refused: too many from this IP address",
+            LINT("limit", is_full ? l->connections_max : l->per_ip_max), LTEXT("peer", peer),
+            LTEXT("setting", is_full ? "IGGY_KAFKA_MAX_CONNECTIONS" : "IGGY_KAFKA_MAX_CONNECTIONS_PER_IP"));
         refusals_add(peer, "", "",
                      is_full ? "too many connections" : "too many connections from this IP address");
         counter_add(&l->refused, 1);

@@ -160,3 +160,44 @@ def test_lines_have_their_level_only_in_the_journal(option, prefix, is_inherited
         subprocess.run([BINARY, "--bind-addr=127.0.0.1:0", option], env=variables, stderr=stream, timeout=60, check=False)
         stream.close()
         assert journal.recv(4096).decode().startswith(prefix[3:] if is_inherited else prefix)
+
+
+# ---- refusals that a setting would lift ----
+
+
+def join(conn, group, session_ms=60_000, metadata=b"x"):
+    protocols = [{"name": "range", "meta": metadata}]
+    return conn.rq("JoinGroup", 3, {"group": group, "session": session_ms, "ptype": "consumer", "protos": protocols})
+
+
+@pytest.mark.parametrize(
+    ("setting", "value", "second"),
+    [
+        ("GROUP_MIN_SESSION_TIMEOUT_MS", 6000, {"group": "other", "session_ms": 5999}),
+        ("GROUP_MAX_SESSION_TIMEOUT_MS", 60_000, {"group": "other", "session_ms": 60_001}),
+        ("GROUP_MAX_GROUPS", 1, {"group": "other"}),
+        ("GROUP_MAX_SIZE", 1, {"group": "g"}),
+        ("GROUP_MAX_MEMBERS", 1, {"group": "other"}),
+        ("GROUP_MAX_METADATA_SIZE", 1024, {"group": "other", "metadata": bytes(1025)}),
+        ("GROUP_MAX_ROSTER_SIZE", 1024, {"group": "other", "metadata": bytes(1025)}),
+        ("GROUP_MEMORY", "1MiB", {"group": "other", "metadata": bytes(1 << 20)}),
+    ],
+)
+def test_a_limit_of_groups_is_named(setting, value, second):
+    with Server(GROUP_INITIAL_REBALANCE_DELAY_MS=0, **{setting: value}) as own:
+        conn = Conn(own.bootstrap, timeout=60)
+        assert join(conn, "g")["err"] == 0
+        assert join(conn, **second)["err"] != 0
+        assert f"setting=IGGY_KAFKA_{setting} " in own.log()
+
+
+def test_a_topic_that_is_not_created_names_the_setting():
+    with Server(AUTO_CREATE_TOPICS="false") as own:
+        conn = Conn(own.bootstrap, timeout=60)
+        assert conn.rq("Metadata", 9, {"topics": [{"name": "t"}], "auto": True})["topics"][0]["err"] == 3
+        assert 'topic="t" setting=IGGY_KAFKA_AUTO_CREATE_TOPICS' in own.log()
+
+        in_sync = [{"name": "min.insync.replicas", "value": "2"}]
+        topics = [{"name": "a", "n": 1, "rf": 3}, {"name": "b", "n": 1, "rf": 1, "configs": in_sync}]
+        for answer in conn.rq("CreateTopics", 5, {"topics": topics, "timeout": 60_000})["topics"]:
+            assert "ACCEPT_ANY_REPLICATION" in answer["msg"], answer

@@ -151,7 +151,8 @@ TEST(values_that_promise_what_is_not_done_are_refused) {
     check_refused("remote.storage.enable", "true",
                   "Invalid value true for configuration remote.storage.enable: this server only does false");
     check_refused("min.insync.replicas", "2",
-                  "Invalid value 2 for configuration min.insync.replicas: this server only does 1");
+                  "Invalid value 2 for configuration min.insync.replicas: this server only does 1; "
+                  "ACCEPT_ANY_REPLICATION accepts more");
 }
 
 /* K6-3 */

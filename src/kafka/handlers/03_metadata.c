@@ -9,6 +9,7 @@
  * - v13 has an error for the whole response (KIP-1102).
  */
 #include "backend/coordination.h"
+#include "base/logging.h"
 #include "kafka/admin.h"
 #include "kafka/brokers.h"
 #include "kafka/errors.h"
@@ -18,6 +19,7 @@
 #include "net/loop.h"
 #include "net/timer.h"
 
+#define HINT_PERIOD_MS   60000
 #define METADATA_WAIT_MS 20000 /* D4-3 */
 #define VIEW_POLL_MS     20
 #define ASK_BY_ID_FROM   12
@@ -167,8 +169,29 @@ static void metadata_on_view_poll(struct timer *t) {
         metadata_answer(m);
 }
 
+/* Kafka creates such topics by default, and the client only waits. */
+static void hint_at_auto_creation(const struct metadata *m) {
+    static struct log_limit limit;
+    const struct request *r = m->request;
+    int64_t suppressed;
+    if (r->kafka->settings.auto_create_topics || !metadata_in(r)->allow_auto_topic_creation ||
+        request_has_stub(r))
+        return;
+
+    for (const struct backend_topics_part *p = m->topics.parts; p < m->topics.parts + m->topics.parts_count;
+         p++)
+        if (p->status == ST_NOT_FOUND && !p->must_exist &&
+            log_limit_pass(&limit, HINT_PERIOD_MS, &suppressed))
+            log_line(LOG_INFO, "kafka",
+                     "a client asks for a topic that does not exist, and it is not created",
+                     LSTR("topic", p->topic), LTEXT("setting", "IGGY_KAFKA_AUTO_CREATE_TOPICS"),
+                     LINT("suppressed", suppressed));
+}
+
 static void metadata_on_topics(struct op *op) {
-    metadata_on_view_poll(&container_of(op, struct metadata, topics.op)->view_poll);
+    struct metadata *m = container_of(op, struct metadata, topics.op);
+    hint_at_auto_creation(m);
+    metadata_on_view_poll(&m->view_poll);
 }
 
 /* ---- the request ---- */

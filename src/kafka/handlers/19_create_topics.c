@@ -127,10 +127,9 @@ static void check_counts(struct create_topics *c, int32_t i) {
             &c->outcomes, i, KERR_INVALID_REPLICATION_FACTOR,
             STR("Replication factor must be larger than 0, or -1 to use the default value."));
     else if (factor > 1 && !settings->replicates && !settings->accept_any_replication)
-        topic_outcomes_refuse(
-            &c->outcomes, i, KERR_INVALID_REPLICATION_FACTOR,
-            STR("The replication factor must be 1 or -1: copies are the matter of the storage behind "
-                "this server."));
+        topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_REPLICATION_FACTOR,
+                              STR("The replication factor must be 1 or -1: this server keeps one copy. "
+                                  "ACCEPT_ANY_REPLICATION accepts any factor."));
     c->create.parts[i].partitions_count = partitions;
     if (factor > BACKEND_REPLICAS_MAX && settings->accept_any_replication)
         factor = BACKEND_REPLICAS_MAX;

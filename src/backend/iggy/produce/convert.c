@@ -53,7 +53,8 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
         return st;
 
     if (SEND_HEAD_BYTES_MAX + (int64_t)c->bytes.len > settings->send_bytes_max) {
-        part->reason = "The records are larger than one send to the Iggy server may be.";
+        part->reason =
+            "The records are larger than one send to the Iggy server may be (IGGY_MAX_MESSAGE_SIZE).";
         return ST_TOO_BIG;
     }
     part->reason = NULL;
