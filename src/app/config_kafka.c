@@ -13,7 +13,7 @@ static const struct broker_property {
     const char *note; /* NULL: the value stays as it is */
 } properties[] = {
     {"advertised.listeners", CONFIG_ADVERTISED_LISTENERS, NULL},
-    {"authorizer.class.name", CONFIG_SASL_ENABLED, "so that ACLs apply"},
+    {"authorizer.class.name", CONFIG_LISTENERS, "with SASL_PLAINTEXT or SASL_SSL, so that ACLs apply"},
     {"auto.create.topics.enable", CONFIG_AUTO_CREATE_TOPICS, NULL},
     {"broker.id", CONFIG_NODE_ID, NULL},
     {"broker.rack", CONFIG_BROKER_RACK, NULL},
@@ -37,8 +37,8 @@ static const struct broker_property {
     {"log.cleanup.policy", CONFIG_TOPIC_DEFAULTS, NULL},
     {"log.dir", CONFIG_DATA_DIR, "as a new folder"},
     {"log.dirs", CONFIG_DATA_DIR, "as one new folder"},
-    {"log.flush.interval.messages", CONFIG_FSYNC, NULL},
-    {"log.flush.interval.ms", CONFIG_FSYNC, NULL},
+    {"log.flush.interval.messages", CONFIG_FSYNC, "such as always"},
+    {"log.flush.interval.ms", CONFIG_FSYNC, "such as interval:1000"},
     {"log.message.timestamp.type", CONFIG_TOPIC_DEFAULTS, NULL},
     {"log.retention.bytes", CONFIG_RETENTION_BYTES, NULL},
     {"log.retention.hours", CONFIG_RETENTION_MS, "with a unit such as 168h"},
@@ -110,7 +110,8 @@ void config_warn_of_kafka(const struct config *c, char *const *environment, stru
 
         char advice[CONFIG_ADVICE_BYTES];
         property_advice(p, FROM_ENVIRONMENT, advice);
-        if (c->sources[p->ours] == FROM_DEFAULT || p->ours == CONFIG_TOPIC_DEFAULTS)
+        if (c->sources[p->ours] == FROM_DEFAULT || p->ours == CONFIG_TOPIC_DEFAULTS ||
+            (p->ours == CONFIG_LISTENERS && p->note))
             report_add(report, "%.*s is a setting of Apache Kafka, and has no effect here: %s", name.len,
                        name.ptr, advice);
         else
@@ -128,8 +129,16 @@ bool kafka_properties_report(const char *path, const char *text, struct config_r
     struct str rest = str_of(text), line;
     for (int number = 1; str_next_part(&rest, '\n', &line); number++) {
         struct str name;
-        const bool has_name = str_next_part(&line, '=', &name);
-        const struct broker_property *p = has_name ? property_find(str_trimmed(name)) : NULL;
+        if (!str_next_part(&line, '=', &name))
+            continue;
+
+        /* Kafka's names have no underscore, but those of Kafka can stand in a text of our own file. */
+        name = str_trimmed(name);
+        if (memchr(name.ptr, '_', (size_t)name.len) &&
+            variable_find(name.ptr, (size_t)name.len, FROM_FILE) >= 0)
+            return false;
+
+        const struct broker_property *p = property_find(name);
         if (!p)
             continue;
 

@@ -23,7 +23,8 @@ static int refuse(enum status st, const struct config_report *report) {
         fprintf(stderr, "iggy-gateway-kafka: and %d more\n", report->count - CONFIG_REPORT_MAX);
     if (st == ST_INVALID)
         return EXIT_SETTINGS;
-    fprintf(stderr, "iggy-gateway-kafka: can't load the settings: %s\n", status_text(st));
+    fprintf(stderr, "%siggy-gateway-kafka: can't load the settings: %s\n", log_journal_prefix(LOG_ERROR),
+            status_text(st));
     return 1;
 }
 

@@ -102,7 +102,9 @@ static int write_metrics(void *monitor, const struct http_request *r, FILE *to) 
     const enum monitor_phase phase = atomic_load(&m->phase);
 
     metric_single(to, GATEWAY "ready", METRIC_GAUGE, "Whether /ready answers 200.", !check.summary);
-    if (m->config->backend == BACKEND_IGGY && phase != MONITOR_STOPPING) /* a stop does not ask Iggy */
+    const bool has_asked_iggy =
+        phase == MONITOR_SERVING || (check.summary && strcmp(check.summary, MONITOR_WAITS_FOR_IGGY) == 0);
+    if (m->config->backend == BACKEND_IGGY && has_asked_iggy)
         metric_single(to, GATEWAY "iggy_reachable", METRIC_GAUGE, "Whether the Iggy server answers.",
                       check.has_reached_iggy);
     metrics_write_process(m->started_ms, to);

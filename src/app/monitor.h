@@ -7,6 +7,8 @@
 #include "app/config.h"
 #include "app/metrics.h"
 
+#define MONITOR_WAITS_FOR_IGGY "starting: Iggy is unreachable" /* a reason for monitor_waits */
+
 struct console;
 struct http;
 

@@ -185,7 +185,7 @@ static bool pause_start(void *user) {
     static const struct timespec pause = {.tv_sec = IGGY_START_PAUSE_MS / 1000};
     struct parts *p = user;
     sigset_t stopping;
-    monitor_waits(p->monitor, "starting: Iggy is unreachable");
+    monitor_waits(p->monitor, MONITOR_WAITS_FOR_IGGY);
     sigemptyset(&stopping);
     sigaddset(&stopping, SIGINT);
     sigaddset(&stopping, SIGTERM);

@@ -34,7 +34,7 @@ static int line_of(const toml::node &value) {
 static bool lacks_quotes(const std::string &line, size_t error_column) {
     const size_t equals = line.find('=');
     const size_t value = equals == std::string::npos ? equals : line.find_first_not_of(" \t\r", equals + 1);
-    return value != std::string::npos && error_column > value && !std::strchr("\"'[{#", line[value]);
+    return value != std::string::npos && error_column > value && !std::strchr("\"'[{#=", line[value]);
 }
 
 // The description of toml++ quotes the input, so a line with a password gets a fixed text.
@@ -50,7 +50,7 @@ static std::string cause_of(const toml::parse_error &e, const char *content) {
     // A repeated key is reported at its value, too.
     const std::string description(e.description());
     if (lacks_quotes(line, e.source().begin.column) && description.find("redefine") == std::string::npos)
-        return "put the value in quotes: " + line.substr(0, line.find('=')) + "= \"...\"";
+        return "put the value in quotes: key = \"...\"";
     return description;
 }
 

@@ -25,6 +25,7 @@ static const char *const fatal_signals[] = {
     [SIGFPE] = "SIGFPE",   [SIGABRT] = "SIGABRT",
 };
 static bool installed;
+static const char *prefix = ""; /* log_journal_prefix, which a handler may not call */
 
 void assertion_failed(const char *file, int line, const char *condition) {
     log_line(LOG_ERROR, "base", "assertion failed", LTEXT("file", file), LINT("line", line),
@@ -42,8 +43,14 @@ static bool print_heading(int signal_number) {
     char thread[16] = "";
     prctl(PR_GET_NAME, thread);
 
-    const char *words[] = {"iggy-gateway-kafka ", KGW_VERSION, " crashed: ", fatal_signals[signal_number],
-                           " in thread ",         thread,      "\n"};
+    const char *words[] = {prefix,
+                           "iggy-gateway-kafka ",
+                           KGW_VERSION,
+                           " crashed: ",
+                           fatal_signals[signal_number],
+                           " in thread ",
+                           thread,
+                           "\n"};
     struct iovec parts[COUNT_OF(words)];
     for (size_t i = 0; i < COUNT_OF(words); i++)
         parts[i] = (struct iovec){(void *)words[i], strlen(words[i])};
@@ -89,6 +96,7 @@ void crash_setup_thread(void) {
 }
 
 void crash_setup(void) {
+    prefix = log_journal_prefix(LOG_ERROR);
     assert(!installed);
 
     struct sigaction present;

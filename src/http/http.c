@@ -199,7 +199,7 @@ static void on_connection(void *user, struct MHD_Connection *c, void **place,
                           enum MHD_ConnectionNotificationCode code) {
     struct http *h = user;
     if (code == MHD_CONNECTION_NOTIFY_CLOSED) {
-        place_leave(&h->places, *place);
+        place_leave(&h->places, *place, h->settings.cert_file != NULL);
         *place = NULL;
         return;
     }

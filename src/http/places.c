@@ -94,7 +94,7 @@ static bool has_received_bytes(int fd) {
            info.tcpi_bytes_received >= FOREIGN_BYTES_MIN;
 }
 
-void place_leave(struct places *all, struct place *p) {
+void place_leave(struct places *all, struct place *p, bool has_tls) {
     if (!p)
         return;
 
@@ -103,10 +103,10 @@ void place_leave(struct places *all, struct place *p) {
     list_remove(&p->link);
     pthread_mutex_unlock(&all->lock);
 
-    if (!was_replaced && !p->has_request && has_received_bytes(p->fd))
+    if (!has_tls && !was_replaced && !p->has_request && has_received_bytes(p->fd))
         log_line_limited(LOG_INFO, "http",
                          "a client has sent no HTTP request to the port for health checks. Kafka clients use "
-                         "another port, and HTTPS depends on IGGY_KAFKA_HTTP_TLS",
+                         "another port, and HTTPS needs IGGY_KAFKA_HTTP_TLS",
                          LTEXT("peer", p->peer), LTEXT("setting", "IGGY_KAFKA_BIND_ADDR"));
     mem_free(p);
 }

@@ -35,6 +35,6 @@ struct place *place_take(struct places *all, int fd, const char *peer) MUST_USE;
 /* A connection is not replaced while its page is written. Takes NULL, as the next function. */
 void place_set_busy(struct places *all, struct place *p, bool is_busy);
 
-/* Before the socket is closed. Frees the place, and logs a client that sent no request but other bytes. */
-void place_leave(struct places *all, struct place *p);
+/* Before the socket is closed. Frees the place, and without TLS logs a client that sent other bytes than a request. */
+void place_leave(struct places *all, struct place *p, bool has_tls);
 #endif

@@ -52,6 +52,8 @@ static enum status group_may(const struct request *r, enum user_action action, s
     enum verdict verdict = access_verdict(r->user, &(struct question){.action = action, .name = group});
     if (verdict != VERDICT_NO_RULE)
         return verdict == VERDICT_ALLOWED ? ST_OK : ST_DENIED;
+    if (r->user->id == ACCESS_NO_USER)
+        return ST_DENIED;
 
     if (action == ACTION_DELETE_GROUP || action == ACTION_CONFIGURE_GROUP || group_is_foreign(r, group))
         return may(r, ACTION_MANAGE_TOPIC, ACCESS_NO_TOPIC, ALL_TOPICS);

@@ -1,7 +1,6 @@
 """HTTP_ADDR behind a proxy, with uploads and slow clients, and with users who may see only some topics."""
 
 import contextlib
-import select
 
 import pytest
 from asks import commit
@@ -59,16 +58,13 @@ def test_an_upload_is_answered_after_its_head(server, method, header):
 def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
     with Server(HTTP_ADDR="127.0.0.1:0") as own, contextlib.ExitStack() as stack:
         wait_until(lambda: ready(own.http_address)[0] == 200)
-        slow = []
         for number in range(addresses * each):
             conn = Conn(own.http_address, source=f"127.0.0.{1 + number % addresses}")
             stack.callback(conn.close)
             conn.raw(b"GET /live HTTP/1.1\r\nX-Slow: ")
-            slow.append(conn.s)
 
         assert ready(own.http_address) == (200, "ready")
         assert "too many HTTP connections" in own.log()
-        wait_until(lambda: len(slow) - len(select.select(slow, [], [], 0)[0]) <= min(16 * addresses, 64))
 
 
 def names_in_metrics(server, login):

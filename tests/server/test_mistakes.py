@@ -138,7 +138,12 @@ def test_forgotten_quotes_are_named(tmp_path, value):
     (tmp_path / "c.toml").write_text(f"threads = 1\ndata_dir = {value}\n")
     result = run("--config=c.toml", cwd=tmp_path)
     assert result.returncode == 2
-    assert result.stderr.endswith('line 2: put the value in quotes: data_dir = "..."\n')
+    assert result.stderr.endswith('line 2: put the value in quotes: key = "..."\n')
+
+
+def test_names_of_kafka_inside_a_text_hide_no_other_mistake(tmp_path):
+    (tmp_path / "c.toml").write_text('topic_defaults = """\nmessage.max.bytes=5000000"""\nmax_conections = 5\n')
+    assert "did you mean max_connections?" in run("--config=c.toml", cwd=tmp_path).stderr
 
 
 def test_a_repeated_key_is_not_blamed_on_quotes(tmp_path):

@@ -104,7 +104,7 @@ NOBODY = {"type": 2, "name": "*", "principal": "User:nobody", "host": "*", "op":
 
 # As ROWS below, for the APIs about users. They are served where the users are the server's own.
 USER_ROWS = [
-    ("DescribeAcls", 3, lambda t: {"type": 1, "pattern": 1}, (0, 2, 1, 1, 2, 7), lambda a: len(a["resources"])),
+    ("DescribeAcls", 3, lambda t: {"type": 1, "pattern": 1}, (0, 1, 1, 1, 1, 6), lambda a: len(a["resources"])),
     ("CreateAcls", 3, lambda t: {"acls": [NOBODY]}, (31, 31, 31, 31, 31, 0)),
     ("DeleteAcls", 3, lambda t: {"filters": [NOBODY]}, (31, 31, 31, 31, 31, 0)),
     ("DescribeUserScramCredentials", 0, lambda t: {}, (1, 1, 1, 1, 1, 7), lambda a: len(a["results"])),

@@ -11,7 +11,7 @@
 #include "net/refusals.h"
 
 #define NO_USER    "there is no active user with this name"
-#define LOCKED_OUT NO_USER ": it was deactivated, deleted or renamed"
+#define LOCKED_OUT NO_USER ", and the name needs one: it is or may be that of an inactive or former user"
 #define TOO_LONG   "the name is too long for an ACL; shorten it with IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES"
 
 struct certificate_names {

@@ -68,8 +68,8 @@ def test_acls_hold_for_the_user_and_the_host_of_a_certificate(named, authority):
     assert {topic["name"]: topic["err"] for topic in topics} == {"near": 3, "far": 29}
 
 
-def allow_reading(admin, principal, topic):
-    assert error(admin.rq("CreateAcls", 3, {"acls": [{"type": 2, "name": topic, "principal": f"User:{principal}", "host": "*", "op": 3}]})) == 0
+def allow_reading(admin, principal, resource, kind=2):
+    assert error(admin.rq("CreateAcls", 3, {"acls": [{"type": kind, "name": resource, "principal": f"User:{principal}", "host": "*", "op": 3}]})) == 0
 
 
 def visible(conn):
@@ -89,7 +89,10 @@ def test_a_whole_subject_without_a_user_has_the_rights_of_its_acls(authorization
         subject = "/C=DE/L=Berlin/O=Example Shop/OU=Payments/CN=billing.example.test"
         conn = connect(server, Trust(authority.ca, authority.issue(subject=subject)))
         assert visible(conn) == {"own", "public"}
+        assert conn.rq("FindCoordinator", 3, {"key": "g"})["err"] == 30
+        allow_reading(admin, "*", "g", kind=3)
         assert read_by_pattern(conn, "g") == {topic_id(admin, "own"), topic_id(admin, "public")}
+        assert len(conn.rq("ListGroups", 4, {})["groups"]) == 1
         assert mktopic(conn, "new") == 29
 
 
@@ -116,7 +119,7 @@ def test_the_certificate_of_a_former_or_inactive_user_gets_nothing(authority):
         root.client.call(142, ident("renamed") + b"\1" + name("another") + b"\0")
         root.client.call(142, ident("inactive") + b"\0\1\2")
         assert seen() == [CLOSED] * 3
-        assert "it was deactivated, deleted or renamed" in server.log()
+        assert "that of an inactive or former user" in server.log()
 
         server.kill()
         server.start()

@@ -512,7 +512,7 @@ TEST(batches_over_the_limit_of_the_server_or_the_partition_are_refused) {
     turn_run(&rig, &turn, start_append);
     CHECK_EQ(turn.append.parts[0].status, ST_TOO_BIG);
     CHECK_TEXT(turn.append.parts[0].reason,
-               "The records are larger than one send to the Iggy server may be.");
+               "The records are larger than one send to the Iggy server may be (IGGY_MAX_MESSAGE_SIZE).");
     struct bytes large =
         rig_batch(&rig, (struct batch_want){.letter = 'a', .value_len = 200000, .codec = CODEC_GZIP});
     CHECK_EQ(append_run(&rig, "t", large), ST_TOO_BIG);
