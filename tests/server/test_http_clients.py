@@ -50,8 +50,7 @@ def test_a_setting_asks_everyone_to_log_in():
 def test_an_upload_is_answered_after_its_head(server, method, header):
     conn = Conn(server.http_address, timeout=60)
     conn.raw(f"{method} /live HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\n{header}\r\n\r\n".encode())
-    assert conn.eof().endswith(", closed")
-    assert conn.buf.startswith(b"HTTP/1.1 405" if method == "POST" else b"HTTP/1.1 200")
+    assert conn.s.makefile("rb").read().startswith(b"HTTP/1.1 405" if method == "POST" else b"HTTP/1.1 200")
 
 
 @pytest.mark.parametrize(("addresses", "each"), [(1, 40), (8, 12)])
@@ -96,7 +95,7 @@ def test_metrics_have_only_what_the_user_may_describe():
 
 
 def test_metrics_of_the_bridge_follow_the_permissions_in_iggy():
-    with Bridge("0.12", SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as both:
+    with Bridge("0.11", SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as both:
         prepare(log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD))
         users = Root(both.server.iggy_address)
         read_servers = b"\0\1"

@@ -249,7 +249,7 @@ TEST(a_client_logs_in_and_is_served) {
 struct look {
     struct op op;
     const struct rig *rig;
-    char name[ACCESS_NAME_BYTES];
+    char name[ACCESS_PRINCIPAL_BYTES];
     sem_t ended;
 };
 
