@@ -1,7 +1,7 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent suites, and bench_sdk,
+# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
 # which "all" leaves out because only bench/run needs it, like bench_producer. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
 # groups test and clients.
@@ -9,7 +9,7 @@
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node iggy_rust standin rust go kafka java steady iggy_python old_confluent c bench librdkafka nodejs python" # the longest ones start first
+ALL="suites node iggy_rust standin rust go kafka java steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -144,6 +144,10 @@ do_old_confluent() { # earlier releases of confluent-kafka, each in a venv of it
     done
 }
 
+do_old_python() { # kafka-python as Debian 12 has it, in a folder for PYTHONPATH
+    mkdir -p "$H/kafka-python-2.0.2" && wheel kafka-python==2.0.2 kafka "$H/kafka-python-2.0.2/kafka"
+}
+
 rdkafka_cc() { # OUT SOURCE OPTIONS...: against the librdkafka compiled above
     gcc -O2 -pthread -I"$H/librdkafka/include" -o "$@" -L"$H/librdkafka/lib" -Wl,-rpath,"$H/librdkafka/lib" -lrdkafka
 }
@@ -177,7 +181,7 @@ needs() { # PART: the parts that must be there first
         java) echo kafka ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
-        nodejs | go | iggy_python | old_confluent) echo python ;;
+        nodejs | go | iggy_python | old_confluent | old_python) echo python ;;
         librdkafka) echo nodejs ;;
         node | rust | c | bench) echo librdkafka ;;
         suites) echo librdkafka go ;;
@@ -190,7 +194,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;
         python) echo requirements.txt ;;
-        nodejs | old_confluent) echo /dev/null ;;
+        nodejs | old_confluent | old_python) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json clients/matrix/js-confluent ;;
         librdkafka) echo clients/matrix/js-confluent ;;
         go | rust | c) echo "clients/matrix/$1" ;;
