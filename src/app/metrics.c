@@ -7,7 +7,6 @@
 #include "access/access.h"
 #include "app/parts.h"
 #include "backend/backend.h"
-#include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/metrics.h"
@@ -17,30 +16,13 @@
 #include "net/listener.h"
 #include "net/tls.h"
 
-#define USAGE_MS 5000
-
 /* ---- topics and groups ---- */
 
-void usage_cache_init(struct usage_cache *c) {
-    pthread_mutex_init(&c->lock, NULL);
-}
-
-void usage_cache_release(struct usage_cache *c) {
-    if (c->until_ms != 0)
-        snapshot_release(&c->snapshot);
-    c->until_ms = 0;
-}
-
-void metrics_write_usage(struct usage_cache *c, struct kafka *k, const struct access_user *user,
-                         bool partitions, FILE *to) {
-    pthread_mutex_lock(&c->lock);
-    if (clock_ms() >= c->until_ms) {
-        usage_cache_release(c);
-        snapshot_take(k, &c->snapshot);
-        c->until_ms = clock_ms() + USAGE_MS;
-    }
-    kafka_write_usage(k, &c->snapshot, user, partitions, to);
-    pthread_mutex_unlock(&c->lock);
+void metrics_write_usage(struct surveys *surveys, const struct access_user *user, bool partitions, FILE *to) {
+    struct survey *s = surveys_get(surveys, SURVEY_METRICS, true);
+    if (s)
+        kafka_write_usage(surveys->kafka, &s->snapshot, user, partitions, to);
+    survey_unref(s);
 }
 
 /* ---- the process ---- */

@@ -111,7 +111,7 @@ static int write_metrics(void *monitor, const struct http_request *r, FILE *to) 
     if (phase != MONITOR_STARTING)
         metrics_write(m->parts, user, to);
     if (phase == MONITOR_SERVING)
-        metrics_write_usage(&m->usage, m->parts->kafka, user, partitions, to);
+        metrics_write_usage(&m->surveys, user, partitions, to);
     return 200;
 }
 
@@ -144,7 +144,6 @@ enum status monitor_start(struct monitor *m, const struct config *c) {
         return ST_OK;
     m->config = c;
     m->started_ms = clock_wall_ms();
-    usage_cache_init(&m->usage);
     errno = 0;
     enum status st = console_new(&m->console);
     if (!st)
@@ -183,8 +182,10 @@ static bool kafka_checks_clients(const struct config *c) {
 
 void monitor_serving(struct monitor *m, const struct parts *parts) {
     if (m->http) {
+        surveys_init(&m->surveys, parts->kafka);
         const struct console_settings settings = {
             .kafka = parts->kafka,
+            .surveys = &m->surveys,
             .iggy = m->config->backend == BACKEND_IGGY ? parts->iggy_cluster : NULL,
             .needs_login = kafka_checks_clients(m->config),
             .started_wall_ms = m->started_ms};
@@ -201,8 +202,11 @@ void monitor_stopping(struct monitor *m) {
 }
 
 void monitor_drain(struct monitor *m) {
-    if (m->http)
-        console_stop(m->console);
+    if (!m->http)
+        return;
+
+    console_stop(m->console);
+    surveys_stop(&m->surveys);
 }
 
 void monitor_reload_tls(struct monitor *m) {
@@ -216,7 +220,9 @@ void monitor_release(struct monitor *m) {
     m->http = NULL;
     console_free(m->console);
     m->console = NULL;
-    usage_cache_release(&m->usage);
+    if (m->surveys.kafka)
+        surveys_release(&m->surveys);
+    m->surveys.kafka = NULL;
 }
 
 /* ---- health checks by this program ---- */

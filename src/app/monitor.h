@@ -22,7 +22,7 @@ struct monitor {
     _Atomic(const char *) waits_for; /* static text; NULL: nothing */
     int64_t started_ms;              /* wall clock */
     const struct parts *parts;       /* borrowed; set before MONITOR_SERVING */
-    struct usage_cache usage;
+    struct surveys surveys;          /* for /metrics and the console; set with http and parts */
     struct console *console; /* owned */
     char console_url[144];   /* set with http */
 };
@@ -42,7 +42,7 @@ void monitor_serving(struct monitor *m, const struct parts *parts);
 /* From now on /ready says that the server stops. */
 void monitor_stopping(struct monitor *m);
 
-/* Wait until the console no longer uses the backend. After monitor_stopping. */
+/* Wait until the console and /metrics no longer use the backend. After monitor_stopping. */
 void monitor_drain(struct monitor *m);
 
 /* With HTTP_TLS: use the present TLS files from now on. Logs a failure. */

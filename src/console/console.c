@@ -14,7 +14,6 @@
 
 struct console {
     struct console_settings settings;
-    struct surveys surveys;
     struct recent_logins logins;
     pthread_mutex_t lock; /* protects the members below */
     pthread_cond_t left;
@@ -30,9 +29,10 @@ static const struct console_route {
     {PREFIX "overview", route_overview, {"", NULL, "", 0, 0}},
     {PREFIX "topics", route_topics, {"search, sort, skip, limit", NULL, "name, size, records", 100, 1000}},
     {PREFIX "topic", route_topic, {"name, skip, limit", "name", "", 100, 1000}},
+    {PREFIX "ends", route_ends, {"topic, skip, limit", "topic", "", 1000, 1000}},
     {PREFIX "records",
      route_records,
-     {"topic, partition, offset, time, before, limit, bytes", "topic", "", 50, 500}},
+     {"topic, partition, offset, time, before, limit, bytes, skip, search, in, read_bytes", "topic", "", 50, 500}},
     {PREFIX "groups", route_groups, {"search, topic, sort, skip, limit", NULL, "name, lag", 100, 1000}},
     {PREFIX "group", route_group, {"id, skip, limit, members_skip", "id", "", 100, 1000}},
 };
@@ -64,7 +64,6 @@ void console_free(struct console *c) {
 
 void console_start(struct console *c, const struct console_settings *settings) {
     c->settings = *settings;
-    surveys_init(&c->surveys, settings->kafka);
 
     pthread_mutex_lock(&c->lock);
     c->is_open = true;
@@ -77,8 +76,6 @@ void console_stop(struct console *c) {
     while (c->visits_count > 0)
         pthread_cond_wait(&c->left, &c->lock);
     pthread_mutex_unlock(&c->lock);
-
-    surveys_release(&c->surveys);
 }
 
 static bool console_enter(struct console *c) {
@@ -153,7 +150,7 @@ static json_t *visit_run(struct visit *v, const struct http_request *r, const ch
 
 static int write_api(struct console *c, const char *not_ready, const struct http_request *r, const char *path,
                      FILE *to) {
-    struct visit v = {.surveys = &c->surveys, .logins = &c->logins, .status = 200};
+    struct visit v = {.logins = &c->logins, .status = 200};
     json_t *answer = NULL;
 
     if (!not_ready && console_enter(c)) {

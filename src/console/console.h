@@ -8,9 +8,11 @@ struct access_user;
 struct console;
 struct iggy_cluster;
 struct kafka;
+struct surveys;
 
 struct console_settings {
-    struct kafka *kafka;       /* borrowed until console_stop, as iggy */
+    struct kafka *kafka;       /* borrowed until console_stop, as the next two */
+    struct surveys *surveys;
     struct iggy_cluster *iggy; /* NULL: this is no bridge */
     bool needs_login;          /* also for local requests (http.h) */
     int64_t started_wall_ms;

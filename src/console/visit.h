@@ -5,15 +5,14 @@
 #include "console/console.h"
 #include "console/logins.h"
 #include "console/query.h"
-#include "console/survey.h"
 #include "console/values.h"
 #include "kafka/ask.h"
 #include "kafka/rights.h"
 #include "kafka/server.h"
+#include "kafka/survey.h"
 
 struct visit {
     struct console_settings;
-    struct surveys *surveys;
     struct recent_logins *logins;
     struct survey *held[SURVEY_KINDS]; /* references; NULL: not asked for */
     const struct access_user *user;    /* NULL: no login is needed, and everything is allowed */
@@ -62,6 +61,7 @@ const struct backend_topic_usage *usage_find(const struct backend_usage *u, stru
 json_t *route_overview(struct visit *v);
 json_t *route_topics(struct visit *v);
 json_t *route_topic(struct visit *v);
+json_t *route_ends(struct visit *v);
 json_t *route_records(struct visit *v);
 json_t *route_groups(struct visit *v);
 json_t *route_group(struct visit *v);

@@ -1,10 +1,11 @@
-#include "console/survey.h"
+#include "kafka/survey.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "kafka/server.h"
 
 #define FRESH_MS    1000
+#define METRICS_MS  5000  /* as FRESH_MS, for SURVEY_METRICS */
 #define PATIENCE_MS 300   /* for a new snapshot, after which a request takes the old one */
 #define STALE_MS    60000 /* a snapshot that has not been fresh for so long is dropped */
 
@@ -13,7 +14,7 @@
 #define FRESH_US_PER_REQUEST 3000 /* to the Iggy server */
 
 void surveys_init(struct surveys *s, struct kafka *k) {
-    *s = (struct surveys){.kafka = k, .kinds = {{.all = s}, {.all = s}}};
+    *s = (struct surveys){.kafka = k, .kinds = {{.all = s}, {.all = s}, {.all = s}}};
     pthread_mutex_init(&s->lock, NULL);
 
     pthread_condattr_t monotonic;
@@ -23,12 +24,20 @@ void surveys_init(struct surveys *s, struct kafka *k) {
     pthread_condattr_destroy(&monotonic);
 }
 
-void surveys_release(struct surveys *s) {
-    for (int i = 0; i < SURVEY_KINDS; i++) {
+void surveys_stop(struct surveys *s) {
+    pthread_mutex_lock(&s->lock);
+    s->is_stopped = true;
+    pthread_mutex_unlock(&s->lock);
+
+    for (int i = 0; i < SURVEY_KINDS; i++)
         if (s->kinds[i].has_thread)
             pthread_join(s->kinds[i].thread, NULL);
+}
+
+void surveys_release(struct surveys *s) {
+    assert(s->is_stopped);
+    for (int i = 0; i < SURVEY_KINDS; i++)
         survey_unref(s->kinds[i].last);
-    }
     pthread_cond_destroy(&s->ended);
     pthread_mutex_destroy(&s->lock);
 }
@@ -40,6 +49,16 @@ void survey_unref(struct survey *s) {
     mem_free(s);
 }
 
+static enum status survey_take(struct kafka *k, enum survey_kind kind, struct snapshot *out) {
+    if (kind == SURVEY_TOPICS)
+        return snapshot_take_topics(k, out);
+    if (kind == SURVEY_GROUPS)
+        return snapshot_take_groups(k, out);
+
+    snapshot_take(k, out);
+    return ST_OK;
+}
+
 static void *surveyor_run(void *surveyor) {
     struct surveyor *one = surveyor;
     struct surveys *all = one->all;
@@ -47,8 +66,7 @@ static void *surveyor_run(void *surveyor) {
     if (s) {
         s->refs = 1;
         s->taken_wall_ms = clock_wall_ms();
-        s->status = one == &all->kinds[SURVEY_TOPICS] ? snapshot_take_topics(all->kafka, &s->snapshot)
-                                                      : snapshot_take_groups(all->kafka, &s->snapshot);
+        s->status = survey_take(all->kafka, (enum survey_kind)(one - all->kinds), &s->snapshot);
         s->ended_ms = clock_ms();
     }
 
@@ -65,6 +83,9 @@ static void *surveyor_run(void *surveyor) {
 static int64_t fresh_until_ms(const struct surveys *s, enum survey_kind kind) {
     const struct kafka_settings *server = &s->kafka->settings;
     const struct survey *last = s->kinds[kind].last, *topics = s->kinds[SURVEY_TOPICS].last;
+    if (kind == SURVEY_METRICS)
+        return last->ended_ms + METRICS_MS;
+
     int64_t rows = (int64_t)last->snapshot.usage.topics_count + last->snapshot.stored.groups_count;
     if (kind == SURVEY_GROUPS && !server->backend->coordination && topics && !last->status)
         rows += topics->snapshot.usage.topics_count;
@@ -77,12 +98,12 @@ struct survey *surveys_get(struct surveys *s, enum survey_kind kind, bool is_nee
     struct surveyor *one = &s->kinds[kind];
     pthread_mutex_lock(&s->lock);
     const int64_t now_ms = clock_ms(), late_ms = one->last ? now_ms - fresh_until_ms(s, kind) : 0;
-    if (late_ms > STALE_MS) {
+    if (late_ms > (kind == SURVEY_METRICS ? 0 : STALE_MS)) {
         survey_unref(one->last);
         one->last = NULL;
     }
 
-    if (late_ms >= 0 && !one->is_running) {
+    if (late_ms >= 0 && !one->is_running && !s->is_stopped) {
         if (one->has_thread)
             pthread_join(one->thread, NULL);
         one->began_ms = now_ms;
