@@ -11,7 +11,7 @@ struct kafka;
 struct surveys;
 
 struct console_settings {
-    struct kafka *kafka;       /* borrowed until console_stop, as the next two */
+    struct kafka *kafka; /* borrowed until console_stop, as the next two */
     struct surveys *surveys;
     struct iggy_cluster *iggy; /* NULL: this is no bridge */
     bool needs_login;          /* also for local requests (http.h) */

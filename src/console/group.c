@@ -2,10 +2,8 @@
 #include <stdlib.h>
 
 #include "backend/coordination.h"
-#include "base/be.h"
 #include "base/mem.h"
 #include "console/groups.h"
-#include "coordinator/subscription.h"
 
 #define PARTITION_ROWS_MAX 500000
 
@@ -32,7 +30,7 @@ struct group_page {
     struct member_row *members;
     struct partition_row *rows; /* owned */
     int32_t members_count, rows_count, rows_room;
-    int64_t lag;
+    int64_t lag; /* -1: not known */
 };
 
 static void page_add(struct group_page *p, const struct partition_row *row) {
@@ -57,33 +55,27 @@ static const struct backend_topic_usage *page_topic(struct group_page *p, struct
     return NULL;
 }
 
-static void member_assign(struct group_page *p, struct member_row *member,
-                          const struct backend_topic_usage *t, int32_t partition) {
+/* For the last member. */
+static void member_assign(void *page, struct str topic, int32_t partition) {
+    struct group_page *p = page;
+    struct member_row *member = &p->members[p->members_count - 1];
+    const struct backend_topic_usage *t = page_topic(p, topic);
     if (!t || partition < 0 || partition >= t->partitions_count)
         return;
+
     member->partitions_count++;
     page_add(p, &(struct partition_row){t->name, partition, -1, -1, -1, member});
 }
 
-static void member_read_topics(struct group_page *p, struct member_row *member,
-                               struct group_member_view *from) {
-    if (p->describe.type == GROUP_CONSUMER) {
-        struct group_part part;
-        while (group_parts_next(&from->assigned, &part))
-            member_assign(p, member, page_topic(p, part.topic), part.part);
-        while (p->visit->user && group_parts_next(&from->target, &part))
-            page_topic(p, part.topic);
-        for (int32_t i = 0; p->visit->user && i < from->topics_count; i++)
-            page_topic(p, group_member_topic(from, i));
-    } else if (str_equal(p->describe.protocol_type, STR(CONSUMER_TYPE))) {
-        struct topic_parts assigned = assignment_of(from->assignment);
-        struct str name;
-        for (struct bytes parts; topic_parts_next(&assigned, &name, &parts);) {
-            const struct backend_topic_usage *t = page_topic(p, name);
-            for (int32_t at = 0; at + 4 <= parts.len; at += 4)
-                member_assign(p, member, t, (int32_t)be_get(parts.ptr + at, 4));
-        }
-    }
+static void member_read_topics(struct group_page *p, struct group_member_view *from) {
+    member_visit_assigned(&p->describe, from, member_assign, p);
+    if (p->describe.type != GROUP_CONSUMER || !p->visit->user)
+        return;
+
+    for (struct group_part part; group_parts_next(&from->target, &part);)
+        page_topic(p, part.topic);
+    for (int32_t i = 0; i < from->topics_count; i++)
+        page_topic(p, group_member_topic(from, i));
 }
 
 static struct str page_copy(struct group_page *p, struct str text) {
@@ -102,7 +94,7 @@ static void page_on_described(struct group_call *call) {
         struct member_row *to = &p->members[p->members_count++];
         *to = (struct member_row){page_copy(p, from.id), page_copy(p, from.instance),
                                   page_copy(p, from.client_id), page_copy(p, from.client_host), 0};
-        member_read_topics(p, to, &from);
+        member_read_topics(p, &from);
     }
 }
 
@@ -162,6 +154,10 @@ static void page_add_offsets(struct group_page *p, const struct backend_committe
                                            row->end,   row->lag,       last->member};
     }
     p->rows_count = (int32_t)(last - p->rows) + 1;
+
+    for (const struct partition_row *row = p->rows; row <= last; row++)
+        if (row->committed < 0 && !snapshot_is_empty(p->groups, row->topic, row->partition))
+            p->lag = -1;
 }
 
 /* Measures the ends of the shown partitions that have no committed offset. */
@@ -239,7 +235,7 @@ json_t *route_group(struct visit *v) {
     if (!visit_may(v, RIGHT_DESCRIBE_GROUPS, name))
         return visit_fail(v, ST_DENIED, "group");
 
-    const struct backend_committed *offsets = group_offsets_in(p.groups, name);
+    const struct backend_committed *offsets = snapshot_offsets(p.groups, name);
     p.describe = (struct group_describe){.call.done = page_on_described,
                                          .group = name,
                                          .type = GROUP_CLASSIC,

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "base/search.h"
 #include "base/utf8.h"
 
 struct str group_id_of(struct str name, char room[GROUP_ID_BYTES]) {
@@ -17,13 +16,6 @@ struct str group_id_of(struct str name, char room[GROUP_ID_BYTES]) {
     return str_of(room);
 }
 
-const struct backend_committed *group_offsets_in(const struct snapshot *s, struct str name) {
-    static const struct backend_committed none;
-    const struct str *found =
-        search_find(&name, s->stored.groups, (size_t)s->stored.groups_count, sizeof name, compare_str);
-    return found ? &s->stored.offsets[found - s->stored.groups] : &none;
-}
-
 /* ConsumerGroupDescribe hides the members of a group with a hidden topic. Any topic could be one. */
 static bool sees_all_topics(struct visit *v) {
     const struct snapshot *s = visit_snapshot(v, SURVEY_TOPICS, false);
@@ -33,22 +25,44 @@ static bool sees_all_topics(struct visit *v) {
     return s || !v->user;
 }
 
-static void row_add_offsets(struct visit *v, const struct snapshot *s, struct str topic,
-                            struct group_row *row, int32_t *readers) {
-    const struct backend_committed *offsets = group_offsets_in(s, row->name);
-    bool counts = false;
+/* What group_rows_of has counted. */
+struct row_tally {
+    struct visit *visit;
+    const struct snapshot *snapshot;
+    struct str topic;
+    int32_t *readers;
+    const struct snapshot_group **last_readers; /* for each topic, as readers */
+};
 
-    for (int32_t i = 0; i < offsets->parts_count; i++) {
-        const struct backend_committed_part *part = &offsets->parts[i];
-        if (i == 0 || !str_equal(part->topic, part[-1].topic)) {
-            const struct backend_topic_usage *t = usage_find(&s->usage, part->topic);
-            counts = (topic.len < 0 || str_equal(topic, part->topic)) && visit_sees(v, t);
-            row->topics_count += counts;
-            if (counts)
-                readers[t - s->usage.topics]++;
-        }
-        row->lag += counts ? snapshot_lag(s, part) : 0;
+/* Returns whether the topic belongs to the row. */
+static bool row_add_topic(const struct row_tally *tally, const struct snapshot_group *g,
+                          struct group_row *row, struct str topic) {
+    const struct backend_topic_usage *t = usage_find(&tally->snapshot->usage, topic);
+    if (!t || (tally->topic.len >= 0 && !str_equal(tally->topic, topic)))
+        return false;
+
+    const ptrdiff_t at = t - tally->snapshot->usage.topics;
+    if (tally->last_readers[at] != g && visit_sees(tally->visit, t)) {
+        tally->last_readers[at] = g;
+        tally->readers[at]++;
+        row->topics_count++;
     }
+    return tally->last_readers[at] == g;
+}
+
+static void row_add_lag(const struct row_tally *tally, const struct snapshot_group *g,
+                        struct group_row *row) {
+    const struct snapshot *s = tally->snapshot;
+    const struct backend_committed *offsets = snapshot_offsets(s, row->name);
+    for (int32_t i = 0; i < offsets->parts_count; i++)
+        if (row_add_topic(tally, g, row, offsets->parts[i].topic))
+            row->lag += snapshot_lag(s, &offsets->parts[i]);
+
+    /* Assignments are hidden together with the members. */
+    for (const struct snapshot_assigned *one = g->uncommitted; one && row->members_count >= 0;
+         one = one->next)
+        if (row_add_topic(tally, g, row, one->topic) && !snapshot_is_empty(s, one->topic, one->partition))
+            row->lag = -1;
 }
 
 struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struct str topic) {
@@ -57,9 +71,11 @@ struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struc
         count++;
     struct group_rows rows = {.all = visit_take(v, count, sizeof *rows.all),
                               .readers = visit_take(v, s->usage.topics_count, sizeof *rows.readers)};
-    const bool sees_all = sees_all_topics(v);
+    const struct row_tally tally = {v, s, topic, rows.readers,
+                                    visit_take(v, s->usage.topics_count, sizeof(void *))};
+    const bool sees_all = sees_all_topics(v), has_room = rows.all && rows.readers && tally.last_readers;
 
-    for (const struct snapshot_group *g = s->groups; g && rows.all && rows.readers; g = g->next) {
+    for (const struct snapshot_group *g = s->groups; g && has_room; g = g->next) {
         if (!visit_may(v, RIGHT_DESCRIBE_GROUPS, g->name))
             continue;
 
@@ -67,16 +83,18 @@ struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struc
                                 .state = group_state_text(g->state),
                                 .members_count = sees_all || g->type == GROUP_CLASSIC ? g->members_count : -1,
                                 .coordinator = v->kafka->node_id};
-        row_add_offsets(v, s, topic, &row, rows.readers);
+        row_add_lag(&tally, g, &row);
         if (topic.len < 0 || row.topics_count > 0)
             rows.all[rows.count++] = row;
     }
     return rows;
 }
 
+/* A lag that is not known comes between 1 and 0. */
 static int compare_lag(const void *left, const void *right) {
     const struct group_row *a = left, *b = right;
-    return a->lag == b->lag ? str_compare(a->name, b->name) : (a->lag < b->lag) - (a->lag > b->lag);
+    const int64_t a_lag = a->lag > 0 ? a->lag : -1 - a->lag, b_lag = b->lag > 0 ? b->lag : -1 - b->lag;
+    return a_lag == b_lag ? str_compare(a->name, b->name) : (a_lag < b_lag) - (a_lag > b_lag);
 }
 
 void group_rows_sort_by_lag(struct group_rows *rows) {

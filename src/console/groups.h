@@ -10,7 +10,8 @@ struct group_row {
     struct str name;
     const char *state;
     int64_t members_count; /* -1: hidden */
-    int64_t topics_count, lag;
+    int64_t topics_count;
+    int64_t lag; /* -1: not known, because an assigned partition has records and no commit */
     int32_t coordinator;
 };
 
@@ -18,7 +19,7 @@ struct group_row {
 struct group_rows {
     struct group_row *all; /* by name */
     int64_t count;
-    int32_t *readers; /* for each topic of the snapshot's usage: the groups with an offset in it */
+    int32_t *readers; /* for each topic of the snapshot's usage: the groups that read it */
 };
 
 /* s: of SURVEY_GROUPS. topic: only groups and lag of this topic; len -1: of all. Empty after a failure. */
@@ -30,7 +31,4 @@ json_t *group_row_show(const void *rows, int64_t index);
 
 /* The name itself, or a hash in `room` if JSON or a URL cannot carry the name. */
 struct str group_id_of(struct str name, char room[GROUP_ID_BYTES]);
-
-/* Borrowed from s. Without offsets it has no parts. */
-const struct backend_committed *group_offsets_in(const struct snapshot *s, struct str name);
 #endif

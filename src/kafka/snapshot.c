@@ -2,14 +2,19 @@
 
 #include <stdlib.h>
 
+#include "base/be.h"
 #include "base/clock.h"
 #include "base/search.h"
+#include "coordinator/subscription.h"
 #include "kafka/ask.h"
 #include "kafka/server.h"
+#include "kafka/topic_name.h"
 
 #define MEMORY_MAX  ((size_t)256 << 20)
 #define SNAPSHOT_MS ((int64_t)5000) /* with CHECK_MS below the 10 s that Prometheus waits */
 #define CHECK_MS    ((int64_t)2000)
+
+#define UNCOMMITTED_MAX 200000 /* of all groups; a classic group can invent its assignments */
 
 /* ---- health ---- */
 
@@ -24,8 +29,62 @@ void kafka_check(struct kafka *k, struct backend_check *out) {
 struct groups_ask {
     struct ask ask;
     struct group_list list;
+    struct group_describe describe;
     struct snapshot *snapshot;
+    struct snapshot_group *described;
+    int32_t uncommitted_room;
 };
+
+void member_visit_assigned(const struct group_describe *g, struct group_member_view *member,
+                           assigned_fn *visit, void *user) {
+    if (g->type == GROUP_CONSUMER) {
+        for (struct group_part part; group_parts_next(&member->assigned, &part);)
+            visit(user, part.topic, part.part);
+    } else if (str_equal(g->protocol_type, STR(CONSUMER_TYPE))) {
+        struct topic_parts assigned = assignment_of(member->assignment);
+        struct str topic;
+        for (struct bytes parts; topic_parts_next(&assigned, &topic, &parts);)
+            for (int32_t at = 0; at + 4 <= parts.len; at += 4)
+                visit(user, topic, (int32_t)be_get(parts.ptr + at, 4));
+    }
+}
+
+static int compare_committed(const void *left, const void *right) {
+    const struct backend_committed_part *a = left, *b = right;
+    const int order = str_compare(a->topic, b->topic);
+    return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+static void listing_add_assigned(void *user, struct str topic, int32_t partition) {
+    struct groups_ask *l = user;
+    const struct backend_committed *offsets = snapshot_offsets(l->snapshot, l->described->name);
+    const struct backend_committed_part wanted = {.topic = topic, .partition = partition};
+    const struct backend_committed_part *found =
+        search_find(&wanted, offsets->parts, (size_t)offsets->parts_count, sizeof wanted, compare_committed);
+    if ((found && found->offset >= 0) || !topic_name_is_valid(topic) || l->uncommitted_room == 0)
+        return;
+
+    struct snapshot_assigned *last = l->described->uncommitted;
+    struct snapshot_assigned *one = arena_take(&l->snapshot->memory, sizeof *one);
+    topic = last && str_equal(last->topic, topic) ? last->topic : arena_text(&l->snapshot->memory, topic);
+    if (!one || topic.len < 0) {
+        l->snapshot->has_groups = false;
+        return;
+    }
+
+    *one = (struct snapshot_assigned){last, topic, partition};
+    l->described->uncommitted = one;
+    l->uncommitted_room--;
+}
+
+static void listing_on_described(struct group_call *call) {
+    struct groups_ask *l = container_of(call, struct groups_ask, describe.call);
+    if (call->outcome != GROUP_OK)
+        return;
+
+    for (struct group_member_view member; group_members_next(&l->describe.members, &member);)
+        member_visit_assigned(&l->describe, &member, listing_add_assigned, l);
+}
 
 /* Names of groups are valid only here, on the coordinator's loop. */
 static void listing_on_listed(struct group_call *call) {
@@ -40,15 +99,25 @@ static void listing_on_listed(struct group_call *call) {
         if (!to || name.len < 0)
             break;
 
-        *to = (struct snapshot_group){NULL, name, from.state, from.type, from.members_count, from.generation};
+        *to = (struct snapshot_group){NULL, name, from.state, from.type, from.members_count, from.generation,
+                                      NULL};
         *last = to;
         last = &to->next;
     }
-    groups_job_end(&l->ask.job);
 }
 
 static void listing_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
-    coordinator_list(c, &container_of(job, struct groups_ask, ask.job)->list, now_ms);
+    struct groups_ask *l = container_of(job, struct groups_ask, ask.job);
+    coordinator_list(c, &l->list, now_ms);
+
+    for (struct snapshot_group *g = l->snapshot->groups; g && l->uncommitted_room > 0; g = g->next) {
+        l->described = g;
+        l->describe =
+            (struct group_describe){.call.done = listing_on_described, .group = g->name, .type = g->type};
+        if (g->members_count > 0)
+            coordinator_describe(c, &l->describe, now_ms);
+    }
+    groups_job_end(job);
 }
 
 static void start_listing(struct kafka *k, struct ask *a) {
@@ -93,28 +162,28 @@ static void take_usage(struct kafka *k, int64_t deadline_ms, struct snapshot *s)
     s->usage = a.usage;
 }
 
-static void take_groups(struct kafka *k, int64_t deadline_ms, struct snapshot *out) {
+static void take_groups(struct kafka *k, int64_t deadline_ms, bool wants_assigned, struct snapshot *out) {
     struct ask a = {
         .groups = {
             .arena = &out->memory, .to_delete = STR_NULL, .deadline_ms = deadline_ms, .with_offsets = true}};
     ask(k, &a, ask_groups);
     out->stored = a.groups;
+    if (!out->stored.status && !out->stored.offsets)
+        out->stored.status = take_offsets(k, &out->stored);
 
     struct groups_ask l = {.list = {.call.done = listing_on_listed,
                                     .with_offsets = out->stored.groups,
                                     .with_offsets_count = out->stored.groups_count},
-                           .snapshot = out};
+                           .snapshot = out,
+                           .uncommitted_room = wants_assigned && !out->stored.status ? UNCOMMITTED_MAX : 0};
     ask(k, &l.ask, start_listing);
-
-    if (!out->stored.status && !out->stored.offsets)
-        out->stored.status = take_offsets(k, &out->stored);
 }
 
 void snapshot_take(struct kafka *k, struct snapshot *out) {
     const int64_t deadline_ms = snapshot_init(out);
     out->usage.all = true;
     take_usage(k, deadline_ms, out);
-    take_groups(k, deadline_ms, out);
+    take_groups(k, deadline_ms, false, out);
 }
 
 enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) {
@@ -124,8 +193,8 @@ enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) {
     return out->usage.status;
 }
 
-/* Sets the names of s->usage to the topics with committed offsets. */
-static enum status name_committed_topics(struct snapshot *s) {
+/* Sets the names of s->usage to the topics with committed offsets or assignments. */
+static enum status name_read_topics(struct snapshot *s) {
     const struct backend_committed *offsets = s->stored.offsets;
     size_t count = 0;
     for (int32_t g = 0; g < s->stored.groups_count; g++) {
@@ -133,6 +202,10 @@ static enum status name_committed_topics(struct snapshot *s) {
             return offsets[g].status;
         count += (size_t)offsets[g].parts_count;
     }
+    for (const struct snapshot_group *g = s->groups; g; g = g->next)
+        for (const struct snapshot_assigned *one = g->uncommitted; one; one = one->next)
+            count++;
+
     struct str *names = arena_take_array(&s->memory, struct str, count);
     if (!names)
         return ST_NO_MEMORY;
@@ -142,6 +215,10 @@ static enum status name_committed_topics(struct snapshot *s) {
         for (int32_t i = 0; i < offsets[g].parts_count; i++)
             if (count == 0 || !str_equal(names[count - 1], offsets[g].parts[i].topic))
                 names[count++] = offsets[g].parts[i].topic;
+    for (const struct snapshot_group *g = s->groups; g; g = g->next)
+        for (const struct snapshot_assigned *one = g->uncommitted; one; one = one->next)
+            if (count == 0 || !str_equal(names[count - 1], one->topic))
+                names[count++] = one->topic;
     qsort(names, count, sizeof *names, compare_str);
 
     s->usage.names = names;
@@ -153,13 +230,13 @@ static enum status name_committed_topics(struct snapshot *s) {
 
 enum status snapshot_take_groups(struct kafka *k, struct snapshot *out) {
     const int64_t deadline_ms = snapshot_init(out);
-    take_groups(k, deadline_ms, out);
+    take_groups(k, deadline_ms, true, out);
     if (!out->has_groups)
         return ST_LOADING;
     if (out->stored.status)
         return out->stored.status == ST_UNSUPPORTED ? ST_OK : out->stored.status;
 
-    enum status st = name_committed_topics(out);
+    enum status st = name_read_topics(out);
     if (st)
         return st;
     take_usage(k, deadline_ms, out);
@@ -170,12 +247,27 @@ void snapshot_release(struct snapshot *s) {
     arena_release(&s->memory);
 }
 
-int64_t snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part) {
+/* NULL: s has no such partition. */
+static const struct backend_partition_usage *partition_of(const struct snapshot *s, struct str topic,
+                                                          int32_t partition) {
     const struct backend_topic_usage *t =
-        search_find(&part->topic, s->usage.topics, (size_t)s->usage.topics_count, sizeof *t, compare_str);
-    if (!t || part->partition >= t->partitions_count || part->offset < 0)
-        return 0;
+        search_find(&topic, s->usage.topics, (size_t)s->usage.topics_count, sizeof *t, compare_str);
+    return t && partition >= 0 && partition < t->partitions_count ? &t->partitions[partition] : NULL;
+}
 
-    int64_t lag = t->partitions[part->partition].end - part->offset;
-    return lag > 0 ? lag : 0;
+int64_t snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part) {
+    const struct backend_partition_usage *p = partition_of(s, part->topic, part->partition);
+    return p && part->offset >= 0 && p->end > part->offset ? p->end - part->offset : 0;
+}
+
+bool snapshot_is_empty(const struct snapshot *s, struct str topic, int32_t partition) {
+    const struct backend_partition_usage *p = partition_of(s, topic, partition);
+    return p && p->start == p->end;
+}
+
+const struct backend_committed *snapshot_offsets(const struct snapshot *s, struct str group) {
+    static const struct backend_committed none;
+    const struct str *found =
+        search_find(&group, s->stored.groups, (size_t)s->stored.groups_count, sizeof group, compare_str);
+    return found ? &s->stored.offsets[found - s->stored.groups] : &none;
 }

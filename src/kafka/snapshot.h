@@ -7,12 +7,19 @@
 
 struct kafka;
 
+struct snapshot_assigned {
+    struct snapshot_assigned *next;
+    struct str topic;
+    int32_t partition;
+};
+
 struct snapshot_group {
     struct snapshot_group *next;
     struct str name;
     enum group_state state;
     enum group_type type;
     int64_t members_count, rebalances;
+    struct snapshot_assigned *uncommitted; /* a list of assigned partitions without a committed offset */
 };
 
 /* Everything is in `memory`. A part that could not be read in time has its own status. */
@@ -29,7 +36,8 @@ void snapshot_take(struct kafka *k, struct snapshot *out);
 
 /*
  * Cheaper parts of a snapshot: the sums of all topics; or the groups, with the usage of only the topics that
- * they have offsets in. Statuses as in backend.h. Release `out` after a failure, too.
+ * they have offsets or assignments in. Only there, groups have `uncommitted`. Statuses as in backend.h.
+ * Release `out` after a failure, too.
  */
 enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) MUST_USE;
 enum status snapshot_take_groups(struct kafka *k, struct snapshot *out) MUST_USE;
@@ -38,4 +46,15 @@ void snapshot_release(struct snapshot *s);
 
 /* Records after a committed offset; 0 if the partition does not exist any more. */
 int64_t snapshot_lag(const struct snapshot *s, const struct backend_committed_part *part);
+
+/* Whether s shows that a partition has no records. Only then its lag is known without a committed offset. */
+bool snapshot_is_empty(const struct snapshot *s, struct str topic, int32_t partition);
+
+/* Borrowed from s. Without offsets it has no parts. */
+const struct backend_committed *snapshot_offsets(const struct snapshot *s, struct str group);
+
+/* Calls `visit` for each partition of a member. Only in the callback of the call g. */
+typedef void assigned_fn(void *user, struct str topic, int32_t partition);
+void member_visit_assigned(const struct group_describe *g, struct group_member_view *member,
+                           assigned_fn *visit, void *user);
 #endif

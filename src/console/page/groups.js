@@ -32,6 +32,11 @@ function stateBadge({ state, coordinator }) {
     return badge(state, state === "Stable" ? "good" : "");
 }
 
+/** @param {string | null} lag */
+function lagText(lag) {
+    return lag === null ? muted("unknown") : count(lag);
+}
+
 /** In a cluster, a gateway has only a part of the groups. @param {import("./api.js").Gateway[]} gateways */
 export function clusterNotice(gateways) {
     const text = `Only this gateway's groups are shown. Each of the ${gateways.length} gateways has its own.`;
@@ -50,7 +55,7 @@ export function groupTable(rows, isSortable = false) {
         },
         { title: "State", cell: stateBadge },
         { title: "Members", style: "number.wide", cell: (row) => count(row.members) },
-        { title: "Lag", style: "number", sort: byLag, cell: (row) => count(row.lag) },
+        { title: "Lag", style: "number", sort: byLag, cell: (row) => lagText(row.lag) },
         barColumn(rows, (row) => row.lag, "lag"),
     ]);
 }
@@ -87,6 +92,7 @@ function otherGatewayCard({ coordinator, gateways }) {
 /** The reason for lag that the group's state shows, or false. @param {Group} group */
 function diagnosis({ state, members, partitions, lag }) {
     if (REBALANCING.includes(state ?? "")) return "The group is rebalancing. Moving partitions are not read.";
+    if (lag === null) return "The lag is not known: the group has no commit for a partition that it reads.";
     if (!Number(lag) || !members) return false;
     if (!members.total) return "The group has unread records and no members. Check that its consumers run.";
 
@@ -112,7 +118,9 @@ function lagTable(partitions) {
                 title: "Committed",
                 style: "number",
                 cell: ({ topic, partition, committed: offset }) =>
-                    offset === null ? UNKNOWN : link(count(offset), "records", { topic, partition, offset }),
+                    offset === null
+                        ? muted("no commit")
+                        : link(count(offset), "records", { topic, partition, offset }),
             },
             { title: "End offset", style: "number.wide", cell: (row) => count(row.end) },
             { title: "Lag", style: "number", cell: (row) => count(row.lag) },
@@ -157,7 +165,7 @@ export async function groupView({ id, skip, members_skip }) {
         title(),
         reason && el("p.notice.warning", {}, reason),
         figures({
-            Lag: count(group.lag),
+            Lag: lagText(group.lag),
             Members: count(group.members?.total),
             Protocol: group.type || UNKNOWN,
             Assignor: group.assignor || UNKNOWN,

@@ -128,7 +128,7 @@ function partitionsCard({ name, partitions, may_read }) {
 function readersCard({ name, groups, gateways }) {
     if (!groups) return card("Read by", empty("Not known yet", "The server is reading the offsets."));
 
-    const none = empty("No consumer group", "A group appears here when it commits an offset in this topic.");
+    const none = empty("No consumer group", "A group appears here when it reads this topic.");
     const all = groups.next !== null && link(`All ${count(groups.total)}`, "groups", { topic: name });
     return card("Read by", [clusterNotice(gateways), groups.total ? groupTable(groups.items) : none], all);
 }
