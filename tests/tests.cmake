@@ -163,7 +163,7 @@ endfunction()
 
 suite(check.settings QUICK TIMEOUT 60 NEEDS build.release COMMAND tools/check_settings)
 suite(smoke QUICK TIMEOUT 180 NEEDS build.release COMMAND tests/server/smoke)
-pytest(release console.page console/test_page.py TIMEOUT 900 NEEDS setup.python)
+pytest(release console.page "console/test_page.py console/test_page_records.py" TIMEOUT 900 NEEDS setup.python)
 
 # Nothing but the server and Python clients. Each group runs on the build that finds most with it, and --long runs all of them on all builds: malformed
 # requests are for the address sanitizer, many clients at once for the thread sanitizer, and limits of memory for the release build, because

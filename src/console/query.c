@@ -7,12 +7,14 @@
 #include "console/values.h"
 #include "kafka/topic_name.h"
 
+#define RECORD_PARTS "key, value, header"
+
 #define FIELD(name) #name, offsetof(struct query, name)
 
 static const struct query_parameter {
     const char *name;
     size_t place;
-    enum { QUERY_NUMBER, QUERY_LIMIT, QUERY_TEXT, QUERY_TOPIC, QUERY_SORT } kind;
+    enum { QUERY_NUMBER, QUERY_LIMIT, QUERY_TEXT, QUERY_TOPIC, QUERY_SORT, QUERY_PART } kind;
     int64_t least, most; /* of a number, or of the length of a text */
 } parameters[] = {
     {FIELD(name), QUERY_TOPIC, 0, 0},
@@ -20,6 +22,7 @@ static const struct query_parameter {
     {FIELD(id), QUERY_TEXT, 1, BACKEND_GROUP_BYTES_MAX},
     {FIELD(search), QUERY_TEXT, 0, SHOWN_NAME_BYTES},
     {FIELD(sort), QUERY_SORT, 0, 0},
+    {FIELD(in), QUERY_PART, 0, 0},
     {FIELD(skip), QUERY_NUMBER, 0, INT32_MAX},
     {FIELD(members_skip), QUERY_NUMBER, 0, INT32_MAX},
     {FIELD(limit), QUERY_LIMIT, 1, 0},
@@ -28,6 +31,7 @@ static const struct query_parameter {
     {FIELD(time), QUERY_NUMBER, 0, INT64_MAX},
     {FIELD(before), QUERY_NUMBER, 0, INT64_MAX},
     {FIELD(bytes), QUERY_NUMBER, 1, SHOWN_BYTES_MAX},
+    {FIELD(read_bytes), QUERY_NUMBER, 1, QUERY_READ_BYTES_MAX},
 };
 
 #define REFUSE(reason, ...) (snprintf((reason), QUERY_REASON_BYTES, __VA_ARGS__), false)
@@ -63,6 +67,8 @@ static bool parameter_read(const struct query_parameter *p, const struct query_r
                       p->name);
     if (p->kind == QUERY_SORT && !str_list_has(str_of(rules->sorts), value))
         return REFUSE(reason, "sort must be one of: %s", rules->sorts);
+    if (p->kind == QUERY_PART && !str_list_has(STR(RECORD_PARTS), value))
+        return REFUSE(reason, "in must be one of: " RECORD_PARTS);
     *(struct str *)field = value;
     return true;
 }
@@ -70,9 +76,13 @@ static bool parameter_read(const struct query_parameter *p, const struct query_r
 bool query_read(const struct query_rules *rules, const struct http_pair *pairs, int pairs_count,
                 struct query *out, char reason_out[QUERY_REASON_BYTES]) {
     bool is_seen[COUNT_OF(parameters)] = {false}, has_required = !rules->required;
-    *out = (struct query){
-        .limit = rules->limit_default, .offset = -1, .time = -1, .before = -1, .bytes = SHOWN_BYTES};
-    out->name = out->topic = out->id = out->search = out->sort = STR_NULL;
+    *out = (struct query){.limit = rules->limit_default,
+                          .offset = -1,
+                          .time = -1,
+                          .before = -1,
+                          .bytes = SHOWN_BYTES,
+                          .read_bytes = QUERY_READ_BYTES};
+    out->name = out->topic = out->id = out->search = out->sort = out->in = STR_NULL;
 
     for (int i = 0; i < pairs_count; i++) {
         const struct str name = pairs[i].name;

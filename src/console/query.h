@@ -4,8 +4,10 @@
 
 #include "http/http.h"
 
-#define QUERY_PAIRS_MAX    8 /* more than any route has */
-#define QUERY_REASON_BYTES 512
+#define QUERY_PAIRS_MAX      12 /* more than any route has */
+#define QUERY_REASON_BYTES   512
+#define QUERY_READ_BYTES     (4 << 20) /* the default of read_bytes */
+#define QUERY_READ_BYTES_MAX (32 << 20)
 
 /* The lists are separated by commas. */
 struct query_rules {
@@ -17,8 +19,8 @@ struct query_rules {
 
 /* Texts are borrowed. A parameter that is absent and has no default is -1, or a text with len -1. */
 struct query {
-    struct str name, topic, id, search, sort;
-    int64_t skip, members_skip, limit, partition, offset, time, before, bytes;
+    struct str name, topic, id, search, sort, in;
+    int64_t skip, members_skip, limit, partition, offset, time, before, bytes, read_bytes;
 };
 
 /* False: reason_out says why; it may repeat bytes of the request. */

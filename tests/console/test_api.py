@@ -1,6 +1,7 @@
 """The console's numbers and records equal what librdkafka sees, on each backend."""
 
 import base64
+import random
 import time
 
 import pytest
@@ -124,6 +125,28 @@ def test_members_are_those_that_an_admin_client_sees(api, kafka, protocol):
     assert rows == [(end, None, m.member_id) for end in ("101", "100", "0")]
 
 
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_the_lag_is_unknown_while_an_assigned_partition_has_records_and_no_commit(api, kafka, protocol):
+    name = f"stuck-{protocol}"
+    kafka.create(name, 3)
+    kafka.send(name, [{"value": "v", "partition": n % 2} for n in range(10)])
+
+    def lags():
+        api.refresh()
+        (reader,) = api.get("topic", name=name)["groups"]["items"]
+        (row,) = api.items("groups", search=name)
+        return {reader["lag"], row["lag"], api.get("group", id=name)["lag"]}
+
+    with kafka.consumer(name, {"group.protocol": protocol}) as consumer:
+        consumer.subscribe([name])
+        eventually(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3)
+        consumer.commit(offsets=[TopicPartition(name, 0, 4)], asynchronous=False)
+        assert lags() == {None}
+        consumer.commit(offsets=[TopicPartition(name, 1, 5)], asynchronous=False)
+        assert lags() == {"1"}
+    kafka.admin.delete_consumer_groups([name])[name].result()
+
+
 def test_records_are_found_by_offset_by_time_and_at_the_end(api, kafka):
     assert offsets(api.get("records", topic="orders", limit=2)) == [99, 100]
     assert offsets(api.get("records", topic="orders", partition=1, offset=7, limit=2)) == [7, 8]
@@ -163,11 +186,77 @@ def test_huge_records_are_cut_and_paged(api, kafka):
         assert (record["headers_count"], len(record["headers"])) == (40, 32)
 
 
+def search(api, topic, **query):
+    """The offsets of all matches in partition 0, which must be the same forwards and backwards."""
+    forwards, backwards, answer = [], [], {"next": "0", "end": None}
+    while answer["next"] != answer["end"]:
+        answer = api.get("records", topic=topic, offset=answer["next"], **query)
+        forwards += offsets(answer)
+
+    answer["first"] = answer["end"]
+    while answer["first"] != answer["start"]:
+        answer = api.get("records", topic=topic, before=answer["first"], **query)
+        backwards = offsets(answer) + backwards
+    assert forwards == backwards
+    return forwards
+
+
+def test_a_search_finds_what_a_consumer_finds(api, kafka):
+    draw = random.Random(35)
+
+    def some_bytes():
+        start = bytes(draw.choices(b"ab\0\xff", k=draw.randrange(6)))
+        return draw.choice([None, start, start, b"." * draw.choice([9] * 50 + [30_000]) + start])
+
+    kafka.create("haystack")
+    for codec in ("none", "gzip", "lz4", "zstd", "none"):
+        records = [
+            {"key": some_bytes(), "value": some_bytes(), "headers": [(draw.choice(["h", "aba"]), some_bytes())]}
+            for _ in range(300)
+        ]
+        kafka.send("haystack", records, codec)
+    messages = kafka.read("haystack")
+
+    parts = {
+        "key": lambda m: [m.key()],
+        "value": lambda m: [m.value()],
+        "header": lambda m: [m.headers()[0][0].encode(), m.headers()[0][1]],
+    }
+    for text, part, limit, read_bytes in (
+        (b"aba", None, 500, 1 << 25),
+        (b"aba", "key", 3, 1 << 20),
+        (b"a\0\xff", "value", 50, 20_000),
+        (b"ba", "header", 90, 100_000),
+        (b"ABA", None, 1, 50_000),
+    ):
+        looked = [parts[part]] if part else parts.values()
+        wanted = [m.offset() for m in messages if any(text in (one or b"") for get in looked for one in get(m))]
+        query = {"search": text, "limit": limit, "read_bytes": read_bytes} | ({"in": part} if part else {})
+        assert search(api, "haystack", **query) == wanted
+        assert wanted or text == b"ABA"
+
+
+def test_a_request_reads_a_few_large_records_and_a_download_gets_all_of_one(api, kafka):
+    kafka.create("images")
+    value = random.Random(4).randbytes(900_000)
+    kafka.send("images", [{"value": value}] * 12)
+
+    for query in ({}, {"offset": 0}, {"search": "not there"}):
+        answer = api.get("records", topic="images", bytes=200, **query)
+        assert 1 < int(answer["next"]) - int(answer["first"]) <= 5
+        assert answer["read_bytes"] <= (4 << 20) + 901_000
+    assert len(walk(api, "images", bytes=1)) == 12
+
+    pieces = [api.get("records", topic="images", limit=1, bytes=500_000, skip=n) for n in (0, 500_000, 10**6)]
+    assert b"".join(bytes_of(piece["records"][0]["value"]) for piece in pieces) == value
+
+
 def test_missing_things_get_404_and_are_not_created(api, kafka):
     for route in (
         "topic?name=no",
         "records?topic=no",
         "records?topic=orders&partition=3",
+        "ends?topic=no",
         "group?id=no",
         "no",
     ):
@@ -191,6 +280,10 @@ def test_bad_parameters_get_400_with_the_reason(api):
         "records?topic=a&offset=9223372036854775808": "offset must be",
         "records?topic=a&limit=501": "from 1 to 500",
         "records?topic=a&offset=1&time=1": "only one of",
+        "records?topic=a&search=a&in=all": "in must be one of: key, value, header",
+        "records?topic=a&search=" + "a" * 256: "search must have 0 to 255 bytes",
+        "records?topic=a&read_bytes=33554433": "read_bytes must be a number from 1 to 33554432",
+        "ends": "topic is missing",
     }.items():
         status, answer = api.ask(route)
         assert (status, reason in answer["error"]) == (400, True), answer
@@ -210,6 +303,8 @@ def test_gaps_of_compaction_are_crossed_and_the_plot_counts_every_record():
 
         eventually(is_compacted)
         assert_as_consumed(walk(api, "t", limit=500), kafka.read("t"))
+
+        assert search(api, "t", search="2999", read_bytes=1) == [2999]
 
         sent = int(api.get("topic", name="t")["records"])
         eventually(lambda: sum(api.get("overview")["traffic"]["records_in"]) * 2 == sent)
@@ -238,6 +333,7 @@ def test_an_iggy_cluster_shows_its_nodes_and_a_partition_with_a_gap():
         kafka.send("t", [{"value": "after"}] * 3)
 
         assert_as_consumed(walk(api, "t", limit=4), kafka.read("t"))
+        assert search(api, "t", search="f") == [0, 1, 2, 100_003, 100_004, 100_005]
         (partition,) = api.get("topic", name="t")["partitions"]["items"]
         assert (partition["start"], partition["end"]) == ("0", "100006")
         assert {node["address"] for node in api.get("overview")["iggy_nodes"]} == set(

@@ -47,6 +47,8 @@ def compare(server, user):
     assert [row["name"] for row in api.items("topics")] == listed
     for name in LAGS:
         assert api.ask("records", topic=name)[0] == (200 if name in readable else 403)
+        assert api.ask("records", topic=name, search="v")[0] == (200 if name in readable else 403)
+        assert api.ask("ends", topic=name)[0] == (200 if name in readable else 403)
         status, topic = api.ask("topic", name=name)
         assert status == (200 if name in topics else 403)
         if name in topics:

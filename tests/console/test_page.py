@@ -2,24 +2,15 @@
 
 With SCREENSHOTS=FOLDER, each view is also saved as a picture."""
 
-import contextlib
 import json
-import os
-import re
 from urllib.parse import quote
 
 import pytest
-from bridge import Bridge
-from browser import Browser
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
 from gateways import Gateways
 from server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tabs import MARKUP, cells, check_layouts, click, create, figure, pass_timers, produce, serving, text
 
-SCREENSHOTS = os.environ.get("SCREENSHOTS")
-HEIGHT = 900 if SCREENSHOTS else 240  # painting a tall window costs CPU time
-
-MARKUP = """<img src=x onerror="window.injected=1"></td><b>&amp;'#?%41+"""
 JSON = '{"id":12345678901234567890123,"id":1.10,"a":[{},"x\\",:["],"html":"<b>"}'
 INDENTED = """{
   "id": 12345678901234567890123,
@@ -40,64 +31,13 @@ VIEWS = [
     f"topic?name={LONG_NAME}&settings=all",
     "records",
     "records?topic=orders",
+    "records?topic=orders&search=/2",
     "records?topic=odd&record=0-0",
     f"records?topic={LONG_NAME}",
     "groups",
     "group?id=billing",
     f"group?id={quote(MARKUP)}",
 ]
-
-# Makes the page's timers twice as fast, and counts them and the requests.
-PROBE = """{
-    const { setTimeout: later, fetch: request } = window;
-    window.timers = window.requests = 0;
-    window.setTimeout = (work, ms) => later(() => { timers++; work() }, ms / 2);
-    window.fetch = (...parameters) => { requests++; return request(...parameters) };
-}"""
-
-
-@pytest.fixture(scope="session")
-def chromium():
-    with Browser() as browser:
-        browser.call("Page.addScriptToEvaluateOnNewDocument", source=PROBE)
-        browser.call("Emulation.setTimezoneOverride", timezoneId="Asia/Kolkata")
-        yield browser
-
-
-@pytest.fixture
-def tab(chromium, request):
-    chromium.errors.clear()
-    chromium.screen(1400, "light", HEIGHT)
-    yield chromium
-    assert chromium.run("window.injected") is None
-    if "shop" not in request.fixturenames:
-        chromium.visit("about:blank")  # the test's server has stopped
-    assert chromium.errors == []
-
-
-@contextlib.contextmanager
-def serving(backend):
-    if backend == "embedded":
-        with Server(HTTP_ADDR="127.0.0.1:0") as server:
-            yield server
-    else:
-        with Bridge("0.12", HTTP_ADDR="127.0.0.1:0") as bridge:
-            yield bridge.gateway
-
-
-def create(server, partitions):
-    admin = AdminClient({"bootstrap.servers": server.bootstrap})
-    for created in admin.create_topics([NewTopic(*topic) for topic in partitions.items()]).values():
-        created.result()
-
-
-def produce(server, topic, records):
-    producer, errors = Producer({"bootstrap.servers": server.bootstrap, "enable.idempotence": True}), []
-    producer.list_topics(topic, 60)
-    for record in records:
-        producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **record)
-    assert producer.flush(60) == 0 and not any(errors)
-
 
 def consumer(server, group):
     settings = {
@@ -146,48 +86,6 @@ def shop(request):
             member.subscribe(["odd"])
             member.commit(member.poll(60), asynchronous=False)
             yield server
-
-
-def text(selector):
-    return f"$({json.dumps(selector)})?.textContent"
-
-
-def figure(title):
-    return text(f".figures [data-key='{title}'] dd")
-
-
-def cells(card, *columns):
-    """The script for these columns of the table in a card, or in a view with one table."""
-    rows = f"[data-key='{card}'] tbody tr" if card else "tbody tr"
-    return f"$$({json.dumps(rows)}).map(row => {list(columns)}.map(n => row.cells[n]?.textContent))"
-
-
-def click(tab, label):
-    link = f"$$('main a[href], button').find(link => link.textContent === {json.dumps(label)})"
-    tab.wait(f"!!{link}")
-    tab.run(f"{link}.click()")
-
-
-def pass_timers(tab, count):
-    tab.wait(f"timers >= {tab.run('timers') + count}")
-
-
-def check_layouts(tab, name):
-    tab.wait(text(".error"), None)
-    for width, scheme in ((400, "light"), (400, "dark"), (1400, "dark"), (1400, "light")):
-        tab.screen(width, scheme, HEIGHT)
-        tab.wait(
-            "[innerWidth, +getComputedStyle(document.body).backgroundColor.match(/\\d+/) < 128]",
-            [width, scheme == "dark"],
-        )
-        if SCREENSHOTS:
-            tab.screenshot(f"{SCREENSHOTS}/{re.sub(r'[^a-z0-9]+', '-', name)[:50]}-{width}-{scheme}.png")
-
-        too_wide = "$$('html, .card, .table, .figures').filter(box => box.scrollWidth > box.clientWidth)"
-        assert tab.run(f"{too_wide}.map(box => box.innerText)") == [], (name, width)
-
-    assert not re.search(r"undefined|NaN|\[object", tab.run(text("main"))), name
-    assert tab.run("$$('main img, main b').length") == 0, name
 
 
 @pytest.mark.parametrize("backend", ["embedded", "bridge"])
@@ -331,9 +229,12 @@ def test_a_wrong_address_shows_the_reason(tab, shop):
         ("nowhere", "no such page"),
         ("topic?name=none", "Not found"),
         ("topics?skip=x", "skip"),
+        ("records?topic=orders&offset=1.x", "must be a number"),
+        ("records?topic=orders&partition=3", "Not found"),
     ):
         tab.open(shop.http_address, view)
         assert reason in tab.run(text(".error"))
+        assert tab.run(text("#live")) != "Live"
 
 
 def test_refreshes_follow_the_end_without_disturbing_the_user(tab):

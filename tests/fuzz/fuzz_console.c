@@ -7,8 +7,9 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    static const struct query_rules rules = {"topic, id, search, sort, skip, limit, offset, time, bytes",
-                                             "topic", "name, lag", 50, 500};
+    static const struct query_rules rules = {
+        "topic, id, search, sort, skip, limit, offset, time, bytes, in, read_bytes", "topic", "name, lag", 50,
+        500};
     const struct str all = {(const char *)data, (int32_t)size};
     struct http_pair pairs[QUERY_PAIRS_MAX];
     struct str rest = all;

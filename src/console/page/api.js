@@ -30,8 +30,9 @@ import { queryText } from "./address.js";
  * @typedef {{offset: string, timestamp: string | null, compression: string, key: Bytes | null,
  *     value: Bytes | null, headers_count: number, headers: {key: string, value: Bytes | null}[],
  *     problem?: string | null}} KafkaRecord
- * @typedef {{partition: number, partitions: number, start: string, end: string, next: string,
- *     records: KafkaRecord[]}} Records
+ * @typedef {{topic: string, partition: number, start: string, end: string, first: string, next: string,
+ *     read_bytes: number, records: KafkaRecord[]}} Records
+ * @typedef {{partition: number, count: string, end: string}} End
  *
  * @typedef {{step_ms: number, end: number, records_in: number[], bytes_in: number[], bytes_out: number[],
  *     latency_mean_ms: (number | null)[], latency_max_ms: (number | null)[]}} Traffic
@@ -46,7 +47,8 @@ import { queryText } from "./address.js";
  *         reason: string}[] | null}} Overview
  *
  * @typedef {{overview: Overview, topics: {topics: List<TopicRow>}, topic: Topic, records: Records,
- *     groups: {groups: List<GroupRow>, gateways: Gateway[]}, group: Group}} Routes
+ *     groups: {groups: List<GroupRow>, gateways: Gateway[]}, group: Group,
+ *     ends: {id: string, partitions: List<End>}}} Routes
  */
 
 const TIMEOUT_MS = 30_000;

@@ -8,9 +8,10 @@ const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\]
 const COLOURED_TOKENS_MAX = 20_000;
 const INDENT_LEVELS_MAX = 16;
 const HEX_ROW_BYTES = 8;
+const ODD_SHARE_MAX = 0.2; // of the characters of a line that is still shown as text
 
 /** @param {Bytes} bytes */
-function decode({ text, base64 = "" }) {
+export function decode({ text, base64 = "" }) {
     if (text !== undefined) return new TextEncoder().encode(text);
     return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
 }
@@ -31,9 +32,17 @@ function hexDump(data) {
     return lines.join("\n");
 }
 
+/** Replaces the escapes of characters beyond ASCII. @param {string} token */
+function readable(token) {
+    return token.replace(/\\\\|\\u([0-9a-f]{4})/gi, (whole, digits = "0") => {
+        const code = Number.parseInt(digits, 16);
+        return code > 0xa0 ? String.fromCharCode(code) : whole;
+    });
+}
+
 /** Indents valid JSON by its tokens: parsing would lose digits and repeated keys. @param {string} text */
 function indentedJson(text) {
-    const tokens = text.match(JSON_TOKEN) ?? [];
+    const tokens = text.match(JSON_TOKEN)?.map(readable) ?? [];
     const isColoured = tokens.length <= COLOURED_TOKENS_MAX;
     const newLine = (/** @type {number} */ level) => `\n${"  ".repeat(Math.min(level, INDENT_LEVELS_MAX))}`;
 
@@ -68,10 +77,25 @@ export function formatted(bytes, format) {
     return format === "json" ? indentedJson(text) : text;
 }
 
+/** Text with a few bytes that are none; false: it has too many. @param {Uint8Array} data */
+function nearlyText(data) {
+    let oddCount = 0;
+    const text = new TextDecoder().decode(data).replace(/[^\t\n\r -~\u00a0-\ufffc]/g, (character) => {
+        oddCount++;
+        return character === "\ufffd" ? character : `\\x${hex(Uint8Array.of(character.charCodeAt(0)))}`;
+    });
+    return oddCount <= data.length * ODD_SHARE_MAX && text;
+}
+
 /** The bytes for one line of a table. @param {Bytes | null} bytes */
 export function inline(bytes) {
     if (!bytes?.size) return el("i.muted", {}, bytes ? "empty" : "null");
 
     const selector = bytes.text === undefined ? "code.literal" : "code";
-    return el(selector, {}, bytes.text ?? hex(decode(bytes)), bytes.is_cut && "…");
+    return el(
+        selector,
+        {},
+        bytes.text ?? (nearlyText(decode(bytes)) || hex(decode(bytes))),
+        bytes.is_cut && "…",
+    );
 }

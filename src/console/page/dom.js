@@ -6,6 +6,14 @@
 
 const SVG_TAGS = new Set(["svg", "path", "line", "text", "rect", "circle"]);
 
+// These characters would reverse the text around them.
+const DIRECTIONS = /[\u202a-\u202e\u2066-\u2069]/g;
+
+/** @param {string} text */
+function visible(text) {
+    return text.replace(DIRECTIONS, (character) => `\\u${character.charCodeAt(0).toString(16)}`);
+}
+
 /**
  * Makes an element. Attributes and content that are false, null or undefined are left out.
  * @param {string} selector a tag with its classes, as in "td.number"
@@ -24,7 +32,7 @@ export function el(selector, attributes = {}, ...content) {
         if (value !== false && value != null) element.setAttribute(name, String(value));
     }
     for (const child of content.flat(2)) {
-        if (child) element.append(child);
+        if (child) element.append(typeof child === "string" ? visible(child) : child);
     }
     return element;
 }

@@ -5,7 +5,10 @@ export const UNKNOWN = "–";
 const EXACT = new Intl.NumberFormat("en-US");
 const ROUNDED = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
 const COMPACT = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3, notation: "compact" });
-const SIZE_UNITS = ["B", "kB", "MB", "GB", "TB", "PB"];
+const SIZE_UNITS = {
+    1000: ["B", "kB", "MB", "GB", "TB", "PB"],
+    1024: ["B", "KiB", "MiB", "GiB", "TiB", "PiB"],
+};
 
 /** An integer with all its digits. @param {string | number | bigint | null | undefined} value */
 export function count(value) {
@@ -22,13 +25,13 @@ export function rounded(value) {
     return (value < 100_000 ? ROUNDED : COMPACT).format(value);
 }
 
-/** @param {number | null | undefined} bytes */
-export function size(bytes) {
+/** @param {number | null | undefined} bytes @param {1000 | 1024} base */
+export function size(bytes, base = 1024) {
     if (bytes == null) return UNKNOWN;
 
     let unit = 0;
-    for (; bytes >= 999.5 && unit < SIZE_UNITS.length - 1; unit++) bytes /= 1000;
-    return `${ROUNDED.format(bytes)} ${SIZE_UNITS[unit]}`;
+    for (; bytes >= 999.5 && unit < SIZE_UNITS[base].length - 1; unit++) bytes /= base;
+    return `${ROUNDED.format(bytes)} ${SIZE_UNITS[base][unit]}`;
 }
 
 /** @param {number} ms */

@@ -8,10 +8,14 @@ import { groupView, groupsView } from "./groups.js";
 import { overviewView } from "./overview.js";
 import { button, empty } from "./parts.js";
 import { watchPlots } from "./plot.js";
+import { pressRecordButton } from "./record.js";
 import { addressOfField, recordsView } from "./records.js";
+import { dropSearch, resumeSearch, stopSearch, watchSearch } from "./search.js";
 import { topicView, topicsView } from "./topics.js";
 
 const REFRESH_MS = 2000;
+const REST_FACTOR = 4; // a view that loads slowly rests so many times as long
+const REST_MS_MAX = 30_000;
 const SOON_MS = 500;
 const TYPING_MS = 120;
 
@@ -62,7 +66,7 @@ function isHeld() {
 }
 
 function showLiveState() {
-    const state = isHeld() ? "Paused" : problem.firstChild ? "Retrying" : "Live";
+    const state = isHeld() ? "Paused" : problem.firstChild || find(".error") ? "Retrying" : "Live";
     update(live, state);
     live.className = state.toLowerCase();
 }
@@ -109,7 +113,7 @@ function redraw() {
 /** @param {boolean} isRefresh */
 async function load(isRefresh) {
     const { view, query } = currentAddress();
-    const ownTurn = turn;
+    const [ownTurn, beganMs] = [turn, performance.now()];
     const loading = VIEWS.get(view)?.load(query, isRefresh);
     const result =
         (await loading?.catch((error) => {
@@ -119,7 +123,8 @@ async function load(isRefresh) {
     if (ownTurn !== turn) return;
 
     // The first answer can lack the numbers that the server is still measuring.
-    const delayMs = isRefresh ? REFRESH_MS : SOON_MS;
+    const restMs = result instanceof ApiError ? 0 : (performance.now() - beganMs) * REST_FACTOR;
+    const delayMs = isRefresh ? Math.min(Math.max(REFRESH_MS, restMs), REST_MS_MAX) : SOON_MS;
     if (!(result instanceof ApiError) || result.isTemporary) schedule(refresh, delayMs);
     if (isRefresh && isHeld()) return;
 
@@ -145,6 +150,7 @@ function navigate(delayMs = 0) {
     const { view, query } = currentAddress();
     const page = VIEWS.get(view)?.page;
     const name = query.name ?? query.topic ?? query.id;
+    dropSearch();
 
     document.title = [name, page, "iggy-gateway-kafka"].filter(Boolean).join(" · ");
     for (const tab of document.querySelectorAll("nav a")) {
@@ -177,6 +183,9 @@ main.addEventListener("click", ({ target }) => {
     if (!(target instanceof Element)) return;
 
     if (target.id === "retry") navigate();
+    if (target.id === "search-stop") stopSearch();
+    else if (target.id === "search-on") resumeSearch();
+    if (target.matches(".actions button")) pressRecordButton(target);
     if (target.matches("footer a[href]")) target.closest(".card")?.scrollIntoView();
     if (!target.closest("a") && getSelection()?.isCollapsed) {
         target.closest("tbody tr")?.querySelector("a")?.click();
@@ -194,13 +203,19 @@ main.addEventListener("input", ({ target }) => {
 main.addEventListener("submit", (event) => {
     event.preventDefault();
     const field = /** @type {Element} */ (event.target).querySelector("input");
-    if (field) location.hash = addressOfField(field);
+    if (!field) return;
+
+    // The same search begins again.
+    const address = addressOfField(field);
+    dropSearch(true);
+    if (address === location.hash) navigate();
+    else location.hash = address;
 });
 
 addEventListener("keydown", (event) => {
     if (event.key === "Escape") find("#close")?.click();
 
-    const search = find(".search input");
+    const search = find(".search input, [name=search]");
     if (event.key === "/" && search && event.target !== search) {
         event.preventDefault();
         search.focus();
@@ -208,4 +223,5 @@ addEventListener("keydown", (event) => {
 });
 
 watchPlots(redraw);
+watchSearch(redraw);
 navigate();

@@ -45,7 +45,7 @@ function plots(traffic) {
         "div.plots",
         { "data-key": "plots" },
         plot("Records per second", traffic, rounded, [{ name: "produced", values: traffic.records_in }]),
-        plot("Throughput", traffic, (bytes) => `${size(bytes)}/s`, [
+        plot("Throughput", traffic, (bytes) => `${size(bytes, 1000)}/s`, [
             { name: "in", values: traffic.bytes_in },
             { name: "out", values: traffic.bytes_out },
         ]),

@@ -1,14 +1,45 @@
 // The panel that shows one record in full.
 
 import { addressWith } from "./address.js";
+import { ApiError } from "./api.js";
 import { formatsOf, formatted, inline } from "./bytes.js";
 import { el } from "./dom.js";
 import { count, dateTime, size } from "./format.js";
-import { empty, muted } from "./parts.js";
-
-export const VALUE_BYTES_MAX = 524_288;
+import { empty, link, muted } from "./parts.js";
+import { copy, download } from "./saving.js";
 
 const FORMAT_TITLES = { json: "JSON", text: "Text", hex: "Hex" };
+
+/** The record in the panel. @type {import("./saving.js").Saved | undefined} */
+let shownRecord;
+
+/** Does what a button of the panel says, and shows the result on it. @param {Element} button */
+export async function pressRecordButton(button) {
+    if (!shownRecord) return;
+
+    if (button.id === "download") {
+        await download(shownRecord).catch((error) => {
+            if (!(error instanceof ApiError)) throw error;
+            alert(`The download has failed: ${error.message}.`);
+        });
+        return;
+    }
+
+    const text = button.id === "copy-value" ? (shownRecord.value?.text ?? "") : JSON.stringify(shownRecord);
+    button.textContent = copy(text) ? "Copied" : "Not allowed";
+}
+
+/** @param {import("./saving.js").Saved} record @param {boolean} isMatch */
+function actions({ topic, partition, offset, value }, isMatch) {
+    return el(
+        "div.actions",
+        {},
+        el("button", { id: "copy-record", title: "With its key and headers, as JSON" }, "Copy record"),
+        value?.text && !value.is_cut && el("button", { id: "copy-value" }, "Copy value"),
+        value && el("button", { id: "download" }, "Download value"),
+        isMatch && link("Show its neighbours", "records", { topic, record: `${partition}-${offset}` }),
+    );
+}
 
 /** @param {[string, import("./dom.js").Content][]} lines */
 function pairs(lines) {
@@ -33,7 +64,12 @@ function valueSection(value, chosen) {
 
     return [
         el("header", {}, el("h3", {}, "Value ", muted(size(value.size))), el("div.choices", {}, choices)),
-        value.is_cut && el("p.notice.warning", {}, "The value is too long. This is only its beginning."),
+        value.is_cut &&
+            el(
+                "p.notice.warning",
+                {},
+                "The value is too long. This is only its beginning; a download has all.",
+            ),
         el("pre", {}, formatted(value, shown)),
     ];
 }
@@ -61,9 +97,10 @@ function contents({ key, value, timestamp, compression, headers, headers_count, 
 /**
  * @param {import("./api.js").Records} answer read from the record's offset
  * @param {string} offset
- * @param {string | undefined} format
+ * @param {import("./address.js").Query} query
  */
-export function recordPanel({ partition, records: [record] }, offset, format) {
+export function recordPanel({ topic, partition, records: [record] }, offset, { format, search }) {
+    shownRecord = record?.offset === offset ? { topic, partition, ...record } : undefined;
     const close = { id: "close", href: addressWith({ record: null }), "aria-keyshortcuts": "Escape" };
     return el(
         "aside.card",
@@ -74,7 +111,8 @@ export function recordPanel({ partition, records: [record] }, offset, format) {
             el("h2", {}, `Offset ${count(offset)} `, muted(`in partition ${partition}`)),
             el("a.button", close, "Close"),
         ),
-        record?.offset === offset
+        shownRecord && !record.problem && actions(shownRecord, Boolean(search)),
+        shownRecord
             ? contents(record, format)
             : empty(
                   "No record at this offset",

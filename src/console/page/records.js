@@ -4,7 +4,8 @@ import { addressWith } from "./address.js";
 import { get } from "./api.js";
 import { inline } from "./bytes.js";
 import { el } from "./dom.js";
-import { count, dateTime, size } from "./format.js";
+import { count, dateTime, plural, size } from "./format.js";
+import { readEnds, readPage } from "./listing.js";
 import {
     PAGE_ROWS,
     badge,
@@ -17,32 +18,23 @@ import {
     muted,
     table,
 } from "./parts.js";
-import { VALUE_BYTES_MAX, recordPanel } from "./record.js";
+import { recordPanel } from "./record.js";
+import { VALUE_BYTES_MAX } from "./saving.js";
+import { matchesOf, searchOf, searchProgress } from "./search.js";
 import { topicList } from "./topics.js";
 
 /** @typedef {import("./address.js").Query} Query */
 /** @typedef {import("./api.js").Records} Records */
-/** @typedef {import("./api.js").KafkaRecord & {partition: number}} Row */
+/** @typedef {import("./listing.js").Ends} Ends */
+/** @typedef {import("./listing.js").Page} Page */
+/** @typedef {import("./listing.js").Row} Row */
 
-const MERGED_PARTITIONS_MAX = 16; // each partition costs a request
-const PREVIEW_BYTES = 200;
+const SEARCHED_PARTS = { "": "Anywhere", key: "Key", value: "Value", header: "Header" };
 const NO_POSITION = { offset: null, time: null, before: null, order: null, record: null };
 
 const chooseTopic = topicList("Records", " · choose one to see its records", (topic) =>
     link(topic, "records", { topic }),
 );
-
-/** Reads the chosen partition, or all partitions of a small topic. @param {Query} query */
-async function readPartitions({ topic, partition, offset, time, before }) {
-    const values = { topic, offset, time, before, limit: PAGE_ROWS, bytes: PREVIEW_BYTES };
-    const answers = [await get("records", { ...values, partition })];
-
-    const { partitions } = answers[0];
-    while (!partition && partitions <= MERGED_PARTITIONS_MAX && answers.length < partitions) {
-        answers.push(await get("records", { ...values, partition: answers.length }));
-    }
-    return answers;
-}
 
 /**
  * The last result of a request, which is reused while the user reads.
@@ -58,29 +50,30 @@ function lastResult() {
     };
 }
 
-/** @type {ReturnType<typeof lastResult<Records[]>>} */
+/** @type {ReturnType<typeof lastResult<{ends: Ends, page: Page | undefined}>>} */
 const lastList = lastResult();
 /** @type {ReturnType<typeof lastResult<Records>>} */
 const lastRecord = lastResult();
+
+/** The topic and records that the list had last. @type {{topic: string, rows: Row[]}} */
+let listed = { topic: "", rows: [] };
+
+/** @param {Row} row */
+function idOf(row) {
+    return `${row.partition}-${row.offset}`;
+}
 
 /** @param {Query} query */
 function orderOf({ order, offset, time }) {
     return order ?? (offset || time ? "oldest" : "newest");
 }
 
-/** @param {Records[]} answers @param {Query} query @returns {Row[]} */
-function rowsOf(answers, query) {
-    const rows = answers.flatMap(({ partition, records }) =>
-        records.map((record) => ({ ...record, partition })),
-    );
-    const field = answers.length > 1 && !query.offset ? "timestamp" : "offset";
-
-    rows.sort((a, b) => Number(BigInt(a[field] ?? 0) - BigInt(b[field] ?? 0)));
-    return (orderOf(query) === "newest" ? rows.reverse() : rows).slice(0, PAGE_ROWS);
-}
-
 /** The address that a field of the controls selects. @param {{name: string, value: string}} field */
 export function addressOfField({ name, value }) {
+    if (name === "in") return addressWith({ in: value || null });
+    if (name === "search") {
+        return addressWith({ search: value || null, offset: null, before: null, order: null, record: null });
+    }
     if (name === "partition") {
         return addressWith({
             partition: value || null,
@@ -95,28 +88,37 @@ export function addressOfField({ name, value }) {
     return addressWith({ ...NO_POSITION, [name]: value ? position : null });
 }
 
-/** @param {Records[]} answers @param {Query} query @param {boolean} isFollowing */
-function controls(answers, { offset = "", time }, isFollowing) {
-    const { partition, partitions } = answers[0];
-    const options = Array.from({ length: partitions }, (_, index) =>
-        el("option", { value: index, selected: answers.length === 1 && index === partition }, String(index)),
+/** @param {string} name @param {[string, string][]} titles by their values @param {string} chosen */
+function choice(name, titles, chosen) {
+    const options = titles.map(([value, title]) =>
+        el("option", { value, selected: value === chosen }, title),
     );
-    const all = partitions > 1 && partitions <= MERGED_PARTITIONS_MAX && el("option", { value: "" }, "All");
+    return el("select", { name }, options);
+}
+
+/** @param {Ends} ends @param {Query} query @param {boolean} isFollowing */
+function controls({ all }, { partition = "", offset = "", time, search = "", in: part = "" }, isFollowing) {
+    /** @type {[string, string][]} */
+    const partitions = Array.from({ length: all }, (_, index) => [String(index), String(index)]);
+    if (all > 1) partitions.unshift(["", "All"]);
 
     /** @param {string} label @param {import("./dom.js").Attributes} attributes */
-    const form = (label, attributes) =>
-        el("form", {}, el("label", {}, label, el("input", attributes)), el("button", {}, "Go"));
+    const form = (label, attributes, action = "Go") =>
+        el("form", {}, el("label", {}, label, el("input", attributes)), el("button", {}, action));
+    const oneOffset = offset.includes(".") ? "" : offset;
     const localTime = time ? dateTime(time).slice(0, 19).replace(" ", "T") : "";
 
     return el(
         "div.controls",
         {},
-        el("label", {}, "Partition", el("select", { name: "partition" }, all, options)),
-        form("From offset", { name: "offset", value: offset, inputmode: "numeric", pattern: "[0-9, ]*" }),
+        el("label", {}, "Partition", choice("partition", partitions, partition)),
+        el("label", {}, "Look in", choice("in", Object.entries(SEARCHED_PARTS), part)),
+        form("For this exact text", { name: "search", value: search, maxlength: 255 }, "Search"),
+        form("From offset", { name: "offset", value: oneOffset, inputmode: "numeric", pattern: "[0-9, ]*" }),
         form("From time", { name: "time", value: localTime, type: "datetime-local", step: 1 }),
         el(
             "a.button",
-            { href: addressWith(NO_POSITION), "aria-current": isFollowing },
+            { href: addressWith({ ...NO_POSITION, search: null }), "aria-current": isFollowing },
             isFollowing ? "Following the end" : "Follow the end",
         ),
     );
@@ -124,11 +126,10 @@ function controls(answers, { offset = "", time }, isFollowing) {
 
 /** @param {Row[]} rows @param {string | undefined} open */
 function recordTable(rows, open) {
-    const idOf = (/** @type {Row} */ row) => `${row.partition}-${row.offset}`;
     const today = dateTime(Date.now()).slice(0, 11);
 
     return table(rows, idOf, [
-        { title: "Partition", style: "number.muted.wide", cell: (row) => String(row.partition) },
+        { title: "Partition", style: "number.muted", cell: (row) => String(row.partition) },
         {
             title: "Offset",
             style: "number",
@@ -139,7 +140,7 @@ function recordTable(rows, open) {
                     count(row.offset),
                 ),
         },
-        { title: "Time", style: "muted.wide", cell: (row) => dateTime(row.timestamp).replace(today, "") },
+        { title: "Time", style: "muted", cell: (row) => dateTime(row.timestamp).replace(today, "") },
         { title: "Key", style: "key", cell: (row) => inline(row.key) },
         {
             title: "Value",
@@ -150,47 +151,96 @@ function recordTable(rows, open) {
     ]);
 }
 
-/** @param {Records[]} answers @param {Query} query */
-function footer(answers, query) {
-    if (answers.length > 1) return el("footer", {}, muted("Choose a partition to page through its records."));
-
-    const { start, end, next, records } = answers[0];
-    const before = records[0]?.offset ?? next;
+/** @param {Ends} ends @param {Page} page @param {Query} query */
+function footer({ chosen }, { older, newer }, query) {
+    const records = count(chosen.reduce((sum, ends) => sum + BigInt(ends.count), 0n));
+    const where =
+        chosen.length === 1
+            ? `· end offset ${count(chosen[0].end)}`
+            : `in ${plural(chosen.length, "partition")}`;
     const moved = { ...NO_POSITION, order: orderOf(query) };
     return el(
         "footer",
         {},
-        muted(`Start offset ${count(start)} · end offset ${count(end)}`),
-        button("Older", BigInt(before) > BigInt(start) && addressWith({ ...moved, before })),
-        button("Newer", BigInt(next) < BigInt(end) && addressWith({ ...moved, offset: next })),
+        muted(`${records} records ${where}`),
+        button("Older", older && addressWith({ ...moved, before: older })),
+        button("Newer", newer && addressWith({ ...moved, offset: newer })),
     );
 }
 
+/** @param {Row[]} rows oldest first @param {Query} query */
+function orderedTable(rows, query) {
+    return recordTable(orderOf(query) === "newest" ? [...rows].reverse() : rows, query.record);
+}
+
+/** @param {Ends} ends @param {Page} page @param {Query} query */
+async function listContent(ends, page, query) {
+    const isAtEnd = !(query.offset || query.time || query.before);
+    const target = ends.chosen.length === 1 ? `${ends.name} -p ${ends.chosen[0].partition}` : ends.name;
+    const example = isAtEnd && !page.rows.length && (await kcatCommand(`-P -t ${target}`, "echo hello"));
+    if (example)
+        return () => empty("No records yet", "New records appear here as they arrive.", command(example));
+
+    return () => [
+        page.rows.length
+            ? orderedTable(page.rows, query)
+            : empty("No records at this position", "Try another offset or time, or follow the end."),
+        footer(ends, page, query),
+    ];
+}
+
+/** @param {Ends} ends @param {Query} query */
+function searchContent(ends, query) {
+    const search = searchOf(query, ends);
+    const none = () =>
+        search.cursors.length
+            ? empty("Nothing found so far", "Some records have not been searched yet.")
+            : empty(
+                  "No record matches",
+                  `No searched record has “${query.search}”. Upper and lower case differ.`,
+              );
+    return () => [
+        searchProgress(search),
+        search.rows.length ? orderedTable(matchesOf(search), query) : none(),
+    ];
+}
+
+/** A link to a record that is not in the list shows its neighbours. @param {Query} query @param {string[]} open */
+function withNeighbours(query, [record, partition, offset]) {
+    const isListed = listed.topic === query.topic && listed.rows.some((row) => idOf(row) === record);
+    if (isListed || query.search || query.offset || query.time || query.before) return query;
+
+    const changes = { partition, before: String(BigInt(offset) + BigInt(PAGE_ROWS / 2) + 1n) };
+    history.replaceState(null, "", addressWith(changes));
+    return { ...query, ...changes };
+}
+
 /** @type {import("./parts.js").View} */
-export async function recordsView(query, isRefresh) {
-    const { topic, partition, offset, time, before, record, format } = query;
-    if (!topic) return chooseTopic(query, isRefresh);
+export async function recordsView(asked, isRefresh) {
+    if (!asked.topic) return chooseTopic(asked, isRefresh);
+
+    const open = asked.record?.match(/^(\d+)-(\d+)$/);
+    const query = open ? withNeighbours(asked, open) : asked;
+    const { topic = "", partition, offset, time, before, record, search } = query;
 
     // The list stands still while a record is open or the keyboard is in the list.
-    const open = record?.match(/^(\d+)-(\d+)$/);
     const isHeld = Boolean(open || document.querySelector(".records tbody :focus-visible"));
-    const answers = await lastList([topic, partition, offset, time, before], isHeld, () =>
-        readPartitions(query),
+    const { ends, page } = await lastList(
+        [topic, partition, offset, time, before, search],
+        isHeld,
+        async () => {
+            const ends = await readEnds(query);
+            return { ends, page: search ? undefined : await readPage(query, ends) };
+        },
     );
+    listed = { topic, rows: page?.rows ?? [] };
+
     const opened =
         open &&
         (await lastRecord([topic, record], isRefresh, () =>
             get("records", { topic, partition: open[1], offset: open[2], limit: 1, bytes: VALUE_BYTES_MAX }),
         ));
-
-    const rows = rowsOf(answers, query);
-    const isAtEnd = !(offset || time || before);
-    const target = answers.length === 1 ? `${topic} -p ${answers[0].partition}` : topic;
-    const example = isAtEnd && !rows.length && (await kcatCommand(`-P -t ${target}`, "echo hello"));
-    const none = () =>
-        example
-            ? empty("No records yet", "New records appear here as they arrive.", command(example))
-            : empty("No records at this position", "Try another offset or time, or follow the end.");
+    const content = page ? await listContent(ends, page, query) : searchContent(ends, query);
 
     return () => [
         heading(topic, [
@@ -198,17 +248,12 @@ export async function recordsView(query, isRefresh) {
             " · ",
             link("About this topic", "topic", { name: topic }),
         ]),
-        controls(answers, query, isAtEnd && !isHeld),
+        controls(ends, query, !(offset || time || before || search || isHeld)),
         el(
             "div.records",
             {},
-            el(
-                "section.card",
-                {},
-                rows.length ? recordTable(rows, record) : none(),
-                !example && footer(answers, query),
-            ),
-            opened && recordPanel(opened, open[2], format),
+            el("section.card", {}, content()),
+            opened && recordPanel(opened, open[2], query),
         ),
     ];
 }

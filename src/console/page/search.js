@@ -1,0 +1,173 @@
+// Searches the chosen partitions in rounds, one request at a time. The server keeps no state of a search,
+// so it ends when the page stops asking.
+
+import { currentAddress } from "./address.js";
+import { ApiError, get } from "./api.js";
+import { el } from "./dom.js";
+import { count, plural, size } from "./format.js";
+import { PREVIEW_BYTES, compareTimes, placeAfter, placeOf, rowsOf } from "./listing.js";
+import { bar, muted } from "./parts.js";
+
+/** @typedef {import("./address.js").Query} Query */
+
+/**
+ * left, searched: numbers of offsets. pause: why the search waits for the user; "" while it runs.
+ * @typedef {{partition: number, place: import("./listing.js").Place, end: bigint, left: bigint}} Cursor
+ * @typedef {{query: Query, cursors: Cursor[], rows: import("./listing.js").Row[], searched: bigint,
+ *     readBytes: number, stepBytes: number, pause: string, isAsking: boolean}} Search
+ */
+
+// A search pauses after so many matches or bytes.
+const MATCHES_MAX = 100;
+const READ_BYTES_MAX = 4 * 2 ** 30;
+
+// The first round looks at the ends of all partitions. Later ones read more with each request.
+const STEP_BYTES_MIN = 2 ** 18;
+const STEP_BYTES_MAX = 2 ** 25;
+const SLOW_STEP_MS = 1000;
+const REDRAW_MS = 250;
+
+/** @type {Search | undefined} */
+let current;
+let redraw = () => {};
+
+/** @param {() => void} onProgress */
+export function watchSearch(onProgress) {
+    redraw = onProgress;
+}
+
+/** @param {Query} query */
+function keyOf({ topic, partition, search, in: part, offset, time, before }) {
+    return JSON.stringify([topic, partition, search, part, offset, time, before]);
+}
+
+/** Ends the search unless the address still shows it. @param {boolean} [isForced] */
+export function dropSearch(isForced) {
+    const { view, query } = currentAddress();
+    if (isForced || view !== "records" || (current && keyOf(query) !== keyOf(current.query)))
+        current = undefined;
+}
+
+/** One request for the first partition in the queue. @param {Search} search @param {number} limit */
+async function step(search, limit) {
+    const { topic, search: text, in: part } = search.query;
+    const [cursor] = search.cursors;
+    const { partition, place } = cursor;
+    const beganMs = performance.now();
+    const answer = await get("records", {
+        ...{ topic, partition, search: text, in: part || null, limit },
+        ...{ ...place, bytes: PREVIEW_BYTES, read_bytes: search.stepBytes },
+    });
+    if (performance.now() - beganMs > SLOW_STEP_MS) {
+        search.stepBytes = Math.max(search.stepBytes / 8, STEP_BYTES_MIN);
+    }
+
+    search.rows.push(...rowsOf(answer));
+    search.readBytes += answer.read_bytes;
+    search.searched += BigInt(answer.next) - BigInt(answer.first);
+
+    // Records that arrive during the search do not keep it running.
+    const after = placeAfter(place, answer);
+    const left = place.before
+        ? BigInt(answer.first) - BigInt(answer.start)
+        : cursor.end - BigInt(answer.next);
+    search.cursors.shift();
+    if (after && left > 0n) search.cursors.push({ ...cursor, place: after, left });
+}
+
+/** @param {Search} search */
+async function run(search) {
+    const [matchesUntil, bytesUntil] = [search.rows.length + MATCHES_MAX, search.readBytes + READ_BYTES_MAX];
+    const goesOn = () => search === current && !search.pause && search.cursors.length > 0;
+    let drawnMs = performance.now();
+
+    while (goesOn()) {
+        const partitions = search.cursors.length;
+        for (let turn = 0; turn < partitions && goesOn(); turn++) {
+            await step(search, Math.ceil(MATCHES_MAX / partitions));
+            if (search.readBytes >= bytesUntil) search.pause = `Paused after ${size(READ_BYTES_MAX)}`;
+            if (performance.now() - drawnMs < REDRAW_MS) continue;
+
+            redraw();
+            drawnMs = performance.now();
+        }
+
+        if (search.rows.length >= matchesUntil) search.pause ||= "Paused after many matches";
+        search.stepBytes = Math.min(search.stepBytes * 4, STEP_BYTES_MAX);
+    }
+}
+
+export async function resumeSearch() {
+    const search = current;
+    if (!search) return;
+
+    search.pause = "";
+    if (!search.isAsking) {
+        search.isAsking = true;
+        await run(search).catch((error) => {
+            if (!(error instanceof ApiError)) throw error;
+            search.pause = `Failed: ${error.message}`;
+        });
+        search.isAsking = false;
+    }
+    redraw();
+}
+
+export function stopSearch() {
+    if (current) current.pause = "Stopped";
+    redraw();
+}
+
+/** The search of the address, which begins with the first call. @param {Query} query */
+export function searchOf(query, /** @type {import("./listing.js").Ends} */ { chosen }) {
+    if (current && keyOf(current.query) === keyOf(query)) return current;
+
+    const cursors = chosen
+        .map((ends) => ({
+            partition: ends.partition,
+            place: placeOf(query, ends),
+            end: BigInt(ends.end),
+            left: BigInt(ends.count),
+        }))
+        .filter((cursor) => cursor.left > 0n);
+    /** @type {Search} */
+    const search = {
+        ...{ query, cursors, rows: [], searched: 0n, readBytes: 0 },
+        ...{ stepBytes: STEP_BYTES_MIN, pause: "", isAsking: false },
+    };
+
+    // The user may have gone on while the ends were read.
+    if (keyOf(currentAddress().query) === keyOf(query)) {
+        current = search;
+        resumeSearch();
+    }
+    return search;
+}
+
+/** Oldest first. @param {Search} search */
+export function matchesOf({ rows }) {
+    return rows.sort((a, b) => compareTimes(a, b) || Number(BigInt(a.offset) - BigInt(b.offset)));
+}
+
+/** @param {Search} search */
+export function searchProgress({ cursors, rows, searched, readBytes, pause }) {
+    const all = cursors.reduce((sum, cursor) => sum + cursor.left, searched);
+    const isDone = !cursors.length;
+    const state = isDone ? "Finished" : pause || "Searching";
+    const part = `${count(searched)} of ${count(all)} records · ${size(readBytes)} read`;
+    const action = pause
+        ? el("button", { id: "search-on" }, "Search on")
+        : el("button", { id: "search-stop" }, "Stop");
+
+    return el(
+        "header.progress",
+        { "data-key": "progress" },
+        el(
+            "div",
+            {},
+            el("strong", { role: "status" }, state),
+            muted(` · ${plural(rows.length, "result")} in ${part}`),
+        ),
+        !isDone && [bar(Number(searched) / Number(all)), action],
+    );
+}
