@@ -1,10 +1,10 @@
-"""Fair fetches (D2-4) and long group ids (D12-3), wherever records and offsets can be stored."""
+"""Fair fetches (D2-4), long and empty group ids (D12-3, D12-12), wherever records and offsets are stored."""
 
 import contextlib
 import struct
 
 import pytest
-from asks import commit, commits, write
+from asks import commit, commits, try_commit, write
 from bridge import Bridge
 from confluent_kafka import Consumer
 from gateways import Gateways
@@ -142,3 +142,17 @@ def test_librdkafka_reads_and_commits_with_a_long_group_id(server):
 
         member.commit(record, asynchronous=False)
         assert commits(conn, group) == {(topic, 0): 1}
+
+
+def test_the_empty_group_id_has_no_offsets_and_takes_none(server):
+    """A consumer that assigns its partitions asks for these offsets before it reads, and ends at an error."""
+    with connect(server) as conn:
+        topic = new_topic(conn)
+        assert conn.rq("FindCoordinator", 2, {"key": "", "type": 0})["err"] == 0
+        for version in (1, 5):
+            answer = conn.rq("OffsetFetch", version, {"group": "", "topics": [{"name": topic, "parts": [0]}]})
+            assert answer.get("err", 0) == 0
+            assert [(one["off"], one["err"]) for one in answer["topics"][0]["parts"]] == [(-1, 0)]
+
+        assert try_commit(conn, "", topic, 1)["err"] == INVALID_GROUP_ID
+        assert commits(conn, "") == {}

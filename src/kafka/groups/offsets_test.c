@@ -227,8 +227,8 @@ TEST(several_groups_are_answered_in_order_and_one_spoils_no_other) { /* D12-10, 
         {.group_id = STR("lost"), .member_id = STR_NULL, .topics_count = -1},
         {.group_id = STR("g"), .member_id = STR("who"), .member_epoch = 9, .topics_count = -1},
     };
-    const int16_t codes[] = {0, 14, 24, 14, 0};
-    const int32_t topics[] = {1, 0, 0, 0, 2};
+    const int16_t codes[] = {0, 14, 0, 14, 0};
+    const int32_t topics[] = {1, 0, 1, 0, 2};
     struct offset_fetch_req in = {.groups = groups, .groups_count = COUNT_OF(groups)};
     for (int16_t version = 8; version <= 9; version++) {
         struct call c;
@@ -242,6 +242,7 @@ TEST(several_groups_are_answered_in_order_and_one_spoils_no_other) { /* D12-10, 
         }
         CHECK_EQ(out->groups[0].topics[0].partitions[0].committed_offset, 17);
         CHECK_EQ(out->groups[0].topics[0].partitions[1].committed_offset, -1);
+        CHECK_EQ(out->groups[2].topics[0].partitions[0].committed_offset, -1); /* D12-12 */
         call_close(&c);
     }
 }

@@ -9,6 +9,7 @@
  * - Earlier requests of the connection are answered first, so a client that commits and then fetches gets what it has committed.
  * - A partition without a committed offset gets -1 and no error (D12-12). An offset that could not be read must not look like that, because the consumer
  *   would start again. It is an error for the whole group: at the top from v2 on, on each partition in v1 (D12-13).
+ * - The empty group id has no offsets, and is no error: a consumer with that id asks before it reads (D12-12).
  * - Null topics (v2+) ask for all committed offsets of the group (D12-11).
  * - v9: a member of a consumer group that names itself must exist and have this epoch (D11-95). require_stable (v7+) has no effect (D12-14).
  * - v10 names topics by id, and is not served.
@@ -161,11 +162,17 @@ static void offset_fetch_next(struct offset_fetch *f) {
     for (; f->at < f->groups_count; f->at++) {
         struct str id = f->groups[f->at].group_id;
         int16_t code = request_refusal(f->request, id);
+        f->answers[f->at].group_id = id;
+        if (!code && id.len == 0 && !request_has_stub(f->request)) {
+            if (f->groups[f->at].topics_count > 0 && !group_fill(f, NULL, KERR_NONE))
+                return;
+            continue;
+        }
+
         if (!code && (id.len < 1 || id.len > BACKEND_GROUP_BYTES_MAX))
             code = KERR_INVALID_GROUP_ID;
         if (!code && f->checks)
             code = kerr_of_group(f->checks[f->at].call.outcome);
-        f->answers[f->at].group_id = id;
         if (!code) {
             offset_fetch_read(f, &f->groups[f->at]);
             return;
