@@ -26,13 +26,16 @@ const struct api *api_find(int16_t key) {
     return NULL;
 }
 
+bool api_has_users(const struct request *r) {
+    return r->kafka->access && (r->listener->has_logins || r->listener->principals);
+}
+
 bool api_is_served(const struct api *a, const struct request *r) {
-    const struct access *access =
-        r->listener->has_logins || r->listener->principals ? r->kafka->access : NULL;
+    const struct access *access = api_has_users(r) ? r->kafka->access : NULL;
     if (a->handle == delete_records_handle)
         return r->kafka->settings.backend->ops->trim != NULL;
     if (a->handle == describe_acls_handle)
-        return access && access_shows_permissions(access);
+        return access ? access_shows_permissions(access) : !request_has_stub(r);
     if (a->handle == create_acls_handle || a->handle == delete_acls_handle)
         return access && access_has_users(access);
     return true;

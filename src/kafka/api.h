@@ -21,6 +21,9 @@ const struct api *api_all(int32_t *count_out); /* in key order */
 /* NULL: not served. */
 const struct api *api_find(int16_t key);
 
-/* False: the backend does not support it, or it is about ACLs and the listener has no users. Then it is treated as an unknown API (B-30, B-34). */
+/* Whether the clients of the request's listener are users, by a login or by a certificate. */
+bool api_has_users(const struct request *r);
+
+/* False: the backend does not support it, or it changes ACLs and the listener has no users. Then it is treated as an unknown API (B-30, B-34). */
 bool api_is_served(const struct api *a, const struct request *r);
 #endif

@@ -366,7 +366,7 @@ TEST(each_listener_has_its_own_limit_of_connections) {
     rig_close(&rig);
 }
 
-static const uint8_t of_logins[] = {17, 29, 30, 31, 36}; /* listed only where clients log in */
+static const uint8_t of_logins[] = {17, 30, 31, 36}; /* listed only where clients log in */
 
 TEST(api_versions_lists_what_is_served_in_key_order) { /* B-30, B-31 */
     struct rig rig;

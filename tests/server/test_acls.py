@@ -9,6 +9,7 @@ TOPIC, GROUP, CLUSTER = 2, 3, 4
 ANY, ALL, READ, WRITE, DESCRIBE = 1, 2, 3, 4, 8
 MATCH, LITERAL, PREFIXED = 2, 3, 4
 DENY = 2
+SECURITY_DISABLED = 54
 SHA_256, SHA_512 = 1, 2
 PASSWORD = "bob-secret"
 
@@ -44,11 +45,11 @@ def codes(answer):
     return [result["err"] for result in answer["results"]]
 
 
-def test_they_are_listed_and_served_only_where_clients_log_in():
+def test_they_take_effect_only_where_clients_log_in():
     first = free_ports()
     listeners = f"SASL_PLAINTEXT://127.0.0.1:{first},PLAINTEXT://127.0.0.1:{first + 1}"
     with Server(LISTENERS=listeners, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD):
-        for port, keys in ((first, set(ACLS.values())), (first + 1, {48, 50, 51})):
+        for port, keys in ((first, set(ACLS.values())), (first + 1, {29, 48, 50, 51})):
             conn = Conn(f"127.0.0.1:{port}")
             listed = {entry["key"] for entry in conn.rq("ApiVersions", 0, {})["keys"]}
             assert listed & set(ACLS.values()) == keys
@@ -56,8 +57,22 @@ def test_they_are_listed_and_served_only_where_clients_log_in():
         assert conn.rq("DescribeUserScramCredentials", 0, {"users": [{"name": ROOT_USER}]})["results"][0]["err"] == 91
         keys = {"name": ROOT_USER, "mech": 1, "salt": b"salt", "salted": b"p" * 32}
         assert conn.rq("AlterUserScramCredentials", 0, {"upsertions": [keys]})["results"][0]["err"] == 35
-        conn.send("DescribeAcls", 1, {"type": ANY})
+        conn.send("CreateAcls", 1, {"acls": [acl("dave", READ)]})
         assert conn.recv() == CLOSED
+
+
+def test_a_listener_without_logins_shows_no_acls_and_says_that_security_is_off():  # D13-40
+    first = free_ports()
+    listeners = f"SASL_PLAINTEXT://127.0.0.1:{first},PLAINTEXT://127.0.0.1:{first + 1}"
+    with Server(LISTENERS=listeners, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD) as server:
+        assert codes(log_in(server).rq("CreateAcls", 3, {"acls": [acl("dave", READ)]})) == [0]
+
+        conn = Conn(f"127.0.0.1:{first + 1}")
+        for version in (1, 2, 3):
+            answer = conn.rq("DescribeAcls", version, {"type": ANY, "pattern": ANY})
+            assert answer != CLOSED
+            assert (answer["err"], answer["resources"]) == (SECURITY_DISABLED, [])
+            assert "IGGY_KAFKA_SASL_ENABLED" in answer["msg"]
 
 
 @pytest.mark.parametrize("version", [1, 2, 3])

@@ -5,8 +5,11 @@
  *
  * A user sees its own ACLs, or those of all users with the right to read users. Where ACLs can be deleted, only
  * those are listed that DeleteAcls would remove.
+ *
+ * A listener without users answers as Kafka without an authorizer. Tools take only that error for "no ACLs".
  */
 #include "kafka/logins/acl_list.h"
+#include "kafka/logins/login.h"
 #include "kafka/logins/user_admin.h"
 
 #define USER_BYTES_MAX ((size_t)8 << 20) /* permissions and ACLs of one user */
@@ -110,6 +113,13 @@ void describe_acls_handle(struct request *r) {
     struct describing_acls *d = request_array(r, struct describing_acls, 1);
     if (!d)
         return;
+
+    if (!api_has_users(r)) {
+        d->out.error_code = KERR_SECURITY_DISABLED;
+        d->out.error_message = STR("This listener has no logins, and so no ACLs. See " LOGINS_SETTING ".");
+        describe_acls_reply(r, &d->out);
+        return;
+    }
 
     if (access_verdict(r->user, &(struct question){.action = ACTION_READ_USERS}) == VERDICT_DENIED) {
         d->out.error_code = KERR_CLUSTER_AUTHORIZATION_FAILED;
