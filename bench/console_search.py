@@ -62,10 +62,12 @@ def produce_rate(server: Server, records: int) -> float:
 
 def rate_beside_search(browser: Browser, server: Server, records: int) -> float:
     """The search begins again whenever it has finished."""
-    browser.run(f"{SUBMIT}; window.again = setInterval(() => {STATUS} === 'Finished' && {SUBMIT}, 20)")
+    step = f"const now = {STATUS}; if (now === 'Finished' && before !== now) {SUBMIT}; before = now"
+    browser.run(f"let before; window.again = setInterval(() => {{ {step} }}, 20)")
+    browser.wait(STATUS, "Searching")
     rate = produce_rate(server, records)
     browser.run("clearInterval(again)")
-    browser.wait(STATUS, "Finished")
+    browser.wait(f"[{STATUS}, $$('tbody tr').length]", ["Finished", 1])
     return rate
 
 

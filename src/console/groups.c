@@ -59,10 +59,11 @@ static void row_add_lag(const struct row_tally *tally, const struct snapshot_gro
             row->lag += snapshot_lag(s, &offsets->parts[i]);
 
     /* Assignments are hidden together with the members. */
+    row->may_lag_more = row->members_count < 0 && row->topics_count == 0;
     for (const struct snapshot_assigned *one = g->uncommitted; one && row->members_count >= 0;
          one = one->next)
         if (row_add_topic(tally, g, row, one->topic) && !snapshot_is_empty(s, one->topic, one->partition))
-            row->lag = -1;
+            row->may_lag_more = true;
 }
 
 struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struct str topic) {
@@ -90,11 +91,12 @@ struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struc
     return rows;
 }
 
-/* A lag that is not known comes between 1 and 0. */
 static int compare_lag(const void *left, const void *right) {
     const struct group_row *a = left, *b = right;
-    const int64_t a_lag = a->lag > 0 ? a->lag : -1 - a->lag, b_lag = b->lag > 0 ? b->lag : -1 - b->lag;
-    return a_lag == b_lag ? str_compare(a->name, b->name) : (a_lag < b_lag) - (a_lag > b_lag);
+    if (a->lag != b->lag)
+        return a->lag < b->lag ? 1 : -1;
+    return a->may_lag_more == b->may_lag_more ? str_compare(a->name, b->name)
+                                              : b->may_lag_more - a->may_lag_more;
 }
 
 void group_rows_sort_by_lag(struct group_rows *rows) {
@@ -108,7 +110,8 @@ json_t *group_row_show(const void *rows, int64_t index) {
     return SHOWN_OBJECT({"id", shown_name(group_id_of(row->name, id))}, {"name", shown_name(row->name)},
                         {"state", json_string(row->state)}, {"members", shown_count(row->members_count)},
                         {"coordinator", shown_count(row->coordinator)},
-                        {"topics", shown_count(row->topics_count)}, {"lag", shown_exact(row->lag)});
+                        {"topics", shown_count(row->topics_count)},
+                        {"lag", shown_exact(row->may_lag_more ? -1 : row->lag)});
 }
 
 json_t *route_groups(struct visit *v) {

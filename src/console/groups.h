@@ -10,8 +10,8 @@ struct group_row {
     struct str name;
     const char *state;
     int64_t members_count; /* -1: hidden */
-    int64_t topics_count;
-    int64_t lag; /* -1: not known, because an assigned partition has records and no commit */
+    int64_t topics_count, lag;
+    bool may_lag_more; /* an assigned partition has records and no commit */
     int32_t coordinator;
 };
 

@@ -15,6 +15,7 @@
 #define READ_BYTES        (128 << 10) /* from the backend at a time */
 #define SEARCH_READ_BYTES (1 << 20)
 #define RECORDS_BYTES_MAX 1040000
+#define EMPTY_READS_MAX   3
 #define DROPPED_MAX       1000 /* surplus records, after which a smaller window is read instead */
 
 /* As JSON, a byte of a name takes at most 6 bytes, and a byte of a key or header at most 2. */
@@ -109,6 +110,12 @@ static bool window_may_read(const struct record_window *w) {
     return w->read_bytes < w->visit->query.read_bytes;
 }
 
+static void window_count(struct record_window *w, int64_t from, int64_t until, int64_t read_bytes) {
+    w->batches_from = w->read_bytes == 0 ? from : w->batches_from;
+    w->batches_until = until;
+    w->read_bytes += read_bytes;
+}
+
 /* Takes over the reference of record. */
 static void window_add(struct record_window *w, int64_t offset, json_t *record) {
     const int64_t bytes = (int64_t)shown_size(record);
@@ -146,9 +153,7 @@ static enum status window_add_batch(struct record_window *w, const struct batch 
         return st;
 
     const int64_t end = b->base_offset + b->last_offset_delta + 1;
-    w->batches_from = w->read_bytes == 0 ? b->base_offset : w->batches_from;
-    w->batches_until = end;
-    w->read_bytes += BATCH_HEADER_BYTES + (int64_t)body.len;
+    window_count(w, b->base_offset, end, BATCH_HEADER_BYTES + (int64_t)body.len);
 
     /* One look at the whole batch is much faster than one at each record. */
     const int32_t count = q->search.len <= 0 || bytes_contain(body, q->search) ? b->records_count : 0;
@@ -193,34 +198,50 @@ static void release_on_loop(struct kafka *k, struct ask *a) {
     backend_read_release(k->settings.backend, &a->read);
 }
 
-static enum status window_read(struct record_window *w) {
+/* One call of the backend. */
+static enum status window_read_once(struct record_window *w) {
     const struct visit *v = w->visit;
     const bool is_search = v->query.search.len > 0;
+    const int32_t bytes_max = is_search && w->until - w->next > 1 ? SEARCH_READ_BYTES : READ_BYTES;
+    struct backend_read_part part = {.topic = v->query.topic,
+                                     .partition = (int32_t)v->query.partition,
+                                     .bytes_max = bytes_max,
+                                     .offset = w->next};
+    struct ask a = {.read = {.user = v->user,
+                             .deadline_ms = v->deadline_ms,
+                             .parts = &part,
+                             .parts_count = 1,
+                             .bytes_max = bytes_max}};
+    ask(v->kafka, &a, ask_read);
+
     enum status st = ST_OK;
+    if (part.status != ST_UNMAPPABLE) {
+        st = part.status;
+    } else if (is_search) {
+        window_count(w, w->next, w->next + 1, bytes_max);
+        w->next++;
+    } else {
+        window_add(w, w->next, unmappable_show(&v->query, w->next));
+    }
 
-    for (int64_t before = -1; !st && window_is_open(w) && window_may_read(w) && w->next > before;) {
-        const int32_t bytes_max = is_search && w->until - w->next > 1 ? SEARCH_READ_BYTES : READ_BYTES;
-        struct backend_read_part part = {.topic = v->query.topic,
-                                         .partition = (int32_t)v->query.partition,
-                                         .bytes_max = bytes_max,
-                                         .offset = w->next};
-        struct ask a = {.read = {.user = v->user,
-                                 .deadline_ms = v->deadline_ms,
-                                 .parts = &part,
-                                 .parts_count = 1,
-                                 .bytes_max = bytes_max}};
-        before = w->next;
-        ask(v->kafka, &a, ask_read);
+    for (int32_t i = 0; !st && !part.status && i < part.records_count; i++)
+        st = window_add_batches(w, part.records[i]);
+    ask_on_loop(v->kafka, &a, release_on_loop);
+    return st;
+}
 
-        if (part.status != ST_UNMAPPABLE)
-            st = part.status;
-        else if (is_search)
-            w->next++;
-        else
-            window_add(w, before, unmappable_show(&v->query, before));
-        for (int32_t i = 0; !st && !part.status && i < part.records_count; i++)
-            st = window_add_batches(w, part.records[i]);
-        ask_on_loop(v->kafka, &a, release_on_loop);
+/* The embedded log has no batch only in a gap at its end. The bridge may leave one for the next read. */
+static enum status window_read(struct record_window *w) {
+    enum status st = ST_OK;
+    for (int empty_count = 0; !st && window_is_open(w) && window_may_read(w);) {
+        const int64_t before = w->next;
+        st = clock_ms() < w->visit->deadline_ms ? window_read_once(w) : ST_TIMED_OUT;
+        empty_count = !st && w->next == before && window_is_open(w) ? empty_count + 1 : 0;
+
+        if (empty_count == EMPTY_READS_MAX && w->visit->iggy)
+            st = ST_UNAVAILABLE;
+        else if (empty_count == EMPTY_READS_MAX)
+            w->next = w->until;
     }
     return w->records ? st : ST_NO_MEMORY;
 }
@@ -282,7 +303,7 @@ enum status window_find_last(struct visit *v, int64_t from, int64_t until, struc
         has_overrun |= is_overrun;
         if (st || is_overrun || w.dropped_count >= DROPPED_MAX) {
             json_decref(w.records);
-            span = (span + 3) / 4;
+            span = (span - 1) / 4 + 1;
             continue;
         }
 

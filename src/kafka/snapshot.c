@@ -14,7 +14,9 @@
 #define SNAPSHOT_MS ((int64_t)5000) /* with CHECK_MS below the 10 s that Prometheus waits */
 #define CHECK_MS    ((int64_t)2000)
 
-#define UNCOMMITTED_MAX 200000 /* of all groups; a classic group can invent its assignments */
+/* Of all groups, because a classic one can invent its assignments. */
+#define UNCOMMITTED_MAX        200000
+#define UNCOMMITTED_TOPICS_MAX 5000
 
 /* ---- health ---- */
 
@@ -215,8 +217,10 @@ static enum status name_read_topics(struct snapshot *s) {
         for (int32_t i = 0; i < offsets[g].parts_count; i++)
             if (count == 0 || !str_equal(names[count - 1], offsets[g].parts[i].topic))
                 names[count++] = offsets[g].parts[i].topic;
+
+    const size_t count_max = count + UNCOMMITTED_TOPICS_MAX;
     for (const struct snapshot_group *g = s->groups; g; g = g->next)
-        for (const struct snapshot_assigned *one = g->uncommitted; one; one = one->next)
+        for (const struct snapshot_assigned *one = g->uncommitted; one && count < count_max; one = one->next)
             if (count == 0 || !str_equal(names[count - 1], one->topic))
                 names[count++] = one->topic;
     qsort(names, count, sizeof *names, compare_str);

@@ -10,9 +10,9 @@ from bridge import Bridge
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource
 from kwire import Conn, batch, produce
-from permissions import error, topics
+from permissions import Root, error, topics
 from server import ROOT_PASSWORD, ROOT_USER
-from wire import Connection, to_partition
+from wire import Connection, tlv, to_partition
 
 BEGIN = int(time.time() * 1000) - 60_000
 ODD_GROUPS = ["a/b?c=d&e+f %2F", "<b>é</b>", "~tilde", "long" * 100]
@@ -140,6 +140,7 @@ def test_the_lag_is_unknown_while_an_assigned_partition_has_records_and_no_commi
     with kafka.consumer(name, {"group.protocol": protocol}) as consumer:
         consumer.subscribe([name])
         eventually(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3)
+        assert lags() == {None}
         consumer.commit(offsets=[TopicPartition(name, 0, 4)], asynchronous=False)
         assert lags() == {None}
         consumer.commit(offsets=[TopicPartition(name, 1, 5)], asynchronous=False)
@@ -191,11 +192,13 @@ def search(api, topic, **query):
     forwards, backwards, answer = [], [], {"next": "0", "end": None}
     while answer["next"] != answer["end"]:
         answer = api.get("records", topic=topic, offset=answer["next"], **query)
+        assert answer["first"] != answer["next"]
         forwards += offsets(answer)
 
     answer["first"] = answer["end"]
     while answer["first"] != answer["start"]:
         answer = api.get("records", topic=topic, before=answer["first"], **query)
+        assert answer["first"] != answer["next"]
         backwards = offsets(answer) + backwards
     assert forwards == backwards
     return forwards
@@ -234,6 +237,19 @@ def test_a_search_finds_what_a_consumer_finds(api, kafka):
         query = {"search": text, "limit": limit, "read_bytes": read_bytes} | ({"in": part} if part else {})
         assert search(api, "haystack", **query) == wanted
         assert wanted or text == b"ABA"
+
+
+def test_a_search_passes_messages_that_are_no_records():
+    with serving("embedded") as (server, _):
+        api, kafka = Api(server), Clients(server)
+        kafka.create("t")
+        kafka.send("t", [{"value": "needle"}])
+        later_version = (1, BEGIN * 1000, b"x", tlv([((2, b"kafka.v"), (1, b"\2"))]))
+        Root(server.iggy_address).client.send_messages("kafka", "t", to_partition(0), [later_version] * 100)
+        kafka.send("t", [{"value": "needle"}])
+
+        assert int(api.get("records", topic="t", search="needle", offset=1)["next"]) < 10
+        assert search(api, "t", search="needle") == [0, 101]
 
 
 def test_a_request_reads_a_few_large_records_and_a_download_gets_all_of_one(api, kafka):

@@ -28,6 +28,7 @@ def shop(request):
     ]
     with serving(request.param) as server:
         create(server, {"wide": PARTITIONS, "long": 2, "odd": 1})
+        Clients(server).create("sized", 1, {"segment.bytes": str(1 << 30)})
         produce(server, "wide", records)
         produce(server, "long", [{"partition": n % 2, "value": f"{n}:".ljust(2000)} for n in range(1000)])
         odd = [MARKUP, LARGE, "\u202eevil", b"\x1b[1mK\xf6ln is a city", '{"city":"K\\u00f6ln\\\\u00f6"}']
@@ -90,7 +91,7 @@ def test_a_search_looks_in_the_chosen_part_of_all_partitions(tab, shop):
         tab.wait(f"[{STATUS}, {IDS}]", ["Finished", [ids[n] for n in found]])
 
     tab.open(server.http_address, "records?topic=wide&search=a&in=all")
-    tab.wait(STATUS, "Failed: in must be one of: key, value, header")
+    tab.wait(STATUS, "Failed in partition 0: in must be one of: key, value, header")
 
 
 def test_a_search_can_be_stopped_and_pauses_after_many_matches(tab, shop):
@@ -128,8 +129,8 @@ def test_odd_characters_are_readable(tab, shop):
     assert tab.run(cells(None, 4))[1:3] == [["\\x1b[1mK\ufffdln is a city"], ["\\u202eevil"]]
     assert '"Köln\\\\u00f6"' in tab.run(text("pre"))
 
-    tab.open(shop[0].http_address, "topic?name=odd")
-    assert " GB" not in tab.run(text("main"))
+    tab.open(shop[0].http_address, "topic?name=sized")
+    assert "1 GiB" in tab.run(text("[data-key='segment.bytes']"))
 
 
 def test_a_link_to_a_record_shows_its_neighbours(tab, shop):

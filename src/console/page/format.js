@@ -30,7 +30,7 @@ export function size(bytes, base = 1024) {
     if (bytes == null) return UNKNOWN;
 
     let unit = 0;
-    for (; bytes >= 999.5 && unit < SIZE_UNITS[base].length - 1; unit++) bytes /= base;
+    for (; bytes >= base - 0.5 && unit < SIZE_UNITS[base].length - 1; unit++) bytes /= base;
     return `${ROUNDED.format(bytes)} ${SIZE_UNITS[base][unit]}`;
 }
 

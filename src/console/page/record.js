@@ -12,16 +12,23 @@ const FORMAT_TITLES = { json: "JSON", text: "Text", hex: "Hex" };
 
 /** The record in the panel. @type {import("./saving.js").Saved | undefined} */
 let shownRecord;
+let isDownloading = false;
 
 /** Does what a button of the panel says, and shows the result on it. @param {Element} button */
 export async function pressRecordButton(button) {
     if (!shownRecord) return;
 
     if (button.id === "download") {
+        if (isDownloading) return;
+
+        isDownloading = true;
+        button.textContent = "Downloading…";
         await download(shownRecord).catch((error) => {
             if (!(error instanceof ApiError)) throw error;
             alert(`The download has failed: ${error.message}.`);
         });
+        isDownloading = false;
+        button.textContent = "Download value";
         return;
     }
 
@@ -36,7 +43,7 @@ function actions({ topic, partition, offset, value }, isMatch) {
         {},
         el("button", { id: "copy-record", title: "With its key and headers, as JSON" }, "Copy record"),
         value?.text && !value.is_cut && el("button", { id: "copy-value" }, "Copy value"),
-        value && el("button", { id: "download" }, "Download value"),
+        value && el("button", { id: "download" }, isDownloading ? "Downloading…" : "Download value"),
         isMatch && link("Show its neighbours", "records", { topic, record: `${partition}-${offset}` }),
     );
 }

@@ -1,6 +1,6 @@
 // Records: did a record arrive?
 
-import { addressWith } from "./address.js";
+import { addressWith, currentAddress } from "./address.js";
 import { get } from "./api.js";
 import { inline } from "./bytes.js";
 import { el } from "./dom.js";
@@ -44,9 +44,14 @@ const chooseTopic = topicList("Records", " · choose one to see its records", (t
 function lastResult() {
     /** @type {{key: string, value: T} | undefined} */
     let last;
+    let calls = 0;
     return async (key, mayReuse, load) => {
-        if (!mayReuse || last?.key !== key.join()) last = { key: key.join(), value: await load() };
-        return last.value;
+        const call = ++calls;
+        if (mayReuse && last?.key === key.join()) return last.value;
+
+        const value = await load();
+        if (call === calls) last = { key: key.join(), value };
+        return value;
     };
 }
 
@@ -57,6 +62,7 @@ const lastRecord = lastResult();
 
 /** The topic and records that the list had last. @type {{topic: string, rows: Row[]}} */
 let listed = { topic: "", rows: [] };
+let loads = 0;
 
 /** @param {Row} row */
 function idOf(row) {
@@ -72,7 +78,10 @@ function orderOf({ order, offset, time }) {
 export function addressOfField({ name, value }) {
     if (name === "in") return addressWith({ in: value || null });
     if (name === "search") {
-        return addressWith({ search: value || null, offset: null, before: null, order: null, record: null });
+        // With an order, the offset comes from paging.
+        const { offset, order } = currentAddress().query;
+        const position = { offset: order ? null : offset, before: null, order: null, record: null };
+        return addressWith({ ...position, search: value || null });
     }
     if (name === "partition") {
         return addressWith({
@@ -225,15 +234,16 @@ export async function recordsView(asked, isRefresh) {
 
     // The list stands still while a record is open or the keyboard is in the list.
     const isHeld = Boolean(open || document.querySelector(".records tbody :focus-visible"));
+    const load = ++loads;
     const { ends, page } = await lastList(
         [topic, partition, offset, time, before, search],
-        isHeld,
+        isHeld && (isRefresh || !search),
         async () => {
             const ends = await readEnds(query);
             return { ends, page: search ? undefined : await readPage(query, ends) };
         },
     );
-    listed = { topic, rows: page?.rows ?? [] };
+    if (load === loads) listed = { topic, rows: page?.rows ?? [] };
 
     const opened =
         open &&

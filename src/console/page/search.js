@@ -12,7 +12,7 @@ import { bar, muted } from "./parts.js";
 
 /**
  * left, searched: numbers of offsets. pause: why the search waits for the user; "" while it runs.
- * @typedef {{partition: number, place: import("./listing.js").Place, end: bigint, left: bigint}} Cursor
+ * @typedef {{partition: number, place: import("./listing.js").Place, end?: string, left: bigint}} Cursor
  * @typedef {{query: Query, cursors: Cursor[], rows: import("./listing.js").Row[], searched: bigint,
  *     readBytes: number, stepBytes: number, pause: string, isAsking: boolean}} Search
  */
@@ -26,6 +26,7 @@ const STEP_BYTES_MIN = 2 ** 18;
 const STEP_BYTES_MAX = 2 ** 25;
 const SLOW_STEP_MS = 1000;
 const REDRAW_MS = 250;
+const LAST_OFFSET = String(2n ** 63n - 1n);
 
 /** @type {Search | undefined} */
 let current;
@@ -68,11 +69,12 @@ async function step(search, limit) {
 
     // Records that arrive during the search do not keep it running.
     const after = placeAfter(place, answer);
+    const end = cursor.end ?? answer.end;
     const left = place.before
         ? BigInt(answer.first) - BigInt(answer.start)
-        : cursor.end - BigInt(answer.next);
+        : BigInt(end) - BigInt(answer.next);
     search.cursors.shift();
-    if (after && left > 0n) search.cursors.push({ ...cursor, place: after, left });
+    if (after && left > 0n) search.cursors.push({ partition, place: after, end, left });
 }
 
 /** @param {Search} search */
@@ -106,7 +108,11 @@ export async function resumeSearch() {
         search.isAsking = true;
         await run(search).catch((error) => {
             if (!(error instanceof ApiError)) throw error;
-            search.pause = `Failed: ${error.message}`;
+
+            // The other partitions come first when the search goes on.
+            const [failed] = search.cursors.splice(0, 1);
+            search.cursors.push(failed);
+            search.pause = `Failed in partition ${failed.partition}: ${error.message}`;
         });
         search.isAsking = false;
     }
@@ -122,14 +128,12 @@ export function stopSearch() {
 export function searchOf(query, /** @type {import("./listing.js").Ends} */ { chosen }) {
     if (current && keyOf(current.query) === keyOf(query)) return current;
 
-    const cursors = chosen
-        .map((ends) => ({
-            partition: ends.partition,
-            place: placeOf(query, ends),
-            end: BigInt(ends.end),
-            left: BigInt(ends.count),
-        }))
-        .filter((cursor) => cursor.left > 0n);
+    // The ends can be late, so they only estimate the progress.
+    const cursors = chosen.map((ends) => ({
+        partition: ends.partition,
+        place: placeOf(query, { ...ends, end: LAST_OFFSET }),
+        left: BigInt(ends.count),
+    }));
     /** @type {Search} */
     const search = {
         ...{ query, cursors, rows: [], searched: 0n, readBytes: 0 },
