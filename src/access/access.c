@@ -4,6 +4,7 @@
 
 #include "access/peers.h"
 #include "base/counter.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "iggy/errors.h"
@@ -118,6 +119,9 @@ static void login_leave_queue(struct access_login *l, enum status st) {
 }
 
 static void login_on_timeout(struct timer *t) {
+    log_line_limited(
+        LOG_WARN, "access", "a login has waited too long for the checks of others",
+        LTEXT("setting", "IGGY_KAFKA_MAX_CONCURRENT_AUTHENTICATIONS, IGGY_KAFKA_PRE_AUTH_TIMEOUT_SECS"));
     login_leave_queue(container_of(t, struct access_login, timer), ST_TIMED_OUT);
 }
 

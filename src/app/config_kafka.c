@@ -99,6 +99,13 @@ bool kafka_setting_advice(struct str name, enum setting_source style, char out[C
     return p != NULL;
 }
 
+static bool has_logins(const struct config *c) {
+    bool found = false;
+    for (int i = 0; i < c->kafka_count; i++)
+        found |= c->kafka[i].has_logins;
+    return found;
+}
+
 void config_warn_of_kafka(const struct config *c, char *const *environment, struct config_report *report) {
     for (; *environment; environment++) {
         const char *entry = text_clean(str_of(*environment)).ptr;
@@ -110,8 +117,10 @@ void config_warn_of_kafka(const struct config *c, char *const *environment, stru
 
         char advice[CONFIG_ADVICE_BYTES];
         property_advice(p, FROM_ENVIRONMENT, advice);
-        if (c->sources[p->ours] == FROM_DEFAULT || p->ours == CONFIG_TOPIC_DEFAULTS ||
-            (p->ours == CONFIG_LISTENERS && p->note))
+        const bool is_authorizer = p->ours == CONFIG_LISTENERS && p->note;
+        if (is_authorizer && has_logins(c))
+            snprintf(advice, sizeof advice, "ACLs apply on each listener with logins");
+        if (c->sources[p->ours] == FROM_DEFAULT || p->ours == CONFIG_TOPIC_DEFAULTS || is_authorizer)
             report_add(report, "%.*s is a setting of Apache Kafka, and has no effect here: %s", name.len,
                        name.ptr, advice);
         else

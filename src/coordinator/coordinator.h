@@ -93,7 +93,6 @@ struct group_times {
     int32_t session_ms, heartbeat_ms;
 };
 
-/* Limits and callbacks. coordinator_settings_default sets the limits (D11-80). Callbacks must not block; NULL is allowed except for `random`. */
 /* The settings that can refuse a call. */
 enum group_limit {
     LIMIT_SESSION_MIN,
@@ -107,6 +106,7 @@ enum group_limit {
     LIMIT_UPGRADE,
 };
 
+/* Limits and callbacks. coordinator_settings_default sets the limits (D11-80). Callbacks must not block; NULL is allowed except for `random`. */
 struct coordinator_settings {
     int32_t session_min_ms, session_max_ms; /* of classic members */
     int32_t rebalance_max_ms;               /* longer rebalance timeouts are cut to this */

@@ -184,9 +184,12 @@ static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, cons
     if (!to)
         return MHD_NO;
     const char *site_type = NULL;
-    place_set_busy(&h->places, place_of(c), true);
-    int status = write_body(h, page, c, method, path, &site_type, to);
-    place_set_busy(&h->places, place_of(c), false);
+    int status = MHD_HTTP_SERVICE_UNAVAILABLE;
+    if (place_begin_answer(&h->places, place_of(c), page && page->is_health_check))
+        status = write_body(h, page, c, method, path, &site_type, to);
+    else
+        fputs("Too many requests are under way. Try again later.\n", to);
+    place_end_answer(&h->places, place_of(c));
     if (fclose(to) != 0) {
         mem_free(body);
         return MHD_NO;

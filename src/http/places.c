@@ -73,12 +73,31 @@ struct place *place_take(struct places *all, int fd, const char *peer) {
     return NULL;
 }
 
-void place_set_busy(struct places *all, struct place *p, bool is_busy) {
+bool place_begin_answer(struct places *all, struct place *p, bool is_health_check) {
+    if (!p)
+        return true;
+
+    int busy_count = 0, of_address_count = 0;
+    pthread_mutex_lock(&all->lock);
+    for (struct link *l = all->all.next; l != &all->all; l = l->next) {
+        const struct place *other = container_of(l, struct place, link);
+        busy_count += other->is_busy;
+        of_address_count += other->is_busy && strcmp(other->peer, p->peer) == 0;
+    }
+
+    const bool has_room = is_health_check || (busy_count < PLACES_MAX - 2 * PLACES_FOR_CHECKS &&
+                                              of_address_count < PLACES_OF_ADDRESS_MAX - PLACES_FOR_CHECKS);
+    p->is_busy = has_room;
+    pthread_mutex_unlock(&all->lock);
+    return has_room;
+}
+
+void place_end_answer(struct places *all, struct place *p) {
     if (!p)
         return;
 
     pthread_mutex_lock(&all->lock);
-    p->is_busy = is_busy;
+    p->is_busy = false;
     p->has_request = true;
     if (link_in_list(&p->link)) {
         list_remove(&p->link);

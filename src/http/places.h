@@ -12,6 +12,7 @@
 
 #define PLACES_MAX            64
 #define PLACES_OF_ADDRESS_MAX 16 /* so that one machine cannot use all threads */
+#define PLACES_FOR_CHECKS     2  /* of an address; twice as many of all */
 #define PLACE_PEER_BYTES      64
 
 struct places {
@@ -32,8 +33,12 @@ void places_release(struct places *all); /* after the last place_leave */
  */
 struct place *place_take(struct places *all, int fd, const char *peer) MUST_USE;
 
-/* A connection is not replaced while its page is written. Takes NULL, as the next function. */
-void place_set_busy(struct places *all, struct place *p, bool is_busy);
+/*
+ * A connection is not replaced between these two calls, while its page is written. False: the remaining
+ * places are kept for health checks. Both take NULL, as place_leave.
+ */
+bool place_begin_answer(struct places *all, struct place *p, bool is_health_check) MUST_USE;
+void place_end_answer(struct places *all, struct place *p);
 
 /* Before the socket is closed. Frees the place, and without TLS logs a client that sent other bytes than a request. */
 void place_leave(struct places *all, struct place *p, bool has_tls);

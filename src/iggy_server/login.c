@@ -109,6 +109,8 @@ void command_log_in(struct command *cmd) {
     if (!iggy_request_is_sound(&cmd->header)) {
         command_refuse_early(cmd, IGGY_ERR_INVALID_FORMAT);
     } else if (has_version && !version_is_allowed(cmd->server, cmd->version)) {
+        log_line_limited(LOG_INFO, "iggy", "a client's version of the protocol is not served",
+                         LTEXT("peer", peer_of(cmd)), LTEXT("setting", "IGGY_KAFKA_IGGY_LISTEN_VERSIONS"));
         command_evict(cmd, IGGY_EVICTED_INCOMPATIBLE_PROTOCOL);
     } else if (cmd->version < IGGY_0_12_0 && !iggy_request_checksum_is_good(&cmd->header, cmd->body)) {
         command_refuse_early(cmd, IGGY_ERR_INVALID_FORMAT);

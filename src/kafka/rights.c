@@ -1,6 +1,7 @@
 #include "kafka/rights.h"
 
 #include "access/access.h"
+#include "base/logging.h"
 #include "kafka/request.h"
 
 /* The error codes while the user's permissions are not known. Clients try again. */
@@ -55,9 +56,17 @@ static enum status group_may(const struct request *r, enum user_action action, s
     if (r->user->id == ACCESS_NO_USER)
         return ST_DENIED;
 
-    if (action == ACTION_DELETE_GROUP || action == ACTION_CONFIGURE_GROUP || group_is_foreign(r, group))
-        return may(r, ACTION_MANAGE_TOPIC, ACCESS_NO_TOPIC, ALL_TOPICS);
-    return may(r, ACTION_POLL, ACCESS_ANY_TOPIC, ALL_TOPICS);
+    const bool manages = action == ACTION_DELETE_GROUP || action == ACTION_CONFIGURE_GROUP;
+    if (!manages && !group_is_foreign(r, group))
+        return may(r, ACTION_POLL, ACCESS_ANY_TOPIC, ALL_TOPICS);
+
+    /* A consumer is refused here first. Lists only leave the group out. */
+    const enum status st = may(r, ACTION_MANAGE_TOPIC, ACCESS_NO_TOPIC, ALL_TOPICS);
+    if (st == ST_DENIED && r->api && r->api->handle == find_coordinator_handle)
+        log_line_limited(LOG_INFO, "kafka", "a group's id does not begin with the name of its user and a dot",
+                         LSTR("group", group), LTEXT("user", r->user->name),
+                         LTEXT("setting", "IGGY_KAFKA_GROUP_OWNERS"));
+    return st;
 }
 
 int16_t right_refusal(const struct request *r, enum right right, struct str name) {

@@ -14,6 +14,7 @@
 #include "net/subject.h"
 #include "net/tls_impl.h"
 
+#define NO_CERTIFICATE   "the client sent no certificate"
 #define WARNING_PAUSE_MS 60000 /* between two warnings about handshakes that fail for the same reason */
 
 struct conn_tls {
@@ -75,7 +76,7 @@ static const char *client_mistake(unsigned long error) {
     case SSL_R_UNSUPPORTED_PROTOCOL:
         return "the client uses a version of TLS before 1.2";
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-        return "the client sent no certificate";
+        return NO_CERTIFICATE;
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
@@ -101,7 +102,9 @@ static void handshake_log(const struct conn *c, const char *reason) {
     if (is_refusal)
         refusals_add(c->peer, "", "", reason);
     log_line(warns ? LOG_WARN : LOG_DEBUG, "net", "TLS handshake failed", LTEXT("peer", c->peer),
-             LTEXT("reason", reason), LINT("suppressed", suppressed));
+             LTEXT("reason", reason), LINT("suppressed", suppressed),
+             strcmp(reason, NO_CERTIFICATE) == 0 ? LTEXT("setting", "IGGY_KAFKA_TLS_CLIENT_AUTH")
+                                                 : (struct log_field){0});
 }
 
 static enum status handshake_fails(struct conn *c, int error) {

@@ -43,6 +43,7 @@ def test_groups_hide_forbidden_topics_and_belong_to_the_longest_name(kind):
         users.create("alice.dev")  # who never logs in
         wait_until(lambda: refusal("alice.dev.a") == 30)
         assert refusal("alice.devs.a") == 0
+        assert "setting=IGGY_KAFKA_GROUP_OWNERS" in both.gateway.log()
 
         assert topic_id(admin, "secret") in read_by_pattern(admin, "alice.all")
         assert read_by_pattern(alice, "alice.own") == {topic_id(admin, "orders")}

@@ -1,6 +1,10 @@
 """HTTP_ADDR behind a proxy, with uploads and slow clients, and with users who may see only some topics."""
 
+import base64
 import contextlib
+import os
+import select
+import signal
 
 import pytest
 from asks import commit
@@ -57,13 +61,43 @@ def test_an_upload_is_answered_after_its_head(server, method, header):
 def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
     with Server(HTTP_ADDR="127.0.0.1:0") as own, contextlib.ExitStack() as stack:
         wait_until(lambda: ready(own.http_address)[0] == 200)
+        slow = []
         for number in range(addresses * each):
             conn = Conn(own.http_address, source=f"127.0.0.{1 + number % addresses}")
             stack.callback(conn.close)
             conn.raw(b"GET /live HTTP/1.1\r\nX-Slow: ")
+            slow.append(conn.s)
+
+        def open_count():
+            """Sends another byte, so that no connection ends for being idle."""
+            still_open = set(slow) - set(select.select(slow, [], [], 0)[0])
+            for one in still_open:
+                with contextlib.suppress(OSError):
+                    one.send(b"x")
+            return len(still_open)
 
         assert ready(own.http_address) == (200, "ready")
         assert "too many HTTP connections" in own.log()
+        wait_until(lambda: open_count() <= min(16 * addresses, 64))
+
+
+def test_requests_that_wait_for_iggy_do_not_keep_out_a_health_check():
+    login = base64.b64encode(ROOT_LOGIN.encode()).decode()
+    request = f"GET /metrics HTTP/1.1\r\nHost: a\r\nAuthorization: Basic {login}\r\n\r\n".encode()
+    with Bridge("0.12", HTTP_ADDR="127.0.0.1:0") as both, contextlib.ExitStack() as stack:
+        address = both.gateway.http_address
+        wait_until(lambda: ready(address)[0] == 200)
+        os.kill(both.server.pid, signal.SIGSTOP)
+        stack.callback(os.kill, both.server.pid, signal.SIGCONT)
+
+        def is_refused():
+            conn = Conn(address)
+            stack.callback(conn.close)
+            conn.raw(request)
+            return page(address, "/")[0] == 503
+
+        wait_until(is_refused)
+        assert page(address, "/live")[0] == 200
 
 
 def names_in_metrics(server, login):
@@ -94,8 +128,9 @@ def test_metrics_have_only_what_the_user_may_describe():
         assert names_in_metrics(own, f"watcher:{PASSWORD}") == {"open-topic", "open-group"}
 
 
-def test_metrics_of_the_bridge_follow_the_permissions_in_iggy():
-    with Bridge("0.11", SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as both:
+@pytest.mark.parametrize("kind", ["0.11", "any"])
+def test_metrics_of_the_bridge_follow_the_permissions_in_iggy(kind):
+    with Bridge(kind, SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as both:
         prepare(log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD))
         users = Root(both.server.iggy_address)
         read_servers = b"\0\1"

@@ -1,5 +1,6 @@
 """Frequent mistakes of operators and clients get a message that names the cause."""
 
+import functools
 import os
 import socket
 import subprocess
@@ -8,8 +9,10 @@ import pytest
 from bridge import Bridge
 from confluent_kafka import Producer
 from gateway import BINARY, environment, run
-from kwire import Conn
+from kwire import Conn, fetch_body, mktopic
+from permissions import Root
 from server import Server, wait_until
+from wire import Refusal, tlv, to_partition
 
 NAMED = {"name": "tests", "ver": "1"}
 
@@ -114,6 +117,13 @@ def test_the_variables_of_kafka_are_named_and_stop_no_start(monkeypatch):
                 assert any(name in line and advice in line for line in lines), name
 
 
+@pytest.mark.parametrize(("logins", "advice"), [("false", "set IGGY_KAFKA_LISTENERS"), ("true", "ACLs apply on each")])
+def test_an_authorizer_gets_advice_only_without_logins(monkeypatch, logins, advice):
+    monkeypatch.setenv("KAFKA_AUTHORIZER_CLASS_NAME", "any")
+    with Server(iggy=True, SASL_ENABLED=logins) as own:
+        assert f"has no effect here: {advice}" in own.log()
+
+
 def test_a_name_of_kafka_in_our_forms_gets_our_setting():
     result = run("--log-dirs=x", NUM_PARTITIONS="3")
     assert result.returncode == 2
@@ -194,6 +204,24 @@ def test_a_limit_of_groups_is_named(setting, value, second):
         assert join(conn, "g")["err"] == 0
         assert join(conn, **second)["err"] != 0
         assert f"setting=IGGY_KAFKA_{setting} " in own.log()
+
+
+def test_a_version_of_iggys_protocol_that_is_not_served_names_the_setting():
+    with Server(iggy=True, IGGY_LISTEN_VERSIONS="0.12") as own:
+        with pytest.raises(Refusal):
+            Root(own.iggy_address)
+        assert "setting=IGGY_KAFKA_IGGY_LISTEN_VERSIONS" in own.log()
+
+
+def test_a_message_that_stops_a_consumer_names_the_setting():
+    with Bridge("any") as both:
+        assert mktopic(Conn(both.bootstrap, timeout=60), "t") == 0
+        later_version = tlv([((2, b"kafka.v"), (1, b"\2"))])
+        Root(both.server.iggy_address).client.send_messages("kafka", "t", to_partition(0), [(1, 1, b"x", later_version)])
+
+        for server in both.server, both.gateway:
+            fetch = functools.partial(Conn(server.bootstrap, timeout=60).rq, "Fetch", 11, fetch_body(11, [("t", 0, 0)]))
+            assert "setting=IGGY_KAFKA_UNMAPPABLE" in line_after(server, "stops the partition", fetch)
 
 
 def test_a_topic_that_is_not_created_names_the_setting():

@@ -87,6 +87,10 @@ static enum status part_convert(struct read_state *state, struct backend_read_pa
                          LINT("messages", c.skipped_count),
                          LINT("messages_since_start",
                               atomic_fetch_add(&b->skipped_count, c.skipped_count) + c.skipped_count));
+    if (st == ST_UNMAPPABLE)
+        log_line_limited(LOG_WARN, "store", "a message that can't be a Kafka record stops the partition",
+                         LSTR("topic", topic_info(s->topic)->name_str), LINT("partition", part->partition),
+                         LINT("offset", part->offset), LTEXT("setting", "IGGY_KAFKA_UNMAPPABLE"));
     if (!s->converted.borrows)
         store_read_release(&s->data);
     if (st)

@@ -180,7 +180,7 @@ static void hint_at_auto_creation(const struct metadata *m) {
 
     for (const struct backend_topics_part *p = m->topics.parts; p < m->topics.parts + m->topics.parts_count;
          p++)
-        if (p->status == ST_NOT_FOUND && !p->must_exist &&
+        if (p->status == ST_NOT_FOUND && !p->must_exist && p->topic.len > 0 &&
             log_limit_pass(&limit, HINT_PERIOD_MS, &suppressed))
             log_line(LOG_INFO, "kafka",
                      "a client asks for a topic that does not exist, and it is not created",

@@ -17,7 +17,7 @@
 #define LOGIN_REQUEST_BYTES_MAX 65536
 #define LOGIN_API_VERSIONS_MAX  2 /* the first may have a version that is not served */
 #define LOGIN_MECHANISMS_MAX    3
-#define LOGINS_SETTING          "IGGY_KAFKA_SASL_ENABLED"
+#define LOGINS_SETTING          "IGGY_KAFKA_SASL_ENABLED, or SASL_PLAINTEXT or SASL_SSL in IGGY_KAFKA_LISTENERS"
 
 struct kafka;
 struct login_scram;

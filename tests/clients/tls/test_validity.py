@@ -172,6 +172,7 @@ def test_each_reason_of_a_failed_handshake_is_one_warning_and_a_probe_is_none(au
             "the client does not use TLS",
             "the client sent no certificate",
         ]
+        assert server.log().count("setting=IGGY_KAFKA_TLS_CLIENT_AUTH") == 1
 
 
 def test_a_damaged_record_after_a_good_one_ends_the_connection_with_an_alert(authority, secure):

@@ -190,7 +190,7 @@ static void result_finish(struct read_result *out, struct backend_read_part *cal
     else if (p->status == ST_UNMAPPABLE)
         log_line_limited(LOG_WARN, "bridge", "a message that can't be a Kafka record stops the partition",
                          LSTR("topic", p->topic->metadata->name), LINT("partition", call->partition),
-                         LINT("offset", call->offset));
+                         LINT("offset", call->offset), LTEXT("setting", "IGGY_KAFKA_UNMAPPABLE"));
 
     if (p->status == ST_TIMED_OUT || p->status == ST_CANCELED || p->status == ST_NO_MEMORY)
         p->status = ST_UNAVAILABLE; /* D2-27 */
