@@ -101,8 +101,8 @@ void scram_challenge(struct scram *s, const struct scram_keys *keys, const char 
 }
 
 /*
- * Older versions of librdkafka send their part of the nonce twice (confluentinc/librdkafka#4895). So, as on Kafka, the nonce must only end with the
- * server's part. The proof covers both parts.
+ * Older versions of librdkafka send their part of the nonce twice (confluentinc/librdkafka#4895). So the nonce must only end with the
+ * server's part, although Kafka 4.4 demands an equal one. The proof covers both parts.
  */
 static bool nonce_is_ours(const struct scram *s, struct str nonce) {
     size_t len = strlen(s->server_nonce);
