@@ -33,8 +33,8 @@ find_go() { # puts a go that can read go.mod into PATH: the machine's, or one fr
     PATH=$H/go/bin:$PATH
 }
 
-do_kafka() { # the jar files of the broker with its command line tools, of the 3.9 client library, and of Kafka Streams and Connect
-    local name names="kafka kafka39 streams connect"
+do_kafka() { # the jar files of the broker with its command line tools, of the client libraries 3.9 and 2.8, and of Kafka Streams and Connect
+    local name names="kafka kafka39 kafka28 streams connect"
     rm -rf "$H/tmp/maven" && mkdir -p "$H/tmp/maven" || return 1
     {
         echo '<project><modelVersion>4.0.0</modelVersion><groupId>peers</groupId><artifactId>peers</artifactId><version>1</version><packaging>pom</packaging><modules>'
@@ -53,10 +53,10 @@ do_kafka() { # the jar files of the broker with its command line tools, of the 3
     mkdir "$H/connect/plugins" && cp "$H"/connect/libs/connect-file-*.jar "$H/connect/plugins/"
 }
 
-do_java() { # one program against both client libraries, and the applications on Kafka Streams
+do_java() { # one program against the three client libraries, and the applications on Kafka Streams
     local name
     rm -rf "$H/java" && mkdir -p "$H/java" || return 1
-    for name in kafka kafka39; do
+    for name in kafka kafka39 kafka28; do
         javac -nowarn -d "$H/java/$name" -cp "$H/$name/libs/*" "$TESTS"/clients/matrix/java/*.java || return 1
     done
     javac -nowarn -d "$H/streams/classes" -cp "$H/streams/libs/*" "$TESTS/clients/streams/WordCount.java"
@@ -189,7 +189,7 @@ needs() { # PART: the parts that must be there first
 }
 
 inputs() { # PART: files whose contents decide whether it must be done again
-    local poms="peers/kafka/pom.xml peers/kafka39/pom.xml peers/streams/pom.xml peers/connect/pom.xml"
+    local poms="peers/kafka/pom.xml peers/kafka39/pom.xml peers/kafka28/pom.xml peers/streams/pom.xml peers/connect/pom.xml"
     case $1 in
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;

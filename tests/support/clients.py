@@ -19,4 +19,5 @@ def _run():
 
 _loaded = _run()
 DRIVERS = _loaded.DRIVERS  # by the name of the client
+OLD_DRIVERS = _loaded.OLD_DRIVERS
 start = _loaded.start  # (client, bootstrap, folder for its standard error): one more driver process of that client

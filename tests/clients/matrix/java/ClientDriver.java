@@ -20,10 +20,12 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.DescribeTopicsResult;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.admin.RecordsToDelete;
+import org.apache.kafka.clients.admin.TopicDescription;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
@@ -47,8 +49,13 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 public class ClientDriver {
     static final String ABILITIES =
             "codec:none codec:gzip codec:snappy codec:lz4 codec:zstd idempotent acks0 time headers empty-header null-header repeat-header null-key "
-                    + "empty-key tombstone empty-value consume commit create delete grow topics cluster offset offset-time offset-max group cooperative static consumer-protocol alter trim";
+                    + "empty-key tombstone empty-value consume commit create delete grow topics cluster offset offset-time group cooperative static alter trim";
     static final String PATTERN = "org.apache.kafka.clients.consumer.SubscriptionPattern"; // from 4.0 on
+    /** Abilities that only newer versions of the library have, each with a class that shows it. */
+    static final Map<String, String> NEWER = Map.of(
+            "offset-max", "org.apache.kafka.clients.admin.OffsetSpec$MaxTimestampSpec",
+            "consumer-protocol", "org.apache.kafka.clients.consumer.GroupProtocol",
+            "pattern", PATTERN);
     static final int SECONDS = 60;
 
     final BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
@@ -135,9 +142,9 @@ public class ClientDriver {
         return known == Errors.UNKNOWN_SERVER_ERROR ? error.getClass().getSimpleName() : String.valueOf(known.code());
     }
 
-    static boolean hasPattern() {
+    static boolean hasClass(String name) {
         try {
-            Class.forName(PATTERN);
+            Class.forName(name);
             return true;
         } catch (ClassNotFoundException error) {
             return false;
@@ -146,7 +153,10 @@ public class ClientDriver {
 
     void handle(String command, String[] a, StringBuilder answer) throws Exception {
         switch (command) {
-            case "hello" -> answer.append('\t').append(ABILITIES.replace(' ', '\t')).append(hasPattern() ? "\tpattern" : "");
+            case "hello" -> {
+                answer.append('\t').append(ABILITIES.replace(' ', '\t'));
+                for (var one : NEWER.entrySet()) if (hasClass(one.getValue())) answer.append('\t').append(one.getKey());
+            }
             case "create" -> get(admin.createTopics(List.of(new NewTopic(a[0], Integer.parseInt(a[1]), Short.parseShort(a[2])))).all());
             case "delete" -> get(admin.deleteTopics(List.of(a[0])).all());
             case "grow" -> get(admin.createPartitions(Map.of(a[0], NewPartitions.increaseTo(Integer.parseInt(a[1])))).all());
@@ -186,9 +196,11 @@ public class ClientDriver {
         return future.get(SECONDS, TimeUnit.SECONDS);
     }
 
+    @SuppressWarnings("unchecked")
     void topics(StringBuilder answer) throws Exception {
         var names = get(admin.listTopics().names());
-        var all = admin.describeTopics(names).topicNameValues();
+        String getter = hasClass("org.apache.kafka.common.TopicCollection") ? "topicNameValues" : "values"; // 2.8 has only the second, 4.0 only the first
+        var all = (Map<String, Future<TopicDescription>>) DescribeTopicsResult.class.getMethod(getter).invoke(admin.describeTopics(names));
         for (var one : all.entrySet()) {
             try {
                 answer.append('\t').append(one.getKey()).append('=').append(get(one.getValue()).partitions().size());
@@ -209,7 +221,7 @@ public class ClientDriver {
         OffsetSpec spec = switch (where) {
             case "earliest" -> OffsetSpec.earliest();
             case "latest" -> OffsetSpec.latest();
-            case "max" -> OffsetSpec.maxTimestamp();
+            case "max" -> (OffsetSpec) OffsetSpec.class.getMethod("maxTimestamp").invoke(null);
             default -> OffsetSpec.forTimestamp(Long.parseLong(where));
         };
         long offset = get(admin.listOffsets(Map.of(place, spec)).partitionResult(place)).offset();

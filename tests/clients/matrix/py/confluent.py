@@ -15,8 +15,10 @@ FATAL = (ck.KafkaError.FENCED_INSTANCE_ID, 111)
 class Confluent(Driver):
     abilities = (
         "codec:none codec:gzip codec:snappy codec:lz4 codec:zstd idempotent acks0 time headers empty-header null-header repeat-header null-key empty-key "
-        "tombstone empty-value consume commit create delete grow topics cluster offset offset-time offset-max group cooperative static consumer-protocol pattern alter configure trim"
+        "tombstone empty-value consume commit create delete grow topics cluster offset offset-time offset-max group cooperative static alter configure trim"
     )
+    if ck.libversion()[1] >= 0x020C0000:  # before 2.12 the consumer protocol was a preview
+        abilities += " consumer-protocol pattern"
 
     def __init__(self, bootstrap):
         self.settings = {"bootstrap.servers": bootstrap, "log_level": 0} | SECURITY

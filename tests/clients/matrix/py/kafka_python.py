@@ -7,7 +7,6 @@ import time
 import kafka
 from base import Driver, Failure, security
 from kafka.admin import NewPartitions, NewTopic
-from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor
 from kafka.coordinator.assignors.range import RangePartitionAssignor
 from records import Record
 
@@ -17,17 +16,35 @@ SECONDS = 20
 
 
 class KafkaPython(Driver):
+    """old_kafka_python.py overrides what differs in version 2.0."""
+
     abilities = (
         "codec:none codec:gzip codec:snappy codec:lz4 codec:zstd idempotent acks0 time headers empty-header repeat-header null-key empty-key "
         "tombstone empty-value consume commit create delete grow topics cluster offset offset-time group cooperative static"
     )
+    name_field = "name"  # of a topic's description
 
-    def __init__(self, bootstrap):
-        self.settings = {"bootstrap_servers": bootstrap} | security()
+    def __init__(self, bootstrap, **settings):
+        self.settings = {"bootstrap_servers": bootstrap} | settings | security()
         self.admin = kafka.KafkaAdminClient(**self.settings)
         self.reader = kafka.KafkaConsumer(
             auto_offset_reset="none", enable_auto_commit=False, group_id=None, fetch_max_wait_ms=200, **self.settings
         )
+
+    @staticmethod
+    def producer_settings(idempotent):
+        return {"enable_idempotence": idempotent}
+
+    @staticmethod
+    def member_settings(instance, assignor):
+        from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor  # version 2.0 lacks it
+
+        strategy = CooperativeStickyAssignor if assignor == "cooperative" else RangePartitionAssignor
+        return {"group_instance_id": instance, "partition_assignment_strategy": [strategy]}
+
+    @staticmethod
+    def position(offset, metadata):
+        return kafka.OffsetAndMetadata(offset, metadata, -1)
 
     def code_of(self, error):
         if isinstance(error, kafka.errors.OffsetOutOfRangeError):
@@ -44,7 +61,7 @@ class KafkaPython(Driver):
         self.admin.create_partitions({topic: NewPartitions(partitions)})
 
     def topics(self):
-        return {topic["name"]: len(topic["partitions"]) for topic in self.admin.describe_topics()}
+        return {topic[self.name_field]: len(topic["partitions"]) for topic in self.admin.describe_topics()}
 
     def cluster(self):
         cluster = self.admin.describe_cluster()
@@ -64,8 +81,8 @@ class KafkaPython(Driver):
         producer = kafka.KafkaProducer(
             compression_type=None if codec == "none" else codec,
             acks="all" if acks == -1 else acks,
-            enable_idempotence=idempotent,
             linger_ms=5,
+            **self.producer_settings(idempotent),
             **self.settings,
         )
         try:
@@ -94,13 +111,12 @@ class KafkaPython(Driver):
     def join(self, group, topic, instance, assignor):
         self.member = kafka.KafkaConsumer(
             group_id=group,
-            group_instance_id=instance,
-            partition_assignment_strategy=[CooperativeStickyAssignor if assignor == "cooperative" else RangePartitionAssignor],
             auto_offset_reset="earliest",
             enable_auto_commit=False,
             session_timeout_ms=self.session(instance),
             heartbeat_interval_ms=500,
             fetch_max_wait_ms=200,
+            **self.member_settings(instance, assignor),
             **self.settings,
         )
         self.topic, self.given, self.rebalances, driver = topic, {}, 0, self
@@ -115,7 +131,10 @@ class KafkaPython(Driver):
         # A member that learns of the topic only when it has joined joins again.
         self.member.partitions_for_topic(topic)
         self.member.subscribe([topic], listener=Listener())
-        # A poll of 3.0.12 that ends while it waits for one of these loses the answer: the member joins again, or reads from the first record.
+        self.finish_steps()
+
+    def finish_steps(self):
+        """A poll of 3.0.12 that ends while it waits for one of these loses the answer: the member joins again, or reads from the first record."""
         for step in ("ensure_active_group", "refresh_committed_offsets_if_needed"):
             call = getattr(self.member._coordinator, step)
             setattr(self.member._coordinator, step, lambda timeout_ms, call=call: call(timeout_ms=SECONDS * 1000))
@@ -132,7 +151,7 @@ class KafkaPython(Driver):
         return {place.partition for place in self.member.assignment()}
 
     def commit(self, given):
-        self.member.commit({kafka.TopicPartition(self.topic, place): kafka.OffsetAndMetadata(end, "", -1) for place, end in given.items()})
+        self.member.commit({kafka.TopicPartition(self.topic, place): self.position(end, "") for place, end in given.items()})
 
     def leave(self):
         self.member.close()
@@ -146,7 +165,7 @@ class KafkaPython(Driver):
         place = kafka.TopicPartition(topic, partition)
         consumer = self._member(group, place)
         try:
-            consumer.commit({place: kafka.OffsetAndMetadata(offset, metadata, -1)})
+            consumer.commit({place: self.position(offset, metadata)})
         finally:
             consumer.close()
 
@@ -160,4 +179,5 @@ class KafkaPython(Driver):
             consumer.close()
 
 
-KafkaPython(sys.argv[1]).serve()
+if __name__ == "__main__":
+    KafkaPython(sys.argv[1]).serve()

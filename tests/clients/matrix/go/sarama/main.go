@@ -1,4 +1,5 @@
 // sarama behind the driver protocol: go-sarama [KAFKA-VERSION] BOOTSTRAP. With a version it behaves as it did for a Kafka of that release.
+// The version "default" is the one that an application gets if it sets none.
 package main
 
 import (
@@ -21,7 +22,9 @@ type client struct {
 
 func main() {
 	c := client{boot: os.Args[len(os.Args)-1:], version: sarama.V4_0_0_0, member: &member{}}
-	if len(os.Args) > 2 {
+	if len(os.Args) > 2 && os.Args[1] == "default" {
+		c.version = sarama.NewConfig().Version
+	} else if len(os.Args) > 2 {
 		version, err := sarama.ParseKafkaVersion(os.Args[1])
 		if err != nil {
 			panic(err)
