@@ -1,6 +1,7 @@
 """All Kafka clients log in: by PLAIN and SCRAM, with and without TLS, and by certificate."""
 
 import concurrent.futures
+import contextlib
 import os
 import subprocess
 
@@ -49,30 +50,32 @@ def security(request, authority):
     return found
 
 
-def use(client, address, topic, folder):
+def write_and_read(driver, topic):
     """Creates a topic, writes to it and reads from it, also as a member of a group."""
-    driver = clients.start(client, address, folder)
     values = [b"one", b"two", b"three"]
-    try:
-        driver.create(topic, 1)
-        driver.produce(topic, [Record(0, b"k", value) for value in values])
-        if "consume" in driver.can:
-            assert [record.value for record in driver.consume(topic, 0, 0, 3)] == values
-        if "group" in driver.can:
-            driver.join(f"{topic}-group", topic)
-            found = []
-            eventually("all records", lambda: found.extend(driver.poll(3 - len(found), 1000)[1]) or len(found) == 3)
-            driver.commit()
-            driver.leave()
-    finally:
-        driver.close()
+    driver.create(topic, 1)
+    driver.produce(topic, [Record(0, b"k", value) for value in values])
+    if "consume" in driver.can:
+        assert [record.value for record in driver.consume(topic, 0, 0, 3)] == values
+    if "group" in driver.can:
+        driver.join(f"{topic}-group", topic)
+        found = []
+        eventually("all records", lambda: found.extend(driver.poll(3 - len(found), 1000)[1]) or len(found) == 3)
+        driver.commit()
+        driver.leave()
 
 
-def test_every_client_writes_reads_and_joins_a_group(server, security, monkeypatch, tmp_path):
+def use(client, address, topic, folder):
+    with contextlib.closing(clients.start(client, address, folder)) as driver:
+        write_and_read(driver, topic)
+
+
+@pytest.mark.parametrize("drivers", [pytest.param(clients.DRIVERS, id="current"), pytest.param(clients.OLD_DRIVERS, id="old", marks=pytest.mark.long)])
+def test_every_client_writes_reads_and_joins_a_group(drivers, server, security, monkeypatch, tmp_path):
     monkeypatch.setenv("CLIENT_SECURITY", "\n".join("=".join(item) for item in security.items()))
     protocol = security["security.protocol"]
     address, way = server.listeners()[protocol], security.get("sasl.mechanism", "certificate")
-    names = [name for name in clients.DRIVERS if protocol == "SASL_PLAINTEXT" or name not in WITHOUT_TLS]
+    names = [name for name in drivers if protocol == "SASL_PLAINTEXT" or name not in WITHOUT_TLS]
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         used = {name: pool.submit(use, name, address, f"{name}-{protocol}-{way}", str(tmp_path)) for name in names}
     failed = {name: repr(future.exception()) for name, future in used.items() if future.exception()}
