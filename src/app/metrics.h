@@ -10,8 +10,7 @@ struct access_user;
 struct parts;
 
 /* Topics and groups. Blocks, as snapshot_take. user: the reader; NULL: one who may see everything. */
-void metrics_write_usage(struct surveys *surveys, const struct access_user *user,
-                         bool partitions, FILE *to);
+void metrics_write_usage(struct surveys *surveys, const struct access_user *user, bool partitions, FILE *to);
 
 /* The server and its clients. Any thread. */
 void metrics_write(const struct parts *p, const struct access_user *user, FILE *to);

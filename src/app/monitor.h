@@ -23,8 +23,8 @@ struct monitor {
     int64_t started_ms;              /* wall clock */
     const struct parts *parts;       /* borrowed; set before MONITOR_SERVING */
     struct surveys surveys;          /* for /metrics and the console; set with http and parts */
-    struct console *console; /* owned */
-    char console_url[144];   /* set with http */
+    struct console *console;         /* owned */
+    char console_url[144];           /* set with http */
 };
 
 /*
