@@ -51,14 +51,14 @@ def log_in(address: str, user: str, password: str) -> int | None:
 
 @contextlib.contextmanager
 def repeating(address: str, logins: list[tuple[str, str]]) -> Iterator[list[int | None]]:
-    """Repeats each login in a thread of its own. Yields the growing list of results."""
+    """Repeats each login in a thread of its own. Yields the growing list of results. "" is a new guess each time."""
     results: list[int | None] = []
     done = threading.Event()
 
     def repeat(user: str, password: str) -> None:
         time.sleep(random.uniform(0, RETRY_SECONDS))  # real clients are not in step
         while not done.wait(RETRY_SECONDS):
-            results.append(log_in(address, user, password))
+            results.append(log_in(address, user, password or f"guess-{random.random()}"))
 
     with ThreadPoolExecutor(len(logins)) as pool:
         clients = [pool.submit(repeat, *login) for login in logins]
@@ -94,8 +94,17 @@ def neighbour(program: str, backend: str) -> str:
     return f"a login takes {alone:.0f} ms alone, {beside:.0f} ms beside three old passwords (median of {len(times)})"
 
 
+def same_user(program: str, backend: str) -> str:
+    with serve(program, backend) as address, repeating(address, [("user-0", "old")] * 6):
+        end, times = time.monotonic() + SECONDS, []
+        while time.monotonic() < end:
+            times.append(login_ms(address, "user-0"))
+            time.sleep(1)
+    return f"the slowest of {len(times)} logins beside six old passwords of the same user takes {max(times):.0f} ms"
+
+
 def guesses(connections: int, neighbours: int, program: str, backend: str) -> str:
-    logins = [(ROOT_USER, "guess")] * connections + [("user-0", PASSWORD)] * neighbours
+    logins = [(ROOT_USER, "")] * connections + [("user-0", PASSWORD)] * neighbours
     with serve(program, backend) as address, repeating(address, logins) as results:
         time.sleep(SECONDS)
     return f"{results.count(REFUSED)} guesses in {SECONDS} s by {connections} connections, beside {neighbours} valid users"
@@ -105,7 +114,7 @@ def main() -> None:
     if len(sys.argv) == 1:
         sys.exit(__doc__)
 
-    cases: list[Callable[[str, str], str]] = [neighbour]
+    cases: list[Callable[[str, str], str]] = [neighbour, same_user]
     cases += [partial(guesses, *clients) for clients in ((1, 0), (16, 0), (1, 1))]
     runs = [(case, program, backend) for case in cases for backend in ("embedded", "iggy") for program in sys.argv[1:]]
     with ThreadPoolExecutor(len(runs)) as pool:
