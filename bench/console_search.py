@@ -18,7 +18,7 @@ KBENCH = f"{HOME}/bin/kbench"
 QUICK = sys.argv[1] == "quick"
 RECORDS, SEARCHES, PAIRS = (1_000_000, 1, 1) if QUICK else (10_000_000, 3, 6)
 PARTITIONS, RECORD_BYTES = 6, 200
-PRODUCE_SECONDS = 2
+PRODUCE_SECONDS = 5  # as long as a search may take
 NEEDLE = "order-4711"
 STATUS = "$('[role=status]')?.textContent"
 SUBMIT = "document.querySelector('[name=search]').form.requestSubmit()"
@@ -60,15 +60,17 @@ def produce_rate(server: Server, records: int) -> float:
     return float(result["records_s"])
 
 
-def rate_beside_search(browser: Browser, server: Server, records: int) -> float:
-    """The search begins again whenever it has finished."""
-    step = f"const now = {STATUS}; if (now === 'Finished' && before !== now) {SUBMIT}; before = now"
-    browser.run(f"let before; window.again = setInterval(() => {{ {step} }}, 20)")
+def rate_beside_search(browser: Browser, server: Server, records: int) -> tuple[float, float]:
+    """The search begins again whenever it has finished. Also gives the seconds of the first one."""
+    begin = f"began.push(performance.now()); {SUBMIT}"
+    step = f"const now = {STATUS}; if (now === 'Finished' && before !== now) {{ {begin} }} before = now"
+    browser.run(f"let before; window.began = []; window.again = setInterval(() => {{ {step} }}, 20)")
     browser.wait(STATUS, "Searching")
     rate = produce_rate(server, records)
+    browser.wait("began.length > 1")
     browser.run("clearInterval(again)")
     browser.wait(f"[{STATUS}, $$('tbody tr').length]", ["Finished", 1])
-    return rate
+    return rate, float(browser.run("began[1] - began[0]")) / 1000
 
 
 def embedded_rows(browser: Browser) -> None:
@@ -77,11 +79,13 @@ def embedded_rows(browser: Browser) -> None:
         times = [search_seconds(browser, server) for _ in range(SEARCHES)]
         show(f"search of {RECORDS:,} records", times, "s", "<= 5", max(times) <= 5)
 
-        records, ratios = int(produce_rate(server, 1_000_000) * PRODUCE_SECONDS), []
+        records, ratios, times = int(produce_rate(server, 1_000_000) * PRODUCE_SECONDS), [], []
         for pair in range(PAIRS):
             before = produce_rate(server, records) if pair % 2 else None
-            beside = rate_beside_search(browser, server, records)
+            beside, seconds = rate_beside_search(browser, server, records)
+            times.append(seconds)
             ratios.append(beside / (before or produce_rate(server, records)))
+        show("search beside a producer", times, "s", "<= 5", statistics.median(times) <= 5)
         show("search: a producer's share of its rate", ratios, " ", ">= 0.8", statistics.median(ratios) >= 0.8)
         show("search: the server's peak memory", [peak_mb(server)], "MB", "<= 100", peak_mb(server) <= 100)
 

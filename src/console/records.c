@@ -1,5 +1,12 @@
 /* The ends of a topic's partitions, and the records of one partition. */
+#include <unistd.h>
+
+#include "base/clock.h"
 #include "console/window.h"
+#include "kafka/traffic.h"
+
+#define BUSY_BYTES  (16 << 20) /* from producers, in the present step of the traffic and the one before */
+#define REST_US_MAX 500000
 
 static enum status find_offset(struct visit *v, enum backend_offset_kind kind, int64_t *out) {
     struct backend_offset_part part = {.topic = v->query.topic,
@@ -59,6 +66,17 @@ json_t *route_ends(struct visit *v) {
         {"partitions", shown_list(ends_show, t->partitions, t->partitions_count, q->skip, q->limit)});
 }
 
+/* A search could use a whole core. Beside busy producers it rests as long as it has worked. */
+static void search_rest(const struct visit *v, int64_t began_us) {
+    const int64_t now_us = clock_us(), step = now_us / TRAFFIC_STEP_US;
+    int64_t present[TRAFFIC_VALUES], before[TRAFFIC_VALUES];
+    traffic_read(v->kafka, step, present);
+    traffic_read(v->kafka, step > 0 ? step - 1 : 0, before);
+
+    if (present[TRAFFIC_BYTES_IN] + before[TRAFFIC_BYTES_IN] >= BUSY_BYTES)
+        usleep((useconds_t)(now_us - began_us < REST_US_MAX ? now_us - began_us : REST_US_MAX));
+}
+
 json_t *route_records(struct visit *v) {
     const struct query *q = &v->query;
     struct backend_topic t;
@@ -74,6 +92,7 @@ json_t *route_records(struct visit *v) {
     if (st)
         return visit_fail(v, st, "partition");
 
+    const int64_t began_us = clock_us();
     struct records_found found;
     if (q->offset >= 0 || q->time >= 0)
         st = window_find_first(v, within(from, start, end), end, &found);
@@ -81,6 +100,8 @@ json_t *route_records(struct visit *v) {
         st = window_find_last(v, start, within(q->before, start, end), &found);
     if (st && found.first == found.next)
         visit_fail(v, st, "partition");
+    if (q->search.len > 0)
+        search_rest(v, began_us);
 
     return SHOWN_OBJECT({"topic", shown_name(t.name)}, {"partition", shown_count(q->partition)},
                         {"partitions", shown_count(t.partitions_count)}, {"start", shown_exact(start)},
