@@ -116,9 +116,9 @@ static int write_metrics(void *monitor, const struct http_request *r, FILE *to) 
 }
 
 static const struct http_page pages[] = {
-    {"/live", TEXT, write_live, true},
-    {"/ready", TEXT, write_ready, true},
-    {"/metrics", METRICS_CONTENT_TYPE, write_metrics, false},
+    {"/live", TEXT, write_live, 2},
+    {"/ready", TEXT, write_ready, 1},
+    {"/metrics", METRICS_CONTENT_TYPE, write_metrics, 0},
 };
 
 static int write_console(void *user, const struct http_request *r, const char *path, const char **type_out,

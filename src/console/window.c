@@ -218,7 +218,7 @@ static enum status window_read_once(struct record_window *w) {
     if (part.status != ST_UNMAPPABLE) {
         st = part.status;
     } else if (is_search) {
-        window_count(w, w->next, w->next + 1, bytes_max);
+        window_count(w, w->next, w->next + 1, READ_BYTES);
         w->next++;
     } else {
         window_add(w, w->next, unmappable_show(&v->query, w->next));

@@ -185,7 +185,7 @@ static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, cons
         return MHD_NO;
     const char *site_type = NULL;
     int status = MHD_HTTP_SERVICE_UNAVAILABLE;
-    if (place_begin_answer(&h->places, place_of(c), page && page->is_health_check))
+    if (place_begin_answer(&h->places, place_of(c), page ? page->rank : 0))
         status = write_body(h, page, c, method, path, &site_type, to);
     else
         fputs("Too many requests are under way. Try again later.\n", to);

@@ -38,7 +38,7 @@ struct http_page {
     const char *content_type; /* of the body */
     /* Write the body, and return the HTTP status. Several threads call this at the same time. */
     int (*write)(void *user, const struct http_request *r, FILE *to);
-    bool is_health_check; /* it is answered however many other requests are under way */
+    int rank; /* 0 to 2; places are kept for each higher rank, so that slow pages keep out no health check */
 };
 
 /*

@@ -31,8 +31,8 @@ static int write_fine(void *user, const struct http_request *r, FILE *to) {
     return status;
 }
 
-static const struct http_page pages[] = {{"/fine", "text/plain", write_fine, false},
-                                         {"/busy", "text/plain", write_busy, false}};
+static const struct http_page pages[] = {{"/fine", "text/plain", write_fine, 0},
+                                         {"/busy", "text/plain", write_busy, 0}};
 
 static struct http *start(char address_out[32]) {
     struct http *h = NULL;

@@ -73,7 +73,8 @@ struct place *place_take(struct places *all, int fd, const char *peer) {
     return NULL;
 }
 
-bool place_begin_answer(struct places *all, struct place *p, bool is_health_check) {
+bool place_begin_answer(struct places *all, struct place *p, int rank) {
+    assert(rank >= 0 && rank <= PLACE_RANK_MAX);
     if (!p)
         return true;
 
@@ -85,8 +86,9 @@ bool place_begin_answer(struct places *all, struct place *p, bool is_health_chec
         of_address_count += other->is_busy && strcmp(other->peer, p->peer) == 0;
     }
 
-    const bool has_room = is_health_check || (busy_count < PLACES_MAX - 2 * PLACES_FOR_CHECKS &&
-                                              of_address_count < PLACES_OF_ADDRESS_MAX - PLACES_FOR_CHECKS);
+    const int kept_count = PLACE_RANK_MAX - rank;
+    const bool has_room =
+        busy_count < PLACES_MAX - 2 * kept_count && of_address_count < PLACES_OF_ADDRESS_MAX - kept_count;
     p->is_busy = has_room;
     pthread_mutex_unlock(&all->lock);
     return has_room;

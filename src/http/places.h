@@ -12,7 +12,7 @@
 
 #define PLACES_MAX            64
 #define PLACES_OF_ADDRESS_MAX 16 /* so that one machine cannot use all threads */
-#define PLACES_FOR_CHECKS     2  /* of an address; twice as many of all */
+#define PLACE_RANK_MAX        2  /* each rank has one more place of an address, and two more of all */
 #define PLACE_PEER_BYTES      64
 
 struct places {
@@ -35,9 +35,9 @@ struct place *place_take(struct places *all, int fd, const char *peer) MUST_USE;
 
 /*
  * A connection is not replaced between these two calls, while its page is written. False: the remaining
- * places are kept for health checks. Both take NULL, as place_leave.
+ * places are kept for a higher rank (http.h). Both take NULL, as place_leave.
  */
-bool place_begin_answer(struct places *all, struct place *p, bool is_health_check) MUST_USE;
+bool place_begin_answer(struct places *all, struct place *p, int rank) MUST_USE;
 void place_end_answer(struct places *all, struct place *p);
 
 /* Before the socket is closed. Frees the place, and without TLS logs a client that sent other bytes than a request. */

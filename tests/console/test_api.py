@@ -248,7 +248,7 @@ def test_a_search_passes_messages_that_are_no_records():
         Root(server.iggy_address).client.send_messages("kafka", "t", to_partition(0), [later_version] * 100)
         kafka.send("t", [{"value": "needle"}])
 
-        assert int(api.get("records", topic="t", search="needle", offset=1)["next"]) < 10
+        assert int(api.get("records", topic="t", search="needle", offset=1)["next"]) < 50
         assert search(api, "t", search="needle") == [0, 101]
 
 

@@ -81,9 +81,10 @@ def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
         wait_until(lambda: open_count() <= min(16 * addresses, 64))
 
 
-def test_requests_that_wait_for_iggy_do_not_keep_out_a_health_check():
+@pytest.mark.parametrize("path", ["/metrics", "/ready"])
+def test_requests_that_wait_for_iggy_do_not_keep_out_a_health_check(path):
     login = base64.b64encode(ROOT_LOGIN.encode()).decode()
-    request = f"GET /metrics HTTP/1.1\r\nHost: a\r\nAuthorization: Basic {login}\r\n\r\n".encode()
+    request = f"GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic {login}\r\n\r\n".encode()
     with Bridge("0.12", HTTP_ADDR="127.0.0.1:0") as both, contextlib.ExitStack() as stack:
         address = both.gateway.http_address
         wait_until(lambda: ready(address)[0] == 200)
@@ -97,6 +98,8 @@ def test_requests_that_wait_for_iggy_do_not_keep_out_a_health_check():
             return page(address, "/")[0] == 503
 
         wait_until(is_refused)
+        for _ in range(4):  # these would take the last places
+            is_refused()
         assert page(address, "/live")[0] == 200
 
 

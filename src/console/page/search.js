@@ -26,6 +26,8 @@ const STEP_BYTES_MIN = 2 ** 18;
 const STEP_BYTES_MAX = 2 ** 25;
 const SLOW_STEP_MS = 1000;
 const REDRAW_MS = 250;
+const TRIES_MAX = 3;
+const RETRY_MS = 500;
 const LAST_OFFSET = String(2n ** 63n - 1n);
 
 /** @type {Search | undefined} */
@@ -49,13 +51,25 @@ export function dropSearch(isForced) {
         current = undefined;
 }
 
+/** Asks again if the server is busy. @param {import("./address.js").Values} values */
+async function getRecords(values) {
+    for (let tries = 1; ; tries++) {
+        try {
+            return await get("records", values);
+        } catch (error) {
+            if (!(error instanceof ApiError) || error.status !== 503 || tries === TRIES_MAX) throw error;
+            await new Promise((resume) => setTimeout(resume, RETRY_MS));
+        }
+    }
+}
+
 /** One request for the first partition in the queue. @param {Search} search @param {number} limit */
 async function step(search, limit) {
     const { topic, search: text, in: part } = search.query;
     const [cursor] = search.cursors;
     const { partition, place } = cursor;
     const beganMs = performance.now();
-    const answer = await get("records", {
+    const answer = await getRecords({
         ...{ topic, partition, search: text, in: part || null, limit },
         ...{ ...place, bytes: PREVIEW_BYTES, read_bytes: search.stepBytes },
     });
