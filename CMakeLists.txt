@@ -94,6 +94,18 @@ add_custom_target(commit BYPRODUCTS commit.c VERBATIM
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=commit.c -P ${CMAKE_SOURCE_DIR}/cmake/commit.cmake)
 add_executable(iggy-gateway-kafka src/app/main.c ${CMAKE_BINARY_DIR}/commit.c)
 target_link_libraries(iggy-gateway-kafka PRIVATE igk_app)
+
+# The command import is a second program, so that the server does not link librdkafka.
+pkg_check_modules(rdkafka IMPORTED_TARGET rdkafka>=2.0)
+if(rdkafka_FOUND)
+  module(import igk_backend PkgConfig::rdkafka PkgConfig::sqlite3 PkgConfig::libxxhash)
+  add_executable(iggy-gateway-kafka-import src/import/main.c)
+  target_link_libraries(iggy-gateway-kafka-import PRIVATE igk_import)
+  add_dependencies(iggy-gateway-kafka iggy-gateway-kafka-import)
+else()
+  message(WARNING "The command import is left out: it needs librdkafka 2.0 or newer, with its headers.")
+endif()
+
 include(cmake/install.cmake)
 include(cmake/debian.cmake)
 

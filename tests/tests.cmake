@@ -230,6 +230,11 @@ pytest(release long.backup "commands/test_backup.py -m long" LONG ALONE TIMEOUT 
 on_build(asan long.backup-load LONG TIMEOUT 3600 NEEDS setup.peers
          COMMAND env BACKUP_ROUNDS=40 VERIFY_FLIPS=200 tests/pytest commands/test_backup_load.py commands/test_verify.py)
 
+# The command import, with Apache Kafka as the other side.
+pytest(asan migration migration TIMEOUT 900 NEEDS setup.peers)
+pytest(release long.migration "migration -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
+pytest(release apache.migration "migration -m apache" APACHE TIMEOUT 1200 NEEDS setup.peers)
+
 # Kafka clients.
 pytest(release documents clients/test_documents.py TIMEOUT 600 NEEDS setup.peers)
 # test_restart.py starts some 60 clients at once. On a slow machine their sessions end while they wait for a core, so it is marked long until it needs

@@ -4,17 +4,13 @@
 #include <stdarg.h>
 
 #include "app/commands/backup.h"
+#include "app/commands/import_command.h"
 #include "app/commands/user_commands.h"
 #include "app/config_impl.h"
 
 static const struct app_command *const commands[] = {
-    &users_list_command,
-    &users_add_command,
-    &users_passwd_command,
-    &users_delete_command,
-    &backup_command,
-    &verify_command,
-    NULL,
+    &users_list_command, &users_add_command, &users_passwd_command, &users_delete_command,
+    &backup_command,     &verify_command,    &import_command,       NULL,
 };
 
 /* The arguments that are neither options nor their values. */
@@ -64,7 +60,8 @@ static void print_help(const struct app_command *command) {
     printf(" [--OPTION=VALUE]...\n\n%s\n", command->help);
 
     for (int i = 0; i < COMMAND_OPTIONS_MAX && command->options[i].name; i++) {
-        const int width = printf("  %s=%s", command->options[i].name, command->options[i].value);
+        const char *value = command->options[i].value;
+        const int width = printf("  %s%s%s", command->options[i].name, value ? "=" : "", value ? value : "");
         printf("%*s%s\n", 30 - width, "", command->options[i].help);
     }
     puts("  --config=FILE               the server's settings; its options and variables work, too\n\n"
@@ -112,8 +109,10 @@ static int take_arguments(char **argv, const struct command_words *words, struct
 
         if (own >= 0) {
             call->options[own] = width == 2 ? each[1] : *each + len + ((*each)[len] == '=');
-            if (!call->options[own][0])
-                return commands_fail(EXIT_USAGE, "option %s needs a value", command->options[own].name);
+            const bool takes_value = command->options[own].value != NULL;
+            if (takes_value != (call->options[own][0] != '\0'))
+                return commands_fail(EXIT_USAGE, "option %s %s value", command->options[own].name,
+                                     takes_value ? "needs a" : "takes no");
         } else if (config_is_option(*each)) {
             char nearest[CONFIG_NAME_BYTES];
             if (!variable_nearest(*each, len, FROM_OPTION, nearest))

@@ -5,13 +5,13 @@
 #include "app/config.h"
 
 #define EXIT_USAGE          2 /* the command line is wrong; EXIT_FAILURE: the work failed */
-#define COMMAND_OPTIONS_MAX 4
+#define COMMAND_OPTIONS_MAX 12
 
 struct invocation;
 
-/* An option of a command that is not a setting. Each one takes a value. */
+/* An option of a command that is not a setting. */
 struct command_option {
-    const char *name, *value, *help; /* "--user", "NAME", one line */
+    const char *name, *value, *help; /* "--user", "NAME" or NULL if it takes no value, one line */
 };
 
 /* One row of the table in commands.c. */

@@ -1,0 +1,15 @@
+/* Compares the records of both sides along the map. decide_record says what is equal. See run.h. */
+#ifndef IMPORT_COMPARE_H
+#define IMPORT_COMPARE_H
+
+#include "import/run.h"
+
+enum compare_purpose {
+    COMPARE_DOUBTFUL,   /* from decide_doubt_start on, before a run goes on */
+    COMPARE_TOMBSTONES, /* all records of the partitions with needs_check, after the copy */
+    COMPARE_ALL,        /* for --verify: also reports records that are not copied yet */
+};
+
+/* Stops each partition at its first difference, and reports that. No target may be longer than its map. */
+bool compare_records(struct import_run *r, enum compare_purpose purpose) MUST_USE;
+#endif

@@ -1,0 +1,351 @@
+/*
+ * Records move in chunks. The library reads ahead and writes behind in its own threads.
+ *
+ *   read a chunk -> open the topics that would refuse it -> commit its map -> send it
+ *                                                    each acknowledgement must have the map's offset
+ *
+ * At the first surprise the producer is destroyed. The next run finds out what has landed.
+ */
+#include "import/copy.h"
+
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "import/reader.h"
+#include "import/topics.h"
+
+#define CHUNK_EVENTS_MAX    20000
+#define CHUNK_BYTES_MAX     ((int64_t)4 << 20)
+#define UNCONFIRMED_BYTES   ((int64_t)12 << 20)
+#define MESSAGE_BYTES       200 /* that the library needs beside a record */
+#define ACKNOWLEDGE_WAIT_MS 100
+#define FAREWELL_MS         3000 /* for acknowledgements after Ctrl-C */
+
+/* A partition that is being copied. */
+struct copy_lane {
+    struct import_part *part;
+    rd_kafka_topic_t *topic;  /* owned; of the producer */
+    struct offset_range last; /* of the map */
+    bool is_in_chunk;
+};
+
+struct copy_work {
+    struct import_run *run;
+    struct import_job *job;
+    rd_kafka_t *producer;
+    rd_kafka_queue_t *reports;
+
+    struct copy_lane *lanes;
+    struct read_span *spans;
+    int32_t lanes_count;
+
+    struct read_event chunk[CHUNK_EVENTS_MAX];
+    int32_t chunk_count;
+    int64_t unconfirmed_bytes;
+    bool has_failed; /* the producer must not go on */
+};
+
+/* ---- acknowledgements ---- */
+
+static void refuse_topic(struct import_job *job, const char *name, rd_kafka_resp_err_t error) {
+    struct refused_topic *refused = needed(mem_take(sizeof *refused + strlen(name) + 1));
+    refused->next = job->refused;
+    refused->error = error;
+    memcpy(refused->name, name, strlen(name) + 1);
+    job->refused = refused;
+}
+
+static void on_failure(struct copy_work *w, const struct import_part *p, rd_kafka_resp_err_t error) {
+    const struct refused_topic *last = w->job->refused;
+    if (side_error_is_final(error) && !(last && strcmp(last->name, p->topic->name) == 0))
+        refuse_topic(w->job, p->topic->name, error);
+
+    w->has_failed = true;
+    run_repeat(w->run, "the target does not take the records of the topic %s, partition %d: %s",
+               p->topic->name, (int)p->index, rd_kafka_err2str(error));
+}
+
+static void on_report(struct copy_work *w, const rd_kafka_message_t *message) {
+    struct import_part *p = message->_private;
+    struct copy_progress *progress = &p->saved.progress;
+    rd_kafka_headers_t *headers = NULL;
+    rd_kafka_message_headers(message, &headers);
+    w->unconfirmed_bytes -= message_shape(message, headers).size_bytes + MESSAGE_BYTES;
+
+    if (message->err)
+        on_failure(w, p, message->err);
+    if (w->has_failed)
+        return;
+
+    rd_kafka_timestamp_type_t time_type = RD_KAFKA_TIMESTAMP_NOT_AVAILABLE;
+    rd_kafka_message_timestamp(message, &time_type);
+    if (message->offset == progress->confirmed && time_type != RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME) {
+        progress->confirmed++;
+        w->job->copied_count++;
+        return;
+    }
+
+    w->has_failed = true;
+    run_repeat(w->run,
+               "the target has not stored the record at offset %" PRId64 " of the topic %s, partition %d, "
+               "as planned",
+               progress->confirmed, p->topic->name, (int)p->index);
+
+    /* An end that went back has taken confirmed records with it. The next run then compares all. */
+    if (message->offset >= 0 && message->offset < progress->confirmed)
+        progress->confirmed = 0;
+}
+
+/* Takes the reports that have come, and waits for the first one. */
+static void take_reports(struct copy_work *w, int wait_ms) {
+    for (rd_kafka_event_t *event; (event = rd_kafka_queue_poll(w->reports, wait_ms)); wait_ms = 0) {
+        for (const rd_kafka_message_t *message; rd_kafka_event_type(event) == RD_KAFKA_EVENT_DR &&
+                                                (message = rd_kafka_event_message_next(event));)
+            on_report(w, message);
+        rd_kafka_event_destroy(event);
+    }
+}
+
+/* False: the producer has failed. */
+static bool await_reports(struct copy_work *w, int64_t unconfirmed_bytes_max) {
+    int64_t progress_ms = clock_ms();
+    take_reports(w, 0);
+
+    while (!w->has_failed && w->unconfirmed_bytes > unconfirmed_bytes_max) {
+        const int64_t before_bytes = w->unconfirmed_bytes;
+        take_reports(w, ACKNOWLEDGE_WAIT_MS);
+        if (w->unconfirmed_bytes < before_bytes)
+            progress_ms = clock_ms();
+
+        if (clock_ms() - progress_ms >= (import_is_interrupted ? FAREWELL_MS : w->job->target.timeout_ms)) {
+            w->has_failed = w->run->is_out_of_time = true;
+            run_repeat(w->run,
+                       "the target takes no records. It may be down, or its disk full; see its log. %s",
+                       w->job->target.last_reason);
+        }
+    }
+    return !w->has_failed;
+}
+
+/* ---- a chunk ---- */
+
+static enum read_outcome read_chunk(struct copy_work *w, struct span_reader *reader) {
+    enum read_outcome result = READ_EVENT;
+    for (int64_t bytes = 0; w->chunk_count < CHUNK_EVENTS_MAX && bytes < CHUNK_BYTES_MAX;) {
+        struct read_event *event = &w->chunk[w->chunk_count];
+        result = span_reader_next(reader, w->chunk_count == 0, event);
+        if (result != READ_EVENT)
+            break;
+
+        w->chunk_count++;
+        bytes += event->shape.size_bytes;
+    }
+    return result;
+}
+
+static bool open_topics_for_chunk(struct copy_work *w) {
+    const int64_t now_wall_ms = clock_wall_ms();
+    for (const struct read_event *e = w->chunk; e < w->chunk + w->chunk_count; e++) {
+        struct import_part *p = e->span->part;
+        if (e->message && !p->is_stopped &&
+            settings_disturb(&p->topic->target_rules, e->shape, now_wall_ms) &&
+            !topics_open(w->run, &p->topic, 1))
+            return false;
+    }
+    return true;
+}
+
+static void plan(struct copy_work *w, const struct read_event *e) {
+    struct copy_lane *lane = e->span->context;
+    struct import_part *p = lane->part;
+    struct copy_progress *progress = &p->saved.progress;
+    const struct topic_rules *rules = &p->topic->source_rules;
+
+    const int64_t next = part_next(p), offset = e->message ? e->message->offset : e->span->to;
+    if (offset < next) {
+        w->has_failed = true;
+        run_repeat(w->run, "the offsets of the topic %s go back on the source", p->topic->name);
+        return;
+    }
+    if (offset > next && rules->compacts)
+        progress->needs_check |= decide_tombstone_risk(progress, rules->delete_retention_ms, clock_wall_ms());
+
+    if (progress->source_next == OFFSET_NONE)
+        progress->whole_ms = w->run->begin_wall_ms;
+    if (p->saved.id == 0)
+        part_save(w->run, p);
+
+    struct offset_range closed;
+    if (e->message && offset_range_append(&lane->last, offset, &closed))
+        state_save_range(w->job->state, p->saved.id, closed);
+
+    progress->planned = lane->last.target + lane->last.count;
+    progress->source_next = offset + (e->message != NULL);
+    lane->is_in_chunk = true;
+}
+
+static void save_plan(struct copy_work *w) {
+    int64_t offsets_count = 0;
+    for (const struct read_event *e = w->chunk; e < w->chunk + w->chunk_count && !w->has_failed; e++) {
+        const int64_t before = part_next(e->span->part);
+        if (!e->span->part->is_stopped)
+            plan(w, e);
+        offsets_count += part_next(e->span->part) - before;
+    }
+    report_progress(offsets_count);
+
+    for (const struct read_event *e = w->chunk; e < w->chunk + w->chunk_count; e++) {
+        struct copy_lane *lane = e->span->context;
+        if (!lane->is_in_chunk)
+            continue;
+
+        if (lane->last.count > 0)
+            state_save_range(w->job->state, lane->part->saved.id, lane->last);
+        part_save(w->run, lane->part);
+        lane->is_in_chunk = false;
+    }
+    state_commit(w->job->state);
+}
+
+static void send_record(struct copy_work *w, const struct read_event *e) {
+    const struct copy_lane *lane = e->span->context;
+    const struct record_shape shape = e->shape;
+    rd_kafka_message_t *message = e->message;
+    rd_kafka_headers_t *headers = NULL;
+    if (e->headers)
+        rd_kafka_message_detach_headers(message, &headers);
+
+    const rd_kafka_resp_err_t error = rd_kafka_producev(
+        w->producer, RD_KAFKA_V_RKT(lane->topic), RD_KAFKA_V_PARTITION(lane->part->index),
+        RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(message->key, message->key_len),
+        RD_KAFKA_V_VALUE(message->payload, message->len), RD_KAFKA_V_HEADERS(headers),
+        RD_KAFKA_V_TIMESTAMP(shape.time_ms), RD_KAFKA_V_OPAQUE(lane->part), RD_KAFKA_V_END);
+    if (!error) {
+        w->unconfirmed_bytes += shape.size_bytes + MESSAGE_BYTES;
+        w->job->timeless_count += !record_time_is_kept(shape.time_ms);
+        return;
+    }
+
+    if (headers)
+        rd_kafka_headers_destroy(headers);
+
+    /* A report has the reason why the producer has stopped. */
+    take_reports(w, error == RD_KAFKA_RESP_ERR__FATAL ? ACKNOWLEDGE_WAIT_MS : 0);
+    on_failure(w, lane->part, error);
+}
+
+/* False: no further chunk may follow. */
+static bool copy_chunk(struct copy_work *w) {
+    const bool may_send = !w->run->trouble && open_topics_for_chunk(w) && await_reports(w, UNCONFIRMED_BYTES);
+    if (may_send)
+        save_plan(w);
+
+    for (const struct read_event *e = w->chunk; e < w->chunk + w->chunk_count; e++) {
+        if (!e->message)
+            continue;
+
+        if (may_send && !w->has_failed && !e->span->part->is_stopped)
+            send_record(w, e);
+        rd_kafka_message_destroy(e->message);
+    }
+
+    w->chunk_count = 0;
+    return may_send && !w->has_failed;
+}
+
+/* ---- the step ---- */
+
+static bool open_topics_for_all(struct import_run *r) {
+    struct import_topic **topics = NEEDED_ARRAY(&r->arena, struct import_topic *, r->topics_count);
+    int32_t count = 0;
+
+    for (const struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (part_is_behind(p) && part_next(p) < p->source.end &&
+            settings_disturb_all(&p->topic->target_rules) && (count == 0 || topics[count - 1] != p->topic))
+            topics[count++] = p->topic;
+    return count == 0 || topics_open(r, topics, count);
+}
+
+/* Returns the number of offsets to read. */
+static int64_t make_lanes(struct copy_work *w) {
+    struct import_run *r = w->run;
+    int64_t offsets_count = 0;
+    w->lanes = NEEDED_ARRAY(&r->arena, struct copy_lane, r->parts_count);
+    w->spans = NEEDED_ARRAY(&r->arena, struct read_span, r->parts_count);
+
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        if (!part_is_behind(p))
+            continue;
+
+        struct copy_lane *lane = &w->lanes[w->lanes_count];
+        *lane = (struct copy_lane){.part = p,
+                                   .topic = needed(rd_kafka_topic_new(w->producer, p->topic->name, NULL)),
+                                   .last = state_range_at_target(w->job->state, p->saved.id, INT64_MAX)};
+        ASSERT_ALWAYS(p->saved.progress.confirmed == p->saved.progress.planned);
+        ASSERT_ALWAYS(lane->last.target + lane->last.count == p->saved.progress.planned);
+
+        w->spans[w->lanes_count++] = (struct read_span){p, part_next(p), p->source.end, lane};
+        offsets_count += p->source.end - part_next(p);
+    }
+    return offsets_count;
+}
+
+static void finish(struct copy_work *w) {
+    await_reports(w, 0);
+    report_end_progress();
+
+    for (const struct copy_lane *lane = w->lanes; lane < w->lanes + w->lanes_count; lane++) {
+        struct import_part *p = lane->part;
+        struct copy_progress *progress = &p->saved.progress;
+        if (progress->source_next >= p->source.end && progress->confirmed == progress->planned)
+            progress->whole_ms = w->run->begin_wall_ms;
+
+        p->target.end = progress->confirmed;
+        part_save(w->run, p);
+        rd_kafka_topic_destroy(lane->topic);
+    }
+    state_commit(w->job->state);
+
+    rd_kafka_queue_destroy(w->reports);
+    if (w->has_failed)
+        side_drop(&w->job->target, SIDE_WRITER);
+}
+
+static bool has_work(const struct import_run *r) {
+    for (const struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (part_is_behind(p))
+            return true;
+    return false;
+}
+
+bool copy_records(struct import_run *r) {
+    if (!has_work(r))
+        return true;
+    if (!open_topics_for_all(r))
+        return false;
+
+    /* The producer would look for new topics and partitions only after a second. */
+    const rd_kafka_metadata_t *metadata =
+        side_metadata(&r->job->target, SIDE_WRITER, r->job->target.timeout_ms);
+    if (!metadata)
+        return run_repeat(r, "the target does not answer");
+    rd_kafka_metadata_destroy(metadata);
+
+    struct copy_work *w = NEEDED_ARRAY(&r->arena, struct copy_work, 1);
+    w->run = r;
+    w->job = r->job;
+    w->producer = side_client(&r->job->target, SIDE_WRITER);
+    w->reports = rd_kafka_queue_get_main(w->producer);
+    report_begin_progress("copying", make_lanes(w));
+
+    struct span_reader *reader = span_reader_new(r, &r->job->source, w->spans, w->lanes_count);
+    enum read_outcome result;
+    do
+        result = read_chunk(w, reader);
+    while (copy_chunk(w) && result != READ_DONE && result != READ_FAILED);
+    span_reader_free(reader);
+
+    finish(w);
+    return result == READ_DONE && !r->trouble;
+}

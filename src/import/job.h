@@ -1,0 +1,12 @@
+/* The runs of one process. */
+#ifndef IMPORT_JOB_H
+#define IMPORT_JOB_H
+
+#include "import/run.h"
+
+/*
+ * Runs until a run is complete, or with --follow until Ctrl-C, and prints the results. A run with trouble is
+ * repeated until --timeout has passed without progress. Returns the exit code.
+ */
+int job_run(struct import_job *job);
+#endif

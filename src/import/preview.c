@@ -1,0 +1,134 @@
+#include "import/preview.h"
+
+#include <stdio.h>
+
+#include "import/groups.h"
+#include "import/reader.h"
+#include "import/summary.h"
+
+#define SAMPLE_OFFSETS    1000 /* the last ones of a partition */
+#define SAMPLE_PARTITIONS 3    /* of a topic */
+#define PRINCIPALS_MAX    50   /* that are named */
+
+struct topic_sample {
+    int64_t behind_count;                             /* offsets that a run would read */
+    int64_t offsets_count, records_count, size_bytes; /* of the sample */
+    bool has_open_transaction;
+};
+
+static void on_record(const struct read_event *record) {
+    struct topic_sample *sample = record->span->context;
+    sample->records_count++;
+    sample->size_bytes += (int64_t)(record->message->key_len + record->message->len);
+}
+
+static bool take_samples(struct import_run *r, struct topic_sample *samples) {
+    struct read_span *spans = NEEDED_ARRAY(&r->arena, struct read_span, r->parts_count);
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < r->topics_count; i++) {
+        const int32_t count_max = count + SAMPLE_PARTITIONS;
+        for (struct import_part *p = r->topics[i].parts; p < r->topics[i].parts + r->topics[i].parts_count;
+             p++) {
+            const int64_t stored = p->source.end - p->source.start;
+            samples[i].behind_count += part_is_behind(p) ? p->source.end - part_next(p) : 0;
+            samples[i].has_open_transaction |= p->open_end > p->source.end;
+            if (p->is_stopped || stored <= 0 || count == count_max)
+                continue;
+
+            const int64_t taken = stored < SAMPLE_OFFSETS ? stored : SAMPLE_OFFSETS;
+            spans[count++] = (struct read_span){p, p->source.end - taken, p->source.end, &samples[i]};
+            samples[i].offsets_count += taken;
+        }
+    }
+    return spans_read(r, &r->job->source, spans, count, on_record);
+}
+
+static void print_topics(const struct import_run *r, const struct topic_sample *samples) {
+    const int width = summary_name_width(r);
+    double all_bytes = 0;
+    printf("%-*s  %10s  %15s  %10s  %s\n", width, "TOPIC", "PARTITIONS", "OFFSETS TO COPY", "ABOUT MB",
+           "TARGET");
+
+    for (int32_t i = 0; i < r->topics_count; i++) {
+        const struct import_topic *t = &r->topics[i];
+        const struct topic_sample *s = &samples[i];
+        const double bytes =
+            s->offsets_count ? (double)s->size_bytes * (double)s->behind_count / (double)s->offsets_count : 0;
+        const char *plan = t->is_stopped                            ? "stopped"
+                           : t->target_parts_count == 0             ? "to create"
+                           : t->target_parts_count < t->parts_count ? "to grow"
+                                                                    : "exists";
+        printf("%-*s  %10d  %15" PRId64 "  %10.1f  %s\n", width, t->name, (int)t->parts_count,
+               s->behind_count, bytes / 1e6, plan);
+        all_bytes += bytes;
+    }
+    printf("\nA run would copy up to %" PRId64 " records, about %.1f MB without compression.\n",
+           r->behind_count, all_bytes / 1e6);
+}
+
+static void note_transactions(const struct import_run *r, const struct topic_sample *samples) {
+    const char *consequence = "Committed records are copied, but iggy-gateway-kafka serves no transactions";
+    for (int i = 0; i < r->source_metadata->topic_cnt; i++)
+        if (strcmp(r->source_metadata->topics[i].topic, "__transaction_state") == 0)
+            report_note("producers have used transactions on the source. %s", consequence);
+
+    for (int32_t i = 0; i < r->topics_count; i++) {
+        const struct topic_sample *s = &samples[i];
+        const bool has_gaps = s->records_count < s->offsets_count && !r->topics[i].source_rules.compacts;
+        if (!r->topics[i].is_stopped && (has_gaps || s->has_open_transaction))
+            report_note("topic %s has signs of transactions. %s", r->topics[i].name, consequence);
+    }
+}
+
+static void note_principals(struct import_run *r, const rd_kafka_AclBinding_t **acls, size_t count) {
+    const char *names[PRINCIPALS_MAX], *text = "";
+    int names_count = 0;
+
+    for (size_t i = 0; i < count && names_count < PRINCIPALS_MAX; i++) {
+        const char *name = rd_kafka_AclBinding_principal(acls[i]);
+        int k = 0;
+        while (k < names_count && strcmp(names[k], name) != 0)
+            k++;
+        if (k < names_count)
+            continue;
+
+        names[names_count++] = name;
+        text = needed((char *)arena_printf(&r->arena, "%s%s%s", text, k > 0 ? ", " : "", name).ptr);
+    }
+    report_note("the source has %zu ACLs, which do not carry over. They name %s", count, text);
+}
+
+static void note_access(struct import_run *r) {
+    report_note("users, their passwords and quotas do not carry over");
+
+    struct admin_call call = admin_call_begin(&r->job->source);
+    rd_kafka_AclBindingFilter_t *all = needed(
+        rd_kafka_AclBindingFilter_new(RD_KAFKA_RESOURCE_ANY, NULL, RD_KAFKA_RESOURCE_PATTERN_ANY, NULL, NULL,
+                                      RD_KAFKA_ACL_OPERATION_ANY, RD_KAFKA_ACL_PERMISSION_TYPE_ANY, NULL, 0));
+    rd_kafka_DescribeAcls(call.client, all, call.options, call.queue);
+    rd_kafka_AclBinding_destroy(all);
+
+    size_t count = 0;
+    const rd_kafka_resp_err_t error = admin_call_wait(&call);
+    const rd_kafka_AclBinding_t **acls =
+        error ? NULL : rd_kafka_DescribeAcls_result_acls(call.result, &count);
+    if (count > 0)
+        note_principals(r, acls, count);
+    else if (error && error != RD_KAFKA_RESP_ERR_SECURITY_DISABLED)
+        report_note("ACLs do not carry over, and the source does not list them: %s", rd_kafka_err2str(error));
+    admin_call_release(&call);
+}
+
+bool preview_print(struct import_run *r) {
+    struct topic_sample *samples = NEEDED_ARRAY(&r->arena, struct topic_sample, r->topics_count);
+    if (!take_samples(r, samples))
+        return false;
+
+    note_transactions(r, samples);
+    note_access(r);
+    print_topics(r, samples);
+    summary_print_groups(r);
+    puts("Nothing was changed.");
+    return true;
+}

@@ -1,0 +1,226 @@
+#include "import/reader.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+
+#define WAIT_MS               2
+#define VERSION_WITH_BACKOFF  0x02020000
+#define RECORD_OVERHEAD_BYTES 40
+#define HEADER_OVERHEAD_BYTES 10
+
+struct open_span {
+    const struct read_span *span;
+    rd_kafka_topic_t *topic; /* owned */
+    bool is_at_end;          /* its last record has been returned */
+};
+
+struct span_reader {
+    struct import_run *run;
+    struct import_side *side;
+    rd_kafka_t *client;
+    rd_kafka_queue_t *queue;
+
+    const struct read_span *waiting, *waiting_end;
+    struct open_span open[READER_OPEN_MAX];
+    int32_t open_count;
+    int32_t latest; /* of open: where the last message belonged */
+
+    int64_t progress_ms; /* 0: a message has come since the last wait */
+    bool may_have_paused;
+};
+
+struct span_reader *span_reader_new(struct import_run *r, struct import_side *side,
+                                    const struct read_span *spans, int32_t count) {
+    struct span_reader *reader = needed(mem_take_zeroed(1, sizeof *reader));
+    reader->run = r;
+    reader->side = side;
+    reader->client = side_client(side, SIDE_READER);
+    reader->queue = rd_kafka_queue_new(reader->client);
+    reader->waiting = spans;
+    reader->waiting_end = spans + count;
+    return reader;
+}
+
+static void open_more(struct span_reader *reader) {
+    while (reader->open_count < READER_OPEN_MAX && reader->waiting < reader->waiting_end) {
+        const struct read_span *span = reader->waiting++;
+        if (span->part->is_stopped)
+            continue;
+
+        struct open_span *open = &reader->open[reader->open_count++];
+        *open = (struct open_span){span,
+                                   needed(rd_kafka_topic_new(reader->client, span->part->topic->name, NULL)),
+                                   span->from >= span->to};
+        if (!open->is_at_end)
+            rd_kafka_consume_start_queue(open->topic, span->part->index, span->from, reader->queue);
+    }
+}
+
+static void close_span(struct span_reader *reader, struct open_span *open) {
+    assert(reader->open_count > 0);
+    if (open->span->from < open->span->to)
+        rd_kafka_consume_stop(open->topic, open->span->part->index);
+    rd_kafka_topic_destroy(open->topic);
+
+    *open = reader->open[--reader->open_count];
+    reader->latest = 0;
+}
+
+void span_reader_free(struct span_reader *reader) {
+    while (reader->open_count > 0)
+        close_span(reader, &reader->open[0]);
+
+    rd_kafka_queue_destroy(reader->queue);
+    mem_free(reader);
+}
+
+static struct open_span *find_span(struct span_reader *reader, const rd_kafka_message_t *message) {
+    for (int32_t n = 0, i = reader->latest; n < reader->open_count; n++, i = (i + 1) % reader->open_count) {
+        struct open_span *open = &reader->open[i];
+        if (open->topic == message->rkt && open->span->part->index == message->partition) {
+            reader->latest = i;
+            return open;
+        }
+    }
+    return NULL;
+}
+
+/*
+ * Before version 2.2, librdkafka pauses for up to a second when its queue has been full. Any request ends
+ * that pause on its connection, so each leader gets one.
+ */
+static void wake_fetchers(struct span_reader *reader) {
+    if (!reader->may_have_paused || rd_kafka_version() >= VERSION_WITH_BACKOFF)
+        return;
+    reader->may_have_paused = false;
+
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(reader->open_count);
+    for (const struct open_span *open = reader->open; open < reader->open + reader->open_count; open++) {
+        const struct import_part *p = open->span->part;
+        rd_kafka_topic_partition_list_add(list, p->topic->name, p->index)->offset = RD_KAFKA_OFFSET_END;
+    }
+
+    rd_kafka_offsets_for_times(reader->client, list, 1000);
+    rd_kafka_topic_partition_list_destroy(list);
+}
+
+static enum read_outcome on_silence(struct span_reader *reader) {
+    const struct import_part *p = reader->open[0].span->part;
+    rd_kafka_poll(reader->client, 0);
+    wake_fetchers(reader);
+
+    if (reader->progress_ms == 0)
+        reader->progress_ms = clock_ms();
+    if (clock_ms() - reader->progress_ms < reader->side->timeout_ms)
+        return READ_LATER;
+
+    reader->run->is_out_of_time = true;
+    run_repeat(reader->run, "the %s sends no records of the topic %s, partition %d. %s", reader->side->name,
+               p->topic->name, (int)p->index, reader->side->last_reason);
+    return READ_FAILED;
+}
+
+static void on_error(struct span_reader *reader, struct import_part *p, rd_kafka_resp_err_t error,
+                     const char *reason) {
+    if (error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
+        run_stop_topic(reader->run, p->topic, "the %s does not let this user read it", reader->side->name);
+    else if (side_error_is_final(error))
+        run_stop_part(reader->run, p, "its records on the %s cannot be read: %s", reader->side->name, reason);
+    else
+        run_repeat(reader->run, "the %s does not send the topic %s, partition %d: %s", reader->side->name,
+                   p->topic->name, (int)p->index, reason);
+}
+
+/* True: it is a record of the span. A span can end in offsets without records, which only the EOF shows. */
+static bool take_message(struct span_reader *reader, struct open_span *open, rd_kafka_message_t *message,
+                         struct read_event *out) {
+    const struct read_span *span = open->span;
+    if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
+        open->is_at_end |= message->offset >= span->to;
+        return false;
+    }
+    if (message->err) {
+        on_error(reader, span->part, message->err, rd_kafka_message_errstr(message));
+        return false;
+    }
+
+    rd_kafka_headers_t *headers = NULL;
+    const rd_kafka_resp_err_t error = rd_kafka_message_headers(message, &headers);
+    if (error && error != RD_KAFKA_RESP_ERR__NOENT)
+        on_error(reader, span->part, RD_KAFKA_RESP_ERR__BAD_MSG, "the headers of a record are malformed");
+
+    *out = (struct read_event){span, message, headers, message_shape(message, headers)};
+    open->is_at_end |= message->offset + 1 >= span->to;
+    return message->offset >= span->from && message->offset < span->to && !span->part->is_stopped;
+}
+
+/* Closes a span that has ended, if there is one among the first `count` from the latest. */
+static bool end_span(struct span_reader *reader, int32_t count, struct read_event *out) {
+    for (int32_t n = 0; n < count; n++) {
+        struct open_span *open = &reader->open[(reader->latest + n) % reader->open_count];
+        if (open->is_at_end || open->span->part->is_stopped) {
+            *out = (struct read_event){.span = open->span};
+            close_span(reader, open);
+            return true;
+        }
+    }
+    return false;
+}
+
+enum read_outcome span_reader_next(struct span_reader *reader, bool may_wait, struct read_event *out) {
+    for (bool is_silent = false;;) {
+        if (reader->run->trouble || import_is_interrupted)
+            return READ_FAILED;
+        open_more(reader);
+        if (reader->open_count == 0)
+            return READ_DONE;
+
+        if (end_span(reader, is_silent ? reader->open_count : 1, out)) {
+            if (!out->span->part->is_stopped)
+                return READ_EVENT;
+            continue;
+        }
+        if (is_silent)
+            return may_wait ? on_silence(reader) : READ_LATER;
+
+        rd_kafka_message_t *message = rd_kafka_consume_queue(reader->queue, may_wait ? WAIT_MS : 0);
+        is_silent = !message;
+        if (!message)
+            continue;
+
+        struct open_span *open = find_span(reader, message);
+        reader->progress_ms = 0;
+        reader->may_have_paused = true;
+        if (open && take_message(reader, open, message, out))
+            return READ_EVENT;
+        rd_kafka_message_destroy(message);
+    }
+}
+
+bool spans_read(struct import_run *r, struct import_side *side, const struct read_span *spans, int32_t count,
+                span_record_fn *on_record) {
+    struct span_reader *reader = span_reader_new(r, side, spans, count);
+    struct read_event event;
+    enum read_outcome result;
+
+    while ((result = span_reader_next(reader, true, &event)) == READ_EVENT || result == READ_LATER) {
+        if (result == READ_EVENT && event.message) {
+            on_record(&event);
+            rd_kafka_message_destroy(event.message);
+        }
+    }
+
+    span_reader_free(reader);
+    return result == READ_DONE;
+}
+
+struct record_shape message_shape(const rd_kafka_message_t *message, const rd_kafka_headers_t *headers) {
+    size_t bytes = message->key_len + message->len + RECORD_OVERHEAD_BYTES, value_bytes = 0;
+    const char *name = NULL;
+    const void *value = NULL;
+
+    for (size_t i = 0; headers && !rd_kafka_header_get_all(headers, i, &name, &value, &value_bytes); i++)
+        bytes += strlen(name) + value_bytes + HEADER_OVERHEAD_BYTES;
+    return (struct record_shape){(int64_t)bytes, rd_kafka_message_timestamp(message, NULL),
+                                 message->key != NULL};
+}

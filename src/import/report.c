@@ -1,0 +1,135 @@
+#include "import/report.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "base/clock.h"
+
+#define LINE_BYTES       2048
+#define PRINTED_SLOTS    65536 /* a text that loses its slot to another is printed again */
+#define TERMINAL_STEP_MS 100
+#define LOG_STEP_MS      5000
+#define BAR_COLUMNS      20
+
+static uint64_t printed[PRINTED_SLOTS];
+static bool shows_status;
+static int64_t status_due_ms;
+static struct {
+    const char *label;
+    int64_t total, done, begin_ms, due_ms;
+} step;
+
+static void erase_status(void) {
+    if (shows_status)
+        fputs("\r\033[K", stderr);
+    shows_status = false;
+}
+
+__attribute__((format(printf, 2, 0))) static void print_once(const char *kind, const char *format,
+                                                             va_list args) {
+    char line[LINE_BYTES];
+    vsnprintf(line, sizeof line, format, args);
+    for (char *c = line; *c; c++)
+        if ((uint8_t)*c < ' ' || *c == 0x7f)
+            *c = '?';
+
+    const uint64_t hash = XXH3_64bits(line, strlen(line));
+    if (printed[hash % PRINTED_SLOTS] == hash)
+        return;
+    printed[hash % PRINTED_SLOTS] = hash;
+
+    erase_status();
+    fprintf(stderr, "%s: %s\n", kind, line);
+}
+
+void report_note(const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    print_once("note", format, args);
+    va_end(args);
+}
+
+void report_error(const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    print_once("error", format, args);
+    va_end(args);
+}
+
+void report_fatal(const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    print_once("error", format, args);
+    va_end(args);
+
+    fflush(stdout);
+    _exit(1);
+}
+
+void *needed(void *allocation) {
+    if (!allocation)
+        report_fatal("out of memory");
+    return allocation;
+}
+
+struct str needed_text(struct arena *a, const char *text) {
+    const struct str copy = arena_text(a, str_of(text));
+    if (copy.len < 0)
+        report_fatal("out of memory");
+    return copy;
+}
+
+/* ---- progress ---- */
+
+void report_status(const char *format, ...) {
+    const bool is_terminal = isatty(STDERR_FILENO);
+    if (!is_terminal && clock_ms() < status_due_ms)
+        return;
+    status_due_ms = clock_ms() + LOG_STEP_MS;
+
+    va_list args;
+    va_start(args, format);
+    erase_status();
+    vfprintf(stderr, format, args);
+    va_end(args);
+
+    shows_status = is_terminal;
+    if (!is_terminal)
+        fputc('\n', stderr);
+}
+
+void report_begin_progress(const char *label, int64_t total) {
+    assert(total >= 0);
+    step.label = label;
+    step.total = total;
+    step.done = 0;
+    step.begin_ms = clock_ms();
+    step.due_ms = step.begin_ms + (isatty(STDERR_FILENO) ? TERMINAL_STEP_MS : LOG_STEP_MS);
+}
+
+void report_progress(int64_t more) {
+    const int64_t now_ms = clock_ms();
+    step.done += more;
+    if (now_ms < step.due_ms || step.done <= 0 || step.done > step.total)
+        return;
+    step.due_ms = now_ms + TERMINAL_STEP_MS;
+
+    const double share = (double)step.done / (double)step.total;
+    const double rate = (double)step.done * 1000 / (double)(now_ms - step.begin_ms);
+    const int64_t left_s = (int64_t)((double)(step.total - step.done) / rate);
+
+    char bar[BAR_COLUMNS + 4] = "";
+    if (isatty(STDERR_FILENO))
+        snprintf(bar, sizeof bar, "[%-*.*s] ", BAR_COLUMNS, (int)(share * BAR_COLUMNS),
+                 "####################");
+    report_status("%s %s%3.0f%%, %.0f records/s, %" PRId64 ":%02d left", step.label, bar, share * 100, rate,
+                  left_s / 60, (int)(left_s % 60));
+}
+
+void report_end_progress(void) {
+    erase_status();
+    step.total = 0;
+}

@@ -1,0 +1,38 @@
+/*
+ * What the command prints on stderr while it works. Control characters become '?', because names come from
+ * other people's clients. Main thread.
+ */
+#ifndef IMPORT_REPORT_H
+#define IMPORT_REPORT_H
+
+#include "base/arena.h"
+
+#define REPORT_FORMAT __attribute__((format(printf, 1, 2)))
+
+/* A line that does not fail the command. A text is printed once, however many runs repeat it. */
+void report_note(const char *format, ...) REPORT_FORMAT;
+
+/* The same for an error. The caller counts it. */
+void report_error(const char *format, ...) REPORT_FORMAT;
+
+/* Prints an error and ends the process with 1. That is as safe as a kill, which a run survives anywhere. */
+void report_fatal(const char *format, ...) REPORT_FORMAT __attribute__((noreturn));
+
+/* The result of an allocation, if it is not NULL. Otherwise the process ends. */
+void *needed(void *allocation) __attribute__((returns_nonnull));
+
+/* Zeroed elements and terminated texts in an arena; as needed. */
+#define NEEDED_ARRAY(arena, type, count) ((type *)needed(arena_take_array(arena, type, count)))
+struct str needed_text(struct arena *a, const char *text);
+
+/* Begins the progress of a step with `total` records. label is borrowed until report_end_progress. */
+void report_begin_progress(const char *label, int64_t total);
+
+/* Adds to the work that is done. Shows a bar on a terminal, and elsewhere a line every 5 s. */
+void report_progress(int64_t more);
+
+void report_end_progress(void);
+
+/* A line that the next one replaces on a terminal. Elsewhere at most one in 5 s is printed. */
+void report_status(const char *format, ...) REPORT_FORMAT;
+#endif

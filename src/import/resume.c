@@ -1,0 +1,132 @@
+#include "import/resume.h"
+
+#include <unistd.h>
+
+#include "import/compare.h"
+#include "import/survey.h"
+
+/* Requests of a killed run can still be on their way. An end counts if it stays for this time. */
+#define STABLE_END_US 1000000
+
+/* False: a map is longer than its target. Sets the sum of those ends. */
+static bool has_all_landed(const struct import_run *r, int64_t *ends_out) {
+    bool is_whole = true;
+    *ends_out = 0;
+
+    for (const struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        if (!p->is_stopped && p->target.end < p->saved.progress.planned) {
+            is_whole = false;
+            *ends_out += p->target.end + 1;
+        }
+    }
+    return is_whole;
+}
+
+static bool read_offsets(struct import_run *r) {
+    struct import_side *source = &r->job->source, *target = &r->job->target;
+    if (!survey_offsets(r, source, ASK_START, r->parts, r->parts_count) ||
+        !survey_offsets(r, source, ASK_OPEN_END, r->parts, r->parts_count) ||
+        !survey_offsets(r, source, ASK_END, r->parts, r->parts_count) ||
+        !survey_offsets(r, target, ASK_START, r->parts, r->parts_count))
+        return false;
+
+    for (int64_t before = -1, now = 0;; before = now) {
+        if (import_is_interrupted || !survey_offsets(r, target, ASK_END, r->parts, r->parts_count))
+            return false;
+        if (has_all_landed(r, &now) || now == before || !job_writes(r->job))
+            return true;
+        usleep(STABLE_END_US);
+    }
+}
+
+static void check_ends(struct import_run *r, struct import_part *p) {
+    const struct copy_progress *progress = &p->saved.progress;
+    const enum resume_verdict verdict = decide_ends(progress, p->source, p->target);
+    if (verdict == RESUME_GO_ON)
+        return;
+
+    if (verdict == RESUME_SOURCE_SHORTER) {
+        run_stop_part(r, p,
+                      "the source ends at offset %" PRId64 ", but was copied up to %" PRId64
+                      ". Its topic was made again, or has lost records",
+                      p->source.end, progress->source_next);
+    } else if (!p->topic->saved.carried) {
+        run_stop_topic(r, p->topic,
+                       "the target has records in it, and the state file %s has none. If an earlier import "
+                       "has copied them, name its file with --state",
+                       r->job->state_path);
+    } else {
+        run_stop_part(
+            r, p,
+            "the target ends at offset %" PRId64 ", but only %" PRId64 " records were copied. A client "
+            "has written there, an Iggy server with protocol 0.11 has stored a retry twice, or Iggy "
+            "has skipped offsets after a crash",
+            p->target.end, progress->planned);
+    }
+    run_advise_new_copy();
+}
+
+/* Streams deletes the records of such a topic as soon as it has processed them. */
+static bool is_repartition_topic(const char *name) {
+    const char *suffix = strrchr(name, '-');
+    return suffix && strcmp(suffix, "-repartition") == 0;
+}
+
+static void check_start(struct import_run *r, struct import_part *p) {
+    const struct copy_progress *progress = &p->saved.progress;
+    if (decide_start(progress, p->source) == RESUME_GO_ON || is_repartition_topic(p->topic->name))
+        return;
+
+    run_stop_part(r, p,
+                  "the source has deleted the offsets %" PRId64 " to %" PRId64 " before they were copied",
+                  progress->source_next, p->source.start - 1);
+    run_advise_new_copy();
+}
+
+static void cut_map(struct import_run *r, struct import_part *p) {
+    const struct copy_progress *progress = &p->saved.progress;
+    if (p->target.end == progress->confirmed && p->target.end == progress->planned)
+        return;
+
+    if (p->target.end < progress->confirmed)
+        report_note("topic %s, partition %d: the target has lost the records from offset %" PRId64
+                    " on, so they are copied again",
+                    p->topic->name, (int)p->index, p->target.end);
+    state_cut(r->job->state, &p->saved, p->target.end);
+    part_save(r, p);
+}
+
+static void check_transactions(struct import_run *r, struct import_part *p) {
+    if (p->open_end <= p->source.end || r->job->mode == IMPORT_FOLLOW)
+        return;
+
+    const char *text = "a transaction is open on the source. The records behind its first one are not copied";
+    if (r->job->mode == IMPORT_VERIFY)
+        run_fail(r, "topic %s, partition %d: %s", p->topic->name, (int)p->index, text);
+    else
+        report_note("topic %s, partition %d: %s", p->topic->name, (int)p->index, text);
+}
+
+bool resume_partitions(struct import_run *r) {
+    if (!read_offsets(r))
+        return false;
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (!p->is_stopped)
+            check_ends(r, p);
+
+    if (r->job->mode != IMPORT_VERIFY && !compare_records(r, COMPARE_DOUBTFUL))
+        return false;
+
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        if (!p->is_stopped && job_writes(r->job))
+            cut_map(r, p);
+        if (!p->is_stopped)
+            check_start(r, p);
+        if (!p->is_stopped)
+            check_transactions(r, p);
+
+        if (part_is_behind(p))
+            r->behind_count += p->source.end - part_next(p);
+    }
+    return true;
+}

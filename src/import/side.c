@@ -1,0 +1,233 @@
+#include "import/side.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "import/report.h"
+#include "import/settings.h"
+
+#define CALL_MS_MAX        30000
+#define FIRST_ASK_MS       250
+#define REPEAT_PAUSE_US    50000
+#define VERSION_WITH_SCRAM 0x02060100
+#define TEXT_OF(number)    TEXT_OF_DIGITS(number)
+#define TEXT_OF_DIGITS(n)  #n
+
+volatile sig_atomic_t import_is_interrupted;
+
+/* A key that an older library lacks is left out. */
+static const char *const all_clients[][2] = {
+    {"client.id", "iggy-gateway-kafka-import"}, {"allow.auto.create.topics", "false"},
+    {"reconnect.backoff.max.ms", "1000"},       {"socket.nagle.disable", "true"},
+    {"enable.metrics.push", "false"},           {"receive.message.max.bytes", "2147483647"},
+};
+
+static const char *const consumers[][2] = {
+    {"enable.auto.commit", "false"},
+    {"auto.commit.enable", "false"},
+    {"enable.auto.offset.store", "false"},
+    {"auto.offset.reset", "error"},
+    {"enable.partition.eof", "true"},
+    {"check.crcs", "true"},
+    {"fetch.wait.max.ms", "10"},
+    {"fetch.max.bytes", "4194304"},
+    {"queued.max.messages.kbytes", "4096"},
+    {"queued.min.messages", "20000"},
+    {"fetch.queue.backoff.ms", "2"},
+    {"fetch.error.backoff.ms", "100"},
+};
+
+/*
+ * After a record that fails or times out, the library would send the later ones. So a failure stops the
+ * producer, and no record times out. copy.c limits the time and the queue.
+ */
+static const char *const producers[][2] = {
+    {"enable.idempotence", "true"},
+    {"enable.gapless.guarantee", "true"},
+    {"message.timeout.ms", "0"},
+    {"batch.size", TEXT_OF(IMPORT_BATCH_BYTES)},
+    {"linger.ms", "5"},
+    {"compression.type", "lz4"},
+    {"message.max.bytes", "1000000000"},
+    {"queue.buffering.max.messages", "10000000"},
+    {"queue.buffering.max.kbytes", "2097151"},
+};
+
+static void set_all(rd_kafka_conf_t *conf, const char *const (*pairs)[2], size_t count) {
+    for (size_t i = 0; i < count; i++)
+        rd_kafka_conf_set(conf, pairs[i][0], pairs[i][1], NULL, 0);
+}
+
+/* The library's own message is not used, because it can have the value. */
+static const char *set_properties(rd_kafka_conf_t *conf, struct setting_list properties) {
+    for (int32_t i = 0; i < properties.count; i++)
+        if (rd_kafka_conf_set(conf, properties.items[i].key.ptr, properties.items[i].value.ptr, NULL, 0))
+            return properties.items[i].key.ptr;
+    return NULL;
+}
+
+const char *side_refused_key(const struct import_side *s) {
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    const char *key = set_properties(conf, s->properties);
+    rd_kafka_conf_destroy(conf);
+    return key;
+}
+
+static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque) {
+    struct import_side *s = opaque;
+    (void)client;
+    if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+        return;
+
+    /* The library also reports a connection that ends during the login as a failed login. */
+    const bool is_cut = strcasestr(reason, "transport failure") || strcasestr(reason, "timed out") ||
+                        strstr(reason, "Disconnected");
+    if (!s->refuses_login)
+        snprintf(s->last_reason, sizeof s->last_reason, "%s", reason);
+    s->refuses_login |= error == RD_KAFKA_RESP_ERR__AUTHENTICATION && !is_cut;
+}
+
+rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
+    if (s->clients[role])
+        return s->clients[role];
+
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    set_all(conf, all_clients, COUNT_OF(all_clients));
+    if (role == SIDE_WRITER) {
+        set_all(conf, producers, COUNT_OF(producers));
+        rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_DR);
+    } else {
+        set_all(conf, consumers, COUNT_OF(consumers));
+    }
+    rd_kafka_conf_set(conf, "isolation.level", role == SIDE_PEEKER ? "read_uncommitted" : "read_committed",
+                      NULL, 0);
+    rd_kafka_conf_set(conf, "bootstrap.servers", s->address, NULL, 0);
+    set_properties(conf, s->properties);
+
+    rd_kafka_conf_set_opaque(conf, s);
+    rd_kafka_conf_set_error_cb(conf, on_error);
+    rd_kafka_conf_set_log_cb(conf, NULL);
+
+    char reason[SIDE_REASON_BYTES];
+    s->clients[role] = rd_kafka_new(role == SIDE_WRITER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER, conf, reason,
+                                    sizeof reason);
+    if (!s->clients[role])
+        report_fatal("%s-config: %s", s->option, reason);
+    return s->clients[role];
+}
+
+void side_drop(struct import_side *s, enum side_role role) {
+    if (s->clients[role])
+        rd_kafka_destroy(s->clients[role]);
+    s->clients[role] = NULL;
+}
+
+const rd_kafka_metadata_t *side_metadata(struct import_side *s, enum side_role role, int64_t wait_ms) {
+    const int64_t deadline_ms = clock_ms() + wait_ms;
+    rd_kafka_t *client = side_client(s, role);
+    const rd_kafka_metadata_t *metadata = NULL;
+
+    /* Errors of connections arrive only between calls, so the first calls are short. */
+    for (int ask_ms = FIRST_ASK_MS;; ask_ms += FIRST_ASK_MS) {
+        const rd_kafka_resp_err_t error = rd_kafka_metadata(client, 1, NULL, &metadata, ask_ms);
+        if (role != SIDE_WRITER)
+            rd_kafka_poll(client, 0);
+
+        if (!error) {
+            s->refuses_login = false;
+            s->last_reason[0] = '\0';
+            return metadata;
+        }
+        if (!s->refuses_login && side_may_repeat(error, deadline_ms))
+            continue;
+
+        if (!s->last_reason[0])
+            snprintf(s->last_reason, sizeof s->last_reason, "%s", rd_kafka_err2str(error));
+        return NULL;
+    }
+}
+
+void side_report_failure(const struct import_side *s) {
+    if (!s->refuses_login) {
+        report_error("the %s at %s does not answer: %s. Check %s, and security.protocol in %s-config",
+                     s->name, s->address, s->last_reason, s->option, s->option);
+        return;
+    }
+    report_error("the %s refuses the login from %s-config: %s", s->name, s->option, s->last_reason);
+
+    const bool uses_scram =
+        str_begins_with(setting_value(s->properties, STR("sasl.mechanism")), STR("SCRAM")) ||
+        str_begins_with(setting_value(s->properties, STR("sasl.mechanisms")), STR("SCRAM"));
+    if (uses_scram && rd_kafka_version() < VERSION_WITH_SCRAM)
+        report_note("librdkafka %s cannot log in to a recent Kafka with SCRAM, even with the right password. "
+                    "Use version 2.6.1 or newer: LD_PRELOAD=/path/librdkafka.so.1",
+                    rd_kafka_version_str());
+}
+
+int side_call_ms(const struct import_side *s) {
+    return s->timeout_ms < CALL_MS_MAX ? (int)s->timeout_ms : CALL_MS_MAX;
+}
+
+bool side_error_is_final(rd_kafka_resp_err_t error) {
+    switch (error) {
+    case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
+    case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
+    case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED:
+    case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
+    case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
+    case RD_KAFKA_RESP_ERR_INVALID_RECORD:
+    case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
+    case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
+    case RD_KAFKA_RESP_ERR_INVALID_CONFIG:
+    case RD_KAFKA_RESP_ERR_INVALID_PARTITIONS:
+    case RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR:
+    case RD_KAFKA_RESP_ERR_INVALID_REQUEST:
+    case RD_KAFKA_RESP_ERR_POLICY_VIOLATION:
+    case RD_KAFKA_RESP_ERR_INVALID_GROUP_ID:
+    case RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID:
+    case RD_KAFKA_RESP_ERR_OFFSET_METADATA_TOO_LARGE:
+    case RD_KAFKA_RESP_ERR_INVALID_COMMIT_OFFSET_SIZE:
+    case RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE:
+    case RD_KAFKA_RESP_ERR__INVALID_ARG:
+    case RD_KAFKA_RESP_ERR__BAD_MSG:
+    case RD_KAFKA_RESP_ERR__BAD_COMPRESSION:
+    case RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED:
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool side_may_repeat(rd_kafka_resp_err_t error, int64_t deadline_ms) {
+    if (side_error_is_final(error) || import_is_interrupted || clock_ms() >= deadline_ms)
+        return false;
+
+    usleep(REPEAT_PAUSE_US);
+    return true;
+}
+
+/* ---- admin calls ---- */
+
+struct admin_call admin_call_begin(struct import_side *s) {
+    rd_kafka_t *client = side_client(s, SIDE_READER);
+    const struct admin_call call = {client, rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_ANY),
+                                    rd_kafka_queue_new(client), NULL};
+
+    rd_kafka_AdminOptions_set_request_timeout(call.options, side_call_ms(s), NULL, 0);
+    rd_kafka_AdminOptions_set_operation_timeout(call.options, side_call_ms(s), NULL, 0);
+    return call;
+}
+
+rd_kafka_resp_err_t admin_call_wait(struct admin_call *call) {
+    assert(!call->result);
+    while (!call->result)
+        call->result = rd_kafka_queue_poll(call->queue, CALL_MS_MAX);
+    return rd_kafka_event_error(call->result);
+}
+
+void admin_call_release(struct admin_call *call) {
+    rd_kafka_event_destroy(call->result);
+    rd_kafka_queue_destroy(call->queue);
+    rd_kafka_AdminOptions_destroy(call->options);
+}

@@ -1,0 +1,239 @@
+#include "import/survey.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+
+#define FIRST_CONTACT_MS 10000
+#define OFFSETS_MAX      500 /* in one call; the library's work grows with the square of it */
+
+/* ---- the clusters ---- */
+
+static bool connect_side(struct import_run *r, struct import_side *side, const rd_kafka_metadata_t **out) {
+    const bool is_first = !r->job->has_answered && side->timeout_ms > FIRST_CONTACT_MS;
+    *out = side_metadata(side, SIDE_READER, is_first ? FIRST_CONTACT_MS : side->timeout_ms);
+    if (*out || import_is_interrupted)
+        return *out != NULL;
+
+    side_report_failure(side);
+    r->errors_count++;
+    r->is_out_of_time = !side->refuses_login && r->job->has_answered;
+    return false;
+}
+
+static const char *cluster_id(struct import_run *r, struct import_side *side) {
+    rd_kafka_t *client = side_client(side, SIDE_READER);
+    char *id = rd_kafka_clusterid(client, 0);
+    const char *copy = needed_text(&r->arena, id ? id : "").ptr;
+
+    if (id)
+        rd_kafka_mem_free(client, id);
+    return copy;
+}
+
+static bool share_a_broker(const rd_kafka_metadata_t *a, const rd_kafka_metadata_t *b) {
+    for (int i = 0; i < a->broker_cnt; i++)
+        for (int k = 0; k < b->broker_cnt; k++)
+            if (a->brokers[i].port == b->brokers[k].port && !strcmp(a->brokers[i].host, b->brokers[k].host))
+                return true;
+    return false;
+}
+
+static bool check_clusters(struct import_run *r) {
+    struct import_job *job = r->job;
+    const struct state_clusters now = {cluster_id(r, &job->source), cluster_id(r, &job->target)};
+    const struct state_clusters saved = state_clusters(job->state, &r->arena);
+
+    if (share_a_broker(r->source_metadata, r->target_metadata)) {
+        run_fail(r,
+                 "--from and --to lead to the same server. If not, check the addresses that both advertise");
+    } else if (saved.source &&
+               (strcmp(saved.source, now.source) != 0 || strcmp(saved.target, now.target) != 0)) {
+        run_fail(r,
+                 "the state file %s is of an import from the cluster %s to %s, not from %s to %s. Give this "
+                 "import a file of its own with --state",
+                 job->state_path, saved.source, saved.target, now.source, now.target);
+    } else if (!saved.source && job->mode == IMPORT_VERIFY) {
+        run_fail(r, "no import has written the state file %s. Name the right one with --state",
+                 job->state_path);
+    } else if (!saved.source && job_writes(job)) {
+        state_save_clusters(job->state, now);
+    }
+    return r->errors_count == 0;
+}
+
+/* ---- topics ---- */
+
+static bool is_selected(const struct import_job *job, const char *name) {
+    const struct str internal = STR("__consumer_offsets, __transaction_state, __share_group_state,"
+                                    "__cluster_metadata, __remote_log_metadata, __kafka_offsets");
+    return !str_list_has(internal, str_of(name)) && job_selects(job->topics, name);
+}
+
+static int compare_topics(const void *a, const void *b) {
+    return strcmp(((const struct import_topic *)a)->name, ((const struct import_topic *)b)->name);
+}
+
+static struct import_topic *find_topic(const struct import_run *r, const char *name) {
+    const struct import_topic key = {.name = name};
+    return bsearch(&key, r->topics, (size_t)r->topics_count, sizeof key, compare_topics);
+}
+
+struct import_part *survey_find_part(const struct import_run *r, const char *topic, int32_t index) {
+    const struct import_topic *t = find_topic(r, topic);
+    return t && index >= 0 && index < t->parts_count ? &t->parts[index] : NULL;
+}
+
+static bool is_listed_whole(struct import_run *r, const char *side, const rd_kafka_metadata_topic_t *listed) {
+    if (!listed->err && listed->partition_cnt > 0)
+        return true;
+    return run_repeat(r, "the %s does not list the partitions of the topic %s: %s", side, listed->topic,
+                      rd_kafka_err2str(listed->err));
+}
+
+static bool list_topics(struct import_run *r) {
+    const rd_kafka_metadata_t *source = r->source_metadata, *target = r->target_metadata;
+    r->topics = NEEDED_ARRAY(&r->arena, struct import_topic, source->topic_cnt);
+
+    for (const rd_kafka_metadata_topic_t *t = source->topics; t < source->topics + source->topic_cnt; t++) {
+        if (!is_selected(r->job, t->topic))
+            continue;
+        if (!is_listed_whole(r, "source", t))
+            return false;
+
+        r->topics[r->topics_count++] =
+            (struct import_topic){.name = t->topic, .parts_count = t->partition_cnt};
+        r->parts_count += t->partition_cnt;
+    }
+    qsort(r->topics, (size_t)r->topics_count, sizeof *r->topics, compare_topics);
+
+    for (const rd_kafka_metadata_topic_t *t = target->topics; t < target->topics + target->topic_cnt; t++) {
+        struct import_topic *topic = find_topic(r, t->topic);
+        if (topic && !is_listed_whole(r, "target", t))
+            return false;
+        if (topic)
+            topic->target_parts_count = t->partition_cnt;
+    }
+    return true;
+}
+
+static void load_parts(struct import_run *r) {
+    struct import_part *p = r->parts = NEEDED_ARRAY(&r->arena, struct import_part, r->parts_count);
+
+    for (struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        const bool is_on_target = t->target_parts_count > 0;
+        t->parts = p;
+        t->saved = is_on_target ? state_topic(r->job->state, &r->arena, t->name)
+                                : (struct state_topic){.name = t->name};
+
+        /* The state of a topic that was deleted on the target is removed when the topic is created again. */
+        for (int32_t i = 0; i < t->parts_count; i++, p++) {
+            *p = (struct import_part){.topic = t, .index = i, .saved.progress = COPY_PROGRESS_NEW};
+            if (is_on_target)
+                p->saved = state_partition(r->job->state, t->name, i);
+        }
+    }
+    assert(p == r->parts + r->parts_count);
+}
+
+bool survey_topics(struct import_run *r) {
+    struct import_job *job = r->job;
+
+    /* Each client connects in its own thread, as soon as it exists. */
+    side_client(&job->source, SIDE_PEEKER);
+    side_client(&job->target, SIDE_READER);
+    if (job_writes(job))
+        side_client(&job->target, SIDE_WRITER);
+
+    if (!connect_side(r, &job->source, &r->source_metadata) ||
+        !connect_side(r, &job->target, &r->target_metadata) || !check_clusters(r))
+        return false;
+    job->has_answered = true;
+
+    if (!list_topics(r))
+        return false;
+    load_parts(r);
+
+    if (r->topics_count == 0)
+        report_note("the source shows no topic%s", job->topics ? " that matches --topics" : " to this user");
+    return true;
+}
+
+/* ---- offsets ---- */
+
+static int64_t *answer_place(const struct import_run *r, const struct import_side *side,
+                             enum survey_question question, struct import_part *p) {
+    struct log_bounds *bounds = side == &r->job->source ? &p->source : &p->target;
+    return question == ASK_START ? &bounds->start : question == ASK_END ? &bounds->end : &p->open_end;
+}
+
+/* Returns the first error, and its partition in *failed_out. */
+static rd_kafka_resp_err_t ask_offsets(struct import_run *r, struct import_side *side,
+                                       enum survey_question question, struct import_part *parts,
+                                       int32_t count, struct import_part **failed_out) {
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(count);
+    for (struct import_part *p = parts; p < parts + count; p++) {
+        if (p->is_stopped || (side == &r->job->target && p->index >= p->topic->target_parts_count))
+            continue;
+
+        rd_kafka_topic_partition_t *asked = rd_kafka_topic_partition_list_add(list, p->topic->name, p->index);
+        asked->offset = question == ASK_START ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_END;
+        asked->opaque = p;
+    }
+
+    rd_kafka_t *client = side_client(side, question == ASK_OPEN_END ? SIDE_PEEKER : SIDE_READER);
+    rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (list->cnt > 0)
+        error = rd_kafka_offsets_for_times(client, list, side_call_ms(side));
+
+    *failed_out = NULL;
+    for (int i = 0; i < list->cnt && !*failed_out; i++) {
+        const rd_kafka_topic_partition_t *answer = &list->elems[i];
+        if (answer->err || (!error && answer->offset < 0)) {
+            error = answer->err ? answer->err : RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE;
+            *failed_out = answer->opaque;
+        } else if (!error) {
+            *answer_place(r, side, question, answer->opaque) = answer->offset;
+        }
+    }
+
+    rd_kafka_topic_partition_list_destroy(list);
+    return error;
+}
+
+static bool await_offsets(struct import_run *r, struct import_side *side, enum survey_question question,
+                          struct import_part *parts, int32_t count) {
+    const int64_t deadline_ms = clock_ms() + side->timeout_ms;
+    for (;;) {
+        struct import_part *failed = NULL;
+        const rd_kafka_resp_err_t error = ask_offsets(r, side, question, parts, count, &failed);
+        if (!error)
+            return true;
+
+        if (failed && side_error_is_final(error)) {
+            run_stop_topic(r, failed->topic, "the %s refuses to give its offsets: %s", side->name,
+                           rd_kafka_err2str(error));
+            continue;
+        }
+        if (!side_may_repeat(error, deadline_ms))
+            return run_repeat(r, "the %s does not give the offsets of %s%s: %s", side->name,
+                              failed ? "the topic " : "its partitions", failed ? failed->topic->name : "",
+                              rd_kafka_err2str(error));
+
+        /* The client's metadata lacks new partitions and new leaders. */
+        const rd_kafka_metadata_t *metadata =
+            side_metadata(side, question == ASK_OPEN_END ? SIDE_PEEKER : SIDE_READER, 0);
+        if (!metadata)
+            return run_repeat(r, "the %s does not answer", side->name);
+        rd_kafka_metadata_destroy(metadata);
+    }
+}
+
+bool survey_offsets(struct import_run *r, struct import_side *side, enum survey_question question,
+                    struct import_part *parts, int32_t count) {
+    assert(question != ASK_OPEN_END || side == &r->job->source);
+    for (int32_t i = 0; i < count; i += OFFSETS_MAX)
+        if (!await_offsets(r, side, question, parts + i, count - i < OFFSETS_MAX ? count - i : OFFSETS_MAX))
+            return false;
+    return true;
+}

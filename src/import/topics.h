@@ -1,0 +1,24 @@
+/* The steps for the target's topics and their settings. See run.h for the results. */
+#ifndef IMPORT_TOPICS_H
+#define IMPORT_TOPICS_H
+
+#include "import/run.h"
+
+/* Reads the settings of both sides. */
+bool topics_describe(struct import_run *r) MUST_USE;
+
+/*
+ * Creates missing topics and partitions, and passes on the source's settings if they have changed since the
+ * last run. A setting that the target refuses is left out with a note. A dry run only asks and notes.
+ */
+bool topics_prepare(struct import_run *r) MUST_USE;
+
+/*
+ * Puts aside the settings that disturb a copy, and returns when all brokers have that change. The state file
+ * gets the topics' own settings first. A topic that the target does not let this user change is stopped.
+ */
+bool topics_open(struct import_run *r, struct import_topic **topics, int32_t count) MUST_USE;
+
+/* Gives every opened topic its own settings again, also those of earlier processes. False after an error. */
+bool topics_restore(struct import_job *job) MUST_USE;
+#endif

@@ -1,0 +1,171 @@
+"""The command import between two Kafka servers, and a judge that compares them with confluent-kafka alone."""
+
+import itertools
+import os
+import subprocess
+import time
+
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
+from server import BINARY
+
+PATIENCE_S = 120
+_numbers = itertools.count()
+
+
+def until(look, what):
+    """Repeats look() until its result is true, and returns that."""
+    deadline = time.monotonic() + PATIENCE_S
+    while not (result := look()):
+        assert time.monotonic() < deadline, f"in vain: {what}"
+        time.sleep(0.02)
+    return result
+
+
+class Side:
+    """Stock clients of one server. Settings are librdkafka's, for a login."""
+
+    def __init__(self, bootstrap, **settings):
+        self.bootstrap = bootstrap
+        self.settings = {"bootstrap.servers": bootstrap, "log_level": 0} | settings
+        self.admin = AdminClient(self.settings)
+
+    def topics(self):
+        """{name: number of partitions}"""
+        listed = self.admin.list_topics(timeout=PATIENCE_S).topics
+        return {name: len(topic.partitions) for name, topic in listed.items()}
+
+    def create(self, topic, partitions=1, config=None):
+        self.admin.create_topics([NewTopic(topic, partitions, -1, config=config or {})])[topic].result()
+        until(lambda: self.topics().get(topic) == partitions, f"the topic {topic}")
+
+    def delete(self, topic):
+        self.admin.delete_topics([topic])[topic].result()
+        until(lambda: topic not in self.topics(), f"the deletion of {topic}")
+
+    def config(self, topic):
+        """{key: effective value}"""
+        (answer,) = self.admin.describe_configs([ConfigResource("topic", topic)]).values()
+        return {key: entry.value for key, entry in answer.result().items()}
+
+    def producer(self, **settings):
+        usual = {"enable.idempotence": True, "max.in.flight": 1, "message.max.bytes": 100_000_000}
+        return Producer(self.settings | usual | settings)
+
+    def write(self, topic, records, **settings):
+        """Each record is a dict of arguments for Producer.produce."""
+        producer, errors = self.producer(**settings), []
+        for record in records:
+            while len(producer) > 50_000:
+                producer.poll(0.01)
+            producer.produce(topic, on_delivery=lambda error, _: error and errors.append(error), **record)
+        assert producer.flush(PATIENCE_S) == 0 and not errors, errors[:1]
+
+    def consumer(self, group="judge", **settings):
+        usual = {"enable.auto.commit": False, "auto.offset.reset": "earliest", "fetch.wait.max.ms": 10}
+        return Consumer(self.settings | {"group.id": group, "fetch.queue.backoff.ms": 5} | usual | settings)
+
+    def read(self, topic):
+        """For each partition, its committed records: (offset, (key, value, headers, time))."""
+        count = self.topics()[topic]
+        records, left = [[] for _ in range(count)], set(range(count))
+        consumer = self.consumer(**{"enable.partition.eof": True})
+        consumer.assign([TopicPartition(topic, number, -2) for number in left])
+
+        deadline = time.monotonic() + PATIENCE_S
+        while left:
+            assert time.monotonic() < deadline, f"the partitions {left} of {topic} do not end"
+            for m in consumer.consume(10_000, 0.02):
+                if not m.error():
+                    content = (m.key(), m.value(), m.headers(), m.timestamp()[1])
+                    records[m.partition()].append((m.offset(), content))
+                elif m.error().code() == KafkaError._PARTITION_EOF:
+                    left.discard(m.partition())
+                else:
+                    raise AssertionError(m.error())
+        consumer.close()
+        return records
+
+    def commit(self, group, *positions):
+        """Each position is (topic, partition, offset), with or without metadata after it."""
+
+        def is_stored():
+            request = ConsumerGroupTopicPartitions(group, [TopicPartition(*one) for one in positions])
+            answer = self.admin.alter_consumer_group_offsets([request])[group].result()
+            return not any(one.error for one in answer.topic_partitions)
+
+        until(is_stored, f"a commit of {group}")
+
+    def groups(self):
+        listed = self.admin.list_consumer_groups().result()
+        assert not listed.errors, listed.errors
+        return sorted(group.group_id for group in listed.valid)
+
+    def positions(self, group):
+        """{(topic, partition): offset}"""
+        answer = self.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group].result()
+        return {(one.topic, one.partition): one.offset for one in answer.topic_partitions if one.offset >= 0}
+
+
+class Move:
+    """One import with a state file of its own. It takes only the topics and groups that name() has made, so
+    that tests can share the servers. source and target are Sides."""
+
+    def __init__(self, source, target, folder, *options):
+        self.source, self.target = source, target
+        self.prefix = f"m{os.getpid()}x{next(_numbers)}-"
+        self.state = os.path.join(folder, f"{self.prefix}import.db")
+        self.options = options
+
+    def name(self, word):
+        return self.prefix + word
+
+    def command(self, *options):
+        """Later options replace earlier ones."""
+        sides = [f"--from={self.source.bootstrap}", f"--to={self.target.bootstrap}", f"--state={self.state}"]
+        selection = [f"--topics={self.prefix}.*", f"--groups={self.prefix}.*"]
+        return [BINARY, "import", *sides, *selection, *self.options, *options]
+
+    def start(self, *options, **arguments):
+        """stdout has both outputs."""
+        outputs = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+        return subprocess.Popen(self.command(*options), **(outputs | arguments))
+
+    def run(self, *options, code=0, **arguments):
+        """Both outputs, after the exit code has been checked. code None: any; it is in self.code."""
+        with self.start(*options, **arguments) as process:
+            try:
+                output = process.communicate(timeout=5 * PATIENCE_S)[0]
+            finally:
+                process.kill()
+        self.code = process.returncode
+        assert code in (None, self.code), f"exit code {self.code}:\n{output[-4000:]}"
+        return output
+
+    def assert_equal(self):
+        """The same records in the same order, and each group has the same records before it. Returns the
+        numbers of records and of positions that were compared."""
+        topics = [topic for topic in self.source.topics() if topic.startswith(self.prefix)]
+        sides = {topic: (self.source.read(topic), self.target.read(topic)) for topic in topics}
+
+        records_count = 0
+        for topic, (source, target) in sides.items():
+            assert len(source) == len(target), f"{topic}: other partitions"
+            for number, (theirs, ours) in enumerate(zip(source, target, strict=True)):
+                for (offset, expected), (_, found) in zip(theirs, ours, strict=False):
+                    is_same = found == expected
+                    assert is_same, f"{topic}, {number}, offset {offset}: {found!r:.300}, not {expected!r:.300}"
+                assert len(ours) == len(theirs), f"{topic}, {number}: {len(ours)} records, not {len(theirs)}"
+                records_count += len(ours)
+
+        positions_count = 0
+        for group in (name for name in self.source.groups() if name.startswith(self.prefix)):
+            copied = self.target.positions(group)
+            for (topic, number), position in self.source.positions(group).items():
+                assert (topic, number) in copied, f"{group} has no position in {topic}, {number}"
+                theirs, ours = (side[number] for side in sides[topic])
+                left = sum(offset >= position for offset, _ in theirs)
+                expected = ours[-left][0] if left else ours[-1][0] + 1 if ours else 0
+                assert copied[topic, number] == expected, f"{group}, {topic}, {number}: another next record"
+                positions_count += 1
+        return records_count, positions_count
