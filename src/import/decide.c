@@ -57,7 +57,10 @@ enum record_verdict decide_record(const struct record_pair *pair, struct absence
     if (!rules.compacts)
         return source->exists ? RECORD_ONLY_ON_SOURCE : RECORD_ONLY_ON_TARGET;
 
-    /* Compaction also removes tombstones and records without a key, and nothing replaces those. */
+    /*
+     * Compaction also removes tombstones and records without a key, and nothing replaces those. A side that
+     * has removed a tombstone is trusted to have removed the earlier records of its key.
+     */
     const struct record_digest *left = source->exists ? source : target;
     return left->has_key && left->has_value ? RECORD_REPLACED : RECORD_EQUAL;
 }
