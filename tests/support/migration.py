@@ -129,7 +129,9 @@ class Move:
     def start(self, *options, **arguments):
         """stdout has both outputs."""
         outputs = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-        return subprocess.Popen(self.command(*options), **(outputs | arguments))
+        given = arguments.pop("env", os.environ)
+        variables = {name: value for name, value in given.items() if name != "IGGY_KAFKA_BIN"}
+        return subprocess.Popen(self.command(*options), env=variables, **(outputs | arguments))
 
     def run(self, *options, code=0, **arguments):
         """Both outputs, after the exit code has been checked. code None: any; it is in self.code."""
