@@ -10,16 +10,17 @@ COPY cmake cmake
 COPY src src
 COPY bench bench
 # The names of functions stay, for the backtrace after a crash.
-RUN tools/build release iggy-gateway-kafka && strip --strip-debug build/release/iggy-gateway-kafka
+RUN tools/build release iggy-gateway-kafka \
+    && strip --strip-debug build/release/iggy-gateway-kafka build/release/iggy-gateway-kafka-import
 
 FROM docker.io/library/debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates \
-        libargon2-1 libdeflate0 libjansson4 liblz4-1 libmicrohttpd12 libre2-9 libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
+        libargon2-1 libdeflate0 libjansson4 liblz4-1 libmicrohttpd12 librdkafka1 libre2-9 libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system gateway \
     && install -d -o gateway -g gateway /data
-COPY --from=build /source/build/release/iggy-gateway-kafka /usr/local/bin/
+COPY --from=build /source/build/release/iggy-gateway-kafka /source/build/release/iggy-gateway-kafka-import /usr/local/bin/
 
 USER gateway
 VOLUME /data

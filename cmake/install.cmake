@@ -1,4 +1,4 @@
-# What cmake --install copies. The component "program" is the program alone.
+# What cmake --install copies. The component "program" has only the programs.
 include(GNUInstallDirs)
 
 install(TARGETS iggy-gateway-kafka COMPONENT program)
@@ -14,3 +14,9 @@ add_custom_target(manual ALL DEPENDS iggy-gateway-kafka.1 config.toml)
 install(FILES ${CMAKE_BINARY_DIR}/iggy-gateway-kafka.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
 install(FILES ${CMAKE_BINARY_DIR}/config.toml contrib/alerts.yaml contrib/kubernetes.yaml
   DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples COMPONENT manual)
+
+# The server starts this program from its own folder. The two share one manual page.
+if(TARGET iggy-gateway-kafka-import)
+  install(TARGETS iggy-gateway-kafka-import COMPONENT program)
+  install(FILES ${packaging}/iggy-gateway-kafka-import.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
+endif()

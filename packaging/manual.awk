@@ -74,4 +74,6 @@ BEGIN {
     print ".SH FILES\n.TP\n.I " escaped("/etc/iggy-gateway-kafka/config.toml")
     print escaped("The settings of the Debian package's service. The program reads a file only with --config.")
     print ".TP\n.I " escaped("/var/lib/iggy-gateway-kafka") "\nThe data folder of that service."
+    print ".TP\n.I " escaped("iggy-gateway-kafka-import")
+    print "The command import starts this second program, which must be in the folder of the first."
 }

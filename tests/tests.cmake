@@ -202,6 +202,7 @@ pytest(release long.campaign-real "campaign -s -m long -k real" LONG TIMEOUT 240
 
 # cmake --install, the files in contrib, and the Debian package.
 pytest(release packages.install "packages/test_install.py packages/test_alerts.py packages/test_kubernetes.py" TIMEOUT 600 NEEDS setup.peers)
+pytest(release long.install "packages/test_install.py -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
 pytest(release apache.kubernetes "packages/test_kubernetes.py -m apache" APACHE TIMEOUT 600 NEEDS setup.peers)
 pytest(release long.debian "packages/test_debian.py -m long" LONG TIMEOUT 3600 NEEDS setup.peers)
 

@@ -18,6 +18,8 @@ foreach(library libtomlplusplus uthash) # their headers are compiled into the pr
   file(COPY_FILE /usr/share/doc/${library}-dev/copyright ${doc}/copyright.${library})
 endforeach()
 
-execute_process(COMMAND gzip -9n ${doc}/changelog ${root}/usr/share/man/man1/${name}.1 COMMAND_ERROR_IS_FATAL ANY)
-execute_process(COMMAND strip --strip-debug ${root}/usr/bin/${name} COMMAND_ERROR_IS_FATAL ANY)
+file(GLOB pages ${root}/usr/share/man/man1/*)
+file(GLOB programs ${root}/usr/bin/*)
+execute_process(COMMAND gzip -9n ${doc}/changelog ${pages} COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND strip --strip-debug ${programs} COMMAND_ERROR_IS_FATAL ANY)
 execute_process(COMMAND chmod -R u=rwX,go=rX,g-s ${root} COMMAND_ERROR_IS_FATAL ANY) # for any umask

@@ -40,6 +40,21 @@ class CleanRoot:
         return self.run(f"apt-get update && apt-get install {options} {' '.join(packages)}", network=True)
 
 
+def beside_a_source(program, commands, *options):
+    """A script for CleanRoot.run. During the commands a server with these options listens on 127.0.0.1:9092.
+    Its topic "old" has the record "tea". kcat trusts the authority in /authority.pem, if that file exists."""
+    own = "--bind-addr=127.0.0.1:9092 --http-addr=127.0.0.1:9097 --iggy-listen-addr=off"
+    return f"""
+        {program} {own} --data-dir="$(mktemp -d)" --auto-create-topics {" ".join(options)} >&2 &
+        source=$!
+        until {program} {own} --check-ready >&2; do kill -0 $source; sleep 0.1; done
+        tls=$(test ! -e /authority.pem || echo -X security.protocol=SSL -X ssl.ca.location=/authority.pem)
+        echo tea | kcat -b 127.0.0.1:9092 $tls -P -t old
+        {commands}
+        kill $source
+        wait $source"""
+
+
 def make_cache():
     subprocess.run([ROOT / "tools/setup", "long"], check=True)
     CACHE.parent.mkdir(parents=True, exist_ok=True)

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 import releases
-from clean_root import ROOT, clean_root
+from clean_root import ROOT, beside_a_source, clean_root
 
 pytestmark = pytest.mark.long
 
@@ -68,7 +68,7 @@ def test_the_image_installs_the_libraries_of_the_package(package):
 
 def test_the_package_serves_and_is_removed_without_touching_the_data(root):
     root.install("/new.deb")
-    root.run(f"{NAME} --version")  # before kcat brings its libraries
+    assert "not found" not in root.run(f"ldd /usr/bin/{NAME}*").stdout  # before kcat brings its libraries
     assert root.run("command -v cc gcc clang", check=False).stdout == ""
     assert (root.path / ENABLED).is_symlink()
     assert root.run(f"stat -c '%U %G %a' /etc/{NAME} {DATA}").stdout == f"root {NAME} 750\n{NAME} {NAME} 700\n"
@@ -92,7 +92,15 @@ def test_the_package_serves_and_is_removed_without_touching_the_data(root):
 
     root.install("systemd", "man-db")
     assert root.run(f"systemd-analyze verify /{UNIT} 2>&1; man --warnings {NAME} 2>&1 > /dev/null").stdout == ""
+    assert root.run(f"man {NAME}-import").stdout == root.run(f"man {NAME}").stdout
     root.run(f"systemd-analyze security --offline=true --threshold=20 /{UNIT}")  # an exposure of 2.0 out of 10
+
+
+def test_the_package_imports_a_record_into_its_service(root):
+    root.install("/new.deb", "kcat")
+    copy = f"{NAME} import --config {CONFIG} --from 127.0.0.1:9092 --state /import.db >&2"
+    read = "kcat -b 127.0.0.1:9093 -C -t old -o beginning -e"
+    assert serve(root, f"{beside_a_source(NAME, copy)}; {read}").stdout == "tea\n"
 
 
 def test_an_upgrade_keeps_records_commits_settings_and_a_disabled_service(root):

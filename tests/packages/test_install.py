@@ -1,4 +1,4 @@
-"""cmake --install: the program with its version, the manual page and the example configuration."""
+"""cmake --install: the programs, their version, the manual page and the example configuration."""
 
 import os
 import re
@@ -8,7 +8,9 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from server import BINARY, TESTS
+from importing import assert_imports
+from migration import Side
+from server import BINARY, TESTS, Server
 
 NAME = "iggy-gateway-kafka"
 ROOT = Path(TESTS).parent
@@ -33,6 +35,36 @@ def test_the_installed_program_has_the_newest_version_of_the_changelog(prefix):
     version = re.search(r"\n## (\d\S+)", (ROOT / "CHANGELOG.md").read_text())[1]
     printed = run(prefix / "bin" / NAME, "--version").stdout
     assert re.fullmatch(rf"{NAME} {version}: .* \(commit ([0-9a-f]{{7,}}|unknown)\)\n", printed)
+
+
+def test_the_installed_program_imports_a_record_also_through_a_link(prefix, tmp_path):
+    (tmp_path / "link").symlink_to(prefix / "bin" / NAME)
+    assert_imports(tmp_path / "link", tmp_path)
+
+
+def test_only_the_second_program_links_librdkafka(prefix):
+    assert "librdkafka" not in run("ldd", prefix / "bin" / NAME).stdout
+    assert "librdkafka" in run("ldd", prefix / f"bin/{NAME}-import").stdout
+
+
+@pytest.mark.long
+def test_a_build_with_an_old_librdkafka_serves_and_says_what_the_import_needs(tmp_path):
+    (tmp_path / "rdkafka.pc").write_text("Name: librdkafka\nDescription: too old\nVersion: 1.9.2\n")
+    build, program = ROOT / "build/old-librdkafka", tmp_path / "bin" / NAME
+    variables = os.environ | {"PKG_CONFIG_PATH": str(tmp_path)}
+    subprocess.run(["cmake", "--preset=release", "--fresh", "-B", build], cwd=ROOT, env=variables, check=True)
+    subprocess.run(["cmake", "--build", build], env=variables, check=True)
+    run("cmake", "--install", build, "--prefix", tmp_path)
+    assert list(program.parent.iterdir()) == [program]
+
+    with Server(program=program) as server:
+        side = Side(server.bootstrap)
+        side.write("orders", [{"value": b"tea"}])
+        assert [content[1] for _, content in side.read("orders")[0]] == [b"tea"]
+
+        command = [program, "import", "--from", server.bootstrap, "--to", server.bootstrap]
+        refused = subprocess.run(command, env={}, capture_output=True, text=True, check=False)
+    assert refused.returncode == 1 and "librdkafka 2.0" in refused.stderr, refused.stderr
 
 
 def test_the_commit_is_that_of_the_sources_and_not_of_a_repository_around_them(tmp_path):

@@ -10,7 +10,9 @@ import zipfile
 from pathlib import Path
 
 import pytest
-from clean_root import clean_root
+from authority import Authority
+from clean_root import beside_a_source, clean_root
+from importing import assert_imports
 from python_package import ROOT, write_examples
 
 pytestmark = pytest.mark.long
@@ -55,7 +57,8 @@ def test_the_wheel_has_the_licence_of_each_library(wheel):
         assert "copyright" in (licences / f"{package}.copyright").read_text().lower()
         assert package in (licences / "THIRD-PARTY.txt").read_text()
 
-    for name in ("LICENSE", "uthash-dev.copyright", "common-licenses/LGPL-3", "common-licenses/GPL-3"):
+    for name in ("LICENSE", "uthash-dev.copyright", "librdkafka1.copyright", "common-licenses/LGPL-3",
+                 "common-licenses/GPL-3"):
         assert (licences / name).read_text()
 
 
@@ -66,7 +69,8 @@ def test_the_wheel_serves_a_record_without_a_compiler(wheel, debian):
 
     # Python, git and kcat bring some of the same libraries, which must not hide a gap in the wheel.
     loaded = debian.run("ldd /venv/lib/*/site-packages/iggy_gateway_kafka/bin/*").stdout
-    assert set(re.findall(r"(\S+)\.so\S* => (?!/venv)", loaded)) <= {"libc", "libm", "libstdc++", "libgcc_s"}
+    in_every_manylinux = {"libc", "libm", "libstdc++", "libgcc_s", "libz"}
+    assert set(re.findall(r"(\S+)\.so\S* => (?!/venv)", loaded)) <= in_every_manylinux
 
     served = debian.run("""
         /venv/bin/iggy-gateway-kafka --auto-create-topics &
@@ -79,6 +83,41 @@ def test_the_wheel_serves_a_record_without_a_compiler(wheel, debian):
 
     count = write_examples(debian.path / "srv")
     assert f" {count} passed" in debian.run("cd /srv && runuser -u nobody /venv/bin/pytest").stdout
+
+
+# How the system comes to trust /authority.pem. The mounts end with the script.
+HIDE_AUTHORITIES = "mount -t tmpfs none /usr/lib/ssl; mount -t tmpfs none /etc/ssl"
+TRUST = {
+    "debian": """mount -t tmpfs none /etc/ssl/certs; mount -t tmpfs none /usr/local/share/ca-certificates
+        cp /authority.pem /usr/local/share/ca-certificates/test.crt; update-ca-certificates >&2""",
+    "red-hat": f"""{HIDE_AUTHORITIES}; mkdir -p /etc/pki; mount -t tmpfs none /etc/pki
+        install -D /authority.pem /etc/pki/tls/certs/ca-bundle.crt""",
+}
+
+
+@pytest.mark.parametrize("system", TRUST)
+def test_the_wheel_imports_a_record_over_tls_with_the_authorities_of_the_system(wheel, debian, tmp_path, system):
+    shutil.copy(wheel, debian.path)
+    debian.run(f"/venv/bin/pip install /{wheel.name}")
+    authority = Authority(tmp_path, "test")
+    shutil.copy(authority.ca, debian.path / "authority.pem")
+    shutil.copy(authority.issue().both, debian.path / "server.pem")
+
+    program = "/venv/bin/iggy-gateway-kafka"
+    commands = f"""
+        cd "$(mktemp -d)"
+        echo security.protocol=SSL > source.properties
+        {program} >&2 &
+        until {program} --check-ready >&2; do kill -0 $!; sleep 0.1; done
+        copy="{program} import --from 127.0.0.1:9092 --from-config source.properties"
+        $copy --timeout 5 >&2 || echo refused
+        {TRUST[system]}
+        $copy >&2
+        kcat -b 127.0.0.1:9093 -C -t old -o beginning -e
+        kill $!
+        wait $!"""
+    tls = ["--tls-cert-file=/server.pem", "--tls-key-file=/server.pem"]
+    assert debian.run(beside_a_source(program, commands, *tls)).stdout == "refused\ntea\n"
 
 
 def test_pip_names_the_missing_build_packages(debian):
@@ -98,6 +137,8 @@ def test_pip_installs_from_git_with_the_build_packages(tmp_path):
 
     commit = run("git", "rev-parse", "HEAD", cwd=ROOT)[:7]
     assert commit in run(programs / "iggy-gateway-kafka", "--version")
+
+    assert_imports(programs / "iggy-gateway-kafka", tmp_path)
 
     count = write_examples(tmp_path)
     assert f" {count} passed" in run(programs / "pytest", cwd=tmp_path)
