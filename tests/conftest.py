@@ -7,7 +7,8 @@ import sys
 import pytest
 
 TESTS = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(TESTS, folder) for folder in ("support", "clients/matrix", "iggy")]
+SHARED = ("support", "clients/matrix", "clients/streams", "clients/connect", "iggy")
+sys.path[:0] = [os.path.join(TESTS, folder) for folder in SHARED]
 
 
 @pytest.fixture(scope="session")
