@@ -2,8 +2,7 @@
 
 A code block says what it is by its language:
 
-    sh       commands, run as they stand. A program that serves (./run, build/release/iggy-gateway-kafka) or copies (connect-mirror-maker.sh) goes on in a
-             terminal of its own
+    sh       commands, run as they stand. A program that serves (./run, build/release/iggy-gateway-kafka) goes on in a terminal of its own
     text     all that the commands of the block before it print; "..." stands for any text. Without such a block they print nothing
     others   a file; its name stands in the last `backticks` before the block, and a later command or file uses it
 
@@ -34,6 +33,7 @@ SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?! [a
 PROVED_ELSEWHERE = {
     "./test --quick": "every change runs it",
     "./run --build-only": "tests/server/smoke and all others need its program",
+    "./run import --from old-kafka:9092": "docs/MIGRATING.md runs it with a broker's address",
     "packaging/python/build_wheel": "tests/packages/test_wheel.py",
     "pip install build/iggy_gateway_kafka-*.whl pytest kafka-python": "tests/packages/test_wheel.py",
     'pip install "git+file://$PWD"': "tests/packages/test_wheel.py",
@@ -93,13 +93,12 @@ class Reader:
             return ""
         if SERVES.fullmatch(command):
             return self.serve(command)
-        for tool in re.findall(r"\b((?:kafka|connect)-[a-z-]+)\.sh", command):
+        for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
-        if command.startswith("connect-mirror-maker.sh"):
-            self.start(command)
-            return ""
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
         settings = {"IGGY_KAFKA_IGGY_LISTEN_ADDR": self.here("127.0.0.1:8090")} if "iggy-gateway-kafka users " in command else None
+        if "./run import " in command:
+            settings = {"IGGY_KAFKA_BIND_ADDR": self.here("127.0.0.1:9093")}
         began = time.monotonic()
         done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")
@@ -110,7 +109,7 @@ class Reader:
         log = self.folder / f"server-{len(list(self.folder.glob('server-*')))}"
         with open(log, "wb") as out:
             server = subprocess.Popen(["bash", "-c", self.here(command)], stdout=out, stderr=out, start_new_session=True, **self.place(settings))
-        self.servers.append((server, log, 130 if command.startswith("connect-") else 0))  # a JVM ends with 130
+        self.servers.append((server, log))
         return server, log
 
     def serve(self, command):
@@ -128,17 +127,17 @@ class Reader:
         return ""
 
     def logs(self):
-        return "".join(f"\n{log.name}:\n{log.read_text()[-3000:]}" for _, log, _ in self.servers)
+        return "".join(f"\n{log.name}:\n{log.read_text()[-3000:]}" for _, log in self.servers)
 
     def interrupt(self, keep=0):
         """Ctrl-C in the terminals of the servers, the last one first."""
         while len(self.servers) > keep:
-            server, log, status = self.servers.pop()
+            server, log = self.servers.pop()
             os.killpg(server.pid, signal.SIGINT)
-            assert server.wait(60) == status, f"Ctrl-C ended a server with {server.returncode}\n{log.read_text()[-3000:]}"
+            assert server.wait(60) == 0, f"Ctrl-C ended a server with {server.returncode}\n{log.read_text()[-3000:]}"
 
     def end(self):
-        for server, _, _ in self.servers:
+        for server, _ in self.servers:
             if server.poll() is None:
                 os.killpg(server.pid, signal.SIGKILL)
                 server.wait()
@@ -190,11 +189,12 @@ def test_what_is_not_run_here_stands_in_a_document():
     assert not set(PROVED_ELSEWHERE) - set(commands)
 
 
-def test_the_messages_of_the_server_are_in_its_sources():
+@pytest.mark.parametrize("name", ["TROUBLESHOOTING.md", "MIGRATING.md"])
+def test_the_messages_of_the_program_are_in_its_sources(name):
     text = "".join(pathlib.Path(path).read_text() for path in glob.glob(f"{REPOSITORY}/src/**/*.c", recursive=True))
     sources = re.sub(r'"\s*\n\s*"', "", text)
-    document = pathlib.Path(REPOSITORY, "docs/TROUBLESHOOTING.md").read_text()
-    tables = re.findall(r"^\| message of the server .*\n\|.*\n((?:\|.*\n)+)", document, re.M)
+    document = pathlib.Path(REPOSITORY, "docs", name).read_text()
+    tables = re.findall(r"^\| message of the (?:server|import) .*\n\|.*\n((?:\|.*\n)+)", document, re.M)
     messages = [message for row in "".join(tables).splitlines() for message in re.findall("`(.+?)`", row.split(" | ")[0])]
     assert len(messages) > 10
     assert [message for message in messages if message not in sources] == []

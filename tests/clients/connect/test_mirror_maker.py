@@ -1,29 +1,37 @@
-"""MirrorMaker copies from Apache Kafka, with the file of docs/MIGRATING.md. test_documents.py runs that page."""
+"""MirrorMaker copies from Apache Kafka, and keeps its own state here."""
 
 import contextlib
 import json
-import re
-from pathlib import Path
 
 import pytest
 from asks import LATEST, offset_at
 from flat import assert_stays_flat
-from java import TESTS, Java
+from java import Java
 from kwire import Conn, batch, fetch_all, mktopic, pparts, produce
 from places import place
 from server import Kafka
+from workers import properties
 
 TOPIC = "orders".ljust(240, "s")  # each stored position repeats the name
 PARTITIONS = range(100)
 POSITIONS = "mm2-offsets.old.internal"
-FREQUENT_UPDATES = "new.offset.flush.interval.ms = 50\noffset.storage.partitions = 1\n"
+OWN_TOPICS = ("heartbeats.topic", "checkpoints.topic", "offset-syncs.topic", "config.storage", "offset.storage",
+              "status.storage")
+SETTINGS = {
+    "clusters": "old, new",
+    "old->new.enabled": "true",
+    "sync.group.offsets.enabled": "true",
+    "replication.policy.class": "org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
+    "replication.factor": 1,
+    "new.offset.flush.interval.ms": 50,
+    "offset.storage.partitions": 1,
+} | {f"{topic}.replication.factor": 1 for topic in OWN_TOPICS}
 
 
 def start(folder, name, old, new):
-    text = re.search(r"```properties\n(.*?)```", Path(TESTS, "../docs/MIGRATING.md").read_text(), re.S)[1]
-    path = folder / "mirror.properties"
-    path.write_text(text.replace("127.0.0.1:9092", old).replace("127.0.0.1:9093", new) + FREQUENT_UPDATES)
-    return Java(folder, name, ["connect/libs/*"], "org.apache.kafka.connect.mirror.MirrorMaker", str(path))
+    addresses = {"old.bootstrap.servers": old, "new.bootstrap.servers": new}
+    path = properties(folder / "mirror.properties", SETTINGS | addresses)
+    return Java(folder, name, ["connect/libs/*"], "org.apache.kafka.connect.mirror.MirrorMaker", path)
 
 
 def connect(server):
