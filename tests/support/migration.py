@@ -1,5 +1,6 @@
 """The command import between two Kafka servers, and a judge that compares them with confluent-kafka alone."""
 
+import contextlib
 import itertools
 import os
 import subprocess
@@ -70,6 +71,7 @@ class Side:
         count = self.topics()[topic]
         records, left = [[] for _ in range(count)], set(range(count))
         consumer = self.consumer(**{"enable.partition.eof": True})
+        consumer.list_topics(topic, PATIENCE_S)  # without a leader, the library asks again after 0.5 s
         consumer.assign([TopicPartition(topic, number, -2) for number in left])
 
         deadline = time.monotonic() + PATIENCE_S
@@ -143,6 +145,16 @@ class Move:
         self.code = process.returncode
         assert code in (None, self.code), f"exit code {self.code}:\n{output[-4000:]}"
         return output
+
+    @contextlib.contextmanager
+    def following(self, **arguments):
+        """The process of --follow, after its first run."""
+        with self.start("--follow", **arguments) as process:
+            try:
+                assert any(line.startswith("following: lag ") for line in process.stdout), "it has ended"
+                yield process
+            finally:
+                process.kill()
 
     def assert_equal(self):
         """The same records in the same order, and each group has the same records before it. Returns the
