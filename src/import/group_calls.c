@@ -23,10 +23,12 @@ static void sort_names(struct group_names *names) {
     qsort(names->items, (size_t)names->count, sizeof *names->items, compare_groups);
 
     for (int32_t i = 0; i < names->count; i++) {
-        if (kept > 0 && compare_groups(&names->items[kept - 1], &names->items[i]) == 0)
+        if (kept > 0 && compare_groups(&names->items[kept - 1], &names->items[i]) == 0) {
             names->items[kept - 1].is_active |= names->items[i].is_active;
-        else
+            names->items[kept - 1].is_idle |= names->items[i].is_idle;
+        } else {
             names->items[kept++] = names->items[i];
+        }
     }
     names->count = kept;
 }
@@ -49,10 +51,16 @@ static void take_names(struct import_run *r, struct import_side *side, const rd_
             .name = needed_text(&r->arena, rd_kafka_ConsumerGroupListing_group_id(listed[i])).ptr,
             .is_active = state == RD_KAFKA_CONSUMER_GROUP_STATE_STABLE ||
                          state == RD_KAFKA_CONSUMER_GROUP_STATE_PREPARING_REBALANCE ||
-                         state == RD_KAFKA_CONSUMER_GROUP_STATE_COMPLETING_REBALANCE};
+                         state == RD_KAFKA_CONSUMER_GROUP_STATE_COMPLETING_REBALANCE,
+            .is_idle = state == RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY};
     }
-    for (int i = 0; i < others_count; i++)
-        out->items[out->count++].name = needed_text(&r->arena, others->groups[i].group).ptr;
+    for (int i = 0; i < others_count; i++) {
+        const struct rd_kafka_group_info *other = &others->groups[i];
+        out->items[out->count++] =
+            (struct moved_group){.name = needed_text(&r->arena, other->group).ptr,
+                                 .is_active = other->member_cnt > 0,
+                                 .is_idle = other->state && strcmp(other->state, "Empty") == 0};
+    }
 
     if (others)
         rd_kafka_group_list_destroy(others);

@@ -13,6 +13,7 @@ struct group_position {
 struct moved_group {
     const char *name;
     bool is_active; /* it has members */
+    bool is_idle;   /* it has none. Neither is set for a state or a kind of group that librdkafka lacks */
     struct group_position *positions;
     int32_t positions_count;
 };
@@ -23,6 +24,8 @@ bool groups_read(struct import_run *r) MUST_USE;
 /*
  * Gives each group its positions on the target, except in stopped partitions. A group that is active or has
  * moved there gets an error and stays as it is. --verify reports differences, and --dry-run such groups.
+ * Two cases get a note, and are differences for --verify: the source no longer has a copied position, or the
+ * target has deleted a group's next record.
  */
 bool groups_carry_over(struct import_run *r) MUST_USE;
 #endif

@@ -5,6 +5,7 @@
 #include "import/groups.h"
 #include "import/reader.h"
 #include "import/summary.h"
+#include "import/survey.h"
 
 #define SAMPLE_OFFSETS    1000 /* the last ones of a partition */
 #define SAMPLE_PARTITIONS 3    /* of a topic */
@@ -81,6 +82,13 @@ static void note_transactions(const struct import_run *r, const struct topic_sam
     }
 }
 
+static void note_replicas(const struct import_run *r) {
+    const rd_kafka_metadata_t *source = r->source_metadata;
+    for (const rd_kafka_metadata_topic_t *t = source->topics; t < source->topics + source->topic_cnt; t++)
+        if (survey_find_part(r, t->topic, 0) && t->partitions[0].replica_cnt > 1)
+            report_note("replication factors do not carry over: a new topic gets the target's default");
+}
+
 static void note_principals(struct import_run *r, const rd_kafka_AclBinding_t **acls, size_t count) {
     const char *names[PRINCIPALS_MAX], *text = "";
     int names_count = 0;
@@ -126,6 +134,7 @@ bool preview_print(struct import_run *r) {
         return false;
 
     note_transactions(r, samples);
+    note_replicas(r);
     note_access(r);
     print_topics(r, samples);
     summary_print_groups(r);

@@ -290,6 +290,10 @@ void state_cut(struct import_state *s, struct state_partition *p, int64_t target
 
 /* ---- groups ---- */
 
+bool state_has_group(struct import_state *s, const char *group) {
+    return query(s, "SELECT 1 FROM positions WHERE name = ?", "t", group);
+}
+
 struct position_memory state_position(struct import_state *s, const char *group, int64_t id) {
     if (!query(s, "SELECT before, wanted FROM positions WHERE name = ? AND id = ?", "tn", group, id))
         return (struct position_memory){OFFSET_NONE, OFFSET_NONE};

@@ -74,6 +74,9 @@ void state_cut(struct import_state *s, struct state_partition *p, int64_t target
 
 /* ---- groups ---- */
 
+/* Whether a run has set, or was about to set, any position of the group. */
+bool state_has_group(struct import_state *s, const char *group);
+
 struct position_memory state_position(struct import_state *s, const char *group, int64_t id);
 void state_save_position(struct import_state *s, const char *group, int64_t id, struct position_memory m);
 

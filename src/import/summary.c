@@ -80,7 +80,9 @@ void summary_print_groups(const struct import_run *r) {
         for (; g->name[len]; len++)
             putchar((uint8_t)g->name[len] < ' ' || g->name[len] == 0x7f ? '?' : g->name[len]);
         printf("%*s  %10d  %s\n", len < width ? width - len : 0, "", (int)g->positions_count,
-               g->is_active ? "active: stop it before the last run" : "stopped");
+               g->is_active ? "active: stop it before the last run"
+               : g->is_idle ? "stopped"
+                            : "unknown: stop it before the last run");
     }
     putchar('\n');
 }
