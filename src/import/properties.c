@@ -4,13 +4,16 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/utf8.h"
 #include "import/report.h"
 
 /* ---- syntax ---- */
 
 struct properties_cursor {
     const char *at, *end;
-    char *out; /* the results are never longer than the text */
+    char *out;      /* has room for 3 bytes for each byte of the text */
+    bool is_latin1; /* as Java saves a file; otherwise UTF-8 */
+    bool has_bad_escape;
 };
 
 static bool is_blank(char c) {
@@ -21,63 +24,107 @@ static bool is_line_end(const struct properties_cursor *c) {
     return c->at == c->end || *c->at == '\n' || *c->at == '\r';
 }
 
+/* A backslash at the end of a line, with the blanks that begin the next line. */
+static void skip_continuations(struct properties_cursor *c) {
+    while (c->at < c->end && *c->at == '\\' &&
+           (c->at + 1 == c->end || c->at[1] == '\r' || c->at[1] == '\n')) {
+        c->at++;
+        c->at += c->at < c->end && *c->at == '\r';
+        c->at += c->at < c->end && *c->at == '\n';
+        while (c->at < c->end && is_blank(*c->at))
+            c->at++;
+    }
+}
+
 static void skip_blanks(struct properties_cursor *c) {
     while (c->at < c->end && is_blank(*c->at))
         c->at++;
+    skip_continuations(c);
 }
 
 /* The four digits of \uXXXX. -1: they are not there. */
 static int32_t take_unit(struct properties_cursor *c) {
     char digits[5] = "";
     for (int i = 0; i < 4; i++) {
-        if (c->end - c->at <= i || !isxdigit((uint8_t)c->at[i]))
+        skip_continuations(c);
+        if (c->at == c->end || !isxdigit((uint8_t)*c->at))
             return -1;
-        digits[i] = c->at[i];
+        digits[i] = *c->at++;
     }
-
-    c->at += 4;
     return (int32_t)strtol(digits, NULL, 16);
 }
 
-static void put_code_point(struct properties_cursor *c, int32_t point) {
-    if (point >= 0xd800 && point < 0xdc00 && c->end - c->at >= 2 && memcmp(c->at, "\\u", 2) == 0) {
-        c->at += 2;
-        point = 0x10000 + ((point - 0xd800) << 10) + (take_unit(c) & 0x3ff);
-    }
+/* After \u: one unit, or a surrogate pair. -1: anything else. */
+static int32_t take_code_point(struct properties_cursor *c) {
+    const int32_t first = take_unit(c);
+    if (first < 0xd800 || first > 0xdfff)
+        return first;
 
+    skip_continuations(c);
+    if (first >= 0xdc00 || c->end - c->at < 2 || memcmp(c->at, "\\u", 2) != 0)
+        return -1;
+    c->at += 2;
+
+    const int32_t second = take_unit(c);
+    return second >= 0xdc00 && second <= 0xdfff ? 0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00) : -1;
+}
+
+static void put_code_point(struct properties_cursor *c, int32_t point) {
     static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
     const int follow = (point >= 0x80) + (point >= 0x800) + (point >= 0x10000);
+    assert(point >= 0 && point <= 0x10ffff);
+
     *c->out++ = (char)(leads[follow] | (point >> (6 * follow)));
     for (int i = follow - 1; i >= 0; i--)
         *c->out++ = (char)(0x80 | ((point >> (6 * i)) & 0x3f));
 }
 
-/* After a backslash. */
+static void take_byte(struct properties_cursor *c) {
+    assert(c->at < c->end);
+    if (c->is_latin1)
+        put_code_point(c, (uint8_t)*c->at++);
+    else
+        *c->out++ = *c->at++;
+}
+
+/* After a backslash. Each of the letters stands for the character at the same place of meanings. */
+static void take_escaped_letter(struct properties_cursor *c, const char *letters, const char *meanings) {
+    const char *known = strchr(letters, *c->at);
+    if (known) {
+        *c->out++ = meanings[known - letters];
+        c->at++;
+    } else {
+        take_byte(c);
+    }
+}
+
+/* At a backslash. */
 static void take_escape(struct properties_cursor *c) {
-    if (is_line_end(c)) {
-        c->at += c->at < c->end && *c->at == '\r';
-        c->at += c->at < c->end && *c->at == '\n';
-        skip_blanks(c);
+    const char *backslash = c->at;
+    skip_continuations(c);
+    if (c->at != backslash)
+        return;
+
+    if (*++c->at != 'u') {
+        take_escaped_letter(c, "tnrf", "\t\n\r\f");
         return;
     }
 
-    const char letter = *c->at++;
-    const int32_t point = letter == 'u' ? take_unit(c) : -1;
-    const char *letters = "tnrf", *known = letter ? strchr(letters, letter) : NULL;
+    c->at++;
+    const int32_t point = take_code_point(c);
     if (point > 0)
         put_code_point(c, point);
     else
-        *c->out++ = (char)(known ? "\t\n\r\f"[known - letters] : letter);
+        c->has_bad_escape = true;
 }
 
 static struct str take_text(struct properties_cursor *c, bool is_key, bool has_escapes) {
     const char *begin = c->out;
     while (!is_line_end(c) && !(is_key && (is_blank(*c->at) || *c->at == '=' || *c->at == ':'))) {
-        const char letter = *c->at++;
-        if (letter == '\\' && has_escapes)
+        if (*c->at == '\\' && has_escapes)
             take_escape(c);
         else
-            *c->out++ = letter;
+            take_byte(c);
     }
 
     /* Kafka trims values. */
@@ -99,7 +146,10 @@ static void put(struct backend_setting *items, int32_t *count, struct str key, s
 
 static const char *parse(struct arena *a, struct str text, struct setting_list *out) {
     struct backend_setting *items = NEEDED_ARRAY(a, struct backend_setting, PROPERTIES_COUNT_MAX);
-    struct properties_cursor c = {text.ptr, text.ptr + text.len, NEEDED_ARRAY(a, char, 3 * text.len + 2)};
+    struct properties_cursor c = {.at = text.ptr,
+                                  .end = text.ptr + text.len,
+                                  .out = NEEDED_ARRAY(a, char, 3 * text.len + 2),
+                                  .is_latin1 = !utf8_is_valid(text.ptr, (size_t)text.len)};
     int32_t count = 0;
     if (str_begins_with(text, STR("\xef\xbb\xbf")))
         c.at += 3;
@@ -119,42 +169,74 @@ static const char *parse(struct arena *a, struct str text, struct setting_list *
         c.at += c.at < c.end && (*c.at == '=' || *c.at == ':');
 
         /* Only librdkafka has these keys, and its files have no escapes. */
-        const bool is_literal = str_list_has(STR("sasl.username, sasl.password"), key);
+        const bool is_literal =
+            str_list_has(STR("sasl.username, sasl.password, sasl.oauthbearer.client.secret"), key);
         put(items, &count, key, take_text(&c, false, !is_literal));
     }
 
     *out = (struct setting_list){items, count};
-    return NULL;
+    return c.has_bad_escape ? "it has a \\u that is no character; write a backslash as \\\\" : NULL;
 }
 
 /* ---- Java's names ---- */
 
-/* The value of name="..." in a JAAS entry; null if it has none. */
-static struct str jaas_option(struct arena *a, const char *entry, const char *name) {
-    char *token = NEEDED_ARRAY(a, char, strlen(entry) + 1);
+/* After a backslash between quotes, as java.io.StreamTokenizer reads it. */
+static void take_jaas_escape(struct properties_cursor *c) {
+    const size_t digits_max = *c->at <= '3' ? 3 : 2, digits_count = strspn(c->at, "01234567");
+    if (digits_count == 0) {
+        take_escaped_letter(c, "abfnrtv", "\a\b\f\n\r\t\v");
+        return;
+    }
+
+    int32_t point = 0;
+    for (size_t i = 0; i < digits_count && i < digits_max; i++)
+        point = point * 8 + (*c->at++ - '0');
+    put_code_point(c, point);
+}
+
+/* A word, or a text in quotes. */
+static struct str take_jaas_token(struct properties_cursor *c) {
+    const char *begin = c->out;
+    const char quote = (char)(*c->at == '"' || *c->at == '\'' ? *c->at++ : '\0');
+
+    while (*c->at && (quote ? *c->at != quote : !isspace((uint8_t)*c->at) && !strchr("=;", *c->at))) {
+        if (quote && *c->at == '\\' && c->at[1]) {
+            c->at++;
+            take_jaas_escape(c);
+        } else {
+            take_byte(c);
+        }
+    }
+
+    c->at += quote && *c->at;
+    *c->out++ = '\0';
+    return str_of(begin);
+}
+
+/* The last value of name="..." in a JAAS entry, which is terminated; null if it has none. */
+static struct str jaas_option(struct arena *a, struct str entry, const char *name) {
+    struct properties_cursor c = {
+        .at = entry.ptr, .end = entry.ptr + entry.len, .out = NEEDED_ARRAY(a, char, 3 * entry.len + 2)};
+    struct str value = STR_NULL;
     bool follows_name = false, follows_sign = false;
 
-    for (const char *at = entry; *at;) {
-        if (isspace((uint8_t)*at) || *at == '=' || *at == ';') {
-            follows_sign |= *at++ == '=';
-            continue;
+    while (c.at < c.end) {
+        if (isspace((uint8_t)*c.at) || *c.at == '=' || *c.at == ';') {
+            follows_sign |= *c.at++ == '=';
+        } else if (strncmp(c.at, "/*", 2) == 0) {
+            const char *close = strstr(c.at + 2, "*/");
+            c.at = close ? close + 2 : c.end;
+        } else if (strncmp(c.at, "//", 2) == 0) {
+            c.at += strcspn(c.at, "\r\n");
+        } else {
+            const struct str token = take_jaas_token(&c);
+            if (follows_name && follows_sign)
+                value = token;
+            follows_name = !follows_sign && str_equal(token, str_of(name));
+            follows_sign = false;
         }
-
-        const char quote = (char)(*at == '"' || *at == '\'' ? *at++ : '\0');
-        size_t len = 0;
-        while (*at && (quote ? *at != quote : !isspace((uint8_t)*at) && *at != '=' && *at != ';')) {
-            at += quote && *at == '\\' && at[1];
-            token[len++] = *at++;
-        }
-        at += quote && *at;
-        token[len] = '\0';
-
-        if (follows_name && follows_sign)
-            return str_of(token);
-        follows_name = !follows_sign && strcmp(token, name) == 0;
-        follows_sign = false;
     }
-    return STR_NULL;
+    return value;
 }
 
 /* Java accepts PEM in one line, which is what continued lines give. OpenSSL needs the line breaks. */
@@ -209,14 +291,16 @@ static void give(struct properties_result *r, const char *key, struct str value)
     put(r->items, &r->count, str_of(key), value);
 }
 
-static const char *translate_login(struct properties_result *r, const char *entry) {
+static const char *translate_login(struct properties_result *r, struct str entry) {
     const struct str user = jaas_option(r->arena, entry, "username");
     const struct str password = jaas_option(r->arena, entry, "password");
-    if (!strstr(entry, "PlainLoginModule") && !strstr(entry, "ScramLoginModule"))
+    if (!strstr(entry.ptr, "PlainLoginModule") && !strstr(entry.ptr, "ScramLoginModule"))
         return "sasl.jaas.config: only PlainLoginModule and ScramLoginModule are understood; replace it by "
                "librdkafka's keys, such as sasl.kerberos.principal or sasl.oauthbearer.client.id";
     if (user.len < 0 || password.len < 0)
         return "sasl.jaas.config: it needs username=\"...\" and password=\"...\"";
+    if (str_equal_ignoring_case(jaas_option(r->arena, entry, "tokenauth"), STR("true")))
+        return "sasl.jaas.config: librdkafka cannot log in with a delegation token; name a user instead";
 
     give(r, "sasl.username", user);
     give(r, "sasl.password", password);
@@ -228,8 +312,24 @@ static const char *translate(struct properties_result *r, struct setting_list al
     const struct str keys_type = setting_value(all, STR("ssl.keystore.type"));
     const struct str trust_type = setting_value(all, STR("ssl.truststore.type"));
 
+    /* An empty value is no value, with one exception. */
+    if (s.value.len == 0) {
+        if (strcmp(key, "ssl.endpoint.identification.algorithm") == 0)
+            give(r, key, STR("none"));
+        return NULL;
+    }
     if (strcmp(key, "sasl.jaas.config") == 0)
-        return translate_login(r, s.value.ptr);
+        return translate_login(r, s.value);
+
+    /* librdkafka's errors show the values of some keys. */
+    if (is_for_connection(s.key) && !strstr(key, "password") && strstr(s.value.ptr, "password="))
+        return "a password stands in the value of another key; give each key a line of its own";
+
+    /* Connect, MirrorMaker and Spring have such files. Without the check, the login would be left out. */
+    const char *suffix = strstr(key, ".security.protocol");
+    if (suffix && !suffix[strlen(".security.protocol")] &&
+        setting_value(all, STR("security.protocol")).len < 0)
+        return "security.protocol has a prefix; remove it there and from the keys for the login and TLS";
 
     if (strcmp(key, "ssl.truststore.location") == 0) {
         if (!str_equal_ignoring_case(trust_type, STR("PEM")))
@@ -250,8 +350,6 @@ static const char *translate(struct properties_result *r, struct setting_list al
         give(r, "ssl.certificate.pem", pem_with_lines(r->arena, s.value));
     } else if (strcmp(key, "ssl.keystore.key") == 0) {
         give(r, "ssl.key.pem", pem_with_lines(r->arena, s.value));
-    } else if (strcmp(key, "ssl.endpoint.identification.algorithm") == 0 && s.value.len == 0) {
-        give(r, key, STR("none"));
     } else if (is_for_connection(s.key)) {
         give(r, key, s.value);
     }

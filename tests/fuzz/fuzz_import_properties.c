@@ -1,0 +1,29 @@
+/* The input is a file for --from-config or --to-config. */
+#include "base/utf8.h"
+#include "import/properties.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* librdkafka gets terminated texts, and no key of a producer or a consumer. */
+static void check_setting(struct backend_setting s) {
+    ASSERT_ALWAYS(s.key.len > 0 && strlen(s.key.ptr) == (size_t)s.key.len);
+    ASSERT_ALWAYS(s.value.len >= 0 && strlen(s.value.ptr) == (size_t)s.value.len);
+    ASSERT_ALWAYS(utf8_is_valid(s.value.ptr, (size_t)s.value.len) || strstr(s.key.ptr, ".pem"));
+    ASSERT_ALWAYS(strstr(s.key.ptr, "ssl.") || str_begins_with(s.key, STR("sasl.")) ||
+                  str_begins_with(s.key, STR("security.")) ||
+                  str_list_has(STR("client.id, broker.address.family"), s.key));
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct arena a;
+    struct setting_list list = {0};
+    arena_init(&a, NULL, 0, SIZE_MAX);
+
+    const char *problem = properties_read(&a, (struct str){(const char *)data, (int32_t)size}, &list);
+    ASSERT_ALWAYS(!problem || list.count == 0);
+    for (int32_t i = 0; i < list.count; i++)
+        check_setting(list.items[i]);
+
+    arena_release(&a);
+    return 0;
+}
