@@ -16,6 +16,9 @@
 #define FORMAT         1
 #define BUSY_MS        10000
 #define STATEMENTS_MAX 32
+#define DAMAGED                                                                                             \
+    "it is damaged. To copy anew, remove it, delete the copied topics on the target, and run this command " \
+    "again"
 
 static const char schema[] =
     "BEGIN; PRAGMA application_id = 1768385385; PRAGMA user_version = 1;"
@@ -95,6 +98,22 @@ static const char *text(const struct import_state *s, struct arena *a, int colum
 
 /* ---- the file ---- */
 
+/* SQLite's check does not see a wrong number. Each map must have no hole, and fit its partition's row. */
+static bool has_sound_maps(struct import_state *s) {
+    const char *sql =
+        "SELECT 1 FROM partitions p WHERE confirmed NOT BETWEEN 0 AND planned OR (SELECT"
+        "  total(count) != planned OR max(source + count) > source_next FROM ranges WHERE id = p.id)"
+        "UNION ALL SELECT 1 FROM (SELECT *, lag(target + count, 1, 0) OVER map AS target_end,"
+        "  lag(source + count, 1, 0) OVER map AS source_end FROM ranges"
+        "  WINDOW map AS (PARTITION BY id ORDER BY target))"
+        "  WHERE count < 1 OR target != target_end OR source < source_end";
+    sqlite3_stmt *q = NULL;
+    const bool is_sound = !sqlite3_prepare_v2(s->db, sql, -1, &q, NULL) && sqlite3_step(q) == SQLITE_DONE;
+
+    sqlite3_finalize(q);
+    return is_sound;
+}
+
 /* Reads the header and all pages, and changes nothing in a file that is not ours. */
 static const char *check(struct import_state *s, bool *is_empty_out) {
     sqlite3_stmt *q = NULL;
@@ -107,15 +126,17 @@ static const char *check(struct import_state *s, bool *is_empty_out) {
 
     const char *problem = NULL;
     if (result != SQLITE_ROW)
-        problem = result == SQLITE_NOTADB ? "it is no state file of import" : sqlite3_errstr(result);
+        problem = result == SQLITE_NOTADB    ? "it is no state file of import"
+                  : result == SQLITE_CORRUPT ? DAMAGED
+                                             : sqlite3_errstr(result);
     else if (sqlite3_column_int(q, 0) == 0 && sqlite3_column_int(q, 2) == 0)
         *is_empty_out = true;
     else if (sqlite3_column_int(q, 0) != APPLICATION_ID)
         problem = "it is no state file of import";
     else if (sqlite3_column_int(q, 1) != FORMAT)
         problem = "a newer version of this program has written it";
-    else if (!sqlite3_column_int(q, 3))
-        problem = "it is damaged";
+    else if (!sqlite3_column_int(q, 3) || !has_sound_maps(s))
+        problem = DAMAGED;
 
     sqlite3_finalize(q);
     return problem;
