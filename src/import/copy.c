@@ -58,6 +58,8 @@ static void refuse_topic(struct import_job *job, const char *name, rd_kafka_resp
 
 static void on_failure(struct copy_work *w, const struct import_part *p, rd_kafka_resp_err_t error) {
     const struct refused_topic *last = w->job->refused;
+    if (error == RD_KAFKA_RESP_ERR__FATAL)
+        error = rd_kafka_fatal_error(w->producer, NULL, 0);
     if (side_error_is_final(error) && !(last && strcmp(last->name, p->topic->name) == 0))
         refuse_topic(w->job, p->topic->name, error);
 

@@ -63,6 +63,11 @@ static bool compile_pattern(enum import_option option, const regex_t **out) {
     if (!options[option])
         return true;
 
+    /* Java's patterns have \d, which would match the letter here. */
+    if (strcasestr(options[option], "\\d"))
+        return REFUSE("%s is an extended regular expression of POSIX: write [0-9] for a digit",
+                      option_names[option]);
+
     regex_t *pattern = NEEDED_ARRAY(&arena, regex_t, 1);
     const char *whole = needed((char *)arena_printf(&arena, "^(%s)$", options[option]).ptr);
     const int error = regcomp(pattern, whole, REG_EXTENDED | REG_NOSUB);
@@ -73,6 +78,18 @@ static bool compile_pattern(enum import_option option, const regex_t **out) {
         regerror(error, pattern, reason, sizeof reason);
     return !error ||
            REFUSE("%s is no extended regular expression of POSIX: %s", option_names[option], reason);
+}
+
+/* librdkafka's error for such a file names neither the file nor the cause. */
+static bool can_read_stores(const struct import_side *side) {
+    const struct str keys =
+        STR("ssl.ca.location, ssl.certificate.location, ssl.key.location, ssl.keystore.location");
+    for (int32_t i = 0; i < side->properties.count; i++) {
+        const struct backend_setting s = side->properties.items[i];
+        if (str_list_has(keys, s.key) && !str_equal(s.value, STR("probe")) && access(s.value.ptr, R_OK) != 0)
+            return REFUSE("%s-config names the file %s: %s", side->option, s.value.ptr, strerror(errno));
+    }
+    return true;
 }
 
 static bool read_properties(struct import_side *side, const char *path) {
@@ -89,8 +106,10 @@ static bool read_properties(struct import_side *side, const char *path) {
         return REFUSE("%s-config %s: %s", side->option, path, problem);
 
     const char *key = side_refused_key(side);
-    return !key || REFUSE("%s-config %s: librdkafka %s does not accept the key %s, or its value",
-                          side->option, path, rd_kafka_version_str(), key);
+    if (key)
+        return REFUSE("%s-config %s: librdkafka %s does not accept the key %s, or its value", side->option,
+                      path, rd_kafka_version_str(), key);
+    return can_read_stores(side);
 }
 
 static bool make_side(const char *name, enum import_option address, enum import_option config,

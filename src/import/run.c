@@ -23,10 +23,14 @@ static void stop_refused_topics(struct import_run *r) {
     for (const struct refused_topic *refused = r->job->refused; refused; refused = refused->next) {
         const struct import_part *p = survey_find_part(r, refused->name, 0);
         const bool is_large = refused->error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE;
+        const bool is_denied = refused->error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+                               refused->error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
         if (p && !p->topic->is_stopped)
             run_stop_topic(r, p->topic, "the target refuses its records: %s%s",
                            rd_kafka_err2str(refused->error),
-                           is_large ? ". In front of Iggy, IGGY_MAX_MESSAGE_SIZE limits a record" : "");
+                           is_large    ? ". In front of Iggy, IGGY_MAX_MESSAGE_SIZE limits a record"
+                           : is_denied ? ". The user needs the permission Write"
+                                       : "");
     }
 }
 

@@ -74,6 +74,12 @@ const char *side_refused_key(const struct import_side *s) {
     return key;
 }
 
+/* By OpenSSL's words. librdkafka has one error code for these and for a connection that ends. */
+static bool is_about_certificate(const char *reason) {
+    return strstr(reason, "certificate verify failed") || strstr(reason, "alert unknown ca") ||
+           strstr(reason, "alert bad certificate") || strstr(reason, "alert certificate");
+}
+
 static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque) {
     struct import_side *s = opaque;
     (void)client;
@@ -85,7 +91,8 @@ static void on_error(rd_kafka_t *client, int error, const char *reason, void *op
                         strstr(reason, "Disconnected");
     if (!s->refuses_login)
         snprintf(s->last_reason, sizeof s->last_reason, "%s", reason);
-    s->refuses_login |= error == RD_KAFKA_RESP_ERR__AUTHENTICATION && !is_cut;
+    s->refuses_login |=
+        (error == RD_KAFKA_RESP_ERR__AUTHENTICATION && !is_cut) || is_about_certificate(reason);
 }
 
 rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
@@ -152,6 +159,11 @@ void side_report_failure(const struct import_side *s) {
     if (!s->refuses_login) {
         report_error("the %s at %s does not answer: %s. Check %s, and security.protocol in %s-config",
                      s->name, s->address, s->last_reason, s->option, s->option);
+        return;
+    }
+    if (is_about_certificate(s->last_reason)) {
+        report_error("TLS with the %s fails: %s. Check the certificates in %s-config", s->name,
+                     s->last_reason, s->option);
         return;
     }
     report_error("the %s refuses the login from %s-config: %s", s->name, s->option, s->last_reason);
