@@ -3,8 +3,11 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "import/group_calls.h"
+#include "import/topic_calls.h"
 
 #define FIRST_CONTACT_MS 10000
+#define UNUSED_NAME      "iggy-gateway-kafka-import-probe"
 #define OFFSETS_MAX      500 /* in one call; the library's work grows with the square of it */
 
 /* ---- the clusters ---- */
@@ -39,6 +42,13 @@ static bool share_a_broker(const rd_kafka_metadata_t *a, const rd_kafka_metadata
     return false;
 }
 
+static bool share_a_topic(const struct import_run *r) {
+    for (const struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++)
+        if (t->target_parts_count > 0)
+            return true;
+    return false;
+}
+
 static bool check_clusters(struct import_run *r) {
     struct import_job *job = r->job;
     const struct state_clusters now = {cluster_id(r, &job->source), cluster_id(r, &job->target)};
@@ -47,6 +57,13 @@ static bool check_clusters(struct import_run *r) {
     if (share_a_broker(r->source_metadata, r->target_metadata)) {
         run_fail(r,
                  "--from and --to lead to the same server. If not, check the addresses that both advertise");
+    } else if (!saved.source && now.source[0] && strcmp(now.source, now.target) == 0 && share_a_topic(r)) {
+        /* Two listeners of one server. The advice to delete a topic on the target would delete the source's. */
+        run_fail(
+            r,
+            "--from and --to seem to lead to the same server: both have the cluster id %s, and topics with "
+            "the same name. If they are two servers, give the target another cluster id",
+            now.source);
     } else if (saved.source &&
                (strcmp(saved.source, now.source) != 0 || strcmp(saved.target, now.target) != 0)) {
         run_fail(r,
@@ -56,7 +73,7 @@ static bool check_clusters(struct import_run *r) {
     } else if (!saved.source && job->mode == IMPORT_VERIFY) {
         run_fail(r, "no import has written the state file %s. Name the right one with --state",
                  job->state_path);
-    } else if (!saved.source && job_writes(job)) {
+    } else if (!saved.source && job_writes(job) && r->topics_count > 0) {
         state_save_clusters(job->state, now);
     }
     return r->errors_count == 0;
@@ -136,27 +153,52 @@ static void load_parts(struct import_run *r) {
     assert(p == r->parts + r->parts_count);
 }
 
+/* A server leaves out of its lists what a user may not see. Only a question about an unused name shows that. */
+static void note_hidden_names(struct import_run *r) {
+    struct import_side *source = &r->job->source;
+    struct topic_errand topic = {.name = UNUSED_NAME};
+    struct moved_group group = {.name = UNUSED_NAME};
+
+    topic_errands_run(source, &r->arena,
+                      &(struct topic_errands){.action = TOPIC_DESCRIBE, .items = &topic, .count = 1});
+    if (topic.error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
+        report_note("the user of --from-config has no permission for all topics. Those that it may not "
+                    "describe are left out");
+    if (group_calls_read(r, source, &group) == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
+        report_note("the user of --from-config has no permission for all groups. Those that it may not "
+                    "describe are left out");
+}
+
 bool survey_topics(struct import_run *r) {
     struct import_job *job = r->job;
 
-    /* Each client connects in its own thread, as soon as it exists. */
+    /*
+     * A client connects as soon as it exists. The first of a side tries the login alone, because each wrong
+     * password can make a server block the user for longer.
+     */
+    if (!connect_side(r, &job->source, &r->source_metadata))
+        return false;
     side_client(&job->source, SIDE_PEEKER);
-    side_client(&job->target, SIDE_READER);
+    if (!connect_side(r, &job->target, &r->target_metadata))
+        return false;
     if (job_writes(job))
         side_client(&job->target, SIDE_WRITER);
 
-    if (!connect_side(r, &job->source, &r->source_metadata) ||
-        !connect_side(r, &job->target, &r->target_metadata) || !check_clusters(r))
-        return false;
-    job->has_answered = true;
-
-    if (!list_topics(r))
+    if (!list_topics(r) || !check_clusters(r))
         return false;
     load_parts(r);
 
-    if (r->topics_count == 0)
-        report_note("the source shows no topic%s", job->topics ? " that matches --topics" : " to this user");
-    return true;
+    if (!job->has_answered && job->source.properties.count > 0)
+        note_hidden_names(r);
+    job->has_answered = true;
+
+    /* A wrong pattern or a missing permission must not pass for a finished copy. --follow waits for topics. */
+    const char *which = job->topics ? "that matches --topics " : "";
+    if (r->topics_count == 0 && job->mode == IMPORT_FOLLOW)
+        report_note("the source shows no topic %sto this user", which);
+    else if (r->topics_count == 0)
+        run_fail(r, "the source shows no topic %sto this user", which);
+    return r->errors_count == 0;
 }
 
 /* ---- offsets ---- */
