@@ -128,7 +128,7 @@ static struct str take_text(struct properties_cursor *c, bool is_key, bool has_e
     }
 
     /* Kafka trims values. */
-    const struct str text = str_trimmed((struct str){begin, (int32_t)(c->out - begin)});
+    const struct str whole = {begin, (int32_t)(c->out - begin)}, text = is_key ? whole : str_trimmed(whole);
     *c->out++ = '\0';
     ((char *)text.ptr)[text.len] = '\0';
     return text;

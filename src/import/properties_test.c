@@ -50,6 +50,7 @@ TEST(the_syntax_is_that_of_java) {
         {"", ""},
         {"client.id=a", "client.id=a|"},
         {" \tclient.id : a b \t\n", "client.id=a b|"},
+        {"client.id\\ =a", ""},
         {"client.id a", "client.id=a|"},
         {"client.id==a#b", "client.id==a#b|"},
         {"client.id=a\nclient.id=b", "client.id=b|"},

@@ -275,6 +275,25 @@ def test_wrong_files_and_certificates_are_named(servers, forms, authority, tmp_p
             assert_one_error(output, "--to-config", message)
 
 
+def test_a_certificate_for_another_host_is_refused_unless_the_check_is_off(servers, forms, authority, tmp_path):
+    with Server(**files_of(authority.issue("DNS:other.invalid"))) as server:
+        move = GuardedMove(servers, tmp_path, forms["java-pem"])
+        assert_one_error(move.run(f"--to={server.bootstrap}", code=1), "certificate verify failed")
+
+        move.log_in("target", forms["java-pem"] + "ssl.endpoint.identification.algorithm=")
+        assert "Copied 2 records" in move.run(f"--to={server.bootstrap}")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("protocol", PROTOCOLS[1:])
+def test_a_missing_login_names_the_option(servers, forms, tmp_path, protocol):
+    move = GuardedMove(servers, tmp_path, forms["plain"])
+    move.options = move.logins["source"]
+    with unchanged(move):
+        output = move.run(f"--to={servers['target'].listeners[protocol]}", code=1)
+    assert_one_error(output, "security.protocol in --to-config")
+
+
 @pytest.mark.long
 def test_the_advice_for_stores_in_jks_works(servers, forms, authority, tmp_path):
     def keytool(*words):
@@ -363,9 +382,9 @@ def try_without(move, side, right):
 
 EACH_RIGHT = [(side, right) for side, rights in LEAST.items() for right in rights]
 
-# Our server lets a user who reads topics use the groups that no ACL names. The lack of Write takes seconds.
+# Our server lets a user who reads topics use the groups that no ACL names.
 TOPIC_RIGHTS = [
-    pytest.param(side, right, marks=[pytest.mark.long] if right == "TOPIC WRITE" else [])
+    pytest.param(side, right, marks=[] if right == "TOPIC READ" else [pytest.mark.long])
     for side, right in EACH_RIGHT
     if right.startswith("TOPIC")
 ]
