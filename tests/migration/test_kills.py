@@ -3,6 +3,7 @@
 import contextlib
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -108,7 +109,7 @@ def storm(move, seed, kills, records, restarts):
         rounds += 1
         assert rounds <= 5 * kills + 20, "the import ends before the kills"
         load.grow(records)
-        with move.start() as process:
+        with move.start(f"--timeout={PATIENCE_S}") as process:
             await_commits(move, process, draws.randint(0, 6))
             time.sleep(draws.uniform(0, 0.02))
             if rounds % 4 == 0:
@@ -117,8 +118,10 @@ def storm(move, seed, kills, records, restarts):
             process.kill()
             output = process.communicate()[0]
 
-        assert process.returncode in (0, -signal.SIGKILL), f"seed {seed}, round {rounds}: {output}"
-        killed += process.returncode != 0
+        # An import gives up soon if a side is away from the beginning.
+        found_none = rounds % 4 == 0 and re.fullmatch(r"error: the \w+ at \S+ does not answer.*\n", output)
+        assert process.returncode in (0, -signal.SIGKILL) or found_none, f"round {rounds}: {output}"
+        killed += process.returncode == -signal.SIGKILL
     load.finish()
 
 
@@ -146,11 +149,15 @@ def test_100_killed_imports_and_crashes_of_both_sides_end_equal(target, tmp_path
         port = broker.bootstrap.rpartition(":")[2]
         subprocess.run([os.path.join(TESTS, "peers", "kafka-up.sh"), port, broker.folder], check=True)
 
+        # The judge's admin client does not find its coordinator again.
+        move.source = Side(broker.bootstrap)
+
     ours = Server(**SETTINGS) if target == "embedded" else Gateways("cluster", **SETTINGS)
     with Kafka() as broker, ours:
         servers = [ours] if target == "embedded" else list(ours.nodes.values())
         restarts = [crash_kafka] + [lambda one=servers[n % len(servers)]: crash(one) for n in range(3)]
-        storm(Move(Side(broker.bootstrap), Side(ours.bootstrap), tmp_path), seed, 100, 2500, restarts)
+        move = Move(Side(broker.bootstrap), Side(ours.bootstrap), tmp_path)
+        storm(move, seed, 100, 2500, restarts)
 
 
 # ---- single faults ----
@@ -169,6 +176,17 @@ def own(kafka, tmp_path):
         kafka.write(topic, numbered(0, 10))
         move.run()
         yield move, server, topic
+
+
+@contextlib.contextmanager
+def following(move, *options):
+    """The process, after its first run."""
+    with move.start("--follow", *options) as process:
+        try:
+            assert any(line.startswith("following") for line in process.stdout)
+            yield process
+        finally:
+            process.kill()
 
 
 def plan_without_landing(move, server, topic):
@@ -203,8 +221,7 @@ def test_a_foreign_record_in_the_place_of_a_planned_one_is_found(own):
 
 def test_a_foreign_record_during_follow_stops_the_partition(own):
     move, _, topic = own
-    with move.start("--follow") as process:
-        assert "following" in process.stdout.readline()
+    with following(move) as process:
         move.target.write(topic, [{"value": b"foreign"}])
         move.source.write(topic, numbered(10, 10))
         assert any(line.startswith("error: topic") for line in process.stdout)
@@ -214,15 +231,13 @@ def test_a_foreign_record_during_follow_stops_the_partition(own):
 
 def test_follow_outlasts_an_outage_that_is_longer_than_its_timeout(own):
     move, server, topic = own
-    with move.start("--follow", "--timeout=2") as process:
-        assert any(line.startswith("following") for line in process.stdout)
+    with following(move, "--timeout=5") as process:
         server.kill()
         move.source.write(topic, numbered(10, 10))
         assert any(line.startswith("error: the target") for line in process.stdout)
 
         server.start()
         until(lambda: stored(move.target, topic) == 20, "the new records")
-        process.kill()
     assert move.assert_equal() == (20, 0)
 
 
