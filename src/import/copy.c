@@ -25,7 +25,7 @@
 /* A partition that is being copied. */
 struct copy_lane {
     struct import_part *part;
-    rd_kafka_topic_t *topic;  /* owned; of the producer */
+    rd_kafka_topic_t *topic;  /* owned; NULL unless the producer has it */
     struct offset_range last; /* of the map */
     bool is_in_chunk;
 };
@@ -33,6 +33,7 @@ struct copy_lane {
 struct copy_work {
     struct import_run *run;
     struct import_job *job;
+    int32_t wave; /* of the producer; 0: there is none */
     rd_kafka_t *producer;
     rd_kafka_queue_t *reports;
 
@@ -130,7 +131,42 @@ static bool await_reports(struct copy_work *w, int64_t unconfirmed_bytes_max) {
     return !w->has_failed;
 }
 
-/* ---- a chunk ---- */
+/* ---- waves ---- */
+
+static void end_wave(struct copy_work *w) {
+    if (w->wave == 0)
+        return;
+    await_reports(w, 0);
+
+    for (struct copy_lane *lane = w->lanes; lane < w->lanes + w->lanes_count; lane++) {
+        if (lane->topic)
+            rd_kafka_topic_destroy(lane->topic);
+        lane->topic = NULL;
+    }
+    rd_kafka_queue_destroy(w->reports);
+    w->wave = 0;
+}
+
+static bool enter_wave(struct copy_work *w, int32_t wave) {
+    if (wave == w->wave)
+        return true;
+    end_wave(w);
+    if (w->has_failed)
+        return false;
+
+    w->producer = side_wave_client(&w->job->target, SIDE_WRITER, wave);
+    if (!w->producer)
+        return run_repeat(w->run, "the target does not answer");
+    w->reports = rd_kafka_queue_get_main(w->producer);
+    w->wave = wave;
+
+    for (struct copy_lane *lane = w->lanes; lane < w->lanes + w->lanes_count; lane++)
+        if (lane->part->topic->wave == wave)
+            lane->topic = needed(rd_kafka_topic_new(w->producer, lane->part->topic->name, NULL));
+    return true;
+}
+
+/* ---- a chunk, whose records are of one wave ---- */
 
 static enum read_outcome read_chunk(struct copy_work *w, struct span_reader *reader) {
     enum read_outcome result = READ_EVENT;
@@ -239,7 +275,11 @@ static void send_record(struct copy_work *w, const struct read_event *e) {
 
 /* False: no further chunk may follow. */
 static bool copy_chunk(struct copy_work *w) {
-    const bool may_send = !w->run->trouble && open_topics_for_chunk(w) && await_reports(w, UNCONFIRMED_BYTES);
+    if (w->chunk_count == 0)
+        return w->wave == 0 || await_reports(w, UNCONFIRMED_BYTES);
+
+    const bool may_send = !w->run->trouble && enter_wave(w, w->chunk[0].span->part->topic->wave) &&
+                          open_topics_for_chunk(w) && await_reports(w, UNCONFIRMED_BYTES);
     if (may_send)
         save_plan(w);
 
@@ -282,7 +322,7 @@ static int64_t make_lanes(struct copy_work *w) {
 
         struct copy_lane *lane = &w->lanes[w->lanes_count];
         *lane = (struct copy_lane){.part = p,
-                                   .topic = needed(rd_kafka_topic_new(w->producer, p->topic->name, NULL)),
+
                                    .last = state_range_at_target(w->job->state, p->saved.id, INT64_MAX)};
         ASSERT_ALWAYS(p->saved.progress.confirmed == p->saved.progress.planned);
         ASSERT_ALWAYS(lane->last.target + lane->last.count == p->saved.progress.planned);
@@ -294,7 +334,7 @@ static int64_t make_lanes(struct copy_work *w) {
 }
 
 static void finish(struct copy_work *w) {
-    await_reports(w, 0);
+    end_wave(w);
     report_end_progress();
 
     for (const struct copy_lane *lane = w->lanes; lane < w->lanes + w->lanes_count; lane++) {
@@ -305,11 +345,9 @@ static void finish(struct copy_work *w) {
 
         p->target.end = progress->confirmed;
         part_save(w->run, p);
-        rd_kafka_topic_destroy(lane->topic);
     }
     state_commit(w->job->state);
 
-    rd_kafka_queue_destroy(w->reports);
     if (w->has_failed)
         side_drop(&w->job->target, SIDE_WRITER);
 }
@@ -327,18 +365,9 @@ bool copy_records(struct import_run *r) {
     if (!open_topics_for_all(r))
         return false;
 
-    /* The producer would look for new topics and partitions only after a second. */
-    const rd_kafka_metadata_t *metadata =
-        side_metadata(&r->job->target, SIDE_WRITER, r->job->target.timeout_ms);
-    if (!metadata)
-        return run_repeat(r, "the target does not answer");
-    rd_kafka_metadata_destroy(metadata);
-
     struct copy_work *w = NEEDED_ARRAY(&r->arena, struct copy_work, 1);
     w->run = r;
     w->job = r->job;
-    w->producer = side_client(&r->job->target, SIDE_WRITER);
-    w->reports = rd_kafka_queue_get_main(w->producer);
     report_begin_progress("copying", make_lanes(w));
 
     struct span_reader *reader = span_reader_new(r, &r->job->source, w->spans, w->lanes_count);

@@ -17,8 +17,9 @@ struct open_span {
 struct span_reader {
     struct import_run *run;
     struct import_side *side;
+    int32_t wave; /* of the open spans; 0: none yet */
     rd_kafka_t *client;
-    rd_kafka_queue_t *queue;
+    rd_kafka_queue_t *queue; /* owned; NULL before the first wave */
 
     const struct read_span *waiting, *waiting_end;
     struct open_span open[READER_OPEN_MAX];
@@ -34,15 +35,32 @@ struct span_reader *span_reader_new(struct import_run *r, struct import_side *si
     struct span_reader *reader = needed(mem_take_zeroed(1, sizeof *reader));
     reader->run = r;
     reader->side = side;
-    reader->client = side_client(side, SIDE_READER);
-    reader->queue = rd_kafka_queue_new(reader->client);
     reader->waiting = spans;
     reader->waiting_end = spans + count;
     return reader;
 }
 
+static void drop_queue(struct span_reader *reader) {
+    if (reader->queue)
+        rd_kafka_queue_destroy(reader->queue);
+    reader->queue = NULL;
+}
+
+static void begin_wave(struct span_reader *reader) {
+    assert(reader->open_count == 0);
+    drop_queue(reader);
+    reader->wave = reader->waiting->part->topic->wave;
+    reader->client = side_wave_client(reader->side, SIDE_READER, reader->wave);
+
+    if (reader->client)
+        reader->queue = rd_kafka_queue_new(reader->client);
+    else
+        run_repeat(reader->run, "the %s does not answer", reader->side->name);
+}
+
 static void open_more(struct span_reader *reader) {
-    while (reader->open_count < READER_OPEN_MAX && reader->waiting < reader->waiting_end) {
+    while (reader->open_count < READER_OPEN_MAX && reader->waiting < reader->waiting_end &&
+           reader->waiting->part->topic->wave == reader->wave) {
         const struct read_span *span = reader->waiting++;
         if (span->part->is_stopped)
             continue;
@@ -70,7 +88,7 @@ void span_reader_free(struct span_reader *reader) {
     while (reader->open_count > 0)
         close_span(reader, &reader->open[0]);
 
-    rd_kafka_queue_destroy(reader->queue);
+    drop_queue(reader);
     mem_free(reader);
 }
 
@@ -172,8 +190,14 @@ enum read_outcome span_reader_next(struct span_reader *reader, bool may_wait, st
         if (reader->run->trouble || import_is_interrupted)
             return READ_FAILED;
         open_more(reader);
-        if (reader->open_count == 0)
+        if (reader->open_count == 0 && reader->waiting == reader->waiting_end)
             return READ_DONE;
+        if (reader->open_count == 0 && !may_wait)
+            return READ_LATER;
+        if (reader->open_count == 0) {
+            begin_wave(reader);
+            continue;
+        }
 
         if (end_span(reader, is_silent ? reader->open_count : 1, out)) {
             if (!out->span->part->is_stopped)

@@ -31,11 +31,14 @@ enum read_outcome {
 
 struct span_reader;
 
-/* Borrows the spans. A span of a partition that is or gets stopped ends early, without an event. */
+/* Borrows the spans, sorted as `parts`. A span of a partition that is or gets stopped ends early, without an event. */
 struct span_reader *span_reader_new(struct import_run *r, struct import_side *side,
                                     const struct read_span *spans, int32_t count);
 
-/* may_wait: for some milliseconds. The records of one span come in their order. */
+/*
+ * The records of one span come in their order.
+ * may_wait  for some milliseconds. Only then can the next wave begin, so the caller must hold no message
+ */
 enum read_outcome span_reader_next(struct span_reader *reader, bool may_wait, struct read_event *out);
 
 void span_reader_free(struct span_reader *reader);

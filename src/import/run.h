@@ -53,6 +53,12 @@ struct import_topic {
     struct import_part *parts;
     int32_t parts_count, target_parts_count; /* the second is 0 while the target lacks the topic */
 
+    /*
+     * From 1, rising with the name. librdkafka keeps each partition that it has used, and its memory and the
+     * time of each request grow with them. So records move in waves of topics, each with new clients.
+     */
+    int32_t wave;
+
     struct state_topic saved;
     struct setting_list carried;        /* of the source */
     struct setting_list own, effective; /* of the target. own: without those of settings_to_open */

@@ -128,6 +128,7 @@ void side_drop(struct import_side *s, enum side_role role) {
     if (s->clients[role])
         rd_kafka_destroy(s->clients[role]);
     s->clients[role] = NULL;
+    s->waves[role] = 0;
 }
 
 const rd_kafka_metadata_t *side_metadata(struct import_side *s, enum side_role role, int64_t wait_ms) {
@@ -153,6 +154,23 @@ const rd_kafka_metadata_t *side_metadata(struct import_side *s, enum side_role r
             snprintf(s->last_reason, sizeof s->last_reason, "%s", rd_kafka_err2str(error));
         return NULL;
     }
+}
+
+rd_kafka_t *side_wave_client(struct import_side *s, enum side_role role, int32_t wave) {
+    assert(wave > 0);
+    if (s->waves[role] != 0 && s->waves[role] != wave)
+        side_drop(s, role);
+
+    /* The library would look for new topics only after a second. The run itself updates a reader. */
+    if (role == SIDE_WRITER || !s->clients[role]) {
+        const rd_kafka_metadata_t *metadata = side_metadata(s, role, s->timeout_ms);
+        if (!metadata)
+            return NULL;
+        rd_kafka_metadata_destroy(metadata);
+    }
+
+    s->waves[role] = wave;
+    return s->clients[role];
 }
 
 void side_report_failure(const struct import_side *s) {

@@ -25,6 +25,7 @@ struct import_side {
     int64_t timeout_ms; /* without progress */
 
     rd_kafka_t *clients[SIDE_ROLES];
+    int32_t waves[SIDE_ROLES];           /* for which each client is used; 0: none yet */
     char last_reason[SIDE_REASON_BYTES]; /* the last error of a connection, in the library's words */
     bool refuses_login;
 };
@@ -46,6 +47,13 @@ void side_drop(struct import_side *s, enum side_role role);
  * login is refused. The caller destroys the result.
  */
 const rd_kafka_metadata_t *side_metadata(struct import_side *s, enum side_role role, int64_t wait_ms);
+
+/*
+ * The client for the records of a wave's topics (import_topic.wave), with fresh metadata. If it has served
+ * another wave, it is replaced: the caller must hold none of its messages, topics or queues. NULL: as
+ * side_metadata.
+ */
+rd_kafka_t *side_wave_client(struct import_side *s, enum side_role role, int32_t wave);
 
 /* Says why side_metadata has failed, and what to do. */
 void side_report_failure(const struct import_side *s);

@@ -8,6 +8,7 @@
 
 #define FIRST_CONTACT_MS 10000
 #define UNUSED_NAME      "iggy-gateway-kafka-import-probe"
+#define WAVE_PARTITIONS  1000
 #define OFFSETS_MAX      500 /* in one call; the library's work grows with the square of it */
 
 /* ---- the clusters ---- */
@@ -140,6 +141,9 @@ static void load_parts(struct import_run *r) {
     for (struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
         const bool is_on_target = t->target_parts_count > 0;
         t->parts = p;
+
+        /* The later runs of --follow are short, and new clients would be new logins and producer ids. */
+        t->wave = 1 + (r->job->is_in_step ? 0 : (int32_t)(p - r->parts) / WAVE_PARTITIONS);
         t->saved = is_on_target ? state_topic(r->job->state, &r->arena, t->name)
                                 : (struct state_topic){.name = t->name};
 
