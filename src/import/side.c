@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/mem.h"
 #include "import/report.h"
 #include "import/settings.h"
 
@@ -129,6 +130,9 @@ void side_drop(struct import_side *s, enum side_role role) {
         rd_kafka_destroy(s->clients[role]);
     s->clients[role] = NULL;
     s->waves[role] = 0;
+
+    /* The next client's threads may not reuse the memory of these. */
+    mem_trim();
 }
 
 const rd_kafka_metadata_t *side_metadata(struct import_side *s, enum side_role role, int64_t wait_ms) {
