@@ -322,7 +322,6 @@ static int64_t make_lanes(struct copy_work *w) {
 
         struct copy_lane *lane = &w->lanes[w->lanes_count];
         *lane = (struct copy_lane){.part = p,
-
                                    .last = state_range_at_target(w->job->state, p->saved.id, INT64_MAX)};
         ASSERT_ALWAYS(p->saved.progress.confirmed == p->saved.progress.planned);
         ASSERT_ALWAYS(lane->last.target + lane->last.count == p->saved.progress.planned);

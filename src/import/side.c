@@ -32,7 +32,7 @@ static const char *const consumers[][2] = {
     {"enable.partition.eof", "true"},
     {"check.crcs", "true"},
     {"fetch.wait.max.ms", "10"},
-    {"fetch.max.bytes", "4194304"},
+    {"fetch.max.bytes", "2097152"},
     {"queued.max.messages.kbytes", "4096"},
     {"queued.min.messages", "20000"},
     {"fetch.queue.backoff.ms", "2"},
