@@ -177,7 +177,7 @@ static int import(struct import_job *job) {
         !make_side("target", OPTION_TO, OPTION_TO_CONFIG, &job->target) ||
         !compile_pattern(OPTION_TOPICS, &job->topics) || !compile_pattern(OPTION_GROUPS, &job->groups))
         return WRONG_USE;
-    if (!open_state(job, job_writes(job) ? STATE_WRITE : STATE_READ))
+    if (!open_state(job, job_writes(job) ? STATE_WRITE : STATE_COMPARE))
         return EXIT_FAILURE;
 
     /* The first signal ends the work in order, and a second one at once. */

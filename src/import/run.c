@@ -19,18 +19,23 @@
 #include "import/survey.h"
 #include "import/topics.h"
 
+static const char *advice_for(rd_kafka_resp_err_t error) {
+    if (error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE)
+        return ". In front of Iggy, IGGY_MAX_MESSAGE_SIZE limits a record";
+    if (error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE)
+        return ". Raise its segment.bytes on the target, and run this command again";
+    if (error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+        error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED)
+        return ". The user needs the permission Write";
+    return "";
+}
+
 static void stop_refused_topics(struct import_run *r) {
     for (const struct refused_topic *refused = r->job->refused; refused; refused = refused->next) {
         const struct import_part *p = survey_find_part(r, refused->name, 0);
-        const bool is_large = refused->error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE;
-        const bool is_denied = refused->error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
-                               refused->error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
         if (p && !p->topic->is_stopped)
             run_stop_topic(r, p->topic, "the target refuses its records: %s%s",
-                           rd_kafka_err2str(refused->error),
-                           is_large    ? ". In front of Iggy, IGGY_MAX_MESSAGE_SIZE limits a record"
-                           : is_denied ? ". The user needs the permission Write"
-                                       : "");
+                           rd_kafka_err2str(refused->error), advice_for(refused->error));
     }
 }
 

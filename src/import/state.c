@@ -156,7 +156,8 @@ static const char *open_file(struct import_state *s, enum state_access access) {
     s->lock_fd = open(s->path, O_CLOEXEC | (writes ? O_RDWR | O_CREAT : O_RDONLY), 0666);
     if (s->lock_fd < 0 && (writes || errno != ENOENT))
         return strerror(errno);
-    if (writes && flock(s->lock_fd, LOCK_EX | LOCK_NB) != 0)
+    if (s->lock_fd >= 0 && access != STATE_READ &&
+        flock(s->lock_fd, (writes ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0)
         return errno == EWOULDBLOCK ? "another import is using it" : strerror(errno);
 
     /* SQLite gives names such as ":memory:" and "file:x" a meaning of their own. */

@@ -16,6 +16,9 @@ struct import_state;
 enum state_access {
     STATE_WRITE, /* creates a missing file. One process at a time */
     STATE_READ,  /* sees the file as it was at the opening; a missing file is an empty state */
+
+    /* The same, but not beside a writer, whose new records would look like those of another client. */
+    STATE_COMPARE,
 };
 
 /* Returns NULL, or why the file cannot be used: a static text. The state borrows path. */
@@ -80,7 +83,7 @@ bool state_has_group(struct import_state *s, const char *group);
 struct position_memory state_position(struct import_state *s, const char *group, int64_t id);
 void state_save_position(struct import_state *s, const char *group, int64_t id, struct position_memory m);
 
-/* ---- a comparison's keys that wait for a later record; temporary, and also with STATE_READ ---- */
+/* ---- a comparison's keys that wait for a later record; temporary, and also with STATE_COMPARE ---- */
 
 void state_open_key(struct import_state *s, int64_t id, uint64_t key, int64_t target_offset);
 void state_close_key(struct import_state *s, int64_t id, uint64_t key);

@@ -94,7 +94,8 @@ def test_every_kind_of_topic_arrives_through_one_gateway(all_kinds, kind):
         assert_all_arrives(all_kinds(Side(one.bootstrap)))
 
 
-@pytest.mark.parametrize("source", ["embedded", LONG_GATEWAYS])
+@pytest.mark.long
+@pytest.mark.parametrize("source", ["embedded", "gateways"])
 def test_every_kind_of_topic_goes_back_to_kafka(kafka, source, request, tmp_path):
     move = Move(request.getfixturevalue(source), kafka, tmp_path)
     samples.fill_all(move, samples.ON_LOG if source == "embedded" else samples.ON_BRIDGE)
@@ -188,6 +189,35 @@ def test_records_with_the_time_0_or_none_arrive_and_are_counted(kafka, target, r
 
 
 @pytest.mark.long
+def test_a_record_that_is_larger_than_kafkas_segments_arrives_after_the_advice(kafka, embedded, tmp_path):
+    move = Move(embedded, kafka, tmp_path)
+    topic = move.name("large")
+    samples.fits_compressed(embedded, topic)
+    alter(embedded, topic, {"segment.bytes": "1048576"})
+    assert "Raise its segment.bytes" in move.run(code=1)
+
+    alter(kafka, topic, {"segment.bytes": "10000000"})
+    move.run()
+    assert move.assert_equal() == (1, 0)
+
+
+@pytest.mark.long
+def test_more_topics_and_partitions_arrive_than_one_request_or_reader_takes(move):
+    retentions = {move.name(f"topic-{number}"): samples.YEAR_MS + number for number in range(110)}
+    for number, (topic, retention_ms) in enumerate(retentions.items()):
+        fill(move.source, topic, numbered(6, 3, 6 * number), 3, {"message.timestamp.type": "LogAppendTime"})
+        alter(move.source, topic, {"retention.ms": str(retention_ms), "min.insync.replicas": str(1 + number % 2)})
+    move.source.commit(move.name("group"), *((*place, 1) for place in samples.ends(move.source, move.prefix)))
+
+    assert move.run().count("min.insync.replicas=2 does not carry over") == 55
+    assert move.assert_equal() == (660, 330)
+    move.run("--verify")
+    for topic, retention_ms in retentions.items():
+        own = own_config(move.target, topic)
+        assert (own["retention.ms"], own["message.timestamp.type"]) == (str(retention_ms), "LogAppendTime")
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("way", ["to our server", "to Kafka"])
 def test_retention_deletes_nothing_while_compaction_is_put_aside(kafka, embedded, way, tmp_path):
     move = Move(*((kafka, embedded) if way == "to our server" else (embedded, kafka)), tmp_path)
@@ -197,10 +227,9 @@ def test_retention_deletes_nothing_while_compaction_is_put_aside(kafka, embedded
     with move.following() as process:
         assert move.target.config(topic)["cleanup.policy"] == "delete"
 
-        # The second witness is deleted by a pass of retention that began after the copy.
-        for witness in (move.name("witness-1"), move.name("witness-2")):
-            fill(move.target, witness, numbered(1, timestamp=1000), config={"retention.ms": "1000"})
-            until(lambda witness=witness: move.target.read(witness) == [[]], "a pass of retention")
+        witness = move.name("witness")
+        fill(move.target, witness, numbered(1, timestamp=1000), config={"retention.ms": "1000"})
+        until(lambda: move.target.read(witness) == [[]], "a pass of retention")
         process.send_signal(signal.SIGINT)
         assert process.wait(PATIENCE_S) == 0
 

@@ -304,6 +304,10 @@ def test_follow_brings_new_records_topics_and_groups_until_a_signal(move, stop):
 
     with move.following() as process:
         assert move.target.config(first)["message.timestamp.type"] == "CreateTime"
+        for option in ("--verify", "--dry-run"):
+            assert "another import is using it" in move.run(option, code=1)
+        assert move.run(f"--translate={first}:0:7") == "7\n"
+
         write(move.source, first, numbered(10, 2))
         alter(move.source, first, {"retention.ms": "99999999"})
         fill(move.source, second, numbered(5))

@@ -365,8 +365,8 @@ def test_a_second_import_cannot_use_the_same_state_file(quick):
     with quick.start("--follow") as first:
         try:
             assert any(line.startswith("following") for line in first.stdout)
-            assert_one_error(quick.run(code=1), "another import is using it")
-            quick.run("--verify")
+            for options in [], ["--verify"]:
+                assert_one_error(quick.run(*options, code=1), "another import is using it")
         finally:
             first.terminate()
         assert first.wait(PATIENCE_S) == 0
