@@ -76,6 +76,7 @@ static bool check_clusters(struct import_run *r) {
                  job->state_path);
     } else if (!saved.source && job_writes(job) && r->topics_count > 0) {
         state_save_clusters(job->state, now);
+        state_commit(job->state);
     }
     return r->errors_count == 0;
 }
