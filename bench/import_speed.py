@@ -326,10 +326,9 @@ def wide_rows(source: Side, first_row: list[Run]) -> None:
             run = run_import(load, target)
 
         title = f"{records:,} records, {WIDE_TOPICS * WIDE_PARTITIONS:,} partitions"
-        creation, rest = replace(run, seconds=run.created_seconds), run.after(run.created_seconds)
-        show(title, [run], memory_level(run, first_row), memory_goal([run]))
+        creation = replace(run, seconds=run.created_seconds)
+        show(title, [run], time_level(run, first_row), memory_level(run, first_row), memory_goal([run]))
         show("of that, until the partitions exist", [creation], has_rate=False, is_part=True)
-        show("of that, the rest", [rest], time_level(rest, first_row), is_part=True)
 
 
 def main() -> None:

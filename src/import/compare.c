@@ -165,6 +165,11 @@ static int64_t larger(int64_t a, int64_t b) {
     return a > b ? a : b;
 }
 
+/* Where the source is read for the records from target_offset on. Records before the map's first are strays. */
+static int64_t source_from(struct compare_window *w, int64_t target_offset) {
+    return larger(target_offset > 0 ? source_offset(w, target_offset) : 0, w->part->source.start);
+}
+
 static bool compare_round(struct compare_work *c, struct compare_window *first, int32_t count) {
     struct import_run *r = c->run;
     struct import_job *job = r->job;
@@ -178,8 +183,7 @@ static bool compare_round(struct compare_work *c, struct compare_window *first, 
 
     for (int32_t i = 0; i < count; i++) {
         struct compare_window *w = &first[i];
-        const int64_t from = larger(source_offset(w, w->from), w->part->source.start);
-        c->spans[i] = (struct read_span){w->part, from, source_offset(w, w->to), w};
+        c->spans[i] = (struct read_span){w->part, source_from(w, w->from), source_offset(w, w->to), w};
     }
     if (!spans_read(r, &job->source, c->spans, count, on_source_record))
         return false;
@@ -224,12 +228,16 @@ static bool compare_windows(struct compare_work *c) {
 
 /* ---- after the map's end ---- */
 
+static void report_behind(const struct compare_window *w, int64_t offset) {
+    run_stop_part(w->work->run, w->part, "the target is behind: it lacks offset %" PRId64 " of the source",
+                  offset);
+}
+
 static void on_later_record(const struct read_event *record) {
     const rd_kafka_message_t *message = record->message;
     struct compare_window *w = record->span->context;
     if (w->work->purpose == COMPARE_ALL)
-        run_stop_part(w->work->run, w->part,
-                      "the target is behind: it lacks offset %" PRId64 " of the source", message->offset);
+        report_behind(w, message->offset);
     else if (message->key)
         state_close_key(state_of(w), w->part->saved.id, digest_of(record).key);
 }
@@ -248,8 +256,9 @@ static bool read_later_records(struct compare_work *c) {
         if (w->has_open_keys && !survey_offsets(r, &r->job->source, ASK_END, &now, 1))
             return false;
 
-        const int64_t from = larger(source_offset(w, w->end), w->part->source.start);
-        c->spans[count++] = (struct read_span){w->part, from, now.source.end, w};
+        if (w->end < w->part->saved.progress.planned)
+            report_behind(w, source_offset(w, w->end));
+        c->spans[count++] = (struct read_span){w->part, source_from(w, w->end), now.source.end, w};
     }
     return spans_read(r, &r->job->source, c->spans, count, on_later_record);
 }

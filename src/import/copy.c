@@ -106,6 +106,9 @@ static void take_reports(struct copy_work *w, int wait_ms) {
         for (const rd_kafka_message_t *message; rd_kafka_event_type(event) == RD_KAFKA_EVENT_DR &&
                                                 (message = rd_kafka_event_message_next(event));)
             on_report(w, message);
+
+        if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_ERROR)
+            side_take_error(&w->job->target, rd_kafka_event_error(event), rd_kafka_event_error_string(event));
         rd_kafka_event_destroy(event);
     }
 }

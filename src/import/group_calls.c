@@ -5,8 +5,6 @@
 #include "base/clock.h"
 #include "import/survey.h"
 
-#define OTHER_GROUPS_MS 2000
-
 /* ---- names ---- */
 
 static int compare_groups(const void *a, const void *b) {
@@ -33,15 +31,10 @@ static void sort_names(struct group_names *names) {
     names->count = kept;
 }
 
-static void take_names(struct import_run *r, struct import_side *side, const rd_kafka_event_t *result,
-                       struct group_names *out) {
+static void take_names(struct import_run *r, const rd_kafka_event_t *result,
+                       const struct rd_kafka_group_list *others, struct group_names *out) {
     size_t count = 0;
     const rd_kafka_ConsumerGroupListing_t **listed = rd_kafka_ListConsumerGroups_result_valid(result, &count);
-
-    /* That list lacks the groups of Streams' own protocol. The older call has them, but loses errors. */
-    const struct rd_kafka_group_list *others = NULL;
-    if (side == &r->job->source)
-        rd_kafka_list_groups(side_client(side, SIDE_READER), NULL, &others, OTHER_GROUPS_MS);
     const int others_count = others ? others->group_cnt : 0;
 
     *out = (struct group_names){NEEDED_ARRAY(&r->arena, struct moved_group, count + (size_t)others_count), 0};
@@ -62,8 +55,6 @@ static void take_names(struct import_run *r, struct import_side *side, const rd_
                                  .is_idle = other->state && strcmp(other->state, "Empty") == 0};
     }
 
-    if (others)
-        rd_kafka_group_list_destroy(others);
     sort_names(out);
 }
 
@@ -80,8 +71,15 @@ static rd_kafka_resp_err_t list_once(struct import_run *r, struct import_side *s
     if (errors_count > 0)
         error = rd_kafka_error_code(errors[0]);
 
+    /* That list lacks the groups of Streams' own protocol. The older call has them, but loses some errors. */
+    const struct rd_kafka_group_list *others = NULL;
+    if (!error && side == &r->job->source)
+        error = rd_kafka_list_groups(call.client, NULL, &others, side_call_ms(side));
+
     if (!error)
-        take_names(r, side, call.result, out);
+        take_names(r, call.result, others, out);
+    if (others)
+        rd_kafka_group_list_destroy(others);
     admin_call_release(&call);
     return error;
 }

@@ -36,6 +36,7 @@ static bool run_patiently(struct import_job *job, struct import_run *r) {
     for (;;) {
         run_release(r);
         run_once(job, r);
+        r->is_repetition = patience.deadline_ms != 0;
         if (r->is_complete || import_is_interrupted)
             return r->is_complete;
 
@@ -61,7 +62,9 @@ static bool follow(struct import_job *job, struct import_run *last) {
 
     while (!import_is_interrupted) {
         const bool goes_on = run_patiently(job, &r);
-        if (r.is_complete || !import_is_interrupted)
+
+        /* Ctrl-C cuts a run short, which is no failure unless something else has failed. */
+        if (r.is_complete || !import_is_interrupted || r.errors_count > 0 || r.is_repetition)
             is_healthy = r.is_complete;
         if (!goes_on)
             break;

@@ -39,6 +39,38 @@ static bool read_offsets(struct import_run *r) {
     }
 }
 
+/* A topic that has lost all its records on the target was most likely made again there. It begins anew. */
+static void forget_if_emptied(struct import_run *r, struct import_topic *t) {
+    bool had_records = false;
+    for (const struct import_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+        if (p->is_stopped || p->target.end > 0)
+            return;
+        had_records |= p->saved.progress.confirmed > 0;
+    }
+    if (!had_records)
+        return;
+
+    report_note("topic %s has no records on the target any more, so it is copied anew", t->name);
+    t->saved.carried = NULL;
+    for (struct import_part *p = t->parts; p < t->parts + t->parts_count; p++)
+        p->saved = (struct state_partition){0, COPY_PROGRESS_NEW};
+
+    if (job_writes(r->job)) {
+        state_save_topic(r->job->state, t->saved);
+        state_forget_partitions(r->job->state, t->name);
+    }
+}
+
+/* The further partitions can have records of others, which the source's retention would delete. */
+static void check_width(struct import_run *r, struct import_topic *t) {
+    if (t->is_stopped || t->saved.carried || t->target_parts_count <= t->parts_count)
+        return;
+
+    run_stop_topic(r, t, "it has more partitions on the target (%d) than on the source (%d)",
+                   (int)t->target_parts_count, (int)t->parts_count);
+    run_advise_new_copy();
+}
+
 static void check_ends(struct import_run *r, struct import_part *p) {
     const struct copy_progress *progress = &p->saved.progress;
     const enum resume_verdict verdict = decide_ends(progress, p->source, p->target);
@@ -74,8 +106,15 @@ static bool is_repartition_topic(const char *name) {
 
 static void check_start(struct import_run *r, struct import_part *p) {
     const struct copy_progress *progress = &p->saved.progress;
-    if (decide_start(progress, p->source) == RESUME_GO_ON || is_repartition_topic(p->topic->name))
+    if (decide_start(progress, p->source) == RESUME_GO_ON)
         return;
+    if (is_repartition_topic(p->topic->name)) {
+        report_note(
+            "topic %s: the source has deleted records before they were copied, as Streams does when it "
+            "has processed them",
+            p->topic->name);
+        return;
+    }
 
     run_stop_part(r, p,
                   "the source has deleted the offsets %" PRId64 " to %" PRId64 " before they were copied",
@@ -110,6 +149,10 @@ static void check_transactions(struct import_run *r, struct import_part *p) {
 bool resume_partitions(struct import_run *r) {
     if (!read_offsets(r))
         return false;
+    for (struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        forget_if_emptied(r, t);
+        check_width(r, t);
+    }
     for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
         if (!p->is_stopped)
             check_ends(r, p);
@@ -120,6 +163,12 @@ bool resume_partitions(struct import_run *r) {
     for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
         if (!p->is_stopped && job_writes(r->job))
             cut_map(r, p);
+
+        /* An empty map has no record that could show a source's topic that was made again. */
+        struct copy_progress *progress = &p->saved.progress;
+        if (part_is_behind(p) && progress->planned == 0 && progress->source_next > p->source.start)
+            progress->source_next = p->source.start;
+
         if (!p->is_stopped)
             check_start(r, p);
         if (!p->is_stopped)
@@ -127,6 +176,8 @@ bool resume_partitions(struct import_run *r) {
 
         if (part_is_behind(p))
             r->behind_count += p->source.end - part_next(p);
+        if (!p->is_stopped && p->open_end > p->source.end)
+            r->behind_count += p->open_end - p->source.end;
     }
     return true;
 }

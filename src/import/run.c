@@ -6,7 +6,7 @@
  *     --verify:  -> compare records -> compare groups
  *     --dry-run: -> ask whether topics and groups would be accepted -> sample the source
  *
- * Positions are read before the ends, so each lies within the records that the run copies.
+ * Positions are read before the ends, so a group that reads committed records is within those of the run.
  */
 #include "import/run.h"
 
@@ -51,8 +51,9 @@ static bool verify(struct import_run *r) {
             run_stop_topic(r, t, "the target is behind: it has %d of the %d partitions",
                            (int)t->target_parts_count, (int)t->parts_count);
         if (t->saved.aside)
-            report_note("topic %s has the settings for the copy on the target, until a run has ended",
-                        t->name);
+            run_fail(r,
+                     "the topic %s still has the settings for the copy on the target. Run the import again",
+                     t->name);
     }
     return compare_records(r, COMPARE_ALL) && groups_carry_over(r);
 }
@@ -71,7 +72,9 @@ void run_once(struct import_job *job, struct import_run *r) {
     }
     assert(!(r->is_complete && r->trouble));
 
-    job->is_in_step = r->is_complete;
+    job->has_caught_up = job->is_in_step = r->is_complete;
+    for (int32_t i = 0; job->is_in_step && i < r->parts_count; i++)
+        job->is_in_step = !r->parts[i].is_stopped;
     state_commit(job->state);
 }
 

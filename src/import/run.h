@@ -33,7 +33,8 @@ struct import_job {
 
     struct refused_topic *refused; /* owned */
     bool has_answered;             /* both sides, at least once */
-    bool is_in_step;               /* the last run has copied all, without trouble */
+    bool has_caught_up;            /* the last run was complete */
+    bool is_in_step;               /* and has stopped no partition */
     int64_t copied_count;          /* acknowledged records */
     int64_t timeless_count;        /* records that were sent, and for which record_time_is_kept is false */
     int64_t positions_set_count;
@@ -80,10 +81,11 @@ struct import_run {
     struct moved_group *groups;
     int32_t topics_count, parts_count, groups_count;
 
-    int64_t behind_count; /* offsets that the target lacked at the beginning */
+    int64_t behind_count; /* offsets that the target lacked at the beginning, also in open transactions */
     int32_t errors_count; /* reported already */
     const char *trouble;  /* why the run must be repeated; not reported yet */
     bool is_out_of_time;  /* that trouble has lasted for --timeout */
+    bool is_repetition;   /* after a run with trouble */
     bool is_complete;     /* all steps have run */
 };
 

@@ -81,9 +81,7 @@ static bool is_about_certificate(const char *reason) {
            strstr(reason, "alert bad certificate") || strstr(reason, "alert certificate");
 }
 
-static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque) {
-    struct import_side *s = opaque;
-    (void)client;
+void side_take_error(struct import_side *s, rd_kafka_resp_err_t error, const char *reason) {
     if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
         return;
 
@@ -94,6 +92,11 @@ static void on_error(rd_kafka_t *client, int error, const char *reason, void *op
         snprintf(s->last_reason, sizeof s->last_reason, "%s", reason);
     s->refuses_login |=
         (error == RD_KAFKA_RESP_ERR__AUTHENTICATION && !is_cut) || is_about_certificate(reason);
+}
+
+static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque) {
+    (void)client;
+    side_take_error(opaque, (rd_kafka_resp_err_t)error, reason);
 }
 
 rd_kafka_t *side_client(struct import_side *s, enum side_role role) {

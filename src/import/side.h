@@ -55,6 +55,9 @@ const rd_kafka_metadata_t *side_metadata(struct import_side *s, enum side_role r
  */
 rd_kafka_t *side_wave_client(struct import_side *s, enum side_role role, int32_t wave);
 
+/* Keeps an error of a connection for later messages. The writer's come as events, and the others' by polling. */
+void side_take_error(struct import_side *s, rd_kafka_resp_err_t error, const char *reason);
+
 /* Says why side_metadata has failed, and what to do. */
 void side_report_failure(const struct import_side *s);
 

@@ -144,7 +144,7 @@ static void load_parts(struct import_run *r) {
         t->parts = p;
 
         /* The later runs of --follow are short, and new clients would be new logins and producer ids. */
-        t->wave = 1 + (r->job->is_in_step ? 0 : (int32_t)(p - r->parts) / WAVE_PARTITIONS);
+        t->wave = 1 + (r->job->has_caught_up ? 0 : (int32_t)(p - r->parts) / WAVE_PARTITIONS);
         t->saved = is_on_target ? state_topic(r->job->state, &r->arena, t->name)
                                 : (struct state_topic){.name = t->name};
 
@@ -174,6 +174,18 @@ static void note_hidden_names(struct import_run *r) {
                     "describe are left out");
 }
 
+static void check_missing_topics(struct import_run *r) {
+    const rd_kafka_metadata_t *target = r->target_metadata;
+    for (const rd_kafka_metadata_topic_t *t = target->topics; t < target->topics + target->topic_cnt; t++)
+        if (is_selected(r->job, t->topic) && !find_topic(r, t->topic) &&
+            state_topic(r->job->state, &r->arena, t->topic).carried)
+            run_fail(
+                r,
+                "topic %s: the source no longer shows it, and its last records may not have been copied. "
+                "Leave it out with --topics, or delete it on the target",
+                t->topic);
+}
+
 bool survey_topics(struct import_run *r) {
     struct import_job *job = r->job;
 
@@ -189,8 +201,12 @@ bool survey_topics(struct import_run *r) {
     if (job_writes(job))
         side_client(&job->target, SIDE_WRITER);
 
-    if (!list_topics(r) || !check_clusters(r))
+    if (!list_topics(r))
         return false;
+    if (!check_clusters(r)) {
+        job->has_answered = false;
+        return false;
+    }
     load_parts(r);
 
     if (!job->has_answered && job->source.properties.count > 0)
@@ -203,7 +219,11 @@ bool survey_topics(struct import_run *r) {
         report_note("the source shows no topic %sto this user", which);
     else if (r->topics_count == 0)
         run_fail(r, "the source shows no topic %sto this user", which);
-    return r->errors_count == 0;
+    if (r->errors_count > 0)
+        return false;
+
+    check_missing_topics(r);
+    return true;
 }
 
 /* ---- offsets ---- */
@@ -260,6 +280,7 @@ static bool await_offsets(struct import_run *r, struct import_side *side, enum s
         if (failed && side_error_is_final(error)) {
             run_stop_topic(r, failed->topic, "the %s refuses to give its offsets: %s", side->name,
                            rd_kafka_err2str(error));
+            failed->is_stopped = true; /* it can be a copy of the topic's partition */
             continue;
         }
         if (!side_may_repeat(error, deadline_ms))

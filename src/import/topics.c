@@ -151,8 +151,6 @@ static void remember(struct import_run *r, const struct topic_errands *e) {
         t->own = item->settings;
         t->saved = (struct state_topic){t->name, settings_text(&r->arena, t->carried), NULL};
         state_save_topic(r->job->state, t->saved);
-        if (e->action == TOPIC_CREATE)
-            state_forget_partitions(r->job->state, t->name);
     }
     state_commit(r->job->state);
 }
@@ -208,11 +206,6 @@ bool topics_prepare(struct import_run *r) {
 
         if (t->target_parts_count < t->parts_count)
             errands_add(&grow, t, (struct setting_list){0});
-        if (t->target_parts_count > t->parts_count)
-            report_note(
-                "topic %s has %d partitions on the target and %d on the source, so producers will put "
-                "keys into other partitions than before",
-                t->name, (int)t->target_parts_count, (int)t->parts_count);
 
         /* A shorter retention could delete the records that have stopped a partition. */
         const bool is_new =
@@ -226,6 +219,13 @@ bool topics_prepare(struct import_run *r) {
         return false;
     if (!job_writes(r->job))
         return true;
+
+    /* A map of an earlier topic with the same name must not outlast a kill after the creation. */
+    for (int32_t i = 0; i < create.count; i++) {
+        state_forget_partitions(r->job->state, create.items[i].name);
+        state_save_topic(r->job->state, create.items[i].topic->saved);
+    }
+    state_commit(r->job->state);
 
     /* The producer may have sequence numbers of an earlier topic with the same name. */
     if (create.count > 0 && r->job->copied_count > 0)
@@ -273,7 +273,8 @@ bool topics_open(struct import_run *r, struct import_topic **topics, int32_t cou
     return true;
 }
 
-static bool restore(struct import_job *job, struct arena *a, struct state_topic t) {
+/* Returns the error, after it has been reported. */
+static rd_kafka_resp_err_t restore(struct import_job *job, struct arena *a, struct state_topic t) {
     struct topic_errand item = {.name = t.name, .settings = settings_parse(a, t.aside)};
     const struct topic_errands one = {.action = TOPIC_ALTER, .items = &item, .count = 1};
     const int64_t deadline_ms = clock_ms() + side_call_ms(&job->target);
@@ -288,24 +289,28 @@ static bool restore(struct import_job *job, struct arena *a, struct state_topic 
             "the topic %s still has the settings for the copy on the target, and others may: %s. Run "
             "this command again before applications use them",
             t.name, item.reason);
-        return false;
+        return item.error;
     }
 
     t.aside = NULL;
     state_save_topic(job->state, t);
-    return true;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
 bool topics_restore(struct import_job *job) {
     struct arena arena;
     arena_init(&arena, NULL, 0, SIZE_MAX);
 
-    struct state_topic t = state_next_aside(job->state, &arena, "");
-    while (t.name && restore(job, &arena, t))
-        t = state_next_aside(job->state, &arena, t.name);
-    state_commit(job->state);
+    bool is_done = true;
+    for (struct state_topic t = state_next_aside(job->state, &arena, ""); t.name;
+         t = state_next_aside(job->state, &arena, t.name)) {
+        const rd_kafka_resp_err_t error = restore(job, &arena, t);
+        is_done &= !error;
+        if (error && !side_error_is_final(error))
+            break;
+    }
 
-    const bool is_done = !t.name;
+    state_commit(job->state);
     arena_release(&arena);
     return is_done;
 }

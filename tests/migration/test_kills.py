@@ -178,17 +178,6 @@ def own(kafka, tmp_path):
         yield move, server, topic
 
 
-@contextlib.contextmanager
-def following(move, *options):
-    """The process, after its first run."""
-    with move.start("--follow", *options) as process:
-        try:
-            assert any(line.startswith("following") for line in process.stdout)
-            yield process
-        finally:
-            process.kill()
-
-
 def plan_without_landing(move, server, topic):
     """Ten more records are in the map, but not in the target: it gets its earlier data folder back."""
     assert server.stop() == 0
@@ -221,7 +210,8 @@ def test_a_foreign_record_in_the_place_of_a_planned_one_is_found(own):
 
 def test_a_foreign_record_during_follow_stops_the_partition(own):
     move, _, topic = own
-    with following(move) as process:
+    move.source.commit(move.name("group"), (topic, 0, 5))
+    with move.following() as process:
         move.target.write(topic, [{"value": b"foreign"}])
         move.source.write(topic, numbered(10, 10))
         assert any(line.startswith("error: topic") for line in process.stdout)
@@ -229,9 +219,10 @@ def test_a_foreign_record_during_follow_stops_the_partition(own):
         assert process.wait(PATIENCE_S) == 1
 
 
+@pytest.mark.long
 def test_follow_outlasts_an_outage_that_is_longer_than_its_timeout(own):
     move, server, topic = own
-    with following(move, "--timeout=5") as process:
+    with move.following("--timeout=20") as process:
         server.kill()
         move.source.write(topic, numbered(10, 10))
         assert any(line.startswith("error: the target") for line in process.stdout)

@@ -362,13 +362,10 @@ def test_a_damaged_state_file_or_another_file_is_refused_and_not_changed(quick):
 
 def test_a_second_import_cannot_use_the_same_state_file(quick):
     topic, _ = copy_once(quick)
-    with quick.start("--follow") as first:
-        try:
-            assert any(line.startswith("following") for line in first.stdout)
-            for options in [], ["--verify"]:
-                assert_one_error(quick.run(*options, code=1), "another import is using it")
-        finally:
-            first.terminate()
+    with quick.following() as first:
+        for options in [], ["--verify"]:
+            assert_one_error(quick.run(*options, code=1), "another import is using it")
+        first.terminate()
         assert first.wait(PATIENCE_S) == 0
 
     write(quick.source, topic, "d")

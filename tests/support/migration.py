@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import subprocess
+import threading
 import time
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer, TopicPartition
@@ -147,13 +148,16 @@ class Move:
         return output
 
     @contextlib.contextmanager
-    def following(self, **arguments):
-        """The process of --follow, after its first run."""
-        with self.start("--follow", **arguments) as process:
+    def following(self, *options, **arguments):
+        """The process of --follow, after its first run. It is killed in time, which ends a wait for a line."""
+        with self.start("--follow", *options, **arguments) as process:
+            watchdog = threading.Timer(3 * PATIENCE_S, process.kill)
+            watchdog.start()
             try:
                 assert any(line.startswith("following: lag ") for line in process.stdout), "it has ended"
                 yield process
             finally:
+                watchdog.cancel()
                 process.kill()
 
     def assert_equal(self):

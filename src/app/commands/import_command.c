@@ -56,8 +56,8 @@ static int start_program(struct arena *a, const char *const *values) {
 
     execv(words[0].ptr, argv);
     return commands_fail(EXIT_FAILURE,
-                         "can't start %s: %s. It is built with the server if librdkafka 2.0 or newer is "
-                         "installed, with its headers",
+                         "can't start %s: %s. Install librdkafka 2.0 or newer with its headers, delete the "
+                         "build folder, and build again",
                          words[0].ptr, strerror(errno));
 }
 
