@@ -1,6 +1,7 @@
 """The import is killed, and either side ends, while a source grows. In the end both sides are equal."""
 
 import contextlib
+import functools
 import os
 import random
 import re
@@ -155,7 +156,7 @@ def test_100_killed_imports_and_crashes_of_both_sides_end_equal(target, tmp_path
     ours = Server(**SETTINGS) if target == "embedded" else Gateways("cluster", **SETTINGS)
     with Kafka() as broker, ours:
         servers = [ours] if target == "embedded" else list(ours.nodes.values())
-        restarts = [crash_kafka] + [lambda one=servers[n % len(servers)]: crash(one) for n in range(3)]
+        restarts = [crash_kafka] + [functools.partial(crash, servers[n % len(servers)]) for n in range(3)]
         move = Move(Side(broker.bootstrap), Side(ours.bootstrap), tmp_path)
         storm(move, seed, 100, 2500, restarts)
 
