@@ -96,7 +96,7 @@ struct coordination {
     /* Valid until the caller returns to its loop. */
     struct gateways (*gateways)(struct coordination *c);
 
-    /* Whether `gateways` is likely to lose one within two seconds, after an outage of Iggy. */
+    /* Whether `gateways` is too new for other gateways, or is likely to lose one within two seconds (D4-12). */
     bool (*is_changing)(struct coordination *c);
 
     /* Makes the epoch of `gateways` rise to at least this number soon. */

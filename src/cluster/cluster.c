@@ -303,17 +303,7 @@ struct cluster_epoch cluster_epoch(const struct cluster_state *c) {
 }
 
 bool cluster_is_changing(const struct cluster_state *c) {
-    const struct cluster_context *x = &c->context;
-    const struct cluster_presence *p = &c->presence;
-    if (x->now_ms >= MIN(p->lease_until_ms, p->lease_from_ms + 2 * (int64_t)x->settings.hello_ms))
-        return false;
-
-    for (int32_t i = 0; i < p->agreement.used.count; i++) {
-        const struct roster_row *row = roster_find(&p->roster, p->agreement.used.node_ids[i]);
-        if (row && row != &p->roster.self && x->now_ms - row->heard_ms > x->settings.hello_ms * 3 / 2)
-            return true;
-    }
-    return false;
+    return presence_is_changing(&c->presence);
 }
 
 void cluster_raise_epoch(struct cluster_state *c, int32_t epoch_min) {

@@ -204,7 +204,10 @@ struct cluster_epoch {
 };
 struct cluster_epoch cluster_epoch(const struct cluster_state *c);
 
-/* Whether a gateway of that view has not returned after a stall of the list, and is about to be left out. */
+/*
+ * Whether clients should not be told that view yet: another gateway may still name the one before, or one of
+ * its gateways has not returned after a stall of the list, and is about to be left out.
+ */
 bool cluster_is_changing(const struct cluster_state *c);
 
 /* Makes the gateways agree on a view with at least this epoch, also if they stay the same. */

@@ -153,6 +153,36 @@ TEST(the_silence_of_a_gateway_counts_during_an_election) {
     }
 }
 
+/* The epochs that gateways would name in Metadata now. */
+static void check_one_epoch_is_named(int32_t *highest) {
+    for (int32_t i = 0; i < 3; i++) {
+        const struct cluster_state *c = gateways[i].state;
+        if (!c || cluster_phase(c) != CLUSTER_SERVING || cluster_is_changing(c))
+            continue;
+
+        CHECK(cluster_epoch(c).number >= *highest);
+        *highest = cluster_epoch(c).number;
+    }
+}
+
+TEST(no_gateway_names_an_older_view_after_another_has_named_a_new_one) { /* D4-12 */
+    for (int32_t i = 0; i < 40; i++) {
+        begin_cluster((uint64_t)i, 3);
+        sim_run(3000);
+        int32_t highest = 0;
+        check_one_epoch_is_named(&highest);
+        const int32_t before = highest;
+
+        (i % 2 ? sim_kill : sim_stop)(&gateways[i % 3]);
+        for (int32_t ms = 0; ms < 8000; ms++) {
+            sim_run(1);
+            check_one_epoch_is_named(&highest);
+        }
+        CHECK(highest > before);
+        end_calm();
+    }
+}
+
 TEST(a_gateway_that_cannot_reach_one_partition_leaves_that_slot) {
     begin_cluster(1, 2);
     struct sim_gateway *g = sim_owner(0);

@@ -133,6 +133,34 @@ static void try_admission(struct cluster_presence *p) {
     }
 }
 
+static bool is_after_stall(const struct cluster_presence *p) {
+    const struct cluster_context *x = p->reader.context;
+    return x->now_ms < MIN(p->lease_until_ms, p->lease_from_ms + 2 * (int64_t)x->settings.hello_ms);
+}
+
+bool presence_is_changing(const struct cluster_presence *p) {
+    const struct cluster_context *x = p->reader.context;
+    for (int32_t i = 0; is_after_stall(p) && i < p->agreement.used.count; i++) {
+        const struct roster_row *row = roster_find(&p->roster, p->agreement.used.node_ids[i]);
+        if (row && row != &p->roster.self && x->now_ms - row->heard_ms > x->settings.hello_ms * 3 / 2)
+            return true;
+    }
+    return x->now_ms < p->view_spread_ms;
+}
+
+/* After a stall, all gateways have waited for the view without the silent one, so none names the old view. */
+static void take_view(struct cluster_presence *p) {
+    const struct cluster_context *x = p->reader.context;
+    const int32_t count_before = p->agreement.used.count;
+    if (!agreement_settle(&p->agreement, &p->roster))
+        return;
+
+    p->roster.has_changed = true;
+    const bool was_awaited = is_after_stall(p) && p->agreement.used.count < count_before;
+    if (p->agreement.used.count > 1 && !was_awaited)
+        p->view_spread_ms = x->now_ms + x->settings.poll_ms * 3 / 2;
+}
+
 /* An open round may have the proposal already. */
 static void follow_view(struct cluster_presence *p, bool is_round_open) {
     struct cluster_view next;
@@ -140,7 +168,7 @@ static void follow_view(struct cluster_presence *p, bool is_round_open) {
         return;
 
     p->is_urgent |= !is_round_open && agreement_next(&p->agreement, &p->roster, false, &next);
-    p->roster.has_changed |= agreement_settle(&p->agreement, &p->roster);
+    take_view(p);
     if (p->agreement.used.epoch >= 0 && p->lease_until_ms > 0)
         p->phase = CLUSTER_SERVING;
 }
@@ -213,6 +241,7 @@ bool presence_next(struct cluster_presence *p, struct cluster_request *out) {
     struct cluster_context *x = p->reader.context;
     if (p->phase == CLUSTER_STOPPING && p->reader.serial == 0)
         end(p, CLUSTER_STOPPED);
+    (void)context_is_due(x, p->view_spread_ms);
     if (p->phase >= CLUSTER_STOPPED || !log_reader_is_ready(&p->reader))
         return false;
 

@@ -38,11 +38,15 @@ struct cluster_presence {
     uint64_t round;                       /* serial of the last round that ended */
     int64_t round_ms, joined_ms, read_ms;
     int64_t lease_from_ms, lease_until_ms; /* without interruption */
+    int64_t view_spread_ms;                /* by then, the others have read the view that is used */
 };
 
 /* p is zeroed. Statuses as cluster_new; release p also after an error. */
 enum status presence_init(struct cluster_presence *p, struct cluster_context *x) MUST_USE;
 void presence_release(struct cluster_presence *p);
+
+/* As cluster_is_changing. */
+bool presence_is_changing(const struct cluster_presence *p);
 
 /* Set the slots that the next records name. */
 void presence_announce(struct cluster_presence *p, uint16_t held, uint16_t refused);

@@ -69,6 +69,23 @@ def reassign(gateways, topic, chosen, **more):
     return [one["err"] for one in answer["topics"][0]["parts"]]
 
 
+def test_metadata_that_waits_behind_a_fetch_has_the_view_of_its_turn(gateways):  # D4-12
+    topic = new_topic(gateways, 1)
+    epoch, _ = agreed(gateways, topic)
+    with gateways.connect(1) as conn:
+        conn.send("Fetch", 11, fetch_body(11, [(topic, 0, 0)], wait=60_000))
+        conn.send("Metadata", 12, {"topics": [{"name": topic}]})
+        gateways.stop(2)
+        later, _ = agreed(gateways, topic)
+        with gateways.connect(1) as writer:
+            assert perr(produce(writer, [(topic, 0, batch())]))["err"] == 0
+        conn.recv()
+        answer = conn.recv()
+    gateways.restart(2)
+
+    assert epoch < later == answer["topics"][0]["parts"][0]["epoch"]
+
+
 def test_each_stop_crash_and_return_raises_the_epoch_on_all_gateways(gateways):  # D4-11
     topic = new_topic(gateways)
     history = [agreed(gateways, topic)]

@@ -1,7 +1,7 @@
 /*
  * Metadata, v0-v13: the brokers, and topics with the leaders of their partitions (D4-1, D4-10).
  *
- *   metadata_handle -> backend_topics (finds, lists, creates) -> metadata_on_topics -> [wait for a view] -> answer
+ *   metadata_handle -> backend_topics (finds, lists, creates) -> metadata_on_topics -> [wait for the turn and a view] -> answer
  *
  * - v0 empty, v1+ null: all topics. v1+ empty: none (D4-2). A repeated topic is answered once (D4-4).
  * - With auto-creation, missing topics are created before the response, if the request allows it (D4-5).
@@ -169,6 +169,11 @@ static void metadata_on_view_poll(struct timer *t) {
         metadata_answer(m);
 }
 
+static void metadata_on_turn(struct request *r) {
+    struct metadata *m = r->state;
+    metadata_on_view_poll(&m->view_poll);
+}
+
 /* Kafka creates such topics by default, and the client only waits. */
 static void hint_at_auto_creation(const struct metadata *m) {
     static struct log_limit limit;
@@ -191,7 +196,10 @@ static void hint_at_auto_creation(const struct metadata *m) {
 static void metadata_on_topics(struct op *op) {
     struct metadata *m = container_of(op, struct metadata, topics.op);
     hint_at_auto_creation(m);
-    metadata_on_view_poll(&m->view_poll);
+
+    /* Leaders that were chosen now could be outdated when a waiting Fetch lets the response go (D4-12). */
+    if (!brokers_are_several(m->request) || request_has_turn(m->request, metadata_on_turn))
+        metadata_on_turn(m->request);
 }
 
 /* ---- the request ---- */
@@ -240,6 +248,7 @@ void metadata_handle(struct request *r) {
         return;
     admin_allow_listing(r);
     m->request = r;
+    r->state = m;
     m->topics = (struct backend_topics){.user = r->user,
                                         .arena = &r->arena,
                                         .all = in->topics_count < 0 || (r->version == 0 && count == 0),

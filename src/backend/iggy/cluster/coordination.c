@@ -215,9 +215,14 @@ static void publish_slot(struct cluster_log *log, int32_t slot, const struct clu
 int64_t log_publish(struct cluster_log *log) {
     const int64_t now_ms = loop_now_ms(log->loop->loop);
     const int64_t due_ms = check_contact(log, now_ms);
+
+    /* The flag is set before a new list reaches any loop. */
+    const bool is_changing = cluster_is_changing(log->state);
+    if (is_changing)
+        atomic_store(&log->is_changing, true);
     if (log->lists_are_old && cluster_phase(log->state) == CLUSTER_SERVING)
         publish_gateways(log);
-    atomic_store(&log->is_changing, cluster_is_changing(log->state));
+    atomic_store(&log->is_changing, is_changing);
 
     /* A lease that ran out during a pause of the process is reported before its renewal. */
     log_report_places(log);
