@@ -1,7 +1,8 @@
 """`bench/run` without an address: starts Apache Kafka and our servers, and compares them (../README.md).
 
 options, rows   what is measured, and the goals
-servers, loads  the processes on both sides
+servers, loads  the processes on both sides; followers are the consumers of the light loads
+meter           CPU time, memory, and the traffic between a gateway and Iggy
 rounds          the order of the runs, and the quiet between them
 results         ratios and verdicts; report and chart show them
 """

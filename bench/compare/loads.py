@@ -8,7 +8,7 @@ import random
 import statistics
 import subprocess
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bridge import HOME, ROOT, ROOT_PASSWORD, ROOT_USER  # also adds tests/support to the path
@@ -17,6 +17,8 @@ import kwire
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
 
 from . import processes
+from .followers import PATIENCE_SECONDS, Followers, Writer
+from .meter import Meter, Traffic
 from .results import Run
 from .rows import RATE, Row, Shape
 from .servers import Subject
@@ -24,7 +26,10 @@ from .servers import Subject
 FETCH_BYTES = 1 << 20  # for each partition; the default of Java and librdkafka
 KEYED_RATE, TRICKLE_RATE = 5000, 50  # records per second
 LEAD_IN_SECONDS = 0.3  # of the keyed producer, until it has its connection and producer id
-PATIENCE_SECONDS = 30
+STEADY_BATCHES = 20  # per second
+IDLE_LEAD_IN_SECONDS = 0.5  # the longest wait of a Fetch
+PROBES, PROBE_GAP_SECONDS = 6, 0.2  # records for idle consumers, and the shortest quiet before each
+MIXED_SMALL_BATCHES, MIXED_LARGE = 50, Shape(1, 1, 300_000, backlog=100)
 WORDS = ('"user":', '"event":"click",', '"ts":17000', "session=", "GET /index.html ", "status=200 ")
 
 
@@ -45,23 +50,8 @@ class Job:
     seconds: float
 
 
-class Meter:
-    """The server's CPU time and peak memory from now on."""
-
-    def __init__(self, subject: Subject) -> None:
-        self.pid = subject.pid
-        if self.pid:
-            processes.reset_peak_memory(self.pid)
-            self.cpu_before = processes.cpu_seconds(self.pid)
-
-    def finish(self, value: float, records: float) -> Run:
-        if records == 0:
-            raise RuntimeError("no record has arrived")
-        if not self.pid:
-            return Run(value, 0, 0)
-
-        cpu_seconds = processes.cpu_seconds(self.pid) - self.cpu_before
-        return Run(value, cpu_seconds / records * 1e6, processes.peak_memory_mb(self.pid))
+def figures_of(client: subprocess.Popen[str]) -> dict[str, float]:
+    return {key: float(value) for key, value in (word.split("=") for word in processes.read_line(client).split())}
 
 
 def follow(job: Job, client: subprocess.Popen[str]) -> Run:
@@ -70,8 +60,7 @@ def follow(job: Job, client: subprocess.Popen[str]) -> Run:
         raise RuntimeError(f"a client has printed: {line}")
 
     meter = Meter(job.subject)
-    words = processes.read_line(client).split()
-    found = {key: float(value) for key, value in (word.split("=") for word in words)}
+    found = figures_of(client)
     return meter.finish(found["records"] / found["seconds"] if job.row.unit == RATE else found["ms"], found["records"])
 
 
@@ -80,10 +69,22 @@ def run_client(job: Job, *command: object) -> Run:
         return follow(job, processes.spawn(stack, *command))
 
 
+def follow_ends(stack: contextlib.ExitStack, job: Job) -> Followers:
+    """For topics with one partition."""
+    wanted = [{"name": topic, "parts": [{"p": 0, "ts": -1}]} for topic in job.topics]
+    with contextlib.closing(kwire.Conn(job.subject.bootstrap, timeout=PATIENCE_SECONDS)) as conn:
+        answer = conn.rq("ListOffsets", 1, {"topics": wanted})
+    if isinstance(answer, str) or any(part["err"] for part in kwire.pparts(answer).values()):
+        raise RuntimeError(f"ListOffsets has failed: {answer}")
+
+    return Followers(stack, job.subject.bootstrap, {place: part["off"] for place, part in kwire.pparts(answer).items()})
+
+
 class Loads:
     def __init__(self, stack: contextlib.ExitStack, folder: Path, ca: str) -> None:
         self.stack, self.folder, self.ca = stack, folder, ca
         self.raw = processes.compile_c("raw", folder)
+        self.readers_program = processes.compile_c("readers", folder)
         self.jvm: subprocess.Popen[str] | None = None
         self.batch_file = functools.cache(self.write_batch)
 
@@ -149,7 +150,99 @@ class Loads:
     def java_trickle(self, job: Job) -> Run:
         return self.run_java(job, "trickle", TRICKLE_RATE)
 
+    # ---- the cost for Iggy ----
+
+    def steady_groups(self, job: Job, count: int) -> tuple[Run, Traffic]:
+        (topic,), shape = job.topics, job.row.shape
+        batch, batches = self.batch_file(shape).read_bytes(), math.ceil(job.seconds * STEADY_BATCHES)
+
+        with contextlib.ExitStack() as stack:
+            followers, writer = follow_ends(stack, job), Writer(stack, job.subject.bootstrap)
+            followers.add(count, PROBE_GAP_SECONDS)
+
+            traffic, meter = Traffic(job.subject), Meter(job.subject)
+            sent_at: list[float] = []
+            for number in range(1, batches + 1):
+                sent_at += [writer.send(topic, batch)] * shape.records
+                followers.serve(traffic.start + number / STEADY_BATCHES - time.monotonic())
+            followers.serve_until(len(sent_at))
+            writer.check()
+
+            run = meter.finish(statistics.median(followers.delays(sent_at)) * 1000, followers.records)
+            traffic.stop()
+            return traffic.add_to(run), traffic
+
+    def groups(self, job: Job) -> Run:
+        """The median time from a steady writer to the consumers. The base for the bytes is one consumer."""
+        run, traffic = self.steady_groups(job, job.row.readers)
+        if job.row.readers == 1:
+            return run
+        return replace(run, iggy_excess=traffic.bytes / self.steady_groups(job, 1)[1].bytes)
+
+    def idle(self, job: Job) -> Run:
+        """The traffic while nothing is written, and then the mean delay of records from another gateway."""
+        assert job.subject.gateway
+        neighbour, batch = job.subject.gateway.neighbour(), self.batch_file(job.row.shape).read_bytes()
+        probed = [job.topics[number * len(job.topics) // PROBES] for number in range(PROBES)]
+
+        with contextlib.ExitStack() as stack:
+            # The neighbour opens its session and looks up these topics before the clock starts.
+            writer = Writer(stack, neighbour.bootstrap)
+            for topic in set(probed):
+                writer.send(topic, batch)
+            writer.check()
+
+            followers = follow_ends(stack, job)
+            followers.add(job.row.readers, IDLE_LEAD_IN_SECONDS)
+
+            traffic, meter = Traffic(job.subject), Meter(job.subject)
+            followers.serve(job.seconds)
+            traffic.stop()
+
+            # The gaps differ, so the records meet a gateway that polls in all phases of its pause.
+            sent_at, shift = [], random.random()
+            for number, topic in enumerate(probed):
+                followers.serve(PROBE_GAP_SECONDS * (1 + (number + shift) / PROBES))
+                sent_at.append(writer.send(topic, batch))
+                followers.serve_until(len(sent_at))
+            writer.check()
+
+            return traffic.add_to(meter.finish(statistics.mean(followers.delays(sent_at)) * 1000, followers.records))
+
+    def mixed(self, job: Job) -> Run:
+        """One consumer reads large records that follow many small ones. The base for the bytes is its records."""
+        (topic,) = job.topics
+        self.fill(job.subject, topic, replace(job.row.shape, backlog=MIXED_SMALL_BATCHES - 1))
+        self.fill(job.subject, topic, MIXED_LARGE)
+
+        with contextlib.ExitStack() as stack:
+            first_large = MIXED_SMALL_BATCHES * job.row.shape.records
+            followers = Followers(stack, job.subject.bootstrap, {(topic, 0): first_large})
+
+            traffic, meter = Traffic(job.subject), Meter(job.subject)
+            followers.add(1)
+            followers.serve_until(MIXED_LARGE.stored)
+            run = meter.finish(followers.records / (time.monotonic() - traffic.start), followers.records)
+            traffic.stop()
+            return replace(traffic.add_to(run), iggy_excess=traffic.bytes / followers.bytes)
+
     # ---- librdkafka ----
+
+    def readers(self, job: Job) -> Run:
+        shape = job.row.shape
+        place = [job.subject.bootstrap, *job.topics, shape.partitions]
+
+        with contextlib.ExitStack() as stack:
+            client = processes.spawn(stack, self.readers_program, *place, job.row.readers, shape.size, job.seconds)
+            if (line := processes.read_line(client)) != "ready":
+                raise RuntimeError(f"a client has printed: {line}")
+
+            traffic, meter = Traffic(job.subject), Meter(job.subject)
+            print(file=client.stdin, flush=True)
+            found = figures_of(client)
+            run = meter.finish(found["records"] / found["seconds"], found["records"])
+            traffic.stop()
+            return traffic.add_to(run, found["seconds"])
 
     def keyed(self, job: Job) -> Run:
         """The p99 of the time from produce() to the acknowledgement, at a fixed rate."""

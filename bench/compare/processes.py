@@ -13,7 +13,8 @@ def compile_c(name: str, folder: Path) -> Path:
     """NAME.c of this package, as a program in the folder."""
     program = folder / f"{name}-program"
     options = ["-O2", "-Wall", "-Wextra", "-pthread", "-Wl,--as-needed"]
-    subprocess.run(["gcc", *options, "-o", program, SOURCES / f"{name}.c", "-lssl", "-lcrypto"], check=True)
+    libraries = ["-lssl", "-lcrypto", "-lrdkafka"]
+    subprocess.run(["gcc", *options, "-o", program, SOURCES / f"{name}.c", *libraries], check=True)
     return program
 
 

@@ -25,7 +25,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <sys/epoll.h>
-#include <time.h>
 
 enum {
     IN_FLIGHT_MAX = 16,
@@ -74,12 +73,6 @@ struct load {
     double samples[SAMPLES_MAX];
     size_t samples_count;
 };
-
-static double now(void) {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 /* ---- transport ---- */
 

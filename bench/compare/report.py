@@ -44,9 +44,16 @@ def server_line(result: Result, server: str) -> str:
     return f"  {result.best(server):18} {figure(result, server):>11}  {speed:20} {costs}{''.join(others)}".rstrip()
 
 
+def traffic_line(result: Result, server: str) -> str:
+    requests, mb, excess = (result.own(server, name) for name in ("iggy_requests", "iggy_mb", "iggy_excess"))
+    parts = [f"requests/s {requests}" * bool(requests), f"MB/s {mb}" * bool(mb), f"bytes x {excess}" * bool(excess)]
+    return f"  Iggy for {server}: {', '.join(filter(None, parts))}" if any(parts) else ""
+
+
 def row_text(result: Result) -> str:
     head = f"  {'':18} {result.unit:>11}  {'speed to kafka':20} {'CPU us':>9} {'to kafka':>8} {'MB':>6}"
     lines = [result.title, head, *(server_line(result, server) for server in result.servers())]
+    lines += filter(None, (traffic_line(result, server) for server in result.servers()))
     lines += [f"  {name} FAILED: {reason}" for name, reason in result.failures.items()]
     lines += [f"  goal of {server}, {verdict}" for server in result.servers() for verdict in verdicts(result, server)]
     return "\n".join(lines) + "\n"
@@ -60,9 +67,10 @@ def summary(results: Results) -> str:
     peaks = {server: max(row.memory_mb(server) for row in results.rows) for server in servers}
     lines.append("Peak memory: " + ", ".join(f"{server} {mb:,.0f} MB" for server, mb in peaks.items() if mb) + ".")
 
-    if "log" in peaks:
-        above = [f"{row.title} ({mb:.0f} MB)" for row in results.rows if (mb := row.memory_mb("log")) > MEMORY_MB_MAX]
-        lines.append(f"At most {MEMORY_MB_MAX} MB for log: {'MISSED in ' + '; '.join(above) if above else 'met'}.")
+    for server, most in MEMORY_MB_MAX.items():
+        if server in peaks:
+            above = [f"{row.title} ({mb:.0f} MB)" for row in results.rows if (mb := row.memory_mb(server)) > most]
+            lines.append(f"At most {most} MB for {server}: {'MISSED in ' + '; '.join(above) if above else 'met'}.")
     return "\n".join(lines) + "\n"
 
 

@@ -15,6 +15,11 @@ class Run:
     cpu_us: float  # of the server, for each record; 0: not measured
     memory_mb: float  # the highest resident size of the server during the run
 
+    # Between a gateway and Iggy; 0: not measured.
+    iggy_requests: float = 0  # per second
+    iggy_mb: float = 0  # per second, from Iggy
+    iggy_excess: float = 0  # the bytes from Iggy, as a ratio to the base that the row's goal names
+
 
 @dataclass(frozen=True)
 class Spread:
@@ -37,7 +42,8 @@ class Bound:
     cpu: bool = False
 
     def __str__(self) -> str:
-        return f"CPU at most {self.ratio:.1f} of {self.peer}" if self.cpu else f"{self.ratio:.1f} of {self.peer}"
+        ratio = f"{self.ratio:.2f}".removesuffix("0")
+        return f"CPU at most {ratio} of {self.peer}" if self.cpu else f"{ratio} of {self.peer}"
 
     def verdict(self, spread: Spread) -> str:
         ratios = (spread.low, spread.median, spread.high)
@@ -45,11 +51,26 @@ class Bound:
 
 
 @dataclass(frozen=True)
+class Cap:
+    """A figure of the server's own runs is at most this."""
+
+    figure: str  # a field of Run
+    most: float
+    unit: str
+
+    def __str__(self) -> str:
+        return f"at most {self.most:g} {self.unit}"
+
+    def verdict(self, spread: Spread) -> str:
+        return VERDICTS[sum(value <= self.most for value in (spread.low, spread.median, spread.high))]
+
+
+@dataclass(frozen=True)
 class Goal:
     """The server must keep one of the bounds."""
 
     server: str
-    bounds: tuple[Bound, ...]
+    bounds: tuple[Bound | Cap, ...]
 
     def __str__(self) -> str:
         return " or ".join(map(str, self.bounds))
@@ -98,9 +119,18 @@ class Result:
         ratios = [b / a if self.is_time and not cpu else a / b for a, b in zip(ours, theirs, strict=True)]
         return Spread(statistics.median(ratios), min(ratios), max(ratios))
 
+    def own(self, server: str, figure: str) -> Spread | None:
+        """A field of the server's runs. None if it was not measured."""
+        values = [getattr(run, figure) for run in self.runs_of(server)]
+        return Spread(statistics.median(values), min(values), max(values)) if any(values) else None
+
+    def judged(self, server: str, bound: Bound | Cap) -> Spread | None:
+        """The figures that the bound limits."""
+        return self.own(server, bound.figure) if isinstance(bound, Cap) else self.ratio(server, bound.peer, bound.cpu)
+
     def verdict(self, goal: Goal) -> str | None:
         """The best verdict of the bounds. None if the runs do not decide, because a peer is missing."""
-        spreads = [(bound, self.ratio(goal.server, bound.peer, bound.cpu)) for bound in goal.bounds]
+        spreads = [(bound, self.judged(goal.server, bound)) for bound in goal.bounds]
         verdicts = [bound.verdict(spread) for bound, spread in spreads if spread]
 
         best = max(verdicts, key=VERDICTS.index, default=None)
@@ -120,7 +150,10 @@ class Results:
         saved = json.loads(text)
         results = Results(saved["about"])
         for row in saved["rows"]:
-            goals = tuple(Goal(goal["server"], tuple(Bound(**b) for b in goal["bounds"])) for goal in row["goals"])
+            goals = tuple(
+                Goal(goal["server"], tuple(Cap(**one) if "figure" in one else Bound(**one) for one in goal["bounds"]))
+                for goal in row["goals"]
+            )
             runs = {name: [Run(**run) for run in runs] for name, runs in row["runs"].items()}
             results.rows.append(Result(row["title"], row["unit"], goals, runs, row["failures"]))
         return results

@@ -90,7 +90,7 @@ class Rounds:
 
     def warm_up_kafka(self, rows: list[Row], seconds: float) -> None:
         """A JVM reaches its speed only after it has compiled the code that these rows use."""
-        usable = [row for row in rows if row.shape != WIDE]
+        usable = [row for row in rows if "kafka" in row.servers and row.shape != WIDE]
         deadline = time.monotonic() + seconds
 
         for row in itertools.cycle(usable):

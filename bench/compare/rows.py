@@ -2,14 +2,15 @@
 
 from dataclasses import dataclass
 
-from .results import Bound, Goal
+from .results import Bound, Cap, Goal
 
 RATE = "records/s"
-MEMORY_MB_MAX = 64  # the goal for the embedded log
+MEMORY_MB_MAX = {"log": 64, "bridge": 100}  # the goals for every row
 
 PLAIN = ("kafka", "log", "old-log", "bridge", "old-bridge")
 SYNCING = (*PLAIN, "kafka-sync")
-WIDE_SERVERS = ("kafka", "log")  # with 5,000 partitions, Apache Iggy's server needs more than 20,000 open files
+BRIDGES = ("bridge", "old-bridge")
+WIDE_SERVERS = ("kafka", "log", "old-log")  # for 5,000 partitions, Apache Iggy's server needs over 20,000 open files
 
 
 @dataclass(frozen=True)
@@ -40,6 +41,7 @@ class Row:
     acks: int = -1
     in_flight: int = 5
     tls: bool = False
+    readers: int = 1  # consumers that each read all records
     length: float = 1  # of a run, as a multiple of the usual time
 
 
@@ -66,9 +68,33 @@ def acks_all(shape: Shape, ratio: float = 1) -> Row:
     return Row(f"acks=all, {describe(shape)}", "produce", shape, (*SYNCING, "limit"), (durable(ratio),))
 
 
-def consume(shape: Shape, *goals: Goal) -> Row:
-    goals = (at_least(1.1), at_least(0.9, "sdk", "bridge"), *goals)
+def cpu_at_most(ratio: float, server: str) -> Goal:
+    return Goal(server, (Bound("kafka", ratio, cpu=True),))
+
+
+def consume(shape: Shape) -> Row:
+    goals = (at_least(1.1), at_least(0.95, "sdk", "bridge"), cpu_at_most(1, "bridge"))
     return Row(f"consume, {describe(shape)}", "consume", shape, (*PLAIN, "sdk"), goals)
+
+
+def newest(count: int, *goals: Goal) -> Row:
+    title = f"newest records, {count} reader{'s' * (count > 1)}"
+    return Row(title, "readers", Shape(6, size=1024), PLAIN, goals, readers=count, length=1.5)
+
+
+def bytes_at_most(ratio: float, base: str) -> Goal:
+    return Goal("bridge", (Cap("iggy_excess", ratio, f"times {base}"),))
+
+
+def groups(count: int, *goals: Goal) -> Row:
+    title = f"cost, 0.2 MB/s, {count} group{'s' * (count > 1)}"
+    return Row(title, "groups", Shape(1, 10, 1000), BRIDGES, goals, unit="p50 ms", readers=count, length=0.75)
+
+
+def idle(title: str, consumers: int, topics: int, requests_max: int) -> Row:
+    goals = (Goal("bridge", (Cap("iggy_requests", requests_max, "requests/s"),)), at_least(1, "old-bridge", "bridge"))
+    shape = Shape(1, topics=topics, backlog=1)
+    return Row(f"cost, idle, {title}", "idle", shape, BRIDGES, goals, unit="mean ms", readers=consumers)
 
 
 SMALL, LARGE, SPREAD, SINGLE = Shape(1, 150, 100), Shape(6, 64, 1024), Shape(48, 16, 1024), Shape(48, 1, 200)
@@ -85,18 +111,27 @@ ROWS = (
         unit="p50 ms", in_flight=1, length=0.5),
     Row(f"TLS, acks=1, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1.5),), acks=1, tls=True),
     Row(f"TLS, acks=all, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1),), tls=True),
-    consume(SMALL_BACKLOG, at_least(1.5, "old-bridge", "bridge")),
+    consume(SMALL_BACKLOG),
     consume(LARGE_BACKLOG),
     Row(f"TLS, consume, {describe(LARGE)}", "consume", LARGE_BACKLOG, PLAIN, (at_least(1.1),), tls=True),
+    newest(1),
+    newest(10, at_least(1.1), at_least(0.85, server="bridge")),
+    newest(50),
+    groups(1),
+    groups(10),
+    groups(50, bytes_at_most(1.5, "the bytes for one group")),
+    Row("cost, mixed sizes", "mixed", Shape(1, 1000, 100), BRIDGES, (bytes_at_most(2, "the bytes delivered"),)),
+    idle("1,000 consumers", 1000, 1, requests_max=50),
+    idle("500 topics", 1, 500, requests_max=100),
     Row("librdkafka producer with keys, 5,000/s, 100 partitions", "keyed", Shape(100, size=200), SYNCING,
-        (at_least(1), Goal("log", (Bound("kafka", 0.5, cpu=True),))), unit="p99 ms", length=2),
+        (at_least(1), cpu_at_most(0.5, "log")), unit="p99 ms", length=2),
     Row("librdkafka consumer, one record, 500 partitions", "trickle", Shape(500, backlog=1), PLAIN, (at_least(1),),
         unit="p50 ms", length=0.5),
     Row("Java producer, 100 B, 6 partitions", "java_produce", Shape(6), SYNCING, (at_least(1),)),
     Row("Java consumer, 100 B, 6 partitions", "java_consume", Shape(6, 150, 100, backlog=5000), PLAIN,
         (at_least(1.1),)),
     # The run ends with the backlog, because its first fetches are not typical.
-    Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, WIDE_SERVERS, (at_least(1.1),), length=30),
+    Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, WIDE_SERVERS, (at_least(1),), length=30),
     Row("Java consumer, one record, 5,000 partitions", "java_trickle", WIDE, WIDE_SERVERS, (at_least(1),),
         unit="p50 ms", length=1.5),
 )

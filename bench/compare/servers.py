@@ -17,7 +17,7 @@ from bridge import ROOT  # also adds tests/support to the path
 import apache
 from authority import Authority, files_of
 from kwire import Conn, rnd
-from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
+from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page
 
 from .processes import compile_c, read_line, spawn
 
@@ -36,6 +36,19 @@ log.initial.task.delay.ms=50"""
 
 
 @dataclass(frozen=True)
+class Gateway:
+    """What a load needs to see the side of a bridge that faces Iggy."""
+
+    pid: int
+    iggy_address: str
+    http_address: str
+    neighbour: Callable[[], "Subject"]  # a second gateway for the same topics; the first call starts it
+
+    def metrics(self) -> str:
+        return page(self.http_address, "/metrics")[1]
+
+
+@dataclass(frozen=True)
 class Subject:
     """A server as a load sees it."""
 
@@ -47,6 +60,7 @@ class Subject:
     has_topics: bool = True  # False: it accepts any topic without a CreateTopics request
     late_deletions: Path | None = None  # the folder in which deleted partitions stay for a moment
     reads_topics_of: str | None = None  # the SDK: port is that of the Iggy server behind this subject
+    gateway: Gateway | None = None
 
     @property
     def server(self) -> str:
@@ -131,10 +145,9 @@ class Servers:
                 program = compile_c("limit", self.folder)
                 return [self.limit(program, variant) for variant in LIMIT_VARIANTS]
             case "log" | "old-log":
-                return [self.ours(server)]
+                return [self.ours(server)[0]]
             case "bridge" | "old-bridge":
-                login = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}
-                return [self.ours(server, BACKEND="iggy", IGGY_ADDR=self.iggy_address, IGGY_STREAM=server, **login)]
+                return [self.bridge(server)]
             case _:
                 assert server == "sdk"
                 return [Subject(server, port_of(self.iggy_address), None, reads_topics_of="bridge")]
@@ -148,7 +161,7 @@ class Servers:
         self.pids.append(server.start().pid)
         return server
 
-    def ours(self, name: str, **settings: str) -> Subject:
+    def ours(self, name: str, **settings: str) -> tuple[Subject, Server]:
         settings |= files_of(self.certificate)
         settings |= {"LISTENERS": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "AUTO_CREATE_TOPICS": "false"}
         program = self.old_program if name.startswith("old-") else None
@@ -156,7 +169,17 @@ class Servers:
 
         wait_until(f"{name} has both listeners", lambda: len(server.listeners()) == 2)
         listeners = server.listeners()
-        return Subject(name, port_of(listeners["PLAINTEXT"]), server.pid, port_of(listeners["SSL"]))
+        return Subject(name, port_of(listeners["PLAINTEXT"]), server.pid, port_of(listeners["SSL"])), server
+
+    def bridge_settings(self, stream: str) -> dict[str, str]:
+        login = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}
+        return {"BACKEND": "iggy", "IGGY_ADDR": self.iggy_address, "IGGY_STREAM": stream, **login}
+
+    def bridge(self, name: str) -> Subject:
+        settings = self.bridge_settings(name)
+        subject, server = self.ours(name, HTTP_ADDR="127.0.0.1:0", **settings)
+        neighbour = functools.cache(lambda: self.ours(f"{name}-neighbour", **settings)[0])
+        return replace(subject, gateway=Gateway(server.pid, self.iggy_address, server.http_address, neighbour))
 
     def limit(self, program: Path, variant: str) -> Subject:
         process = spawn(self.stack, program, self.folder, *variant.split())

@@ -64,7 +64,7 @@ def test_a_durable_goal_is_missed_only_behind_both_kafka_and_the_limit() -> None
 def test_each_goal_names_servers_of_its_row() -> None:
     for row in ROWS:
         for goal in row.goals:
-            assert {goal.server, *(bound.peer for bound in goal.bounds)} <= set(row.servers), row.title
+            assert {goal.server, *(bound.peer for bound in goal.bounds if isinstance(bound, Bound))} <= set(row.servers), row.title
 
 
 def test_saved_results_read_back_the_same() -> None:
