@@ -1,24 +1,22 @@
 """Runs the comparison. Exit status 0: all runs have ended; 1: one has failed; 2: nothing was measured."""
 
 import argparse
-import contextlib
 import os
 import re
 import resource
 import shlex
-import signal
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from bridge import BINARY, ROOT
+from server import BINARY
 
-from . import chart, report
+from . import ROOT, chart, report
 from .loads import Loads
 from .options import SERVERS, parse
+from .processes import clean_end
 from .results import Results
 from .rounds import FAILURES, Rounds
 from .rows import ROWS
@@ -26,7 +24,6 @@ from .servers import Servers, iggy_description
 
 # Rounds, seconds of a run, and seconds of Kafka's warm-up.
 FULL, QUICK = (4, 1.0, 90), (2, 0.3, 40)
-ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 def output_of(*command: str | Path) -> str:
@@ -60,26 +57,6 @@ def describe(names: list[str], folder: Path, rounds: str) -> dict[str, str]:
     if "bridge" in names or "old-bridge" in names:
         about["bridge"] = iggy_description()
     return about
-
-
-@contextlib.contextmanager
-def clean_end() -> Iterator[contextlib.ExitStack]:
-    """A stack that is also unwound after a signal. A further signal cannot interrupt that."""
-
-    def handle_signals(handler: Callable[[int, object], None] | signal.Handlers) -> None:
-        for number in ENDING_SIGNALS:
-            signal.signal(number, handler)
-
-    def end(number: int, _: object) -> None:
-        handle_signals(signal.SIG_IGN)
-        sys.exit(128 + number)
-
-    handle_signals(end)
-    with contextlib.ExitStack() as stack:
-        try:
-            yield stack
-        finally:
-            handle_signals(signal.SIG_IGN)
 
 
 def measure(options: argparse.Namespace) -> Results:

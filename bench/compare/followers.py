@@ -7,8 +7,6 @@ import struct
 import time
 from dataclasses import dataclass, field
 
-from bridge import ROOT  # noqa: F401 (adds tests/support to the path)
-
 import kwire
 
 FETCH_VERSION = 11

@@ -11,12 +11,11 @@ import time
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from bridge import HOME, ROOT, ROOT_PASSWORD, ROOT_USER  # also adds tests/support to the path
-
 import kwire
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
+from server import ROOT_PASSWORD, ROOT_USER
 
-from . import processes
+from . import HOME, ROOT, processes
 from .followers import PATIENCE_SECONDS, Followers, Writer
 from .meter import Meter, Traffic
 from .results import Run

@@ -1,12 +1,16 @@
-"""Building and starting programs, and what Linux counts for a process."""
+"""Building, starting and ending programs, waiting for them, and what Linux counts for a process."""
 
 import contextlib
 import re
+import signal
 import subprocess
+import sys
 import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 SOURCES = Path(__file__).resolve().parent
+ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 def compile_c(name: str, folder: Path) -> Path:
@@ -35,6 +39,35 @@ def read_line(process: subprocess.Popen[str]) -> str:
     raise RuntimeError(f"{Path(process.args[0]).name} has ended with status {process.wait()}")
 
 
+@contextlib.contextmanager
+def clean_end() -> Iterator[contextlib.ExitStack]:
+    """A stack that is also unwound after a signal. A further signal cannot interrupt that."""
+
+    def handle_signals(handler: Callable[[int, object], None] | signal.Handlers) -> None:
+        for number in ENDING_SIGNALS:
+            signal.signal(number, handler)
+
+    def end(number: int, _: object) -> None:
+        handle_signals(signal.SIG_IGN)
+        sys.exit(128 + number)
+
+    handle_signals(end)
+    with contextlib.ExitStack() as stack:
+        try:
+            yield stack
+        finally:
+            handle_signals(signal.SIG_IGN)
+
+
+def wait_until(what: str, condition: Callable[[], object], seconds: float = 120, pause: float = 0.03) -> None:
+    """pause: the seconds between two checks."""
+    deadline = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > deadline:
+            raise RuntimeError(f"not within {seconds:g} s: {what}")
+        time.sleep(pause)
+
+
 def cpu_seconds(pid: int) -> float:
     """From the CPU clock of the process, which counts nanoseconds and includes threads that have ended."""
     return time.clock_gettime(~pid << 3 | 2)  # the clock id that clock_getcpuclockid(3) returns
@@ -45,7 +78,11 @@ def reset_peak_memory(pid: int) -> None:
 
 
 def peak_memory_mb(pid: int) -> float:
-    found = re.search(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
+    return memory_mb(pid, "VmHWM")
+
+
+def memory_mb(pid: int, field: str = "VmRSS") -> float:
+    found = re.search(rf"{field}:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
     if not found:
         raise RuntimeError("the server has ended")
     return int(found[1]) * 1024 / 1e6

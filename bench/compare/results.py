@@ -5,8 +5,7 @@ import json
 import statistics
 from dataclasses import dataclass, field
 
-# From worst to best. "noisy": the goal lies within the range of the rounds, and the median is on that side.
-VERDICTS = ("MISSED", "noisy, missed", "noisy, met", "met")
+from .method import VERDICTS, Limit, Spread, ratios
 
 
 @dataclass(frozen=True)
@@ -22,18 +21,6 @@ class Run:
 
 
 @dataclass(frozen=True)
-class Spread:
-    """Of the ratios of all rounds."""
-
-    median: float
-    low: float
-    high: float
-
-    def __str__(self) -> str:
-        return f"{self.median:.2f} ({self.low:.2f}-{self.high:.2f})"
-
-
-@dataclass(frozen=True)
 class Bound:
     """At least this ratio to the speed of the peer; with cpu, at most this ratio to its CPU time."""
 
@@ -46,8 +33,7 @@ class Bound:
         return f"CPU at most {ratio} of {self.peer}" if self.cpu else f"{ratio} of {self.peer}"
 
     def verdict(self, spread: Spread) -> str:
-        ratios = (spread.low, spread.median, spread.high)
-        return VERDICTS[sum(ratio <= self.ratio if self.cpu else ratio >= self.ratio for ratio in ratios)]
+        return Limit(self.ratio, at_least=not self.cpu).verdict((spread.low, spread.median, spread.high))
 
 
 @dataclass(frozen=True)
@@ -116,8 +102,7 @@ class Result:
         if server == peer or not (ours and theirs and all(ours + theirs)):
             return None
 
-        ratios = [b / a if self.is_time and not cpu else a / b for a, b in zip(ours, theirs, strict=True)]
-        return Spread(statistics.median(ratios), min(ratios), max(ratios))
+        return Spread.of(ratios(theirs, ours) if self.is_time and not cpu else ratios(ours, theirs))
 
     def own(self, server: str, figure: str) -> Spread | None:
         """A field of the server's runs. None if it was not measured."""

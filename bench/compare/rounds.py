@@ -11,6 +11,7 @@ from pathlib import Path
 from confluent_kafka import KafkaException
 
 from .loads import Job, Loads
+from .method import in_turn
 from .processes import cpu_seconds
 from .results import Result, Run
 from .rows import WIDE, Row, Shape
@@ -123,8 +124,7 @@ class Rounds:
 
         result = Result(row.title, row.unit, row.goals, {subject.name: [] for subject in subjects}, first.failures)
         for number in range(repeats if subjects else 0):
-            turn = (number + 1) % len(subjects)
-            self.play_round(row, subjects[turn:] + subjects[:turn], result)
+            self.play_round(row, in_turn(subjects, number + 1), result)
 
         assert all(len(runs) == repeats for runs in result.runs.values())
         return result

@@ -6,20 +6,18 @@ import os
 import select
 import signal
 import subprocess
-import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
-
-from bridge import ROOT  # also adds tests/support to the path
 
 import apache
 from authority import Authority, files_of
 from kwire import Conn, rnd
 from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page
 
-from .processes import compile_c, read_line, spawn
+from . import ROOT
+from .processes import compile_c, read_line, spawn, wait_until
 
 ADMIN_SECONDS = 120
 LIMIT_VARIANTS = ("files", "journal 1", "journal 2", "journal 4")
@@ -98,14 +96,6 @@ class Subject:
             self.ask("DeleteTopics", 4, names=[topic], timeout=ADMIN_SECONDS * 1000)
         if folder := self.late_deletions:
             wait_until("the files of a topic are deleted", lambda: not any(folder.glob(f"{topic}-*")))
-
-
-def wait_until(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + ADMIN_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"not in time: {what}")
-        time.sleep(0.03)
 
 
 def kill_kafka(pid_file: Path) -> None:
