@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from html import escape
 
 from .results import Result, Results, Spread
+from .rows import START
 
 SERIES = {"log": "embedded log", "bridge": "bridge to Iggy"}
 LABELS_WIDTH, PANEL_WIDTH, PANEL_GAP, MARGIN = 372, 232, 28, 16
@@ -69,8 +70,9 @@ def panel(left: float, server: str, rows: list[Result]) -> Iterator[str]:
 
 def draw(results: Results) -> str:
     """Raises ValueError if the results have no ratio to Kafka."""
-    servers = [server for server in SERIES if any(row.ratio(server, "kafka") for row in results.rows)]
-    rows = [row for row in results.rows if any(row.ratio(server, "kafka") for server in servers)]
+    loads = [row for row in results.rows if row.title != START.title]
+    servers = [server for server in SERIES if any(row.ratio(server, "kafka") for row in loads)]
+    rows = [row for row in loads if any(row.ratio(server, "kafka") for server in servers)]
     if not rows:
         raise ValueError("a chart needs runs of kafka, and of log or bridge")
 

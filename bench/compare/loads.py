@@ -7,6 +7,7 @@ import os
 import random
 import statistics
 import subprocess
+import tempfile
 import time
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -89,6 +90,14 @@ class Loads:
 
     def run(self, job: Job) -> Run:
         return getattr(self, job.row.load)(job)
+
+    def start(self, job: Job) -> Run:
+        """The time of a start without data, and the resident size after a while without clients."""
+        assert job.subject.start_another
+        with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
+            start = job.subject.start_another(stack, Path(folder))
+            time.sleep(job.seconds)
+            return Run(start.ms, 0, processes.memory_mb(start.pid))
 
     # ---- raw.c ----
 

@@ -2,7 +2,7 @@
 
 import argparse
 
-SERVERS = ("kafka", "kafka-sync", "log", "limit", "bridge", "sdk", "old-log", "old-bridge")
+SERVERS = ("kafka", "kafka-sync", "kfake", "log", "limit", "bridge", "sdk", "old-log", "old-bridge")
 
 
 def server_names(text: str) -> list[str]:

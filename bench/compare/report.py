@@ -2,16 +2,18 @@
 
 import statistics
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
+from dataclasses import asdict
 
-from .results import VERDICTS, Result, Results, Spread
-from .rows import MEMORY_MB_MAX
+from .results import VERDICTS, Bound, Cap, Result, Results, Spread
+from .rows import MEMORY_MB_MAX, START
 
 LEGEND = """\
 Ratios are the median (and range) of the rounds. Speed above 1 is faster, also where the row measures a time.
 CPU is the server's time for each record, so below 1 is cheaper. MB is the server's peak memory."""
 
-OTHER_PEERS = {"log": ("limit", "old-log"), "bridge": ("sdk", "old-bridge")}
+OTHER_PEERS = {"log": ("kfake", "limit", "old-log"), "bridge": ("sdk", "old-bridge")}
+TRAFFIC = {"iggy_requests": "requests/s", "iggy_mb": "MB/s", "iggy_excess": "bytes to base"}  # fields of Run
 
 
 def figure(result: Result, server: str) -> str:
@@ -28,6 +30,11 @@ def verdicts(result: Result, server: str) -> list[str]:
     return [f"{goal}: {verdict}" for goal in goals if (verdict := result.verdict(goal))]
 
 
+def peaks_mb(results: Results) -> dict[str, float]:
+    servers = dict.fromkeys(server for row in results.rows for server in row.servers())
+    return {server: mb for server in servers if (mb := max(row.memory_mb(server) for row in results.rows))}
+
+
 # ---- text ----
 
 
@@ -38,16 +45,16 @@ def about_text(about: dict[str, str]) -> str:
 def server_line(result: Result, server: str) -> str:
     cpu_us = statistics.median(run.cpu_us for run in result.runs_of(server))
     speed, cpu = str(result.ratio(server, "kafka") or ""), median_of(result.ratio(server, "kafka", cpu=True))
-    costs = f"{cpu_us:9.3f} {cpu:>8} {result.memory_mb(server):6.0f}" if cpu_us else ""
+    cpu_text, mb = f"{cpu_us:.3f}" if cpu_us else "", result.memory_mb(server)
+    costs = f"{cpu_text:>9} {cpu:>8} {mb:6.0f}" if mb else ""
 
     others = [f"  {spread} of {peer}" for peer in OTHER_PEERS.get(server, ()) if (spread := result.ratio(server, peer))]
     return f"  {result.best(server):18} {figure(result, server):>11}  {speed:20} {costs}{''.join(others)}".rstrip()
 
 
 def traffic_line(result: Result, server: str) -> str:
-    requests, mb, excess = (result.own(server, name) for name in ("iggy_requests", "iggy_mb", "iggy_excess"))
-    parts = [f"requests/s {requests}" * bool(requests), f"MB/s {mb}" * bool(mb), f"bytes x {excess}" * bool(excess)]
-    return f"  Iggy for {server}: {', '.join(filter(None, parts))}" if any(parts) else ""
+    parts = [f"{name} {spread}" for field, name in TRAFFIC.items() if (spread := result.own(server, field))]
+    return f"  Iggy for {server}: {', '.join(parts)}" if parts else ""
 
 
 def row_text(result: Result) -> str:
@@ -63,9 +70,8 @@ def summary(results: Results) -> str:
     counts = Counter(row.verdict(goal) for row in results.rows for goal in row.goals)
     lines = ["Goals: " + "; ".join(f"{counts[verdict]} {verdict}" for verdict in reversed(VERDICTS)) + "."]
 
-    servers = dict.fromkeys(server for row in results.rows for server in row.servers())
-    peaks = {server: max(row.memory_mb(server) for row in results.rows) for server in servers}
-    lines.append("Peak memory: " + ", ".join(f"{server} {mb:,.0f} MB" for server, mb in peaks.items() if mb) + ".")
+    peaks = peaks_mb(results)
+    lines.append("Peak memory: " + ", ".join(f"{server} {mb:,.0f} MB" for server, mb in peaks.items()) + ".")
 
     for server, most in MEMORY_MB_MAX.items():
         if server in peaks:
@@ -85,32 +91,74 @@ def table(head: list[str], lines: Iterable[list[str]]) -> str:
     return "".join(f"| {' | '.join(line)} |\n" for line in cells) if body else ""
 
 
-def lines_of(results: Results, server: str) -> Iterator[list[str]]:
-    for row in results.rows:
-        if server in row.failures:
-            yield [row.title, "failed", *[""] * 7]
-        if server not in row.servers():
-            continue
+def rounded(value: float) -> str:
+    return f"{value:,.0f}" if value >= 10 else f"{value:.2f}"
 
-        speed = row.ratio(server, "kafka")
-        to_kafka = f"**{speed}**" if speed and speed.median < 1 else str(speed or "")
-        cpu = median_of(row.ratio(server, "kafka", cpu=True))
 
-        others = []
-        for peer in OTHER_PEERS[server]:
-            spread = row.ratio(server, peer)
-            others.append(f"{spread}{row.best(peer).removeprefix(peer)}" if spread else "")
+def mark(row: Result, server: str, **fields: object) -> str:
+    """† if the first bound of a goal has these fields, and the medians keep none of the goal's bounds."""
 
-        to_syncing = median_of(row.ratio(server, "kafka-sync")) if server == "log" else ""
-        yield [row.title, f"{figure(row, server)} {row.unit}", to_kafka, cpu, f"{row.memory_mb(server):.0f}",
-               to_syncing, *others, "; ".join(verdicts(row, server))]
+    def is_kept(bound: Bound | Cap) -> bool:
+        found = row.judged(server, bound)
+        return found is not None and bound.verdict(found).endswith("met")
+
+    goals = [goal for goal in row.goals if goal.server == server and fields.items() <= asdict(goal.bounds[0]).items()]
+    return "" if all(any(map(is_kept, goal.bounds)) for goal in goals) else "†"
+
+
+def speed_cell(row: Result, server: str) -> str:
+    if server in row.failures:
+        return "failed"
+    if not (spread := row.ratio(server, "kafka")):
+        return ""
+
+    median = f"**{spread.median:.2f}**" if spread.median < 1 else f"{spread.median:.2f}"
+    return f"{median}{mark(row, server, peer='kafka', cpu=False)} ({spread.low:.2f}-{spread.high:.2f})"
+
+
+def speed_table(rows: list[Result]) -> str:
+    def line(row: Result) -> list[str]:
+        def cell(server: str, peer: str = "kafka", cpu: bool = False) -> str:
+            if spread := row.ratio(server, peer, cpu):
+                return rounded(spread.median) + mark(row, server, peer=peer, cpu=cpu)
+            return "failed" if server in row.failures else ""
+
+        kafka = rounded(row.median("kafka")) + (" ms" if row.is_time else "/s")
+        return [row.title, kafka, speed_cell(row, "log"), cell("log", cpu=True), speed_cell(row, "bridge"),
+                cell("bridge", cpu=True), cell("kfake"), cell("kafka-sync"), cell("limit"), cell("bridge", "sdk")]
+
+    head = ["row", "Kafka", "log", "CPU", "bridge", "CPU", "kfake", "kafka-sync", "limit", "bridge to SDK"]
+    return table(head, (line(row) for row in rows if "kafka" in row.servers()))
+
+
+def traffic_table(rows: list[Result]) -> str:
+    def line(row: Result) -> list[str]:
+        def cell(field: str) -> str:
+            spread = row.own("bridge", field)
+            return rounded(spread.median) + mark(row, "bridge", figure=field) if spread else ""
+
+        return [row.title, *map(cell, TRAFFIC), rounded(row.median("bridge")) if row.is_time else ""]
+
+    measured = (row for row in rows if row.own("bridge", "iggy_mb") or row.own("bridge", "iggy_requests"))
+    return table(["Iggy behind the bridge", *TRAFFIC.values(), "delay, ms"], map(line, measured))
+
+
+def size_table(results: Results) -> str:
+    start = next((row for row in results.rows if row.title == START.title), Result(START.title, START.unit))
+
+    def line(server: str, peak_mb: float) -> list[str]:
+        idle = [start.median(server), start.memory_mb(server)] if server in start.servers() else []
+        return [server, *([f"{value:,.0f}" for value in idle] or ["", ""]), f"{peak_mb:,.0f}"]
+
+    peaks = peaks_mb(results)
+    servers = [server for server in ("kafka", "kfake", "log", "bridge") if server in peaks]
+    return table(["server", "start, ms", "idle, MB", "peak, MB"], (line(server, peaks[server]) for server in servers))
 
 
 def markdown(results: Results) -> str:
+    """Leaves out old-log and old-bridge, so that all figures are of one commit."""
     about = results.about | {"command": f"`{results.about['command']}`"}
-    parts = ["".join(f"- {key}: {value}\n" for key, value in about.items()), LEGEND + "\n"]
+    loads = [row for row in results.rows if row.title != START.title]
 
-    for server, peers in OTHER_PEERS.items():
-        head = ["row", server, "speed to kafka", "CPU to kafka", "MB", "speed to kafka-sync"]
-        parts.append(table([*head, *(f"speed to {peer}" for peer in peers), "goal"], lines_of(results, server)))
-    return "\n".join(filter(None, [*parts, summary(results)]))
+    head = "".join(f"- {key}: {value}\n" for key, value in about.items())
+    return "\n".join(filter(None, [head, speed_table(loads), traffic_table(loads), size_table(results)]))

@@ -14,7 +14,7 @@ from .loads import Job, Loads
 from .method import in_turn
 from .processes import cpu_seconds
 from .results import Result, Run
-from .rows import WIDE, Row, Shape
+from .rows import START, WIDE, Row, Shape
 from .servers import Subject
 
 FAILURES = (RuntimeError, OSError, subprocess.SubprocessError, KafkaException)
@@ -91,7 +91,7 @@ class Rounds:
 
     def warm_up_kafka(self, rows: list[Row], seconds: float) -> None:
         """A JVM reaches its speed only after it has compiled the code that these rows use."""
-        usable = [row for row in rows if "kafka" in row.servers and row.shape != WIDE]
+        usable = [row for row in rows if "kafka" in row.servers and row.shape != WIDE and row != START]
         deadline = time.monotonic() + seconds
 
         for row in itertools.cycle(usable):

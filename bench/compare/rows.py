@@ -8,7 +8,8 @@ RATE = "records/s"
 MEMORY_MB_MAX = {"log": 64, "bridge": 100}  # the goals for every row
 
 PLAIN = ("kafka", "log", "old-log", "bridge", "old-bridge")
-SYNCING = (*PLAIN, "kafka-sync")
+WITH_KFAKE = (*PLAIN, "kfake")  # it has one listener, and syncs also for acks=1
+SYNCING = (*WITH_KFAKE, "kafka-sync")
 BRIDGES = ("bridge", "old-bridge")
 WIDE_SERVERS = ("kafka", "log", "old-log")  # for 5,000 partitions, Apache Iggy's server needs over 20,000 open files
 
@@ -74,12 +75,12 @@ def cpu_at_most(ratio: float, server: str) -> Goal:
 
 def consume(shape: Shape) -> Row:
     goals = (at_least(1.1), at_least(0.95, "sdk", "bridge"), cpu_at_most(1, "bridge"))
-    return Row(f"consume, {describe(shape)}", "consume", shape, (*PLAIN, "sdk"), goals)
+    return Row(f"consume, {describe(shape)}", "consume", shape, (*WITH_KFAKE, "sdk"), goals)
 
 
 def newest(count: int, *goals: Goal) -> Row:
     title = f"newest records, {count} reader{'s' * (count > 1)}"
-    return Row(title, "readers", Shape(6, size=1024), PLAIN, goals, readers=count, length=1.5)
+    return Row(title, "readers", Shape(6, size=1024), WITH_KFAKE, goals, readers=count, length=1.5)
 
 
 def bytes_at_most(ratio: float, base: str) -> Goal:
@@ -101,8 +102,11 @@ SMALL, LARGE, SPREAD, SINGLE = Shape(1, 150, 100), Shape(6, 64, 1024), Shape(48,
 SMALL_BACKLOG, LARGE_BACKLOG = Shape(1, 150, 100, backlog=16_000), Shape(6, 64, 1024, backlog=800)
 WIDE = Shape(1000, 16, 1024, topics=5, backlog=3)  # one of our topics has at most 1,000 partitions
 
+START = Row("start", "start", Shape(1, topics=0), WITH_KFAKE, (), unit="ms", length=0.5)
+
 # Neighbours with the same backlog share its topics. WIDE is last, so its partitions burden no other row.
 ROWS = (
+    START,
     *map(acks_1, (SMALL, LARGE, SPREAD, SINGLE)),
     *map(acks_all, (SMALL, LARGE, SPREAD)),
     acks_all(SINGLE, 2),

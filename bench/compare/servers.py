@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import os
+import re
 import select
 import signal
 import subprocess
@@ -16,7 +17,7 @@ from authority import Authority, files_of
 from kwire import Conn, rnd
 from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page
 
-from . import ROOT
+from . import HOME, ROOT
 from .processes import compile_c, read_line, spawn, wait_until
 
 ADMIN_SECONDS = 120
@@ -31,6 +32,12 @@ ssl.keystore.type=PEM
 ssl.keystore.location={keystore}
 log.segment.delete.delay.ms=50
 log.initial.task.delay.ms=50"""
+
+
+@dataclass(frozen=True)
+class Start:
+    pid: int
+    ms: float  # from the start of the process until its answer to a Metadata request
 
 
 @dataclass(frozen=True)
@@ -59,6 +66,7 @@ class Subject:
     late_deletions: Path | None = None  # the folder in which deleted partitions stay for a moment
     reads_topics_of: str | None = None  # the SDK: port is that of the Iggy server behind this subject
     gateway: Gateway | None = None
+    start_another: Callable[[contextlib.ExitStack, Path], Start] | None = None  # with its data in this new folder
 
     @property
     def server(self) -> str:
@@ -107,6 +115,28 @@ def kill_kafka(pid_file: Path) -> None:
         os.close(handle)
 
 
+def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: str = "") -> Start:
+    """The time leaves out the formatting of the folder."""
+    stack.callback(kill_kafka, folder / "pid")
+    with subprocess.Popen([f"{ROOT}/tests/peers/kafka-up.sh", str(port), folder], start_new_session=True,
+                          env=os.environ | {"KEXTRA": settings}, stdout=subprocess.PIPE, text=True) as script:
+        try:
+            ready = re.search(r"pid=(\d+).*metadata_ms=(\d+)", script.communicate()[0])
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(script.pid, signal.SIGKILL)  # after a signal, also the JVM that formats the folder
+
+    if not ready:
+        raise RuntimeError("Kafka does not start")
+    return Start(int(ready[1]), float(ready[2]))
+
+
+def start_kfake(stack: contextlib.ExitStack, folder: Path) -> tuple[int, int]:
+    """Returns its process id and its port."""
+    process = spawn(stack, f"{HOME}/bin/kfake", folder)
+    return process.pid, port_of(read_line(process))
+
+
 def iggy_description() -> str:
     if not os.environ.get("IGGY_SERVER"):
         return "in front of our own Iggy listener, without syncs"
@@ -126,11 +156,19 @@ class Servers:
 
     def start(self, server: str) -> list[Subject]:
         """The variants of one of options.SERVERS."""
+        another = functools.partial(self.start_another, server)
+        return [replace(subject, start_another=another) for subject in self.variants(server)]
+
+    def variants(self, server: str) -> list[Subject]:
         match server:
             case "kafka":
                 return [self.kafka]
             case "kafka-sync":
                 return [replace(self.kafka, name=server, topic_settings={"flush.messages": "1"})]
+            case "kfake":
+                pid, port = start_kfake(self.stack, self.subfolder(server))
+                self.pids.append(pid)
+                return [Subject(server, port, pid)]
             case "limit":
                 program = compile_c("limit", self.folder)
                 return [self.limit(program, variant) for variant in LIMIT_VARIANTS]
@@ -141,6 +179,28 @@ class Servers:
             case _:
                 assert server == "sdk"
                 return [Subject(server, port_of(self.iggy_address), None, reads_topics_of="bridge")]
+
+    def start_another(self, server: str, stack: contextlib.ExitStack, folder: Path) -> Start:
+        """With one listener and without TLS. The caller's stack ends the process."""
+        if server == "kafka":
+            return start_kafka(stack, folder, free_ports())
+
+        began = time.monotonic()
+        if server == "kfake":
+            pid, port = start_kfake(stack, folder)
+        else:
+            settings = self.bridge_settings(folder.name) if server.endswith("bridge") else {}
+            ours = Server(str(folder), program=self.program_of(server), **settings)
+            stack.callback(lambda: ours.process and ours.kill())
+            pid, port = ours.start().pid, ours.port
+
+        with contextlib.closing(Conn(f"127.0.0.1:{port}", timeout=ADMIN_SECONDS)) as conn:
+            if isinstance(answer := conn.rq("Metadata", 12, {"topics": []}), str):
+                raise RuntimeError(f"Metadata has failed: {answer}")
+        return Start(pid, (time.monotonic() - began) * 1000)
+
+    def program_of(self, name: str) -> str | None:
+        return self.old_program if name.startswith("old-") else None
 
     def subfolder(self, name: str) -> Path:
         (self.folder / name).mkdir()
@@ -154,8 +214,7 @@ class Servers:
     def ours(self, name: str, **settings: str) -> tuple[Subject, Server]:
         settings |= files_of(self.certificate)
         settings |= {"LISTENERS": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "AUTO_CREATE_TOPICS": "false"}
-        program = self.old_program if name.startswith("old-") else None
-        server = self.launch(Server(str(self.subfolder(name)), program=program, **settings))
+        server = self.launch(Server(str(self.subfolder(name)), program=self.program_of(name), **settings))
 
         wait_until(f"{name} has both listeners", lambda: len(server.listeners()) == 2)
         listeners = server.listeners()
@@ -194,17 +253,7 @@ class Servers:
         settings = KAFKA_SETTINGS.format(port=port, controller_port=port + 1, tls_port=tls_port,
                                          keystore=self.certificate.both)
 
-        self.stack.callback(kill_kafka, folder / "pid")
-        with subprocess.Popen([f"{ROOT}/tests/peers/kafka-up.sh", str(port), folder], start_new_session=True,
-                              env=os.environ | {"KEXTRA": settings}, stdout=subprocess.DEVNULL) as script:
-            try:
-                if script.wait():
-                    raise RuntimeError("Kafka does not start")
-            finally:
-                with contextlib.suppress(ProcessLookupError):
-                    os.killpg(script.pid, signal.SIGKILL)  # after a signal, also the JVM that formats the folder
-
-        self.pids.append(int((folder / "pid").read_text()))
+        self.pids.append(start_kafka(self.stack, folder, port, settings).pid)
         return Subject("kafka", port, self.pids[-1], tls_port, late_deletions=folder / "data")
 
 

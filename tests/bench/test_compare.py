@@ -9,15 +9,18 @@ from xml.etree import ElementTree
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
-from compare import chart, report  # noqa: E402
+from compare import chart, loads, report  # noqa: E402
+from compare.followers import Followers  # noqa: E402
 from compare.loads import Job, Loads  # noqa: E402
-from compare.results import Bound, Goal, Result, Results, Run, Spread  # noqa: E402
+from compare.meter import Traffic  # noqa: E402
+from compare.results import Bound, Cap, Goal, Result, Results, Run, Spread  # noqa: E402
 from compare.rounds import Rounds  # noqa: E402
-from compare.rows import RATE, ROWS, Row, Shape, at_least, durable  # noqa: E402
+from compare.rows import RATE, ROWS, START, Row, Shape, at_least, durable  # noqa: E402
 from compare.servers import LIMIT_VARIANTS, Servers  # noqa: E402
 
 ABOUT = {"command": "bench/run", "commit": "1234567", "machine": "2 cores", "bridge": "in front of Iggy"}
 SECONDS = 0.2
+FEW_REQUESTS = Goal("bridge", (Cap("iggy_requests", 50, "requests/s"),))
 
 
 def result(unit: str = RATE, goals: tuple[Goal, ...] = (), **values: list[float]) -> Result:
@@ -61,6 +64,12 @@ def test_a_durable_goal_is_missed_only_behind_both_kafka_and_the_limit() -> None
     assert result(limit=[20], log=[9.5]).verdict(durable(1)) is None
 
 
+@pytest.mark.parametrize(("requests", "verdict"), [([9, 50], "met"), ([9, 51, 52], "noisy, missed"), ([0], None)])
+def test_a_cap_limits_a_figure_that_was_measured(requests: list[float], verdict: str | None) -> None:
+    row = Result("idle", RATE, runs={"bridge": [Run(1, 1, 1, iggy_requests=count) for count in requests]})
+    assert row.verdict(FEW_REQUESTS) == verdict
+
+
 def test_each_goal_names_servers_of_its_row() -> None:
     for row in ROWS:
         for goal in row.goals:
@@ -68,14 +77,23 @@ def test_each_goal_names_servers_of_its_row() -> None:
 
 
 def test_saved_results_read_back_the_same() -> None:
-    results = Results(ABOUT, [result(goals=(durable(2),), kafka=[1, 2], log=[3, 4])])
+    results = Results(ABOUT, [result(goals=(durable(2), FEW_REQUESTS), kafka=[1, 2], log=[3, 4])])
     assert Results.from_json(results.to_json()) == results
 
 
 def test_the_reports_show_a_lost_row() -> None:
     row = result(goals=(at_least(1),), kafka=[10], log=[5])
     assert "goal of log, 1.0 of kafka: MISSED" in report.row_text(row)
-    assert "| a <row> | 5 records/s | **0.50 (0.50-0.50)** |" in report.markdown(Results(ABOUT, [row]))
+    assert "| a <row> | 10/s | **0.50**† (0.50-0.50) | 0.50 |" in report.markdown(Results(ABOUT, [row]))
+
+
+def test_the_cost_for_iggy_and_the_start_have_tables_and_no_bars() -> None:
+    cost = Result("idle", "mean ms", (FEW_REQUESTS,), {"bridge": [Run(60, 1, 40, iggy_requests=400, iggy_mb=0.5)]})
+    start = Result(START.title, START.unit, runs={"kafka": [Run(4000, 0, 300)], "bridge": [Run(20, 0, 12)]})
+    results = Results(ABOUT, [start, cost, result(kafka=[10], log=[20])])
+
+    assert {"| idle | 400† | 0.50 | 60 |", "| bridge | 20 | 12 | 40 |"} <= set(report.markdown(results).splitlines())
+    assert chart.draw(results).count('class="faster"') == 1
 
 
 def test_the_chart_draws_a_lost_row_left_of_the_line_and_a_won_row_right() -> None:
@@ -148,6 +166,40 @@ def test_the_limit_answers_each_request(rounds: Rounds, variant: str) -> None:
 def test_the_generator_speaks_tls(rounds: Rounds, load: str) -> None:
     row, log = Row("tls", load, Shape(2, 64, 1024, backlog=3), ("log",), (), tls=True), rounds.subjects["log"]
     assert rounds.loads.run(Job(row, log, rounds.create_topics(log, row.shape), SECONDS)).value > 0
+
+
+def test_the_traffic_is_that_of_one_gateway_since_the_first_reading(rounds: Rounds) -> None:
+    bridge, shape = rounds.subjects["bridge"], Shape(1, 64, 1024, backlog=8)
+    (topic,) = rounds.create_topics(bridge, shape)
+
+    def traffic_while_reading(bootstrap: str) -> Traffic:
+        traffic = Traffic(bridge)
+        with contextlib.ExitStack() as stack:
+            followers = Followers(stack, bootstrap, {(topic, 0): 0})
+            followers.add(1)
+            followers.serve_until(shape.stored)
+        traffic.stop()
+        return traffic
+
+    own, other = map(traffic_while_reading, (bridge.bootstrap, bridge.gateway.neighbour().bootstrap))
+    assert own.requests > 0
+    assert other.bytes < shape.stored * shape.size <= own.bytes
+
+
+@pytest.mark.parametrize("load", ["readers", "groups", "idle"])
+def test_several_readers_get_the_newest_records(rounds: Rounds, load: str, monkeypatch) -> None:
+    monkeypatch.setattr(loads, "PROBE_GAP_SECONDS", 0)
+    monkeypatch.setattr(loads, "IDLE_LEAD_IN_SECONDS", 0)
+    row, bridge = Row(load, load, Shape(1), ("bridge",), (), readers=3), rounds.subjects["bridge"]
+
+    # The clients fail if a record is missing. Only "readers" ends by the clock, so it gets further tries.
+    for _ in range(100):
+        try:
+            run = rounds.loads.run(Job(row, bridge, rounds.create_topics(bridge, row.shape), SECONDS))
+            break
+        except RuntimeError as error:
+            assert (load, str(error)) == ("readers", "no record has arrived")
+    assert run.value > 0
 
 
 def test_servers_take_turns_and_a_failure_spares_the_others(rounds: Rounds, monkeypatch) -> None:

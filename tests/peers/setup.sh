@@ -2,7 +2,7 @@
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
 # PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
-# which "all" leaves out because only bench/run needs it, like bench_producer. Everything goes to $PEERS_HOME (default
+# which "all" leaves out because only bench/run needs it, like bench_producer and kfake. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
 # groups test and clients.
 # env: FORCE=1 does parts again. Logs: $PEERS_HOME/log/PART.log. Exit 1: a part failed.
@@ -10,6 +10,7 @@ set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
 ALL="suites node iggy_rust standin rust go kafka java steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
+BY_NAME="bench_sdk bench_producer kfake"
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -161,6 +162,11 @@ do_bench() { rdkafka_cc "$H/bin/kbench" "$TESTS/../bench/kbench.c"; }
 
 do_bench_sdk() { cargo_build ../bench/sdk release bench-sdk && cp "$H/cargo/release/sdk-bench" "$H/bin/sdk-bench"; }
 
+do_kfake() {
+    find_go && cd "$TESTS/../bench/kfake" || return 1
+    CGO_ENABLED=0 go build -mod=readonly -trimpath -buildvcs=false -o "$H/bin/kfake" .
+}
+
 do_bench_producer() {
     cargo() { command cargo --config "$TESTS/../bench/sdk-0.12/optimized.toml" "$@"; }
     cargo_build ../bench/sdk-0.12 dev bench-producer && install "$H/cargo/debug/sdk-producer" "$H/bin/"
@@ -181,7 +187,7 @@ needs() { # PART: the parts that must be there first
         java) echo kafka ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
-        nodejs | go | iggy_python | old_confluent | old_python) echo python ;;
+        nodejs | go | kfake | iggy_python | old_confluent | old_python) echo python ;;
         librdkafka) echo nodejs ;;
         node | rust | c | bench) echo librdkafka ;;
         suites) echo librdkafka go ;;
@@ -201,6 +207,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         bench) echo ../bench/kbench.c ;;
         bench_sdk) echo ../bench/sdk ;;
         bench_producer) echo ../bench/sdk-0.12 ;;
+        kfake) echo ../bench/kfake ;;
         suites) echo clients/matrix/js-confluent clients/matrix/go/go.mod clients/matrix/go/go.sum ;;
         iggy_python) echo peers/iggy ;;
         iggy_rust) echo iggy/rust ;;
@@ -242,7 +249,7 @@ fi
 
 [ $# != 0 ] || set -- $ALL
 for name; do
-    [[ " $ALL bench_sdk bench_producer " == *" $name "* ]] || { echo "unknown part '$name'; parts: $ALL bench_sdk bench_producer" >&2; exit 2; }
+    [[ " $ALL $BY_NAME " == *" $name "* ]] || { echo "unknown part '$name'; parts: $ALL $BY_NAME" >&2; exit 2; }
 done
 if [ "$*" = python ]; then groups=test; else groups="test clients"; fi
 "$TESTS/../tools/setup" $groups || exit 1
@@ -251,6 +258,6 @@ exec 9> "$H/.lock"
 flock -n 9 || { echo "another setup.sh works in $H: waiting" >&2; flock 9; }
 
 # make installs parts at the same time, each after those that it needs. Two more jobs than cores, because many wait for the network.
-for name in $ALL bench_sdk bench_producer; do
+for name in $ALL $BY_NAME; do
     printf '.PHONY: %s\n%s: %s\n\t+@"%s" --part %s\n' "$name" "$name" "$(needs "$name")" "$PEERS/setup.sh" "$name"
 done | make -s -k -j$(($(nproc) + 2)) -f - "$@" || { echo "setup.sh: not all parts could be installed; the reasons are above" >&2; exit 1; }
