@@ -1,13 +1,13 @@
 """wrong_passwords.py PROGRAM...   what wrong passwords cost another user at their address, and a guesser
 
-Prints one line for each program, backend and case. All cases run at the same time, each on servers of its own,
-because they mostly wait. Takes about a minute. Needs the Python of tests/peers.
+Prints one line for each program, backend and case. All clients use PLAIN from one address, and the bridge stands in
+front of our own Iggy listener. All cases run at the same time, each on servers of its own, because they mostly
+wait. Takes about a minute. Needs the Python of tests/peers.
 """
 
 import contextlib
-import pathlib
+import itertools
 import random
-import statistics
 import sys
 import threading
 import time
@@ -15,7 +15,11 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "tests" / folder) for folder in ("support", "iggy")]
+from compare import ROOT
+from compare.method import ratios, take_turns
+from modes.rows import figure, row_text
+
+sys.path.insert(0, str(ROOT / "tests/iggy"))
 from kwire import CLOSED, Conn  # noqa: E402
 from permissions import PASSWORD, Root  # noqa: E402
 from server import ROOT_PASSWORD, ROOT_USER, Server  # noqa: E402
@@ -81,17 +85,18 @@ def login_ms(address: str, user: str) -> float:
 def neighbour(program: str, backend: str) -> str:
     """Each user logs in once, so each password is hashed. Two servers take turns, to see the same load."""
     with serve(program, backend) as quiet, serve(program, backend) as busy, repeating(busy, [(ROOT_USER, "old")] * 3):
-        end = time.monotonic() + SECONDS
+        end, users = time.monotonic() + SECONDS, {quiet: itertools.count(), busy: itertools.count()}
         time.sleep(SECONDS / 3)
 
-        times: list[tuple[float, float]] = []
-        while len(times) < SAMPLES and time.monotonic() < end:
-            user = f"user-{len(times)}"
-            times.append((login_ms(quiet, user), login_ms(busy, user)))
-            time.sleep(1)
+        def next_login(address: str) -> float:
+            time.sleep(0.5)
+            return login_ms(address, f"user-{next(users[address])}")
 
-    alone, beside = (statistics.median(column) for column in zip(*times, strict=True))
-    return f"a login takes {alone:.0f} ms alone, {beside:.0f} ms beside three old passwords (median of {len(times)})"
+        rounds = itertools.takewhile(lambda _: time.monotonic() < end, range(SAMPLES))
+        alone, beside = take_turns((quiet, busy), next_login, rounds).values()
+
+    times = f"{figure(beside)} ms, alone {figure(alone)} ms, {len(alone)} rounds"
+    return row_text("a login beside three old passwords of another user", ratios(beside, alone), "of one alone", times)
 
 
 def same_user(program: str, backend: str) -> str:
@@ -100,18 +105,19 @@ def same_user(program: str, backend: str) -> str:
         while time.monotonic() < end:
             times.append(login_ms(address, "user-0"))
             time.sleep(1)
-    return f"the slowest of {len(times)} logins beside six old passwords of the same user takes {max(times):.0f} ms"
+    return row_text("a login beside six old passwords of the same user", times, "ms", f"{len(times)} logins")
 
 
 def guesses(connections: int, neighbours: int, program: str, backend: str) -> str:
     logins = [(ROOT_USER, "")] * connections + [("user-0", PASSWORD)] * neighbours
     with serve(program, backend) as address, repeating(address, logins) as results:
         time.sleep(SECONDS)
-    return f"{results.count(REFUSED)} guesses in {SECONDS} s by {connections} connections, beside {neighbours} valid users"
+    title = f"guessing connections: {connections}, valid users: {neighbours}"
+    return row_text(title, [results.count(REFUSED)], f"guesses in {SECONDS} s")
 
 
 def main() -> None:
-    if len(sys.argv) == 1:
+    if len(sys.argv) == 1 or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
 
     cases: list[Callable[[str, str], str]] = [neighbour, same_user]

@@ -63,7 +63,7 @@ class Limit:
     share: float | None = None  # of the rounds that must keep the limit; such a goal is never noisy
 
     def __str__(self) -> str:
-        rounds = f" in {self.share:.0%} of the runs" if self.share else ""
+        rounds = " in every run" if self.share == 1 else f" in {self.share:.0%} of the runs" if self.share else ""
         return f"{'at least' if self.at_least else 'at most'} {self.value:,g}{rounds}"
 
     def allows(self, value: float) -> bool:

@@ -12,9 +12,10 @@ import time
 import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "bench"))
-from bridge import HOME, Bench, Kafka, Row, cpu_seconds  # noqa: E402
+from compare.processes import cpu_seconds  # noqa: E402
 from kwire import Conn, decode, encode, mktopic
 from members_load import EACH, GROUPS, INTERVAL_MS, SETTINGS, TOPIC, Members, group_names
+from modes.kbench import KBENCH, Row, Target
 from server import Server
 
 COUNT = GROUPS * EACH
@@ -35,7 +36,7 @@ class Load:
     """Records that are produced and consumed at a steady rate."""
 
     def __init__(self, bootstrap, topic, seconds):
-        self.command = [f"{HOME}/bin/kbench", "latency", bootstrap, topic, "2", str(int(RATE * seconds)), "100", "all", str(RATE)]
+        self.command = [KBENCH, "latency", bootstrap, topic, "2", str(int(RATE * seconds)), "100", "all", str(RATE)]
 
     def __enter__(self):
         self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, text=True)
@@ -104,15 +105,14 @@ class Rates:
     """How fast RATE_ROWS go, and what that takes of the server."""
 
     def __init__(self, server):
-        self.pid, self.subject = server.pid, Kafka("", server)
-        self.bench = Bench([self.subject], None, 1)
+        self.pid, self.subject = server.pid, Target(server.bootstrap)
         self.subject.kbench("create", "consume", 1)
         self.subject.fill("consume", RATE_ROWS[1])
 
     def once(self, row):
         """(the server's CPU seconds, seconds, records a second)"""
         began, cpu = time.monotonic(), cpu_seconds(self.pid)
-        found = self.subject.measure(row, "consume") if row.kind == "consume" else self.bench.once(self.subject, row)
+        found = self.subject.measure(row, "consume") if row.kind == "consume" else self.subject.once(row)
         return cpu_seconds(self.pid) - cpu, time.monotonic() - began, found["records_s"]
 
     def measure(self, best):

@@ -1,24 +1,46 @@
-"""cluster.py REPEATS [TITLE]: the rows of `run --cluster`. Needs the Python of tests/peers/setup.sh.
+"""bench/run --cluster: three gateways with CLUSTER=on.
 
-Three gateways stand in front of the stand-in for Iggy 0.10 or, with IGGY_SERVER, of three nodes of Apache's.
+Each row starts them in front of the stand-in for Iggy 0.10. With IGGY_SERVER=/path/to/iggy-server it starts three
+nodes of Apache's server instead. About 3 minutes, and 6 with the crowd. "idle" and "load" run once.
+
+idle      The CPU time of the busiest gateway in 10 seconds without clients.
+commit    One client takes turns: 50 appends of 100 bytes at the primary of a durable Iggy topic, and 50 commits at
+          the coordinator. Each waits for its answer, and a turn counts with its median. "After a pause" has 3 of
+          each, 150 ms apart, so that the commit must look up its topic. There are 4 rounds for each repeat.
+takeover  Java, librdkafka and franz-go with default timeouts each write 20 records a second to 6 partitions, and
+          commit them in a group of each protocol. The gateway that coordinates all six groups is ended. A row has
+          the group's longest time between two commits, and its rebalances, until 6 seconds after all groups
+          commit again. There must be no rebalance.
+load      10,000 groups each get a member and 10 offsets. Two gateways are killed. The time runs from the third
+          one's first answer other than NOT_COORDINATOR until it serves all slots. Then all offsets are compared.
+          Memory is the highest resident size of any gateway.
+crowd     Only with IGGY_SERVER, and with default settings. 1,000 idempotent producers start within 2 s, and each
+          writes a record every 2 s. A bystander writes every 0.1 s, 16 groups read and commit, and Kafka's
+          VerifiableProducer and VerifiableConsumer run too. Then Iggy's leader and a gateway are killed together.
+          A lost or skipped record fails the run. The goals of the kill are for 9 runs of 10, so use
+          --only crowd --repeats 10.
 """
 
+import argparse
 import contextlib
 import itertools
-import math
 import os
-import re
 import statistics
 import sys
 import tempfile
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
+from functools import partial
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent / "tests"
-sys.path[:0] = [str(TESTS / folder) for folder in ("support", "iggy", "standin", "apache")]
+from compare import ROOT
+from compare.method import Limit, ratios, take_turns
+from compare.processes import cpu_seconds, peak_memory_mb, wait_until
+
+from .rows import chosen, show
+
+sys.path[:0] = [str(ROOT / "tests" / folder) for folder in ("support", "iggy", "standin", "apache")]
 import crowd as crowds  # noqa: E402
 import kwire  # noqa: E402
 import nodes  # noqa: E402
@@ -40,17 +62,9 @@ NOT_COORDINATOR = 16
 Message = dict[str, Any]
 
 
-def show(title: str, value: float, unit: str, goal: float, detail: str = "") -> None:
-    verdict = "met" if value <= goal else "MISSED"
-    print(f"{title:48} {value:7.2f} {unit:2}  goal {goal:3} {verdict:6}  {detail}", flush=True)
-
-
 def until(what: str, condition: Callable[[], object]) -> float:
     """The time at which the condition holds."""
-    deadline = time.monotonic() + 90
-    while not condition():
-        assert time.monotonic() < deadline, f"not within 90 s: {what}"
-        time.sleep(0.01)
+    wait_until(what, condition, seconds=90, pause=0.01)
     return time.monotonic()
 
 
@@ -63,15 +77,11 @@ def create(gateways: Gateways, topic: str, partitions: int) -> None:
 
 
 def idle(_repeats: int) -> None:
-    def cpu_seconds(node: int) -> float:
-        threads = Path(f"/proc/{gateways[node].pid}/task").glob("*/schedstat")
-        return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
-
     with Gateways(KIND) as gateways:
-        before = {node: cpu_seconds(node) for node in gateways.running()}
+        before = {gateways[node].pid: cpu_seconds(gateways[node].pid) for node in gateways.running()}
         time.sleep(IDLE_SECONDS)
-        most = max(cpu_seconds(node) - seconds for node, seconds in before.items())
-    show("idle: share of a core", 100 * most / IDLE_SECONDS, "%", 2)
+        most = max(cpu_seconds(pid) - seconds for pid, seconds in before.items())
+    show("idle: share of a core", [100 * most / IDLE_SECONDS], "%", goal=Limit(2))
 
 
 # ---- commit ----
@@ -91,7 +101,7 @@ def appender(gateways: Gateways) -> Callable[[], object]:
     return lambda: connection.call(raw.SEND, body)
 
 
-def median_ms(action: Callable[[], object], count: int, pause_seconds: float) -> float:
+def median_ms(count: int, pause_seconds: float, action: Callable[[], object]) -> float:
     times = []
     for _ in range(count):
         time.sleep(pause_seconds)
@@ -111,14 +121,11 @@ def commit(repeats: int) -> None:
             answer = kwire.perr(conn.rq("OffsetCommit", 8, {"group": group, "topics": topics}))
             assert answer["err"] == 0, answer
 
-        # After a pause, a commit also has to look up its topic.
-        for title, pace in (("in a row", (50, 0.0)), ("after a pause", (3, 0.15))):
-            turns = [(median_ms(append, *pace), median_ms(commit_next, *pace)) for _ in range(4 * repeats)]
-
-            ratios = [ours / peer for peer, ours in turns]
-            append_ms, commit_ms = map(statistics.median, zip(*turns, strict=True))
-            detail = f"{min(ratios):.2f} to {max(ratios):.2f}; commit {commit_ms:.2f} ms, append {append_ms:.2f} ms"
-            show(f"commit {title}: ratio to a durable append", statistics.median(ratios), "", 2, detail)
+        for title, count, pause in (("in a row", 50, 0.0), ("after a pause", 3, 0.15)):
+            turn = partial(median_ms, count, pause)
+            appends, commits = take_turns((append, commit_next), turn, range(4 * repeats)).values()
+            times = f"commit {statistics.median(commits):.2f} ms, append {statistics.median(appends):.2f} ms"
+            show(f"commit {title}", ratios(commits, appends), "of a durable append", times, goal=Limit(2))
 
 
 # ---- takeover ----
@@ -164,8 +171,7 @@ def takeover(repeats: int) -> None:
             runs = [interrupt(gateways, list(groups.values()), end) for _ in range(repeats)]
             for title, *results in zip(groups, *runs, strict=True):
                 pauses, rebalances = zip(*results, strict=True)
-                detail = f"{min(pauses):.2f} to {max(pauses):.2f}; {sum(rebalances)} rebalances"
-                show(f"takeover: {signal}, {title}", statistics.median(pauses), "s", goal, detail)
+                show(f"takeover: {signal}, {title}", pauses, "s", f"{sum(rebalances)} rebalances", goal=Limit(goal))
 
 
 # ---- load ----
@@ -204,8 +210,7 @@ def check_loaded(conn: kwire.Conn) -> None:
 
 
 def peak_megabytes(gateways: Gateways) -> float:
-    status = "".join(Path(f"/proc/{gateways[node].pid}/status").read_text() for node in gateways.running())
-    return max(map(int, re.findall(r"VmHWM:\s+(\d+)", status))) * 1024 / 1e6
+    return max(peak_memory_mb(gateways[node].pid) for node in gateways.running())
 
 
 def load(_repeats: int) -> None:
@@ -229,8 +234,8 @@ def load(_repeats: int) -> None:
             check_loaded(conn)
 
         detail = f"{len(orphans)} of {len(PROBES)} slots"
-        show(f"load: {GROUPS:,} groups, {GROUPS * PARTITIONS:,} offsets", seconds, "s", 2, detail)
-        show("load: peak memory of a gateway", max(peak, peak_megabytes(gateways)), "MB", 200)
+        show(f"load: {GROUPS:,} groups, {GROUPS * PARTITIONS:,} offsets", [seconds], "s", detail, goal=Limit(2))
+        show("load: peak memory of a gateway", [max(peak, peak_megabytes(gateways))], "MB", goal=Limit(200))
         gateways.kill(1)
 
 
@@ -248,29 +253,17 @@ def crowd(repeats: int) -> None:
             runs.append(crowds.trial(folder, PRODUCERS)[0])
         print(f"  {runs[-1]}; load {os.getloadavg()[0]:.1f}", flush=True)
 
-    # The goals of the start hold for every run, and those of the failover for 9 runs of 10.
-    for title, times, goal, share in (
-        (f"{PRODUCERS:,} producers have written", [run.first_writes for run in runs], 10, 1.0),
-        ("longest pause of a bystander", [run.bystander for run in runs], 2, 1.0),
-        ("kill -9, all write again", [run.writes for run in runs], 10, 0.9),
-        ("kill -9, all groups commit again", [run.commits for run in runs], 10, 0.9),
+    for title, times, goal in (
+        (f"{PRODUCERS:,} producers have written", [run.first_writes for run in runs], Limit(10, share=1)),
+        ("longest pause of a bystander", [run.bystander for run in runs], Limit(2, share=1)),
+        ("kill -9, all write again", [run.writes for run in runs], Limit(10, share=0.9)),
+        ("kill -9, all groups commit again", [run.commits for run in runs], Limit(10, share=0.9)),
     ):
-        times.sort()
-        detail = f"{times[0]:.2f} to {times[-1]:.2f}; met in {sum(one <= goal for one in times)} of {repeats} runs"
-        show(f"crowd: {title}", times[math.ceil(share * repeats) - 1], "s", goal, detail)
+        show(f"crowd: {title}", times, "s", f"{sum(map(goal.allows, times))} of {repeats} runs", goal=goal)
 
 
-def main(repeats: str, only: str = "") -> int:
-    rows = [row for row in (idle, commit, takeover, load, crowd) if only in row.__name__]
-    if not rows:
-        print(f"bench: no row has {only!r} in its title", file=sys.stderr)
-        return 2
-
+def run(options: argparse.Namespace) -> None:
+    rows = chosen([idle, commit, takeover, load, crowd], options.only, lambda row: row.__name__)
     print("in front of", "the stand-in" if KIND == "cluster" else "Apache's server", flush=True)
     for row in rows:
-        row(int(repeats))
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+        row(options.repeats)

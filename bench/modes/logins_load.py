@@ -12,7 +12,7 @@ import struct
 import sys
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path[:0] = [os.path.join(ROOT, "tests", folder) for folder in ("support", "iggy")]
 from kwire import encode  # noqa: E402
 from permissions import PASSWORD, Root  # noqa: E402

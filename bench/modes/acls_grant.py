@@ -8,7 +8,7 @@ import itertools
 import sys
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).parents[1] / "tests" / folder) for folder in ("support", "iggy", "acls")]
+sys.path[:0] = [str(Path(__file__).parents[2] / "tests" / folder) for folder in ("support", "iggy", "acls")]
 from bindings import ALLOW, DENY, LITERAL, PREFIXED, READ, TOPIC, WRITE, Binding  # noqa: E402
 from kwire import mktopic  # noqa: E402
 from permissions import Root, error, log_in  # noqa: E402
