@@ -311,6 +311,10 @@ pytest(asan bridge.rest "bridge -k 'not 0.11 and not 0.12'" TIMEOUT 900 NEEDS se
 foreach(build release asan)
   on_build(${build} long.bridge LONG TIMEOUT 3600 NEEDS setup.peers COMMAND env FAULTS_SECONDS=30 tests/pytest bridge)
 endforeach()
+foreach(build release tsan)
+  pytest(${build} long.bridge-shared "bridge/test_shared_records.py -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
+endforeach()
+pytest(release long.bridge-slow "bridge/test_slow_consumers.py -m long" LONG TIMEOUT 600 NEEDS setup.peers)
 pytest(release long.bridge-released "bridge/test_released.py -m long" LONG TIMEOUT 1800 NEEDS setup.peers)
 
 # Committed offsets with CLUSTER=on.
