@@ -54,6 +54,7 @@ class Faults:
         self.counts = collections.Counter()
         self.hit = threading.Event()  # a fault has hit a frame
         self.commands = collections.Counter()  # requests that read, by the command's code (src/iggy/commands.def)
+        self.reply_bytes = 0  # that the server has sent
         self.connections, self.writers = 0, set()
         self.in_view_change = False
         self.silent_from = 0.0  # when the next connection falls silent
@@ -241,6 +242,7 @@ class _Link:
         return None
 
     def on_reply(self, frame, plan, draws):
+        self.faults.reply_bytes += len(frame)
         if frame[60] == REPLY and frame[208] == self.faults.lost_operation:
             self.faults.lost_operation = None
             self._count("lost answer")
