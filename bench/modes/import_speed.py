@@ -173,9 +173,10 @@ def watch(process: subprocess.Popen[bytes], load: Load, target: Server, is_endle
 
 def measure(command: list[str], load: Load, target: Server, is_endless: bool = False) -> Figures:
     output = Path(target.folder, "output")
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("IGGY_KAFKA_")}
     os.sync()
 
-    with output.open("wb") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
+    with output.open("wb") as file, subprocess.Popen(command, env=environment, stdout=file, stderr=file) as process:
         try:
             run = watch(process, load, target, is_endless)
             has_failed = has_ended(process) if is_endless else process.wait() != 0
