@@ -2,6 +2,7 @@
  * Polynomials are bit-reflected: bit 31 of a word is the coefficient of x^0.
  * The CPU's instruction has a latency of three cycles and a throughput of one, so three streams are computed at the same time, and joined: the
  * state of a stream times x^(64 n) is its state after n words of zeros, and states are added by xor.
+ * With AVX-512, carry-less multiplication first reduces long input to one block.
  */
 #include "base/crc32c.h"
 
@@ -41,8 +42,7 @@ uint32_t crc32c_portable(uint32_t crc, const void *ptr, size_t len) {
 }
 
 #if defined(__x86_64__)
-#include <nmmintrin.h>
-#include <wmmintrin.h>
+#include <immintrin.h>
 
 #define HARDWARE __attribute__((target("sse4.2,pclmul")))
 
@@ -90,6 +90,35 @@ HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const void *ptr, size_t l
         state = _mm_crc32_u8((uint32_t)state, *p);
     return ~(uint32_t)state;
 }
+
+#define VECTORS __attribute__((target("sse4.2,pclmul,avx512f,vpclmulqdq")))
+
+enum { BLOCK_VECTORS = 4, BLOCK_BYTES = BLOCK_VECTORS * 64, BLOCK_WORDS = BLOCK_BYTES / 8 };
+
+/* Each block is multiplied by x^(8 BLOCK_BYTES) and added to the next one, which keeps the remainder. */
+VECTORS static uint32_t crc32c_vectors(uint32_t crc, const void *ptr, size_t len) {
+    if (len < (size_t)2 * BLOCK_BYTES)
+        return crc32c_hardware(crc, ptr, len);
+
+    const uint8_t *p = ptr;
+    __m512i block[BLOCK_VECTORS];
+    memcpy(block, p, BLOCK_BYTES);
+    block[0] = _mm512_xor_si512(block[0], _mm512_maskz_set1_epi32(1, (int)~crc));
+
+    const __m512i factors =
+        _mm512_broadcast_i32x4(_mm_set_epi64x(power[BLOCK_WORDS], power[BLOCK_WORDS + 1]));
+    for (p += BLOCK_BYTES, len -= BLOCK_BYTES; len >= BLOCK_BYTES; p += BLOCK_BYTES, len -= BLOCK_BYTES) {
+#pragma GCC unroll 4
+        for (size_t i = 0; i < BLOCK_VECTORS; i++) {
+            const __m512i first = _mm512_clmulepi64_epi128(block[i], factors, 0x00);
+            const __m512i second = _mm512_clmulepi64_epi128(block[i], factors, 0x11);
+            block[i] = _mm512_xor_si512(_mm512_xor_si512(first, second), _mm512_loadu_si512(p + 64 * i));
+        }
+    }
+
+    /* The block includes the first state, so its own CRC begins with a state of zero. */
+    return crc32c_hardware(crc32c_hardware(~0U, block, BLOCK_BYTES), p, len);
+}
 #endif
 
 static uint32_t (*best)(uint32_t crc, const void *ptr, size_t len) = crc32c_portable;
@@ -101,6 +130,8 @@ __attribute__((constructor)) static void choose_best(void) {
     __builtin_cpu_init();
     if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul"))
         best = crc32c_hardware;
+    if (best == crc32c_hardware && __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("vpclmulqdq"))
+        best = crc32c_vectors;
 #endif
 }
 
