@@ -1,6 +1,8 @@
 /* Output: responses are queued, and sent together at the end of the loop's iteration. */
 #include <errno.h>
 #include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -142,7 +144,17 @@ static void conn_on_all_sent(struct conn *c) {
         conn_deadline_update(c);
 }
 
+static void conn_cork(const struct conn *c, int is_on) {
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_CORK, &is_on, sizeof is_on);
+}
+
 void conn_flush(struct conn *c) {
+    /* Each TLS record is a system call. With the cork, they share their packets. */
+    const struct conn_write *first = c->tls && !c->closing && !c->blocked ? conn_first_write(c) : NULL;
+    const bool is_corked = first && first->out.bytes > 2 * TLS_RECORD_BYTES;
+    if (is_corked)
+        conn_cork(c, 1);
+
     for (int round = 0; !c->closing && !c->blocked && !list_empty(&c->writes); round++) {
         if (round == WRITE_ROUNDS_MAX)
             c->blocked = true; /* continue after the events of other connections */
@@ -151,6 +163,9 @@ void conn_flush(struct conn *c) {
     }
     if (c->closing)
         return;
+    if (is_corked)
+        conn_cork(c, 0);
+
     if (list_empty(&c->writes)) {
         c->write_due_ms = 0;
         conn_on_all_sent(c);

@@ -1,6 +1,7 @@
 /* Contexts, and the accepting side of TLS with OpenSSL's own client. The connecting side: connect_test.c. */
 #include "net/tls.h"
 
+#include <netinet/tcp.h>
 #include <openssl/pem.h>
 #include <pthread.h>
 #include <signal.h>
@@ -10,6 +11,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/certs_test.h"
+#include "net/conn_impl.h"
 #include "net/server_test.h"
 #include "testing/test.h"
 
@@ -291,6 +293,30 @@ TEST(a_large_answer_to_a_slow_reader_arrives_under_tls) {
     secret_expect(s.ssl, pattern(), BYTES);
     secret_expect(s.ssl, pattern(), BYTES);
     CHECK(gate_wait(&s.server->written, 2));
+    scene_end(&s);
+}
+
+static void session_check_no_cork(void *session) {
+    const struct conn *c = ((struct session *)session)->conn;
+    int is_on = 1;
+    if (getsockopt(c->fd, IPPROTO_TCP, TCP_CORK, &is_on, &(socklen_t){sizeof is_on}) != 0 || is_on)
+        gate_add(&((struct session *)session)->server->violations, 1);
+}
+
+TEST(the_end_of_a_large_answer_is_not_held_back_under_tls) {
+    enum { BYTES = 100000 };
+    const uint8_t ask[9] = {0, 0, 0, 5, 'b', 0, BYTES >> 16, (BYTES >> 8) & 255, BYTES & 255};
+    struct scene s;
+    scene_begin(&s, (struct server_options){0}, false);
+    s.fd = client_open(s.server);
+    s.ssl = tls_client_on(s.fd, &s.ca, NULL);
+    CHECK_EQ(SSL_connect(s.ssl), 1);
+
+    secret_send(s.ssl, ask, sizeof ask);
+    secret_expect(s.ssl, pattern(), BYTES);
+    server_call(s.server, 0, session_check_no_cork);
+    server_settle(s.server);
+    CHECK_EQ(gate_value(&s.server->violations), 0);
     scene_end(&s);
 }
 
