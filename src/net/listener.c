@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -236,6 +237,15 @@ void listener_drain(struct listener *l, int64_t drain_ms, struct op *done) {
 
 /* ---- life ---- */
 
+/*
+ * Loopback connections have no congestion. Where the host's default is BBR, its pacing would still cost a timer
+ * for each burst. Only a choice before the handshake avoids that. After an error the default stays (B-8).
+ */
+static void socket_avoid_pacing(int fd) {
+    static const char name[] = "reno"; /* every kernel has it, and allows it without privileges */
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, sizeof name - 1);
+}
+
 enum status listener_socket(const char *address, int *fd_out, int *port_out) {
     const struct address a = address_parse(address);
     const int on = 1;
@@ -247,6 +257,8 @@ enum status listener_socket(const char *address, int *fd_out, int *port_out) {
     int fd = socket(a.family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return ST_IO;
+    if (address_is_loopback(address))
+        socket_avoid_pacing(fd);
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 || bind(fd, bound, at_len) != 0 ||
         listen(fd, SOMAXCONN) != 0 || getsockname(fd, bound, &at_len) != 0) {
         int err = errno;

@@ -1,5 +1,7 @@
 #include "net/listener.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -37,6 +39,16 @@ TEST(port_0_binds_a_free_port) {
     int port = 0;
     CHECK_EQ(try_address("127.0.0.1:0", &port), ST_OK);
     CHECK(port > 0);
+}
+
+TEST(a_listener_on_a_loopback_address_uses_reno) { /* B-8 */
+    char name[32] = {0};
+    int fd = -1, port = 0;
+    CHECK_EQ(listener_socket("127.0.0.1:0", &fd, &port), ST_OK);
+
+    CHECK_EQ(getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &(socklen_t){sizeof name - 1}), 0);
+    CHECK(strcmp(name, "reno") == 0);
+    close(fd);
 }
 
 TEST(an_address_that_is_taken_is_in_use) {
