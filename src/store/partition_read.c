@@ -304,6 +304,14 @@ int64_t partition_stored_start(struct partition *p) {
     return start;
 }
 
+int64_t partition_active_start(struct partition *p) {
+    pthread_mutex_lock(&p->lock);
+    const int32_t count = p->segments_count;
+    const int64_t start = count > 0 ? p->segments[count - 1]->base_offset : atomic_load(&p->end);
+    pthread_mutex_unlock(&p->lock);
+    return start;
+}
+
 enum status partition_read_stored(struct partition *p, int64_t offset, int64_t bytes_max,
                                   struct store_read *out) {
     *out = (struct store_read){0};

@@ -393,6 +393,9 @@ int64_t partition_stored_start(struct partition *p); /* 0 until it is open */
 /* Bytes of batches from offset to the end, as far as the index knows: at least what one more read would return. Allowed on a loop. */
 int64_t partition_bytes_after(struct partition *p, int64_t offset);
 
+/* The first offset of the active segment. Compaction changes no batch from there on. Allowed on a loop. */
+int64_t partition_active_start(struct partition *p);
+
 /*
  * Find the first batch that ends after `from` and after the start, and whose greatest timestamp is at least timestamp_ms. INT64_MAX: the first one with the
  * greatest timestamp of all. That timestamp may belong to a record before `from`. The batch is read as one run. ST_NOT_FOUND. Others as partition_read.

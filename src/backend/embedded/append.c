@@ -44,6 +44,7 @@ void writer_init(void *memory) {
     struct partition_writer *w = memory;
     pthread_mutex_init(&w->lock, NULL);
     partition_producers_init(&w->producers);
+    partition_pages_init(&w->pages);
     list_init(&w->queue);
     list_init(&w->unsynced);
     list_init(&w->syncing);
@@ -53,6 +54,7 @@ void writer_init(void *memory) {
 void writer_release(void *memory) {
     struct partition_writer *w = memory;
     partition_producers_release(&w->producers);
+    partition_pages_release(&w->pages);
     pthread_mutex_destroy(&w->lock);
 }
 

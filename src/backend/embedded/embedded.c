@@ -109,6 +109,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
     journal_jobs_init(&b->journal);
     refused_batches_init(&b->refused);
+    shared_pages_init(&b->pages);
     configured_groups_init(&b->configured_groups);
     defaults_init(&b->defaults);
     b->settings = *settings;
@@ -228,6 +229,7 @@ static void upkeep_run(struct embedded *b) {
         report_offsets(b, ST_IO);
     report_catalog(b);
 
+    shared_pages_trim(&b->pages);
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
     store_upkeep(b->store);
@@ -314,6 +316,7 @@ void embedded_free(struct backend *backend) {
     store_close(b->store);
     journal_jobs_release(&b->journal);
     refused_batches_release(&b->refused);
+    shared_pages_release(&b->pages);
     offset_changes_release(&b->offset_changes);
     defaults_release(&b->defaults);
     configured_groups_release(&b->configured_groups);

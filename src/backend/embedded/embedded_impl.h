@@ -10,6 +10,7 @@
 #include "backend/embedded/embedded.h"
 #include "backend/embedded/producers.h"
 #include "backend/embedded/refused_batches.h"
+#include "backend/embedded/shared_pages.h"
 #include "backend/topic_use.h"
 #include "base/histogram.h"
 #include "base/logging.h"
@@ -89,6 +90,7 @@ struct embedded {
     int disk_steps; /* of report_disk */
     struct journal_jobs journal;
     struct refused_batches refused;
+    struct shared_pages pages;
     int64_t expired_producers_count; /* since the last mem_trim; only upkeep uses this */
     _Atomic int64_t slow_until_us;   /* monotonic; until then no loop writes records */
     struct offset_changes offset_changes;
@@ -185,6 +187,7 @@ struct partition_writer {
     _Atomic int64_t failure_ms;             /* when an append last failed */
     struct cleaner_entry cleaning;
     struct partition_producers producers;
+    struct partition_pages pages;
     /* Used only by the write job: */
     bool holds_producers; /* it has their lock */
     struct topic_rules rules;

@@ -1,6 +1,7 @@
 /*
  * Reads. The parts are read one after the other on the caller's loop, as long as the data is in the page cache and already in the format that the
- * client wants. The first part that would block, and all after it, are read in the work pool.
+ * client wants. The first part that would block, and all after it, are read in the work pool. Connections that read the same newest
+ * records share them (shared_pages.h).
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
@@ -17,6 +18,7 @@ struct read_source {
     struct store_read data;
     struct bytes *records;     /* owned: the part's slices, if nothing was converted */
     struct read_out converted; /* otherwise */
+    struct page_loan *loan;    /* owned; instead of the three above, if the records are shared */
 };
 
 /* A backend_read from its first call to its release. */
@@ -35,6 +37,8 @@ static void source_drop_data(struct read_source *s) {
     mem_free(s->records);
     s->records = NULL;
     read_out_release(&s->converted);
+    page_loan_free(s->loan);
+    s->loan = NULL;
 }
 
 /* A request that has waited for records asks for permission again. Statuses as part_topic. */
@@ -101,6 +105,34 @@ static enum status part_convert(struct read_state *state, struct backend_read_pa
     return ST_OK;
 }
 
+/* Return records that other connections read as well. False: the store must be read, unless s has the data. */
+static bool part_borrow(struct read_state *state, struct backend_read_part *part, struct read_source *s,
+                        int64_t room, int64_t end, bool wait) {
+    const struct backend_read *r = state->call;
+    const struct page_request request = {
+        .partition = s->partition,
+        .pages = &writer_of(s->partition)->pages,
+        .connection = r->connection,
+        .offset = part->offset,
+        .end = end,
+        .bytes_max = room,
+        .wait = wait,
+        .is_first = r->bytes == 0,
+        .is_optional = r->bytes > 0 && room < part->bytes_max && room < LOOP_BYTES_MAX,
+    };
+    if (r->format != FORMAT_KAFKA || s->data.runs_count > 0)
+        return false;
+    s->loan = shared_pages_borrow(&state->backend->pages, &request, &s->data);
+    if (!s->loan)
+        return false;
+
+    state->misses += s->loan->size_bytes == 0 && room < part->bytes_max;
+    part->records = s->loan->slices;
+    part->records_count = s->loan->slices_count;
+    part->bytes = s->loan->size_bytes;
+    return true;
+}
+
 /* Read at most room bytes. The first batch of the whole call is returned in any case (KIP-74). */
 static enum status part_fill(struct read_state *state, struct backend_read_part *part, struct read_source *s,
                              int64_t room, bool wait) {
@@ -143,7 +175,8 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
     if (part->offset < start || part->offset > end)
         return ST_OUT_OF_RANGE;
     if (part->offset < end && (r->bytes == 0 || (room > 0 && state->misses < MISSES_MAX))) {
-        st = part_fill(state, part, s, room > 0 ? room : 0, wait);
+        room = room > 0 ? room : 0;
+        st = part_borrow(state, part, s, room, end, wait) ? ST_OK : part_fill(state, part, s, room, wait);
         if (st)
             return st;
     }
@@ -218,8 +251,10 @@ void embedded_read_release(struct backend *backend, struct backend_read *r) {
     if (!state)
         return;
     for (int32_t i = 0; i < r->parts_count; i++) {
-        if (r->parts[i].bytes > 0) /* the client got them; otherwise read_drop_records was called */
+        if (r->parts[i].bytes > 0) { /* the client got them; otherwise read_drop_records was called */
             topic_add_read(state->sources[i].topic, r->parts[i].bytes);
+            atomic_store(&writer_of(state->sources[i].partition)->pages.last_reader, r->connection);
+        }
         source_drop_data(&state->sources[i]);
         topic_unref(state->sources[i].topic);
     }
