@@ -182,10 +182,12 @@ class Loads:
 
     def groups(self, job: Job) -> Run:
         """The median time from a steady writer to the consumers. The base for the bytes is one consumer."""
-        run, traffic = self.steady_groups(job, job.row.readers)
+        run, base = self.steady_groups(job, 1)
         if job.row.readers == 1:
             return run
-        return replace(run, iggy_excess=traffic.bytes / self.steady_groups(job, 1)[1].bytes)
+
+        run, traffic = self.steady_groups(job, job.row.readers)
+        return replace(run, iggy_excess=traffic.bytes / base.bytes)
 
     def idle(self, job: Job) -> Run:
         """The traffic while nothing is written, and then the mean delay of records from another gateway."""

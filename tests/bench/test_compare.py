@@ -202,6 +202,12 @@ def test_several_readers_get_the_newest_records(rounds: Rounds, load: str, monke
     assert run.value > 0
 
 
+@pytest.mark.parametrize("server", ["log", "bridge"])
+def test_a_start_has_a_time_and_a_resident_size(rounds: Rounds, server: str) -> None:
+    run = rounds.loads.run(Job(START, rounds.subjects[server], [], 0))
+    assert run.value > 0 and run.memory_mb > 1
+
+
 def test_servers_take_turns_and_a_failure_spares_the_others(rounds: Rounds, monkeypatch) -> None:
     order = []
 
