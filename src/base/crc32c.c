@@ -117,7 +117,9 @@ VECTORS static uint32_t crc32c_vectors(uint32_t crc, const void *ptr, size_t len
     }
 
     /* The block includes the first state, so its own CRC begins with a state of zero. */
-    return crc32c_hardware(crc32c_hardware(~0U, block, BLOCK_BYTES), p, len);
+    const uint32_t so_far = crc32c_hardware(~0U, block, BLOCK_BYTES);
+    _mm256_zeroupper(); /* gcc 12 leaves it out here; without it, later SSE code is slow on some CPUs */
+    return crc32c_hardware(so_far, p, len);
 }
 #endif
 
