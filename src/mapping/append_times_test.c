@@ -34,8 +34,7 @@ static enum status message_add(struct message_map *map, size_t offset, int64_t b
     return st;
 }
 
-static size_t check_batches(struct bytes left) {
-    size_t offset = 0;
+static size_t check_batches(struct bytes left, size_t offset) {
     while (left.len > 0) {
         struct batch batch;
         CHECK_EQ(batch_read(left, &batch), ST_OK);
@@ -54,14 +53,17 @@ TEST(each_append_time_gets_a_batch_within_any_size_limit) {
     struct scratch out = {0};
     size_t count = 0;
     for (int64_t bytes_max = 0; bytes_max < 400; bytes_max++) {
-        message_map_init(&map, &out, 0, false);
-        for (count = 0; count < COUNT_OF(append_times) && !message_add(&map, count, bytes_max);)
-            count++;
+        for (count = 0; count < COUNT_OF(append_times);) {
+            const size_t first = count;
+            message_map_init(&map, &out, (int64_t)first, false);
+            while (count < COUNT_OF(append_times) && !message_add(&map, count, bytes_max))
+                count++;
 
-        struct bytes batches = BYTES_NULL;
-        CHECK_EQ(message_map_finish(&map, &batches), ST_OK);
-        CHECK_EQ(check_batches(batches), count);
-        CHECK(count == 1 || batches.len <= bytes_max);
+            struct bytes batch = BYTES_NULL;
+            CHECK_EQ(message_map_finish(&map, &batch), ST_OK);
+            CHECK_EQ(check_batches(batch, first), count);
+            CHECK(count == first + 1 || batch.len <= bytes_max);
+        }
     }
 
     CHECK_EQ(count, COUNT_OF(append_times));

@@ -32,7 +32,6 @@ void message_map_init(struct message_map *m, struct scratch *out, int64_t from_o
     m->next_offset = from_offset;
     m->skip = skip;
     m->begun = false;
-    m->earlier.len = 0;
 }
 
 static enum status headers_reserve(struct message_map *m, size_t count) {
@@ -257,10 +256,13 @@ static enum status record_add(struct message_map *m, const struct mapped_record 
                               int64_t bytes_max) {
     const struct batch_builder before = m->batch;
     size_t len = m->out->len;
+    bool is_first = before.records_count == 0;
+    if (!is_first && (int64_t)len + p->value.len > bytes_max)
+        return ST_OVER_BUDGET;
+
     enum status st =
         batch_builder_add(&m->batch, p->timestamp_ms, delta, p->key, p->value, m->headers, p->headers_count);
-    bool is_first = before.records_count == 0 && m->earlier.len == 0;
-    if (st == ST_TOO_BIG || (!st && !is_first && (int64_t)(m->earlier.len + m->out->len) > bytes_max)) {
+    if (st == ST_TOO_BIG || (!st && !is_first && (int64_t)m->out->len > bytes_max)) {
         m->batch = before;
         m->out->len = len;
         return ST_OVER_BUDGET;
@@ -277,21 +279,6 @@ static enum status batch_finish(struct message_map *m, struct bytes *batch_out) 
     return batch_builder_finish(&m->batch, m->base_offset, CODEC_NONE, NULL, batch_out);
 }
 
-/* Moves the batch to the earlier ones. */
-static enum status batch_set_aside(struct message_map *m) {
-    if (batch_has_offsets(m)) {
-        struct bytes batch;
-        size_t len = m->earlier.len + m->out->len;
-        if ((len > m->earlier.room && scratch_reserve(&m->earlier, len + len / 2)) || batch_finish(m, &batch))
-            return ST_NO_MEMORY;
-
-        memcpy(m->earlier.ptr + m->earlier.len, batch.ptr, (size_t)batch.len);
-        m->earlier.len = len;
-    }
-    m->begun = false;
-    return ST_OK;
-}
-
 /* All records of a batch with LogAppendTime have the same time. */
 static bool batch_suits(const struct batch_builder *batch, const struct mapped_record *p) {
     return batch->attributes & BATCH_LOG_APPEND_TIME
@@ -306,9 +293,9 @@ static enum status message_add(struct message_map *m, const struct iggy_batch *b
     if (st && (st != ST_UNMAPPABLE || !m->skip))
         return st;
     bool skipped = st == ST_UNMAPPABLE;
-    if (m->begun && !skipped && !batch_suits(&m->batch, &p) && batch_set_aside(m))
-        return ST_NO_MEMORY;
-    if (!m->begun) {
+    if (m->begun && !skipped && !batch_suits(&m->batch, &p) && batch_has_offsets(m))
+        return ST_OVER_BUDGET;
+    if (!batch_has_offsets(m)) {
         st = batch_builder_init(&m->batch, m->out, p.timestamp_ms);
         if (st)
             return st;
@@ -349,23 +336,23 @@ __attribute__((flatten, noinline)) static void plain_messages_add(struct message
             return;
 
         /* A plain record is shorter than its message. */
-        int64_t end_max = (int64_t)(m->earlier.len + m->out->len) + (next.at - it->at);
+        int64_t end_max = (int64_t)m->out->len + (next.at - it->at);
         if (end_max > bytes_max ||
             batch_builder_add(&m->batch, message_time_ms(b, &in), (int32_t)delta, key, in.payload, NULL, 0))
             return;
-        assert((int64_t)(m->earlier.len + m->out->len) <= end_max);
+        assert((int64_t)m->out->len <= end_max);
 
         m->next_offset = (int64_t)offset + 1;
         *it = next;
     }
 }
 
-enum status message_map_add(struct message_map *m, const struct iggy_batch *b, int64_t bytes_max) {
-    struct iggy_messages_iter it;
+enum status message_map_add_rest(struct message_map *m, const struct iggy_batch *b,
+                                 struct iggy_messages_iter *rest, int64_t bytes_max) {
+    struct iggy_messages_iter it = *rest;
     struct iggy_message in;
     enum status st;
-    iggy_messages_init(&it, b);
-    while ((st = iggy_messages_next(&it, &in)) == ST_OK) {
+    for (; (st = iggy_messages_next(&it, &in)) == ST_OK; *rest = it) {
         uint64_t offset = b->base_offset + in.offset_delta;
         if (b->base_offset > INT64_MAX || offset >= INT64_MAX)
             return ST_BAD_RECORD;
@@ -379,26 +366,22 @@ enum status message_map_add(struct message_map *m, const struct iggy_batch *b, i
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+enum status message_map_add(struct message_map *m, const struct iggy_batch *b, int64_t bytes_max) {
+    struct iggy_messages_iter it;
+    iggy_messages_init(&it, b);
+    return message_map_add_rest(m, b, &it, bytes_max);
+}
+
 enum status message_map_finish(struct message_map *m, struct bytes *batch_out) {
     if (m->headers_room > HEADERS_KEPT_MAX) {
         mem_free(m->headers);
         m->headers = NULL;
         m->headers_room = 0;
     }
-    if (m->earlier.len == 0)
-        return batch_has_offsets(m) ? batch_finish(m, batch_out) : ST_NOT_FOUND;
-    if (batch_set_aside(m))
-        return ST_NO_MEMORY;
-
-    scratch_release(m->out);
-    *m->out = m->earlier;
-    m->earlier = (struct scratch){0};
-    *batch_out = (struct bytes){m->out->ptr, (int32_t)m->out->len};
-    return ST_OK;
+    return batch_has_offsets(m) ? batch_finish(m, batch_out) : ST_NOT_FOUND;
 }
 
 void message_map_release(struct message_map *m) {
     mem_free(m->headers);
-    scratch_release(&m->earlier);
     *m = (struct message_map){0};
 }

@@ -15,9 +15,7 @@ struct message_map {
     int64_t skipped_count; /* messages that are no records; init does not reset it */
     bool skip;
     bool begun;
-    /* Messages with LogAppendTime get a batch for each time, so the result can be several batches. */
-    bool marks_append_times;
-    struct scratch earlier;        /* owned; the batches before the one in out */
+    bool marks_append_times;       /* messages with LogAppendTime need a batch for each time */
     struct record_header *headers; /* owned; of one record */
     size_t headers_room;
 };
@@ -32,13 +30,17 @@ void message_map_init(struct message_map *m, struct scratch *out, int64_t from_o
 /*
  * Adds the messages of one batch. Its checksums are not checked. Batches must come in the order of their offsets.
  * bytes_max       size limit of the Kafka batch; its first record may exceed it (KIP-74)
- * ST_OVER_BUDGET  the next message would exceed bytes_max, or 2^31 offsets
+ * ST_OVER_BUDGET  the next message would exceed bytes_max or 2^31 offsets, or needs another batch for its time
  * ST_UNMAPPABLE   the next message is no record; not with skip
  * ST_BAD_RECORD   b is malformed, or its offsets exceed 2^63
  * ST_NO_MEMORY    the same batch may be added again
  * After an error, the messages before it are in the batch. After errors other than ST_NO_MEMORY, only message_map_finish may follow.
  */
 enum status message_map_add(struct message_map *m, const struct iggy_batch *b, int64_t bytes_max) MUST_USE;
+
+/* The same for the messages of b from `rest` on. That stays before the first message that was not added. */
+enum status message_map_add_rest(struct message_map *m, const struct iggy_batch *b,
+                                 struct iggy_messages_iter *rest, int64_t bytes_max) MUST_USE;
 
 /*
  * The uncompressed batch, at the offset of its first message (E-13). It has no records if all messages were skipped, so that readers continue

@@ -4,8 +4,9 @@
 
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/commits.h"
-#include "backend/iggy/fetch/long_waits.h"
-#include "backend/iggy/fetch/prefetch.h"
+#include "backend/iggy/fetch/ends.h"
+#include "backend/iggy/fetch/fetch_loop.h"
+#include "backend/iggy/fetch/page_cache.h"
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
 #include "backend/iggy/groups/offsets_topic.h"
@@ -66,8 +67,14 @@ static const struct backend_ops iggy_ops = {
 
 /* ---- loops ---- */
 
+static void loop_on_reads_stopped(struct op *op) {
+    loop_call_end(&container_of(op, struct bridge_loop, reads_stopped)->bridge->closed);
+}
+
 static void loop_on_router_stopped(struct op *op) {
-    loop_call_end(&container_of(op, struct bridge_loop, router_stopped)->bridge->closed);
+    struct bridge_loop *l = container_of(op, struct bridge_loop, router_stopped);
+    op_init(&l->reads_stopped, l->loop, loop_on_reads_stopped);
+    fetch_loop_stop(l->fetch, &l->reads_stopped);
 }
 
 static void loop_on_stop(struct op *op) {
@@ -75,8 +82,6 @@ static void loop_on_stop(struct op *op) {
     l->stopping = true;
     producer_ids_stop(&l->bridge->producer_ids, l);
     producers_stop(l->producers);
-    prefetcher_stop(l->prefetcher);
-    long_waits_stop(l);
     offsets_topic_stop(l->bridge->offsets_topic, l);
     settings_log_stop(l->bridge->settings_log, l);
     op_init(&l->router_stopped, l->loop, loop_on_router_stopped);
@@ -86,10 +91,7 @@ static void loop_on_stop(struct op *op) {
 static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct loop *loop) {
     l->bridge = b;
     l->loop = loop;
-    list_init(&l->watches);
     list_init(&l->topic_commits);
-    for (size_t i = 0; i < LONG_WAIT_BUCKETS; i++)
-        list_init(&l->long_waits[i]);
     const struct iggy_router_settings router = {.loop = loop,
                                                 .cluster = b->settings.cluster,
                                                 .username = b->settings.username,
@@ -103,7 +105,7 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
     if (!st)
         st = external_offsets_new(&l->external_offsets);
     if (!st)
-        st = prefetcher_new(l, &l->prefetcher);
+        st = fetch_loop_new(l, &l->fetch);
     if (!st)
         st = listings_new(l, &l->listings);
     if (!st)
@@ -158,6 +160,8 @@ static enum status bridge_build(struct bridge *b) {
         st = budget_new(ANSWERS_BYTES, &b->answers);
     if (!st)
         st = ends_new(&b->ends);
+    if (!st)
+        st = page_cache_new(&b->pages);
     if (!st)
         st = seen_producers_new(&b->seen_producers);
     if (!st)
@@ -241,7 +245,7 @@ void iggy_backend_free(struct backend *backend) {
         struct bridge_loop *l = &b->per_loop[i];
         producers_free(l->producers);
         external_offsets_free(l->external_offsets);
-        prefetcher_free(l->prefetcher);
+        fetch_loop_free(l->fetch);
         metadata_cache_free(l->metadata);
         listings_free(l->listings);
         feed_free(l->feed);
@@ -254,6 +258,7 @@ void iggy_backend_free(struct backend *backend) {
     commits_free(b->commits);
     mem_free(b->per_loop);
     ends_free(b->ends);
+    page_cache_free(b->pages);
     seen_producers_free(b->seen_producers);
     turns_free(b->turns);
     budget_free(b->decoding);

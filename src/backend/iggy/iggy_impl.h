@@ -28,19 +28,18 @@
 
 #define CALL_MS           ((int64_t)15000) /* one request to the server, including the time to connect (F-1) */
 #define METADATA_FRESH_MS ((int64_t)100)   /* cached metadata may be this old (D2-50) */
-#define LONG_WAIT_BUCKETS 64
-#define FETCH_TURNS       1024
 
-struct prefetcher;
 struct bridge_loop;
 struct cluster_log;
 struct commits;
 struct ends;
 struct feed;
+struct fetch_loop;
 struct group_renewal;
 struct listings;
 struct external_offsets;
 struct offsets_topic;
+struct page_cache;
 struct producers;
 struct seen_producers;
 struct metadata_cache;
@@ -66,6 +65,7 @@ struct bridge {
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
     struct budget *answers;
     struct ends *ends;                   /* owned; fetch/ends.h */
+    struct page_cache *pages;            /* owned; fetch/page_cache.h */
     struct cluster_log *log;             /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
     struct commits *commits;             /* owned; commits/commits.h. NULL without CLUSTER=on */
     struct settings_log *settings_log;   /* owned; settings/settings_log.h */
@@ -89,18 +89,13 @@ struct bridge_loop {
     struct iggy_router *router;
     struct producers *producers;               /* producers.h: the connections that send (G-1) */
     struct metadata_cache *metadata;           /* topic_metadata.h */
-    struct prefetcher *prefetcher;             /* prefetch.h: the next pages of consumers */
+    struct fetch_loop *fetch;                  /* fetch_loop.h */
     struct listings *listings;                 /* listing.h: lists of all topics */
     struct feed *feed;                         /* feed.h: whether topics have changed */
     struct external_offsets *external_offsets; /* external_offsets.h */
     struct link topic_commits;                 /* groups/offsets_topic.c: in the order of the calls */
-    struct link long_waits[LONG_WAIT_BUCKETS]; /* long_waits.c, by topic id */
-    int32_t long_waits_count;                  /* in all buckets */
-    uint32_t fetch_turns[FETCH_TURNS];         /* fetch.c, by connection */
-    struct link watches;                       /* watch.c: those that wait by metadata */
-    _Atomic int32_t watches_count;             /* read by other loops */
     bool stopping;                             /* no connection is made any more */
-    struct op stop_op, router_stopped;
+    struct op stop_op, router_stopped, reads_stopped;
 };
 
 static inline struct bridge *bridge_of(struct backend *b) {

@@ -24,7 +24,6 @@ struct partition_end {
     struct known_end known;
     int64_t stored, stored_us;   /* the highest end that a read or a write has shown, and since when */
     int64_t lower_us;            /* since then, all reads have shown less than the known end; 0: no */
-    int64_t lowered_us;          /* answers to earlier requests do not count */
     int64_t written, written_us; /* the first offset of the last END_WRITE, and when it was sent */
     int64_t mark;                /* the offset of a message that was read, */
     uint64_t mark_us;            /* and the server's time of it; 0: no message was read */
@@ -90,7 +89,7 @@ static void history_begin(struct partition_end *p, int64_t kept) {
     p->history++;
     p->lost = before > p->lost ? before : p->lost;
     p->kept = p->stored = kept;
-    p->known = (struct known_end){.offset = kept};
+    p->known = (struct known_end){.offset = kept, .lowered_us = p->known.lowered_us};
     p->mark = p->lower_us = 0;
     p->mark_us = 0;
 }
@@ -118,8 +117,9 @@ static struct partition_end *partition_lock(struct ends *e, const struct topic_m
     p->key = key;
     if (m->requested_ms > p->metadata_ms)
         p->metadata_ms = m->requested_ms;
-    if (m->requested_ms * 1000 >= p->lowered_us && metadata_end(seen) > p->known.offset) {
+    if (m->requested_ms * 1000 >= p->known.lowered_us && metadata_end(seen) > p->known.offset) {
         p->known.offset = metadata_end(seen);
+        p->known.found_us = m->requested_ms * 1000;
         p->lower_us = 0;
     }
     return p;
@@ -168,10 +168,13 @@ static bool partition_take(struct partition_end *p, const struct end_report *r) 
     if (is_new)
         history_begin(p, r->source == END_WRITE ? r->first : r->end);
     if (is_lower)
-        p->lowered_us = r->now_us;
+        p->known.lowered_us = r->now_us;
 
     if (is_lower || r->end >= p->known.offset) {
-        p->known = (struct known_end){r->end, r->now_us};
+        if (r->end > p->known.offset && r->source != END_WRITE && r->source != END_MAYBE_REPEAT)
+            p->known.found_us = r->now_us;
+        p->known.offset = r->end;
+        p->known.checked_us = r->now_us;
         p->lower_us = 0;
     }
     if (r->end > p->stored) {
@@ -194,7 +197,7 @@ int64_t ends_report(struct ends *e, const struct topic_metadata *m, int32_t part
     assert(report->end >= 0 && report->asked_us <= report->now_us);
     struct partition_end spare, *p = partition_lock(e, m, partition, &spare);
     int64_t before = p->known.offset;
-    bool is_lower = report->asked_us >= p->lowered_us && partition_take(p, report);
+    bool is_lower = report->asked_us >= p->known.lowered_us && partition_take(p, report);
     int64_t end = p->known.offset;
     pthread_mutex_unlock(&e->lock);
 
@@ -253,7 +256,7 @@ static enum status reader_check(struct ends *e, const struct partition_end *p, c
     has_waited |= reader_note(e, p, reader_key(p, 0, (uint64_t)r->offset), r) >= 2 * r->wait_us;
 
     /* Long after a loss, the new history may have reached the offset without a late copy showing it. */
-    bool was_lost = r->offset <= p->lost && (r->is_exact || r->now_us - p->lowered_us < END_PRIMARY_US);
+    bool was_lost = r->offset <= p->lost && (r->is_exact || r->now_us - p->known.lowered_us < END_PRIMARY_US);
     return r->is_final || was_lost || (has_waited && p->known.offset > 1) ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
 }
 

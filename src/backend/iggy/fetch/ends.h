@@ -33,6 +33,8 @@ void ends_free(struct ends *e); /* takes NULL */
 struct known_end {
     int64_t offset;     /* after the last message */
     int64_t checked_us; /* when a read or a write has last confirmed it; 0: never */
+    int64_t found_us;   /* when it has last risen without a write of this gateway; 0: never */
+    int64_t lowered_us; /* when it has last gone back; 0: never. Answers to earlier requests do not count */
 };
 
 /* The counters of the metadata can raise the end. Here and below, m must have the partition. */

@@ -1,13 +1,12 @@
 /*
- *   iggy_read_op -> round_ask: topic_regroup, read_topic_begin -> read_topic_done -> reading_convert
- *                       ^------------- a primary has moved ------------+
+ *   iggy_read_op -> read_topic_ask -> read_part_claim -> read_part_move .. -> reading_rest -> reading_respond
  *
- * In a cluster, a round waits only briefly for the other groups once one has its answer. Their requests go
- * on, and serve a later round or the client's next Fetch.
+ * In a cluster, a round waits only briefly for the other parts once one has its answer. Their reads go on, and
+ * serve a later round or the client's next Fetch.
  */
 #include "backend/coordination.h"
-#include "backend/iggy/fetch/ends.h"
-#include "backend/iggy/fetch/long_waits.h"
+#include "backend/iggy/fetch/reads.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
@@ -17,223 +16,162 @@
 #define PATIENCE_MS      100
 #define PATIENCE_LONG_MS 1000
 
-/* ---- groups ---- */
+/* ---- states ---- */
 
-/* Adds a group before `place`. The caller fills in the targets. NULL: no memory. */
-static struct read_topic *topic_add(struct reading *r, struct link *place, int32_t count) {
-    struct read_topic *t = mem_take_zeroed(1, sizeof *t + (size_t)count * sizeof t->parts[0]);
-    if (!t)
-        return NULL;
+static void round_on_patience(struct timer *timer);
 
-    t->loop = r->loop;
-    t->reading = r;
-    t->connection = r->call->connection;
-    t->parts_count = count;
-    for (int32_t i = 0; i < count; i++)
-        t->parts[i].topic = t;
-
-    list_push_tail(place, &t->link);
-    r->topics_count++;
-    return t;
+/* Without memory for the timer, the deadlines of the requests end the round. */
+static void round_limit_wait(struct reading *r, int64_t due_ms) {
+    if (r->patience.place == 0 || due_ms < r->patience.due_ms)
+        (void)!timer_set(loop_timers(r->loop->loop), &r->patience, round_on_patience, due_ms);
 }
 
-static bool same_topic(const struct backend_read_part *a, const struct backend_read_part *b) {
-    if (a->topic.len < 0 || b->topic.len < 0)
-        return a->topic.len < 0 && b->topic.len < 0 && uuid_equal(&a->id, &b->id);
-    return str_equal(a->topic, b->topic);
+/* Polls of a topic all go to one node, so they are late only together. */
+static void round_on_answer(struct reading *r, const struct read_part *p) {
+    const struct read_topic *t = p->topic;
+    if (p->status || r->is_served || (t->asking > 0 && !metadata_fetches(t->metadata)))
+        return;
+
+    r->is_served = true;
+    if (iggy_cluster_nodes_count(r->loop->bridge->settings.cluster) > 1)
+        round_limit_wait(r,
+                         loop_now_ms(r->loop->loop) + (r->call->comes_back ? PATIENCE_MS : PATIENCE_LONG_MS));
 }
 
-/* Adjacent parts of one topic begin as one group. False: no memory. */
-static bool reading_fill(struct reading *r) {
-    const struct backend_read *call = r->call;
-    for (int32_t first = 0, count; first < call->parts_count; first += count) {
-        const struct backend_read_part *parts = &call->parts[first];
-        count = 1;
-        while (first + count < call->parts_count && count < (int32_t)IGGY_FETCH_PARTITIONS_MAX &&
-               same_topic(parts, &parts[count]))
-            count++;
+void read_part_move(struct read_part *p, enum part_state to) {
+    static const bool is_legal[PART_STATES][PART_STATES] = {
+        [PART_IDLE] = {[PART_ASKING] = true, [PART_LISTENING] = true},
+        [PART_ASKING] = {[PART_LATE] = true, [PART_ANSWERED] = true},
+        [PART_LATE] = {[PART_ANSWERED] = true},
+        [PART_ANSWERED] = {[PART_IDLE] = true},
+        [PART_LISTENING] = {[PART_IDLE] = true},
+    };
+    ASSERT_ALWAYS(is_legal[p->state][to]);
 
-        struct read_topic *t = topic_add(r, &r->topics, count);
-        if (!t)
-            return false;
-        t->by_id = parts->topic.len < 0;
-        for (int32_t i = 0; i < count; i++)
-            *(struct read_target *)&t->parts[i] = (struct read_target){.index = first + i,
-                                                                       .partition = parts[i].partition,
-                                                                       .bytes_max = parts[i].bytes_max,
-                                                                       .offset = parts[i].offset};
+    struct reading *r = p->topic->reading;
+    const int32_t change = (to == PART_ASKING) - (p->state == PART_ASKING);
+    p->topic->asking += change;
+    r->asking += change;
+    p->state = to;
 
-        struct topic_metadata *known = metadata_cached(r->loop, parts->topic, &parts->id);
-        if (known && !facts_may((struct topic_use){call->user, ACTION_POLL}, &known->facts)) {
-            metadata_ref(known);
-            t->metadata = known;
-        }
+    if (to == PART_ANSWERED && r->in_round)
+        round_on_answer(r, p);
+    else if (to == PART_ANSWERED && r->watch)
+        watch_on_answer(r->watch);
+}
+
+/* ---- a round ---- */
+
+void reading_rest(struct reading *r) {
+    if (!r->in_round || r->asking > 0)
+        return;
+
+    r->in_round = false;
+    timer_clear(loop_timers(r->loop->loop), &r->patience);
+    reading_respond(r);
+}
+
+static void round_on_patience(struct timer *timer) {
+    struct reading *r = container_of(timer, struct reading, patience);
+    const bool is_overdue = timer->due_ms >= r->call->deadline_ms;
+    for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        if (p->state != PART_ASKING || (!is_overdue && !p->topic->metadata))
+            continue;
+        p->is_overdue = is_overdue;
+        read_part_move(p, PART_LATE);
     }
-    return true;
-}
 
-/* Moves the parts with another primary than the first one to a new group, which follows t. */
-static void topic_split(struct read_topic *t) {
-    int32_t primary = t->parts[0].primary, others = 0, kept = 0, moved = 0;
-    for (int32_t i = 0; i < t->parts_count; i++)
-        others += t->parts[i].primary != primary;
-
-    struct read_topic *rest = topic_add(t->reading, t->link.next, others);
-    if (!rest)
-        return; /* the node will refuse them */
-    rest->by_id = t->by_id;
-    rest->tries = t->tries;
-    rest->metadata = t->metadata;
-    metadata_ref(t->metadata);
-
-    for (int32_t i = 0; i < t->parts_count; i++) {
-        struct read_part *to = t->parts[i].primary == primary ? &t->parts[kept++] : &rest->parts[moved++];
-        *(struct read_target *)to = *(const struct read_target *)&t->parts[i];
-    }
-    t->parts_count = kept;
-}
-
-/* Gives an idle group one primary. Returns it, or the group of an earlier Fetch that has taken its place. */
-static struct read_topic *topic_regroup(struct read_topic *t) {
-    assert(t->state == TOPIC_IDLE);
-    if (!t->metadata)
-        return t;
-
-    if (!read_topic_find_primaries(t))
-        topic_split(t);
-    return long_wait_resume(t);
+    if (r->asking > 0)
+        round_limit_wait(r, r->call->deadline_ms);
+    reading_rest(r);
 }
 
 /* The parts that are known to have messages. */
 static int32_t topic_backlogs(const struct read_topic *t) {
     int32_t count = 0;
-    for (int32_t i = 0; t->state != TOPIC_WAITING && i < t->parts_count; i++) {
-        const struct read_part *p = &t->parts[i];
-        if (read_part_exists(p) &&
-            p->offset < ends_get(t->loop->bridge->ends, t->metadata, p->partition).offset)
-            count++;
-    }
+    for (const struct read_part *p = t->parts; p < t->parts + t->parts_count; p++)
+        count += read_part_exists(p) && p->call->offset < read_part_end(p).offset;
     return count;
 }
 
-/* ---- a round ---- */
-
 /*
- * The groups that are known to have messages share the response. FetchMessages is sent for the others, too,
- * so it gets at most twice the equal share. A group's weight is its number of parts with messages (D2-4).
+ * The topics that are known to have messages share the response. FetchMessages is sent for the others, too,
+ * so it gets at most twice the equal share. A topic's weight is its number of parts with messages (D2-4).
  */
-static int64_t round_share(const struct read_topic *t, int32_t backlogs, int32_t backlog_parts) {
-    const struct reading *r = t->reading;
+static int64_t round_share(const struct reading *r, int32_t weight, int32_t backlogs, int32_t backlog_parts) {
     int32_t shares = r->loop->bridge->version >= IGGY_0_12_1 ? (r->topics_count + 1) / 2 : 1;
     shares = shares > backlogs ? shares : backlogs;
 
     int64_t share = r->call->bytes_max / (shares > 1 ? shares : 1);
-    int32_t weight = topic_backlogs(t); /* another loop may have raised an end since the count */
-    if (weight > 0 && weight <= backlog_parts)
+    if (weight > 0)
         share = share * backlogs * weight / backlog_parts;
 
     share = share > TOPIC_BYTES_MIN ? share : TOPIC_BYTES_MIN;
     return share < r->call->bytes_max ? share : r->call->bytes_max;
 }
 
-static void round_advance(struct reading *r) {
-    assert(r->in_round && r->asking > 0);
-    if (--r->asking > 0)
-        return;
-
-    r->in_round = false;
-    timer_clear(loop_timers(r->loop->loop), &r->patience);
-    reading_convert(r);
-}
-
-static void round_on_patience(struct timer *timer) {
-    struct reading *r = container_of(timer, struct reading, patience);
-    r->asking++;
-    for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
-        if (t->state == TOPIC_ASKING && t->metadata) {
-            t->state = TOPIC_LATE;
-            r->asking--;
-        }
-    }
-    round_advance(r);
-}
-
-/* A group has its answer, so the others may delay it. Without memory for the timer, they do. */
-static void round_limit_wait(struct reading *r) {
-    struct loop *loop = r->loop->loop;
-    if (r->asking <= 1 || r->patience.place != 0 ||
-        iggy_cluster_nodes_count(r->loop->bridge->settings.cluster) == 1)
-        return;
-
-    int64_t due_ms = loop_now_ms(loop) + (r->call->comes_back ? PATIENCE_MS : PATIENCE_LONG_MS);
-    (void)!timer_set(loop_timers(loop), &r->patience, round_on_patience, due_ms);
-}
-
-static bool topic_is_served(const struct read_topic *t) {
-    for (int32_t i = 0; t->state == TOPIC_ANSWERED && i < t->parts_count; i++)
-        if (!t->parts[i].status)
-            return true;
-    return t->state == TOPIC_WAITING;
-}
-
-/* Starts all idle groups. The caller has added one to r->asking. */
-static void round_ask(struct reading *r) {
+static void round_share_bytes(struct reading *r) {
     int32_t backlogs = 0, backlog_parts = 0;
-    bool is_served = false;
-    for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
-        if (t->state == TOPIC_IDLE)
-            t = topic_regroup(t);
-        int32_t parts = topic_backlogs(t);
-        backlogs += parts > 0;
-        backlog_parts += parts;
-
-        /* A wait that the server has refused, and that is being repeated, shows nothing. */
-        if (t->state == TOPIC_WAITING && t->request.code != 0) {
-            read_topic_cancel(t);
-            r->asking++;
-        }
+    for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        t->weight = r->topics_count > 1 ? topic_backlogs(t) : 0;
+        backlogs += t->weight > 0;
+        backlog_parts += t->weight;
     }
 
-    for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
-        if (t->state == TOPIC_IDLE) {
-            t->bytes_max = round_share(t, backlogs, backlog_parts);
-            r->asking++;
-            read_topic_begin(t);
-        }
-        is_served |= topic_is_served(t);
-    }
-
-    if (is_served)
-        round_limit_wait(r);
-    round_advance(r);
+    for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++)
+        t->bytes_max = t->left_bytes = round_share(r, t->weight, backlogs, backlog_parts);
 }
 
-void read_topic_done(struct read_topic *t, enum topic_state state) {
-    struct reading *r = t->reading;
-    bool was_asking = t->state == TOPIC_ASKING;
-    assert(t->state != TOPIC_IDLE && t->state != TOPIC_ANSWERED && t->polls == 0);
+static void round_begin(struct reading *r) {
+    assert(!r->in_round && !r->watch && r->asking == 0);
+    r->in_round = true;
+    r->is_served = false;
+    r->round_us = clock_us();
+    round_share_bytes(r);
 
-    t->state = t->is_canceled ? TOPIC_IDLE : state;
-    t->is_canceled = false;
-    if (t->state == TOPIC_IDLE)
-        read_topic_drop_answer(t);
-
-    if (!r) {
-        long_wait_on_done(t);
-    } else if (r->watch) {
-        watch_on_answer(r->watch, t);
-    } else if (r->in_round && t->state == TOPIC_IDLE) {
-        r->asking += !was_asking;
-        round_ask(r);
-    } else if (r->in_round) {
-        r->asking += !was_asking;
-        if (topic_is_served(t))
-            round_limit_wait(r);
-        round_advance(r);
+    for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        if (p->state == PART_IDLE) {
+            p->is_due = true;
+            p->tries = 0;
+            *(struct read_outcome *)p = (struct read_outcome){.end = -1};
+            read_part_move(p, PART_ASKING);
+        }
     }
+    for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (p->state == PART_ANSWERED)
+            round_on_answer(r, p);
+
+    for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        t->refreshed = false;
+        t->began_ms = loop_now_ms(r->loop->loop);
+        if (t->asking > 0)
+            read_topic_ask(t);
+    }
+
+    if (r->asking > 0)
+        round_limit_wait(r, r->call->deadline_ms);
+    reading_rest(r);
 }
 
-/* ---- the call ---- */
+/* ---- life ---- */
+
+static void reading_free(struct reading *r) {
+    for (int32_t i = 0; i < r->parts_count; i++)
+        chunk_list_release(&r->parts[i].claim.chunks);
+    for (int32_t i = 0; i < r->topics_count; i++)
+        metadata_unref(r->topics[i].metadata);
+    mem_free(r->topics);
+    mem_free(r);
+}
+
+bool reading_resume(struct reading *r) {
+    assert(r->pending > 0);
+    if (--r->pending > 0 || r->call)
+        return r->call != NULL;
+
+    reading_free(r);
+    return false;
+}
 
 void iggy_read_release_op(struct backend *backend, struct backend_read *call) {
     (void)backend;
@@ -243,52 +181,96 @@ void iggy_read_release_op(struct backend *backend, struct backend_read *call) {
 
     assert(!r->in_round && !r->watch);
     reading_drop_records(r);
-    for (struct link *l; (l = list_pop_head(&r->topics));)
-        long_wait_leave(container_of(l, struct read_topic, link));
-    mem_free(r);
+    for (int32_t i = 0; i < r->parts_count; i++) {
+        read_part_leave(&r->parts[i]);
+        r->parts[i].call = NULL;
+    }
+    for (int32_t i = 0; i < r->topics_count; i++)
+        op_cancel(&r->topics[i].lookup.op);
+
+    r->call = NULL;
     call->backend_state = NULL;
+    if (r->pending == 0)
+        reading_free(r);
 }
 
-/* Sets call->backend_state, unless there is no memory. */
-static void reading_new(struct backend *backend, struct backend_read *call) {
-    struct reading *r = mem_take_zeroed(1, sizeof *r + (size_t)call->parts_count * sizeof r->results[0]);
-    if (!r)
-        return;
+static bool same_topic(const struct backend_read_part *a, const struct backend_read_part *b) {
+    if (a->topic.len < 0 || b->topic.len < 0)
+        return a->topic.len < 0 && b->topic.len < 0 && uuid_equal(&a->id, &b->id);
+    return str_equal(a->topic, b->topic);
+}
+
+/* The number of parts from `first` on that one FetchMessages can ask for. */
+static int32_t topic_length(const struct backend_read *call, int32_t first) {
+    int32_t count = 1;
+    while (first + count < call->parts_count && count < (int32_t)IGGY_FETCH_PARTITIONS_MAX &&
+           same_topic(&call->parts[first], &call->parts[first + count]))
+        count++;
+    return count;
+}
+
+static void topic_add(struct reading *r, int32_t count) {
+    struct backend_read_part *call = &r->call->parts[r->parts_count];
+    struct read_topic *t = &r->topics[r->topics_count++];
+    t->reading = r;
+    t->parts = &r->parts[r->parts_count];
+    t->parts_count = count;
+    t->by_id = call->topic.len < 0;
+    for (int32_t i = 0; i < count; i++) {
+        t->parts[i].topic = t;
+        t->parts[i].call = &call[i];
+    }
+    r->parts_count += count;
+
+    struct topic_metadata *known = metadata_cached(r->loop, call->topic, &call->id);
+    if (known && !facts_may((struct topic_use){r->call->user, ACTION_POLL}, &known->facts)) {
+        metadata_ref(known);
+        t->metadata = known;
+    }
+}
+
+/* NULL: no memory. */
+static struct reading *reading_new(struct backend *backend, struct backend_read *call) {
+    size_t topics_count = 0;
+    for (int32_t first = 0; first < call->parts_count; first += topic_length(call, first))
+        topics_count++;
+
+    struct reading *r = mem_take_zeroed(1, sizeof *r + (size_t)call->parts_count * sizeof r->parts[0]);
+    struct read_topic *topics = mem_take_zeroed(topics_count + 1, sizeof *topics);
+    if (!r || !topics) {
+        mem_free(r);
+        mem_free(topics);
+        return NULL;
+    }
 
     r->loop = bridge_here(bridge_of(backend));
     r->call = call;
+    r->topics = topics;
+    r->arrived_us = clock_us();
 
     /* With an epoch, clients check their position at a new leader. An older release may ask a late copy then. */
     struct coordination *c = backend->coordination;
     r->leader_epoch = !coordination_is_cluster(c) || c->gateways(c).has_epochs ? 0 : -1;
-    list_init(&r->topics);
-    call->backend_state = r;
-    if (!reading_fill(r))
-        iggy_read_release_op(backend, call);
+    while (r->parts_count < call->parts_count)
+        topic_add(r, topic_length(call, r->parts_count));
+    return r;
 }
 
 void iggy_read_op(struct backend *backend, struct backend_read *call) {
     op_start(&call->op, NULL);
     if (!call->backend_state)
-        reading_new(backend, call);
+        call->backend_state = reading_new(backend, call);
 
-    struct reading *r = call->backend_state;
-    if (!r) {
-        for (int32_t i = 0; i < call->parts_count; i++) {
-            struct backend_read_part *p = &call->parts[i];
-            p->status = ST_UNAVAILABLE;
-            p->high_watermark = p->start_offset = -1;
-        }
-        op_complete(&call->op, ST_OK);
+    if (call->backend_state) {
+        reading_drop_records(call->backend_state);
+        round_begin(call->backend_state);
         return;
     }
 
-    reading_drop_records(r);
-    r->in_round = true;
-    r->asking = 1;
-    for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
-        t->tries = 0;
-        r->asking += t->state == TOPIC_ASKING;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        struct backend_read_part *p = &call->parts[i];
+        p->status = ST_UNAVAILABLE;
+        p->high_watermark = p->start_offset = -1;
     }
-    round_ask(r);
+    op_complete(&call->op, ST_OK);
 }

@@ -1,6 +1,6 @@
 #include "backend/iggy/fetch/reader_test.h"
 
-#include "backend/iggy/fetch/reads.h"
+#include "backend/iggy/fetch/page_request.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
@@ -291,7 +291,7 @@ TEST(each_partition_has_its_own_error) { /* F */
 TEST(a_malformed_first_batch_is_an_error_and_not_a_gap) {
     uint8_t bytes[2 * (IGGY_BATCH_HEADER_BYTES + IGGY_MESSAGE_HEADER_BYTES + 1)];
     struct page_head head;
-    struct read_part part = {0};
+    struct request_part part = {0};
     for (size_t i = 0; i < 2; i++) {
         struct iggy_batch_builder b = {0};
         struct iggy_batch batch;
@@ -311,7 +311,7 @@ TEST(a_malformed_first_batch_is_an_error_and_not_a_gap) {
     const struct message_page page = {.messages = {bytes, sizeof bytes}, .count = 2, .last_offset = 1};
     CHECK(page_head(&page, &head));
     bytes[IGGY_BATCH_HEADER_BYTES + IGGY_MESSAGE_HEADER_BYTES - 1] = 1; /* is always 0 */
-    read_part_answer(&part, &page);
+    request_part_answer(&part, &page);
     CHECK_EQ(part.status, ST_REFUSED);
 }
 

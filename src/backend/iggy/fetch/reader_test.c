@@ -118,22 +118,31 @@ void reader_release(struct reader *r) {
 
 /* ---- what came ---- */
 
+/* The offsets and the number of records of all batches together. */
 static bool part_batch(const struct backend_read_part *p, struct batch *out) {
-    if (p->records_count == 0) {
-        CHECK_EQ(p->bytes, 0);
-        return false;
+    int64_t bytes = 0;
+    for (int32_t n = 0; n < p->records_count; n++) {
+        struct batch b;
+        CHECK_EQ(batch_read(p->records[n], &b), ST_OK);
+        CHECK_EQ(b.size_bytes, p->records[n].len);
+        bytes += b.size_bytes;
+        struct records_iter it;
+        struct record one;
+        records_iter_init(&it, b.body, b.records_count);
+        for (int32_t i = 0; i < b.records_count; i++)
+            CHECK_EQ(records_next(&it, &one), ST_OK);
+        CHECK_EQ(records_next(&it, &one), ST_NOT_FOUND);
+
+        if (n == 0) {
+            *out = b;
+            continue;
+        }
+        CHECK(b.base_offset > out->base_offset + out->last_offset_delta);
+        out->records_count += b.records_count;
+        out->last_offset_delta = (int32_t)(b.base_offset - out->base_offset) + b.last_offset_delta;
     }
-    CHECK_EQ(p->records_count, 1);
-    CHECK_EQ(p->records[0].len, p->bytes);
-    CHECK_EQ(batch_read(p->records[0], out), ST_OK);
-    CHECK_EQ(out->size_bytes, p->bytes);
-    struct records_iter it;
-    struct record one;
-    records_iter_init(&it, out->body, out->records_count);
-    for (int32_t i = 0; i < out->records_count; i++)
-        CHECK_EQ(records_next(&it, &one), ST_OK);
-    CHECK_EQ(records_next(&it, &one), ST_NOT_FOUND);
-    return true;
+    CHECK_EQ(p->bytes, bytes);
+    return p->records_count > 0;
 }
 
 int64_t part_base(const struct backend_read_part *p) {

@@ -34,7 +34,7 @@ enum status reader_watch_end(struct reader *r);
 enum status reader_watch(struct reader *r, int64_t bytes_min, int64_t wait_ms); /* both */
 void reader_cancel(struct reader *r);                                           /* the watch */
 
-/* Offset of the first record of a part's only batch, after it was checked; how many there are; -1: no batch. */
+/* Offset of the first record of a part, after its batches were checked; how many there are; -1: no batch. */
 int64_t part_base(const struct backend_read_part *p);
 int32_t part_records(const struct backend_read_part *p);
 int32_t part_last_delta(const struct backend_read_part *p);

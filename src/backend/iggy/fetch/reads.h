@@ -1,208 +1,166 @@
 /*
- * One backend_read and its backend_watch, from the first round to the release. Its parts are grouped by topic
- * and primary. Each group asks the server on its own, and may outlive the read. All runs on one loop.
+ * One backend_read and its backend_watch, from the first round to the release. It sends no request for messages
+ * itself: it takes chunks from the page cache, or waits for a read that all consumers share. All runs on one loop.
  *
- *   read.c        a round: forms the groups, and waits for them, but not for a slow node
- *   read_topic.c  a group: metadata -> [locate] -> fetch.c or poll_topic.c -> answers.c -> read_topic_done
- *   convert.c     the end of a round: messages to records
- *   watch.c       waits for more messages; the answer of a FetchMessages that has waited serves the next round
- *   long_waits.c  keeps groups from one Fetch of a client to the next
+ *   read.c        a round: waits for the parts, but not for a slow node
+ *   read_topic.c  the metadata for the parts of one topic, through lookups.c
+ *   read_part.c   the claim of one part
+ *   response.c    the end of a round: chunks to records
+ *   watch.c       waits for more messages
  */
 #ifndef BACKEND_IGGY_READS_H
 #define BACKEND_IGGY_READS_H
 
-#include "backend/iggy/fetch/topic_polls.h"
-#include "wire/compress.h"
+#include "backend/iggy/fetch/lookups.h"
+#include "backend/iggy/fetch/page_request.h"
 
-/* A known end that was confirmed this recently can stand for the answer of the primary. */
-#define END_FRESH_US ((int64_t)1000000)
-
-struct prefetch;
-struct reading;
-struct read_topic;
 struct watch;
 
-/* What must be known before an answer can be understood. */
-enum read_question { ASK_NOTHING, ASK_END, ASK_START, ASK_COUNT };
-
-/* What a client asks of one partition. */
-struct read_target {
-    int32_t index; /* in the parts of the call */
-    int32_t partition, bytes_max;
-    int32_t primary; /* iggy_router_primary */
-    int64_t offset;
-    bool ask_anyway;  /* request messages even if the metadata show none: they may be outdated */
-    bool woken;       /* a watch ended because the metadata showed messages here */
-    bool unconfirmed; /* the read after that found none, so the next watch does not trust them at once */
+/* read_part_move has the table of changes. */
+enum part_state {
+    PART_IDLE,      /* the next round asks */
+    PART_ASKING,    /* a round waits for it */
+    PART_LATE,      /* it is still asking, but no round waits for it any more */
+    PART_ANSWERED,  /* the answer serves one round */
+    PART_LISTENING, /* a watch waits at the server for its next message */
+    PART_STATES
 };
 
 struct read_part {
-    struct read_target;
+    struct read_outcome; /* of the last round; end: the known one, also with an error */
     struct read_topic *topic;
-    enum status status;
-    bool settled;  /* status is final, or the server has answered */
-    bool is_ahead; /* the server has shown an end below the offset */
-    bool is_exact; /* no copy has a higher end than that */
-    enum read_question question;
-    struct message_page page;
-    int64_t end;         /* the known end: from before the request, until the server shows one */
-    struct frame *frame; /* owned: of a page that was polled or prefetched */
-    struct poll_request poll;
-    struct iggy_get_partition_route_req place;
-    struct prefetch *prefetch; /* owned: a page in flight that this part waits for */
-    struct op prefetch_op;
-    bool sequential; /* the previous page was read a moment ago */
+    struct backend_read_part *call; /* NULL after the release */
+    enum part_state state;
+
+    struct page_claim claim;
+    struct cache_key key; /* of the claim's place, which may not be touched while it waits */
+    bool is_due;          /* it needs a claim, as soon as its topic has metadata */
+    bool is_waiting;      /* the op of its claim will run */
+    int32_t tries;        /* claims in this round */
+
+    bool ask_anyway;  /* request messages even if the known end shows none: it may be outdated */
+    bool woken;       /* a watch ended because the known end showed messages here */
+    bool unconfirmed; /* the read after that found none, so the next watch does not trust that end at once */
+    bool is_overdue;  /* it was still asking at the deadline of a round */
+
+    /* What the last response to its connection says about this offset, once read_part.c has looked. */
+    bool has_position;
+    bool is_sequential;    /* it was a moment ago */
+    bool was_late;         /* it has left this part without an answer */
+    int64_t message_bytes; /* of the messages before; 0: unknown */
+    struct page_needs needs;
+
+    struct bytes *records; /* owned; of the chunks of the claim */
+    bool is_backlog;       /* as the first of those */
 };
 
-enum topic_state {
-    TOPIC_IDLE,    /* the next round asks the server */
-    TOPIC_ASKING,  /* a round waits for it */
-    TOPIC_LATE,    /* it is still asking, but no round waits for it any more */
-    TOPIC_WAITING, /* its request waits at the server, so there are no new messages */
-    TOPIC_ANSWERED /* the answer serves one round */
-};
-
-/* Partitions of one topic that have one primary. */
+/* Adjacent parts of one topic. */
 struct read_topic {
-    struct link link; /* in reading->topics, or in a bucket of long_waits.c, or nowhere: it ends */
-    struct bridge_loop *loop;
-    struct reading *reading; /* NULL: none; then it has metadata */
-    enum topic_state state;
-    bool by_id;                      /* the client has named the topic by its id */
-    struct topic_metadata *metadata; /* a counted reference, or NULL */
-    uint64_t connection;
-    int64_t began_ms, deadline_ms;
-    int64_t bytes_max; /* its share of the response */
-    int32_t tries;     /* in this round */
-
-    bool any_age;      /* metadata of any age will do: the server detects outdated ones */
-    bool refreshed;    /* the metadata were read again in this try */
-    bool is_canceled;  /* its answer does not count */
-    bool is_long;      /* its wait may continue after the watch */
-    bool by_metadata;  /* a watch reads its metadata */
-    bool has_messages; /* in other partitions, so an empty one may only have met the limit of bytes */
-    int32_t polls;     /* requests of its parts in flight, and one more while they are started */
-
-    int64_t message_bytes; /* average size in the last answer; 0: unknown */
-    struct topic_lookup lookup;
-    struct iggy_request request;
-    struct iggy_fetch_messages_req fetch; /* partitions owned */
-    struct timer unused;                  /* long_waits.c */
+    struct reading *reading;
+    struct read_part *parts; /* in reading->parts */
     int32_t parts_count;
-    struct read_part parts[];
-};
+    int32_t asking;                  /* of them, in PART_ASKING */
+    struct topic_metadata *metadata; /* a counted reference, or NULL */
+    int64_t began_ms;                /* when it was last asked */
+    int32_t weight;                  /* in the shares of the response */
+    int64_t bytes_max, left_bytes;   /* its share of the response, and what its parts have left of that */
 
-/* The records for one part of the call. */
-struct read_result {
-    struct read_part *part; /* while a round ends; NULL: the part has no answer in it */
-    struct scratch buffer;  /* memory of batch */
-    struct bytes batch;
-    int64_t skipped_count; /* messages without a Kafka form (H-15) */
+    bool by_id;       /* the client has named the topic by its id */
+    bool any_age;     /* metadata of any age will do */
+    bool refreshed;   /* the metadata were read again in this round */
+    bool is_appended; /* this gateway has written to it during the watch, so it still exists */
+    bool by_metadata; /* a watch reads its metadata */
+    bool has_heard;   /* a wait at the server has ended, and the watch needs the next one */
+
+    struct fresh_lookup lookup;
+    struct op again; /* read_topic_ask_soon */
+    bool is_looking, is_queued;
 };
 
 struct reading {
     struct bridge_loop *loop;
-    struct backend_read *call;
-    struct link topics;
-    int32_t topics_count;
+    struct backend_read *call; /* NULL: released; it is freed when nothing is pending */
+    int32_t pending;           /* ops of its topics and parts */
+    int64_t arrived_us;
     int32_t leader_epoch; /* of all batches (D4-11) */
+
     bool in_round;
-    int32_t asking;        /* groups that the round waits for, and one more while they are started */
-    struct timer patience; /* with slow nodes */
-    struct work work;
-    struct op slice;      /* continues the conversion */
-    int32_t mapped_count; /* parts that the conversion has passed */
-    int64_t mapped_bytes; /* of their records */
-    struct watch *watch;  /* or NULL */
-    struct read_result results[];
+    int64_t round_us;      /* when the last one began */
+    int32_t asking;        /* parts that it waits for */
+    bool is_served;        /* a node has answered in it */
+    struct timer patience; /* with slow nodes, and at the deadline */
+    struct watch *watch;   /* or NULL */
+    bool has_watched;
+
+    struct read_topic *topics; /* owned */
+    int32_t topics_count, parts_count;
+    struct read_part parts[];
 };
 
-/* The group after t, or the first one for NULL. NULL: t was the last group. */
-static inline struct read_topic *reading_next(const struct reading *r, const struct read_topic *t) {
-    struct link *next = t ? t->link.next : r->topics.next;
-    return next == &r->topics ? NULL : container_of(next, struct read_topic, link);
-}
-
-/* Whether the metadata of its group have the partition. */
+/* Whether the metadata of its topic have the partition. */
 static inline bool read_part_exists(const struct read_part *p) {
     const struct topic_metadata *m = p->topic->metadata;
-    return m && p->partition >= 0 && (uint32_t)p->partition < m->partitions_count;
+    return m && p->call->partition >= 0 && (uint32_t)p->call->partition < m->partitions_count;
+}
+
+/* Of a part that exists. */
+static inline struct known_end read_part_end(const struct read_part *p) {
+    return ends_get(p->topic->reading->loop->bridge->ends, p->topic->metadata, p->call->partition);
 }
 
 /* ---- read.c ---- */
 
-/* t has nothing in flight any more, and may be freed here. state: TOPIC_ANSWERED, or TOPIC_IDLE to try again. */
-void read_topic_done(struct read_topic *t, enum topic_state state);
+/* Changes the state of a part. The change to PART_ANSWERED is told to the round or the watch. */
+void read_part_move(struct read_part *p, enum part_state to);
+
+/* Each op of a topic or part begins with this. False: the reading was released, and may be freed now. */
+bool reading_resume(struct reading *r) MUST_USE;
+
+/* And it ends with this, which may end the round. */
+void reading_rest(struct reading *r);
 
 /* ---- read_topic.c ---- */
 
-/* A round forms a group again after a primary has moved, until it has had this many tries. */
-#define READ_TRIES_MAX 6
+/* Gets metadata, and then claims for all parts that are due. */
+void read_topic_ask(struct read_topic *t);
 
-/* Asks the server for all parts. read_topic_done follows, perhaps at once. */
-void read_topic_begin(struct read_topic *t);
-/* Ends the requests of t soon. read_topic_done follows later. */
-void read_topic_cancel(struct read_topic *t);
-/* Reads the metadata again, and repeats the request. At most once in a try. */
-void read_topic_refresh(struct read_topic *t);
-/* Starts t->lookup. */
-void read_topic_look_up(struct read_topic *t, int64_t newer_than_ms, int64_t deadline_ms, op_fn *done);
-/* Takes over a reference. */
-void read_topic_set_metadata(struct read_topic *t, struct topic_metadata *metadata);
-/* Sets the primaries of all parts. False: they differ. */
-bool read_topic_find_primaries(struct read_topic *t);
-/* Ends all parts that are not settled. */
-void read_topic_fail(struct read_topic *t, enum status st);
+/* The same after the ops that are ready, so that several parts share a request. */
+void read_topic_ask_soon(struct read_topic *t);
+
+/* Returns true if the metadata of t are newer than that time now. Otherwise t->lookup runs. */
+bool read_topic_look_up(struct read_topic *t, int64_t newer_than_ms, int64_t deadline_ms, op_fn *done);
+
+/* In `done`: takes the result of the lookup, and returns its status. */
+enum status read_topic_take_lookup(struct read_topic *t);
+
+struct request_terms read_topic_terms(const struct read_topic *t);
+
+/* ---- read_part.c ---- */
+
+/* Answers a part that is due and exists, or lets it wait. A read that this loop must lead is added to `led`. */
+void read_part_claim(struct read_part *p, struct link *led);
+
 void read_part_fail(struct read_part *p, enum status st);
-/* Prepares a part for the next request. */
-void read_part_reset(struct read_part *p);
-void read_topic_drop_answer(struct read_topic *t);
-void read_topic_free(struct read_topic *t); /* with nothing in flight */
 
-/* ---- answers.c ---- */
+/* Of a part that exists. */
+struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known);
 
-/* The server has answered for a part. The request of the group or the frame of the part holds the messages. */
-void read_part_answer(struct read_part *p, const struct message_page *page);
-/* The response to a FetchMessages has no section for the part. */
-void read_part_omitted(struct read_part *p);
-/* Every part is settled. Asks what their answers leave open. read_topic_done follows, perhaps at once. */
-void read_topic_judge(struct read_topic *t);
+/* A round ends with the records of `last` and the chunks before it. NULL: with no records. */
+void read_part_served(struct read_part *p, const struct chunk *last);
 
-/* ---- convert.c ---- */
+/* Ends the wait of its claim, unless the op is under way. */
+void read_part_leave(struct read_part *p);
 
-/* Completes the call with the groups that are answered. They are idle afterwards. */
-void reading_convert(struct reading *r);
-/* The size of the messages of all groups that are answered. */
-int64_t reading_bytes(const struct reading *r);
+/* ---- response.c ---- */
+
+/* Completes the call with the parts that are answered. They are idle afterwards. */
+void reading_respond(struct reading *r);
+
 /* Releases the records, but not the answers that are kept for the next round. */
 void reading_drop_records(struct reading *r);
 
-/* ---- fetch.c: one FetchMessages for all partitions of a group, from 0.12.1 on ---- */
-
-static inline bool metadata_fetches(const struct topic_metadata *v) {
-    return v->version >= IGGY_0_12_1;
-}
-/* Requests all parts that are not settled, or uses a prefetched page. read_topic_done follows. */
-void topic_fetch(struct read_topic *t);
-
-struct fetch_terms {
-    int64_t wait_ms; /* the server waits this long for min_count messages; 0: it answers at once */
-    uint32_t min_count;
-    int64_t bytes_max;
-};
-/* Requests all parts that are not settled. read_topic_done follows later. False: no such part, or no memory. */
-bool fetch_start(struct read_topic *t, const struct fetch_terms *terms) MUST_USE;
-/* A FetchMessages for one partition that does not wait. It borrows from metadata and partition_out. */
-void fetch_one(const struct topic_metadata *metadata, uint32_t partition, int64_t offset, int64_t bytes_max,
-               struct iggy_fetch_messages_req *out, struct iggy_fetch_partition *partition_out);
-
-/* ---- poll_topic.c ---- */
-
-/* As topic_fetch, with a PollMessages for each partition. */
-void topic_poll(struct read_topic *t);
-
 /* ---- watch.c ---- */
 
-/* read_topic_done during a watch. */
-void watch_on_answer(struct watch *w, struct read_topic *t);
+/* A late part is answered during a watch. */
+void watch_on_answer(struct watch *w);
 #endif

@@ -1,80 +1,97 @@
 /*
- * Waits for records. There are two ways:
+ * Waits for records. There are two ways, and all watches share their requests:
  *
- *   at the server    a FetchMessages for each group (0.12.1) waits for messages. Its answer serves the next round of the read. If the client
- *                    waits for any record, the request may wait longer than the watch (long_waits.h).
- *   by metadata      otherwise the topic's metadata are read every 100 ms (D2-41, D2-42). An append through this gateway wakes these watches.
+ *   at the server  each part listens to a SHARED_WAIT at the known end (0.12.1). Its messages go to the page
+ *                  cache. It outlasts the watch, and serves the client's next Fetch, too (D2-42).
+ *   by metadata    otherwise all watches of a loop read the metadata at the same moments, 100 ms apart. An
+ *                  append through this gateway wakes these watches (D2-41).
  *
- *   iggy_watch_op -> topic_wait -> watch_on_answer ---------------------+-> watch_end -> [nothing in flight] watch_on_finished
- *                 -> watch_check -> watch_on_metadata ------------------+
+ *   iggy_watch_op -> topic_listen -> part_on_heard -> watch_on_review -+-> watch_end -> watch_on_finished
+ *                 -> watch_check -> watch_on_metadata -----------------+
  *
- * A partition with an error is not waited for: it would end each watch at once (D2-40). A partition that is unavailable is requested again after
- * a pause.
+ * Both ways only raise the known ends, and watch_is_met judges those. A partition with an error is not waited
+ * for: it would end each watch at once (D2-40). One that is unavailable is requested again after a pause.
  */
-#include "backend/iggy/fetch/long_waits.h"
+#include <sys/param.h>
+
+#include "backend/iggy/fetch/fetch_loop.h"
+#include "backend/iggy/fetch/reads.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define FETCH_TOPICS_MAX  4 /* for each node, in a watch whose requests end with it */
-#define FETCH_WAIT_MS_MAX ((int64_t)60000)
-#define FETCH_BYTES_MIN   ((int64_t)256 * 1024) /* of an answer */
-#define ANSWER_LATE_MS    ((int64_t)50) /* the server's answer may arrive this long after the deadline */
+#define WAIT_BYTES_MAX ((int64_t)256 * 1024) /* of the answer to a wait */
 
 /* One backend_watch. */
 struct watch {
-    struct link link; /* in loop->watches while it waits by metadata */
-    struct bridge_loop *loop;
+    struct link link; /* in fetch_loop.watches while it waits by metadata */
     struct backend_watch *call;
     struct reading *reading;
     struct timer deadline;
-    struct timer retry; /* ends the watch, so that the read asks again */
-    struct timer tick;  /* the next watch_check */
+    struct timer retry;  /* ends the watch, so that the read asks again */
+    struct timer tick;   /* the next watch_check */
+    struct timer review; /* after waits at the server have ended */
     bool ended;
     enum status outcome;
-    struct op finished; /* posted when nothing is in flight */
-    int32_t lookups;    /* in flight */
-    int32_t checks;     /* that were begun */
+    struct op finished;         /* posted when nothing is in flight */
+    int32_t lookups, listeners; /* in flight */
+    bool has_ticked;
 };
+
+/* Kafka ends a Fetch for these errors, and waits despite the others (D2-40). */
+static bool status_ends_wait(enum status st) {
+    return st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_OUT_OF_RANGE || st == ST_DENIED;
+}
 
 /* ---- the end ---- */
 
 static void watch_on_finished(struct op *op) {
     struct watch *w = container_of(op, struct watch, finished);
     struct backend_watch *call = w->call;
+    struct reading *r = w->reading;
     enum status outcome = w->outcome;
-    w->reading->watch = NULL;
+    for (int32_t i = 0; i < r->topics_count; i++)
+        r->topics[i].by_metadata = false;
+    r->watch = NULL;
     call->backend_state = NULL;
     mem_free(w);
     op_complete(&call->op, outcome);
 }
 
 static void watch_finish_if_idle(struct watch *w) {
-    if (!w->ended || w->lookups > 0 || w->finished.done) /* done: it was posted */
+    if (!w->ended || w->lookups > 0 || w->listeners > 0 || w->finished.done) /* done: it was posted */
         return;
-    op_init(&w->finished, w->loop->loop, watch_on_finished);
+    op_init(&w->finished, w->reading->loop->loop, watch_on_finished);
     loop_post(&w->finished);
 }
 
 /* The first outcome counts. */
 static void watch_end(struct watch *w, enum status outcome) {
-    struct timers *timers = loop_timers(w->loop->loop);
+    struct reading *r = w->reading;
+    struct timers *timers = loop_timers(r->loop->loop);
     if (w->ended)
         return;
     w->ended = true;
     w->outcome = outcome;
     if (link_in_list(&w->link)) {
         list_remove(&w->link);
-        atomic_fetch_sub(&w->loop->watches_count, 1);
+        atomic_fetch_sub(&r->loop->fetch->watches_count, 1);
     }
     timer_clear(timers, &w->deadline);
     timer_clear(timers, &w->retry);
     timer_clear(timers, &w->tick);
-    for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
-        if (t->state == TOPIC_WAITING && !t->is_long)
-            read_topic_cancel(t);
-        else if (t->by_metadata)
+    timer_clear(timers, &w->review);
+
+    for (struct read_topic *t = r->topics; w->lookups > 0 && t < r->topics + r->topics_count; t++)
+        if (t->by_metadata)
             op_cancel(&t->lookup.op);
+    for (struct read_part *p = r->parts; w->listeners > 0 && p < r->parts + r->parts_count; p++) {
+        if (p->state == PART_LISTENING)
+            read_part_leave(p);
+        if (p->state == PART_LISTENING && !p->is_waiting) {
+            read_part_move(p, PART_IDLE);
+            w->listeners--;
+        }
     }
     watch_finish_if_idle(w);
 }
@@ -93,110 +110,140 @@ static void watch_on_retry(struct timer *t) {
     watch_end(container_of(t, struct watch, retry), ST_OK);
 }
 
-static void watch_pause(struct watch *w, struct timer *timer, timer_fn *then) {
-    struct loop *loop = w->loop->loop;
-    if (!w->ended && timer_set(loop_timers(loop), timer, then, loop_now_ms(loop) + METADATA_FRESH_MS))
+void watch_on_answer(struct watch *w) {
+    watch_end(w, ST_OK);
+}
+
+/* A timer that is set keeps its time. */
+static void watch_set(struct watch *w, struct timer *timer, timer_fn *then, int64_t after_ms) {
+    struct loop *loop = w->reading->loop->loop;
+    if (!w->ended && timer->place == 0 &&
+        timer_set(loop_timers(loop), timer, then, loop_now_ms(loop) + after_ms))
         watch_end(w, ST_TIMED_OUT);
+}
+
+static void watch_retry_later(struct watch *w) {
+    watch_set(w, &w->retry, watch_on_retry, METADATA_FRESH_MS);
+}
+
+/* ---- what the known ends show ---- */
+
+static bool part_is_watched(const struct read_part *p) {
+    return !p->status && (p->state == PART_IDLE || p->state == PART_LISTENING);
+}
+
+/*
+ * The size of the messages that a read would return. *fails_out: whether it would fail. If the last read has
+ * contradicted the metadata, they count only after a pause, because they may stay wrong for long.
+ */
+static int64_t part_bytes(const struct watch *w, const struct read_part *p, bool *fails_out) {
+    const struct topic_metadata *m = p->topic->metadata;
+    const int64_t offset = p->call->offset;
+    if (!part_is_watched(p) || (p->unconfirmed && !w->has_ticked))
+        return 0;
+
+    const struct partition_metadata *seen = read_part_exists(p) ? &m->partitions[p->call->partition] : NULL;
+    *fails_out |= w->has_ticked && p->topic->by_metadata && (!seen || offset > metadata_end(seen));
+    const struct known_end known = seen ? read_part_end(p) : (struct known_end){0};
+    if (offset >= known.offset)
+        return 0;
+    if (w->call->bytes_min <= 1)
+        return 1;
+
+    const struct page_place from = read_part_place(p, offset, &known);
+    const struct page_size size = {.bytes = MIN(p->call->bytes_max, w->call->bytes_min),
+                                   .message_bytes = metadata_message_bytes(seen)};
+    return page_bytes_from(w->reading->loop->bridge->pages, &from, &size);
+}
+
+/* Whether there are enough messages, or an error. */
+static bool watch_is_met(const struct watch *w) {
+    struct reading *r = w->reading;
+    int64_t bytes = 0;
+    bool fails = false;
+    for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        const int64_t part = part_bytes(w, p, &fails);
+        p->woken = part > 0;
+        bytes += part;
+    }
+    return fails || (bytes > 0 && bytes >= MIN(w->call->bytes_min, r->call->bytes_max));
 }
 
 /* ---- waiting at the server ---- */
 
-/* Kafka ends a Fetch for these errors, and waits despite the others (D2-40). */
-static bool status_ends_wait(enum status st) {
-    return st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_OUT_OF_RANGE || st == ST_DENIED;
-}
+static void part_on_heard(struct op *op);
 
-/* How many messages to wait for: about bytes_min bytes, and more than the last answer had. */
-static uint32_t topic_count_min(const struct read_topic *t, int64_t bytes_min) {
-    int64_t message_bytes = t->message_bytes, last_count = 0;
-    if (bytes_min <= 1)
-        return 1;
-    if (message_bytes == 0)
-        message_bytes = metadata_message_bytes(&t->metadata->partitions[t->parts[0].partition]);
-    for (int32_t i = 0; i < t->parts_count; i++)
-        last_count += t->parts[i].status ? 0 : t->parts[i].page.count;
-    int64_t count = bytes_min / message_bytes;
-    count = count > last_count ? count : last_count + 1;
-    return (uint32_t)(count > INT32_MAX ? INT32_MAX : count);
-}
+/* Lets the server wait for the next message of each part. Returns false if that is not possible. */
+static bool topic_listen(struct watch *w, struct read_topic *t) {
+    struct reading *r = w->reading;
+    struct link led;
+    bool is_possible = true;
+    list_init(&led);
+    for (struct read_part *p = t->parts; is_possible && p < t->parts + t->parts_count; p++) {
+        is_possible = read_part_exists(p) && metadata_fetches(t->metadata) && !p->is_ahead && !p->unconfirmed;
+        if (!is_possible || p->status || p->state != PART_IDLE)
+            continue;
 
-/* A wait that ends with the watch. */
-static struct fetch_terms topic_terms(const struct watch *w, const struct read_topic *t) {
-    int64_t wait_ms = w->call->deadline_ms - loop_now_ms(w->loop->loop);
-    int64_t bytes_min = w->call->bytes_min;
-    int64_t bytes = bytes_min < t->bytes_max / 2 ? bytes_min * 2 : t->bytes_max;
-    bytes = bytes > FETCH_BYTES_MIN ? bytes : FETCH_BYTES_MIN;
-    return (struct fetch_terms){
-        .wait_ms = wait_ms < 0                   ? 0
-                   : wait_ms < FETCH_WAIT_MS_MAX ? wait_ms
-                                                 : FETCH_WAIT_MS_MAX,
-        .min_count = topic_count_min(t, bytes_min),
-        .bytes_max = bytes < t->bytes_max ? bytes : t->bytes_max,
-    };
-}
+        const struct known_end known = read_part_end(p);
+        p->claim.place = read_part_place(p, known.offset, &known);
+        p->claim.size = (struct page_size){.bytes = WAIT_BYTES_MAX};
+        op_init(&p->claim.op, r->loop->loop, part_on_heard);
+        is_possible = page_listen(r->loop->bridge->pages, &p->claim,
+                                  iggy_router_may_wait(r->loop->router) ? &led : NULL);
+        if (!is_possible)
+            break;
 
-/* Lets the server wait for messages of a group. Returns false if that is not possible. */
-static bool topic_wait(struct watch *w, struct read_topic *t) {
-    int32_t good = 0, nodes = iggy_cluster_nodes_count(w->loop->bridge->settings.cluster);
-    for (int32_t i = 0; i < t->parts_count; i++) {
-        if (!read_part_exists(&t->parts[i]) || !metadata_fetches(t->metadata))
-            return false;
-        good += !t->parts[i].status;
-    }
-    if (good == 0)
-        return true; /* there is nothing to wait for */
-
-    /* A request that waits for the next message of every part can go on after this watch. */
-    t->is_long = w->reading->call->comes_back && good == t->parts_count;
-    if ((!t->is_long && w->reading->topics_count > FETCH_TOPICS_MAX * nodes) ||
-        !iggy_router_may_wait(w->loop->router))
-        return false;
-    const struct fetch_terms terms =
-        t->is_long ? (struct fetch_terms){LONG_WAIT_MS, 1, FETCH_BYTES_MIN} : topic_terms(w, t);
-
-    read_topic_drop_answer(t);
-    for (int32_t i = 0; i < t->parts_count; i++)
-        if (!t->parts[i].status)
-            read_part_reset(&t->parts[i]);
-    t->refreshed = false;
-    t->tries = 0;
-    t->began_ms = loop_now_ms(w->loop->loop);
-    t->deadline_ms = t->began_ms + terms.wait_ms + CALL_MS;
-    t->state = fetch_start(t, &terms) ? TOPIC_WAITING : TOPIC_IDLE;
-    return t->state == TOPIC_WAITING;
-}
-
-/* Whether the server will answer a request at the deadline of the watch. */
-static bool watch_expects_answer(const struct watch *w) {
-    for (const struct read_topic *t = NULL; (t = reading_next(w->reading, t));)
-        if (t->state == TOPIC_WAITING && !t->is_long)
-            return true;
-    return false;
-}
-
-void watch_on_answer(struct watch *w, struct read_topic *t) {
-    bool ends = false, messages = false;
-    if (w->ended)
-        return; /* the next read uses the answer */
-    for (int32_t i = 0; t->state == TOPIC_ANSWERED && i < t->parts_count; i++) {
-        ends |= status_ends_wait(t->parts[i].status);
-        messages |= !t->parts[i].status && t->parts[i].page.messages.len > 0;
+        read_part_move(p, PART_LISTENING);
+        p->is_waiting = true;
+        r->pending++;
+        w->listeners++;
     }
 
-    int64_t now_ms = loop_now_ms(w->loop->loop), bytes = messages ? reading_bytes(w->reading) : 0;
-    bool in_time = now_ms < w->call->deadline_ms;
-    bool wants_more = bytes < w->call->bytes_min && bytes < t->bytes_max;
-    if (ends || messages) {
-        if (ends || !wants_more || !in_time || !topic_wait(w, t))
-            watch_end(w, ST_OK);
-    } else if (!in_time) {
-        if (!watch_expects_answer(w))
-            watch_end(w, ST_TIMED_OUT);
-    } else if (now_ms - t->began_ms >= METADATA_FRESH_MS && w->call->deadline_ms - now_ms > ANSWER_LATE_MS) {
-        watch_end(w, ST_OK); /* the next watch begins a new request */
+    struct request_terms terms = read_topic_terms(t);
+    terms.bytes_max = WAIT_BYTES_MAX;
+    terms.began_ms = loop_now_ms(r->loop->loop);
+    if (!list_empty(&led))
+        page_requests_start(&terms, &led);
+    return is_possible;
+}
+
+static void watch_on_review(struct timer *timer) {
+    struct watch *w = container_of(timer, struct watch, review);
+    const struct reading *r = w->reading;
+    if (watch_is_met(w))
+        watch_end(w, ST_OK);
+
+    for (struct read_topic *t = r->topics; !w->ended && t < r->topics + r->topics_count; t++) {
+        if (t->has_heard && !t->by_metadata && !topic_listen(w, t))
+            watch_retry_later(w);
+        t->has_heard = false;
+    }
+}
+
+/* The next round asks for a part whose wait has failed, and so finds out what the client must be told. */
+static void part_on_heard(struct op *op) {
+    struct read_part *p = container_of(op, struct read_part, claim.op);
+    const struct read_outcome *heard = &p->claim.outcome;
+    struct reading *r = p->topic->reading;
+    struct watch *w = r->watch;
+    p->is_waiting = false;
+    r->pending--;
+    w->listeners--;
+    read_part_move(p, PART_IDLE);
+
+    p->ask_anyway |= heard->status || heard->is_ahead;
+    if (status_ends_wait(heard->status) || heard->is_outdated) {
+        watch_end(w, ST_OK);
+    } else if (p->ask_anyway) {
+        watch_retry_later(w);
+    } else if (w->call->bytes_min <= 1 && heard->end > p->call->offset) {
+        p->woken = true;
+        watch_end(w, ST_OK);
     } else {
-        watch_pause(w, &w->retry, watch_on_retry);
+        p->topic->has_heard = true;
+        watch_set(w, &w->review, watch_on_review, 0);
     }
+    watch_finish_if_idle(w);
 }
 
 /* ---- waiting by metadata ---- */
@@ -204,79 +251,78 @@ void watch_on_answer(struct watch *w, struct read_topic *t) {
 static void watch_check(struct watch *w);
 
 static void watch_on_tick(struct timer *t) {
-    watch_check(container_of(t, struct watch, tick));
+    struct watch *w = container_of(t, struct watch, tick);
+    w->has_ticked = true;
+    watch_check(w);
 }
 
-/*
- * The size of the messages that a read would return. *fails_out: whether it would fail. If the last read has contradicted the metadata, they count
- * only from the second check on, because they may stay wrong for long.
- */
-static int64_t part_bytes(const struct watch *w, const struct read_part *p, bool *fails_out) {
-    const struct topic_metadata *metadata = p->topic->metadata;
-    bool first = w->checks <= 1;
-    if (p->status || (first && p->unconfirmed))
-        return 0;
-    const struct partition_metadata *seen = read_part_exists(p) ? &metadata->partitions[p->partition] : NULL;
-    *fails_out |= !first && (!seen || p->offset > metadata_end(seen));
-    if (!seen)
-        return 0;
-
-    int64_t end = ends_get(w->loop->bridge->ends, metadata, p->partition).offset;
-    int64_t bytes = metadata_bytes_from(seen, p->offset, end);
-    return bytes < p->bytes_max ? bytes : p->bytes_max;
-}
-
-/* Whether the metadata show enough messages, or an error. */
-static bool watch_is_met(struct watch *w) {
-    int64_t bytes = 0;
-    bool fails = false;
-    for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
-        for (int32_t k = 0; t->by_metadata && k < t->parts_count; k++) {
-            int64_t part = part_bytes(w, &t->parts[k], &fails);
-            t->parts[k].woken = part > 0;
-            bytes += part;
-        }
-    }
-    return fails || (bytes > 0 && bytes >= w->call->bytes_min);
+static void watch_on_checked(struct watch *w) {
+    const int64_t now_ms = loop_now_ms(w->reading->loop->loop);
+    if (watch_is_met(w))
+        watch_end(w, ST_OK);
+    else
+        watch_set(w, &w->tick, watch_on_tick, METADATA_FRESH_MS - now_ms % METADATA_FRESH_MS);
 }
 
 static void watch_on_metadata(struct op *op) {
     struct read_topic *t = container_of(op, struct read_topic, lookup.op);
     struct watch *w = t->reading->watch;
+    t->reading->pending--;
     w->lookups--;
-    if (!op->status)
-        read_topic_set_metadata(t, t->lookup.metadata);
-    if (status_ends_wait(op->status) || (w->lookups == 0 && watch_is_met(w)))
+    if (status_ends_wait(read_topic_take_lookup(t)))
         watch_end(w, ST_OK);
-    else if (w->lookups == 0)
-        watch_pause(w, &w->tick, watch_on_tick);
+    else if (w->lookups == 0 && !w->ended)
+        watch_on_checked(w);
     watch_finish_if_idle(w);
+}
+
+/*
+ * Metadata since the last tick of the loop will do. But another writer that has just been seen is likely to
+ * write again, and the size of new messages is known only from newer metadata.
+ */
+static int64_t topic_newer_than_ms(const struct watch *w, const struct read_topic *t, int64_t now_ms) {
+    int64_t newer_than_ms = now_ms - now_ms % METADATA_FRESH_MS - 1;
+    for (const struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+        const struct known_end known = read_part_exists(p) ? read_part_end(p) : (struct known_end){0};
+        newer_than_ms = MAX(newer_than_ms, known.found_us / 1000);
+        if (w->call->bytes_min > 1 && p->call->offset < known.offset)
+            newer_than_ms = MAX(newer_than_ms, known.checked_us / 1000);
+    }
+    return newer_than_ms;
 }
 
 /* Reads the metadata of all topics that do not wait at the server. */
 static void watch_check(struct watch *w) {
-    int64_t now_ms = loop_now_ms(w->loop->loop);
+    const struct reading *r = w->reading;
+    const int64_t now_ms = loop_now_ms(r->loop->loop);
     if (w->ended || w->lookups > 0)
         return;
-    w->checks++;
-    for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
-        if (!t->by_metadata)
-            continue;
-        w->lookups++;
-        read_topic_look_up(t, now_ms, now_ms + CALL_MS, watch_on_metadata);
-    }
+
+    for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++)
+        if (t->by_metadata &&
+            !read_topic_look_up(t, topic_newer_than_ms(w, t, now_ms), now_ms + CALL_MS, watch_on_metadata))
+            w->lookups++;
+
+    if (w->lookups == 0)
+        watch_on_checked(w);
+    else if (w->call->bytes_min <= 1 && !w->has_ticked && watch_is_met(w))
+        watch_end(w, ST_OK);
 }
 
-static void loop_appended(struct bridge_loop *l, struct str name, int32_t partition) {
-    for (struct link *at = l->watches.next, *next; at != &l->watches; at = next) {
+static void loop_appended(struct bridge_loop *l, struct str name, int32_t partition, bool is_end_known) {
+    for (struct link *at = l->fetch->watches.next, *next; at != &l->fetch->watches; at = next) {
         struct watch *w = container_of(at, struct watch, link);
+        const struct reading *r = w->reading;
         bool concerned = false;
         next = at->next;
-        for (struct read_topic *t = NULL; (t = reading_next(w->reading, t));) {
+        for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
             bool is_topic = t->by_metadata && t->metadata && str_equal(t->metadata->name, name);
-            for (int32_t i = 0; is_topic && i < t->parts_count; i++)
-                if (t->parts[i].partition == partition)
-                    concerned = t->parts[i].ask_anyway = true;
+            for (struct read_part *p = t->parts; is_topic && p < t->parts + t->parts_count; p++) {
+                if (p->call->partition != partition)
+                    continue;
+                concerned = t->is_appended = true;
+                p->ask_anyway |= !is_end_known;
+            }
         }
         if (concerned && w->call->bytes_min <= 1)
             watch_end(w, ST_OK);
@@ -285,26 +331,55 @@ static void loop_appended(struct bridge_loop *l, struct str name, int32_t partit
     }
 }
 
+static void loop_appended_at_end(struct bridge_loop *l, struct str name, int32_t partition) {
+    loop_appended(l, name, partition, true);
+}
+
+static void loop_appended_somewhere(struct bridge_loop *l, struct str name, int32_t partition) {
+    loop_appended(l, name, partition, false);
+}
+
 void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
                      const struct iggy_request *send, int64_t base, int64_t count) {
-    if (base >= 0 && base <= INT64_MAX - count) {
+    const bool has_offset = base >= 0 && base <= INT64_MAX - count;
+    if (has_offset) {
         const struct end_report report = {send->version < IGGY_0_12_0 ? END_WRITE : END_MAYBE_REPEAT,
                                           send->began_us, clock_us(), .end = base + count, .first = base};
         (void)ends_report(b->ends, metadata, partition, &report);
     }
 
     for (int i = 0; i < b->settings.loops_count; i++)
-        if (atomic_load(&b->per_loop[i].watches_count) > 0)
-            bridge_run_on(&b->per_loop[i], loop_appended, metadata->name, partition);
+        if (atomic_load(&b->per_loop[i].fetch->watches_count) > 0)
+            bridge_run_on(&b->per_loop[i], has_offset ? loop_appended_at_end : loop_appended_somewhere,
+                          metadata->name, partition);
 }
 
 /* ---- the beginning ---- */
+
+/* The metadata of a topic with a late part belong to that part, whose answer ends the watch. */
+static void topic_watch(struct watch *w, struct read_topic *t) {
+    bool is_late = false;
+    for (const struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+        is_late |= p->state == PART_LATE;
+        if (p->state == PART_ANSWERED)
+            watch_end(w, ST_OK);
+        else if (p->state == PART_IDLE && p->status == ST_UNAVAILABLE)
+            watch_retry_later(w);
+    }
+
+    t->has_heard = false;
+    if (w->ended || topic_listen(w, t))
+        return;
+    if (is_late)
+        watch_retry_later(w);
+    else
+        t->by_metadata = true;
+}
 
 void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
     struct reading *r = call->read->backend_state;
     struct bridge_loop *l = bridge_here(bridge_of(backend));
     struct watch *w = NULL;
-    bool by_metadata = false, unavailable = false;
     op_start(&call->op, watch_on_cancel);
     call->backend_state = NULL;
     if (r)
@@ -315,32 +390,25 @@ void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
         op_complete(&call->op, ST_TIMED_OUT);
         return;
     }
-    w->loop = l;
+
     w->call = call;
     w->reading = r;
     r->watch = w;
+    r->has_watched = true;
     call->backend_state = w;
-    for (struct read_topic *t = NULL; (t = reading_next(r, t));) {
-        /* A late group may have ended without an answer since the round. */
-        bool was_read = t->state == TOPIC_IDLE && r->results[t->parts[0].index].part;
-        unavailable |= t->state == TOPIC_IDLE && !was_read;
-        for (int32_t i = 0; was_read && i < t->parts_count; i++)
-            unavailable |= t->parts[i].status == ST_UNAVAILABLE;
+    watch_set(w, &w->deadline, watch_on_deadline, call->deadline_ms - loop_now_ms(l->loop));
 
-        t->by_metadata = was_read && !topic_wait(w, t);
+    bool by_metadata = false;
+    for (struct read_topic *t = r->topics; !w->ended && t < r->topics + r->topics_count; t++) {
+        topic_watch(w, t);
         by_metadata |= t->by_metadata;
     }
-    int64_t late_ms = by_metadata || !watch_expects_answer(w) ? 0 : ANSWER_LATE_MS;
-    if (timer_set(loop_timers(l->loop), &w->deadline, watch_on_deadline, call->deadline_ms + late_ms)) {
-        watch_end(w, ST_TIMED_OUT);
-    } else if (by_metadata) {
-        list_push_tail(&l->watches, &w->link);
-        atomic_fetch_add(&l->watches_count, 1);
+
+    if (by_metadata && !w->ended) {
+        list_push_tail(&l->fetch->watches, &w->link);
+        atomic_fetch_add(&l->fetch->watches_count, 1);
         watch_check(w);
+    } else if (!w->ended && watch_is_met(w)) {
+        watch_end(w, ST_OK);
     }
-    if (unavailable)
-        watch_pause(w, &w->retry, watch_on_retry);
-    for (struct read_topic *t = NULL; (t = reading_next(r, t));)
-        if (t->state == TOPIC_ANSWERED)
-            watch_on_answer(w, t);
 }

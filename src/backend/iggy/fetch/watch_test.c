@@ -52,20 +52,24 @@ static int rounds_within(int64_t ms) {
 TEST(an_answer_of_a_waiting_request_serves_the_next_read) { /* D2-42 */
     open_with(IGGY_0_12_2, 1);
     read_to_end(&reader, 0);
+    reader.read.comes_back = true;
     reader_watch_begin(&reader, 1, LONG_MS);
     fake_expect_waiting(&rig.server, 1);
+    int64_t written_ms = clock_ms();
     CHECK_EQ(rig.server.fetch.min_count, 1);
-    CHECK(rig.server.fetch.wait_us > (LONG_MS - 5000) * 1000 && rig.server.fetch.wait_us <= LONG_MS * 1000);
+    CHECK_EQ(rig.server.fetch.wait_us, 25000000);
     fake_write(&rig.server, "t", 1, (struct fake_messages){.count = 3, .letter = 'b'});
     CHECK_EQ(reader_watch_end(&reader), ST_OK);
     CHECK_EQ(fetches(), 2);
     reader_run(&reader);
-    CHECK_EQ(fetches(), 2);
+    CHECK(fetches() == 2 || clock_ms() - written_ms >= METADATA_FRESH_MS);
     CHECK_EQ(part_records(&reader.parts[1]), 3);
     CHECK_EQ(reader.parts[1].high_watermark, 3);
     CHECK_EQ(reader.parts[0].high_watermark, 5);
-    reader_run(&reader); /* an answer serves once */
-    CHECK_EQ(fetches(), 3);
+    int before = fetches();
+    reader_release(&reader);
+    reader_run(&reader); /* a new Fetch that does not continue needs a new answer */
+    CHECK_EQ(fetches(), before + 1);
     CHECK_EQ(part_records(&reader.parts[1]), 3);
     close_all();
 }
@@ -109,22 +113,21 @@ TEST(a_watch_ends_at_its_deadline_without_an_answer) {
     close_all();
 }
 
-TEST(a_watch_for_many_bytes_waits_for_as_many_messages) { /* D2-2 */
+TEST(a_watch_for_many_bytes_waits_for_as_many_bytes) { /* D2-2 */
     open_with(IGGY_0_12_2, 1);
     read_to_end(&reader, 0);
     reader_watch_begin(&reader, 5000, LONG_MS);
     fake_expect_waiting(&rig.server, 1);
-    CHECK_EQ(rig.server.fetch.min_count, 50); /* by the metadata, whose messages take 100 bytes */
-    /* They are smaller than that: it waits on, and knows better. */
+    /* The metadata say that a message takes 100 bytes. These are smaller, so the watch goes on. */
     fake_write(&rig.server, "t", 1, (struct fake_messages){.count = 50, .letter = 'b'});
     fake_expect(&rig.server, IGGY_CMD_fetch_messages, 3);
     fake_expect_waiting(&rig.server, 1);
-    uint32_t more = rig.server.fetch.min_count;
-    CHECK(more > 80 && more < 103);
-    fake_write(&rig.server, "t", 1, (struct fake_messages){.count = more - 40, .letter = 'b'});
+    CHECK(sem_trywait(&reader.ended) != 0);
+    fake_write(&rig.server, "t", 1, (struct fake_messages){.count = 5, .len = 1000, .letter = 'b'});
     CHECK_EQ(reader_watch_end(&reader), ST_OK);
     reader_run(&reader);
-    CHECK_EQ(part_records(&reader.parts[1]), more + 10);
+    CHECK_EQ(part_records(&reader.parts[1]), 55);
+    CHECK(reader.read.bytes >= 5000);
     close_all();
 }
 
@@ -299,7 +302,7 @@ TEST(messages_that_only_the_metadata_show_end_ten_watches_per_second) { /* D2-25
 
 /* ---- looking at metadata ---- */
 
-TEST(many_topics_are_watched_by_metadata) { /* D2-41 */
+TEST(the_last_of_several_topics_ends_the_watch) { /* D2-41 */
     static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_11};
     const char *names[] = {"t", "u", "v", "w", "x", "y"};
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
@@ -314,10 +317,13 @@ TEST(many_topics_are_watched_by_metadata) { /* D2-41 */
         CHECK_EQ(reader.read.bytes, 0);
         int before = fetches(), looks = fake_seen(&rig.server, IGGY_CMD_get_topic);
         reader_watch_begin(&reader, 1, LONG_MS);
-        fake_expect(&rig.server, IGGY_CMD_get_topic, looks + (int)COUNT_OF(names));
+        if (v == 0)
+            fake_expect_waiting(&rig.server, COUNT_OF(names));
+        else
+            fake_expect(&rig.server, IGGY_CMD_get_topic, looks + (int)COUNT_OF(names));
         fake_write(&rig.server, "y", 0, (struct fake_messages){.count = 2, .letter = 'b'});
         CHECK_EQ(reader_watch_end(&reader), ST_OK);
-        CHECK_EQ(fetches(), before);
+        CHECK_EQ(fetches(), before + (v == 0 ? (int)COUNT_OF(names) : 0));
         reader_run(&reader);
         CHECK_EQ(part_records(&reader.parts[5]), 2);
         close_all();
@@ -403,7 +409,7 @@ TEST(new_messages_end_all_watches_of_a_topic) {
             reader_watch_begin(&readers[i], 1, LONG_MS);
         }
         if (v == 0)
-            fake_expect_waiting(&rig.server, COUNT_OF(readers));
+            fake_expect_waiting(&rig.server, 1); /* for all of them */
         fake_write(&rig.server, "t", 0, (struct fake_messages){.letter = 'b'});
         for (size_t i = 0; i < COUNT_OF(readers); i++) {
             CHECK_EQ(reader_watch_end(&readers[i]), ST_OK);

@@ -153,6 +153,8 @@ static void topic_fill(const struct fake_topic *t, struct iggy_topic *out) {
                                .max_topic_size = option_of(t, STR("max_topic_size")),
                                .name = text(t->name),
                                .options = {t->options, t->options_len}};
+    for (uint32_t i = 0; i < t->partitions_count; i++)
+        out->messages_count += t->next_offset[i] - t->start[i];
 }
 
 static void partitions_fill(const struct fake_topic *t, uint64_t message_bytes, struct iggy_partition *out) {

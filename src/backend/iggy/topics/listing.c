@@ -95,11 +95,13 @@ static void run_begin(struct listings *ls) {
 static void lookup_continue(struct waiter *w) {
     struct listings *ls = w->loop->listings;
     struct listing *last = ls->last_invalid ? NULL : ls->last;
-    if (last && feed_true_ms(w->loop, last->requested_ms) > w->newer_than_ms) {
+    const bool uses_feed = !((struct listing_lookup *)w)->with_counts;
+    if (last &&
+        (uses_feed ? feed_true_ms(w->loop, last->requested_ms) : last->requested_ms) > w->newer_than_ms) {
         lookup_end(w, last, ST_OK);
         return;
     }
-    if (last && !ls->next && feed_wait(last->requested_ms, w, lookup_continue))
+    if (last && uses_feed && !ls->next && feed_wait(last->requested_ms, w, lookup_continue))
         return;
     if (ls->next && ls->next_invalid && w->newer_than_ms < ls->next->requested_ms)
         w->newer_than_ms = ls->next->requested_ms;

@@ -26,6 +26,7 @@ struct listing {
  */
 struct listing_lookup {
     struct waiter;
+    bool with_counts; /* those of messages and bytes must be as recent, too */
     struct listing *listing;
 };
 void listing_get(struct bridge_loop *l, struct listing_lookup *lookup, op_fn *done);

@@ -22,6 +22,12 @@ struct topic_facts {
     int32_t replicas_count; /* copies of each partition */
 };
 
+/* Whether both are of one topic, and show no message added or removed. */
+static inline bool facts_have_same_messages(const struct topic_facts *a, const struct topic_facts *b) {
+    return uuid_equal(&a->id, &b->id) && a->partitions_count == b->partitions_count &&
+           a->messages_count == b->messages_count && a->size_bytes == b->size_bytes;
+}
+
 /* version: of the layout of t. stream: one of the topic map. */
 void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
                     struct topic_facts *out);

@@ -237,6 +237,20 @@ static void metadata_keep_first_ops(struct topic_metadata *m, const struct topic
     }
 }
 
+/* A server changes its counters one after the other. So only two equal answers show that the sums fit the ends. */
+static bool metadata_is_quiet(const struct topic_metadata *m, const struct topic_metadata *known) {
+    if (!facts_have_same_messages(&m->facts, &known->facts))
+        return false;
+
+    uint64_t messages_count = 0;
+    for (uint32_t i = 0; i < m->partitions_count; i++) {
+        if (m->partitions[i].current_offset != known->partitions[i].current_offset)
+            return false;
+        messages_count += m->partitions[i].messages_count;
+    }
+    return messages_count == m->facts.messages_count;
+}
+
 /* NULL: no memory. */
 static struct topic_metadata *metadata_new(const struct topic_request *r,
                                            const struct iggy_get_topic_res *res) {
@@ -269,6 +283,7 @@ static struct topic_metadata *metadata_new(const struct topic_request *r,
 
     if (is_known)
         metadata_keep_first_ops(m, known);
+    m->is_quiet = is_known && metadata_is_quiet(m, known);
     return m;
 }
 
@@ -348,13 +363,6 @@ int64_t metadata_end(const struct partition_metadata *p) {
     if (p->messages_count == 0 && p->current_offset == 0)
         return 0;
     return p->current_offset < INT64_MAX ? (int64_t)p->current_offset + 1 : INT64_MAX;
-}
-
-int64_t metadata_bytes_from(const struct partition_metadata *p, int64_t offset, int64_t end) {
-    int64_t messages = offset >= 0 ? end - offset : 0;
-    if (messages <= 0)
-        return 0;
-    return (messages < INT32_MAX ? messages : INT32_MAX) * metadata_message_bytes(p);
 }
 
 void metadata_ref(struct topic_metadata *m) {

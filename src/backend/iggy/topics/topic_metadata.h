@@ -12,7 +12,7 @@ struct partition_metadata {
     struct iggy_partition_context context; /* 0.12, else zeros */
 };
 
-/* Never changes, apart from the cached rules; a newer one replaces it in the cache. Counted. */
+/* Never changes, apart from the cached rules and what fetch/lookups.c notes; a newer one replaces it in the cache. Counted. */
 struct topic_metadata {
     int32_t refs;
     struct str name;          /* Kafka's */
@@ -23,6 +23,9 @@ struct topic_metadata {
     int64_t first_seen_ms;    /* monotonic; since when the cache has this topic id */
     struct topic_rules rules; /* with rules_generation: of settings_cached_rules */
     uint64_t rules_generation;
+    bool is_quiet;          /* the metadata before it have shown the same messages */
+    int64_t listed_ms;      /* monotonic; a listing that was requested then has shown them, too; 0: none */
+    int64_t counted_second; /* in which it was last counted among the quiet topics */
     uint32_t partitions_count;
     struct partition_metadata partitions[];
 };
@@ -66,8 +69,6 @@ static inline int64_t metadata_start(const struct partition_metadata *p) {
 static inline bool metadata_has_expired(const struct partition_metadata *p, int64_t end) {
     return p->messages_count == 0 && metadata_end(p) >= end;
 }
-/* About how many bytes the messages from offset to end have; 0: there are none. */
-int64_t metadata_bytes_from(const struct partition_metadata *p, int64_t offset, int64_t end);
 
 void metadata_ref(struct topic_metadata *m);
 void metadata_unref(struct topic_metadata *m); /* takes NULL */

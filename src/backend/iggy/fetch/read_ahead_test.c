@@ -1,6 +1,5 @@
-#include "backend/iggy/fetch/prefetch.h"
-
 #include "backend/iggy/fetch/reader_test.h"
+#include "backend/iggy/topics/topic_metadata.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
 

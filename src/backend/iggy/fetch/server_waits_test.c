@@ -97,20 +97,24 @@ TEST(of_many_topics_only_the_one_with_new_messages_is_asked_again) {
         snprintf(names[i], sizeof names[i], "m%d", i);
         fake_add_topic(&rig.server, "kafka", names[i], 1);
     }
-    for (int round = 0; round < 3; round++) {
+    for (int round = 0, before = 0; round < 3; round++) {
         reader_init(&reader, &rig, 0);
         reader.read.comes_back = true;
         for (int i = 0; i < TOPICS; i++)
             reader_add(&reader, names[i], 0, i == 7 ? 2 * round : 0);
         reader_run(&reader);
         CHECK_EQ(reader.read.bytes, 0);
-        CHECK_EQ(fetches(), round == 0 ? TOPICS : 2 * TOPICS + 2 * round - 1);
+        int asked = fetches(); /* the topic is asked at once only if its last answer is old by now */
+        CHECK(round == 0 ? asked == TOPICS : asked - before <= 1);
         reader_watch_begin(&reader, 1, LONG_MS);
-        fake_expect(&rig.server, IGGY_CMD_fetch_messages, 2 * TOPICS + 2 * round);
+        before = asked + (round == 0 ? TOPICS : 1);
+        fake_expect(&rig.server, IGGY_CMD_fetch_messages, before);
         fake_write(&rig.server, names[7], 0, (struct fake_messages){.count = 2, .letter = 'b'});
         CHECK_EQ(reader_watch_end(&reader), ST_OK);
         reader_run(&reader);
         CHECK_EQ(part_records(&reader.parts[7]), 2);
+        CHECK(fetches() - before <= 1);
+        before = fetches();
         reader_release(&reader);
     }
     int looks = fake_seen(&rig.server, IGGY_CMD_get_topic);
@@ -152,9 +156,7 @@ TEST(a_wait_that_the_server_has_refused_does_not_show_that_nothing_is_new) {
     fetch_begin_of_t();
     fake_refuse(&rig.server, IGGY_CMD_fetch_messages, IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED, 1);
     reader_watch_begin(&reader, 1, LONG_MS);
-    fake_expect_waiting(&rig.server, 1);
-    reader_cancel(&reader);
-    CHECK_EQ(reader_watch_end(&reader), ST_CANCELED);
+    CHECK_EQ(reader_watch_end(&reader), ST_OK);
 
     int before = fetches();
     reader_run(&reader);

@@ -1,0 +1,32 @@
+/*
+ * Recent metadata for consumers. When a loop reads many topics without new messages, one listing shows that
+ * their metadata are still true (D2-46). On the loop.
+ */
+#ifndef BACKEND_IGGY_FETCH_LOOKUPS_H
+#define BACKEND_IGGY_FETCH_LOOKUPS_H
+
+#include "backend/iggy/topics/listing.h"
+#include "backend/iggy/topics/topic_metadata.h"
+
+/*
+ * in   name, id, use, newer_than_ms and deadline_ms of `topic`
+ * out  op.status and topic.metadata, as in topic_lookup. op can be cancelled
+ */
+struct fresh_lookup {
+    struct op op;
+    struct topic_lookup topic;
+    struct listing_lookup listing; /* private, as the next one */
+    bool is_canceled;
+};
+
+/*
+ * True: the cached metadata are recent enough and may be used; topic.metadata is set, and `done` does not
+ * follow.
+ */
+bool fresh_look_up(struct bridge_loop *l, struct fresh_lookup *lookup, op_fn *done) MUST_USE;
+
+/* Until when the metadata are known to be true, with their counters; monotonic. */
+static inline int64_t metadata_true_ms(const struct topic_metadata *m) {
+    return m->listed_ms > m->requested_ms ? m->listed_ms : m->requested_ms;
+}
+#endif

@@ -1,0 +1,271 @@
+/*
+ *   read_part_claim -> [part_on_answer] -> part_answer
+ *          ^-------------------+ after a probe, an answer that is too old, or a move of the primary
+ *
+ * Each loop remembers where its responses have left their connections. That decides how old a page may be for
+ * the next Fetch (D2-45), how many messages a poll asks for, and whether the next pages are read ahead.
+ */
+#include <sys/param.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "backend/iggy/fetch/fetch_loop.h"
+#include "backend/iggy/fetch/reads.h"
+#include "base/clock.h"
+#include "net/loop.h"
+
+#define TRIES_MAX     6     /* claims of a part in one round */
+#define POSITIONS_MAX 20000 /* of a loop; at the limit, the oldest one is removed */
+
+/* Where a response has left one partition of one connection. */
+struct read_position {
+    int64_t offset;
+    int64_t served_us;       /* when it had records; 0: it had none, because the part was late */
+    struct page_needs needs; /* without answered_after_us */
+    int64_t message_bytes;
+};
+
+/* ---- places ---- */
+
+static struct cache_key key_of(const void *data, size_t size_bytes) {
+    const XXH128_hash_t hash = XXH3_128bits(data, size_bytes);
+    return (struct cache_key){hash.low64, hash.high64};
+}
+
+struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known) {
+    const struct reading *r = p->topic->reading;
+    const struct topic_metadata *m = p->topic->metadata;
+    const struct iggy_partition_context *context = &m->partitions[p->call->partition].context;
+    const struct {
+        struct uuid topic;
+        uint64_t incarnation, owner_generation;
+        int32_t partition, leader_epoch;
+    } name = {m->facts.id, context->incarnation, context->owner_generation, p->call->partition,
+              r->leader_epoch};
+    static_assert(sizeof name == 40, "padding would be hashed");
+
+    return (struct page_place){.key = key_of(&name, sizeof name),
+                               .partition = p->call->partition,
+                               .offset = offset,
+                               .end = known->offset,
+                               .read_after_us = page_doubt_us(r->loop->bridge, known),
+                               .now_us = clock_us()};
+}
+
+static struct cache_key position_key(const struct read_part *p) {
+    const uint64_t all[] = {p->key.low, p->key.high, p->topic->reading->call->connection};
+    return key_of(all, sizeof all);
+}
+
+static void part_find_position(struct read_part *p) {
+    const struct reading *r = p->topic->reading;
+    const struct read_position *at = cache_find(&r->loop->fetch->positions, position_key(p));
+    p->has_position = true;
+    p->needs = (struct page_needs){.asked_after_us = r->arrived_us};
+    if (!at || at->offset != p->call->offset)
+        return;
+
+    p->message_bytes = at->message_bytes;
+    p->is_sequential = at->served_us != 0 && r->arrived_us - at->served_us <= PAGE_FRESH_US;
+    p->was_late = at->served_us == 0;
+    p->needs = at->needs;
+    if (!p->was_late)
+        p->needs.asked_after_us = r->arrived_us;
+}
+
+void read_part_served(struct read_part *p, const struct chunk *last) {
+    struct read_topic *t = p->topic;
+    struct reading *r = t->reading;
+    struct cache *positions = &r->loop->fetch->positions;
+    const bool is_late = p->state == PART_LATE && !p->is_overdue;
+    if (!p->has_position || (!last && !is_late && !p->was_late))
+        return;
+
+    if (!is_late) {
+        p->was_late = false;
+        p->needs.asked_after_us = r->arrived_us;
+    }
+
+    const struct cache_key key = position_key(p);
+    if (!last && !is_late) {
+        cache_remove(positions, cache_find(positions, key));
+        return;
+    }
+
+    const int64_t now_us = clock_us();
+    struct read_position *at = cache_take(positions, key, sizeof *at, POSITIONS_MAX);
+    if (at && last)
+        *at = (struct read_position){
+            last->next, now_us, {.continues = true, .appended_us = last->newest_us}, last->message_bytes};
+    else if (at)
+        *at = (struct read_position){p->call->offset, 0, p->needs, p->message_bytes};
+    if (!last)
+        return;
+
+    const struct known_end known = read_part_end(p);
+    const struct page_place next = read_part_place(p, last->next, &known);
+    const struct request_terms terms = read_topic_terms(t);
+    const struct page_size size = {.bytes = MIN(p->call->bytes_max, t->bytes_max),
+                                   .message_bytes = last->message_bytes};
+    if (p->is_sequential)
+        page_requests_read_ahead(&terms, &next, &size);
+    if (p->is_backlog)
+        page_passed(r->loop->bridge->pages, &next, p->call->offset);
+}
+
+/* ---- answers ---- */
+
+/* Records that a part has stay valid, whatever a later read of the round has met. */
+static void part_answer(struct read_part *p, const struct read_outcome *outcome) {
+    p->is_due = false;
+    if (p->claim.chunks.count == 0)
+        *(struct read_outcome *)p = *outcome;
+    else
+        *(struct read_outcome *)p = (struct read_outcome){.end = p->claim.place.end};
+    read_part_move(p, PART_ANSWERED);
+}
+
+void read_part_fail(struct read_part *p, enum status st) {
+    part_answer(p, &(struct read_outcome){.status = st, .end = -1});
+}
+
+/* The outcome of a shared read. */
+static void part_conclude(struct read_part *p, bool is_open) {
+    struct read_topic *t = p->topic;
+    struct read_outcome outcome = p->claim.outcome;
+    const bool has_chunks = p->claim.chunks.count > 0;
+    const bool may_mend = !has_chunks && (outcome.has_moved || (outcome.is_outdated && !t->refreshed));
+    if (p->tries < TRIES_MAX && (is_open || may_mend)) {
+        p->is_outdated = outcome.is_outdated && !has_chunks;
+        p->is_due = true;
+        p->claim.needs.continues = false;
+        if (may_mend)
+            p->claim.since_us = p->claim.needs.asked_after_us = clock_us();
+        read_topic_ask_soon(t);
+        return;
+    }
+
+    if (outcome.status == ST_NOT_FOUND && t->by_id)
+        outcome.status = ST_UNKNOWN_ID; /* D2-20 */
+    p->unconfirmed = p->woken && !has_chunks;
+    part_answer(p, &outcome);
+}
+
+static void part_on_answer(struct op *op) {
+    struct read_part *p = container_of(op, struct read_part, claim.op);
+    struct reading *r = p->topic->reading;
+    p->is_waiting = false;
+    if (!reading_resume(r))
+        return;
+
+    part_conclude(p, p->claim.is_open);
+    reading_rest(r);
+}
+
+void read_part_leave(struct read_part *p) {
+    struct reading *r = p->topic->reading;
+    if (!p->is_waiting || !page_leave(r->loop->bridge->pages, &p->claim, clock_us()))
+        return;
+
+    p->is_waiting = false;
+    r->pending--;
+}
+
+/* ---- claims ---- */
+
+/* A client that comes back waits for a record that is not known yet, so a recent end is enough for it. */
+static bool part_is_at_end(const struct read_part *p, const struct known_end *known) {
+    const struct read_topic *t = p->topic;
+    if (p->ask_anyway || p->call->offset != known->offset)
+        return false;
+
+    if (!metadata_fetches(t->metadata) &&
+        metadata_end(&t->metadata->partitions[p->call->partition]) == known->offset)
+        return true;
+    return t->reading->call->comes_back && t->reading->round_us - known->checked_us <= PAGE_FRESH_US;
+}
+
+/* The first claim of a round. */
+static void claim_init(struct read_part *p) {
+    const struct read_topic *t = p->topic;
+    const struct reading *r = t->reading;
+    struct page_claim *claim = &p->claim;
+    if (!p->has_position)
+        part_find_position(p);
+
+    claim->needs = p->needs;
+    claim->needs.answered_after_us = r->round_us - (p->was_late ? LATE_ANSWER_US : PAGE_FRESH_US);
+    claim->since_us = p->was_late ? p->needs.asked_after_us : r->round_us;
+    claim->consumer = (uintptr_t)r->loop * 31 + r->call->connection;
+    claim->comes_back = r->call->comes_back;
+    claim->trusts_waits = (r->call->comes_back || r->has_watched) && !p->ask_anyway;
+
+    const struct partition_metadata *seen = &t->metadata->partitions[p->call->partition];
+    claim->size.message_bytes = p->message_bytes > 0 ? p->message_bytes : metadata_message_bytes(seen);
+    claim->size.bytes = claim->room_bytes = MAX(MIN(p->call->bytes_max, t->left_bytes), 0);
+}
+
+/*
+ * A FetchMessages has one limit for all its partitions. Polls divide the topic's share beforehand, so each
+ * asks only for the messages that are known.
+ */
+static void claim_share(struct read_part *p) {
+    struct read_topic *t = p->topic;
+    struct page_claim *claim = &p->claim;
+    if (metadata_fetches(t->metadata))
+        return;
+
+    const int64_t known_count = MIN(claim->place.end - claim->place.offset, INT32_MAX);
+    const int64_t known_bytes = MAX(known_count, 0) * claim->size.message_bytes;
+    claim->size.only_known = !p->ask_anyway;
+    if (!p->was_late)
+        t->left_bytes -= known_bytes > 0 ? MIN(claim->size.bytes, known_bytes) : claim->size.bytes;
+}
+
+void read_part_claim(struct read_part *p, struct link *led) {
+    struct read_topic *t = p->topic;
+    struct reading *r = t->reading;
+    struct page_claim *claim = &p->claim;
+    const int64_t offset = claim->chunks.count > 0 ? claim->place.offset : p->call->offset;
+    if (offset < 0 || r->loop->stopping) {
+        read_part_fail(p, offset < 0 ? ST_OUT_OF_RANGE : ST_UNAVAILABLE);
+        return;
+    }
+
+    /* Without bytes for this partition, the consumer asks again. */
+    const struct known_end known = read_part_end(p);
+    const bool is_first = p->tries++ == 0, is_at_end = is_first && part_is_at_end(p, &known);
+    if (is_at_end ||
+        (is_first && t->left_bytes <= 0 && t->left_bytes < t->bytes_max && offset < known.offset)) {
+        p->unconfirmed &= !is_at_end;
+        part_answer(p, &(struct read_outcome){.end = known.offset});
+        return;
+    }
+
+    claim->place = read_part_place(p, offset, &known);
+    p->key = claim->place.key;
+    p->is_due = p->is_outdated = false;
+    if (is_first) {
+        claim_init(p);
+        claim_share(p);
+    }
+
+    const int64_t room_before = claim->room_bytes;
+    const struct link *last_led = led->prev;
+    op_init(&claim->op, r->loop->loop, part_on_answer);
+    const enum claim_result result = page_claim(r->loop->bridge->pages, claim, led);
+    if (result == CLAIM_WAITS) {
+        p->is_waiting = true;
+        r->pending++;
+        if (p->was_late && p->state == PART_ASKING && led->prev == last_led)
+            read_part_move(p, PART_LATE);
+        return;
+    }
+
+    if (metadata_fetches(t->metadata))
+        t->left_bytes -= room_before - claim->room_bytes;
+    if (result == CLAIM_SERVED)
+        claim->outcome = (struct read_outcome){.end = known.offset};
+    part_conclude(p, false);
+}
