@@ -5,9 +5,9 @@
 #include "net/loop.h"
 #include "wire/records.h"
 
-#define POOL_BYTES_MIN      (64 << 10) /* smaller batches are converted on the loop (D1-44, D1-47) */
-#define RECORD_BYTES_MIN    64         /* memory that a record takes at least (D1-43) */
-#define REQUEST_BATCHES_MAX 8          /* a request may use the limits of this many batches (D1-41) */
+#define POOL_BYTES_MIN      (128 << 10) /* smaller batches are converted on the loop (D1-44, D1-47) */
+#define RECORD_BYTES_MIN    64          /* memory that a record takes at least (D1-43) */
+#define REQUEST_BATCHES_MAX 8           /* a request may use the limits of this many batches (D1-41) */
 
 static struct bridge_loop *loop_of(const struct conversion *c) {
     return c->part->call->producer->loop;
