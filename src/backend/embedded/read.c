@@ -109,7 +109,7 @@ static enum status part_convert(struct read_state *state, struct backend_read_pa
 static bool part_borrow(struct read_state *state, struct backend_read_part *part, struct read_source *s,
                         int64_t room, int64_t end, bool wait) {
     const struct backend_read *r = state->call;
-    const struct page_request request = {
+    const struct shared_page_query request = {
         .partition = s->partition,
         .pages = &writer_of(s->partition)->pages,
         .connection = r->connection,

@@ -123,7 +123,7 @@ void partition_pages_release(struct partition_pages *pages) {
 /* ---- loans ---- */
 
 /* Add the batches of a run from next_offset on. False: one of them does not fit, or there is no memory. */
-static bool loan_take_run(struct page_loan *loan, const struct page_request *request, struct bytes run) {
+static bool loan_take_run(struct page_loan *loan, const struct shared_page_query *request, struct bytes run) {
     if (!MEM_RESERVE(loan->slices, loan->slices_room, loan->slices_count + 1))
         return false;
 
@@ -152,7 +152,8 @@ static bool loan_take_run(struct page_loan *loan, const struct page_request *req
 }
 
 /* The loan takes over the borrowed page. True: it has room for more after the page's last batch. */
-static bool loan_take(struct page_loan *loan, const struct page_request *request, struct shared_page *page) {
+static bool loan_take(struct page_loan *loan, const struct shared_page_query *request,
+                      struct shared_page *page) {
     assert(loan->pages_count < LOAN_PAGES_MAX);
     loan->pages[loan->pages_count++] = page;
 
@@ -164,7 +165,7 @@ static bool loan_take(struct page_loan *loan, const struct page_request *request
 }
 
 /* Read the next batches into a new page. Statuses as gaps_read. Data that is not shared stays in *data. */
-static enum status loan_read(struct page_loan *loan, const struct page_request *request,
+static enum status loan_read(struct page_loan *loan, const struct shared_page_query *request,
                              struct store_read *data) {
     const int64_t offset = loan->next_offset, room_bytes = request->bytes_max - loan->size_bytes;
     const enum status st = gaps_read(request->partition, offset, room_bytes, request->wait, data);
@@ -177,7 +178,7 @@ static enum status loan_read(struct page_loan *loan, const struct page_request *
     return ST_OK;
 }
 
-struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct page_request *request,
+struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct shared_page_query *request,
                                       struct store_read *data_out) {
     assert(request->offset < request->end && data_out->runs_count == 0);
 

@@ -46,7 +46,7 @@ struct page_loan {
 };
 
 /* A read of Kafka batches, beginning with the one that contains offset. */
-struct page_request {
+struct shared_page_query {
     struct partition *partition; /* open */
     struct partition_pages *pages;
     uint64_t connection;
@@ -76,7 +76,7 @@ void partition_pages_release(struct partition_pages *pages);
  * NULL: the caller must read the store, which also reports any error. If this call has read batches that are
  * not all Kafka's, they are in *data_out, which was empty.
  */
-struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct page_request *request,
+struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct shared_page_query *request,
                                       struct store_read *data_out) MUST_USE;
 void page_loan_free(struct page_loan *loan); /* takes NULL */
 #endif

@@ -52,7 +52,7 @@ struct page_size {
 };
 
 /* What Iggy has answered for an offset, besides messages. */
-struct read_outcome {
+struct page_outcome {
     enum status status;
     int64_t end;      /* with ST_OK: the known end */
     bool is_ahead;    /* the server has shown an end below the offset */
@@ -79,7 +79,7 @@ struct shared_read {
 
     /* The leader's. */
     struct link request_link;
-    struct read_outcome outcome;
+    struct page_outcome outcome;
     struct chunk_list chunks;
     int64_t shown_end; /* with chunks: the end that their page shows, */
     int64_t doubt_us;  /* and place.read_after_us as it is now */
@@ -126,7 +126,7 @@ struct page_claim {
     bool trusts_waits;  /* an unanswered SHARED_WAIT shows that the partition has nothing new */
 
     struct chunk_list chunks;    /* out; the last one may exceed the room. The owner releases them */
-    struct read_outcome outcome; /* out, with the op and with CLAIM_ANSWERED */
+    struct page_outcome outcome; /* out, with the op and with CLAIM_ANSWERED */
     bool is_open;                /* out, with the op: the read was no full answer for it, so claim again */
 
     /* The cache's, under its lock. */

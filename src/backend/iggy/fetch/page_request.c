@@ -52,7 +52,7 @@ static void request_end(struct page_request *r) {
     for (int32_t i = 0; i < r->parts_count; i++) {
         struct request_part *p = &r->parts[i];
         is_contradicted |= p->status == ST_NOT_FOUND || p->is_outdated;
-        p->read->outcome = *(const struct read_outcome *)p;
+        p->read->outcome = *(const struct page_outcome *)p;
         if (p->read->chunks.count > 0) {
             const struct known_end known = ends_get(l->bridge->ends, r->metadata, p->partition);
             p->read->doubt_us = page_doubt_us(l->bridge, &known);

@@ -48,7 +48,7 @@ void page_requests_read_ahead(const struct request_terms *terms, const struct pa
 enum read_question { ASK_NOTHING, ASK_END, ASK_START, ASK_COUNT };
 
 struct request_part {
-    struct read_outcome; /* end: the known one from before the request, until the server shows one */
+    struct page_outcome; /* end: the known one from before the request, until the server shows one */
     struct page_request *request;
     struct shared_read *read;
     int32_t partition;

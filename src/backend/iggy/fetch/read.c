@@ -133,7 +133,7 @@ static void round_begin(struct reading *r) {
         if (p->state == PART_IDLE) {
             p->is_due = true;
             p->tries = 0;
-            *(struct read_outcome *)p = (struct read_outcome){.end = -1};
+            *(struct page_outcome *)p = (struct page_outcome){.end = -1};
             read_part_move(p, PART_ASKING);
         }
     }

@@ -117,23 +117,23 @@ void read_part_served(struct read_part *p, const struct chunk *last) {
 /* ---- answers ---- */
 
 /* Records that a part has stay valid, whatever a later read of the round has met. */
-static void part_answer(struct read_part *p, const struct read_outcome *outcome) {
+static void part_answer(struct read_part *p, const struct page_outcome *outcome) {
     p->is_due = false;
     if (p->claim.chunks.count == 0)
-        *(struct read_outcome *)p = *outcome;
+        *(struct page_outcome *)p = *outcome;
     else
-        *(struct read_outcome *)p = (struct read_outcome){.end = p->claim.place.end};
+        *(struct page_outcome *)p = (struct page_outcome){.end = p->claim.place.end};
     read_part_move(p, PART_ANSWERED);
 }
 
 void read_part_fail(struct read_part *p, enum status st) {
-    part_answer(p, &(struct read_outcome){.status = st, .end = -1});
+    part_answer(p, &(struct page_outcome){.status = st, .end = -1});
 }
 
 /* The outcome of a shared read. */
 static void part_conclude(struct read_part *p, bool is_open) {
     struct read_topic *t = p->topic;
-    struct read_outcome outcome = p->claim.outcome;
+    struct page_outcome outcome = p->claim.outcome;
     const bool has_chunks = p->claim.chunks.count > 0;
     const bool may_mend = !has_chunks && (outcome.has_moved || (outcome.is_outdated && !t->refreshed));
     if (p->tries < TRIES_MAX && (is_open || may_mend)) {
@@ -239,7 +239,7 @@ void read_part_claim(struct read_part *p, struct link *led) {
     if (is_at_end ||
         (is_first && t->left_bytes <= 0 && t->left_bytes < t->bytes_max && offset < known.offset)) {
         p->unconfirmed &= !is_at_end;
-        part_answer(p, &(struct read_outcome){.end = known.offset});
+        part_answer(p, &(struct page_outcome){.end = known.offset});
         return;
     }
 
@@ -266,6 +266,6 @@ void read_part_claim(struct read_part *p, struct link *led) {
     if (metadata_fetches(t->metadata))
         t->left_bytes -= room_before - claim->room_bytes;
     if (result == CLAIM_SERVED)
-        claim->outcome = (struct read_outcome){.end = known.offset};
+        claim->outcome = (struct page_outcome){.end = known.offset};
     part_conclude(p, false);
 }

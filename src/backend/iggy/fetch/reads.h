@@ -27,7 +27,7 @@ enum part_state {
 };
 
 struct read_part {
-    struct read_outcome; /* of the last round; end: the known one, also with an error */
+    struct page_outcome; /* of the last round; end: the known one, also with an error */
     struct read_topic *topic;
     struct backend_read_part *call; /* NULL after the release */
     enum part_state state;

@@ -124,7 +124,7 @@ static void claim_join(struct page_claim *claim, struct shared_read *read) {
 }
 
 static enum claim_result claim_fail(struct page_claim *claim) {
-    claim->outcome = (struct read_outcome){.status = ST_NO_MEMORY};
+    claim->outcome = (struct page_outcome){.status = ST_NO_MEMORY};
     return CLAIM_ANSWERED;
 }
 

@@ -223,7 +223,7 @@ static void watch_on_review(struct timer *timer) {
 /* The next round asks for a part whose wait has failed, and so finds out what the client must be told. */
 static void part_on_heard(struct op *op) {
     struct read_part *p = container_of(op, struct read_part, claim.op);
-    const struct read_outcome *heard = &p->claim.outcome;
+    const struct page_outcome *heard = &p->claim.outcome;
     struct reading *r = p->topic->reading;
     struct watch *w = r->watch;
     p->is_waiting = false;
