@@ -124,6 +124,7 @@ VECTORS static uint32_t crc32c_vectors(uint32_t crc, const void *ptr, size_t len
 #endif
 
 static uint32_t (*best)(uint32_t crc, const void *ptr, size_t len) = crc32c_portable;
+static uint32_t (*scalar)(uint32_t crc, const void *ptr, size_t len) = crc32c_portable;
 
 __attribute__((constructor)) static void choose_best(void) {
     make_slices();
@@ -131,7 +132,7 @@ __attribute__((constructor)) static void choose_best(void) {
     make_powers();
     __builtin_cpu_init();
     if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul"))
-        best = crc32c_hardware;
+        best = scalar = crc32c_hardware;
     if (best == crc32c_hardware && __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("vpclmulqdq"))
         best = crc32c_vectors;
 #endif
@@ -139,4 +140,8 @@ __attribute__((constructor)) static void choose_best(void) {
 
 uint32_t crc32c(uint32_t crc, const void *ptr, size_t len) {
     return best(crc, ptr, len);
+}
+
+uint32_t crc32c_scalar(uint32_t crc, const void *ptr, size_t len) {
+    return scalar(crc, ptr, len);
 }

@@ -9,4 +9,7 @@ uint32_t crc32c(uint32_t crc, const void *ptr, size_t len);
 
 /* The same for CPUs without that instruction. */
 uint32_t crc32c_portable(uint32_t crc, const void *ptr, size_t len);
+
+/* The same as a CPU without AVX-512 computes it, so that tests reach that code on every machine. */
+uint32_t crc32c_scalar(uint32_t crc, const void *ptr, size_t len);
 #endif

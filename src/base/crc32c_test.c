@@ -4,7 +4,7 @@
 #include "testing/test.h"
 
 typedef uint32_t (*crc_fn)(uint32_t crc, const void *ptr, size_t len);
-static const crc_fn forms[] = {crc32c, crc32c_portable};
+static const crc_fn forms[] = {crc32c, crc32c_scalar, crc32c_portable};
 
 static uint64_t next_random(uint64_t *state) {
     *state = *state * 6364136223846793005u + 1442695040888963407u;
@@ -71,4 +71,13 @@ TEST(a_crc32c_taken_in_parts_is_that_of_the_whole) {
         for (size_t cut = 0; cut <= sizeof memory; cut += 37)
             CHECK_EQ(forms[f](forms[f](0, memory, cut), memory + cut, sizeof memory - cut), whole);
     }
+}
+
+TEST(crc32c_without_vectors_equals_the_tables_on_long_input) {
+    static uint8_t memory[20000];
+    uint64_t seed = 3;
+    for (size_t i = 0; i < sizeof memory; i++)
+        memory[i] = (uint8_t)next_random(&seed);
+    for (size_t len = 0; len < sizeof memory; len += 23)
+        CHECK_EQ(crc32c_scalar(5, memory + 1, len), crc32c_portable(5, memory + 1, len));
 }

@@ -151,16 +151,32 @@ static bool loan_take_run(struct page_loan *loan, const struct shared_page_query
     return at == run.len;
 }
 
-/* The loan takes over the borrowed page. True: it has room for more after the page's last batch. */
+/* With the lock. */
+static void page_return(struct shared_pages *home, struct shared_page *page) {
+    assert(page->loans_count > 0);
+    if (--page->loans_count == 0 && !page->owner)
+        page_free(home, page);
+}
+
+/* The loan takes over the borrowed page, or returns it if it has no room for any batch. True: it has room for more after the page's last batch. */
 static bool loan_take(struct page_loan *loan, const struct shared_page_query *request,
                       struct shared_page *page) {
     assert(loan->pages_count < LOAN_PAGES_MAX);
-    loan->pages[loan->pages_count++] = page;
+    const int64_t size_before = loan->size_bytes;
+    bool is_whole = true;
+    for (int32_t i = 0; is_whole && i < page->data.runs_count; i++)
+        is_whole = loan_take_run(loan, request, page->data.runs[i].bytes);
 
-    for (int32_t i = 0; i < page->data.runs_count; i++)
-        if (!loan_take_run(loan, request, page->data.runs[i].bytes))
-            return false;
-    return loan->pages_count < LOAN_PAGES_MAX && loan->next_offset < request->end &&
+    loan->has_seen_page = true;
+    if (loan->size_bytes == size_before) {
+        pthread_mutex_lock(&loan->home->lock);
+        page_return(loan->home, page);
+        pthread_mutex_unlock(&loan->home->lock);
+        return false;
+    }
+
+    loan->pages[loan->pages_count++] = page;
+    return is_whole && loan->pages_count < LOAN_PAGES_MAX && loan->next_offset < request->end &&
            loan->size_bytes < request->bytes_max;
 }
 
@@ -205,7 +221,7 @@ struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct sh
         st = loan_read(loan, request, data_out);
 
     const bool does_not_fit =
-        loan->pages_count > 0 ? !request->is_first : st == ST_AGAIN && request->is_optional;
+        loan->has_seen_page ? !request->is_first : st == ST_AGAIN && request->is_optional;
     if (loan->size_bytes == 0 && !does_not_fit) {
         page_loan_free(loan);
         return NULL;
@@ -219,12 +235,8 @@ void page_loan_free(struct page_loan *loan) {
         return;
 
     pthread_mutex_lock(&loan->home->lock);
-    for (int32_t i = 0; i < loan->pages_count; i++) {
-        struct shared_page *page = loan->pages[i];
-        assert(page->loans_count > 0);
-        if (--page->loans_count == 0 && !page->owner)
-            page_free(loan->home, page);
-    }
+    for (int32_t i = 0; i < loan->pages_count; i++)
+        page_return(loan->home, loan->pages[i]);
     pthread_mutex_unlock(&loan->home->lock);
 
     mem_free(loan->slices);

@@ -41,6 +41,7 @@ struct page_loan {
     int32_t slices_count, slices_room;
     int64_t size_bytes;  /* of all slices. 0: the first batch is larger than bytes_max */
     int64_t next_offset; /* after the last batch */
+    bool has_seen_page;  /* also one that it has no batch of */
     int32_t pages_count;
     struct shared_page *pages[LOAN_PAGES_MAX];
 };

@@ -185,6 +185,27 @@ TEST(slow_readers_keep_their_records_and_the_pages_stay_within_the_limit) {
     rig_close(&rig);
 }
 
+TEST(a_response_holds_no_page_that_it_has_no_batch_of) {
+    enum { PARTITIONS = 4 };
+    struct backend_read_part parts[PARTITIONS];
+    rig_begin(test_dir(), PARTITIONS);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        append_records(&rig, "orders", i, 1, 500000, TIMESTAMP_MS);
+        CHECK_EQ(read_once(1, i, 0), ST_OK);
+        parts[i] = read_part("orders", i, 0);
+        parts[i].bytes_max = 100000;
+    }
+
+    struct backend_read call = read_of(parts, PARTITIONS);
+    call.connection = 2;
+    RUN(&rig, read, &call);
+    CHECK_EQ(call.bytes, parts[0].bytes);
+    shared_pages_trim(&embedded_of(rig.backend)->pages);
+    CHECK(pages_bytes() < 2 * call.bytes);
+    backend_read_release(rig.backend, &call);
+    rig_close(&rig);
+}
+
 TEST(pages_of_a_sealed_segment_are_not_served) {
     struct reading before, after;
     rig_begin(test_dir(), 1);
