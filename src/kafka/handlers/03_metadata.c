@@ -171,6 +171,7 @@ static void metadata_on_view_poll(struct timer *t) {
 
 static void metadata_on_turn(struct request *r) {
     struct metadata *m = r->state;
+    m->topics.deadline_ms = loop_now_ms(r->loop) + METADATA_WAIT_MS;
     metadata_on_view_poll(&m->view_poll);
 }
 
