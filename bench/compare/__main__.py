@@ -42,12 +42,13 @@ def machine(folder: Path) -> str:
     memory_gb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 1e9
     linux = ".".join(os.uname().release.split(".")[:2])
     cores = f"{len(os.sched_getaffinity(0))} cores of {models[0]} for servers and clients"
-    return f"{cores}, {memory_gb:.0f} GB, Linux {linux}, {file_system(folder)}"
+    tcp = Path("/proc/sys/net/ipv4/tcp_congestion_control").read_text().strip()
+    return f"{cores}, {memory_gb:.0f} GB, Linux {linux} with {tcp}, {file_system(folder)}"
 
 
 def describe(names: list[str], folder: Path, rounds: str) -> dict[str, str]:
     about = {
-        "command": shlex.join(["bench/run", *sys.argv[1:]]),
+        "command": shlex.join(["bench/run", *(word.rpartition("/")[2] for word in sys.argv[1:])]),
         "commit": output_of("git", "-C", ROOT, "describe", "--always", "--dirty", "--exclude=*") or "unknown",
         "machine": machine(folder),
         "rounds": rounds,

@@ -17,7 +17,7 @@ from .results import Result, Run
 from .rows import START, WIDE, Row, Shape
 from .servers import Subject
 
-FAILURES = (RuntimeError, OSError, subprocess.SubprocessError, KafkaException)
+FAILURES = (RuntimeError, OSError, ValueError, ArithmeticError, subprocess.SubprocessError, KafkaException)
 
 # The machine is quiet when the processes and the disk were busy for less than this share of a window.
 QUIET_SHARE, QUIET_WINDOW_SECONDS, QUIET_WAIT_SECONDS = 0.2, 0.04, 2

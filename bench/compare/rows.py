@@ -80,7 +80,7 @@ def consume(shape: Shape) -> Row:
 
 def newest(count: int, *goals: Goal) -> Row:
     title = f"newest records, {count} reader{'s' * (count > 1)}"
-    return Row(title, "readers", Shape(6, size=1024), WITH_KFAKE, goals, readers=count, length=1.5)
+    return Row(title, "readers", Shape(6, size=1024), WITH_KFAKE, goals, readers=count, length=max(1.5, count / 16))
 
 
 def bytes_at_most(ratio: float, base: str) -> Goal:
