@@ -10,7 +10,8 @@ from server import wait_until
 MIB = 1 << 20
 BY_NAME, BY_ID = 11, 13  # versions of Fetch
 GROUP_DENIED = 30
-LONG_WAIT_MS = 30_000
+LONG_WAIT_MS = 60_000
+ANSWER_SECONDS = 50  # less than the long wait, which would end with the records in any case
 LIMITS = (1, 300, 2000, 20_000, MIB, MIB)
 QUIET = "quiet"  # a topic with three partitions that never changes
 
@@ -46,7 +47,7 @@ class Audience:
 
         by_partition = collections.defaultdict(list)
         for consumer, ask in asks.items():
-            response = self.conns[consumer].recv()
+            response = self.conns[consumer].recv(ANSWER_SECONDS)
             assert isinstance(response, dict) and response["err"] == 0, response
             answers = pparts(response)
             assert answers.keys() == set(keys[consumer].values())

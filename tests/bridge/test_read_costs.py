@@ -14,7 +14,7 @@ from server import wait_until
 from wire import to_partition
 
 MIB = 1 << 20
-LONG_WAIT_MS = 30_000
+LONG_WAIT_MS = 60_000
 ATTEMPTS = 5
 
 
@@ -28,7 +28,7 @@ def start_bridge(request):
 @pytest.fixture(name="connect")
 def connections(bridge):
     with contextlib.ExitStack() as stack:
-        yield lambda: stack.enter_context(contextlib.closing(Conn(bridge.bootstrap, timeout=60)))
+        yield lambda: stack.enter_context(contextlib.closing(Conn(bridge.bootstrap, timeout=50)))
 
 
 def assert_at_most(limit, measure, what):

@@ -74,6 +74,36 @@ def test_the_partitions_of_a_silent_node_show_no_false_end_and_cause_no_busy_loo
     reader.reach([1] * 6)
 
 
+def test_a_late_answer_serves_the_next_fetch_although_the_end_has_moved(cluster, rig):
+    """D2-29. The answer is kept for two seconds, so a slow machine gets more attempts."""
+
+    def fetch_while_node_1_hangs():
+        cluster.hang(1, failover=False)
+        rig.fill(1)
+        reader.fetch()
+        before = reads(cluster)
+        cluster.start(1)
+        return before
+
+    def is_served():
+        ends[1] += 2
+        ends[0] += 2
+        rig.fill(0)
+        before = fetch_while_node_1_hangs()
+        eventually("the late read", lambda: reads(cluster) > before)
+        rig.fill(0)
+        fetch_while_node_1_hangs()
+        has_only_the_late_record = reader.offsets[0] == ends[0] - 1
+        reader.reach(ends)
+        return has_only_the_late_record
+
+    reader, ends = Reader(rig), [1] * 6
+    for partition in PARTITIONS:
+        rig.fill(partition)
+    reader.reach(ends)
+    assert any(is_served() for _ in range(8))
+
+
 def test_an_offset_beyond_the_end_is_retried_first_and_is_reported(cluster, tmp_path):
     """D2-26"""
     with Rig(cluster, tmp_path, FETCH_BEYOND_END_WAIT_MS=300) as rig:

@@ -32,6 +32,7 @@ void request_part_answer(struct request_part *p, const struct message_page *page
     }
 
     int64_t shown = part_take_end(p, page);
+    p->read->arrived_us = clock_us();
     if (page->count == 0) {
         p->page.messages = BYTES_NULL;
         if (p->is_ahead || (p->offset < shown && !r->has_messages))

@@ -150,9 +150,9 @@ static uint32_t limit_u32(int64_t bytes) {
 
 static struct iggy_fetch_partition fetch_partition(const struct request_part *p) {
     const struct iggy_partition_context *context = &p->request->metadata->partitions[p->partition].context;
-    int64_t bytes = p->read->is_planned ? p->request->bytes_max : p->read->size.bytes;
-    if (p->read->kind == SHARED_PROBE)
-        bytes = 0;
+    int64_t bytes = p->read->kind == SHARED_PROBE ? 0 : p->read->size.bytes;
+    if (p->read->is_planned || bytes > p->request->bytes_max) /* the server refuses a higher limit */
+        bytes = p->request->bytes_max;
     return (struct iggy_fetch_partition){
         .partition_id = (uint32_t)p->partition,
         .strategy = {.kind = IGGY_FROM_OFFSET, .value = (uint64_t)p->offset},

@@ -21,6 +21,7 @@ struct fetch_loop {
     int64_t list_after_ms;             /* after a listing has failed */
 
     int32_t requests_count; /* of page_request.h */
+    int32_t reads_count;    /* their parts, without those that wait at the server */
     struct timer expiry;    /* of the page cache */
     struct op *stopped;
 };

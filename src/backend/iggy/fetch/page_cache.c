@@ -109,7 +109,9 @@ static bool probe_confirms(const struct shared_read *read, int64_t now_us) {
         return false;
 
     const int64_t read_us = c->read_us;
-    while (c && c->next <= read->shown_end && (c->read_us == read_us || c->asked_us >= read_us)) {
+    for (int32_t i = 0; i < CLAIM_CHUNKS_MAX && c && c->next <= read->shown_end; i++) {
+        if (c->read_us != read_us && c->asked_us < read_us)
+            break;
         chunk_confirm(c, read, now_us);
         c = cached_chunk(read->home, &read->place, c->next);
     }
@@ -124,7 +126,7 @@ bool cached_chunks_store(struct page_cache *cache, const struct shared_read *rea
 
     for (int32_t i = 0; i < read->chunks.count; i++) {
         struct chunk *c = read->chunks.all[i];
-        c->read_us = now_us;
+        c->read_us = read->arrived_us;
         chunk_confirm(c, read, now_us);
         chunk_insert(cache, read->home, c);
     }
@@ -181,6 +183,11 @@ bool page_cache_expire(struct page_cache *cache, int64_t now_us) {
 
 /* ---- reading chunks ---- */
 
+/* An estimate, if the offset is inside. A batch has less than 2^31 offsets. */
+static int64_t chunk_bytes_from(const struct chunk *c, int64_t offset) {
+    return (int64_t)c->batch.len * (c->next - MAX(offset, c->base)) / (c->next - c->base);
+}
+
 /* A chunk that is older than the consumer's last record belongs to a history that has ended. */
 static bool chunk_meets(const struct chunk *c, int64_t offset, const struct page_needs *needs) {
     return offset >= c->shown_from && c->answered_us >= needs->answered_after_us &&
@@ -198,7 +205,7 @@ bool cached_chunks_take(struct page_cache *cache, const struct cached_partition 
             return false;
 
         chunk_mark_read(cache, c);
-        claim->room_bytes -= at->offset <= c->base ? (int64_t)c->batch.len : 0;
+        claim->room_bytes -= chunk_bytes_from(c, at->offset);
         claim->needs.appended_us = c->newest_us;
         claim->size.message_bytes = c->message_bytes;
         at->offset = c->next;
@@ -214,23 +221,18 @@ int64_t cached_bytes(const struct cached_partition *p, const struct page_place *
         if (!c)
             break;
 
-        const int64_t offsets = c->next - MAX(offset, c->base); /* a batch has less than 2^31 */
-        bytes += (int64_t)c->batch.len * offsets / (c->next - c->base);
+        bytes += chunk_bytes_from(c, offset);
         offset = c->next;
     }
     *next_out = offset;
     return bytes;
 }
 
-int64_t page_bytes_from(struct page_cache *cache, const struct page_place *from,
-                        const struct page_size *size) {
-    int64_t next = 0;
+int64_t page_count_bytes(struct page_cache *cache, struct page_place *at, int64_t bytes_max) {
     pthread_mutex_lock(&cache->lock);
-    const int64_t bytes = cached_bytes(cache_find(&cache->partitions, from->key), from, size->bytes, &next);
+    const int64_t bytes = cached_bytes(cache_find(&cache->partitions, at->key), at, bytes_max, &at->offset);
     pthread_mutex_unlock(&cache->lock);
-
-    const int64_t others = MIN(MAX(from->end - next, 0), INT32_MAX);
-    return MIN(bytes + others * size->message_bytes, size->bytes);
+    return bytes;
 }
 
 /* ---- life ---- */

@@ -81,8 +81,9 @@ struct shared_read {
     struct link request_link;
     struct page_outcome outcome;
     struct chunk_list chunks;
-    int64_t shown_end; /* with chunks: the end that their page shows, */
-    int64_t doubt_us;  /* and place.read_after_us as it is now */
+    int64_t arrived_us; /* with chunks: when their page has arrived, */
+    int64_t shown_end;  /* the end that it shows, */
+    int64_t doubt_us;   /* and place.read_after_us as it is now */
 
     /* The cache's, under its lock. */
     struct cached_partition *home;
@@ -121,9 +122,10 @@ struct page_claim {
     struct page_needs needs;
     int64_t since_us; /* an answer without records counts only if it was asked for since then */
     uint64_t consumer;
-    int64_t room_bytes; /* for more chunks; the first one is taken in any case */
-    bool comes_back;    /* as in backend_read */
-    bool trusts_waits;  /* an unanswered SHARED_WAIT shows that the partition has nothing new */
+    int64_t room_bytes;  /* for more chunks; the first one is taken in any case */
+    int64_t spare_bytes; /* with at most this much room left, it does not wait for more chunks */
+    bool comes_back;     /* as in backend_read */
+    bool trusts_waits;   /* an unanswered SHARED_WAIT shows that the partition has nothing new */
 
     struct chunk_list chunks;    /* out; the last one may exceed the room. The owner releases them */
     struct page_outcome outcome; /* out, with the op and with CLAIM_ANSWERED */
@@ -156,7 +158,6 @@ bool page_leave(struct page_cache *cache, struct page_claim *claim, int64_t now_
 /* A consumer has got the records before this place. A backlog that only it reads is not kept. */
 void page_passed(struct page_cache *cache, const struct page_place *place, int64_t from_offset);
 
-/* About how many bytes the records from this place to the end have. Stops counting at size.bytes. */
-int64_t page_bytes_from(struct page_cache *cache, const struct page_place *from,
-                        const struct page_size *size);
+/* The size of the records that are there from this place on, up to about bytes_max. Moves the place past them. */
+int64_t page_count_bytes(struct page_cache *cache, struct page_place *at, int64_t bytes_max);
 #endif

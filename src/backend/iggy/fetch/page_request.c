@@ -48,6 +48,7 @@ static void request_end(struct page_request *r) {
     struct bridge_loop *l = r->loop;
     struct link reads;
     bool is_contradicted = false;
+    l->fetch->reads_count -= page_request_waits(r) ? 0 : r->parts_count;
     list_init(&reads);
     for (int32_t i = 0; i < r->parts_count; i++) {
         struct request_part *p = &r->parts[i];
@@ -219,6 +220,7 @@ static struct page_request *request_new(const struct request_terms *terms, struc
 
     r->deadline_ms = loop_now_ms(l->loop) + CALL_MS + (page_request_waits(r) ? LONG_WAIT_MS : 0);
     l->fetch->requests_count++;
+    l->fetch->reads_count += page_request_waits(r) ? 0 : count;
     return r;
 }
 

@@ -5,6 +5,7 @@
  * serve a later round or the client's next Fetch.
  */
 #include "backend/coordination.h"
+#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -15,6 +16,9 @@
 /* The wait for a slow node: for a client that wants each record at once, and for others. */
 #define PATIENCE_MS      100
 #define PATIENCE_LONG_MS 1000
+
+/* With more reads under way on its loop, a round waits for all of its own, so that no Fetch leaves more. */
+#define LATE_READS_MAX 10000
 
 /* ---- states ---- */
 
@@ -74,8 +78,9 @@ void reading_rest(struct reading *r) {
 static void round_on_patience(struct timer *timer) {
     struct reading *r = container_of(timer, struct reading, patience);
     const bool is_overdue = timer->due_ms >= r->call->deadline_ms;
+    const bool may_leave = r->loop->fetch->reads_count <= LATE_READS_MAX;
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
-        if (p->state != PART_ASKING || (!is_overdue && !p->topic->metadata))
+        if (p->state != PART_ASKING || !(is_overdue || (may_leave && p->topic->metadata)))
             continue;
         p->is_overdue = is_overdue;
         read_part_move(p, PART_LATE);

@@ -204,11 +204,20 @@ static void claim_init(struct read_part *p) {
     const struct partition_metadata *seen = &t->metadata->partitions[p->call->partition];
     claim->size.message_bytes = p->message_bytes > 0 ? p->message_bytes : metadata_message_bytes(seen);
     claim->size.bytes = claim->room_bytes = MAX(MIN(p->call->bytes_max, t->left_bytes), 0);
+
+    /*
+     * A page is an estimate, so half of it is enough, unless the client has waited for min_bytes. A slow node
+     * would be late again with more.
+     */
+    if (p->was_late || (claim->comes_back && p->woken))
+        claim->spare_bytes = INT64_MAX;
+    else
+        claim->spare_bytes = r->has_watched && !claim->comes_back ? 0 : claim->room_bytes / 2;
 }
 
 /*
  * A FetchMessages has one limit for all its partitions. Polls divide the topic's share beforehand, so each
- * asks only for the messages that are known.
+ * asks only for the messages that are known. A part that is unlikely to get any takes nothing from the others.
  */
 static void claim_share(struct read_part *p) {
     struct read_topic *t = p->topic;
@@ -219,7 +228,7 @@ static void claim_share(struct read_part *p) {
     const int64_t known_count = MIN(claim->place.end - claim->place.offset, INT32_MAX);
     const int64_t known_bytes = MAX(known_count, 0) * claim->size.message_bytes;
     claim->size.only_known = !p->ask_anyway;
-    if (!p->was_late)
+    if (!p->was_late && !p->has_failed && claim->place.offset <= claim->place.end)
         t->left_bytes -= known_bytes > 0 ? MIN(claim->size.bytes, known_bytes) : claim->size.bytes;
 }
 
@@ -238,12 +247,16 @@ void read_part_claim(struct read_part *p, struct link *led) {
     const bool is_first = p->tries++ == 0, is_at_end = is_first && part_is_at_end(p, &known);
     if (is_at_end ||
         (is_first && t->left_bytes <= 0 && t->left_bytes < t->bytes_max && offset < known.offset)) {
-        p->unconfirmed &= !is_at_end;
+        p->unconfirmed = !is_at_end && (p->unconfirmed || p->woken);
         part_answer(p, &(struct page_outcome){.end = known.offset});
         return;
     }
 
     claim->place = read_part_place(p, offset, &known);
+    if (claim->chunks.count > 0 && memcmp(&p->key, &claim->place.key, sizeof p->key) != 0) {
+        chunk_list_release(&claim->chunks); /* of an earlier incarnation */
+        claim->place.offset = p->call->offset;
+    }
     p->key = claim->place.key;
     p->is_due = p->is_outdated = false;
     if (is_first) {

@@ -109,7 +109,8 @@ static void topic_read_metadata(struct read_topic *t, int64_t newer_than_ms) {
     const bool is_cluster = iggy_cluster_nodes_count(r->loop->bridge->settings.cluster) > 1;
     const int64_t now_ms = loop_now_ms(r->loop->loop);
 
-    int64_t deadline_ms = now_ms + CALL_MS;
+    /* A lookup that borrows a name from the call must end with the round. */
+    int64_t deadline_ms = t->metadata ? now_ms + CALL_MS : MIN(now_ms + CALL_MS, r->call->deadline_ms);
     if (topic_has_old_metadata(t))
         deadline_ms = now_ms + (is_cluster ? METADATA_WAIT_CLUSTER_MS : METADATA_WAIT_MS);
     if (read_topic_look_up(t, newer_than_ms, deadline_ms, topic_on_metadata))

@@ -41,6 +41,7 @@ struct read_part {
     bool ask_anyway;  /* request messages even if the known end shows none: it may be outdated */
     bool woken;       /* a watch ended because the known end showed messages here */
     bool unconfirmed; /* the read after that found none, so the next watch does not trust that end at once */
+    bool has_failed;  /* in the last round */
     bool is_overdue;  /* it was still asking at the deadline of a round */
 
     /* What the last response to its connection says about this offset, once read_part.c has looked. */
@@ -49,6 +50,9 @@ struct read_part {
     bool was_late;         /* it has left this part without an answer */
     int64_t message_bytes; /* of the messages before; 0: unknown */
     struct page_needs needs;
+
+    /* The records from its offset that a watch for many bytes has counted in the page cache. */
+    int64_t counted_next, counted_bytes;
 
     struct bytes *records; /* owned; of the chunks of the claim */
     bool is_backlog;       /* as the first of those */

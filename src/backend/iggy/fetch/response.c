@@ -141,6 +141,7 @@ static void part_respond(struct read_part *p, enum status denied, int64_t now_us
     if (p->status == ST_TIMED_OUT || p->status == ST_CANCELED || p->status == ST_NO_MEMORY)
         p->status = ST_UNAVAILABLE; /* D2-27 */
     call->status = p->status;
+    p->has_failed = p->status != ST_OK;
     call->high_watermark = p->status ? -1 : p->end;
     p->ask_anyway = p->woken = p->is_overdue = false;
     read_part_move(p, PART_IDLE);

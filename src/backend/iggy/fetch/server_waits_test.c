@@ -1,5 +1,6 @@
 /* Requests that wait at the server from one Fetch of a client to the next. */
 #include "backend/iggy/fetch/reader_test.h"
+#include "base/clock.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
 
@@ -97,6 +98,7 @@ TEST(of_many_topics_only_the_one_with_new_messages_is_asked_again) {
         snprintf(names[i], sizeof names[i], "m%d", i);
         fake_add_topic(&rig.server, "kafka", names[i], 1);
     }
+    int64_t written_ms = 0;
     for (int round = 0, before = 0; round < 3; round++) {
         reader_init(&reader, &rig, 0);
         reader.read.comes_back = true;
@@ -105,15 +107,16 @@ TEST(of_many_topics_only_the_one_with_new_messages_is_asked_again) {
         reader_run(&reader);
         CHECK_EQ(reader.read.bytes, 0);
         int asked = fetches(); /* the topic is asked at once only if its last answer is old by now */
-        CHECK(round == 0 ? asked == TOPICS : asked - before <= 1);
+        CHECK(round == 0 ? asked == TOPICS : asked - before <= (clock_ms() - written_ms >= 100));
         reader_watch_begin(&reader, 1, LONG_MS);
         before = asked + (round == 0 ? TOPICS : 1);
         fake_expect(&rig.server, IGGY_CMD_fetch_messages, before);
+        written_ms = clock_ms();
         fake_write(&rig.server, names[7], 0, (struct fake_messages){.count = 2, .letter = 'b'});
         CHECK_EQ(reader_watch_end(&reader), ST_OK);
         reader_run(&reader);
         CHECK_EQ(part_records(&reader.parts[7]), 2);
-        CHECK(fetches() - before <= 1);
+        CHECK(fetches() - before <= (clock_ms() - written_ms >= 100));
         before = fetches();
         reader_release(&reader);
     }
@@ -151,7 +154,7 @@ TEST(a_lost_connection_ends_a_long_wait_and_the_next_one_begins) {
     close_all();
 }
 
-TEST(a_wait_that_the_server_has_refused_does_not_show_that_nothing_is_new) {
+TEST(a_wait_that_the_server_has_refused_is_ended_and_the_partition_is_asked) {
     open_all();
     fetch_begin_of_t();
     fake_refuse(&rig.server, IGGY_CMD_fetch_messages, IGGY_ERR_DEFERRED_POLL_CAPACITY_EXCEEDED, 1);

@@ -99,11 +99,10 @@ struct shared_read *page_read_ahead(struct page_cache *cache, const struct page_
 
 /* ---- claims ---- */
 
-/* A page is an estimate, so half of the room counts as a whole one. */
 static bool claim_is_met(const struct page_claim *claim) {
     return claim->chunks.count > 0 &&
            (claim->place.offset >= claim->place.end || claim->chunks.count >= CLAIM_CHUNKS_MAX ||
-            claim->room_bytes <= claim->size.bytes / 2);
+            claim->room_bytes <= claim->spare_bytes);
 }
 
 static bool claim_accepts(const struct page_claim *claim, const struct shared_read *read) {

@@ -191,6 +191,38 @@ TEST(waiting_consumers_of_all_loops_share_one_read) { /* D2-42, D2-44 */
     }
 }
 
+TEST(a_failing_partition_leaves_the_response_to_the_others) {
+    open_with(IGGY_0_11);
+    fake_grow(&rig.server, "t", 2);
+    fake_write(&rig.server, "t", 1, (struct fake_messages){.count = 2, .letter = 'b'});
+    fake_mute(&rig.server, "t", 0, true);
+    reader_at(0, 0);
+    reader_add(&readers[0], "t", 1, 0);
+    readers[0].read.bytes_max = 10000;
+    reader_run(&readers[0]);
+    CHECK_EQ(readers[0].parts[0].status, ST_UNAVAILABLE);
+
+    reader_run(&readers[0]);
+    CHECK_EQ(part_records(&readers[0].parts[1]), 2);
+    close_all(1);
+}
+
+TEST(a_fetch_that_has_waited_for_many_bytes_gets_more_than_the_shared_page) { /* D2-2 */
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with(versions[v]);
+        (void)read_at(0, 0);
+        write_now((struct fake_messages){.count = 200, .len = 1000, .letter = 'b'});
+
+        struct backend_read_part *p = reader_at(1, 0);
+        p->bytes_max = 380000;
+        reader_run(&readers[1]);
+        CHECK_EQ(reader_watch(&readers[1], 250000, LONG_MS), ST_OK);
+        reader_run(&readers[1]);
+        CHECK(p->bytes >= 250000);
+        close_all(2);
+    }
+}
+
 TEST(a_poll_follows_the_size_of_the_last_page) { /* D2-31 */
     open_with(IGGY_0_11);
     rig.server.message_bytes = 100;
@@ -224,7 +256,7 @@ TEST(one_listing_stands_for_many_quiet_topics) { /* D2-46 */
     reader_run(&readers[0]);
 
     const int listings = fake_seen(&rig.server, IGGY_CMD_get_topics) + 2;
-    reader_watch_begin(&readers[0], 1, LONG_MS);
+    reader_watch_begin(&readers[0], 1, LONG_MS / 2); /* ends before each topic is read again anyway */
     fake_expect(&rig.server, IGGY_CMD_get_topics, listings);
     const int looks = fake_seen(&rig.server, IGGY_CMD_get_topic);
     fake_expect(&rig.server, IGGY_CMD_get_topics, listings + TICKS);

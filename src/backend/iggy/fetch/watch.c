@@ -136,7 +136,7 @@ static bool part_is_watched(const struct read_part *p) {
  * The size of the messages that a read would return. *fails_out: whether it would fail. If the last read has
  * contradicted the metadata, they count only after a pause, because they may stay wrong for long.
  */
-static int64_t part_bytes(const struct watch *w, const struct read_part *p, bool *fails_out) {
+static int64_t part_bytes(const struct watch *w, struct read_part *p, bool *fails_out) {
     const struct topic_metadata *m = p->topic->metadata;
     const int64_t offset = p->call->offset;
     if (!part_is_watched(p) || (p->unconfirmed && !w->has_ticked))
@@ -150,10 +150,14 @@ static int64_t part_bytes(const struct watch *w, const struct read_part *p, bool
     if (w->call->bytes_min <= 1)
         return 1;
 
-    const struct page_place from = read_part_place(p, offset, &known);
-    const struct page_size size = {.bytes = MIN(p->call->bytes_max, w->call->bytes_min),
-                                   .message_bytes = metadata_message_bytes(seen)};
-    return page_bytes_from(w->reading->loop->bridge->pages, &from, &size);
+    const int64_t bytes_max = MIN(p->call->bytes_max, w->call->bytes_min);
+    struct page_place at = read_part_place(p, p->counted_next, &known);
+    if (at.offset < at.end && p->counted_bytes < bytes_max)
+        p->counted_bytes += page_count_bytes(w->reading->loop->bridge->pages, &at, bytes_max);
+    p->counted_next = at.offset;
+
+    const int64_t others = MIN(MAX(at.end - at.offset, 0), INT32_MAX);
+    return MIN(p->counted_bytes + others * metadata_message_bytes(seen), bytes_max);
 }
 
 /* Whether there are enough messages, or an error. */
@@ -163,7 +167,7 @@ static bool watch_is_met(const struct watch *w) {
     bool fails = false;
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
         const int64_t part = part_bytes(w, p, &fails);
-        p->woken = part > 0;
+        p->woken = part > 0 || (p->unconfirmed && !w->has_ticked);
         bytes += part;
     }
     return fails || (bytes > 0 && bytes >= MIN(w->call->bytes_min, r->call->bytes_max));
@@ -359,7 +363,9 @@ void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, in
 /* The metadata of a topic with a late part belong to that part, whose answer ends the watch. */
 static void topic_watch(struct watch *w, struct read_topic *t) {
     bool is_late = false;
-    for (const struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+    for (struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+        p->counted_next = p->call->offset;
+        p->counted_bytes = 0;
         is_late |= p->state == PART_LATE;
         if (p->state == PART_ANSWERED)
             watch_end(w, ST_OK);

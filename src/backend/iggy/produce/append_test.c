@@ -553,7 +553,7 @@ TEST(large_batches_wait_for_memory_and_small_ones_of_other_producers_pass) {
     fake_add_topic(&rig.server, "kafka", "t", 1);
     rig_run(&rig, take_all, NULL);
     append_of(&rig, &large, "t",
-              rig_batch(&rig, (struct batch_want){.letter = 'a', .value_len = 100000, .producer_id = 1}));
+              rig_batch(&rig, (struct batch_want){.letter = 'a', .value_len = 200000, .producer_id = 1}));
     large.append.deadline_ms = clock_ms() + 300;
     turn_begin(&rig, 0, &large, start_append);
     CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'b', .producer_id = 2})),
