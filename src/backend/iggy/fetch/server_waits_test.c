@@ -192,7 +192,7 @@ TEST(a_stop_ends_waits_with_and_without_a_client) { /* A-9 */
     rig_close(&rig);
     open_all();
     fetch_begin_of_t();
-    reader_watch_begin(&reader, 1, 2 * LONG_MS);
+    reader_watch_begin(&reader, 1, (int64_t)2 * LONG_MS);
     fake_expect_waiting(&rig.server, 1);
     rig_stop(&rig);
     CHECK_EQ(reader_watch_end(&reader), ST_OK);
