@@ -18,8 +18,13 @@ static void expire_later(struct fetch_loop *f) {
 
 static void loop_on_expiry(struct timer *timer) {
     struct fetch_loop *f = container_of(timer, struct fetch_loop, expiry);
-    if (page_cache_expire(f->loop->bridge->pages, clock_us()))
+    bool has_shrunk = false;
+    if (page_cache_expire(f->loop->bridge->pages, clock_us(), &has_shrunk))
         expire_later(f);
+
+    /* The allocator would keep the size of a full cache for each loop that has filled it. */
+    if (has_shrunk)
+        mem_trim();
 }
 
 static void report_stop(struct fetch_loop *f) {

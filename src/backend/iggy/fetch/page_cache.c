@@ -89,6 +89,7 @@ static void chunk_insert(struct page_cache *cache, struct cached_partition *p, s
     list_push_tail(&cache->unread, &c->unread);
     cache->bytes += chunk_cost(c);
     cache->unread_bytes += chunk_cost(c);
+    cache->peak_bytes = MAX(cache->peak_bytes, cache->bytes);
 }
 
 static void chunk_confirm(struct chunk *c, const struct shared_read *read, int64_t now_us) {
@@ -173,9 +174,13 @@ void page_cache_trim(struct page_cache *cache, int64_t now_us) {
     }
 }
 
-bool page_cache_expire(struct page_cache *cache, int64_t now_us) {
+bool page_cache_expire(struct page_cache *cache, int64_t now_us, bool *has_shrunk_out) {
     pthread_mutex_lock(&cache->lock);
     page_cache_trim(cache, now_us);
+    *has_shrunk_out = cache->peak_bytes > PAGE_CACHE_BYTES_MAX / 2 && cache->bytes < cache->peak_bytes / 4;
+    if (*has_shrunk_out)
+        cache->peak_bytes = cache->bytes;
+
     const bool has_more = !list_empty(&cache->chunks) || !list_empty(&cache->kept);
     pthread_mutex_unlock(&cache->lock);
     return has_more;

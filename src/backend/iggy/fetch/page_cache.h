@@ -19,7 +19,7 @@
 #include "backend/iggy/fetch/chunks.h"
 #include "base/cache.h"
 
-#define PAGE_CACHE_BYTES_MAX ((int64_t)24 << 20) /* at the limit, the oldest chunks are removed */
+#define PAGE_CACHE_BYTES_MAX ((int64_t)20 << 20) /* at the limit, the oldest chunks are removed */
 #define PAGE_CACHE_US        ((int64_t)5000000)  /* a chunk is removed this long after it was read */
 #define PAGE_FRESH_US        (METADATA_FRESH_MS * 1000)
 #define LATE_ANSWER_US       ((int64_t)2000000) /* a slow node's answer is kept for the next Fetch (D2-29) */
@@ -31,8 +31,11 @@ struct page_cache;
 enum status page_cache_new(struct page_cache **out) MUST_USE;
 void page_cache_free(struct page_cache *cache); /* takes NULL; no shared read is under way */
 
-/* Removes what is too old. Returns whether anything is left that can expire. */
-bool page_cache_expire(struct page_cache *cache, int64_t now_us);
+/*
+ * Removes what is too old. Returns whether anything is left that can expire. *has_shrunk_out: the cache has lost
+ * most of a large size since that was last reported.
+ */
+bool page_cache_expire(struct page_cache *cache, int64_t now_us, bool *has_shrunk_out);
 
 /* A place in a partition. */
 struct page_place {

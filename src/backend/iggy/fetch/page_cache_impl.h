@@ -20,7 +20,8 @@ struct page_cache {
     struct cache partitions;
     struct link chunks, unread; /* oldest first; unread: no consumer has taken them yet */
     int64_t bytes, unread_bytes;
-    struct link kept; /* shared reads that have ended, oldest first */
+    int64_t peak_bytes; /* since page_cache_expire has last reported a fall */
+    struct link kept;   /* shared reads that have ended, oldest first */
 };
 
 /* Finds or adds a partition. NULL: no memory. */
