@@ -15,7 +15,7 @@
 #include "store/store.h"
 
 /* Of all pages, including the borrowed ones. Only this many bytes at the end of a partition are shared. */
-#define SHARED_PAGES_BYTES_MAX ((int64_t)8 << 20)
+#define SHARED_PAGES_BYTES_MAX ((int64_t)12 << 20)
 /* Of one loan, and the newest pages of a partition that a lookup considers. */
 #define LOAN_PAGES_MAX 64
 
