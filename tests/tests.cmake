@@ -87,7 +87,7 @@ endfunction()
 
 # ---- checks ----
 
-foreach(check layers names size words headers format rules compatibility)
+foreach(check layers names size words headers format rules compatibility manual messages metrics)
   suite(check.${check} QUICK TIMEOUT 60 COMMAND tools/check_${check})
 endforeach()
 suite(check.tools QUICK TIMEOUT 180 NEEDS setup.python COMMAND tests/pytest tools --ignore=tools/test_lint.py)
