@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""probe.py HOST:PORT [USER PASSWORD]   what the Iggy server of August 2026 (protocol 0.11) answers, call by call, asked of any server
+"""probe.py HOST:PORT [USER PASSWORD]   what iggy-server 0.9.0-edge.5 (protocol 0.11) answers, call by call, asked of any server
 
 Prints one line for each fact; the last says how many hold. exceptions.txt beside it lists the facts that our server answers otherwise,
 and what it answers: with them the exit status is 0.

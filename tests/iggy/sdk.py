@@ -1,4 +1,58 @@
-"""An Iggy SDK in a process of its own, spoken to by the line protocol of README.md."""
+"""An Iggy SDK in a process of its own, spoken to by a line protocol.
+
+Each SDK has a small driver program (`python/driver.py`, `rust/`). It reads one JSON object per line and
+answers with one. The drivers contain no expectations. Each process has one connection.
+
+    {"call": "send", "stream": "s", "topic": "t", "to": {"partition": 1}, "messages": [{"payload": "6869"}]}
+    {"ok": [1, 0]}
+
+An error is `{"error": Iggy's code or null, "text": ...}`. Payloads are hexadecimal. A header is `[key kind,
+key, value kind, value]`. A kind is `raw`, `string`, `bool`, `int8` to `uint128`, `float32` or `float64`. Raw
+values are hexadecimal, others are text. `to` is `{"partition": N}`, `{"key": hex}` or `"balanced"`.
+
+The calls, their arguments, and after "->" the value of `ok`:
+
+    hello
+        -> sdk, protocol, can
+    connect; login; login_token; logout; ping
+        address, ca (TLS with these roots, as localhost); user, password; token
+    stats; cluster; me; options
+        scope
+        -> counts and pid; nodes; client, user; keys
+    create_stream; streams; stream; rename_stream; purge_stream; delete_stream
+        name; stream
+        -> names; id, name, topics, messages or null
+    create_topic; topics; topic; update_topic; purge_topic; delete_topic
+        stream, topic, partitions, expiry_us, name
+        -> names; id, name, messages, partitions, expiry_us or null
+    add_partitions; drop_partitions; drop_segments
+        stream, topic, count, partition
+    send; produce (the high-level producer)
+        stream, topic, to, messages, idempotent
+        -> [partition, first offset]
+    poll
+        stream, topic, partition, consumer, how (first, last, next, offset, timestamp), value, count, commit,
+        wait_ms
+        -> messages: partition, offset, id, payload, headers (sorted), timestamp, origin
+    poll_group; consume (the high-level consumer); fetch
+        group, count, commit, on_read; partitions
+        -> messages
+    store_offset; get_offset; delete_offset
+        stream, topic, partition, consumer, kind, offset
+        -> the offset or null
+    create_group; groups; group; delete_group; join; leave
+        stream, topic, group
+        -> names; id, name, members (their partitions) or null
+    create_user; users; user; update_user; permit; change_password; delete_user
+        name, password, active, permissions; user, old, new
+        -> names; id, name, active, permissions or null
+    create_token; tokens; delete_token
+        name
+        -> the token; names
+
+The Python SDK has no methods for offsets, tokens and a few reads; its driver sends them through the SDK's
+`send_binary_request`.
+"""
 
 import json
 import os

@@ -59,7 +59,7 @@ def attempt(server, connections, operation, body, code=0):
 
 @pytest.mark.parametrize("operation", sorted(WRITES))
 def test_no_undecodable_write_stops_the_server(server, operation):
-    """The server of August 2026 ends for good on the body 09 09 for a delete."""
+    """iggy-server 0.9.0-edge.5 ends for good on the body 09 09 for a delete."""
     connections, body = [], WRITES[operation]
     for bad in [b"\x09\x09", b"\xff" * 64, b"\0", b"", body + b"\0" * 7] + [body[:length] for length in range(len(body))]:
         attempt(server, connections, operation, bad)

@@ -1,4 +1,7 @@
-"""Stock clients write backlogs and read them in a group, while the cluster has one mishap after the other."""
+"""Stock clients write backlogs and read them in a group, while the cluster has one mishap after the other.
+
+No record is lost or reordered, idempotent producers store no duplicate, and no end or commit goes back.
+"""
 
 import contextlib
 import os

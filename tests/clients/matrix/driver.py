@@ -1,4 +1,72 @@
-"""A client library in its own process, spoken to by the driver protocol (README.md)."""
+"""A client library in its own process, spoken to by the driver protocol.
+
+A driver reads one command per line from standard input, with fields separated by tabs. It answers `ok` with
+fields, or `err` with a Kafka error number (or a word) and a text. Bytes are written as `x` and hex digits,
+null as `-`.
+
+A record is a line with six fields: partition, offset, timestamp in ms (`-`: the client chooses), key, value,
+headers (`-`, or `xNAME=xVALUE,xNAME=-` in order).
+
+The commands, with their effects and answers:
+
+    hello
+        words that say what the client can do, see below
+    create TOPIC PARTITIONS FACTOR, delete TOPIC, grow TOPIC PARTITIONS
+    trim TOPIC PARTITION OFFSET
+        deletes the records before the offset (-1: all); the new start of the log
+    topics
+        NAME=PARTITIONS for every topic
+    cluster
+        the number of nodes, and yes if the controller is one of them
+    produce TOPIC CODEC ACKS IDEMPOTENT COUNT, then COUNT records
+        PARTITION:OFFSET for each record (offset -1: unknown)
+    backlog TOPIC COUNT
+        hands COUNT records of 10 kB to a producer with the library's default settings. Their keys are 0, 1,
+        2, ... Five of the drivers can do this
+    consume TOPIC PARTITION OFFSET COUNT
+        the number of records, then the records; ends after 15 s
+    offset TOPIC PARTITION earliest|latest|max|MS
+        the offset; -: none
+    join GROUP TOPIC INSTANCE ASSIGNOR
+        opens the group consumer of this driver; see below
+    poll MOST MS
+        the assigned partitions (0,1,2 or -), the number of records, then at most MOST records. Ends after MS
+        at the latest
+    commit
+        commits what poll has returned, except for partitions that the member has lost; PARTITION:OFFSET of
+        each commit
+    rebalances
+        how often the member got an assignment since it joined
+    leave
+        closes the group consumer
+    commit-at GROUP TOPIC PARTITION OFFSET METADATA
+        commits for a group without joining it
+    committed GROUP TOPIC PARTITION
+        the offset (-: none) and the metadata
+    alter GROUP TOPIC PARTITION OFFSET
+        sets the offset with the admin client
+    list GROUP
+        TOPIC:PARTITION=OFFSET for all commits of the group, sorted
+    configure TOPIC KEY set|delete|append|subtract|replace VALUE
+        changes a setting; replace uses AlterConfigs, which resets all others
+    setting TOPIC KEY
+        the value, then topic or default
+
+`join` uses no auto commit, `auto.offset.reset=earliest`, a session timeout of SESSION_MS in the environment
+(unless set: 6 s, static members 12 s), and a heartbeat every 0.5 s. INSTANCE `-` means not static. ASSIGNOR
+is `default`, `cooperative`, `consumer` (`group.protocol=consumer`, with the server's times), or `pattern`
+(the same, with a regular expression as TOPIC). For librdkafka and franz-go, a TOPIC that begins with `^` is a
+regular expression with every ASSIGNOR.
+
+The words of `hello` are
+
+- for records: `codec:NAME`, `idempotent`, `acks0`, `time` (sets timestamps), `headers`, `null-header`,
+  `repeat-header`, `empty-header`, `null-key`, `empty-key`, `tombstone`, `empty-value`;
+- for consumers: `consume`, `commit` (`commit-at` and `committed`), `group`, `cooperative`, `static`,
+  `consumer-protocol`, `pattern`;
+- for the admin client: `create`, `delete`, `grow`, `topics`, `cluster`, `offset`, `offset-time`,
+  `offset-max`, `alter` (and `list`), `configure` (and `setting`), `trim`.
+"""
 
 import os
 import queue
