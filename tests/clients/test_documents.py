@@ -27,13 +27,13 @@ REPOSITORY = os.path.dirname(TESTS)
 PEERS = os.environ["PEERS_HOME"]
 IGGY_SDK = f"{PEERS}/iggy-py-0.12/lib/python{sys.version_info[0]}.{sys.version_info[1]}/site-packages"
 DOCUMENTS = ["README.md", *sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/*.md"))]
+REFERENCE = sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/reference/*.md"))
 SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?! [a-z])(?!.* --(build-only|check-\w+))( [^|;&]+)?")
 
 # Commands that are not run here, and what proves them.
 PROVED_ELSEWHERE = {
     "./test --quick": "every change runs it",
     "./run --build-only": "tests/server/smoke and all others need its program",
-    "./run import --from old-kafka:9092": "docs/MIGRATING.md runs it with a broker's address",
     "packaging/python/build_wheel": "tests/packages/test_wheel.py",
     "pip install build/iggy_gateway_kafka-*.whl pytest kafka-python": "tests/packages/test_wheel.py",
     'pip install "git+file://$PWD"': "tests/packages/test_wheel.py",
@@ -189,7 +189,7 @@ def test_what_is_not_run_here_stands_in_a_document():
     assert not set(PROVED_ELSEWHERE) - set(commands)
 
 
-@pytest.mark.parametrize("name", ["TROUBLESHOOTING.md", "MIGRATING.md"])
+@pytest.mark.parametrize("name", ["TROUBLESHOOTING.md", "reference/MIGRATION_CASES.md"])
 def test_the_messages_of_the_program_are_in_its_sources(name):
     text = "".join(pathlib.Path(path).read_text() for path in glob.glob(f"{REPOSITORY}/src/**/*.c", recursive=True))
     sources = re.sub(r'"\s*\n\s*"', "", text)
@@ -200,7 +200,7 @@ def test_the_messages_of_the_program_are_in_its_sources(name):
     assert [message for message in messages if message not in sources] == []
 
 
-@pytest.mark.parametrize("document", DOCUMENTS)
+@pytest.mark.parametrize("document", DOCUMENTS + REFERENCE)
 def test_links_lead_somewhere(document):
     here = pathlib.Path(REPOSITORY, document)
     for target, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", here.read_text()):
