@@ -9,12 +9,15 @@
 #include "app/config.h"
 
 #include <fnmatch.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <stdarg.h>
 
 #include "app/config_impl.h"
 #include "app/text.h"
 #include "app/toml.h"
 #include "base/mem.h"
+#include "base/random.h"
 
 #define BETWEEN(a, b) \
     { .least = (a), .most = (b) }
@@ -38,6 +41,7 @@ struct loading {
     struct config_report *report;
     enum status status; /* ST_NO_MEMORY from a callback that returns nothing */
     const char *home;   /* of the environment; NULL: unset */
+    const char *tmpdir; /* likewise */
     const char *file;   /* the value of --config as it was typed */
     bool may_be_secret; /* the next argument can be a password, or a part of one */
 };
@@ -114,6 +118,10 @@ static int take_option(struct loading *l, char **argument) {
             l->config->action = actions[i].action;
             return 1;
         }
+    }
+    if (strcmp(option, "--for-tests") == 0) {
+        l->config->is_for_tests = true;
+        return 1;
     }
     bool is_config = len == 8 && memcmp(option, "--config", len) == 0;
     int v = is_config ? -1 : variable_find(option, len, FROM_OPTION);
@@ -194,6 +202,8 @@ static void take_environment(struct loading *l, char **environment) {
         size_t len = strcspn(entry, "=");
         if (strncmp(entry, "HOME=", 5) == 0)
             l->home = entry + 5;
+        if (strncmp(entry, "TMPDIR=", 7) == 0 && entry[7])
+            l->tmpdir = entry + 7;
         if (strncmp(entry, CONFIG_PREFIX, strlen(CONFIG_PREFIX)) != 0 || entry[len] != '=' ||
             is_service_link(entry, len))
             continue;
@@ -253,6 +263,29 @@ static void take_file(struct loading *l) {
             l->report->count = count_after;
     }
     text_free(text);
+}
+
+/* ---- the defaults of --for-tests ---- */
+
+/* Runs after all sources have been taken, because a folder that the user has named keeps its syncs. */
+static void take_test_defaults(struct loading *l) {
+    loading_set(l, CONFIG_BIND_ADDR, FROM_DEFAULT, "127.0.0.1:0");
+    loading_set(l, CONFIG_IGGY_LISTEN_ADDR, FROM_DEFAULT, "off");
+    loading_set(l, CONFIG_HTTP_ADDR, FROM_DEFAULT, "off");
+    loading_set(l, CONFIG_AUTO_CREATE_TOPICS, FROM_DEFAULT, "true");
+    loading_set(l, CONFIG_GROUP_INITIAL_REBALANCE_DELAY_MS, FROM_DEFAULT, "0");
+    loading_set(l, CONFIG_SHUTDOWN_DRAIN_TIMEOUT_SECS, FROM_DEFAULT, "0");
+    if (l->config->sources[CONFIG_DATA_DIR] != FROM_DEFAULT)
+        return;
+
+    char folder[PATH_MAX]; /* a path that is cut here is too long for DATA_DIR, and is refused */
+    uint64_t name;
+    random_fill(&name, sizeof name);
+    snprintf(folder, sizeof folder, "%s/iggy-gateway-kafka-%016" PRIx64, l->tmpdir ? l->tmpdir : "/tmp",
+             name);
+
+    loading_set(l, CONFIG_DATA_DIR, FROM_DEFAULT, folder);
+    loading_set(l, CONFIG_FSYNC, FROM_DEFAULT, "never");
 }
 
 /* ---- values ---- */
@@ -377,6 +410,8 @@ enum status config_load(char **argv, char **environment, struct config *out, str
     take_options(&l, argv);
     take_environment(&l, environment);
     take_file(&l);
+    if (out->is_for_tests)
+        take_test_defaults(&l);
     if (!l.status)
         parse_values(&l);
     if (l.status)

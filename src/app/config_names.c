@@ -5,7 +5,7 @@
 #include "app/config_impl.h"
 
 /* Options that are not settings, spelled like settings. */
-static const char *const other_options[] = {"HELP", "VERSION", "CHECK_CONFIG", "CONFIG"};
+static const char *const other_options[] = {"HELP", "VERSION", "CHECK_CONFIG", "FOR_TESTS", "CONFIG"};
 
 void variable_spell(const char *name, enum setting_source style, char *out) {
     if (style == FROM_ENVIRONMENT) {

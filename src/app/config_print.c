@@ -53,7 +53,7 @@ void config_print_short_help(FILE *to) {
     }
 
     fputs("\n--config=FILE reads settings from a file. --help lists all settings.\n"
-          "COMMAND --help explains a command.\n",
+          "--for-tests starts a temporary server. COMMAND --help explains a command.\n",
           to);
 }
 
@@ -69,6 +69,8 @@ void config_print_help(FILE *to) {
         "A time can have a unit, too: 500ms, 30s, 5m, 12h, 7d.\n"
         "\n"
         "  --config=FILE     read settings from this file\n"
+        "  --for-tests       use a free port and a temporary folder, print the addresses, end with the "
+        "parent\n"
         "  --check-config    check the settings and the files they name, print the settings, and exit\n"
         "  --check-live      ask the server that runs at HTTP_ADDR whether it answers, and exit with 0 or 1\n"
         "  --check-ready     ask it whether it can serve clients, print the reason if not, and exit with 0 "

@@ -2,8 +2,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "app/authorities.h"
 #include "app/commands/commands.h"
 #include "app/config.h"
+#include "app/for_tests.h"
 #include "app/monitor.h"
 #include "app/parts.h"
 #include "app/root_user.h"
@@ -46,7 +48,7 @@ static void log_report(enum log_level level, const struct config_report *report)
         log_line(level, "app", report->lines[i]);
 }
 
-static int run(const struct config *config, struct config_report *report) {
+static int run(struct config *config, struct config_report *report) {
     log_setup((enum log_level)config->log_level, config->log_format == 1);
     config_warnings(config, report);
     log_report(LOG_WARN, report);
@@ -55,7 +57,7 @@ static int run(const struct config *config, struct config_report *report) {
     log_report(LOG_WARN, report);
     config_notes(environ, report);
     log_report(LOG_INFO, report);
-    return server_run(config);
+    return config->is_for_tests ? for_tests_run(config) : server_run(config, NULL);
 }
 
 int main(int argc, char **argv) {
@@ -65,6 +67,7 @@ int main(int argc, char **argv) {
     int code = 0;
     struct invocation call;
     crash_setup();
+    authorities_find();
     argv = argc > 0 ? argv : none;
     if (!commands_parse(argv, &call, &code))
         return code;

@@ -129,7 +129,7 @@ static void print_first_steps(const struct parts *p) {
     bool logs_text = c->log_format == 0;
     char address[ADDRESS_BYTES];
     int count;
-    if (!logs_text || !isatty(STDERR_FILENO))
+    if (!logs_text || c->is_for_tests || !isatty(STDERR_FILENO))
         return;
     if (p->monitor->http)
         fprintf(stderr, "\nThe console is at %s\n", p->monitor->console_url);
@@ -295,7 +295,7 @@ static void server_close(struct parts *p) { /* B-50 */
         iggy_backend_stop(p->backend);
 }
 
-int server_run(const struct config *config) {
+int server_run(const struct config *config, void (*on_ready)(const struct config *)) {
     struct monitor monitor = {0};
     struct parts p = {.config = config, .monitor = &monitor};
     prepare_process(&p);
@@ -306,6 +306,8 @@ int server_run(const struct config *config) {
         st = parts_build(&p);
     if (!st && (st = server_open(&p)))
         _exit(st != ST_CANCELED); /* no connection was accepted, so there is nothing to save */
+    if (!st && on_ready)
+        on_ready(config);
     if (!st) {
         int signal_number = wait_for_stop(&p);
         log_line(LOG_INFO, "app", "stopping",

@@ -246,7 +246,7 @@ static void socket_avoid_pacing(int fd) {
     (void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, sizeof name - 1);
 }
 
-enum status listener_socket(const char *address, int *fd_out, int *port_out) {
+static enum status socket_bind(const char *address, bool listens, int *fd_out, int *port_out) {
     const struct address a = address_parse(address);
     const int on = 1;
     struct sockaddr_storage at;
@@ -260,7 +260,7 @@ enum status listener_socket(const char *address, int *fd_out, int *port_out) {
     if (address_is_loopback(address))
         socket_avoid_pacing(fd);
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 || bind(fd, bound, at_len) != 0 ||
-        listen(fd, SOMAXCONN) != 0 || getsockname(fd, bound, &at_len) != 0) {
+        (listens && listen(fd, SOMAXCONN) != 0) || getsockname(fd, bound, &at_len) != 0) {
         int err = errno;
         close(fd);
         errno = err;
@@ -269,6 +269,14 @@ enum status listener_socket(const char *address, int *fd_out, int *port_out) {
     *fd_out = fd;
     *port_out = ntohs(((const struct sockaddr_in *)(const void *)&at)->sin_port);
     return ST_OK;
+}
+
+enum status listener_socket(const char *address, int *fd_out, int *port_out) {
+    return socket_bind(address, true, fd_out, port_out);
+}
+
+enum status listener_reserve(const char *address, int *fd_out, int *port_out) {
+    return socket_bind(address, false, fd_out, port_out);
 }
 
 static void listener_home_init(struct listener *l, struct listener_home *home, struct loop *loop,

@@ -23,6 +23,12 @@ struct listener_settings {
  */
 enum status listener_socket(const char *address, int *fd_out, int *port_out) MUST_USE;
 
+/*
+ * The same without listening. While *fd_out is open, the kernel does not choose the port as a free one, but a
+ * listener that names the port gets it.
+ */
+enum status listener_reserve(const char *address, int *fd_out, int *port_out) MUST_USE;
+
 /* Bind, before the loops start. Statuses as listener_socket, and ST_NO_MEMORY. */
 enum status listener_new(const struct listener_settings *settings, struct listener **out) MUST_USE;
 

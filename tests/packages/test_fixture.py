@@ -31,12 +31,13 @@ def package(tmp_path_factory):
 
 
 def processes(temporary):
-    """The names of the servers and supervisors with this temporary folder, by process id."""
+    """The parents of the servers and supervisors with this temporary folder, by process id."""
     found = {}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
-            if f"IGGY_KAFKA_DATA_DIR={temporary}/".encode() in (process / "environ").read_bytes():
-                found[int(process.name)] = (process / "comm").read_text()
+            is_server = b"--for-tests" in (process / "cmdline").read_bytes()
+            if is_server and f"TMPDIR={temporary}\0".encode() in (process / "environ").read_bytes():
+                found[int(process.name)] = int((process / "stat").read_text().split()[3])
     return found
 
 
@@ -147,6 +148,27 @@ def test_a_named_folder_keeps_its_records(package, tmp_path):
         assert consume(server) == b"tea"
 
 
+def test_a_restart_keeps_the_port_and_the_records(package):
+    with package.KafkaServer() as server:
+        address = server.bootstrap_servers
+        produce(server, b"tea")
+        server.restart()
+
+        assert server.log.count("listening for Kafka clients") == 2
+        assert (server.bootstrap_servers, consume(server)) == (address, b"tea")
+
+
+def test_none_restores_the_usual_default(package, tmp_path):
+    with package.KafkaServer(data_dir=None, threads=None, bind_addr=None, listeners=f"PLAINTEXT://{FREE}"):
+        pass
+    assert (tmp_path / "iggy-kafka-data/catalog.db").exists()
+
+
+def test_the_address_is_known_without_a_log(package):
+    with package.KafkaServer(log_level="warn") as server:
+        assert (produce(server, b"tea"), server.log) == (0, "")
+
+
 def test_addresses_are_found_with_listeners_and_a_json_log(package):
     with package.KafkaServer(listeners=f"PLAINTEXT://{FREE}", http_addr=FREE, log_format="json") as server:
         assert produce(server, b"tea") == 0
@@ -165,12 +187,10 @@ def test_a_failed_start_is_explained(package):
 
     with pytest.raises(package.ServerError, match="not ready after 0 s"):
         package.KafkaServer(start_timeout=0).start()
-    with pytest.raises(ValueError, match="log_level"):
-        package.KafkaServer(log_level="warn")
 
 
 def test_a_crash_is_reported_with_the_log(package, temporary):
     with pytest.raises(package.ServerError, match=r"(?s)exit status 137.*listening for Kafka"):
         with package.KafkaServer():
-            (server,) = (pid for pid, name in processes(temporary).items() if name.startswith("iggy"))
+            (server,) = (pid for pid, parent in processes(temporary).items() if parent != os.getpid())
             os.kill(server, signal.SIGKILL)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
+# PART = kafka java junit python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
 # which "all" leaves out because only bench/run needs it, like bench_producer and kfake. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
 # groups test and clients.
@@ -9,7 +9,7 @@
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node iggy_rust standin rust go kafka java steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
+ALL="suites node iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
 BY_NAME="bench_sdk bench_producer kfake"
 case ${1:-} in -h | --help) usage ;; esac
 
@@ -61,6 +61,11 @@ do_java() { # one program against the three client libraries, and the applicatio
         javac -nowarn -d "$H/java/$name" -cp "$H/$name/libs/*" "$TESTS"/clients/matrix/java/*.java || return 1
     done
     javac -nowarn -d "$H/streams/classes" -cp "$H/streams/libs/*" "$TESTS/clients/streams/WordCount.java"
+}
+
+do_junit() { # for the recipe in docs/TESTING.md
+    rm -rf "$H/junit" && cd "$H/tmp" && mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:2.8:copy \
+        -Dartifact=org.junit.platform:junit-platform-console-standalone:1.14.4 -DoutputDirectory="$H/junit"
 }
 
 do_python() {
@@ -184,7 +189,7 @@ do_suites() { # what ../clients/suites runs: librdkafka's own tests, and those o
 
 needs() { # PART: the parts that must be there first
     case $1 in
-        java) echo kafka ;;
+        java | junit) echo kafka ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
         nodejs | go | kfake | iggy_python | old_confluent | old_python) echo python ;;
@@ -200,7 +205,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;
         python) echo requirements.txt ;;
-        nodejs | old_confluent | old_python) echo /dev/null ;;
+        junit | nodejs | old_confluent | old_python) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json clients/matrix/js-confluent ;;
         librdkafka) echo clients/matrix/js-confluent ;;
         go | rust | c) echo "clients/matrix/$1" ;;

@@ -1,43 +1,45 @@
 """Starts and stops one server."""
 
-import contextlib
+import json
 import os
 import re
-import socket
+import select
+import signal
 import subprocess
-import sys
 import tempfile
-import time
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 Setting = str | float | bool | Path | None
 
-PACKAGE = Path(__file__).absolute().parent
-PROGRAM = PACKAGE / "bin/iggy-gateway-kafka"
+PROGRAM = Path(__file__).absolute().parent / "bin/iggy-gateway-kafka"
 PREFIX = "IGGY_KAFKA_"
-EXIT_CHECK_SECS = 0.02
+POLL_MS_MAX = 2**31 - 1
 
 
 class ServerError(RuntimeError):
     """The server did not start, or failed later. The message ends with the server's log."""
 
 
-def environment_for(settings: dict[str, Setting], folder: Path) -> dict[str, str]:
-    """The environment of this process, with the settings in place of its IGGY_KAFKA_* variables."""
-    defaults: dict[str, Setting] = {
-        "bind_addr": None if settings.get("listeners") else "127.0.0.1:0",
-        "iggy_listen_addr": "off",
-        "http_addr": "off",
-        "data_dir": folder,
-        "fsync": None if settings.get("data_dir") else "never",
-        "auto_create_topics": True,
-        "group_initial_rebalance_delay_ms": 0,
-        "shutdown_drain_timeout_secs": 0,
-    }
+def defaults_of(environment: dict[str, str], *options: str) -> dict[str, str]:
+    """The program's defaults, by the names of their variables."""
+    printed = subprocess.run([PROGRAM, "--check-config", *options], env=environment, capture_output=True).stdout
+    return dict(re.findall(r"^(\w+)=(.*) \(default\)$", os.fsdecode(printed), re.M))
 
+
+def environment_for(settings: dict[str, Setting]) -> dict[str, str]:
+    """The environment of this process, with the settings in place of its IGGY_KAFKA_* variables."""
     environment = {name: value for name, value in os.environ.items() if not name.upper().startswith(PREFIX)}
-    for name, value in (defaults | settings).items():
+    environment["TMPDIR"] = tempfile.gettempdir()
+    environment.pop("NOTIFY_SOCKET", None)  # the server must not speak for a service that runs the tests
+
+    if unset := {PREFIX + name.upper() for name, value in settings.items() if value is None}:
+        if settings.get("listeners"):
+            unset.discard(PREFIX + "BIND_ADDR")
+        changed = defaults_of(environment).items() - defaults_of(environment, "--for-tests").items()
+        environment |= {name: value for name, value in changed if name in unset}
+
+    for name, value in settings.items():
         if isinstance(value, bool):
             value = "true" if value else "false"
         if value is not None:
@@ -57,29 +59,27 @@ class KafkaServer:
         self._settings = {name.lower(): value for name, value in settings.items()}
         self._start_timeout = start_timeout
         self._running: tuple[subprocess.Popen[bytes], IO[bytes]] | None = None
-        self._start_log = self._final_log = ""
-
-        if str(self._settings.get("log_level")).lower() in ("warn", "error"):
-            raise ValueError("log_level must be info or debug, because the addresses are read from the log")
+        self._addresses: dict[str, Any] = {}
+        self._final_log = ""
 
     @property
     def bootstrap_servers(self) -> str:
         """HOST:PORT for Kafka clients; with several listeners, that of the first."""
-        return self._address("Kafka clients", "advertised", "bind_addr")
+        return self._address("bootstrap_servers", "bind_addr")
 
     @property
     def iggy_address(self) -> str:
         """HOST:PORT for Iggy clients. Needs the setting `iggy_listen_addr`."""
-        return self._address("Iggy clients", "address", "iggy_listen_addr")
+        return self._address("iggy_address", "iggy_listen_addr")
 
     @property
     def http_address(self) -> str:
         """HOST:PORT of the console, health checks and metrics. Needs the setting `http_addr`."""
-        return self._address("health checks", "address", "http_addr")
+        return self._address("http_address", "http_addr")
 
     @property
     def log(self) -> str:
-        """All that the server has printed since its last start. Also available after the stop."""
+        """All that the server has logged since the last `start()`. Also available after the stop."""
         if not self._running:
             return self._final_log
 
@@ -91,26 +91,21 @@ class KafkaServer:
         if self._running:
             raise RuntimeError("the server is already running")
 
-        name = f"iggy-gateway-kafka-{os.urandom(8).hex()}"
-        folder = Path(tempfile.gettempdir(), name)
-        environment = environment_for(self._settings, folder) | {"NOTIFY_SOCKET": f"@{name}"}
+        # In its own session, the server outlives Ctrl-C until the tests have closed their clients.
+        log = tempfile.TemporaryFile()
+        process = subprocess.Popen([PROGRAM, "--for-tests"], env=environment_for(self._settings), stderr=log,
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True)
+        self._running = process, log
+        self._wait_until_ready(process)
 
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notifications:
-            notifications.bind(f"\0{name}")
-            log = tempfile.TemporaryFile()
+    def restart(self) -> None:
+        """Stops the server and starts it again, with the same ports and data. Raises ServerError as `start`."""
+        if not self._running:
+            raise RuntimeError("the server is not running")
 
-            # In its own session, the supervisor outlives a signal to the process group of the tests.
-            supervisor = subprocess.Popen(
-                [sys.executable, "-I", "-S", PACKAGE / "_supervisor.py", str(os.getpid()), folder, PROGRAM],
-                env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
-            self._running = supervisor, log
-
-            try:
-                self._wait_until_ready(supervisor, notifications)
-            except BaseException:
-                self._end()
-                raise
-        self._start_log = self.log
+        process = self._running[0]
+        process.send_signal(signal.SIGUSR1)
+        self._wait_until_ready(process)
 
     def stop(self) -> None:
         """Ends a running server and deletes its temporary folder. Raises ServerError if it had failed."""
@@ -124,23 +119,29 @@ class KafkaServer:
     def __exit__(self, *exception: object) -> None:
         self.stop()
 
-    def _wait_until_ready(self, supervisor: subprocess.Popen[bytes], notifications: socket.socket) -> None:
-        deadline = time.monotonic() + self._start_timeout
-        notifications.settimeout(EXIT_CHECK_SECS)
+    def _wait_until_ready(self, process: subprocess.Popen[bytes]) -> None:
+        assert process.stdout
+        output = select.poll()
+        output.register(process.stdout, select.POLLIN)
 
-        while supervisor.poll() is None:
-            if time.monotonic() >= deadline:
+        try:
+            if self._start_timeout <= 0 or not output.poll(min(self._start_timeout * 1000, POLL_MS_MAX)):
                 raise self._error(f"was not ready after {self._start_timeout} s")
-            with contextlib.suppress(TimeoutError):
-                if notifications.recv(64) == b"READY=1":
-                    return
-        raise self._error(f"did not start (exit status {supervisor.returncode})")
+            if not (line := process.stdout.readline()):
+                raise self._error(f"did not start (exit status {process.wait()})")
+        except BaseException:
+            self._end()
+            raise
+        self._addresses = json.loads(line)
 
     def _end(self) -> int:
         assert self._running
-        supervisor, log = self._running
-        supervisor.terminate()
-        status = supervisor.wait()
+        process, log = self._running
+        process.terminate()
+        status = process.wait()
+
+        assert process.stdout
+        process.stdout.close()
 
         self._final_log = self.log
         self._running = None
@@ -150,12 +151,10 @@ class KafkaServer:
     def _error(self, problem: str) -> ServerError:
         return ServerError(f"iggy-gateway-kafka {problem}. Its log:\n{self.log.rstrip()}")
 
-    def _address(self, listener: str, field: str, setting: str) -> str:
-        if not self._start_log:
+    def _address(self, key: str, setting: str) -> str:
+        if not self._addresses:
             raise RuntimeError("the server has not been started")
 
-        # A field is name=value in the text format, and "name":"value" in JSON.
-        found = re.search(rf'listening for {listener}.*?\b{field}"?[=:]"?([^\s"]+)', self._start_log)
-        if not found:
+        if not self._addresses[key]:
             raise RuntimeError(f'this listener is off; the setting {setting}="127.0.0.1:0" opens it')
-        return found[1]
+        return str(self._addresses[key])
