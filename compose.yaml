@@ -2,6 +2,9 @@
 # docker compose --profile iggy up      also an Apache Iggy server, and a Kafka server in front of it, on port 9094
 # docker compose --profile cluster up   also three Iggy nodes, and two gateways that are one Kafka cluster, on ports 9095 and 9097
 #
+# The console is at http://localhost:9096. Log in as iggy with the password iggy.
+# That of the profile iggy is on port 9196, and those of the profile cluster are on 9296 and 9396, with the same login.
+#
 # Only this machine can connect, because the passwords are well known. docs/OPERATING.md says what to set for other machines.
 # The server warns of its password at each start: inside a container, it cannot see where its ports are published.
 
@@ -18,6 +21,7 @@ services:
     ports:
       - 127.0.0.1:9093:9093 # Kafka clients
       - 127.0.0.1:8090:8090 # Iggy clients
+      - 127.0.0.1:9096:9096 # the console
     volumes:
       - log:/data
     stop_grace_period: 40s
@@ -43,6 +47,7 @@ services:
         condition: service_healthy
     ports:
       - 127.0.0.1:9094:9094
+      - 127.0.0.1:9196:9096
     stop_grace_period: 40s
 
   iggy:
@@ -94,6 +99,7 @@ services:
     networks: [cluster]
     ports:
       - 127.0.0.1:9095:9095
+      - 127.0.0.1:9296:9096
     stop_grace_period: 40s
 
   gateway-2:
@@ -104,6 +110,7 @@ services:
       IGGY_KAFKA_NODE_ID: "2"
     ports:
       - 127.0.0.1:9097:9097
+      - 127.0.0.1:9396:9096
 
   iggy-0: &iggy-0
     profiles: [cluster]

@@ -1,9 +1,11 @@
 """The server in the environments that others give it: the image, compose.yaml, Kubernetes, Apache's gateway."""
 
+import base64
+import http.client
 import re
 
 import pytest
-from compose import SERVICES, environment_of, settings_of
+from compose import SERVICES, TEXT, environment_of, settings_of
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 from gateway import ROOT, run
@@ -47,6 +49,20 @@ def test_the_settings_of_compose_are_valid_and_have_an_effect(service):
     result = run("--check-config", **IMAGE | settings)
     assert settings and result.returncode == 0, result.stderr
     assert not set(re.findall(r"IGGY_KAFKA_(\w+) has no effect", result.stderr)) & set(settings)
+
+
+def test_compose_publishes_the_console_and_names_a_login_that_works():
+    host, port, user, password = re.search(r"http://(\w+):(\d+)\. Log in as (\w+) with the password (\w+)", TEXT).groups()
+    assert f"- 127.0.0.1:{port}:{IMAGE['HTTP_ADDR'].removeprefix('0.0.0.0:')} " in SERVICES["kafka"]
+
+    # Inside a container, no browser counts as local.
+    with Server(HTTP_ADDR="127.0.0.1:0", HTTP_LOGIN="always", ROOT_PASSWORD=settings_of("kafka")["ROOT_PASSWORD"]) as server:
+        login = base64.b64encode(f"{user}:{password}".encode()).decode()
+        for headers, status in ({}, 401), ({"Authorization": f"Basic {login}"}, 200):
+            browser = http.client.HTTPConnection(server.http_address, timeout=60)
+            browser.request("GET", "/api/v1/topics", headers=headers | {"Host": f"{host}:{port}"})
+            assert browser.getresponse().status == status
+            browser.close()
 
 
 def test_the_gateway_of_compose_waits_for_a_released_iggy_that_stores_on_disk():
