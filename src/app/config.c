@@ -119,7 +119,9 @@ static int take_option(struct loading *l, char **argument) {
             return 1;
         }
     }
-    if (strcmp(option, "--for-tests") == 0) {
+    if (str_equal((struct str){option, (int32_t)len}, STR("--for-tests"))) {
+        if (value)
+            report_add(l->report, "option --for-tests takes no value");
         l->config->is_for_tests = true;
         return 1;
     }
@@ -267,16 +269,28 @@ static void take_file(struct loading *l) {
 
 /* ---- the defaults of --for-tests ---- */
 
-/* Runs after all sources have been taken, because a folder that the user has named keeps its syncs. */
+/* A value of the user stays, but an empty one stands for the usual default. Returns whether text was taken. */
+static bool take_test_default(struct loading *l, int v, const char *text) {
+    struct config *c = l->config;
+    const bool is_unset = c->sources[v] == FROM_DEFAULT;
+    assert(config_variables[v].type.default_text);
+
+    if (is_unset || !c->texts[v][0]) {
+        c->sources[v] = FROM_DEFAULT;
+        loading_set(l, v, FROM_DEFAULT, is_unset ? text : config_variables[v].type.default_text);
+    }
+    return is_unset;
+}
+
+/* Runs after all sources have been taken. */
 static void take_test_defaults(struct loading *l) {
-    loading_set(l, CONFIG_BIND_ADDR, FROM_DEFAULT, "127.0.0.1:0");
-    loading_set(l, CONFIG_IGGY_LISTEN_ADDR, FROM_DEFAULT, "off");
-    loading_set(l, CONFIG_HTTP_ADDR, FROM_DEFAULT, "off");
-    loading_set(l, CONFIG_AUTO_CREATE_TOPICS, FROM_DEFAULT, "true");
-    loading_set(l, CONFIG_GROUP_INITIAL_REBALANCE_DELAY_MS, FROM_DEFAULT, "0");
-    loading_set(l, CONFIG_SHUTDOWN_DRAIN_TIMEOUT_SECS, FROM_DEFAULT, "0");
-    if (l->config->sources[CONFIG_DATA_DIR] != FROM_DEFAULT)
-        return;
+    struct config *c = l->config;
+    take_test_default(l, CONFIG_BIND_ADDR, "127.0.0.1:0");
+    take_test_default(l, CONFIG_IGGY_LISTEN_ADDR, "off");
+    take_test_default(l, CONFIG_HTTP_ADDR, "off");
+    take_test_default(l, CONFIG_AUTO_CREATE_TOPICS, "true");
+    take_test_default(l, CONFIG_GROUP_INITIAL_REBALANCE_DELAY_MS, "0");
+    take_test_default(l, CONFIG_SHUTDOWN_DRAIN_TIMEOUT_SECS, "0");
 
     char folder[PATH_MAX]; /* a path that is cut here is too long for DATA_DIR, and is refused */
     uint64_t name;
@@ -284,8 +298,9 @@ static void take_test_defaults(struct loading *l) {
     snprintf(folder, sizeof folder, "%s/iggy-gateway-kafka-%016" PRIx64, l->tmpdir ? l->tmpdir : "/tmp",
              name);
 
-    loading_set(l, CONFIG_DATA_DIR, FROM_DEFAULT, folder);
-    loading_set(l, CONFIG_FSYNC, FROM_DEFAULT, "never");
+    c->has_temporary_data_dir = take_test_default(l, CONFIG_DATA_DIR, folder);
+    take_test_default(l, CONFIG_FSYNC,
+                      c->has_temporary_data_dir ? "never" : config_variables[CONFIG_FSYNC].type.default_text);
 }
 
 /* ---- values ---- */

@@ -77,7 +77,8 @@ struct config {
     struct setting_list defaults; /* TOPIC_DEFAULTS; in the arena */
     struct arena arena;
     enum config_action action;
-    bool is_for_tests; /* --for-tests: some defaults differ, and that of DATA_DIR is a temporary folder */
+    bool is_for_tests;           /* --for-tests */
+    bool has_temporary_data_dir; /* data_dir is a new name, which that option has chosen */
     enum setting_source sources[CONFIG_COUNT];
     char *texts[CONFIG_COUNT];    /* owned; the clean values */
     char *literals[CONFIG_COUNT]; /* owned; the values as they were typed; NULL: as in texts */

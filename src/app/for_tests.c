@@ -29,7 +29,7 @@
 /* ---- the folder ---- */
 
 static bool has_temporary_folder(const struct config *c) {
-    return c->backend == BACKEND_EMBEDDED && c->sources[CONFIG_DATA_DIR] == FROM_DEFAULT;
+    return c->backend == BACKEND_EMBEDDED && c->has_temporary_data_dir;
 }
 
 static int remove_entry(const char *path, const struct stat *facts, int kind, struct FTW *place) {
@@ -38,7 +38,6 @@ static int remove_entry(const char *path, const struct stat *facts, int kind, st
 }
 
 static void remove_temporary_folder(const struct config *c) {
-    ASSERT_ALWAYS(c->is_for_tests); /* otherwise the default folder has a user's records */
     if (!has_temporary_folder(c))
         return;
 
@@ -89,15 +88,14 @@ static json_t *advertised_json(const struct config_listener *l) {
     return json_string(text);
 }
 
-static void print_addresses(const struct config *c) {
+static void print_addresses(const struct config *c, bool has_http) {
     json_t *listeners = json_object();
     for (int i = 0; i < c->kafka_count; i++)
         json_object_set_new(listeners, c->kafka[i].name, advertised_json(&c->kafka[i]));
 
-    json_t *line =
-        json_pack("{s:o, s:s?, s:s?, s:o}", "bootstrap_servers", advertised_json(&c->kafka[0]),
-                  "iggy_address", config_has_iggy_listener(c) ? c->iggy_listen_addr : NULL, "http_address",
-                  strcmp(c->http_addr, "off") != 0 ? c->http_addr : NULL, "listeners", listeners);
+    json_t *line = json_pack("{s:o, s:s?, s:s?, s:o}", "bootstrap_servers", advertised_json(&c->kafka[0]),
+                             "iggy_address", config_has_iggy_listener(c) ? c->iggy_listen_addr : NULL,
+                             "http_address", has_http ? c->http_addr : NULL, "listeners", listeners);
 
     /* A parent that ended before the supervisor could note its process id shows only as a broken pipe. */
     if (json_dumpf(line, stdout, JSON_COMPACT) != 0 || putchar('\n') == EOF || fflush(stdout) != 0) {

@@ -257,6 +257,8 @@ static int wait_for_stop(struct parts *p) {
             log_line(LOG_INFO, "app", "signal ignored",
                      LTEXT("signal", signal_number == SIGUSR1 ? "SIGUSR1" : "SIGUSR2"));
     }
+    if (p->config->is_for_tests) /* the supervisor repeats signals, and limits the time of the stop */
+        return signal_number;
     signal(SIGINT, SIG_DFL);
     signal(SIGTERM, SIG_DFL);
     sigemptyset(&stopping);
@@ -295,7 +297,7 @@ static void server_close(struct parts *p) { /* B-50 */
         iggy_backend_stop(p->backend);
 }
 
-int server_run(const struct config *config, void (*on_ready)(const struct config *)) {
+int server_run(const struct config *config, void (*on_ready)(const struct config *, bool has_http)) {
     struct monitor monitor = {0};
     struct parts p = {.config = config, .monitor = &monitor};
     prepare_process(&p);
@@ -307,7 +309,7 @@ int server_run(const struct config *config, void (*on_ready)(const struct config
     if (!st && (st = server_open(&p)))
         _exit(st != ST_CANCELED); /* no connection was accepted, so there is nothing to save */
     if (!st && on_ready)
-        on_ready(config);
+        on_ready(config, monitor.http != NULL);
     if (!st) {
         int signal_number = wait_for_stop(&p);
         log_line(LOG_INFO, "app", "stopping",

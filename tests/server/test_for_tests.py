@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import select
 import signal
 import socket
 import subprocess
@@ -50,6 +51,25 @@ def test_a_signal_to_the_process_group_leaves_nothing(tmp_path, name):
     assert '"stopped"' in log and " warn " not in log and " error " not in log
     assert process.returncode == (-signal.SIGKILL if name == "SIGKILL" else 0)
     assert not list(tmp_path.iterdir())
+
+
+def test_further_signals_do_not_cut_the_stop_short(tmp_path):
+    with started(tmp_path) as process:
+        assert process.stdout.readline()
+        server = os.pidfd_open(int(subprocess.check_output(["pgrep", "-P", str(process.pid)])))
+        process.kill()
+
+        with contextlib.suppress(ProcessLookupError):
+            while not select.select([server], [], [], 0.0001)[0]:
+                signal.pidfd_send_signal(server, signal.SIGTERM)
+        os.close(server)
+        assert '"stopped"' in log_at_the_end(process)
+    assert not list(tmp_path.iterdir())
+
+
+def test_an_empty_value_restores_the_usual_default(tmp_path):
+    with started(tmp_path, "--check-config", "--http-addr=") as process:
+        assert "IGGY_KAFKA_HTTP_ADDR=127.0.0.1:9096 (default)" in process.stdout.read()
 
 
 def test_a_restart_keeps_all_ports_and_the_records(tmp_path):

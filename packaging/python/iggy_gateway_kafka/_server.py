@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import select
 import signal
 import subprocess
@@ -16,15 +15,13 @@ PROGRAM = Path(__file__).absolute().parent / "bin/iggy-gateway-kafka"
 PREFIX = "IGGY_KAFKA_"
 POLL_MS_MAX = 2**31 - 1
 
+# --for-tests changes the defaults of these settings, unless they have an empty value.
+TEST_DEFAULTS = {"bind_addr", "iggy_listen_addr", "http_addr", "data_dir", "fsync", "auto_create_topics",
+                 "group_initial_rebalance_delay_ms", "shutdown_drain_timeout_secs"}
+
 
 class ServerError(RuntimeError):
     """The server did not start, or failed later. The message ends with the server's log."""
-
-
-def defaults_of(environment: dict[str, str], *options: str) -> dict[str, str]:
-    """The program's defaults, by the names of their variables."""
-    printed = subprocess.run([PROGRAM, "--check-config", *options], env=environment, capture_output=True).stdout
-    return dict(re.findall(r"^(\w+)=(.*) \(default\)$", os.fsdecode(printed), re.M))
 
 
 def environment_for(settings: dict[str, Setting]) -> dict[str, str]:
@@ -33,17 +30,13 @@ def environment_for(settings: dict[str, Setting]) -> dict[str, str]:
     environment["TMPDIR"] = tempfile.gettempdir()
     environment.pop("NOTIFY_SOCKET", None)  # the server must not speak for a service that runs the tests
 
-    if unset := {PREFIX + name.upper() for name, value in settings.items() if value is None}:
-        if settings.get("listeners"):
-            unset.discard(PREFIX + "BIND_ADDR")
-        changed = defaults_of(environment).items() - defaults_of(environment, "--for-tests").items()
-        environment |= {name: value for name, value in changed if name in unset}
-
     for name, value in settings.items():
         if isinstance(value, bool):
             value = "true" if value else "false"
         if value is not None:
             environment[PREFIX + name.upper()] = str(value)
+        elif name in TEST_DEFAULTS:
+            environment[PREFIX + name.upper()] = ""
     return environment
 
 
