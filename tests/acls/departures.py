@@ -1,4 +1,4 @@
-"""Where the server answers otherwise than Apache Kafka, on purpose. docs/SECURITY.md lists each case."""
+"""Where the server answers otherwise than Apache Kafka, on purpose. docs/reference/ACCESS.md lists each case."""
 
 import ipaddress
 import re

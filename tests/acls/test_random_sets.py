@@ -1,6 +1,6 @@
 """Bindings give the same decisions and listings as on Apache Kafka 4.4.0 with its StandardAuthorizer.
 
-./record made Kafka's answers. departures.py has the differences that docs/SECURITY.md lists.
+./record made Kafka's answers. departures.py has the differences that docs/reference/ACCESS.md lists.
 """
 
 import collections

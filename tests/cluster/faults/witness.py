@@ -111,7 +111,7 @@ class Witness:
 
     def watch_ends(self):
         """Asks the running gateways in turn for the ends of the clients' partitions. The wait comes after the
-        question, because a gateway may see the records of another one a moment later (docs/CLUSTER.md)."""
+        question, because a gateway may see the records of another one a moment later (docs/reference/BRIDGE_CASES.md)."""
         topics = [{"name": one.topic, "parts": [{"p": p, "ts": -1} for p in one.partitions]} for one in self.clients]
         for turn in itertools.count():
             questions = {client.topic: client.ledger.question() for client in self.clients}
