@@ -1,6 +1,6 @@
 /*
  * Polynomials are bit-reflected: bit 31 of a word is the coefficient of x^0.
- * The CPU's instruction has a latency of three cycles and a throughput of one, so three streams are computed at the same time, and joined: the
+ * The instruction of x86-64 has a latency of three cycles and a throughput of one, so three streams are computed at the same time, and joined: the
  * state of a stream times x^(64 n) is its state after n words of zeros, and states are added by xor.
  * With AVX-512, carry-less multiplication first reduces long input to one block.
  */
@@ -121,6 +121,21 @@ VECTORS static uint32_t crc32c_vectors(uint32_t crc, const void *ptr, size_t len
     _mm256_zeroupper(); /* gcc 12 leaves it out here; without it, later SSE code is slow on some CPUs */
     return crc32c_hardware(so_far, p, len);
 }
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
+
+/* The instructions are optional in ARMv8.0. */
+__attribute__((target("+crc"))) static uint32_t crc32c_hardware(uint32_t crc, const void *ptr, size_t len) {
+    const uint8_t *p = ptr;
+    crc = ~crc;
+
+    for (; len >= 8; len -= 8, p += 8)
+        crc = __crc32cd(crc, le_get64(p));
+    for (; len > 0; len--, p++)
+        crc = __crc32cb(crc, *p);
+    return ~crc;
+}
 #endif
 
 static uint32_t (*best)(uint32_t crc, const void *ptr, size_t len) = crc32c_portable;
@@ -135,6 +150,9 @@ __attribute__((constructor)) static void choose_best(void) {
         best = scalar = crc32c_hardware;
     if (best == crc32c_hardware && __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("vpclmulqdq"))
         best = crc32c_vectors;
+#elif defined(__aarch64__)
+    if (getauxval(AT_HWCAP) & HWCAP_CRC32)
+        best = scalar = crc32c_hardware;
 #endif
 }
 
