@@ -1,5 +1,5 @@
-cmake_minimum_required(VERSION 3.25)
-project(iggy-gateway-kafka VERSION 0.2.0 LANGUAGES C CXX)
+cmake_minimum_required(VERSION 3.22...3.25)
+project(iggy-gateway-kafka VERSION 0.3.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON) # _GNU_SOURCE and __VA_OPT__
@@ -19,6 +19,15 @@ foreach(lib libuv openssl zlib libdeflate liblz4 libzstd libxxhash sqlite3 janss
   pkg_check_modules(${lib} REQUIRED IMPORTED_TARGET ${lib})
 endforeach()
 find_library(SNAPPY_LIB snappy REQUIRED)
+
+# The check links, because a cross compiler can see the header of another processor's library.
+include(CheckSymbolExists)
+set(CMAKE_REQUIRED_LIBRARIES PkgConfig::libxxhash)
+check_symbol_exists(XXH3_64bits_dispatch xxh_x86dispatch.h HAVE_XXH_DISPATCH)
+unset(CMAKE_REQUIRED_LIBRARIES)
+if(HAVE_XXH_DISPATCH)
+  add_compile_definitions(HAVE_XXH_DISPATCH)
+endif()
 
 add_compile_definitions(_GNU_SOURCE KGW_VERSION="${PROJECT_VERSION}")
 add_compile_options(-Wall -Wextra -Wshadow -Wformat=2 -Wimplicit-fallthrough -fno-common

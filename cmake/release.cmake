@@ -3,10 +3,14 @@
 include(CheckIPOSupported)
 include(CheckCCompilerFlag)
 
-add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -ftrivial-auto-var-init=zero)
-foreach(flag -fstack-clash-protection -fcf-protection=full)
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 12)
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+else()
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+endif()
+foreach(flag -ftrivial-auto-var-init=zero -fstack-clash-protection -fcf-protection=full)
   string(MAKE_C_IDENTIFIER "HAVE${flag}" have)
-  check_c_compiler_flag(${flag} ${have}) # not on every CPU
+  check_c_compiler_flag(${flag} ${have}) # not with every compiler and CPU
   if(${have})
     add_compile_options(${flag})
   endif()

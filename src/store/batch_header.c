@@ -1,13 +1,7 @@
 #include "store/batch_header.h"
 
-#ifdef __x86_64__
-#include <xxh_x86dispatch.h> /* AVX where the machine has it: a quarter of the time for 64 KiB */
-#else
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-#endif
-
 #include "base/le.h"
+#include "store/fast_hash.h"
 
 #define VERSION 1
 

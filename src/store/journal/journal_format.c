@@ -4,14 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#ifdef __x86_64__
-#include <xxh_x86dispatch.h>
-#else
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-#endif
-
 #include "base/le.h"
+#include "store/fast_hash.h"
 
 #define NAME_PREFIX          "journal-"
 #define MAGIC                0x4a4b4749 /* "IGKJ" */
