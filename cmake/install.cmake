@@ -1,4 +1,4 @@
-# What cmake --install copies. The component "program" has only the programs.
+# What cmake --install copies. The component "program" has only the programs, and "pages" the Markdown manual.
 include(GNUInstallDirs)
 
 install(TARGETS iggy-gateway-kafka COMPONENT program)
@@ -9,11 +9,17 @@ add_custom_command(OUTPUT iggy-gateway-kafka.1 config.toml VERBATIM
   COMMAND env PROGRAM=$<TARGET_FILE:iggy-gateway-kafka> awk -f ${packaging}/manual.awk > iggy-gateway-kafka.1
   COMMAND iggy-gateway-kafka --help | awk -f ${packaging}/config.awk > config.toml
   DEPENDS iggy-gateway-kafka ${packaging}/manual.awk ${packaging}/config.awk)
-add_custom_target(manual ALL DEPENDS iggy-gateway-kafka.1 config.toml)
+if(NOT CMAKE_CROSSCOMPILING)
+  add_custom_target(manual ALL DEPENDS iggy-gateway-kafka.1 config.toml)
+  install(FILES ${CMAKE_BINARY_DIR}/iggy-gateway-kafka.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
+  install(FILES ${CMAKE_BINARY_DIR}/config.toml contrib/alerts.yaml contrib/kubernetes.yaml
+    DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples COMPONENT manual)
+endif()
 
-install(FILES ${CMAKE_BINARY_DIR}/iggy-gateway-kafka.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
-install(FILES ${CMAKE_BINARY_DIR}/config.toml contrib/alerts.yaml contrib/kubernetes.yaml
-  DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples COMPONENT manual)
+# The pages keep their places, so that their links to each other work. Links to the tests need a clone.
+install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
+install(DIRECTORY docs contrib DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
+install(FILES bench/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench COMPONENT pages)
 
 # The server starts this program from its own folder. The two share one manual page.
 if(TARGET iggy-gateway-kafka-import)

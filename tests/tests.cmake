@@ -225,6 +225,13 @@ pytest(release bench.compare bench TIMEOUT 300 NEEDS setup.python)
 pytest(release packages.fixture packages/test_fixture.py TIMEOUT 600 NEEDS setup.python)
 suite(long.wheel LONG TIMEOUT 3600 NEEDS setup.python COMMAND tests/pytest packages/test_wheel.py -m long)
 
+# The recipes for tests in other languages, the archives, other compilers and other processors.
+pytest(release packages.recipes packages/test_recipes.py TIMEOUT 900 NEEDS setup.peers)
+suite(long.archive LONG TIMEOUT 3600 NEEDS setup.python COMMAND tests/pytest packages/test_archive.py -m long)
+suite(long.old-tools LONG TIMEOUT 1800 NEEDS setup.python COMMAND tests/pytest packages/test_old_tools.py -m long)
+suite(long.arm64 LONG TIMEOUT 3600
+      COMMAND sh -c "tools/setup arm64 && tools/build arm64 && ctest --test-dir build/arm64 --output-on-failure --no-tests=error")
+
 # The commands backup and verify.
 pytest(asan commands.backup commands/test_backup.py TIMEOUT 600 NEEDS setup.peers)
 pytest(release commands.backup-load "commands/test_backup_load.py commands/test_verify.py" TIMEOUT 600 NEEDS setup.peers)

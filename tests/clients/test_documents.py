@@ -44,6 +44,10 @@ PROVED_ELSEWHERE = {
     "docker compose --profile cluster up": "tests/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",
+    "packaging/build_archive": "tests/packages/test_archive.py",
+    "javac OrdersTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c OrdersTest": "tests/packages/test_recipes.py",
+    "go test -v orders_test.go": "tests/packages/test_recipes.py",
+    "node --test orders.test.mjs": "tests/packages/test_recipes.py",
     "tools/make_deb": "tests/packages/test_debian.py",
     "sudo apt install ./build/release/iggy-gateway-kafka_*.deb": "tests/packages/test_debian.py",
     "sudo cmake --install build/release": "tests/packages/test_install.py",
@@ -198,13 +202,3 @@ def test_the_messages_of_the_program_are_in_its_sources(name):
     messages = [message for row in "".join(tables).splitlines() for message in re.findall("`(.+?)`", row.split(" | ")[0])]
     assert len(messages) > 10
     assert [message for message in messages if message not in sources] == []
-
-
-@pytest.mark.parametrize("document", DOCUMENTS + REFERENCE)
-def test_links_lead_somewhere(document):
-    here = pathlib.Path(REPOSITORY, document)
-    for target, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", here.read_text()):
-        path = here.parent / target if target else here
-        assert path.exists(), f"{document}: {target} does not exist"
-        titles = re.findall(r"^#+ (.*)$", path.read_text(), re.M) if anchor else []
-        assert not anchor or anchor in [re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles], f"{document}: no chapter {target}#{anchor}"

@@ -10,15 +10,22 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "iggy-gateway-kafka" / "debian-12"
 
+# The kernel hands ELF files for ARM64 (machine 0xb7, at byte 18) to qemu. Since Linux 6.7, a user namespace
+# has such rules of its own, so those of the machine do not change.
+RUN_ARM64 = r"""mount -t binfmt_misc none /proc/sys/fs/binfmt_misc
+printf %s ':arm64:M:18:\xb7\x00::/usr/bin/qemu-aarch64:' > /proc/sys/fs/binfmt_misc/register
+"""
+
 
 class CleanRoot:
     def __init__(self, path):
         self.path = path
 
-    def run(self, script, network=False, check=True):
+    def run(self, script, network=False, check=True, arm64=False):
         """Run a bash script as root, until its first error. Its processes and mounts end with the script.
 
         Without `network` the script has a loopback interface of its own, so that all default ports are free.
+        With `arm64` it can start programs for ARM64, if the root has qemu-user.
         """
         enter = 'mount -t proc proc "$0/proc" && exec chroot "$0" bash -euo pipefail -c "$1"'
         command = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
@@ -28,6 +35,9 @@ class CleanRoot:
         else:
             command.append("--net")
             enter = f"ip link set lo up && {enter}"
+        if arm64:
+            command.append("--map-root-user")
+            script = RUN_ARM64 + script
 
         result = subprocess.run([*command, "sh", "-c", enter, self.path, script], env=variables, text=True,
                                 stdin=subprocess.DEVNULL, capture_output=True, timeout=900, check=False)

@@ -71,6 +71,7 @@ def test_the_package_serves_and_is_removed_without_touching_the_data(root):
     assert "not found" not in root.run(f"ldd /usr/bin/{NAME}*").stdout  # before kcat brings its libraries
     assert root.run("command -v cc gcc clang", check=False).stdout == ""
     assert (root.path / ENABLED).is_symlink()
+    assert (root.path / f"usr/share/doc/{NAME}/docs/SECURITY.md").exists()
     assert root.run(f"stat -c '%U %G %a' /etc/{NAME} {DATA}").stdout == f"root {NAME} 750\n{NAME} {NAME} 700\n"
 
     root.install("kcat")

@@ -42,6 +42,11 @@ def test_the_installed_program_imports_a_record_also_through_a_link(prefix, tmp_
     assert_imports(tmp_path / "link", tmp_path)
 
 
+def test_the_pages_that_the_program_names_are_installed(prefix):
+    pages = set(re.findall(rb"docs/[\w/]+\.md", (prefix / "bin" / NAME).read_bytes()))
+    assert pages and all((prefix / "share/doc" / NAME / page.decode()).exists() for page in pages)
+
+
 def test_only_the_second_program_links_librdkafka(prefix):
     assert "librdkafka" not in run("ldd", prefix / "bin" / NAME).stdout
     assert "librdkafka" in run("ldd", prefix / f"bin/{NAME}-import").stdout

@@ -62,6 +62,12 @@ def test_the_wheel_has_the_licence_of_each_library(wheel):
         assert (licences / name).read_text()
 
 
+def test_twine_accepts_the_metadata(wheel, tmp_path):
+    run(sys.executable, "-m", "venv", tmp_path)
+    run(tmp_path / "bin/pip", "install", "twine==6.2.0")
+    assert "PASSED" in run(tmp_path / "bin/twine", "check", "--strict", wheel)
+
+
 def test_the_wheel_serves_a_record_without_a_compiler(wheel, debian):
     shutil.copy(wheel, debian.path)
     debian.run(f"/venv/bin/pip install /{wheel.name} pytest kafka-python")
