@@ -85,6 +85,7 @@ static struct shared_page *page_add(struct shared_pages *home, struct partition_
         list_push_tail(&pages->by_age, &page->partition_link);
         atomic_fetch_add(&pages->count, 1);
         home->size_bytes += page_size_bytes(page);
+        home->was_large |= home->size_bytes > SHARED_PAGES_BYTES_MAX / 2;
     }
     pthread_mutex_unlock(&home->lock);
     return page;
@@ -103,7 +104,14 @@ void shared_pages_release(struct shared_pages *home) {
 void shared_pages_trim(struct shared_pages *home) {
     pthread_mutex_lock(&home->lock);
     pages_shrink(home, 0);
+    const bool has_rested = !home->was_large && home->owes_trim;
+    home->owes_trim = home->was_large;
+    home->was_large = false;
     pthread_mutex_unlock(&home->lock);
+
+    /* The allocator would keep the memory. While readers go on, they would only take it again. */
+    if (has_rested)
+        mem_trim();
 }
 
 void partition_pages_init(struct partition_pages *pages) {

@@ -24,6 +24,8 @@ struct shared_pages {
     pthread_mutex_t lock; /* for the rest, and for all pages and their lists; never held over I/O */
     struct link by_age;   /* struct shared_page, oldest first */
     int64_t size_bytes;
+    bool was_large; /* over half of the limit, since the last shared_pages_trim */
+    bool owes_trim; /* the same for the interval before */
 };
 
 /* The pages of one partition. */
@@ -63,7 +65,7 @@ struct shared_page_query {
 void shared_pages_init(struct shared_pages *home);
 void shared_pages_release(struct shared_pages *home);
 
-/* Free the pages that are not borrowed. */
+/* Free the pages that are not borrowed. After heavy use and a quiet interval, the system gets the memory. */
 void shared_pages_trim(struct shared_pages *home);
 
 /* On zeroed memory. Release it after all its loans have ended. */
