@@ -33,7 +33,7 @@ const char *conn_peer(const struct conn *c) {
 }
 
 int64_t conn_rtt_us(const struct conn *c) {
-    struct tcp_info info;
+    struct tcp_info info = {0}; /* qemu-user fills in only the first bytes */
     socklen_t len = sizeof info;
     return getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 ? (int64_t)info.tcpi_rtt : 0;
 }
