@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -154,12 +155,20 @@ TEST(batches_of_another_format_are_another_run) {
     log_close(&l);
 }
 
+/* Reads a batch that is in the page cache. qemu-user 7 lacks preadv2, so there every read must wait. */
+static enum status read_from_cache(struct partition *p, int64_t offset, struct store_read *out) {
+    const bool must_wait = syscall(SYS_preadv2, -1, NULL, 0, 0, 0, 0) < 0 && errno == ENOSYS;
+    if (must_wait)
+        CHECK_EQ(partition_read(p, offset, 1000, false, out), ST_AGAIN);
+    return partition_read(p, offset, 1000, must_wait, out);
+}
+
 TEST(a_read_without_waiting_serves_what_is_cached_and_else_says_again) {
     const char *dir = log_dir();
     struct log l = log_open(dir, 10000);
     struct store_read r;
     log_append_many(&l, 100, 1000);
-    CHECK_EQ(partition_read(l.p, 99, 1000, false, &r), ST_OK);
+    CHECK_EQ(read_from_cache(l.p, 99, &r), ST_OK);
     CHECK_EQ(r.bytes, 1000);
     CHECK(payload_is(r.runs[0].bytes.ptr, 99, 1000));
     store_read_release(&r);
@@ -171,7 +180,7 @@ TEST(a_read_without_waiting_serves_what_is_cached_and_else_says_again) {
     CHECK_EQ(partition_read(l.p, 0, 1000, false, &r), ST_AGAIN); /* a sealed segment isn't open */
     CHECK_EQ(partition_read(l.p, 0, 1000, true, &r), ST_OK);
     store_read_release(&r);
-    CHECK_EQ(partition_read(l.p, 1, 1000, false, &r), ST_OK);
+    CHECK_EQ(read_from_cache(l.p, 1, &r), ST_OK);
     store_read_release(&r);
     log_close(&l);
 }
