@@ -85,6 +85,7 @@ TEST(a_client_that_does_not_come_back_leaves_no_request_behind) {
     fake_expect_cancels(&rig.server, 1);
     fake_expect_waiting(&rig.server, 0);
     fetch_without_records();
+    fake_expect(&rig.server, IGGY_CMD_fetch_messages, 4);
     CHECK_EQ(fetches(), 4);
     fetch_begin_of_t();
     close_all();
