@@ -240,7 +240,10 @@ static enum status server_open(struct parts *p) {
 
 /* ---- the end ---- */
 
-/* Blocks until SIGINT, SIGTERM or is_expelled. From then on, each of the two signals ends the process at once. */
+/*
+ * Blocks until SIGINT, SIGTERM or is_expelled. From then on, each of the two signals ends the process at
+ * once, except with --for-tests.
+ */
 static int wait_for_stop(struct parts *p) {
     const struct timespec pause = {.tv_sec = listen_tls_pause_s(p->config)};
     sigset_t awaited, stopping;

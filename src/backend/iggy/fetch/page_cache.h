@@ -32,8 +32,9 @@ enum status page_cache_new(struct page_cache **out) MUST_USE;
 void page_cache_free(struct page_cache *cache); /* takes NULL; no shared read is under way */
 
 /*
- * Removes what is too old. Returns whether anything is left that can expire. *has_shrunk_out: the cache has lost
- * most of a large size since that was last reported.
+ * Removes expired chunks and late answers. Returns whether the cache still has any of either.
+ * *has_shrunk_out: the cache was more than half full, and now has less than a quarter of that peak.
+ * Each peak is reported once.
  */
 bool page_cache_expire(struct page_cache *cache, int64_t now_us, bool *has_shrunk_out);
 
