@@ -87,6 +87,7 @@ static void chunk_insert(struct page_cache *cache, struct cached_partition *p, s
     sorted_put(&p->chunks, place_of(p, c->next), c);
     list_push_tail(&cache->chunks, &c->age);
     list_push_tail(&cache->unread, &c->unread);
+    p->lead_bytes += chunk_cost(c);
     cache->bytes += chunk_cost(c);
     cache->unread_bytes += chunk_cost(c);
     cache->peak_bytes = MAX(cache->peak_bytes, cache->bytes);
@@ -134,10 +135,15 @@ bool cached_chunks_store(struct page_cache *cache, const struct shared_read *rea
     return true;
 }
 
+/* A consumer that has not asked while its partition filled the cache has left, or is too slow to share. */
+static bool partition_has_one_reader(const struct cached_partition *p, int64_t now_us) {
+    return now_us - p->other_us > ALONE_US || p->lead_bytes > PAGE_CACHE_BYTES_MAX;
+}
+
 void page_passed(struct page_cache *cache, const struct page_place *place, int64_t from_offset) {
     pthread_mutex_lock(&cache->lock);
     struct cached_partition *p = cache_find(&cache->partitions, place->key);
-    if (p && place->now_us - p->other_us > ALONE_US) {
+    if (p && partition_has_one_reader(p, place->now_us)) {
         const size_t at = place_of(p, from_offset);
         for (struct chunk *c; (c = chunk_at(p, at)) && c->is_backlog && c->next <= place->offset;)
             chunk_remove(cache, c);

@@ -4,6 +4,7 @@
  */
 #include "backend/iggy/fetch/page_request.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "backend/iggy/fetch/fetch_loop.h"
@@ -28,6 +29,9 @@
 /* Read ahead only while this much memory is free, and less than half of a connection's requests are in use. */
 #define FREE_BYTES_MIN ((int64_t)128 << 20)
 #define IN_FLIGHT_MAX  32
+
+/* A page has the expected size if it differs by less than 1/8 of that size. */
+#define SIZE_ERROR_DIVISOR 8
 
 /* ---- errors ---- */
 
@@ -131,11 +135,35 @@ static void request_on_slice(struct op *op) {
         work_submit(WORK_RECORDS, &r->work, request_work);
 }
 
+/*
+ * A consumer that waits for a page that was read ahead is faster than Iggy. Unless other reads keep Iggy busy,
+ * the next page is requested before the conversion. With old terms, or messages of another size, that is left
+ * to read_part_served.
+ */
+static void part_read_ahead(const struct request_part *p) {
+    const struct page_request *r = p->request;
+    const int64_t bytes = part_page_bytes(p), expected_bytes = p->read->size.bytes;
+    if (!p->read->is_planned || llabs(bytes - expected_bytes) >= expected_bytes / SIZE_ERROR_DIVISOR)
+        return;
+    if (r->loop->fetch->reads_count > PAGES_AHEAD ||
+        loop_now_ms(r->loop->loop) - r->began_ms > METADATA_FRESH_MS ||
+        !shared_read_is_wanted(r->loop->bridge->pages, p->read, INT64_MAX))
+        return;
+
+    struct page_place next = p->read->place;
+    next.offset = page_next_offset(&p->page);
+    next.now_us = clock_us();
+    if (next.offset > p->offset)
+        page_requests_read_ahead((const struct request_terms *)r, &next, &p->read->size);
+}
+
 void page_request_finish(struct page_request *r) {
     assert(r->polls == 0);
     int64_t bytes = 0;
-    for (int32_t i = 0; i < r->parts_count; i++)
+    for (int32_t i = 0; i < r->parts_count; i++) {
         bytes += part_page_bytes(&r->parts[i]);
+        part_read_ahead(&r->parts[i]);
+    }
 
     /* Other connections get their turn first. */
     op_init(&r->slice, r->loop->loop, request_on_slice);

@@ -1,3 +1,4 @@
+#include "backend/iggy/fetch/page_cache.h"
 #include "backend/iggy/fetch/reader_test.h"
 #include "backend/iggy/topics/topic_metadata.h"
 #include "iggy/errors.h"
@@ -86,6 +87,20 @@ TEST(the_third_page_is_prefetched) {
         struct page page = read_prefetched();
         CHECK(page.records > 0);
         CHECK_EQ(page.letter, 'a');
+        rig_close(&rig);
+    }
+}
+
+/* Each read of the other partition is one request, and gives the pages that were read ahead time to arrive. */
+TEST(reading_ahead_stops_when_the_consumer_pauses) { /* D2-44 */
+    enum { OTHER_READS = 10 };
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with(versions[v]);
+        (void)read_two(0);
+        for (int i = 1; i < OTHER_READS; i++)
+            CHECK_EQ(read_page_of(1, 0).records, 1);
+
+        CHECK(fake_seen(&rig.server, command_of(versions[v])) <= 2 + PAGES_AHEAD + OTHER_READS);
         rig_close(&rig);
     }
 }

@@ -130,8 +130,10 @@ static enum claim_result claim_fail(struct page_claim *claim) {
 static enum claim_result claim_serve(struct page_cache *cache, struct cached_partition *p,
                                      struct page_claim *claim, struct link *led) {
     const struct page_place *at = &claim->place;
-    if (p->consumer != claim->consumer)
+    if (p->consumer != claim->consumer) {
         p->other_us = p->claim_us;
+        p->lead_bytes = 0;
+    }
     p->consumer = claim->consumer;
     p->claim_us = at->now_us;
 
