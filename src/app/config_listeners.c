@@ -246,7 +246,7 @@ void config_warn_of_listeners(const struct config *c, struct config_report *repo
     if (c->skips_controller)
         report_add(report,
                    "IGGY_KAFKA_LISTENERS: " CONTROLLER " is not opened: this server has no controllers");
-    if (!c->is_for_tests && c->sources[CONFIG_HTTP_ADDR] == FROM_DEFAULT && strcmp(c->http_addr, "off") == 0)
+    if (strcmp(c->http_addr, "off") == 0 && strcmp(c->texts[CONFIG_HTTP_ADDR], "off") != 0)
         report_add(report,
                    "health checks and metrics are off, because another listener has their default port: "
                    "set IGGY_KAFKA_HTTP_ADDR");

@@ -88,7 +88,7 @@ static json_t *advertised_json(const struct config_listener *l) {
     return json_string(text);
 }
 
-static void print_addresses(const struct config *c, bool has_http) {
+static bool print_addresses(const struct config *c, bool has_http) {
     json_t *listeners = json_object();
     for (int i = 0; i < c->kafka_count; i++)
         json_object_set_new(listeners, c->kafka[i].name, advertised_json(&c->kafka[i]));
@@ -98,11 +98,13 @@ static void print_addresses(const struct config *c, bool has_http) {
                              "http_address", has_http ? c->http_addr : NULL, "listeners", listeners);
 
     /* A parent that ended before the supervisor could note its process id shows only as a broken pipe. */
-    if (json_dumpf(line, stdout, JSON_COMPACT) != 0 || putchar('\n') == EOF || fflush(stdout) != 0) {
+    const bool is_printed =
+        json_dumpf(line, stdout, JSON_COMPACT) == 0 && putchar('\n') != EOF && fflush(stdout) == 0;
+    if (!is_printed)
         log_line(LOG_ERROR, "app", "can't print the addresses", LTEXT("reason", strerror(errno)));
-        kill(getpid(), SIGTERM);
-    }
+
     json_decref(line);
+    return is_printed;
 }
 
 /* ---- the two processes ---- */

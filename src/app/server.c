@@ -300,7 +300,7 @@ static void server_close(struct parts *p) { /* B-50 */
         iggy_backend_stop(p->backend);
 }
 
-int server_run(const struct config *config, void (*on_ready)(const struct config *, bool has_http)) {
+int server_run(const struct config *config, bool (*on_ready)(const struct config *, bool has_http)) {
     struct monitor monitor = {0};
     struct parts p = {.config = config, .monitor = &monitor};
     prepare_process(&p);
@@ -311,15 +311,15 @@ int server_run(const struct config *config, void (*on_ready)(const struct config
         st = parts_build(&p);
     if (!st && (st = server_open(&p)))
         _exit(st != ST_CANCELED); /* no connection was accepted, so there is nothing to save */
-    if (!st && on_ready)
-        on_ready(config, monitor.http != NULL);
-    if (!st) {
+    const bool is_declined = !st && on_ready && !on_ready(config, monitor.http != NULL);
+    if (!st && !is_declined) {
         int signal_number = wait_for_stop(&p);
         log_line(LOG_INFO, "app", "stopping",
                  atomic_load(&is_expelled) ? LTEXT("reason", "no longer a member of the cluster")
                                            : LTEXT("signal", signal_number == SIGINT ? "SIGINT" : "SIGTERM"));
-        server_close(&p);
     }
+    if (!st)
+        server_close(&p);
     monitor_release(&monitor);
     if (p.work_started)
         work_stop();
@@ -331,5 +331,5 @@ int server_run(const struct config *config, void (*on_ready)(const struct config
         log_line(LOG_INFO, "app", "stopped");
     if (p.has_wrong_file)
         return EXIT_SETTINGS;
-    return (st && st != ST_CANCELED) || atomic_load(&is_expelled) ? 1 : 0;
+    return (st && st != ST_CANCELED) || is_declined || atomic_load(&is_expelled) ? 1 : 0;
 }

@@ -11,7 +11,7 @@
  * process at once, except with --for-tests. Call it once, before there are other threads.
  * Returns the exit code. 0: stopped by a signal. 1 or EXIT_SETTINGS: the start failed, with one error line
  * (B-50, B-51).
- * on_ready  runs on the calling thread when all listeners serve clients; may be NULL
+ * on_ready  runs on the calling thread when all listeners serve clients; may be NULL. False fails the start
  */
-int server_run(const struct config *config, void (*on_ready)(const struct config *, bool has_http)) MUST_USE;
+int server_run(const struct config *config, bool (*on_ready)(const struct config *, bool has_http)) MUST_USE;
 #endif

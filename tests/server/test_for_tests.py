@@ -72,6 +72,11 @@ def test_an_empty_value_restores_the_usual_default(tmp_path):
         assert "IGGY_KAFKA_HTTP_ADDR=127.0.0.1:9096 (default)" in process.stdout.read()
 
 
+def test_a_listener_on_the_usual_http_port_gets_the_usual_warning(tmp_path):
+    with started(tmp_path, "--check-config", "--http-addr=", "--bind-addr=127.0.0.1:9096") as process:
+        assert "health checks and metrics are off" in log_at_the_end(process)
+
+
 def test_a_restart_keeps_all_ports_and_the_records(tmp_path):
     listeners = f"--listeners=a:PLAINTEXT://{FREE},b:PLAINTEXT://{FREE}"
     with started(tmp_path, listeners, f"--http-addr={FREE}", f"--iggy-listen-addr={FREE}") as process:
@@ -105,6 +110,7 @@ def test_a_server_whose_addresses_nobody_reads_ends(tmp_path):
     with started(tmp_path, stdout=writer) as process:
         os.close(writer)
         assert "can't print the addresses" in log_at_the_end(process)
+    assert process.returncode == 1
     assert not list(tmp_path.iterdir())
 
 
