@@ -18,7 +18,7 @@
 #define STATEMENTS_MAX 32
 #define DAMAGED                                                                                             \
     "it is damaged. To copy anew, remove it, delete the copied topics on the target, and run this command " \
-    "again"
+    "again. Those topics may have the only copy of some records"
 
 static const char schema[] =
     "BEGIN; PRAGMA application_id = 1768385385; PRAGMA user_version = 1;"

@@ -182,7 +182,7 @@ static void check_missing_topics(struct import_run *r) {
             run_fail(
                 r,
                 "topic %s: the source no longer shows it, and its last records may not have been copied. "
-                "Leave it out with --topics, or delete it on the target",
+                "Leave it out with --topics, or delete it on the target, which may have the only copy",
                 t->topic);
 }
 
