@@ -160,7 +160,7 @@ static void session_obey(struct session *s, struct answer *a) {
 }
 
 /* False under qemu-user, which passes on four bytes of TCP_INFO. */
-static bool system_tells_rtt(const struct conn *c) {
+static bool system_reports_rtt(const struct conn *c) {
     struct tcp_info info;
     socklen_t len = sizeof info;
     return getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0 || len > sizeof(int);
@@ -170,7 +170,7 @@ static void session_on_frame(struct conn *c, struct frame *f) {
     struct session *s = conn_user(c);
     expect(s, !s->resuming && !s->ended && f->size_bytes == be_get(f->data, 4) + 4 && f->reserved_bytes > 0);
     const int64_t rtt_us = conn_rtt_us(c); /* the handshake was measured */
-    expect(s, rtt_us > 0 ? rtt_us < 60 * 1000 * 1000 : !system_tells_rtt(c));
+    expect(s, rtt_us > 0 ? rtt_us < 60 * 1000 * 1000 : !system_reports_rtt(c));
     struct answer *a = mem_take_zeroed(1, sizeof *a);
     if (!a) {
         frame_free(f);
