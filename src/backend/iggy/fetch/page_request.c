@@ -136,9 +136,9 @@ static void request_on_slice(struct op *op) {
 }
 
 /*
- * A consumer that waits for a page that was read ahead is faster than Iggy. Unless other reads keep Iggy busy,
- * the next page is requested before the conversion. With old terms, or messages of another size, that is left
- * to read_part_served.
+ * If a consumer waits for this prefetched page, requests the next one before the conversion, to keep Iggy
+ * busy. read_part_served prefetches instead if the loop has more reads in flight, if the metadata may be
+ * outdated, or if the page has an unexpected size.
  */
 static void part_read_ahead(const struct request_part *p) {
     const struct page_request *r = p->request;

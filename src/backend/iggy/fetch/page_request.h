@@ -89,7 +89,7 @@ static inline bool page_request_waits(const struct page_request *r) {
 void request_part_fail(struct request_part *p, enum status st);
 void page_request_fail(struct page_request *r, enum status st);
 
-/* May read ahead. Converts the pages, ends the shared reads, and frees r. Nothing of r is in flight. */
+/* May start a prefetch. Converts the pages, ends the shared reads, and frees r. Nothing of r is in flight. */
 void page_request_finish(struct page_request *r);
 
 /* fetch.c and poll.c: ask for all parts that are not settled. page_request_judge follows, perhaps at once. */

@@ -91,7 +91,7 @@ TEST(the_third_page_is_prefetched) {
     }
 }
 
-/* Each read of the other partition is one request, and gives the pages that were read ahead time to arrive. */
+/* Each read of partition 1 sends one request. Meanwhile, the prefetched pages of partition 0 arrive. */
 TEST(reading_ahead_stops_when_the_consumer_pauses) { /* D2-44 */
     enum { OTHER_READS = 10 };
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
