@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shutil
 import subprocess
 
 import pytest
@@ -50,6 +51,30 @@ def test_clean_files_pass(lint):
 def test_a_fault_is_found_in(lint, path):
     status, text = lint({path: FAULTY[path]})
     assert status == 1 and os.path.basename(path) in text and (LINTED | TYPED)[path][2] in text
+
+
+def test_a_c_file_that_has_passed_is_not_checked_again(lint, tmp_path):
+    subprocess.run([CHECK.with_name("setup"), "lint-c"], check=True)
+    runs, spy = tmp_path / "runs", tmp_path / "build/clang-tidy-16"
+    spy.parent.mkdir()
+    spy.write_text(f'#!/bin/sh\necho "$@" >> {runs}\nexec {shutil.which(spy.name)} "$@"\n')
+    spy.chmod(0o755)
+
+    for _ in range(2):
+        assert lint({"src/x.h": CLEAN["src/x.h"]}, PATH=f"{spy.parent}:{os.environ['PATH']}") == (0, "")
+    assert runs.read_text().count("src/x.h") == 1
+
+
+@pytest.mark.parametrize("path, old, new", [("src/n.h", "1", "0"), ("src/x.c", "NOLINT", "a note")])
+def test_a_c_file_is_checked_again_after_a_change_of_a_header_or_a_comment(lint, path, old, new):
+    files = {"src/n.h": "#define N 1\n",
+             "src/x.c": '#include "n.h"\n#define TWICE(a) 2 * a /* NOLINT */\nint x(int a) { return a / N; }\n'}
+    assert lint(files) == (0, "")
+
+    files[path] = files[path].replace(old, new)
+    for _ in range(2):
+        status, text = lint(files)
+        assert status == 1 and "src/x.c" in text
 
 
 def test_tests_get_no_type_checker(lint):
