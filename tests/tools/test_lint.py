@@ -77,6 +77,15 @@ def test_a_c_file_is_checked_again_after_a_change_of_a_header_or_a_comment(lint,
         assert status == 1 and "src/x.c" in text
 
 
+def test_cppcheck_notices_a_changed_header_and_repeats_its_finding(tmp_path):
+    (tmp_path / "src").mkdir()
+    (tmp_path / "src/x.c").write_text('#include "n.h"\nint x(int a) { return a / N; }\n')
+
+    for divisor, status in [(1, 0), (0, 1), (0, 1), (1, 0)]:
+        (tmp_path / "src/n.h").write_text(f"#define N {divisor}\n")
+        assert subprocess.run([CHECK.with_name("check_cppcheck"), tmp_path]).returncode == status
+
+
 def test_tests_get_no_type_checker(lint):
     assert lint({f"tests/{path}": FAULTY[path] for path in TYPED}) == (0, "")
 
