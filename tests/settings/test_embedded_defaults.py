@@ -1,12 +1,12 @@
 """Defaults for all topics on the embedded log, and compacted topics of a release that did not compact."""
 
-import runpy
 import subprocess
 import tarfile
 import time
 from pathlib import Path
 
 import pytest
+import releases
 import settings_calls as calls
 from asks import EARLIEST, offset_at
 from kwire import fetch_all
@@ -98,7 +98,7 @@ def released_folder(origin, parent):
             archive.extractall(parent)
         return parent / "stopped", 0
 
-    program = runpy.run_path(str(Path(TESTS, "bridge", "released.py")))["program"]()
+    program = releases.program("9b780aa")
     with Server(data=str(parent / "data"), program=program, ACCEPT_COMPACT="true") as old:
         conn = calls.connect(old)
         done(calls.create(conn, "compacted", {"cleanup.policy": "compact", "segment.ms": "1"}))
