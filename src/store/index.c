@@ -63,6 +63,16 @@ const struct index_entry *index_find(const struct index *x, enum index_key key, 
     return &x->entries[low];
 }
 
+struct index_point index_point_before(const struct index *x, int64_t base_offset, enum index_key key,
+                                      int64_t sought) {
+    assert(key != BY_TIME);
+
+    const struct index_entry *e = x->count > 0 ? index_find(x, key, sought) : NULL;
+    if (!e || (key == BY_OFFSET ? e->offset_delta : e->position) > sought)
+        return (struct index_point){0, base_offset, INT64_MIN};
+    return (struct index_point){e->position, base_offset + e->offset_delta, e->max_timestamp};
+}
+
 static void point_put(uint8_t *p, const struct index_point *point) {
     le_set64(p, (uint64_t)point->position);
     le_set64(p + 8, (uint64_t)point->offset);

@@ -50,6 +50,13 @@ enum index_key { BY_OFFSET, BY_POSITION, BY_TIME };
 /* x is not empty. */
 const struct index_entry *index_find(const struct index *x, enum index_key key, int64_t sought);
 
+/*
+ * Where a search BY_OFFSET or BY_POSITION begins: at the last entry that is not after `sought`, or else at the
+ * beginning of the segment. x may be empty, and has no entry for a first batch that was damaged.
+ */
+struct index_point index_point_before(const struct index *x, int64_t base_offset, enum index_key key,
+                                      int64_t sought);
+
 /* Read the index file of the segment that begins at base_offset. index_out may be NULL. ST_NOT_FOUND; ST_CORRUPT: damaged, or of another segment; ST_IO; ST_NO_MEMORY. */
 enum status index_load(int at_fd, const char *path, int64_t base_offset, struct index *index_out,
                        struct index_marks *marks_out) MUST_USE;

@@ -54,17 +54,17 @@ static const struct read_hint *hint_find(const struct partition *p, const struct
 /* The last known position at or before offset. The segment is in use. */
 static void locate(const struct partition *p, const struct segment *s, int64_t offset,
                    struct log_position *out) {
-    out->position = 0;
-    out->offset = s->base_offset;
     const struct read_hint *h = offset > 0 ? hint_find(p, s, offset) : NULL;
     if (h) {
         out->position = h->position;
         out->offset = offset;
-    } else if (s->index.count > 0) {
-        const struct index_entry *e = index_find(&s->index, BY_OFFSET, offset - s->base_offset);
-        out->position = e->position;
-        out->offset = s->base_offset + e->offset_delta;
+    } else {
+        const struct index_point point =
+            index_point_before(&s->index, s->base_offset, BY_OFFSET, offset - s->base_offset);
+        out->position = point.position;
+        out->offset = point.offset;
     }
+    assert(out->offset <= offset);
 }
 
 /* With the partition's lock. */

@@ -68,21 +68,12 @@ static enum status use_sealed(struct partition *p, int64_t offset, struct segmen
     return s && st == ST_NOT_FOUND ? ST_IO : st;
 }
 
-/* The last indexed batch of a sealed segment in use that is not after the offset. */
-static struct index_point point_before(const struct segment *s, int64_t offset) {
-    if (s->index.count > 0 && offset > s->base_offset) {
-        const struct index_entry *e = index_find(&s->index, BY_OFFSET, offset - s->base_offset);
-        if (s->base_offset + e->offset_delta <= offset) /* damage at the beginning has no entry */
-            return (struct index_point){e->position, s->base_offset + e->offset_delta, e->max_timestamp};
-    }
-    return (struct index_point){0, s->base_offset, INT64_MIN};
-}
-
 /* As partition_scan, for one segment. A file that does not end with the segment's last offset is damaged. */
 static enum status scan_sealed(struct partition *p, const struct segment *s, int64_t from,
                                enum status (*fn)(void *user, const struct sealed_batch *b), void *user) {
     const int64_t end = atomic_load(&s->end_offset), size = atomic_load(&s->size_bytes);
-    const struct index_point begin = point_before(s, from);
+    const struct index_point begin =
+        index_point_before(&s->index, s->base_offset, BY_OFFSET, from - s->base_offset);
     struct sealed_batch b = {0};
     struct scan scan;
     enum status st = file_written_ms(s->fd, "", &b.written_ms);
@@ -395,7 +386,9 @@ enum status partition_cleaning(struct partition *p, struct store_aging aging, st
     if (is_within)
         st = use_sealed(p, out->clean_end, &s);
     if (s) {
-        const int64_t bytes = point_before(s, out->clean_end).position;
+        const int64_t bytes =
+            index_point_before(&s->index, s->base_offset, BY_OFFSET, out->clean_end - s->base_offset)
+                .position;
         out->clean_bytes += bytes;
         out->dirty_bytes -= bytes;
         release_sealed(s);

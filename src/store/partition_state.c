@@ -78,7 +78,7 @@ static int64_t offset_before_last(struct partition *p, int64_t bytes) {
     int64_t offset = s ? s->base_offset : partition_end(p);
     if (s && bytes < 0 && segment_use(s, true) == ST_OK) {
         pthread_mutex_lock(&p->lock);
-        offset += s->index.count > 0 ? index_find(&s->index, BY_POSITION, -bytes)->offset_delta : 0;
+        offset = index_point_before(&s->index, s->base_offset, BY_POSITION, -bytes).offset;
         pthread_mutex_unlock(&p->lock);
         segment_done(s);
     }
