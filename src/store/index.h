@@ -51,8 +51,8 @@ enum index_key { BY_OFFSET, BY_POSITION, BY_TIME };
 const struct index_entry *index_find(const struct index *x, enum index_key key, int64_t sought);
 
 /*
- * Where a search BY_OFFSET or BY_POSITION begins: at the last entry that is not after `sought`, or else at the
- * beginning of the segment. x may be empty, and has no entry for a first batch that was damaged.
+ * As index_find, BY_OFFSET (relative to the segment) or BY_POSITION, but never after `sought`: without such an
+ * entry, the beginning of the segment. x may be empty, and has no entry for a first batch that was damaged.
  */
 struct index_point index_point_before(const struct index *x, int64_t base_offset, enum index_key key,
                                       int64_t sought);

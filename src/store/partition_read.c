@@ -382,6 +382,8 @@ static struct index_point search_begin(const struct segment *s, const struct tim
     const struct index_entry *by_offset =
         q->from > s->base_offset ? index_find(x, BY_OFFSET, q->from - s->base_offset) : x->entries;
     const struct index_entry *e = by_time > by_offset ? by_time : by_offset;
+    if (e == x->entries) /* a damaged first batch has no entry */
+        return begin;
     return (struct index_point){e->position, s->base_offset + e->offset_delta, e->max_timestamp};
 }
 
@@ -394,7 +396,23 @@ static bool greatest_comes_later(const struct segment *s, int64_t from) {
     return next < x->entries + x->count && next->max_timestamp < atomic_load(&s->max_timestamp);
 }
 
-/* Reads only headers. ST_NOT_FOUND: no match, or damaged. */
+/* As scan_resync. ST_CORRUPT: the damage has records from the offset `from` on, and any of them may match. */
+static enum status search_resync(struct partition *p, const struct segment *s, int64_t from,
+                                 struct scan *scan) {
+    const int64_t offset = scan->offset > from ? scan->offset : from, position = scan->position;
+    const enum status st = scan_resync(scan);
+    if (st && st != ST_NOT_FOUND)
+        return st;
+
+    const int64_t after_damage = st ? atomic_load(&s->end_offset) : scan->offset;
+    if (after_damage <= offset)
+        return st;
+
+    partition_note_damage(p, s, offset, position);
+    return ST_CORRUPT;
+}
+
+/* Reads only headers. ST_NOT_FOUND: no match. */
 static enum status search_headers(struct partition *p, struct segment *s, struct time_search *q) {
     struct scan scan;
     struct batch_header h;
@@ -419,7 +437,7 @@ static enum status search_headers(struct partition *p, struct segment *s, struct
         if (counts && h.max_timestamp >= q->timestamp_ms)
             break;
         if (st == ST_CORRUPT)
-            st = scan_resync(&scan);
+            st = search_resync(p, s, q->from, &scan);
     }
     if (!st)
         q->offset = h.base_offset;

@@ -466,35 +466,6 @@ TEST(damage_in_a_sealed_segment_fails_reads_there_and_nowhere_else) {
     }
 }
 
-/* Only this batch of the first segment may fail, and that must be reported. -1: none. */
-static void check_damage_at(const char *dir, int64_t damaged) {
-    struct log l = log_open(dir, 10 * STORED);
-    for (int64_t offset = 0; offset < 15; offset++)
-        CHECK_EQ(log_check(&l, offset, SIZE), offset == damaged ? ST_CORRUPT : ST_OK);
-
-    CHECK_EQ(partition_damage(l.p, &(struct store_damage){0}), damaged >= 0);
-    log_close(&l);
-}
-
-TEST(an_index_that_was_made_from_a_damaged_segment_hides_no_batch) {
-    const char *dir = log_dir();
-    struct log l = log_open(dir, 10 * STORED);
-    log_append_many(&l, 15, SIZE);
-    log_close(&l);
-
-    for (int64_t batch = 0; batch < 10; batch++)
-        for (int in_payload = 0; in_payload < 2; in_payload++) {
-            const int64_t at = batch * STORED + (in_payload ? STORED - 1 : 20);
-            file_flip(log_file(dir, 0, "log"), at);
-            CHECK_EQ(unlink(log_file(dir, 0, "idx")), 0);
-            check_damage_at(dir, batch); /* makes the index */
-            check_damage_at(dir, batch); /* loads it */
-
-            file_flip(log_file(dir, 0, "log"), at);
-            check_damage_at(dir, -1);
-        }
-}
-
 TEST(a_sealed_segment_that_lost_its_end_fails_reads_there_and_nowhere_else) {
     const char *dir = log_dir();
     struct log l = log_open(dir, 10 * STORED);

@@ -130,22 +130,43 @@ void segment_save_index(const struct segment *s, const struct index *x, int64_t 
     (void)!index_save(s->env->dir_fd, path, s->base_offset, x, 0, &marks, false);
 }
 
-/* Build the index from the log again. After damage it continues with the next whole batch. */
+/* Pass a damaged batch, and count its time. Without a header, that is the time of the file's last write. */
+static enum status pass_damaged_batch(const struct segment *s, int fd, struct scan *scan) {
+    struct batch_header h;
+    enum status st = scan_next(scan, &h, NULL);
+    if (st != ST_CORRUPT)
+        return st;
+
+    int64_t written_ms = 0;
+    st = file_written_ms(fd, "", &written_ms);
+    if (st)
+        return st;
+
+    if (scan->offset < atomic_load(&s->end_offset) && written_ms > scan->max_timestamp)
+        scan->max_timestamp = written_ms;
+    return scan_resync(scan);
+}
+
+/* Build the index from the log again. After damage it is not saved, because it would outlast a repair. */
 static enum status rebuild(struct segment *s, int fd, struct index *x, int64_t *max_timestamp_out) {
     struct scan scan;
     int64_t size = atomic_load(&s->size_bytes);
     scan_init(&scan, fd, &(struct index_point){0, s->base_offset, INT64_MIN}, size);
+    bool is_damaged = false;
     enum status st = ST_OK;
     while (!st) {
         st = scan_next_indexed(&scan, x, s->base_offset);
-        if (st == ST_CORRUPT)
-            st = scan_resync(&scan);
+        if (st == ST_CORRUPT) {
+            is_damaged = true;
+            st = pass_damaged_batch(s, fd, &scan);
+        }
     }
     *max_timestamp_out = scan.max_timestamp;
     scan_release(&scan);
     if (st != ST_NOT_FOUND)
         return st;
-    segment_save_index(s, x, *max_timestamp_out);
+    if (!is_damaged)
+        segment_save_index(s, x, *max_timestamp_out);
     return ST_OK;
 }
 
