@@ -71,6 +71,7 @@ class History:
         self.is_full = False
         self.has_reserve = True  # the server has started with room since the disk was last full
         self.device_fails = False
+        self.met_failing_device = False  # since the last start
         self.crashes = set()  # the endings since the last orderly stop that came after a read of everything
         self.has_read_all = False  # since the last start
 
@@ -186,7 +187,7 @@ class History:
     def begin_syncs(self, random):
         if self.volume.is_real:
             self.volume.fail_device()
-            self.device_fails = self.machine.device_has_failed = True
+            self.device_fails = self.met_failing_device = self.machine.device_has_failed = True
             return "the device refuses writes to new blocks"
 
         self.machine.control.lost_pages = random.choice((-1, -1, random.getrandbits(63)))
@@ -268,6 +269,7 @@ class History:
 
     def try_start(self):
         """A start may fail because a call fails. The next one, without such faults, must succeed."""
+        self.met_failing_device = self.device_fails
         while not self.machine.start():
             if not self.machine.has_failed("write", "sync", "open", "kill"):
                 return False
@@ -442,7 +444,9 @@ class History:
             if not problem and status == 200:
                 return
 
-            if status == 503 and machine.has_failed("sync", "write") and machine.complaints():
+            # XFS writes to the device for a cut. A cut that fails on a sound device is no reason for a restart.
+            needs_restart = machine.has_failed("sync", "write") or (self.met_failing_device and machine.has_failed("cut"))
+            if status == 503 and needs_restart and machine.complaints():
                 self.note("not ready", text)
                 self.end(random, random.choice(("stop", "kill")))
                 self.start()

@@ -17,7 +17,7 @@ from model import Finding
 from server import ROOT_PASSWORD, ROOT_USER, Server, ready
 
 PATIENCE_S = int(os.environ.get("CAMPAIGN_PATIENCE_S", "60"))
-CALLS = ("write", "short write", "sync", "open", "kill")  # enum call of preload.c
+CALLS = ("write", "short write", "sync", "open", "kill", "cut")  # enum call of preload.c
 BUDGET_MIB = 32
 SMALL_REQUEST_BYTES = 60_000
 SLOW_CLIENT = "slow client"

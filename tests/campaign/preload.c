@@ -42,7 +42,8 @@
 #define PAGE_BYTES  4096
 #define WAIT_MS_MAX 20 /* a loop that sleeps must notice a jump of the clock */
 
-enum call { CALL_WRITE, CALL_SHORT_WRITE, CALL_SYNC, CALL_OPEN, CALL_KILL, CALLS };
+/* CALL_CUT only counts real errors of ftruncate. CALL_WRITE makes it fail. */
+enum call { CALL_WRITE, CALL_SHORT_WRITE, CALL_SYNC, CALL_OPEN, CALL_KILL, CALL_CUT, CALLS };
 
 /* After `skip` calls, `count` calls fail. `failed` only grows, and includes the errors of a real device. */
 struct fault {
@@ -309,6 +310,8 @@ int ftruncate(int fd, off_t size) {
     if (shrinks && size % PAGE_BYTES != 0)
         make_dirty(st.st_ino, size, 1);
     const int result = (int)syscall(SYS_ftruncate, fd, size);
+    if (result != 0)
+        control->faults[CALL_CUT].failed++;
     if (shrinks && result == 0)
         note_cut(st.st_ino, size);
     stamp(fd);
