@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -66,6 +67,30 @@ TEST(pages_that_are_lost_after_the_start_fail_the_sync_and_the_next_start_cuts_t
     lose_batch(dir, 3);
     CHECK_EQ(partition_sync(l.p), ST_IO);
     CHECK(partition_write_failed(l.p));
+    expect_end_after_restart(&l, 3);
+}
+
+TEST(pages_that_are_lost_with_a_failed_cut_are_not_trusted_by_the_next_start) {
+    const char *dir = log_dir();
+    log_crash(dir, MIB, append_after_sync);
+    struct log l = log_open(dir, MIB);
+    CHECK_EQ(partition_open(l.p, NULL), ST_OK);
+    log_append_many(&l, 1, SIZE);
+
+    /* The segment cannot grow by a whole batch, but the index can still be written. */
+    struct rlimit before;
+    CHECK_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
+    const struct rlimit small = {21 * STORED + 100, before.rlim_max};
+    CHECK(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
+
+    file_fail_at(FILE_CUT, 1, ENOSPC);
+    CHECK_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);
+    const enum status st = log_append(&l, 1, SIZE, 0);
+    CHECK_EQ(setrlimit(RLIMIT_FSIZE, &before), 0);
+    file_fail_at(FILE_CUT, 0, 0);
+    CHECK_EQ(st, ST_NO_SPACE);
+
+    lose_batch(dir, 3);
     expect_end_after_restart(&l, 3);
 }
 

@@ -224,11 +224,6 @@ int32_t partition_segments_count(struct partition *p) {
 
 /* ---- writing, with write_lock ---- */
 
-void partition_close_to_appends(struct partition *p) {
-    atomic_store(&p->closed, ST_CORRUPT);
-    atomic_store(&p->write_failed, true);
-}
-
 enum status partition_use_active(struct partition *p) {
     enum status st = segment_use(p->active, true);
     return st == ST_NOT_FOUND ? ST_IO : st;
@@ -393,7 +388,10 @@ static enum status append_to_active(struct partition *p, const struct store_batc
         p->marks.first_append_wall_ms = p->env->settings.now_wall_ms();
     st = write_batches(p, active->fd, batches, count);
     if (st) {
-        /* If the written part cannot be cut off, it would follow later, shorter appends. */
+        /*
+         * If the written part cannot be cut off, it would follow later, shorter appends. Earlier bytes are in
+         * doubt too: XFS writes them to the disk during a cut, so a failed cut counts as a failed sync.
+         */
         if (file_cut(active->fd, p->marks.written.position))
             partition_close_to_appends(p);
         return st;

@@ -8,15 +8,20 @@
 #define SYNC_MARK_BYTES ((int64_t)4 << 20)
 
 /* The cached bytes after the synced ones may get lost at any time, so the next start must read them. */
-static enum status close_after_failed_sync(struct partition *p) {
+void partition_close_to_appends(struct partition *p) {
     const struct index_point written = p->marks.written;
-    partition_close_to_appends(p);
+    atomic_store(&p->write_failed, true);
+    atomic_store(&p->closed, ST_CORRUPT);
 
     if (p->marked_position > p->marks.synced.position) {
         p->marks.written = p->marks.synced;
         partition_mark(p, false);
         p->marks.written = written;
     }
+}
+
+static enum status close_after_failed_sync(struct partition *p) {
+    partition_close_to_appends(p);
     return ST_IO;
 }
 

@@ -333,7 +333,7 @@ enum status partition_append(struct partition *p, const struct store_batch *batc
 /*
  * Make the next partition_append of the one writer a single write to the page cache, so that a loop may call
  * it: for at most `count` batches with these bytes, and at least one byte for each record. The same thread
- * must call partition_unreserve soon. Allowed on a loop.
+ * must call partition_unreserve soon. Allowed on a loop. Undoing a failed write may block.
  * False: the append would wait for a lock or a sync, or open a file.
  */
 bool partition_reserve(struct partition *p, int32_t count, int64_t payload_bytes) MUST_USE;

@@ -8,9 +8,12 @@
 void report_failure(const struct topic *t, const struct partition *p, const char *what, enum status st) {
     char path[STORE_PATH_BYTES];
     partition_path(p, path);
+
+    const char *cause = st == ST_CORRUPT && partition_write_failed(p)
+                            ? "the disk failed earlier; check it, then restart the server"
+                            : store_cause(st);
     log_line_limited(LOG_ERROR, "store", what, LSTR("topic", topic_info(t)->name_str),
-                     LINT("partition", partition_index(p)), LTEXT("path", path),
-                     LTEXT("cause", store_cause(st)));
+                     LINT("partition", partition_index(p)), LTEXT("path", path), LTEXT("cause", cause));
 }
 
 void report_offsets(const struct embedded *b, enum status st) {

@@ -9,7 +9,7 @@ import pytest
 from kwire import Conn, batch
 from load import PATIENCE_S, create, fetch, stored
 from metrics import metrics
-from server import Server, ready
+from server import Server, ready, wait_until
 
 STORAGE_ERROR = 56
 
@@ -133,6 +133,22 @@ def test_a_failed_sync_is_the_reason_why_a_server_is_not_ready(tmp_path, preload
         assert server.stop() == 0
         server.start()
         assert ready(server.http_address) == (200, "ready")
+
+
+def test_appends_after_a_failed_sync_ask_for_a_restart_and_report_no_damage(tmp_path, preload):
+    faults = tmp_path / "faults"
+    with Server(str(tmp_path)).start(preload("long/faults", DISK_FAULTS=faults)) as server:
+        create(server.bootstrap, "keep", 1)
+        conn = Conn(server.bootstrap, timeout=PATIENCE_S)
+        faults.write_text(f"sync {errno.EIO} 100\n")
+
+        def retry_is_logged():
+            assert produce(conn, "keep", 0, numbered(0, 10))[0] == STORAGE_ERROR
+            return '"append failed"' in server.log()
+
+        wait_until(retry_is_logged)
+        assert 'cause="the disk failed earlier; check it, then restart the server"' in server.log()
+        assert "fails its check" not in server.log()
 
 
 def check(conn, acknowledged):
