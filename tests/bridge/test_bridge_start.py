@@ -34,8 +34,12 @@ def waits(address, tmp_path, reason, **settings):
     while ready(one.http_address) != (503, "not ready: starting: Iggy is unreachable"):
         assert time.monotonic() < deadline and one.process.poll() is None, one.log()
         time.sleep(0.02)
+
+    # The first attempt may only time out: Apache's server takes random bytes of a TLS hello for a size, and waits for the rest if that is possible.
+    while not re.search(rf'"no connection" host=\S+ port=\d+ reason="?{reason}', one.log()):
+        assert time.monotonic() < deadline and one.process.poll() is None, one.log()
+        time.sleep(0.02)
     assert one.stop() == 0
-    assert re.search(rf'"no connection" host=\S+ port=\d+ reason="?{reason}', one.log()), one.log()
     assert "stopped before the Iggy server answered" in one.log().splitlines()[-1]
 
 
