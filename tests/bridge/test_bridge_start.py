@@ -10,7 +10,7 @@ import pytest
 from bridge import Bridge, gateway, iggy_server
 from fast_clock import fast_clock
 from kinds import ALL
-from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready
+from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready, wait_until
 
 SECONDS = 60  # for everything that takes a moment
 SPEED = 20
@@ -27,7 +27,7 @@ def start(address, tmp_path, settings):
     return gateway(address, str(tmp_path), **({"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD} | settings)).spawn()
 
 
-def waits(address, tmp_path, reason, **settings):
+def waits(address, tmp_path, reason, at_first_attempt=True, **settings):
     """A gateway goes on trying to connect, says why it can't, and obeys SIGTERM."""
     one = start(address, tmp_path, {"HTTP_ADDR": "127.0.0.1:0"} | settings)
     deadline = time.monotonic() + SECONDS
@@ -35,11 +35,11 @@ def waits(address, tmp_path, reason, **settings):
         assert time.monotonic() < deadline and one.process.poll() is None, one.log()
         time.sleep(0.02)
 
-    # The first attempt may only time out: Apache's server takes random bytes of a TLS hello for a size, and waits for the rest if that is possible.
-    while not re.search(rf'"no connection" host=\S+ port=\d+ reason="?{reason}', one.log()):
-        assert time.monotonic() < deadline and one.process.poll() is None, one.log()
-        time.sleep(0.02)
+    line = re.compile(rf'"no connection" host=\S+ port=\d+ reason="?{reason}')
+    if not at_first_attempt:
+        wait_until(lambda: line.search(one.log()))
     assert one.stop() == 0
+    assert line.search(one.log()), one.log()
     assert "stopped before the Iggy server answered" in one.log().splitlines()[-1]
 
 
@@ -82,7 +82,8 @@ def test_a_port_that_never_answers(tmp_path):
 
 
 def test_tls_wanted_from_a_port_without_it(server, tmp_path):
-    waits(server.iggy_address, tmp_path, "no TLS", IGGY_TLS_ENABLED="true")
+    # An attempt may only time out: Apache's server takes random bytes of the TLS hello for a size, and waits for the rest.
+    waits(server.iggy_address, tmp_path, "no TLS", at_first_attempt=False, IGGY_TLS_ENABLED="true")
 
 
 def test_a_name_that_nobody_has(tmp_path):
