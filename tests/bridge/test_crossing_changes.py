@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from bridge import GENERATIONS, Bridge, gateway
-from faults import Faults
+from faults import BY_CODE, Faults
 from gateways import Gateways
 from kinds import ALL, ONE_NODE
 from permissions import error
@@ -121,6 +121,22 @@ def test_a_lost_answer_adds_nothing_twice_and_ends_the_turn(kind):
         assert [grow(admin, "t", count) for count in (6, 6, 7)] == [0, INVALID_PARTITIONS, 0]
         assert has_partitions(admin, "t", 7)
         assert bridge.proxy.counts["lost answer"] == 1
+
+
+@pytest.mark.parametrize("kind", ONE_NODE)
+def test_a_change_times_out_in_whichever_step_its_time_ends(kind):  # D6-7
+    with Bridge(kind) as bridge, behind_a_proxy(bridge) as (admin, proxy):
+        admin.create("t", {})
+        proxy.refused_operation = CREATE_PARTITIONS
+        assert grow(admin, "t", 6, timeout_ms=1) == TIMED_OUT
+
+        proxy.refused_operation = BY_CODE  # all reads
+        assert grow(admin, "t", 6, timeout_ms=1) == TIMED_OUT
+        assert error(admin.conn.rq("DeleteTopics", 3, {"names": ["t"], "timeout": 1})) == TIMED_OUT
+
+        proxy.refused_operation = None
+        assert grow(admin, "t", 6) == 0
+        assert has_partitions(admin, "t", 6)
 
 
 @pytest.mark.parametrize("kind", ONE_NODE)

@@ -55,7 +55,9 @@ static void change_on_turn_ended(struct op *op) {
 }
 
 void change_end_part(struct change *c, enum status st) {
-    c->part->status = st;
+    const bool has_expired = st == ST_UNAVAILABLE && loop_now_ms(c->loop->loop) >= c->deadline_ms;
+    c->part->status = has_expired ? ST_TIMED_OUT : st;
+
     c->turn.is_in_doubt |= st && c->turn.claims && c->request.op.status && c->request.may_have_landed;
     if (c->turn.is_held)
         turn_give_back(&c->turn, change_on_turn_ended);

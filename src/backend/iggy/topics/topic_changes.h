@@ -71,7 +71,10 @@ struct change {
 /* Copies the input, and completes input->call when all parts have a status. */
 void change_start(struct backend *b, const struct change *input);
 
-/* Gives the current part its status, and begins the next one. After the last part, c is freed. */
+/*
+ * Gives the current part its status, and begins the next one. After the last part, c is freed.
+ * From the deadline on, ST_UNAVAILABLE becomes ST_TIMED_OUT, whichever step was waiting (D6-7).
+ */
 void change_end_part(struct change *c, enum status st);
 
 /* Asks Iggy's leader for the topic of the part. done gets c->lookup.op. Releases the earlier metadata. */
