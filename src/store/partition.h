@@ -102,7 +102,7 @@ void partition_mark(struct partition *p, bool sync);
 /* Open the active segment until segment_done. After a failure the next call may succeed. */
 enum status partition_use_active(struct partition *p) MUST_USE;
 
-/* With write_lock: until the next start, because of an I/O error. May write the index. */
+/* With write_lock, after an I/O error: refuse appends until the next start. May write the index. */
 void partition_close_to_appends(struct partition *p);
 
 /* With write_lock: sync the active segment and new names. Statuses as partition_sync. */

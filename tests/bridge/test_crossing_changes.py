@@ -127,8 +127,7 @@ def test_a_lost_answer_adds_nothing_twice_and_ends_the_turn(kind):
 def test_a_change_times_out_in_whichever_step_its_time_ends(kind):  # D6-7
     with Bridge(kind) as bridge, behind_a_proxy(bridge) as (admin, proxy):
         admin.create("t", {})
-        proxy.refused_operation = CREATE_PARTITIONS
-        assert grow(admin, "t", 6, timeout_ms=1) == TIMED_OUT
+        assert error(hold_the_turn(admin, proxy, 1000).recv()) == TIMED_OUT
 
         proxy.refused_operation = BY_CODE  # all reads
         assert grow(admin, "t", 6, timeout_ms=1) == TIMED_OUT
