@@ -13,7 +13,7 @@ struct iggy_cut {
     uint64_t offset;    /* of the first wanted message; then of the next one */
     uint32_t count_max; /* messages that may still be added */
     int64_t bytes_max;  /* bytes that may still be added; the first message always fits */
-    bool no_producer;   /* remove the producer section, which clients of 0.11 refuse */
+    bool no_producer;   /* remove the producer section, which clients before 0.12.2 can refuse */
 
     uint32_t count; /* of added messages */
     int64_t bytes;

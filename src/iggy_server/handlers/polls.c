@@ -339,7 +339,7 @@ static enum status part_cut(struct poll *p, struct poll_part *part, const struct
         .offset = part->offset,
         .count_max = p->count,
         .bytes_max = smaller(left, part->bytes_max),
-        .no_producer = p->cmd->version < IGGY_0_12_0,
+        .no_producer = p->cmd->version < IGGY_0_12_2,
     };
     for (int32_t i = 0; i < read->records_count && !st; i++)
         st = iggy_cut_add(&part->cut, read->records[i], &p->out);
