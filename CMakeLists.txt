@@ -68,7 +68,7 @@ function(module folder)
     target_link_libraries(${name}_tests PRIVATE igk_${name} igk_base cmocka PkgConfig::jansson PkgConfig::zlib)
     target_compile_definitions(${name}_tests PRIVATE TESTS_DIR="${CMAKE_SOURCE_DIR}/tests")
     add_test(NAME unit.${name} COMMAND ${name}_tests)
-    set_tests_properties(unit.${name} PROPERTIES TIMEOUT 600 PROCESSORS 2 LABELS "full;quick")
+    set_tests_properties(unit.${name} PROPERTIES TIMEOUT 600 PROCESSORS 2 LABELS "full;main;quick")
     if(CMAKE_CROSSCOMPILING) # an emulator is several times slower
       set_tests_properties(unit.${name} PROPERTIES TIMEOUT 3000)
     endif()

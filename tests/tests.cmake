@@ -1,6 +1,6 @@
 # What ctest runs beside the unit tests (CMakeLists.txt makes those): checks, other builds, fuzzing, and real clients on the whole server.
 #
-# Labels choose what a command runs. quick: ./test --quick and ./test; full: ./test; long: ./test --long; apache: ./test --apache.
+# Labels choose what a command runs. quick: ./test --quick; main: ./test; full: ./test --all; long: ./test --long; apache: ./test --apache.
 # A test that needs another build or installed clients names them as fixtures, so ./test REGEX brings them along.
 # Nothing here may skip: what cannot run has failed.
 
@@ -43,7 +43,7 @@ endif()
 # IDLE: a check that only computes. One of them at a time gets the CPU time that the other tests leave. ./test gives ctest an odd number of
 # places for that; an IDLE suite takes one, and every other test two.
 function(suite name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "QUICK;LONG;APACHE;ALONE;IDLE" "TIMEOUT" "NEEDS;COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "QUICK;MAIN;LONG;APACHE;ALONE;IDLE" "TIMEOUT" "NEEDS;COMMAND")
   list(POP_FRONT arg_COMMAND program)
   if(program MATCHES "/")
     cmake_path(ABSOLUTE_PATH program BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
@@ -59,7 +59,9 @@ function(suite name)
   elseif(arg_APACHE)
     set(labels apache)
   elseif(arg_QUICK)
-    set(labels "full;quick")
+    set(labels "full;main;quick")
+  elseif(arg_MAIN)
+    set(labels "full;main")
   else()
     set(labels full)
   endif()
@@ -87,10 +89,11 @@ endfunction()
 
 # ---- checks ----
 
-foreach(check layers names size words headers format rules compatibility manual messages metrics)
+foreach(check layers names size words headers rules compatibility manual messages metrics)
   suite(check.${check} QUICK TIMEOUT 60 COMMAND tools/check_${check})
 endforeach()
-suite(check.tools QUICK TIMEOUT 180 NEEDS setup.python COMMAND tests/pytest tools --ignore=tools/test_lint.py)
+suite(check.format TIMEOUT 60 COMMAND tools/check_format)
+suite(check.tools TIMEOUT 180 NEEDS setup.python COMMAND tests/pytest tools --ignore=tools/test_lint.py)
 suite(check.ledger QUICK TIMEOUT 60 NEEDS setup.python COMMAND tests/pytest support/test_ledger.py)
 suite(check.tools-lint TIMEOUT 900 NEEDS setup.peers COMMAND tests/pytest tools/test_lint.py)
 suite(check.suites IDLE TIMEOUT 3000 NEEDS build.release setup.peers COMMAND tools/check_suites)
@@ -99,7 +102,7 @@ suite(check.cppcheck IDLE TIMEOUT 3000 COMMAND tools/check_cppcheck)
 
 # ---- other builds ----
 
-other_build(release QUICK)
+other_build(release)
 file(GLOB sources CONFIGURE_DEPENDS tests/fuzz/fuzz_*.c)
 list(TRANSFORM sources REPLACE ".*/(.*)\\.c" "\\1" OUTPUT_VARIABLE fuzz_targets)
 other_build(clang ${fuzz_targets} iggy-gateway-kafka)
@@ -162,8 +165,8 @@ function(pytest build name paths)
   on_build(${build} ${name} ${ARGN} COMMAND tests/pytest ${paths})
 endfunction()
 
-suite(check.settings QUICK TIMEOUT 60 NEEDS build.release COMMAND tools/check_settings)
-suite(smoke QUICK TIMEOUT 180 NEEDS build.release COMMAND tests/server/smoke)
+suite(check.settings QUICK TIMEOUT 60 COMMAND tools/check_settings)
+suite(smoke TIMEOUT 180 NEEDS build.release COMMAND tests/server/smoke)
 pytest(release console.page "console/test_page.py console/test_page_records.py" TIMEOUT 900 NEEDS setup.python)
 
 # Nothing but the server and Python clients. Each group runs on the build that finds most with it, and --long runs all of them on all builds: malformed
@@ -175,8 +178,9 @@ pytest(asan server.basics "${sanitizable} --ignore=${hostile}" QUICK TIMEOUT 900
 pytest(asan server.malformed "${hostile}/test_malformed.py ${hostile}/test_iggy_malformed.py" TIMEOUT 600 NEEDS setup.python)
 pytest(tsan server.many ${hostile}/test_iggy_many.py TIMEOUT 600 NEEDS setup.python)
 pytest(release server.limits "${hostile}/test_slow.py ${hostile}/test_iggy_slow.py ${hostile}/test_iggy_large.py" TIMEOUT 600 NEEDS setup.python)
-pytest(release server.offsets_expire server/test_offsets_expire.py QUICK TIMEOUT 300 NEEDS setup.python)
-pytest(release promises promises TIMEOUT 600 NEEDS setup.python)
+pytest(release server.offsets_expire server/test_offsets_expire.py TIMEOUT 300 NEEDS setup.python)
+pytest(asan main-job clients/test_main_job.py MAIN TIMEOUT 600 NEEDS setup.python)
+pytest(asan promises promises MAIN TIMEOUT 600 NEEDS setup.python)
 pytest(release server.acls acls TIMEOUT 600 NEEDS setup.python)
 pytest(asan long.acls acls LONG TIMEOUT 1800 NEEDS setup.python)
 pytest(release server.durability server/durability TIMEOUT 600 NEEDS setup.python)

@@ -16,6 +16,7 @@ from confluent_kafka import OFFSET_END, Consumer, KafkaException, Producer, Topi
 from ledger import AT_LEAST_ONCE, GAP, MOVED, REPLACED, REREAD, RESET, Ledger, Numbered
 from sdk import SDKS
 from server import ROOT_PASSWORD, ROOT_USER
+from peers import installed
 
 TOPIC, PARTITIONS = "numbered", range(3)
 QUIET = {"log_level": 0}
@@ -72,7 +73,7 @@ class Traffic:
         command = [SDKS["python-0.11"][0], Path(__file__).with_name("control.py"), iggy_address]
         command += [ROOT_USER, ROOT_PASSWORD, TOPIC, str(len(PARTITIONS))]
         with self.control_log.open("wb") as log:
-            self.control = subprocess.Popen(command, stdout=log, stderr=log)
+            self.control = subprocess.Popen(installed(command), stdout=log, stderr=log)
 
         works = self._produce, self._consume, self._watch
         self.threads = [threading.Thread(target=work, daemon=True) for work in works]

@@ -32,7 +32,8 @@ SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?! [a
 
 # Commands that are not run here, and what proves them.
 PROVED_ELSEWHERE = {
-    "./test --quick": "every change runs it",
+    "./test": "tools/clean_debian test",
+    "./test --all": ".ci/run",
     "./run --build-only": "tests/server/smoke and all others need its program",
     "packaging/python/build_wheel": "tests/packages/test_wheel.py",
     "pip install build/iggy_gateway_kafka-*.whl pytest kafka-python": "tests/packages/test_wheel.py",

@@ -23,6 +23,7 @@ from relay import Relay, port_of
 from server import free_ports
 from steady import LOG4J
 from steered import COMPACTED, one
+from peers import installed
 
 HERE = Path(__file__).parent
 PRODUCE = b"\0\0"
@@ -63,7 +64,7 @@ class Sender:
     """The key of a record is its number."""
 
     def __init__(self, command, log):
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.process = subprocess.Popen(installed(command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
         self.sent, self.count, self.reports = collections.defaultdict(list), 0, {}
         threading.Thread(target=self._listen, daemon=True).start()
 

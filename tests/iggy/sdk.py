@@ -62,9 +62,9 @@ import threading
 import time
 
 from server import ROOT_PASSWORD, ROOT_USER
+from peers import HOME, installed
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
 SDKS = {
     "python-0.11": [f"{HOME}/iggy-py-0.11/bin/python", f"{HERE}/python/driver.py"],
     "python-0.12": [f"{HOME}/iggy-py-0.12/bin/python", f"{HERE}/python/driver.py"],
@@ -89,7 +89,7 @@ class Client:
     def __init__(self, sdk, address, error_log=os.devnull, **how):
         environment = dict(os.environ, PYTHONDONTWRITEBYTECODE="1")
         with open(error_log, "ab") as errors:
-            self.process = subprocess.Popen(SDKS[sdk], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, env=environment, text=True)
+            self.process = subprocess.Popen(installed(SDKS[sdk]), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, env=environment, text=True)
         self.lines = queue.Queue()
         threading.Thread(target=self._read, daemon=True).start()
         self.can = set(self.hello()["can"])

@@ -15,6 +15,7 @@ from confluent_kafka import Consumer, TopicPartition
 from kwire import Conn, batch
 from ledger import Ledger
 from load import PATIENCE_S, create, wait_until
+from peers import installed
 
 TOPIC, PARTITIONS = "numbered", 2
 TIMERS = {
@@ -53,7 +54,7 @@ class Java:
         log4j = f"-Dlog4j2.configurationFile={java.TESTS}/peers/kafka/log4j2.properties"
         command = ["java", *java.OPTIONS, f"-Dkll={os.environ.get('KLL', 'OFF')}", log4j]
         command += ["-cp", f"{java.HOME}/kafka/libs/*", f"{java.TESTS}/long/Readers.java"]
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(installed(command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.readers = {}
         threading.Thread(target=self._listen, daemon=True).start()
 

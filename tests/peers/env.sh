@@ -11,8 +11,6 @@ usage() { # the comment block at the top of the calling script
     exit 2
 }
 
-need() { # PATH PART: leave with 3 when a part is not set up
-    [ -e "$PEERS_HOME/$1" ] && return
-    echo "${0##*/}: not set up ($PEERS_HOME/$1 is missing): run $PEERS/setup.sh $2" >&2
-    exit 3
+need() { # PATH PART: installs the part if the path is missing, or leaves with 3
+    [ -e "$PEERS_HOME/$1" ] && [ -e "$PEERS_HOME/stamp/$2" ] || "$PEERS/setup.sh" "$2" >&2 < /dev/null || exit 3
 }

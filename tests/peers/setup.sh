@@ -3,8 +3,8 @@
 #
 # PART = kafka java junit python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
 # which "all" leaves out because only bench/run needs it, like bench_producer and kfake. Everything goes to $PEERS_HOME (default
-# ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. System packages: tools/setup,
-# groups test and clients.
+# ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
+# the system packages of each part.
 # env: FORCE=1 does parts again. Logs: $PEERS_HOME/log/PART.log. Exit 1: a part failed.
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
@@ -228,13 +228,29 @@ stamp() { # PART: its inputs and how it is installed, and the same of the parts 
     for need in $(needs "$1"); do [ "$need" = python ] || stamp "$need"; done
 }
 
+packages() { # PART: the groups of tools/packages for it and for the parts that it needs
+    local need
+    case $1 in
+        kafka) echo java ;;
+        librdkafka) echo build librdkafka ;;
+        rust | iggy_rust | bench_sdk | bench_producer) echo build rust ;;
+    esac
+    for need in $(needs "$1"); do packages "$need"; done
+}
+
+digest() { (cd "$TESTS" && stamp "$1" | sha256sum | cut -d' ' -f1); } # PART
+
+is_there() { # PART...
+    local name
+    for name; do
+        [ -z "${FORCE:-}" ] && [ "$(cat "$H/stamp/$name" 2> /dev/null)" = "$(digest "$name")" ] || return 1
+    done
+}
+
 part() { # PART: installs it, unless it is there
     local started=$SECONDS stamp
-    stamp=$(cd "$TESTS" && stamp "$1" | sha256sum | cut -d' ' -f1)
-    if [ -z "${FORCE:-}" ] && [ "$(cat "$H/stamp/$1" 2> /dev/null)" = "$stamp" ]; then
-        say "$1" "already there"
-        return
-    fi
+    ! is_there "$1" || return 0
+    stamp=$(digest "$1")
     say "$1" "installing (log: $H/log/$1.log)"
     rm -f "$H/stamp/$1"
     if ("do_$1") > "$H/log/$1.log" 2>&1 < /dev/null; then
@@ -256,8 +272,8 @@ fi
 for name; do
     [[ " $ALL $BY_NAME " == *" $name "* ]] || { echo "unknown part '$name'; parts: $ALL $BY_NAME" >&2; exit 2; }
 done
-if [ "$*" = python ]; then groups=test; else groups="test clients"; fi
-"$TESTS/../tools/setup" $groups || exit 1
+"$TESTS/../tools/setup" test $(for name; do packages "$name"; done) || exit 1
+! is_there "$@" || exit 0
 mkdir -p "$H"/{log,stamp,bin,tmp} || exit 1
 exec 9> "$H/.lock"
 flock -n 9 || { echo "another setup.sh works in $H: waiting" >&2; flock 9; }

@@ -3,9 +3,9 @@
 import os
 import subprocess
 import time
+from peers import HOME, installed
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
 # What starts quickest: these programs run for seconds, many at a time.
 OPTIONS = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"]
 
@@ -20,7 +20,7 @@ class Java:
         path = ":".join(os.path.join(HOME, part) for part in classes)
         with open(self.paths[0], "wb") as out, open(self.paths[1], "wb") as log:
             command = ["java", *OPTIONS, f"-Dkll={os.environ.get('KLL', 'WARN')}", log4j, "-cp", path, *command]
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=log)
+            self.process = subprocess.Popen(installed(command), stdin=subprocess.DEVNULL, stdout=out, stderr=log)
 
     def _read(self, path):
         with open(path, encoding="utf-8", errors="replace") as file:

@@ -1,9 +1,11 @@
-"""What a server says of itself: /metrics, after promtool has checked its text, and DescribeLogDirs."""
+"""What a server says of itself: /metrics and DescribeLogDirs. From ./test --all on, promtool checks the text."""
+import os
 import re
 import subprocess
 
 from kafka import KafkaAdminClient
 from server import page
+from peers import need_packages
 
 SAMPLE = re.compile(r"(?:iggy_kafka_gateway_)?(\w+)(?:\{(.*)\})? (\S+)")
 
@@ -12,8 +14,10 @@ def metrics(server, arguments=""):
     """{"requests_total": {(("api", "fetch"), ("version", "11")): 2.0}}; a metric without labels has the key ()."""
     status, text = page(server.http_address, "/metrics" + arguments)
     assert status == 200
-    checked = subprocess.run(["promtool", "check", "metrics"], input=text + "\n", capture_output=True, text=True, check=False)
-    assert (checked.returncode, checked.stdout, checked.stderr) == (0, "", ""), checked
+    if os.environ.get("TEST_TIER") not in ("quick", "main"):
+        need_packages("prometheus")
+        checked = subprocess.run(["promtool", "check", "metrics"], input=text + "\n", capture_output=True, text=True, check=False)
+        assert (checked.returncode, checked.stdout, checked.stderr) == (0, "", ""), checked
     found = {}
     for line in text.splitlines():
         if not line.startswith("#"):

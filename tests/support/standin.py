@@ -8,8 +8,8 @@ import subprocess
 import threading
 
 from server import ROOT_PASSWORD, ROOT_USER
+from peers import HOME, installed
 
-HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
 PROGRAM = os.environ.get("IGGY_STANDIN_BIN", f"{HOME}/bin/iggy-standin")
 
 
@@ -35,7 +35,7 @@ class Standin:
 
     def __init__(self, upstream, nodes=3, commit_us=1000, user=ROOT_USER, password=ROOT_PASSWORD):
         command = [PROGRAM, upstream, user, password, str(nodes), str(commit_us)]
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(installed(command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.lock = threading.Lock()
         self.addresses = [f"127.0.0.1:{port}" for port in self._do("ports")]
         self.address = self.addresses[0]

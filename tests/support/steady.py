@@ -7,6 +7,7 @@ from pathlib import Path
 
 from application import Application
 from java import HOME, OPTIONS, TESTS
+from peers import installed
 
 LOG4J = ["-Dkll=INFO", f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"]
 PYTHON_CLIENT = f"{TESTS}/clients/steady/librdkafka.py"
@@ -33,7 +34,7 @@ class Steady(Application):
         with Path(folder, f"{self.topic}.log").open("wb") as log:
             pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}
             command = (LIBRARIES | OLD_LIBRARIES)[library]
-            self.process = subprocess.Popen([*command, bootstrap, self.topic], **pipes)
+            self.process = subprocess.Popen([*installed(command), bootstrap, self.topic], **pipes)
         self._listen(self.process, Path(folder, f"{self.topic}.events"), self._note)
         self.sender = threading.Thread(target=self._send, args=[pause])
         self.sender.start()

@@ -8,6 +8,7 @@ from pathlib import Path
 from application import Application
 from java import HOME, OPTIONS
 from steady import LOG4J
+from peers import installed
 
 KEYS = 64  # records without a key would stay with one partition
 
@@ -32,7 +33,7 @@ class Verifiable(Application):
         command = ["java", *OPTIONS, *LOG4J, "-cp", f"{HOME}/kafka/libs/*", f"org.apache.kafka.tools.{tool}"]
         command += ["--bootstrap-server", self.bootstrap, "--topic", self.topic, *map(str, options)]
         with (self.folder / f"{name}.log").open("wb") as log:
-            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+            process = subprocess.Popen(installed(command), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
 
         self.processes.append(process)
         self._listen(process, self.folder / f"{name}.events", lambda line: note(json.loads(line)))

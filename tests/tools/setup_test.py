@@ -95,7 +95,7 @@ class Setup(unittest.TestCase):
 
     def test_it_is_silent_when_all_is_there(self):
         log = self.only_missing("nothing")
-        self.assertEqual(self.run_setup("build", "test", "clients", "fuzz"), (0, ""))
+        self.assertEqual(self.run_setup("build", "test", "librdkafka", "java", "rust", "fuzz"), (0, ""))
         self.assertFalse(log.exists())
 
     def test_a_failed_installation_fails(self):

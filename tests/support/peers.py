@@ -1,0 +1,59 @@
+"""The foreign programs of the tests. tests/peers/setup.sh installs each when a test first needs it."""
+
+import functools
+import os
+import re
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
+ENVIRONMENT = dict(os.environ)  # before a test changes it
+
+# The part of setup.sh that installs the paths below HOME with this beginning.
+PARTS = {
+    "bin/go-": "go",
+    "bin/iggy-judge": "iggy_rust",
+    "bin/iggy-standin": "standin",
+    "bin/rdkafka-": "c",
+    "bin/rust-clients": "rust",
+    "bin/steady-": "steady",
+    "confluent-py-": "old_confluent",
+    "connect/": "kafka",
+    "iggy-py-": "iggy_python",
+    "java/": "java",
+    "kafka-python-": "old_python",
+    "kafka": "kafka",
+    "nodejs/": "node",
+    "py/": "python",
+    "steady": "steady",
+    "streams/": "java",
+}
+
+
+@functools.cache
+def _install(script, name):
+    done = subprocess.run([ROOT / script, name], env=ENVIRONMENT, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"{script} {name} failed:\n{done.stdout}{done.stderr}")
+
+
+def need(*parts):
+    """Installs these parts of tests/peers/setup.sh, or raises RuntimeError."""
+    for part in parts:
+        _install("tests/peers/setup.sh", part)
+
+
+def need_packages(group):
+    """Installs this group of tools/packages, or raises RuntimeError."""
+    _install("tools/setup", group)
+
+
+def installed(command):
+    """Returns the command, after installing all that it names below HOME."""
+    for path in re.findall(rf"{re.escape(HOME)}/([^:\n]*)", "\n".join(map(str, command))):
+        part = next((part for beginning, part in PARTS.items() if path.startswith(beginning)), None)
+        assert part, f"PARTS in {__file__} lacks {path}"
+        need(part)
+
+    return command
