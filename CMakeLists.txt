@@ -10,7 +10,6 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 option(KGW_WERROR "Warnings are errors" OFF)
 option(KGW_FUZZ "Build the libFuzzer targets (clang)" OFF)
 option(KGW_TESTS "Build the unit tests" ON)
-option(KGW_SUITES "Let ctest run all of ./test, not only the unit tests" OFF)
 set(KGW_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize=")
 
 find_package(PkgConfig REQUIRED)
@@ -68,11 +67,10 @@ function(module folder)
     target_link_libraries(${name}_tests PRIVATE igk_${name} igk_base cmocka PkgConfig::jansson PkgConfig::zlib)
     target_compile_definitions(${name}_tests PRIVATE TESTS_DIR="${CMAKE_SOURCE_DIR}/tests")
     add_test(NAME unit.${name} COMMAND ${name}_tests)
-    set_tests_properties(unit.${name} PROPERTIES TIMEOUT 600 PROCESSORS 2 LABELS "full;main;quick")
+    set_tests_properties(unit.${name} PROPERTIES TIMEOUT 600)
     if(CMAKE_CROSSCOMPILING) # an emulator is several times slower
       set_tests_properties(unit.${name} PROPERTIES TIMEOUT 3000)
     endif()
-    set_property(GLOBAL APPEND PROPERTY KGW_UNITS ${name})
   endif()
 endfunction()
 
@@ -124,6 +122,6 @@ include(cmake/debian.cmake)
 add_executable(bench-members bench/members.c) # the load of bench/run --members
 target_link_libraries(bench-members PRIVATE igk_wire PkgConfig::libuv)
 
-if(EXISTS ${CMAKE_SOURCE_DIR}/tests/tests.cmake)
-  include(tests/tests.cmake) # what needs the whole binary, other programs, or another compiler
+if(KGW_FUZZ)
+  include(tests/fuzz/targets.cmake)
 endif()

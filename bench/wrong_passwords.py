@@ -15,14 +15,12 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from compare import ROOT
 from compare.method import ratios, take_turns
 from modes.rows import figure, row_text
 
-sys.path.insert(0, str(ROOT / "tests/iggy"))
-from kwire import CLOSED, Conn  # noqa: E402
-from permissions import PASSWORD, Root  # noqa: E402
-from server import ROOT_PASSWORD, ROOT_USER, Server  # noqa: E402
+from tests.support.kwire import CLOSED, Conn
+from tests.support.permissions import PASSWORD, Root
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
 SECONDS, RETRY_SECONDS, SAMPLES = 45, 0.2, 15
 ACCEPTED, REFUSED = 0, 58

@@ -6,14 +6,10 @@ meter           CPU time, memory, and the traffic between a gateway and Iggy
 rounds          the order of the runs, and the quiet between them
 results         ratios and verdicts; report and chart show them
 method          the rounds, ratios and goals that the other modes of bench/run use too
-
-Importing this package adds tests/support to the path.
 """
 
 import os
-import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
-sys.path.insert(0, str(ROOT / "tests/support"))

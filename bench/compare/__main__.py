@@ -11,7 +11,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from server import BINARY
+from tests.support.builds import binary
 
 from . import ROOT, chart, report
 from .loads import Loads
@@ -54,7 +54,7 @@ def describe(names: list[str], folder: Path, rounds: str) -> dict[str, str]:
         "rounds": rounds,
     }
     if "IGGY_KAFKA_BIN" in os.environ:
-        about["program"] = f"IGGY_KAFKA_BIN={Path(BINARY).name}, which may be of another commit"
+        about["program"] = f"IGGY_KAFKA_BIN={Path(binary()).name}, which may be of another commit"
     if "bridge" in names or "old-bridge" in names:
         about["bridge"] = iggy_description()
     return about
@@ -68,8 +68,8 @@ def measure(options: argparse.Namespace) -> Results:
     names = [name for name in SERVERS if name in options.servers and any(name in row.servers for row in rows)]
     if not rows:
         raise RuntimeError("no row has this title and one of these servers")
-    if not os.access(BINARY, os.X_OK):
-        raise RuntimeError(f"{BINARY} is missing: ./run --build-only makes it")
+    if not os.access(binary(), os.X_OK):
+        raise RuntimeError(f"{binary()} is missing: ./run --build-only makes it")
 
     # Each of 5,000 partitions can need open files.
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)

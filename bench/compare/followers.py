@@ -7,7 +7,7 @@ import struct
 import time
 from dataclasses import dataclass, field
 
-import kwire
+from tests.support import kwire
 
 FETCH_VERSION = 11
 WAIT_MS, PARTITION_BYTES, RESPONSE_BYTES = 500, 1 << 20, 50 << 20  # the defaults of Java and librdkafka

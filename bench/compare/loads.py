@@ -12,9 +12,10 @@ import time
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import kwire
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
-from server import ROOT_PASSWORD, ROOT_USER
+
+from tests.support import kwire
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 from . import HOME, ROOT, processes
 from .followers import PATIENCE_SECONDS, Followers, Writer

@@ -13,10 +13,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-import apache
-from authority import Authority, files_of
-from kwire import Conn, rnd
-from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page
+from tests.support import apache
+from tests.support.authority import Authority, files_of
+from tests.support.kwire import Conn, rnd
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page
 
 from . import HOME, ROOT
 from .processes import compile_c, read_line, spawn, wait_until
@@ -250,7 +250,7 @@ class Servers:
     @functools.cached_property
     def kafka(self) -> Subject:
         folder, port = self.subfolder("kafka"), free_ports()
-        tls_port = free_ports(taken=[port])
+        tls_port = free_ports()
         settings = KAFKA_SETTINGS.format(port=port, controller_port=port + 1, tls_port=tls_port,
                                          keystore=self.certificate.both)
 

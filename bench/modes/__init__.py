@@ -3,5 +3,3 @@
 A mode is a module with `run(options)`. Its docstring is its method, which `bench/run --MODE --help` prints.
 It measures with compare.method, and prints with `rows`. `kbench` drives the load generator.
 """
-
-import compare  # noqa: F401  (adds tests/support to the path)

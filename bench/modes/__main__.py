@@ -7,14 +7,15 @@ import subprocess
 import sys
 
 from compare.processes import clean_end
-from server import BINARY
+
+from tests.support.builds import binary
 
 from .rows import NothingToMeasure, need_program
 
 options = argparse.Namespace(**json.loads(sys.argv[2]))
 try:
     if not options.bootstrap:
-        need_program(BINARY)
+        need_program(binary())
     with clean_end():
         importlib.import_module(f"modes.{sys.argv[1]}").run(options)
 except (NothingToMeasure, RuntimeError, OSError, subprocess.SubprocessError) as error:

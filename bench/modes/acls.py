@@ -19,7 +19,8 @@ from functools import partial
 
 from compare import ROOT
 from compare.method import ratios, take_turns
-from server import Server
+
+from tests.support.server import Server
 
 from .kbench import Target, client, with_cpu
 from .rows import Figures, chosen, column, figure, median, show

@@ -6,13 +6,11 @@ that resemble the benchmark's topics. Needs the Python of tests/peers.
 
 import itertools
 import sys
-from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).parents[2] / "tests" / folder) for folder in ("support", "iggy", "acls")]
-from bindings import ALLOW, DENY, LITERAL, PREFIXED, READ, TOPIC, WRITE, Binding  # noqa: E402
-from kwire import mktopic  # noqa: E402
-from permissions import Root, error, log_in  # noqa: E402
-from server import ROOT_PASSWORD, ROOT_USER  # noqa: E402
+from tests.server.acls.bindings import ALLOW, DENY, LITERAL, PREFIXED, READ, TOPIC, WRITE, Binding
+from tests.support.kwire import mktopic
+from tests.support.permissions import Root, error, log_in
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 PER_REQUEST = 1000
 

@@ -23,7 +23,8 @@ from dataclasses import dataclass
 
 from compare import HOME
 from compare.method import Limit, ratios
-from server import ROOT_PASSWORD, ROOT_USER, Server
+
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
 from .kbench import Row, Target, client, compare_targets
 from .rows import Figures, chosen, column, show

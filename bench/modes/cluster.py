@@ -26,7 +26,6 @@ import contextlib
 import itertools
 import os
 import statistics
-import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -34,23 +33,20 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
-from compare import ROOT
 from compare.method import Limit, ratios, take_turns
 from compare.processes import cpu_seconds, peak_memory_mb, wait_until
 
-from .rows import chosen, show
+from tests.bridge.apache import crowd as crowds
+from tests.bridge.apache import nodes
+from tests.bridge.standin import raw
+from tests.support import kwire, wire
+from tests.support.application import PROTOCOLS, Group
+from tests.support.gateways import PROBES, Gateways, group_in, slot_of
+from tests.support.ledger import Ledger
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.steady import LIBRARIES, Steady
 
-sys.path[:0] = [str(ROOT / "tests" / folder) for folder in ("support", "iggy", "standin", "apache")]
-import crowd as crowds  # noqa: E402
-import kwire  # noqa: E402
-import nodes  # noqa: E402
-import raw  # noqa: E402
-import wire  # noqa: E402
-from application import PROTOCOLS, Group  # noqa: E402
-from gateways import PROBES, Gateways, group_in, slot_of  # noqa: E402
-from ledger import Ledger  # noqa: E402
-from server import ROOT_PASSWORD, ROOT_USER  # noqa: E402
-from steady import LIBRARIES, Steady  # noqa: E402
+from .rows import chosen, show
 
 KIND = "apache-cluster" if os.environ.get("IGGY_SERVER") else "cluster"
 IDLE_SECONDS = 10

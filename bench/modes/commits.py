@@ -1,6 +1,6 @@
 """bench/run --commits: Kafka producers with default settings against Apache's SDK, where a commit takes 1 ms.
 
-Both sides write through the stand-in (tests/standin) for three nodes of Iggy 0.10, which holds each write for
+Both sides write through the stand-in (tests/peers/iggy/standin) for three nodes of Iggy 0.10, which holds each write for
 1 ms. They take turns, each time on a new topic. About 3 minutes.
 
 Java        kafka-clients 4.4 without any setting, so it is idempotent and has batches of 16 KiB. Records have
@@ -8,7 +8,7 @@ Java        kafka-clients 4.4 without any setting, so it is idempotent and has b
 librdkafka  Its defaults, with batches of up to 1 MB. Records go to the partitions in turn.
 the SDK     It sends as many records at once as a full batch of that library has, to all partitions at the same
             time. Like the Kafka producers, it copies each value into a new message. It runs on one thread, so a
-            ratio above 1 does not mean a shorter path. The first run compiles bench/sdk-0.12, for some minutes.
+            ratio above 1 does not mean a shorter path. The first run compiles the SDK's producer, for some minutes.
 
 In brackets are the CPU cores that client, gateway, stand-in and Iggy listener used. Where they add up to those
 of the machine, the ratio compares CPU time, the client's included.
@@ -24,8 +24,9 @@ from dataclasses import dataclass
 from compare import HOME, ROOT
 from compare.method import Limit, ratios, take_turns
 from compare.processes import peak_memory_mb, read_line, spawn
-from server import ROOT_PASSWORD, ROOT_USER, Server
-from standin import Standin
+
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.standin import Standin
 
 from .bridge import through_gateway
 from .kbench import OWN_BATCHES, Target, client, with_cpu

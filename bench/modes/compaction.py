@@ -27,8 +27,9 @@ from pathlib import Path
 
 from compare.method import Limit, ratios, take_turns
 from compare.processes import peak_memory_mb, wait_until
-from kwire import Conn, mktopic, rnd
-from server import Kafka, Server, page
+
+from tests.support.kwire import Conn, mktopic, rnd
+from tests.support.server import Kafka, Server, page
 
 from .kbench import KBENCH, client
 from .rows import Figures, chosen, column, show

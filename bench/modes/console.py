@@ -23,13 +23,14 @@ import tempfile
 import time
 from pathlib import Path
 
-from browser import Browser
 from compare.method import Limit, ratios, take_turns
 from compare.processes import cpu_seconds, peak_memory_mb
 from compare.servers import Servers
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from server import ROOT_PASSWORD, ROOT_USER, Server
+
+from tests.support.browser import Browser
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
 from .kbench import Target
 from .rows import Figures, chosen, column, show

@@ -31,9 +31,11 @@ from pathlib import Path
 from compare import ROOT
 from compare.method import Limit, ratios, take_turns
 from compare.processes import cpu_seconds, peak_memory_mb, wait_until
-from kwire import Conn, pparts
-from migration import Side
-from server import BINARY, Kafka, Server
+
+from tests.support.builds import binary
+from tests.support.kwire import Conn, pparts
+from tests.support.migration import Side
+from tests.support.server import Kafka, Server
 
 from .kbench import KBENCH, client
 from .rows import Figures, chosen, column, figure, median, show
@@ -196,7 +198,7 @@ def measure(command: list[str], load: Load, target: Server, is_endless: bool = F
 def run_import(load: Load, target: Server, *options: str) -> Figures:
     sides = [f"--from={load.source.bootstrap}", f"--to={target.bootstrap}", f"--state={target.folder}/state"]
     selection = [f"--topics={load.name}-.*", f"--groups={load.name}-.*"]
-    run = measure([BINARY, "import", *sides, *selection, *options], load, target)
+    run = measure([binary(), "import", *sides, *selection, *options], load, target)
 
     load.check_groups(target)
     return run

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from compare import HOME
 from compare.method import ratios, take_turns
 from compare.processes import cpu_seconds
-from kwire import rnd
+
+from tests.support.kwire import rnd
 
 from .rows import Figures, column, figure, median, show
 

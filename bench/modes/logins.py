@@ -12,9 +12,10 @@ import argparse
 import sys
 import tempfile
 
-from authority import Authority, files_of
 from compare import ROOT
-from server import ROOT_PASSWORD, ROOT_USER, Server
+
+from tests.support.authority import Authority, files_of
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
 from .kbench import Row, Target, client, compare_targets
 from .rows import chosen, show

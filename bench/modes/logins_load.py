@@ -6,16 +6,13 @@ wrong   the median time of a correct login, alone and beside WRONG wrong ones fr
 """
 
 import asyncio
-import os
 import statistics
 import struct
 import sys
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(ROOT, "tests", folder) for folder in ("support", "iggy")]
-from kwire import encode  # noqa: E402
-from permissions import PASSWORD, Root  # noqa: E402
+from tests.support.kwire import encode
+from tests.support.permissions import PASSWORD, Root
 
 CLIENTS, WRONG = 2000, 1000
 USERS = {"storm": 20, "alone": 20, "beside": 20}  # of which the last two log in once each, so that the password is hashed each time

@@ -11,8 +11,9 @@ import argparse
 import time
 
 from compare.method import take_turns
-from members_load import EACH, GROUPS, INTERVAL_MS, PROGRAM, SETTINGS, TOPIC, Members
-from server import Server
+
+from tests.support.members_load import EACH, GROUPS, INTERVAL_MS, SETTINGS, TOPIC, Members, load_program
+from tests.support.server import Server
 
 from .kbench import Row, Target, show_runs, with_cpu
 from .rows import Figures, chosen, column, median, need_program, show
@@ -87,7 +88,7 @@ def run(options: argparse.Namespace) -> None:
         Row("consume 1 KiB", "consume", 1024, large),
     ]
     rows = chosen(rows, options.only, lambda row: row.title)
-    need_program(PROGRAM)
+    need_program(load_program())
 
     print(f"{GROUPS * EACH:,} members of {GROUPS:,} {options.protocol} groups, a heartbeat every {INTERVAL_MS:,} ms")
     alone(options)

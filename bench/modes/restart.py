@@ -18,8 +18,9 @@ from pathlib import Path
 from typing import Any
 
 from compare.method import Limit
-from kwire import Conn, batch, batches, fetch, mktopic, perr, pparts, produce
-from server import Server
+
+from tests.support.kwire import Conn, batch, batches, fetch, mktopic, perr, pparts, produce
+from tests.support.server import Server
 
 from .rows import Figures, column, median, show
 

@@ -1,4 +1,4 @@
-/* Hosts, the index against a plain scan, and ACLs in the catalog. Decisions against Kafka's: tests/acls. */
+/* Hosts, the index against a plain scan, and ACLs in the catalog. Decisions against Kafka's: tests/server/acls. */
 #include "users/bindings.h"
 
 #include "testing/test.h"

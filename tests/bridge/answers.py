@@ -12,8 +12,8 @@ calls settle(), and the test waits for 100 ms before that call.
 import dataclasses
 import math
 
-from direct import Record
-from kwire import batches
+from tests.support.direct import Record
+from tests.support.kwire import batches
 
 OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, DENIED, UNKNOWN_ID = 1, 3, 6, 29, 100
 

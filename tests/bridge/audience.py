@@ -3,9 +3,9 @@
 import collections
 import time
 
-from answers import UNKNOWN_ID, Read, check_limits
-from kwire import fetch, fetch_body, perr, pparts, topic_id
-from server import wait_until
+from tests.bridge.answers import UNKNOWN_ID, Read, check_limits
+from tests.support.kwire import fetch, fetch_body, perr, pparts, topic_id
+from tests.support.server import wait_until
 
 MIB = 1 << 20
 BY_NAME, BY_ID = 11, 13  # versions of Fetch

@@ -1,10 +1,11 @@
 """The kinds of Bridge that the tests of this folder run on, as parameters for pytest."""
 
 import pytest
-from apache import APACHE_NODES
-from bridge import GENERATIONS
 
-APACHE = [pytest.param(kind, marks=pytest.mark.apache) for kind in APACHE_NODES]
+from tests.support.apache import APACHE_NODES
+from tests.support.bridge import GENERATIONS
+
+APACHE = [pytest.param(kind, marks=pytest.mark.apache(build="asan")) for kind in APACHE_NODES]
 ALL = [*GENERATIONS, *APACHE]
 ONE_NODE = [*GENERATIONS, APACHE[0]]  # for a proxy: a cluster would tell the gateway its real addresses
 

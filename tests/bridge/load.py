@@ -6,8 +6,9 @@ import time
 from collections import defaultdict
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
-from kwire import Conn, batch, perr
-from ledger import Numbered
+
+from tests.support.kwire import Conn, batch, perr
+from tests.support.ledger import Numbered
 
 DEADLINE = 40.0  # seconds: what a producer gives a record, and a consumer waits for one
 GRACE = 8.0  # and how much later it must have noticed

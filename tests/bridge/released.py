@@ -7,19 +7,18 @@ import json
 import sys
 import tarfile
 import tempfile
-from pathlib import Path
 
-import releases
-from asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
-from bridge import GENERATIONS, Bridge
-from gateways import Gateways
-from kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
-from permissions import error
-from stored_settings import BROKER, Admin
+from tests import ROOT
+from tests.bridge.stored_settings import BROKER, Admin
+from tests.support import releases
+from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
+from tests.support.bridge import GENERATIONS, Bridge
+from tests.support.gateways import Gateways
+from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
+from tests.support.permissions import error
 
 RELEASE = "9b780aa"
 CLUSTER_RELEASE = "2d23a3d"  # the first with a cluster log and a settings log
-ROOT = Path(__file__).resolve().parents[2]
 RECORDING = ROOT / "tests" / "golden" / "released-bridge"
 NO_EXPIRY = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1}  # a recording gets old
 

@@ -3,9 +3,9 @@
 import contextlib
 import struct
 
-from bridge import gateway
-from kwire import Conn, batch, perr, produce
-from sdk import eventually
+from tests.support.bridge import gateway
+from tests.support.kwire import Conn, batch, perr, produce
+from tests.support.sdk import eventually
 
 TOPIC, BROKER = 2, 4
 OWN = 1

@@ -1,11 +1,14 @@
 """ACLs of Kafka in front of an Iggy server: users see what they may do, and change nothing."""
 
 import pytest
-from bridge import Bridge
-from kinds import APACHE
-from kwire import mktopic, topic_id
-from permissions import USERS, Root, error, log_in, read_by_pattern
-from server import ROOT_PASSWORD, ROOT_USER, wait_until
+
+from tests.bridge.kinds import APACHE
+from tests.support.bridge import Bridge
+from tests.support.kwire import mktopic, topic_id
+from tests.support.permissions import USERS, Root, error, log_in, read_by_pattern
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 
 def described(conn):

@@ -2,13 +2,16 @@
 import re
 
 import pytest
-from bridge import GENERATIONS, Bridge, gateway
 from confluent_kafka.admin import AdminClient
-from kinds import ALL, APACHE
-from kwire import CLOSED, Conn, batch, fetch, mktopic, perr, produce
-from permissions import PASSWORD, ROWS, USERS, Root, error
-from permissions import log_in as user_logs_in
-from server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+
+from tests.bridge.kinds import ALL, APACHE
+from tests.support.bridge import GENERATIONS, Bridge, gateway
+from tests.support.kwire import CLOSED, Conn, batch, fetch, mktopic, perr, produce
+from tests.support.permissions import PASSWORD, ROWS, USERS, Root, error
+from tests.support.permissions import log_in as user_logs_in
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 DENIED = 29
 

@@ -7,10 +7,13 @@ import subprocess
 import time
 
 import pytest
-from bridge import Bridge, gateway, iggy_server
-from fast_clock import fast_clock
-from kinds import ALL
-from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready, wait_until
+
+from tests.bridge.kinds import ALL
+from tests.support.bridge import Bridge, gateway, iggy_server
+from tests.support.fast_clock import fast_clock
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready, wait_until
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 SECONDS = 60  # for everything that takes a moment
 SPEED = 20

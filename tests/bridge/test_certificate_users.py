@@ -4,14 +4,17 @@ import contextlib
 import ssl
 
 import pytest
-from authority import Authority, files_of
-from bridge import Bridge, gateway
 from confluent_kafka import Producer
-from kinds import APACHE
-from kwire import CLOSED, Conn, batch, fetch_all, mktopic, perr, produce
-from permissions import PASSWORD, Root
-from server import ROOT_USER, wait_until
-from wire import name
+
+from tests.bridge.kinds import APACHE
+from tests.support.authority import Authority, files_of
+from tests.support.bridge import Bridge, gateway
+from tests.support.kwire import CLOSED, Conn, batch, fetch_all, mktopic, perr, produce
+from tests.support.permissions import PASSWORD, Root
+from tests.support.server import ROOT_USER, wait_until
+from tests.support.wire import name
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 TOPIC_AUTHORIZATION_FAILED = 29
 

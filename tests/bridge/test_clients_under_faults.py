@@ -1,22 +1,22 @@
-"""Other client libraries than librdkafka, with numbered batches, over a line with every fault: each has its own idea of when to send again.
-
-env: FAULTS_SEED, FAULTS_SECONDS as test_faults.py.
-"""
+"""Other client libraries than librdkafka, with numbered batches, over a line with every fault: each has its own idea of when to send again."""
 
 import concurrent.futures
 import queue
 import time
 
-import clients
 import pytest
-from bridge import Bridge
-from driver import ClientError
-from faults import Faults
-from kinds import ONE_NODE, protocol_of
-from ledger import AT_LEAST_ONCE, Ledger, Numbered
-from load import DEADLINE, Reader, create, ends_of
-from records import Record
-from test_faults import PLANS, SECONDS, SEED
+
+from tests.bridge.kinds import ONE_NODE, protocol_of
+from tests.bridge.load import DEADLINE, Reader, create, ends_of
+from tests.bridge.test_faults import PLANS, SECONDS, SEED
+from tests.support import clients
+from tests.support.bridge import Bridge
+from tests.support.driver import ClientError
+from tests.support.faults import Faults
+from tests.support.ledger import AT_LEAST_ONCE, Ledger, Numbered
+from tests.support.records import Record
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("asan", "release")]
 
 LIBRARIES = ["java-4.4", "franz-go", "sarama", "kafka-python"]
 PARTITIONS = 3
@@ -75,4 +75,4 @@ def test_other_libraries_lose_nothing_acknowledged(generation, tmp_path):
         complaints += [f"the consumer gets no further than {one}" for one in missing] + reader.complaints
         reader.check()
         complaints += ledger.verdict()
-        assert not complaints, f"FAULTS_SEED={SEED}: " + "; ".join(dict.fromkeys(complaints))
+        assert not complaints, f"--seed={SEED}: " + "; ".join(dict.fromkeys(complaints))

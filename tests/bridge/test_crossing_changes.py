@@ -4,14 +4,17 @@ import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bridge import GENERATIONS, Bridge, gateway
-from faults import BY_CODE, Faults
-from gateways import Gateways
-from kinds import ALL, ONE_NODE
-from permissions import error
-from sdk import Client, eventually
-from server import ROOT_PASSWORD, ROOT_USER
-from stored_settings import Admin
+
+from tests.bridge.kinds import ALL, ONE_NODE
+from tests.bridge.stored_settings import Admin
+from tests.support.bridge import GENERATIONS, Bridge, gateway
+from tests.support.faults import BY_CODE, Faults
+from tests.support.gateways import Gateways
+from tests.support.permissions import error
+from tests.support.sdk import Client, eventually
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 TIMED_OUT, INVALID_PARTITIONS = 7, 37
 CREATE_PARTITIONS, PARTITIONS_CREATED = 136, 65  # Iggy's operation in a request, and in its reply

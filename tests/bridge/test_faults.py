@@ -1,6 +1,6 @@
 """The bridge with a faulty line, or a failing server, behind it: nothing acknowledged is lost, nobody waits past a deadline, no odd codes.
 
-env: FAULTS_SEED (else the one below; a failure prints it), FAULTS_SECONDS (3) under faults for each test, KEEP=DIR keeps the servers' folders.
+env: KEEP=DIR keeps the servers' folders.
 """
 
 import os
@@ -9,14 +9,18 @@ import tempfile
 import time
 
 import pytest
-from bridge import Bridge
-from faults import Faults, Plan
-from kinds import ONE_NODE, protocol_of
-from ledger import AT_LEAST_ONCE, Ledger
-from load import DEADLINE, GRACE, Asker, Reader, Writer, create, ends_of
 
-SEED = int(os.environ.get("FAULTS_SEED", "1"))
-SECONDS = float(os.environ.get("FAULTS_SECONDS", "3"))
+from tests.bridge.kinds import ONE_NODE, protocol_of
+from tests.bridge.load import DEADLINE, GRACE, Asker, Reader, Writer, create, ends_of
+from tests.support import effort
+from tests.support.bridge import Bridge
+from tests.support.faults import Faults, Plan
+from tests.support.ledger import AT_LEAST_ONCE, Ledger
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("asan", "release")]
+
+SEED = effort.seed(1)
+SECONDS = effort.size(3, 30)
 PARTITIONS = 3
 PLANS = {
     "cuts": Plan(cut_bytes=60_000),
@@ -104,7 +108,7 @@ def run(generation, plan, during=None, **settings):
         codes = {f"{api} {code}": count for (api, code), count in sorted(load.asker.codes.items())}
         print(f"{ledger}; faults {dict(bridge.proxy.counts)}; codes {codes}; slowest {slow}")
         assert ledger.count() > 0
-        assert not complaints, f"FAULTS_SEED={SEED}: " + "; ".join(dict.fromkeys(complaints))
+        assert not complaints, f"--seed={SEED}: " + "; ".join(dict.fromkeys(complaints))
 
 
 @pytest.mark.parametrize("name", PLANS)

@@ -5,14 +5,17 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bridge import Bridge
-from gateways import Gateways
-from joins import join_consumer
-from kinds import APACHE
-from kwire import crc32c, rnd
-from permissions import PASSWORD, Root
-from stored_settings import LOG, Admin, another, record, soon
-from wire import name, to_partition
+
+from tests.bridge.kinds import APACHE
+from tests.bridge.stored_settings import LOG, Admin, another, record, soon
+from tests.support.bridge import Bridge
+from tests.support.gateways import Gateways
+from tests.support.joins import join_consumer
+from tests.support.kwire import crc32c, rnd
+from tests.support.permissions import PASSWORD, Root
+from tests.support.wire import name, to_partition
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 GROUP, OF_GROUP = 32, 8
 SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"

@@ -1,8 +1,12 @@
 """What a gateway asks its Iggy server for while nothing happens there, and that it misses nothing."""
 
-from bridge import Bridge
-from faults import Faults
-from kwire import Conn, batch, mktopic, produce
+import pytest
+
+from tests.support.bridge import Bridge
+from tests.support.faults import Faults
+from tests.support.kwire import Conn, batch, mktopic, produce
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 PING, CHANGES, TOPIC, TOPICS = 1, 17, 300, 301  # src/iggy/commands.def
 CONSUMERS, EACH = 20, 12  # topics of a consumer

@@ -3,13 +3,16 @@
 import time
 
 import pytest
-from bridge import Bridge, gateway
-from kinds import ALL, protocol_of
-from kwire import Conn, batch, batches, perr
-from permissions import Root
-from server import ROOT_PASSWORD, ROOT_USER
-from sdk import Client
-from wire import ident, name
+
+from tests.bridge.kinds import ALL, protocol_of
+from tests.support.bridge import Bridge, gateway
+from tests.support.kwire import Conn, batch, batches, perr
+from tests.support.permissions import Root
+from tests.support.sdk import Client
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wire import ident, name
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 CALL = 15.0  # F-1
 SLACK = 3.0

@@ -1,12 +1,15 @@
 """Health checks and metrics of a gateway in front of an Iggy server."""
 import pytest
-from asks import commit, write
-from bridge import GENERATIONS, Bridge
 from confluent_kafka import Producer
-from kinds import APACHE
-from kwire import Conn, batch, mktopic, perr, produce
-from metrics import log_dir, metrics
-from server import ROOT_PASSWORD, ROOT_USER, page, ready, wait_until
+
+from tests.bridge.kinds import APACHE
+from tests.support.asks import commit, write
+from tests.support.bridge import GENERATIONS, Bridge
+from tests.support.kwire import Conn, batch, mktopic, perr, produce
+from tests.support.metrics import log_dir, metrics
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready, wait_until
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 
 @pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])

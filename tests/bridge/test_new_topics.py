@@ -2,14 +2,17 @@
 
 import confluent_kafka
 import pytest
-from apache import Apache
-from asks import setting
-from bridge import Bridge
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
-from kinds import ALL
-from kwire import Conn
-from permissions import Root
-from wire import ident, topic_header
+
+from tests.bridge.kinds import ALL
+from tests.support.apache import Apache
+from tests.support.asks import setting
+from tests.support.bridge import Bridge
+from tests.support.kwire import Conn
+from tests.support.permissions import Root
+from tests.support.wire import ident, topic_header
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 SECONDS = 60
 

@@ -4,14 +4,17 @@ import contextlib
 import time
 
 import pytest
-from asks import write
-from bridge import Bridge
-from faults import Faults
-from kinds import APACHE, ONE_NODE
-from kwire import Conn, batch, batches, fetch_body, mktopic, perr, pparts, produce
-from permissions import Root
-from server import wait_until
-from wire import to_partition
+
+from tests.bridge.kinds import APACHE, ONE_NODE
+from tests.support.asks import write
+from tests.support.bridge import Bridge
+from tests.support.faults import Faults
+from tests.support.kwire import Conn, batch, batches, fetch_body, mktopic, perr, pparts, produce
+from tests.support.permissions import Root
+from tests.support.server import wait_until
+from tests.support.wire import to_partition
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 MIB = 1 << 20
 LONG_WAIT_MS = 60_000

@@ -3,22 +3,26 @@
 import json
 import os
 import subprocess
+import sys
 import tarfile
 
 import pytest
-import released
-import releases
-from asks import commit, commits, write
-from bridge import GENERATIONS, PINNED, Bridge, gateway
-from gateways import PROBES, Gateways
-from kinds import APACHE
-from kwire import Conn, fetch_all
-from released import CLUSTER_RELEASE, COMMITS, METADATA, NO_EXPIRY, RECORDING, RECORDS, observe, observe_more, store
-from sdk import Client
-from server import ROOT_PASSWORD, ROOT_USER, wait_until
-from stored_settings import Admin
 
-LISTENERS = [pytest.param(kind, marks=pytest.mark.long) for kind in (*GENERATIONS, *PINNED)]
+from tests.bridge import released
+from tests.bridge.kinds import APACHE
+from tests.bridge.released import CLUSTER_RELEASE, COMMITS, METADATA, NO_EXPIRY, RECORDING, RECORDS, observe, observe_more, store
+from tests.bridge.stored_settings import Admin
+from tests.support import releases
+from tests.support.asks import commit, commits, write
+from tests.support.bridge import GENERATIONS, PINNED, Bridge, gateway
+from tests.support.gateways import PROBES, Gateways
+from tests.support.kwire import Conn, fetch_all
+from tests.support.sdk import Client
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
+
+LISTENERS = [pytest.param(kind, marks=pytest.mark.release("upgrades")) for kind in (*GENERATIONS, *PINNED)]
 
 
 @pytest.fixture(scope="module")
@@ -112,7 +116,7 @@ def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tm
         assert [one.ts for one in fetch_all(admin.conn, "table", t=60)] == [1000, stamp]
 
 
-@pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.long), *APACHE])
+@pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.release("upgrades")), *APACHE])
 def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
     """Its user may not create the stream for the id. Later it gets a user who may."""
     with Bridge(kind, IGGY_STREAM="other") as bridge:
@@ -136,10 +140,10 @@ def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
             assert observe(one.bootstrap) == before
 
 
-@pytest.mark.long
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize("generation", GENERATIONS)
 def test_the_release_serves_stock_clients_in_front_of_our_listener(program, generation, tmp_path):
     with Bridge(generation, program=program, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge:
-        command = [released.ROOT / "tests/clients/matrix/run", bridge.bootstrap]
+        command = [sys.executable, "-m", "tests.clients.matrix.run", bridge.bootstrap]
         libraries = "^(java-4.4|confluent-kafka-python|franz-go)$"
         subprocess.run([*command, libraries], env=os.environ | {"LOGS": str(tmp_path)}, check=True)

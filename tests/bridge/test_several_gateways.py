@@ -3,12 +3,15 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bridge import Bridge, gateway, iggy_server
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from kinds import ALL
-from kwire import Conn
-from server import ROOT_PASSWORD, ROOT_USER, Server
+
+from tests.bridge.kinds import ALL
+from tests.support.bridge import Bridge, gateway, iggy_server
+from tests.support.kwire import Conn
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 TOPIC = "shared"
 ROUNDS, RECORDS = 3, 50

@@ -1,5 +1,5 @@
 """Shared records change no answer: what many consumers get is what a direct read of Iggy finds, through every
-kind of change. answers.py has the rules. SHARED_SEED chooses the seed of the short test."""
+kind of change. answers.py has the rules. --seed chooses the seed of the short test."""
 
 import functools
 import itertools
@@ -8,20 +8,23 @@ import random
 import shutil
 
 import pytest
-import wire
-from answers import DENIED, Partition
-from asks import write
-from audience import MIB, QUIET, Audience
-from bridge import Bridge
-from direct import Direct, Record
-from faults import Faults
-from kinds import APACHE
-from kwire import NOW, batch, mktopic, perr, produce
-from permissions import PASSWORD, log_in, permissions
-from server import ROOT_PASSWORD, ROOT_USER, wait_until
-from standin import Standin
 
-SEED = int(os.environ.get("SHARED_SEED", "1"))
+from tests.bridge.answers import DENIED, Partition
+from tests.bridge.audience import MIB, QUIET, Audience
+from tests.bridge.kinds import APACHE
+from tests.support import effort, wire
+from tests.support.asks import write
+from tests.support.bridge import Bridge
+from tests.support.direct import Direct, Record
+from tests.support.faults import Faults
+from tests.support.kwire import NOW, batch, mktopic, perr, produce
+from tests.support.permissions import PASSWORD, log_in, permissions
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+from tests.support.standin import Standin
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
+
+SEED = effort.seed(1)
 PARTITIONS = {"by-kafka": 2, "by-iggy": 1}  # the name says which client creates the topic
 CONSUMERS = 5  # and one more, whose right is withdrawn
 SMALL_BYTES = 1500  # a limit that leaves most of a partition for the next Fetch
@@ -334,7 +337,7 @@ def test_consumers_get_what_a_direct_read_finds(kind, tmp_path):
 
 @pytest.mark.parametrize("seed", range(2, 6))
 @pytest.mark.parametrize(
-    "kind", [*(pytest.param(kind, marks=pytest.mark.long) for kind in ("0.11", "0.12", "cluster")), APACHE[0]]
+    "kind", [*(pytest.param(kind, marks=pytest.mark.release(builds=["release", "tsan"])) for kind in ("0.11", "0.12", "cluster")), APACHE[0]]
 )
 def test_consumers_get_what_a_direct_read_finds_after_many_changes(kind, seed, tmp_path):
     compare(kind, seed, 2, tmp_path)

@@ -4,10 +4,13 @@ import os
 import socket
 
 import pytest
-from asks import write
-from bridge import Bridge
-from kinds import APACHE
-from kwire import Conn, batches, fetch_body, mktopic, perr
+
+from tests.bridge.kinds import APACHE
+from tests.support.asks import write
+from tests.support.bridge import Bridge
+from tests.support.kwire import Conn, batches, fetch_body, mktopic, perr
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 MIB = 1 << 20
 LONG_WAIT_MS = 30_000
@@ -30,7 +33,7 @@ def assert_gets(conn, offset):
     assert is_right, f"at {offset}: {[(at, value[:10]) for at, value in found]}"
 
 
-@pytest.mark.parametrize("kind", ["0.11", pytest.param("0.12", marks=pytest.mark.long), APACHE[0]])
+@pytest.mark.parametrize("kind", ["0.11", pytest.param("0.12", marks=pytest.mark.release), APACHE[0]])
 def test_slow_consumers_hold_up_nobody_and_memory_does_not_grow(kind, monkeypatch):
     # The address sanitizer would keep 256 MiB of freed memory.
     monkeypatch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1")

@@ -6,16 +6,19 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from asks import offset_at, setting
-from bridge import Bridge
 from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, Consumer, TopicPartition
-from kinds import APACHE
-from kwire import topic_id
-from permissions import error
-from sdk import Client
-from server import ROOT_PASSWORD, ROOT_USER
-from stored_settings import BROKER, LOG, Admin, another, record, soon
-from wire import Connection, to_partition
+
+from tests.bridge.kinds import APACHE
+from tests.bridge.stored_settings import BROKER, LOG, Admin, another, record, soon
+from tests.support.asks import offset_at, setting
+from tests.support.bridge import Bridge
+from tests.support.kwire import topic_id
+from tests.support.permissions import error
+from tests.support.sdk import Client
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wire import Connection, to_partition
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 SECONDS = 90
 HOUR_MS = 3_600_000

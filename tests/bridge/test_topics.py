@@ -4,10 +4,13 @@ import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from asks import TOPIC_RESOURCE, cluster_id, commit, commits, setting
-from bridge import Bridge, gateway
-from kinds import ALL, APACHE
-from kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
+
+from tests.bridge.kinds import ALL, APACHE
+from tests.support.asks import TOPIC_RESOURCE, cluster_id, commit, commits, setting
+from tests.support.bridge import Bridge, gateway
+from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 OFFSETS = "__kafka_offsets"
 UNKNOWN_TOPIC, INVALID_TOPIC, INVALID_CONFIG = 3, 17, 40

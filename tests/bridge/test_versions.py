@@ -1,9 +1,12 @@
 """An Iggy server of 0.12 accepts exactly one version: the stable release 0.12.2, the edge builds 0.12.3."""
 
 import pytest
-from bridge import PINNED, Bridge
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+
+from tests.support.bridge import PINNED, Bridge
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 TOPICS = [f"topic-{number}" for number in range(1100)]  # more than a page of 0.12.3 holds
 SECONDS = 120

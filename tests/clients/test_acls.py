@@ -6,9 +6,11 @@ import re
 import confluent_kafka as ck
 import pytest
 from confluent_kafka import admin
-from driver import Driver
-from records import pack, unpack
-from server import ROOT_PASSWORD, ROOT_USER, TESTS, Server
+
+from tests import TESTS
+from tests.support.driver import Driver
+from tests.support.records import pack, unpack
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
 SECONDS = 60
 ACLS = "org.apache.kafka.tools.AclCommand"

@@ -2,12 +2,13 @@
 
 import contextlib
 
-import clients
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
-from report import eventually
-from server import Kafka, Server
+
+from tests.clients.matrix.report import eventually
+from tests.support import clients
+from tests.support.server import Kafka, Server
 
 CLIENTS = ["franz-go", "sarama", "kafkajs", "librdkafka-current", "java-4.4"]
 PARTITIONS = 40
@@ -74,7 +75,8 @@ def test_a_backlog_is_stored_in_order(server, client, tmp_path):
     check(server.bootstrap, client, 4_000, tmp_path)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize("where", ["server", "kafka"])
 def test_a_backlog_of_200_mb_is_stored_in_order_here_and_on_apache_kafka(where, client, tmp_path, request):

@@ -4,13 +4,16 @@ import contextlib
 import struct
 
 import pytest
-from asks import commit, commits, try_commit, write
-from bridge import Bridge
 from confluent_kafka import Consumer
-from gateways import Gateways
-from joins import described, heartbeat, join_classic, join_consumer
-from kwire import Conn, batch, fetch, mktopic, perr, pparts, produce, rnd
-from server import Server, wait_until
+
+from tests.support.asks import commit, commits, try_commit, write
+from tests.support.bridge import Bridge
+from tests.support.gateways import Gateways
+from tests.support.joins import described, heartbeat, join_classic, join_consumer
+from tests.support.kwire import Conn, batch, fetch, mktopic, perr, pparts, produce, rnd
+from tests.support.server import Server, wait_until
+
+pytestmark = pytest.mark.build("asan")
 
 SETTINGS = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 KINDS = ["embedded", "0.11", "cluster", "cluster on"]

@@ -21,7 +21,12 @@ import sys
 import time
 
 import pytest
-from server import BINARY, TESTS, Kafka, free_ports
+
+from tests import TESTS
+from tests.support.builds import binary
+from tests.support.server import Kafka, free_ports
+
+pytestmark = pytest.mark.needs("kafka", "iggy_python")
 
 REPOSITORY = os.path.dirname(TESTS)
 PEERS = os.environ["PEERS_HOME"]
@@ -34,24 +39,24 @@ SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?! [a
 PROVED_ELSEWHERE = {
     "./test": "tools/clean_debian test",
     "./test --all": ".ci/run",
-    "./run --build-only": "tests/server/smoke and all others need its program",
-    "packaging/python/build_wheel": "tests/packages/test_wheel.py",
-    "pip install build/iggy_gateway_kafka-*.whl pytest kafka-python": "tests/packages/test_wheel.py",
-    'pip install "git+file://$PWD"': "tests/packages/test_wheel.py",
-    "pytest test_orders.py": "tests/packages/test_fixture.py",
-    "pytest test_servers.py": "tests/packages/test_fixture.py",
+    "./run --build-only": "tests/operations/test_smoke.py and all others need its program",
+    "packaging/python/build_wheel": "tests/operations/packages/test_wheel.py",
+    "pip install build/iggy_gateway_kafka-*.whl pytest kafka-python": "tests/operations/packages/test_wheel.py",
+    'pip install "git+file://$PWD"': "tests/operations/packages/test_wheel.py",
+    "pytest test_orders.py": "tests/operations/packages/test_fixture.py",
+    "pytest test_servers.py": "tests/operations/packages/test_fixture.py",
     "docker compose up": "tools/clean_debian image builds the image",
     "docker compose --profile iggy up": "tools/clean_debian image builds the image",
-    "docker compose --profile cluster up": "tests/apache/test_compose.py runs its settings",
+    "docker compose --profile cluster up": "tests/bridge/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",
-    "packaging/build_archive": "tests/packages/test_archive.py",
-    "javac OrdersTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c OrdersTest": "tests/packages/test_recipes.py",
-    "go test -v orders_test.go": "tests/packages/test_recipes.py",
-    "node --test orders.test.mjs": "tests/packages/test_recipes.py",
-    "tools/make_deb": "tests/packages/test_debian.py",
-    "sudo apt install ./build/release/iggy-gateway-kafka_*.deb": "tests/packages/test_debian.py",
-    "sudo cmake --install build/release": "tests/packages/test_install.py",
+    "packaging/build_archive": "tests/operations/packages/test_archive.py",
+    "javac OrdersTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c OrdersTest": "tests/operations/packages/test_recipes.py",
+    "go test -v orders_test.go": "tests/operations/packages/test_recipes.py",
+    "node --test orders.test.mjs": "tests/operations/packages/test_recipes.py",
+    "tools/make_deb": "tests/operations/packages/test_debian.py",
+    "sudo apt install ./build/release/iggy-gateway-kafka_*.deb": "tests/operations/packages/test_debian.py",
+    "sudo cmake --install build/release": "tests/operations/packages/test_install.py",
 }
 
 
@@ -69,15 +74,15 @@ class Reader:
         self.folder, self.servers = folder, []
         first = free_ports()
         self.ports = {"9092": 9092, "9093": first, "8090": first + 1}
-        self.ports["9094"] = free_ports(taken=(first,))
+        self.ports["9094"] = free_ports()
         self.ports["9096"] = self.ports["9094"] + 1
-        self.ports["9095"] = free_ports(taken=(first, self.ports["9094"]))
+        self.ports["9095"] = free_ports()
         self.ports["9097"] = self.ports["9095"] + 1
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("IGGY_KAFKA_")}
         self.environment |= {"PATH": f"{folder}/bin:{os.path.dirname(sys.executable)}:{os.environ['PATH']}", "PYTHONPATH": IGGY_SDK}
         (folder / "bin").mkdir()
         (folder / "build/release").mkdir(parents=True)
-        (folder / "build/release/iggy-gateway-kafka").symlink_to(BINARY)
+        (folder / "build/release/iggy-gateway-kafka").symlink_to(binary())
         self.script("run", f'exec "{REPOSITORY}/run" "$@"')
 
     def script(self, name, text):

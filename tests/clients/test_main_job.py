@@ -1,9 +1,12 @@
 """The main job on both backends, with the clients that need only Python."""
 
 import pytest
-from bridge import Bridge
-from main_job import PARTITIONS, TOPIC, logged_in, started, write_and_read
-from server import Server
+
+from tests.support.bridge import Bridge
+from tests.support.main_job import PARTITIONS, TOPIC, logged_in, started, write_and_read
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.needs("iggy_python")]
 
 LIBRARIES = ("confluent-kafka-python", "kafka-python", "aiokafka")
 SDKS = {"embedded": "python-0.12", "0.11": "python-0.11", "0.12": "python-0.12"}

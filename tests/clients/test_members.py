@@ -1,22 +1,21 @@
 """10,000 members of 1,000 groups on one server, beside producers and consumers: nobody is lost, and nothing is rebalanced. What measures time or rates
-is marked `long`: it needs a machine that does nothing else."""
+is marked `release`: it needs a machine that does nothing else."""
 
 import contextlib
-import os
 import statistics
 import subprocess
-import sys
 import threading
 import time
 
 import pytest
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "bench"))
-from compare.processes import cpu_seconds  # noqa: E402
-from kwire import Conn, decode, encode, mktopic
-from members_load import EACH, GROUPS, INTERVAL_MS, SETTINGS, TOPIC, Members, group_names
+from compare.processes import cpu_seconds
 from modes.kbench import KBENCH, Row, Target
-from server import Server
+
+from tests.support.kwire import Conn, decode, encode, mktopic
+from tests.support.members_load import EACH, GROUPS, SETTINGS, TOPIC, Members, group_names
+from tests.support.server import Server
+
+pytestmark = pytest.mark.needs("bench")
 
 COUNT = GROUPS * EACH
 RATE = 5000  # records a second that are produced and consumed beside the members
@@ -86,7 +85,8 @@ def test_ten_thousand_members_keep_their_groups(protocol):
             assert states(conn, protocol) == {name: ("Stable", EACH) for name in group_names()}
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_heartbeats_of_ten_thousand_members_are_answered_in_time(protocol):
     with many_members(protocol) as (server, members):
@@ -125,7 +125,8 @@ class Rates:
         return found
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_members_leave_producers_and_consumers_their_rates():
     """What else happens on a machine makes a run slower, never faster: so the highest rates are compared, of as many runs as it takes. The rates
     themselves are for bench/run --members."""
@@ -211,7 +212,8 @@ def test_offsets_that_many_consumers_commit_at_once_are_stored(committed):
     commit_together(*committed, 4, 100)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 @pytest.mark.parametrize("consumers, partitions", [(1, 500), (4, 100), (8, 50)])
 def test_offsets_are_committed_at_a_rate(consumers, partitions, committed):
     """Durable: FSYNC=acks, the default, syncs before a commit is answered (D12-1)."""

@@ -110,26 +110,26 @@ do_steady() { # with the version of franz-go that clients/matrix/go has
     CGO_ENABLED=0 go build -mod=readonly -trimpath -buildvcs=false -o "$H/bin/steady-franz" ../../steady/franz.go
 }
 
-cargo_build() { # FOLDER PROFILE NAME [OPTION...]: a locked program of tests/FOLDER, with these options for its linker. Programs share the crates that
+cargo_build() { # FOLDER PROFILE NAME [OPTION...]: a locked program of tests/FOLDER, with these options for cargo rustc. Programs share the crates that
     # both need. The lock file has no index address in the repository: cargo says which one it uses here.
     local index at="$H/src/$3"
-    rm -rf "$at" && mkdir -p "$at" && cp -r "$TESTS/$1"/{Cargo.toml,src} "$at/" || return 1
+    rm -rf "$at" && mkdir -p "$at" && cp -r "$TESTS/$1"/* "$at/" || return 1
     (cd "$at" && cargo generate-lockfile -q) || return 1
     index=$(sed -n 's/^source = //p' "$at/Cargo.lock" | sort -u | head -1)
     sed "s|^source = .*|source = $index|" "$TESTS/$1/Cargo.lock.in" > "$at/Cargo.lock" || return 1
-    (cd "$at" && CARGO_INCREMENTAL=0 cargo rustc --profile "$2" --locked --target-dir "$H/cargo" -- "${@:4}")
+    (cd "$at" && CARGO_INCREMENTAL=0 cargo rustc --profile "$2" --locked --target-dir "$H/cargo" "${@:4}")
 }
 
 do_rust() {
-    PKG_CONFIG_PATH="$H/librdkafka/lib/pkgconfig" cargo_build clients/matrix/rust dev rust -C "link-arg=-Wl,-rpath,$H/librdkafka/lib" &&
+    PKG_CONFIG_PATH="$H/librdkafka/lib/pkgconfig" cargo_build clients/matrix/rust dev rust -- -C "link-arg=-Wl,-rpath,$H/librdkafka/lib" &&
         install "$H/cargo/debug/clients" "$H/bin/rust-clients"
 }
 
 do_iggy_rust() { # not optimized: that takes a third of the time to compile, and the driver is fast enough
-    cargo_build iggy/rust dev iggy-rust && install "$H/cargo/debug/iggy-judge" "$H/bin/iggy-judge"
+    cargo_build peers/iggy dev iggy-rust -p iggy-judge && install "$H/cargo/debug/iggy-judge" "$H/bin/iggy-judge"
 }
 
-do_standin() { cargo_build standin dev standin && install "$H/cargo/debug/iggy-standin" "$H/bin/iggy-standin"; }
+do_standin() { cargo_build peers/iggy dev standin -p iggy-standin && install "$H/cargo/debug/iggy-standin" "$H/bin/iggy-standin"; }
 
 do_iggy_python() { # the SDK of both protocol generations, each in a venv of its own
     local version
@@ -173,8 +173,8 @@ do_kfake() {
 }
 
 do_bench_producer() {
-    cargo() { command cargo --config "$TESTS/../bench/sdk-0.12/optimized.toml" "$@"; }
-    cargo_build ../bench/sdk-0.12 dev bench-producer && install "$H/cargo/debug/sdk-producer" "$H/bin/"
+    cargo() { command cargo --config "$PEERS/iggy/producer/optimized.toml" "$@"; }
+    cargo_build peers/iggy dev bench-producer -p sdk-producer && install "$H/cargo/debug/sdk-producer" "$H/bin/"
 }
 
 do_suites() { # what ../clients/suites runs: librdkafka's own tests, and those of franz-go's kgo at the version of clients/matrix/go
@@ -211,12 +211,12 @@ inputs() { # PART: files whose contents decide whether it must be done again
         go | rust | c) echo "clients/matrix/$1" ;;
         bench) echo ../bench/kbench.c ;;
         bench_sdk) echo ../bench/sdk ;;
-        bench_producer) echo ../bench/sdk-0.12 ;;
+        bench_producer) echo peers/iggy/{Cargo.*,producer} ;;
         kfake) echo ../bench/kfake ;;
         suites) echo clients/matrix/js-confluent clients/matrix/go/go.mod clients/matrix/go/go.sum ;;
-        iggy_python) echo peers/iggy ;;
-        iggy_rust) echo iggy/rust ;;
-        standin) echo standin/Cargo.toml standin/Cargo.lock.in standin/src ;;
+        iggy_python) echo peers/iggy/requirements-*.txt ;;
+        iggy_rust) echo peers/iggy/{Cargo.*,judge} ;;
+        standin) echo peers/iggy/{Cargo.*,standin/Cargo.toml,standin/src} ;;
         steady) echo clients/steady/Steady.java clients/steady/franz.go ;;
     esac
 }

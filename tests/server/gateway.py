@@ -1,12 +1,11 @@
 """The gateway's binary as a process: run it to its end, or start it and read its log lines."""
 import os
-import pathlib
 import re
 import signal
 import subprocess
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BINARY = os.environ.get("IGGY_KAFKA_BIN", str(ROOT / "build/release/iggy-gateway-kafka"))
+from tests.support.builds import binary
+
 WAIT_SECS = 20
 
 
@@ -33,7 +32,7 @@ def without_default_ports(options, variables):
 def run(*options, cwd=None, **variables):
     """Run it to its end; variables by their names without IGGY_KAFKA_."""
     variables = without_default_ports(options, variables)
-    return subprocess.run([BINARY, *options], env=environment(variables), cwd=cwd, timeout=WAIT_SECS,
+    return subprocess.run([binary(), *options], env=environment(variables), cwd=cwd, timeout=WAIT_SECS,
                           capture_output=True, text=True, check=False)
 
 
@@ -41,7 +40,7 @@ class Gateway:
     """A gateway that serves, on a free port; ends with the with block."""
 
     def __init__(self, folder, *options, **variables):
-        command = [BINARY, "--bind-addr=127.0.0.1:0", f"--data-dir={folder}/data", *options]
+        command = [binary(), "--bind-addr=127.0.0.1:0", f"--data-dir={folder}/data", *options]
         variables = without_default_ports(options, variables)
         self.process = subprocess.Popen(command, env=environment(variables), cwd=folder, text=True, stderr=subprocess.PIPE)
         self.lines = []

@@ -1,13 +1,30 @@
-"""What ACLs do beyond Kafka's own rules (tests/acls): beside Iggy's permissions, on the Iggy port, and over time."""
+"""What ACLs do beyond Kafka's own rules (tests/server/acls): beside Iggy's permissions, on the Iggy port, and over time."""
 
 import struct
 
 import pytest
-from hostile.iggy_client import COMMANDS, GROUP_BODY, P11, P12, PLACE, STREAM, TOPIC, Client, deferred_body, option, poll_body, send_body, topic_body
-from kwire import fetch_body, mktopic
-from permissions import PASSWORD, USERS, Root, error, log_in, permissions, topics
-from server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
-from wire import ident, name, stream_header, tlv
+
+from tests.server.hostile.iggy_client import (
+    COMMANDS,
+    GROUP_BODY,
+    P11,
+    P12,
+    PLACE,
+    STREAM,
+    TOPIC,
+    Client,
+    deferred_body,
+    option,
+    poll_body,
+    send_body,
+    topic_body,
+)
+from tests.support.kwire import fetch_body, mktopic
+from tests.support.permissions import PASSWORD, USERS, Root, error, log_in, permissions, topics
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tests.support.wire import ident, name, stream_header, tlv
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 ALL, READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, _, DESCRIBE_CONFIGS, ALTER_CONFIGS = range(2, 12)
 GROUP, PREFIXED, DENY = 3, 4, 2

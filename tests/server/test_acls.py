@@ -1,8 +1,11 @@
 """The requests that manage users: who may send them, and what a server answers to those that make no sense. The clients' side: clients/test_acls.py."""
 
 import pytest
-from kwire import CLOSED, Conn
-from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
+
+from tests.support.kwire import CLOSED, Conn
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 ACLS = {"DescribeAcls": 29, "CreateAcls": 30, "DeleteAcls": 31, "DescribeClientQuotas": 48, "DescribeUserScramCredentials": 50, "AlterUserScramCredentials": 51}
 TOPIC, GROUP, CLUSTER = 2, 3, 4

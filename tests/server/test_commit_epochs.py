@@ -1,9 +1,13 @@
 """A member of the new group protocol commits while another member joins (KIP-1251)."""
 
-from joins import join_consumer
-from kwire import Conn, mktopic
-from permissions import error, topics
-from server import Server, wait_until
+import pytest
+
+from tests.support.joins import join_consumer
+from tests.support.kwire import Conn, mktopic
+from tests.support.permissions import error, topics
+from tests.support.server import Server, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 STALE_MEMBER_EPOCH = 113
 

@@ -3,7 +3,12 @@ import pathlib
 import re
 import subprocess
 
-from gateway import ROOT, run
+import pytest
+
+from tests import ROOT
+from tests.server.gateway import run
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 
 def test_help_goes_to_stdout():

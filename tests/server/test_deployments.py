@@ -5,11 +5,15 @@ import http.client
 import re
 
 import pytest
-from compose import SERVICES, TEXT, environment_of, settings_of
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from gateway import ROOT, run
-from server import Server
+
+from tests import ROOT
+from tests.server.gateway import run
+from tests.support.compose import SERVICES, TEXT, environment_of, settings_of
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 CONTAINERFILE = (ROOT / "Containerfile").read_text()
 IMAGE = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\S+)", CONTAINERFILE))

@@ -3,10 +3,13 @@
 import contextlib
 
 import pytest
-from asks import write
-from bridge import Bridge
-from kwire import Conn, batch, fetch, fetch_body, mktopic, topic_id
-from server import Server, wait_until
+
+from tests.support.asks import write
+from tests.support.bridge import Bridge
+from tests.support.kwire import Conn, batch, fetch, fetch_body, mktopic, topic_id
+from tests.support.server import Server, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 SECONDS = 60
 UNKNOWN_TOPIC, NOT_FOUND, BAD_EPOCH, TOPIC_ID_ERROR = 3, 70, 71, 106

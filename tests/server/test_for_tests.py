@@ -10,14 +10,18 @@ import subprocess
 
 import pytest
 from confluent_kafka import Producer
-from server import BINARY, ready
+
+from tests.support.builds import binary
+from tests.support.server import ready
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 FREE = "127.0.0.1:0"
 
 
 @contextlib.contextmanager
 def started(temporary, *options, stdout=subprocess.PIPE):
-    with subprocess.Popen([BINARY, "--for-tests", *options], env={"TMPDIR": str(temporary)}, text=True,
+    with subprocess.Popen([binary(), "--for-tests", *options], env={"TMPDIR": str(temporary)}, text=True,
                           stdout=stdout, stderr=subprocess.PIPE, start_new_session=True) as process:
         try:
             yield process

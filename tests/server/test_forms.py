@@ -3,11 +3,14 @@
 import subprocess
 
 import pytest
-from asks import LATEST, offset_at, write
-from gateway import Gateway, run
-from kwire import Conn, mktopic
-from permissions import log_in
-from server import ROOT_PASSWORD, Server, wait_until
+
+from tests.server.gateway import Gateway, run
+from tests.support.asks import LATEST, offset_at, write
+from tests.support.kwire import Conn, mktopic
+from tests.support.permissions import log_in
+from tests.support.server import ROOT_PASSWORD, Server, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 SECRET = "zwei-Käffchen"
 ENCODINGS = ["utf-8", "utf-16-le", "utf-16-be"]

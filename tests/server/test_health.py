@@ -3,8 +3,12 @@ import contextlib
 import socket
 import subprocess
 
-from gateway import Gateway, run
-from server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page, ready
+import pytest
+
+from tests.server.gateway import Gateway, run
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page, ready
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 
 def test_a_server_that_serves_is_live_and_ready():

@@ -7,11 +7,14 @@ import select
 import signal
 
 import pytest
-from asks import commit
-from bridge import Bridge
-from kwire import Conn, mktopic
-from permissions import PASSWORD, Root, error, log_in
-from server import ROOT_PASSWORD, ROOT_USER, Server, page, ready, wait_until
+
+from tests.support.asks import commit
+from tests.support.bridge import Bridge
+from tests.support.kwire import Conn, mktopic
+from tests.support.permissions import PASSWORD, Root, error, log_in
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, ready, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 ROOT_LOGIN = f"{ROOT_USER}:{ROOT_PASSWORD}"
 CLOSED_PAGES = ("/metrics", "/api/v1/topics")

@@ -4,8 +4,11 @@ import subprocess
 import pytest
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient
-from metrics import metrics
-from server import Server
+
+from tests.support.metrics import metrics
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 
 @pytest.fixture(scope="module")

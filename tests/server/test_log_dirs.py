@@ -2,9 +2,13 @@
 import os
 import pathlib
 
-from kwire import Conn, batch, mktopic, produce
-from metrics import log_dir
-from server import Server
+import pytest
+
+from tests.support.kwire import Conn, batch, mktopic, produce
+from tests.support.metrics import log_dir
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 
 def file_sizes(server):

@@ -5,8 +5,10 @@ import subprocess
 import pytest
 from confluent_kafka import Producer
 
-from kwire import Conn
-from server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
+from tests.support.kwire import Conn
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 CLOSED_AT_ONCE = ""
 

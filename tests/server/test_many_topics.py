@@ -1,7 +1,11 @@
 """Requests that name hundreds of topics, as MirrorMaker and Kafka Streams send them, and topics that Metadata creates."""
 
-from kwire import Conn
-from server import Server
+import pytest
+
+from tests.support.kwire import Conn
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 TOPICS = [f"many.{number:03}" for number in range(200)]
 

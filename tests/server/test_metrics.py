@@ -8,9 +8,12 @@ import time
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
-from kwire import Conn, batch, fetch, mktopic, perr, produce
-from metrics import metrics
-from server import Server, wait_until
+
+from tests.support.kwire import Conn, batch, fetch, mktopic, perr, produce
+from tests.support.metrics import metrics
+from tests.support.server import Server, wait_until
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 @pytest.fixture
 def server():

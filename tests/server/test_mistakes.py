@@ -6,13 +6,17 @@ import socket
 import subprocess
 
 import pytest
-from bridge import Bridge
 from confluent_kafka import Producer
-from gateway import BINARY, environment, run
-from kwire import Conn, fetch_body, mktopic
-from permissions import Root
-from server import Server, wait_until
-from wire import Refusal, tlv, to_partition
+
+from tests.server.gateway import environment, run
+from tests.support.bridge import Bridge
+from tests.support.builds import binary
+from tests.support.kwire import Conn, fetch_body, mktopic
+from tests.support.permissions import Root
+from tests.support.server import Server, wait_until
+from tests.support.wire import Refusal, tlv, to_partition
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 NAMED = {"name": "tests", "ver": "1"}
 
@@ -172,7 +176,7 @@ def test_lines_have_their_level_only_in_the_journal(option, prefix, is_inherited
         file = os.fstat(stream.fileno())
         variables = environment({"HTTP_ADDR": "off", "IGGY_LISTEN_ADDR": "off", "LOG_LEVEL": "error"})
         variables["JOURNAL_STREAM"] = f"{file.st_dev}:{file.st_ino + is_inherited}"
-        subprocess.run([BINARY, "--bind-addr=127.0.0.1:0", option], env=variables, stderr=stream, timeout=60, check=False)
+        subprocess.run([binary(), "--bind-addr=127.0.0.1:0", option], env=variables, stderr=stream, timeout=60, check=False)
         stream.close()
         assert journal.recv(4096).decode().startswith(prefix[3:] if is_inherited else prefix)
 

@@ -8,8 +8,11 @@ import time
 import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from fast_clock import fast_clock
-from server import Server
+
+from tests.support.fast_clock import fast_clock
+from tests.support.server import Server
+
+pytestmark = pytest.mark.quick
 
 SPEED = 20
 RETENTION_S = 60 / SPEED  # by our clock

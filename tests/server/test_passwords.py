@@ -10,12 +10,15 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bridge import Bridge
 from confluent_kafka import admin
-from kwire import CLOSED, Conn
-from permissions import PASSWORD, Root
-from server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
-from wire import Connection, Refusal, ident, name
+
+from tests.support.bridge import Bridge
+from tests.support.kwire import CLOSED, Conn
+from tests.support.permissions import PASSWORD, Root
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
+from tests.support.wire import Connection, Refusal, ident, name
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 ACCEPTED, REFUSED, BLOCKED = "accepted", "refused", "blocked"
 LOGINS = {"SASL_ENABLED": "true", "HTTP_ADDR": "127.0.0.1:0"}

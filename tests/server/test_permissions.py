@@ -1,14 +1,17 @@
 """Users can do on the Kafka listener what their Iggy permissions allow (D13-30 to D13-32). The table is tests/support/permissions.py."""
-import pathlib
 import re
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
-from kwire import APIS, batch, fetch, mktopic, pparts, topic_id
-from permissions import PASSWORD, ROWS, USER_ROWS, USERS, Root, error, log_in, read_by_pattern, topics
-from server import ROOT_PASSWORD, ROOT_USER, Server
 
-API_DEF = pathlib.Path(__file__).parents[2] / "src/kafka/api.def"
+from tests import ROOT
+from tests.support.kwire import APIS, batch, fetch, mktopic, pparts, topic_id
+from tests.support.permissions import PASSWORD, ROWS, USER_ROWS, USERS, Root, error, log_in, read_by_pattern, topics
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
+
+API_DEF = ROOT / "src/kafka/api.def"
 
 
 def with_logins(**settings):

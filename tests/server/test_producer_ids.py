@@ -1,8 +1,11 @@
 """Producer ids across restarts (D10-2). An id that is given twice makes the log take new records for a repetition: it confirms them and stores nothing."""
 
 import pytest
-from kwire import Conn, batch, list_offset, mktopic, perr, produce
-from server import Server
+
+from tests.support.kwire import Conn, batch, list_offset, mktopic, perr, produce
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 IDS, IN_FLIGHT, PRODUCERS = 20_000, 200, 50
 
@@ -16,7 +19,7 @@ def producer_ids(conn):
     return ids
 
 
-@pytest.mark.parametrize("starts", (2, pytest.param(11, marks=pytest.mark.long)))
+@pytest.mark.parametrize("starts", (2, pytest.param(11, marks=[pytest.mark.release, pytest.mark.alone])))
 def test_no_producer_id_is_given_twice_and_all_their_records_are_stored(starts):
     given, stored = set(), 0
     with Server() as server:

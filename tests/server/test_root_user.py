@@ -6,20 +6,25 @@ import shutil
 import subprocess
 
 import pytest
-from server import BINARY, TESTS, Server
+
+from tests import TESTS
+from tests.support.builds import binary
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 WELL_KNOWN, IGNORED = "the root user has a well-known password", "a setting is ignored"
 
 # The real program checks the settings, but does not start. Without "(default)", ./run probes no port.
-PROGRAM = f"""#!/bin/bash
+PROGRAM = """#!/bin/bash
 set -o pipefail
 if [ "$1" != --check-config ]; then echo "password=$IGGY_KAFKA_ROOT_PASSWORD"; exit; fi
-"{os.path.abspath(BINARY)}" "$@" | sed 's/(default)/(unset)/'
+"{}" "$@" | sed 's/(default)/(unset)/'
 """
 
 
 def password_of_run(tree, source, settings):
-    for path, text in {"tools/setup": "", "tools/build": "", "build/release/iggy-gateway-kafka": PROGRAM}.items():
+    for path, text in {"tools/setup": "", "tools/build": "", "build/release/iggy-gateway-kafka": PROGRAM.format(os.path.abspath(binary()))}.items():
         (tree / path).parent.mkdir(parents=True, exist_ok=True)
         (tree / path).write_text(text)
         (tree / path).chmod(0o755)

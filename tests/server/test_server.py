@@ -7,7 +7,10 @@ import socket
 import struct
 
 import pytest
-from gateway import Gateway, run
+
+from tests.server.gateway import Gateway, run
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 7, -1)  # length, key, version, correlation id, no client id
 

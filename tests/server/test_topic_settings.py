@@ -4,10 +4,13 @@ import time
 
 import confluent_kafka
 import pytest
-from bridge import Bridge
 from confluent_kafka.admin import AdminClient, NewTopic
-from kwire import Conn, batch, batches, fetch, list_offset, mktopic, perr, produce
-from server import Server
+
+from tests.support.bridge import Bridge
+from tests.support.kwire import Conn, batch, batches, fetch, list_offset, mktopic, perr, produce
+from tests.support.server import Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 WAIT_SECS = 60
 KEYLESS = {"recs": [(b"k", b"1"), (None, b"2"), (b"", b"3"), (None, b"4")]}

@@ -8,7 +8,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from server import ROOT_PASSWORD, ROOT_USER
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 APACHE_NODES = {"apache": 1, "apache-cluster": 3}  # the kinds of Bridge that have this server
 SECONDS = 90  # for a node to start or to end

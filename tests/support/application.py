@@ -6,8 +6,8 @@ import itertools
 import threading
 import time
 
-from kwire import CLOSED, Conn, batches, fetch, perr
-from ledger import Numbered
+from tests.support.kwire import CLOSED, Conn, batches, fetch, perr
+from tests.support.ledger import Numbered
 
 PROTOCOLS = ("classic", "consumer")
 PATIENCE = 240  # seconds for anything that must happen

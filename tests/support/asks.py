@@ -1,6 +1,6 @@
 """Single Kafka requests on a kwire connection, for tests that care only about their results."""
 
-from kwire import batch, list_offset, perr, produce
+from tests.support.kwire import batch, list_offset, perr, produce
 
 EARLIEST, LATEST = -2, -1
 TOPIC_RESOURCE = 2

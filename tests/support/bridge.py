@@ -5,10 +5,10 @@ import os
 import shutil
 import tempfile
 
-from apache import APACHE_NODES, Apache
-from faults import Faults
-from server import ROOT_PASSWORD, ROOT_USER, Server
-from standin import Standin
+from tests.support.apache import APACHE_NODES, Apache
+from tests.support.faults import Faults
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.standin import Standin
 
 GENERATIONS = ("0.11", "0.12")  # 0.12: the newest version
 PINNED = {"0.12.2": 0x3002, "0.12.3": 0x3003}  # servers that take one version alone, as Iggy's do: the stable release and the edge builds

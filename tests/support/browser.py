@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 import time
 
+from tests.support.peers import need_packages
+
 FLAGS = [
     "--headless",
     "--remote-debugging-pipe",
@@ -38,6 +40,8 @@ class Browser:
     further dialogs are cancelled."""
 
     def __enter__(self):
+        if "CHROMIUM" not in os.environ:
+            need_packages("browser")
         program = shutil.which(os.environ.get("CHROMIUM", "chromium"))
         if not program:
             raise RuntimeError("Chromium is missing: run tools/setup browser, or set CHROMIUM")

@@ -1,23 +1,49 @@
-"""The drivers of real clients (tests/clients/matrix) for other suites."""
+"""The drivers of real clients. Their programs are in tests/clients/matrix."""
 
-import importlib.machinery
-import importlib.util
-import os
-import sys
+from tests import TESTS
+from tests.support.driver import Driver
+from tests.support.peers import HOME
 
-CLIENTS = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "clients", "matrix")
-sys.path.insert(0, CLIENTS)
-
-
-def _run():
-    """tests/clients/matrix/run as a module."""
-    loader = importlib.machinery.SourceFileLoader("clients_run", os.path.join(CLIENTS, "run"))
-    module = importlib.util.module_from_spec(importlib.util.spec_from_loader("clients_run", loader))
-    loader.exec_module(module)
-    return module
+MATRIX = TESTS / "clients/matrix"
+PYTHON = f"{HOME}/py/bin/python"
+NODE = f"{HOME}/nodejs/bin/node"
 
 
-_loaded = _run()
-DRIVERS = _loaded.DRIVERS  # by the name of the client
-OLD_DRIVERS = _loaded.OLD_DRIVERS
-start = _loaded.start  # (client, bootstrap, folder for its standard error): one more driver process of that client
+def java(version):
+    log4j = f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"
+    options = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dkll=OFF", log4j]
+    return ["java", *options, "-cp", f"{HOME}/java/{version}:{HOME}/{version}/libs/*", "ClientDriver"]
+
+
+# Slowest first: the total time is what counts.
+DRIVERS = {
+    "java-4.4": java("kafka"),
+    "java-3.9": java("kafka39"),
+    "confluent-kafka-python": [PYTHON, f"{MATRIX}/py/confluent.py"],
+    "kafka-python": [PYTHON, f"{MATRIX}/py/kafka_python.py"],
+    "aiokafka": [PYTHON, f"{MATRIX}/py/aiokafka_driver.py"],
+    "kafkajs": [NODE, f"{MATRIX}/js/kafkajs.mjs"],
+    "platformatic-kafka": [NODE, f"{MATRIX}/js/platformatic.mjs"],
+    "confluent-kafka-javascript": [NODE, f"{MATRIX}/js/confluent.mjs"],
+    "librdkafka-debian": [f"{HOME}/bin/rdkafka-debian"],
+    "librdkafka-current": [f"{HOME}/bin/rdkafka-current"],
+    "franz-go": [f"{HOME}/bin/go-franz"],
+    "sarama": [f"{HOME}/bin/go-sarama"],
+    "sarama-2.1": [f"{HOME}/bin/go-sarama", "2.1.0"],
+    "sarama-default": [f"{HOME}/bin/go-sarama", "default"],
+    "sarama-3.6": [f"{HOME}/bin/go-sarama", "3.6.0"],
+    "segmentio-kafka-go": [f"{HOME}/bin/go-segmentio"],
+    "rust-rdkafka": [f"{HOME}/bin/rust-clients", "rdkafka"],
+    "rust-rskafka": [f"{HOME}/bin/rust-clients", "rskafka"],
+}
+# Older releases. Suites that try each library of DRIVERS leave them out.
+OLD_DRIVERS = {
+    "java-2.8": java("kafka28"),
+    "confluent-kafka-python-2.6": [f"{HOME}/confluent-py-2.6.1/bin/python", f"{MATRIX}/py/confluent.py"],
+    "kafka-python-2.0": [PYTHON, f"{MATRIX}/py/old_kafka_python.py", f"{HOME}/kafka-python-2.0.2"],
+}
+
+
+def start(client, bootstrap, logs):
+    command = (DRIVERS | OLD_DRIVERS)[client]
+    return Driver([command[0], *command[1:], bootstrap], f"{logs}/{client}.err")

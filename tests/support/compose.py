@@ -1,11 +1,12 @@
 """The services of compose.yaml, as far as tests need them."""
 
 import re
-from pathlib import Path
 
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-TEXT = (Path(__file__).parents[2] / "compose.yaml").read_text(encoding="utf-8")
+from tests import ROOT
+
+TEXT = (ROOT / "compose.yaml").read_text(encoding="utf-8")
 SERVICES = dict(re.findall(r"^  ([\w-]+):.*\n((?:    .*\n)+)", TEXT.partition("\nnetworks:")[0], re.M))
 
 

@@ -3,8 +3,8 @@
 import collections
 import struct
 
-from permissions import Root
-from wire import ident, name, read_tlv, tlv, to_partition
+from tests.support.permissions import Root
+from tests.support.wire import ident, name, read_tlv, tlv, to_partition
 
 STREAM = "kafka"
 CREATE_TOPIC, DELETE_TOPIC, PURGE_TOPIC, DELETE_SEGMENTS = 132, 134, 135, 138

@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from server import TESTS
+from tests import TESTS
 
 
 def fast_clock(folder, speed, monkeypatch):

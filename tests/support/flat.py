@@ -3,7 +3,7 @@
 import contextlib
 from collections import Counter
 
-from kwire import Conn
+from tests.support.kwire import Conn
 
 MIB = 1 << 20
 WRITTEN_BYTES, SIZE_BYTES_MAX = 10 * MIB, 3 * MIB  # of one partition; a segment is sealed at 1 MiB

@@ -5,10 +5,10 @@ import itertools
 import shutil
 import time
 
-from apache import reserve_port
-from bridge import Bridge, gateway
-from kwire import Conn, crc32c
-from relay import Link, Relay
+from tests.support.apache import reserve_port
+from tests.support.bridge import Bridge, gateway
+from tests.support.kwire import Conn, crc32c
+from tests.support.relay import Link, Relay
 
 SLOTS = 16
 NOT_SERVED = (14, 15, 16)  # loading, no coordinator, another coordinator

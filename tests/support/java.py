@@ -3,9 +3,10 @@
 import os
 import subprocess
 import time
-from peers import HOME, installed
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+from tests import TESTS
+from tests.support.peers import HOME, installed
+
 # What starts quickest: these programs run for seconds, many at a time.
 OPTIONS = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"]
 

@@ -2,10 +2,10 @@
 
 import contextlib
 
-import clients
-from records import Record
-from sdk import Client, eventually, message
-from server import ROOT_PASSWORD, ROOT_USER
+from tests.support import clients
+from tests.support.records import Record
+from tests.support.sdk import Client, eventually, message
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 TOPIC, PARTITIONS, RECORDS = "orders", 6, 1200
 SECONDS = 120

@@ -3,13 +3,16 @@
 import os
 import subprocess
 
-from server import BINARY
+from tests.support.builds import binary
 
-PROGRAM = os.path.join(os.path.dirname(BINARY), "bench-members")
 GROUPS, EACH, INTERVAL_MS = 1000, 10, 3000
 TOPIC = "members"  # of EACH partitions
 # What a server must be allowed for so many.
 SETTINGS = {"MAX_CONNECTIONS": GROUPS * EACH + 100}
+
+
+def load_program():
+    return os.path.join(os.path.dirname(binary()), "bench-members")
 
 
 def group_names():
@@ -20,7 +23,7 @@ class Members:
     """They are there while it is entered. `joined`: what the program said of the joining."""
 
     def __init__(self, bootstrap, protocol="classic"):
-        self.command = [PROGRAM, bootstrap, protocol, str(GROUPS), str(EACH), str(INTERVAL_MS), TOPIC]
+        self.command = [load_program(), bootstrap, protocol, str(GROUPS), str(EACH), str(INTERVAL_MS), TOPIC]
         self.process, self.joined = None, {}
 
     def _line(self):

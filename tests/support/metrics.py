@@ -1,11 +1,12 @@
 """What a server says of itself: /metrics and DescribeLogDirs. From ./test --all on, promtool checks the text."""
-import os
 import re
 import subprocess
 
 from kafka import KafkaAdminClient
-from server import page
-from peers import need_packages
+from tests.support import effort
+from tests.support.harness.tiers import PYTHON_ONLY
+from tests.support.peers import need_packages
+from tests.support.server import page
 
 SAMPLE = re.compile(r"(?:iggy_kafka_gateway_)?(\w+)(?:\{(.*)\})? (\S+)")
 
@@ -14,7 +15,7 @@ def metrics(server, arguments=""):
     """{"requests_total": {(("api", "fetch"), ("version", "11")): 2.0}}; a metric without labels has the key ()."""
     status, text = page(server.http_address, "/metrics" + arguments)
     assert status == 200
-    if os.environ.get("TEST_TIER") not in ("quick", "main"):
+    if effort.tier() not in PYTHON_ONLY:
         need_packages("prometheus")
         checked = subprocess.run(["promtool", "check", "metrics"], input=text + "\n", capture_output=True, text=True, check=False)
         assert (checked.returncode, checked.stdout, checked.stderr) == (0, "", ""), checked

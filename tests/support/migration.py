@@ -9,7 +9,8 @@ import time
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from server import BINARY
+
+from tests.support.builds import binary
 
 PATIENCE_S = 120
 _numbers = itertools.count()
@@ -127,7 +128,7 @@ class Move:
         """Later options replace earlier ones."""
         sides = [f"--from={self.source.bootstrap}", f"--to={self.target.bootstrap}", f"--state={self.state}"]
         selection = [f"--topics={self.prefix}.*", f"--groups={self.prefix}.*"]
-        return [BINARY, "import", *sides, *selection, *self.options, *options]
+        return [binary(), "import", *sides, *selection, *self.options, *options]
 
     def start(self, *options, **arguments):
         """stdout has both outputs."""

@@ -4,11 +4,14 @@ import functools
 import os
 import re
 import subprocess
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from tests import ROOT
+
 HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
 ENVIRONMENT = dict(os.environ)  # before a test changes it
+
+PYTHON_PARTS = ("python", "iggy_python")
+python_only = False  # the test that runs now belongs to ./test
 
 # The part of setup.sh that installs the paths below HOME with this beginning.
 PARTS = {
@@ -41,6 +44,7 @@ def _install(script, name):
 def need(*parts):
     """Installs these parts of tests/peers/setup.sh, or raises RuntimeError."""
     for part in parts:
+        assert part in PYTHON_PARTS or not python_only, f"a test with the marker main or quick needs {part}"
         _install("tests/peers/setup.sh", part)
 
 

@@ -2,9 +2,9 @@
 keeps the users: the embedded log, or the Iggy server behind a bridge."""
 import struct
 
-from kwire import Conn, batch, fetch_body, mktopic
-from server import ROOT_PASSWORD, ROOT_USER
-from wire import Connection, ident, name, stream_header, topic_header
+from tests.support.kwire import Conn, batch, fetch_body, mktopic
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wire import Connection, ident, name, stream_header, topic_header
 
 PASSWORD = "a-password"
 NOT_SHOWN = -(2**31)

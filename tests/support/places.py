@@ -1,22 +1,23 @@
-"""Where a suite of client programs runs: with the settings of ./run, on the embedded log with logins, on one or three gateways in front of tests/standin, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
+"""Where a suite of client programs runs: with the settings of ./run, on the embedded log with logins, on one or three gateways in front of tests/peers/iggy/standin, or on any Kafka server (BOOTSTRAP=HOST:PORT)."""
 
 import contextlib
 import os
 
 import pytest
-from bridge import Bridge
-from gateways import Gateways
-from permissions import MANAGE_TOPICS, PASSWORD, Root
-from server import Server, free_ports
+
+from tests.support.bridge import Bridge
+from tests.support.gateways import Gateways
+from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root
+from tests.support.server import Server, free_ports
 
 GIVEN = os.environ.get("BOOTSTRAP")
 RUN_SETTINGS = {"AUTO_CREATE_TOPICS": "true"}  # all that ./run sets, beside ports and the root password
 
 
 def places(name):
-    """All places, for a test that ./test runs in the place `name`, and ./test --long in the other ones. So ./test has tests of Streams and Connect on
+    """All places, for a test that ./test --all runs in the place `name`, and ./test --release in the other ones. So --all has tests of Streams and Connect on
     both backends, and each test once."""
-    return ["given"] if GIVEN else [pytest.param(one, marks=[] if one == name else pytest.mark.long) for one in ("run", "embedded", "bridge", "gateways")]
+    return ["given"] if GIVEN else [pytest.param(one, marks=[] if one == name else [pytest.mark.release, pytest.mark.alone]) for one in ("run", "embedded", "bridge", "gateways")]
 
 
 class Place:

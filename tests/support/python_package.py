@@ -5,16 +5,15 @@ import shutil
 import tomllib
 from pathlib import Path
 
-from server import BINARY
-
-ROOT = Path(__file__).resolve().parents[2]
+from tests import ROOT
+from tests.support.builds import binary
 
 
 def lay_out(site):
     """Fills a folder for PYTHONPATH as pip would, with the entry points of pyproject.toml."""
     package = shutil.copytree(ROOT / "packaging/python/iggy_gateway_kafka", site / "iggy_gateway_kafka")
     (package / "bin").mkdir()
-    (package / "bin/iggy-gateway-kafka").symlink_to(Path(BINARY).resolve())
+    (package / "bin/iggy-gateway-kafka").symlink_to(Path(binary()).resolve())
 
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     ((name, module),) = project["entry-points"]["pytest11"].items()

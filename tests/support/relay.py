@@ -6,7 +6,7 @@ import socket
 import struct
 import threading
 
-from faults import HEADER
+from tests.support.faults import HEADER
 
 
 def port_of(address):

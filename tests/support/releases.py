@@ -3,9 +3,8 @@
 import fcntl
 import os
 import subprocess
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from tests import ROOT
 
 
 def program(commit):

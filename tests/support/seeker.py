@@ -3,8 +3,8 @@
 import contextlib
 import itertools
 
-from gateways import NOT_SERVED
-from kwire import CLOSED, SILENT, Conn, pparts
+from tests.support.gateways import NOT_SERVED
+from tests.support.kwire import CLOSED, SILENT, Conn, pparts
 
 RETRIED = (5, 6, 7, *NOT_SERVED)
 REQUEST_SECONDS = 30  # this and the pauses are the defaults of Java's client

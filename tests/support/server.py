@@ -12,9 +12,8 @@ import time
 import urllib.error
 import urllib.request
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-BINARY = os.environ.get("IGGY_KAFKA_BIN", os.path.join(os.path.dirname(TESTS), "build", "release", "iggy-gateway-kafka"))
-
+from tests import TESTS
+from tests.support.builds import binary
 
 ROOT_USER, ROOT_PASSWORD = "iggy", "iggy-secret"
 
@@ -24,7 +23,7 @@ class Server:
     start makes the root user above. Restart keeps ports and data."""
 
     def __init__(self, folder=None, data=None, iggy=False, program=None, **settings):
-        self.program = program  # None: BINARY
+        self.program = program  # None: that of the test
         self.folder = folder or tempfile.mkdtemp(prefix="gateway-")
         self.temporary = folder is None
         self.data = data or os.path.join(self.folder, "data")
@@ -67,7 +66,7 @@ class Server:
             environment["IGGY_KAFKA_IGGY_LISTEN_ADDR"] = self.iggy_address
         self.log_start = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen([*wrapper, self.program or BINARY], env=environment, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+            self.process = subprocess.Popen([*wrapper, self.program or binary()], env=environment, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         return self
 
     def start(self, wrapper=(), seconds=120):
@@ -186,16 +185,22 @@ def wait_until(condition):
         time.sleep(0.002)
 
 
-def free_ports(taken=()):
-    """A port below the range that the system hands out, so that nobody gets it meanwhile, with its neighbour free as well; none of those taken."""
-    for port in range(20000 + os.getpid() % 5000 * 2, 32000, 2):
-        if port in taken:
-            continue
+_port_locks = []
+
+
+def free_ports():
+    """A port below the range that the system hands out, with its neighbour free as well. No other call gets it, in any process, while this one lives."""
+    for port in range(20000 + os.getpid() % 4000 * 2, 32000, 2):
+        lock = socket.socket(socket.AF_UNIX)
         try:
+            lock.bind(f"\0iggy-gateway-kafka-tests-{port}")
             for candidate in (port, port + 1):
                 with socket.socket() as probe:
                     probe.bind(("127.0.0.1", candidate))
-            return port
         except OSError:
+            lock.close()
             continue
+
+        _port_locks.append(lock)
+        return port
     raise RuntimeError("no free ports")

@@ -1,4 +1,4 @@
-"""Drives tests/standin: a stand-in for a cluster of Apache Iggy 0.10 in front of our Iggy listener."""
+"""Drives tests/peers/iggy/standin: a stand-in for a cluster of Apache Iggy 0.10 in front of our Iggy listener."""
 
 import collections
 import dataclasses
@@ -7,8 +7,8 @@ import os
 import subprocess
 import threading
 
-from server import ROOT_PASSWORD, ROOT_USER
-from peers import HOME, installed
+from tests.support.peers import HOME, installed
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 PROGRAM = os.environ.get("IGGY_STANDIN_BIN", f"{HOME}/bin/iggy-standin")
 

@@ -5,9 +5,10 @@ import subprocess
 import threading
 from pathlib import Path
 
-from application import Application
-from java import HOME, OPTIONS, TESTS
-from peers import installed
+from tests import TESTS
+from tests.support.application import Application
+from tests.support.java import OPTIONS
+from tests.support.peers import HOME, installed
 
 LOG4J = ["-Dkll=INFO", f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"]
 PYTHON_CLIENT = f"{TESTS}/clients/steady/librdkafka.py"

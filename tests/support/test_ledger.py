@@ -1,7 +1,8 @@
 """The ledger finds each fault, and only that one. Otherwise the suites that use it would prove nothing."""
 
 import pytest
-from ledger import (
+
+from tests.support.ledger import (
     AT_LEAST_ONCE,
     COMMIT_BACK,
     DOUBLED,
@@ -17,6 +18,8 @@ from ledger import (
     Ledger,
     Numbered,
 )
+
+pytestmark = [pytest.mark.quick, pytest.mark.build(None)]
 
 A, B, C = (Numbered("writer", number) for number in range(3))
 OTHER = Numbered("other", 0)

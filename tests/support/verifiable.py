@@ -5,10 +5,10 @@ import json
 import subprocess
 from pathlib import Path
 
-from application import Application
-from java import HOME, OPTIONS
-from steady import LOG4J
-from peers import installed
+from tests.support.application import Application
+from tests.support.java import OPTIONS
+from tests.support.peers import HOME, installed
+from tests.support.steady import LOG4J
 
 KEYS = 64  # records without a key would stay with one partition
 

@@ -2,10 +2,11 @@
 committed is not copied again."""
 
 import pytest
-from flat import assert_stays_flat
-from places import place, places
-from report import RUN
-from workers import DISTRIBUTED, STANDALONE, Pipe, Worker
+
+from tests.clients.connect.workers import DISTRIBUTED, STANDALONE, Pipe, Worker
+from tests.clients.matrix.report import RUN
+from tests.support.flat import assert_stays_flat
+from tests.support.places import place, places
 
 INTERNAL = [f"{kind}.storage" for kind in ("config", "offset", "status")]
 
@@ -76,7 +77,8 @@ def test_distributed_workers_share_connectors_and_take_them_over(where, tmp_path
             three.until("all lines, by the worker that is left", pipe.at_least)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 @pytest.mark.parametrize("where", ["run"], indirect=True)
 def test_the_offsets_stay_small_and_a_new_worker_goes_on_from_them(where, tmp_path):
     group = f"flat-{RUN}"

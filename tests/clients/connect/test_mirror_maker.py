@@ -4,13 +4,16 @@ import contextlib
 import json
 
 import pytest
-from asks import LATEST, offset_at
-from flat import assert_stays_flat
-from java import Java
-from kwire import Conn, batch, fetch_all, mktopic, pparts, produce
-from places import place
-from server import Kafka
-from workers import properties
+
+from tests.clients.connect.workers import properties
+from tests.support.asks import LATEST, offset_at
+from tests.support.flat import assert_stays_flat
+from tests.support.java import Java
+from tests.support.kwire import Conn, batch, fetch_all, mktopic, pparts, produce
+from tests.support.places import place
+from tests.support.server import Kafka
+
+pytestmark = pytest.mark.alone
 
 TOPIC = "orders".ljust(240, "s")  # each stored position repeats the name
 PARTITIONS = range(100)
@@ -44,7 +47,7 @@ def positions(conn):
     return [json.loads(value)["offset"] for value in last.values()]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_its_positions_stay_small_and_it_copies_nothing_twice_after_a_restart(tmp_path):
     sent = []
 

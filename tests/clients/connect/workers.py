@@ -7,8 +7,9 @@ import threading
 import urllib.error
 import urllib.request
 
-from java import HOME, Java
-from server import free_ports
+from tests.support.java import Java
+from tests.support.peers import HOME
+from tests.support.server import free_ports
 
 STANDALONE, DISTRIBUTED = (f"org.apache.kafka.connect.cli.Connect{kind}" for kind in ("Standalone", "Distributed"))
 SETTINGS = {
@@ -22,8 +23,6 @@ SETTINGS = {
     "consumer.metadata.max.age.ms": 1000,
 }
 
-_ports = set()  # of workers that may not listen yet
-
 
 def properties(path, settings):
     path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
@@ -35,8 +34,7 @@ class Worker(Java):
 
     def __init__(self, folder, name, main, client, settings, connectors=()):
         """client: of a Place."""
-        port = free_ports(_ports)
-        _ports.add(port)
+        port = free_ports()
         self.rest = f"http://127.0.0.1:{port}"
         security = {f"{part}.{key}": value for part in ("producer", "consumer", "admin") for key, value in client.items() if key != "bootstrap.servers"}
         settings = SETTINGS | client | security | {"listeners": self.rest} | settings

@@ -4,9 +4,9 @@ import concurrent.futures
 import contextlib
 import threading
 
-import acts
-from members import Group
-from writer import Writer
+from tests.clients.groups import acts
+from tests.clients.groups.members import Group
+from tests.clients.groups.writer import Writer
 
 ACTING = threading.Semaphore(10)  # groups at once: what they need is processor time
 SETTINGS = {  # members of consumer groups then have the times that the others ask for

@@ -3,12 +3,13 @@
 import threading
 import time
 
-import clients
 import confluent_kafka as ck
 from confluent_kafka.admin import AdminClient
-from driver import ClientError
-from ledger import GAP, REREAD, Ledger
-from starts import Starts
+
+from tests.clients.groups.starts import Starts
+from tests.support import clients
+from tests.support.driver import ClientError
+from tests.support.ledger import GAP, REREAD, Ledger
 
 PARTITIONS = 6
 TOPIC = "numbers"

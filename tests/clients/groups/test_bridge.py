@@ -1,9 +1,12 @@
 """Groups of a gateway in front of an Iggy server: first the gateway is restarted, then the server behind it."""
 
-import acts
 import pytest
-from bridge import GENERATIONS, Bridge
-from course import KINDS, SETTINGS, course
+
+from tests.clients.groups import acts
+from tests.clients.groups.course import KINDS, SETTINGS, course
+from tests.support.bridge import GENERATIONS, Bridge
+
+pytestmark = pytest.mark.alone
 
 OLD, NEW = GENERATIONS
 GROUPS = ["java-4.4.cooperative", "confluent-kafka-python.consumer", "franz-go.eager", "sarama.static", "kafka-python.eager", "kafkajs.eager"]
@@ -18,7 +21,7 @@ def plans():
 
 
 # Groups live in the gateway. What a restart of the Iggy server means for its connections, tests/bridge tries with both versions of the protocol.
-@pytest.mark.parametrize("generation", [pytest.param(OLD, marks=pytest.mark.long), NEW])
+@pytest.mark.parametrize("generation", [pytest.param(OLD, marks=pytest.mark.release), NEW])
 def test_nothing_is_skipped_when_either_side_restarts(generation, tmp_path):
     with Bridge(generation, str(tmp_path), **SETTINGS) as bridge, course(plans(), bridge.bootstrap, str(tmp_path)) as groups:
         groups.act()

@@ -3,8 +3,12 @@ another coordinator (16) and then goes."""
 
 import threading
 
-from kwire import Conn
-from server import Server
+import pytest
+
+from tests.support.kwire import Conn
+from tests.support.server import Server
+
+pytestmark = pytest.mark.alone
 
 MEMBERS = 20
 

@@ -1,9 +1,12 @@
 """Rolling updates of clients from the classic protocol to group.protocol=consumer and back, while records are written (D11-96)."""
 
-import acts
 import pytest
-from course import SETTINGS, course
-from server import Server
+
+from tests.clients.groups import acts
+from tests.clients.groups.course import SETTINGS, course
+from tests.support.server import Server
+
+pytestmark = pytest.mark.alone
 
 PLANS = {
     f"{client}.{name}": (client, protocols[0], acts.rolling(*protocols, is_static=is_static))
@@ -30,7 +33,7 @@ def outcomes(request, tmp_path_factory):
     return groups.outcomes
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[] if name in QUICK else [pytest.mark.long]) for name in PLANS])
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[] if name in QUICK else [pytest.mark.release]) for name in PLANS])
 def test_a_group_changes_its_protocol_while_it_reads_and_nothing_is_skipped(name, outcomes):
     if outcomes[name]:
         pytest.fail(outcomes[name])

@@ -1,9 +1,12 @@
 """Groups of every client library on one server: members come, leave and are killed, and the server restarts in the middle."""
 
-import acts
 import pytest
-from course import KINDS, SETTINGS, course
-from server import Server
+
+from tests.clients.groups import acts
+from tests.clients.groups.course import KINDS, SETTINGS, course
+from tests.support.server import Server
+
+pytestmark = pytest.mark.alone
 
 CLIENTS = {  # what each library has beside the classic protocol with an eager assignor
     "java-4.4": "cooperative static consumer consumer-static",
@@ -47,7 +50,7 @@ def outcomes(request, tmp_path_factory):
     return groups.outcomes
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("name", plans())
 def test_nothing_is_skipped_and_everybody_goes_on_at_the_commits(name, outcomes):
     if outcomes[name]:

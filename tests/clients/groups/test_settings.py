@@ -2,9 +2,13 @@
 
 import time
 
+import pytest
 from confluent_kafka import Consumer
-from kwire import Conn
-from server import Server
+
+from tests.support.kwire import Conn
+from tests.support.server import Server
+
+pytestmark = pytest.mark.alone
 
 GROUP = 32
 SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"

@@ -1,8 +1,11 @@
 """Members of stock clients keep their partitions through a restart of the server (D11-100)."""
 
 import pytest
-from course import SETTINGS, course
-from server import Server, free_ports
+
+from tests.clients.groups.course import SETTINGS, course
+from tests.support.server import Server, free_ports
+
+pytestmark = pytest.mark.alone
 
 
 def one_of_two_is_static(group):
@@ -11,7 +14,7 @@ def one_of_two_is_static(group):
     group.shared("by a and b")
 
 
-@pytest.mark.parametrize("client", ["confluent-kafka-python", pytest.param("java-4.4", marks=pytest.mark.long)])
+@pytest.mark.parametrize("client", ["confluent-kafka-python", pytest.param("java-4.4", marks=pytest.mark.release)])
 def test_a_restart_causes_no_rebalance(client, tmp_path):
     plans = {assignor: (client, assignor, one_of_two_is_static) for assignor in ("default", "consumer")}
     server = Server(str(tmp_path), **SETTINGS)

@@ -3,11 +3,15 @@
 import os
 import subprocess
 
-import clients
 import confluent_kafka as ck
 import pytest
-from kwire import Conn
-from server import TESTS, Server
+
+from tests import TESTS
+from tests.support import clients
+from tests.support.kwire import Conn
+from tests.support.server import Server
+
+pytestmark = pytest.mark.alone
 
 TOPICS = [f"shop.{'inventory.' * 11}{number:04}" for number in range(5000)]  # names so long that the assignment of one member has 600 KB
 PATTERN = "^shop\\..*"
@@ -60,6 +64,6 @@ def java(bootstrap, _):
 
 
 # The Java client uses 8 s of processor time for so many topics.
-@pytest.mark.parametrize("consume", [librdkafka, franz_go, pytest.param(java, marks=pytest.mark.long)])
+@pytest.mark.parametrize("consume", [librdkafka, franz_go, pytest.param(java, marks=pytest.mark.release)])
 def test_a_client_reads_thousands_of_topics_by_a_pattern(consume, server, tmp_path):
     assert sorted(consume(server.bootstrap, str(tmp_path))) == ENDS

@@ -4,7 +4,8 @@ import threading
 
 import confluent_kafka as ck
 from confluent_kafka.admin import AdminClient, NewTopic
-from members import PARTITIONS, TOPIC
+
+from tests.clients.groups.members import PARTITIONS, TOPIC
 
 PAUSE = 0.03  # s
 

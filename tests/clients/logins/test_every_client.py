@@ -5,13 +5,15 @@ import contextlib
 import os
 import subprocess
 
-import clients
 import pytest
-from authority import Authority, files_of
-from permissions import MANAGE_TOPICS, PASSWORD, Root
-from records import Record
-from report import eventually
-from server import TESTS, Server, wait_until
+
+from tests import TESTS
+from tests.clients.matrix.report import eventually
+from tests.support import clients
+from tests.support.authority import Authority, files_of
+from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root
+from tests.support.records import Record
+from tests.support.server import Server, wait_until
 
 USER = "alice"
 WAYS = [("SASL_PLAINTEXT", "PLAIN"), ("SASL_PLAINTEXT", "SCRAM-SHA-256"), ("SASL_SSL", "PLAIN"), ("SASL_SSL", "SCRAM-SHA-512"), ("SSL", None)]
@@ -70,7 +72,7 @@ def use(client, address, topic, folder):
         write_and_read(driver, topic)
 
 
-@pytest.mark.parametrize("drivers", [pytest.param(clients.DRIVERS, id="current"), pytest.param(clients.OLD_DRIVERS, id="old", marks=pytest.mark.long)])
+@pytest.mark.parametrize("drivers", [pytest.param(clients.DRIVERS, id="current"), pytest.param(clients.OLD_DRIVERS, id="old", marks=pytest.mark.release)])
 def test_every_client_writes_reads_and_joins_a_group(drivers, server, security, monkeypatch, tmp_path):
     monkeypatch.setenv("CLIENT_SECURITY", "\n".join("=".join(item) for item in security.items()))
     protocol = security["security.protocol"]

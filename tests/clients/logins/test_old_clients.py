@@ -2,13 +2,14 @@
 
 import contextlib
 
-import clients
 import pytest
-from bridge import Bridge
 from confluent_kafka.admin import AdminClient, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion
-from report import eventually
-from server import ROOT_PASSWORD, ROOT_USER, Kafka, Server, free_ports
-from test_every_client import write_and_read
+
+from tests.clients.logins.test_every_client import write_and_read
+from tests.clients.matrix.report import eventually
+from tests.support import clients
+from tests.support.bridge import Bridge
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, Server, free_ports
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 # test_every_client.py tries these on the embedded log.
@@ -51,7 +52,7 @@ def add_scram_user(bootstrap):
 @pytest.fixture(scope="module")
 def kafka():
     plain = free_ports()  # the port that Kafka() chooses
-    address = f"127.0.0.1:{free_ports(taken=(plain,))}"
+    address = f"127.0.0.1:{free_ports()}"
     login = {"modules": "org.apache.kafka.common.security", "user": ROOT_USER, "password": ROOT_PASSWORD}
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("KEXTRA", KAFKA_SETTINGS.format(plain=plain, controller=plain + 1, address=address, **login))
@@ -70,7 +71,7 @@ def cases():
         for client in (*clients.OLD_DRIVERS, *(() if server == "embedded" else ALSO_OLD)):
             for mechanism in mechanisms(server, client):
                 short = server == "embedded" or (server, client) == ("bridge", "kafka-python-2.0")
-                yield pytest.param(server, client, mechanism, marks=[] if short else pytest.mark.long)
+                yield pytest.param(server, client, mechanism, marks=[] if short else pytest.mark.release)
 
 
 @pytest.mark.parametrize(("server", "client", "mechanism"), list(cases()))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """java_tools.py BOOTSTRAP [SCENARIO-REGEX]   Apache Kafka's command line tools (kafka-topics.sh and its like)
 
 The scenarios build on each other: the topic is made first and deleted last.
@@ -11,9 +10,9 @@ import subprocess
 import sys
 import tempfile
 
-from driver import Driver
-from records import FIRST_MS, pack, unpack
-from report import BROKERS, Report, eventually, expect, topic_name
+from tests.clients.matrix.report import BROKERS, Report, eventually, expect, topic_name
+from tests.support.driver import Driver
+from tests.support.records import FIRST_MS, pack, unpack
 
 BOOTSTRAP = sys.argv[1]
 HERE = os.path.dirname(os.path.abspath(__file__))

@@ -1,11 +1,10 @@
-#!/usr/bin/env python3
 """kcat.py BOOTSTRAP [SCENARIO-REGEX]   kcat (Debian's: librdkafka 2.0.2, the strictest about ApiVersions) in its own words"""
 
 import json
 import subprocess
 import sys
 
-from report import BROKERS, SCENARIO_SECONDS, Report, eventually, expect, topic_name
+from tests.clients.matrix.report import BROKERS, SCENARIO_SECONDS, Report, eventually, expect, topic_name
 
 BOOTSTRAP = sys.argv[1]
 LINES = "".join(f"k{i}:value {i} " + "v" * (i % 50) + "\n" for i in range(500))

@@ -8,8 +8,9 @@ import threading
 import time
 import traceback
 
+from tests.support.driver import SCENARIO_SECONDS
+
 # Limits only end what is stuck: a busy machine may need 20 s to start a client.
-SCENARIO_SECONDS = 180
 CHECK_SECONDS = 60
 BROKERS = int(os.environ.get("BROKERS_COUNT", "1"))  # of the server
 _print_lock = threading.Lock()

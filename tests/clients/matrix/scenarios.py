@@ -4,9 +4,9 @@ import concurrent.futures
 import time
 from dataclasses import replace
 
-from driver import ClientError
-from records import FIRST_MS, STEP_MS, Record, big_record, data_set
-from report import BROKERS, eventually, expect, topic_name
+from tests.clients.matrix.report import BROKERS, eventually, expect, topic_name
+from tests.support.driver import ClientError
+from tests.support.records import FIRST_MS, STEP_MS, Record, big_record, data_set
 
 
 def error_of(call, *arguments):

@@ -4,14 +4,16 @@ changelog."""
 import subprocess
 
 import pytest
-from flat import assert_stays_flat
-from java import Java
-from kwire import mktopic
-from permissions import PASSWORD, Root, log_in
-from places import RUN_SETTINGS, place, places, scram_login
-from report import RUN
-from server import ROOT_PASSWORD, ROOT_USER, TESTS
-from words import PARTITIONS, Words
+
+from tests import TESTS
+from tests.clients.matrix.report import RUN
+from tests.clients.streams.words import PARTITIONS, Words
+from tests.support.flat import assert_stays_flat
+from tests.support.java import Java
+from tests.support.kwire import mktopic
+from tests.support.permissions import PASSWORD, Root, log_in
+from tests.support.places import RUN_SETTINGS, place, places, scram_login
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 SETTINGS = {
     "processing.guarantee": "at_least_once",
@@ -114,7 +116,8 @@ def test_instances_share_the_work_and_survive_the_gateway(where, tmp_path):
         one.until("commits", words.committed)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 @pytest.mark.parametrize("where", ["run"], indirect=True)
 def test_the_changelog_stays_small_and_restores_the_counts(where, tmp_path):
     application = Application(where, f"flat-{RUN}", tmp_path)

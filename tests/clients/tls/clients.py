@@ -11,14 +11,15 @@ import tempfile
 import aiokafka
 import aiokafka.errors
 import confluent_kafka
-import kafka
 import kafka.errors
-from authority import Certificate
-from driver import ClientError, Driver
-from records import Record
-from server import TESTS
 
-HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
+import kafka
+from tests import TESTS
+from tests.support.authority import Certificate
+from tests.support.driver import ClientError, Driver
+from tests.support.peers import HOME
+from tests.support.records import Record
+
 SECONDS = 120  # a client waits for an event; this is when a test gives up
 
 

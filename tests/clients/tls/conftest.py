@@ -2,30 +2,30 @@
 
 import pytest
 
-from authority import Authority, files_of
-from server import Server
+from tests.support.authority import Authority, files_of
+from tests.support.server import Server
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def authority(tmp_path_factory):
     """The root that everyone here trusts."""
     return Authority(tmp_path_factory.mktemp("roots"), "root")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def stranger(tmp_path_factory):
     """A root that nobody trusts."""
     return Authority(tmp_path_factory.mktemp("roots"), "stranger")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def secure(authority):
     """A server by TLS, for Iggy clients as well."""
     with Server(iggy=True, IGGY_LISTEN_TLS="true", INSTANCE_ID=1, **files_of(authority.issue())) as server:
         yield server
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def mutual(authority):
     """A server by mutual TLS; Iggy clients need no certificate all the same."""
     with Server(iggy=True, IGGY_LISTEN_TLS="true", INSTANCE_ID=1, **files_of(authority.issue(), authority.ca)) as server:

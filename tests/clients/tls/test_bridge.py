@@ -7,13 +7,14 @@ import ssl
 import threading
 
 import pytest
-from bridge import GENERATIONS, Bridge, gateway
-from authority import files_of
-from clients import Kcat, Librdkafka, Trust
 from confluent_kafka import Consumer, Producer, TopicPartition
-from hangup import OFF, hang_up
-from permissions import log_in
-from server import ROOT_PASSWORD, ROOT_USER, Server
+
+from tests.clients.tls.clients import Kcat, Librdkafka, Trust
+from tests.clients.tls.hangup import OFF, hang_up
+from tests.support.authority import files_of
+from tests.support.bridge import GENERATIONS, Bridge, gateway
+from tests.support.permissions import log_in
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
 _topics = (f"bridge-{number}" for number in itertools.count())
 LOGIN = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}

@@ -9,10 +9,11 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from authority import files_of
-from clients import CLIENTS, Refused, Trust
-from kwire import Conn, mktopic
-from server import Server
+
+from tests.clients.tls.clients import CLIENTS, Refused, Trust
+from tests.support.authority import files_of
+from tests.support.kwire import Conn, mktopic
+from tests.support.server import Server
 
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 7, -1)  # length, key, version, correlation id, no client id
 _topics = (f"tls-{number}" for number in itertools.count())

@@ -7,9 +7,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from authority import files_of
-from clients import Trust
-from server import Server
+
+from tests.clients.tls.clients import Trust
+from tests.support.authority import files_of
+from tests.support.server import Server
 
 BOM = b"\xef\xbb\xbf"
 CERT, KEY, ROOTS, IGGY_ROOTS = "TLS_CERT_FILE", "TLS_KEY_FILE", "TLS_CLIENT_CA_FILE", "IGGY_TLS_CA_FILE"

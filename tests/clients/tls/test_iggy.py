@@ -5,8 +5,9 @@ import socket
 import ssl
 
 import pytest
-from clients import Librdkafka, Trust
-from sdk import PASSWORD, SDKS, USER, Client, message, payloads
+
+from tests.clients.tls.clients import Librdkafka, Trust
+from tests.support.sdk import PASSWORD, SDKS, USER, Client, message, payloads
 
 _topics = (f"iggy-{number}" for number in itertools.count())
 

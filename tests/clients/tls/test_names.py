@@ -5,12 +5,14 @@ import re
 import subprocess
 
 import pytest
-from authority import files_of
-from clients import CLIENTS, Trust
-from kwire import CLOSED, Conn, mktopic, topic_id
-from permissions import Root, error, read_by_pattern
-from server import ROOT_PASSWORD, ROOT_USER, TESTS, Server, page, wait_until
-from wire import ident, name
+
+from tests import TESTS
+from tests.clients.tls.clients import CLIENTS, Trust
+from tests.support.authority import files_of
+from tests.support.kwire import CLOSED, Conn, mktopic, topic_id
+from tests.support.permissions import Root, error, read_by_pattern
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
+from tests.support.wire import ident, name
 
 RULES = r"RULE:^CN=([^,]+),O=Shop$/$1/L"
 

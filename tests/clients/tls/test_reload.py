@@ -8,12 +8,13 @@ import threading
 import time
 
 import pytest
-from authority import files_of
-from clients import Librdkafka, Trust
 from confluent_kafka import Consumer, Producer, TopicPartition
-from hangup import BAD, GOOD, OFF, hang_up
-from kwire import Conn
-from server import Server, wait_until
+
+from tests.clients.tls.clients import Librdkafka, Trust
+from tests.clients.tls.hangup import BAD, GOOD, OFF, hang_up
+from tests.support.authority import files_of
+from tests.support.kwire import Conn
+from tests.support.server import Server, wait_until
 
 
 @pytest.fixture

@@ -4,8 +4,10 @@ import os
 import subprocess
 
 import pytest
-from authority import files_of
-from server import BINARY, Server
+
+from tests.support.authority import files_of
+from tests.support.builds import binary
+from tests.support.server import Server
 
 
 def refused(folder, **settings):
@@ -81,7 +83,7 @@ def test_one_file_may_hold_the_key_and_the_certificate(tmp_path, certificate):
 def test_the_settings_can_be_checked_without_a_start(certificate):
     options = [f"--tls-cert-file={certificate.cert}", f"--tls-key-file={certificate.key}", "--iggy-listen-tls", "--check-config"]
     environment = {name: value for name, value in os.environ.items() if not name.startswith("IGGY_KAFKA_")}
-    done = subprocess.run([BINARY, *options], env=environment, capture_output=True, text=True, timeout=60)
+    done = subprocess.run([binary(), *options], env=environment, capture_output=True, text=True, timeout=60)
     assert done.returncode == 0 and "IGGY_KAFKA_IGGY_LISTEN_TLS=true (--iggy-listen-tls)\n" in done.stdout
 
 

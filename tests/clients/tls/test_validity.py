@@ -8,14 +8,15 @@ import ssl
 from pathlib import Path
 
 import pytest
-from authority import Authority, Certificate, files_of
-from bridge import gateway
-from clients import Trust
 from confluent_kafka.admin import AdminClient
-from hangup import GOOD, hang_up
-from kwire import Conn
-from permissions import log_in
-from server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+
+from tests.clients.tls.clients import Trust
+from tests.clients.tls.hangup import GOOD, hang_up
+from tests.support.authority import Authority, Certificate, files_of
+from tests.support.bridge import gateway
+from tests.support.kwire import Conn
+from tests.support.permissions import log_in
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
 
 VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 DAY_MINUTES = 24 * 60

@@ -1,29 +1,35 @@
 """The answers to tools follow the state of the server: producers, replicas and brokers (D18-1 to D18-7)."""
 
-import pathlib
 import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
-from gateways import Gateways
-from kwire import Conn, batch, mktopic, produce, rnd
-from permissions import error
-from server import Server
 
-DOCUMENT = pathlib.Path(__file__).parents[3] / "docs/COMPATIBILITY.md"
+from tests import ROOT
+from tests.support.gateways import Gateways
+from tests.support.kwire import Conn, batch, mktopic, produce, rnd
+from tests.support.permissions import error
+from tests.support.server import Server
+
+DOCUMENT = ROOT / "docs/COMPATIBILITY.md"
 TIME = 1_700_000_000_000
 UNKNOWN_PARTITION, BAD_FACTOR, BAD_ASSIGNMENT = 3, 38, 39
 
 
+@pytest.fixture(scope="module", autouse=True, params=["release", pytest.param("tsan", marks=pytest.mark.build("tsan"))])
+def build():
+    """The servers below start anew for each build."""
+
+
 @pytest.fixture(scope="module")
-def embedded():
+def embedded(build):
     with Server(ACCEPT_ANY_REPLICATION="true") as server:
         yield server
 
 
 @pytest.fixture(scope="module")
-def gateways():
+def gateways(build):
     with Gateways("cluster", count=2) as servers:
         yield servers
 

@@ -7,13 +7,18 @@ import re
 import subprocess
 
 import pytest
-from bridge import Bridge
-from driver import Driver
-from gateways import Gateways
-from java import HOME, OPTIONS, TESTS
-from places import scram_login
-from records import pack, unpack
-from server import ROOT_PASSWORD, ROOT_USER, Kafka, Server
+
+from tests import TESTS
+from tests.support.bridge import Bridge
+from tests.support.driver import Driver
+from tests.support.gateways import Gateways
+from tests.support.java import OPTIONS
+from tests.support.peers import HOME
+from tests.support.places import scram_login
+from tests.support.records import pack, unpack
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, Server
+
+pytestmark = pytest.mark.needs("kafka")
 
 HERE = pathlib.Path(__file__).parent
 NO_DELAY = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
@@ -24,7 +29,7 @@ SERVERS = {
     "gateways": lambda: Gateways("cluster", **NO_DELAY),
     "kafka": Kafka,
 }
-LONG = [pytest.param(place, marks=pytest.mark.long) for place in ("logins", "gateways", "kafka")]
+LONG = [pytest.param(place, marks=pytest.mark.release) for place in ("logins", "gateways", "kafka")]
 FILES = {
     "topics.json": {"version": 1, "topics": [{"topic": "tt"}]},
     "records.json": {"version": 1, "partitions": [{"topic": "tt", "partition": 0, "offset": 1}]},

@@ -9,30 +9,38 @@ import threading
 import time
 
 import pytest
-from iggy_client import CLIENTS, EVERY, Client, prepare, serve_honestly
-from kwire import Conn
-from server import BINARY, Server
+
+from tests.server.hostile.iggy_client import CLIENTS, EVERY, Client, prepare, serve_honestly
+from tests.support.builds import binary, is_sanitized
+from tests.support.kwire import Conn
+from tests.support.server import Server
 
 PATIENCE = 300  # seconds for anything that must happen; only a server that hangs takes so long
 HOUR = 3600
 MIB = 1 << 20
-with open(BINARY, "rb") as program:
-    code = program.read()
-SANITIZED = b"__asan_init" in code or b"__tsan_init" in code
-SLACK = 400 * MIB if SANITIZED else 0  # memory of the sanitizers themselves
 # Memory that was freed may be kept by malloc: 64 MiB by each of its arenas (src/app/server.c).
-GROWTH = 128 * MIB + SLACK
+GROWTH = 128 * MIB
 
 
 MEMORY = "/dev/shm"
 
 
-def pytest_configure():
+def slack():
+    """The memory of the sanitizers themselves."""
+    return 400 * MIB if is_sanitized(binary()) else 0
+
+
+@pytest.fixture(scope="module", autouse=True)
+def resources(tmp_path_factory):
     """Tests open more than a thousand connections, and create thousands of topics. Nothing here is about the disk, so data folders are kept in memory."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(8192, hard), hard))
-    if os.path.isdir(MEMORY) and shutil.disk_usage(MEMORY).free > 1024 * MIB:
-        tempfile.tempdir = MEMORY
+    tmp_path_factory.getbasetemp()  # the first call decides where it is, also for later tests
+    with pytest.MonkeyPatch.context() as patch:
+        if os.path.isdir(MEMORY) and shutil.disk_usage(MEMORY).free > 1024 * MIB:
+            patch.setattr(tempfile, "tempdir", MEMORY)
+        yield
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def with_timeouts(iggy=False, **settings):
@@ -97,7 +105,7 @@ class Peak:
 
 def check_growth(server, before):
     grown = server.rss() - before
-    assert grown < GROWTH, f"resident memory grew by {grown / MIB:.0f} MiB"
+    assert grown < GROWTH + slack(), f"resident memory grew by {grown / MIB:.0f} MiB"
 
 
 @pytest.fixture(scope="module")

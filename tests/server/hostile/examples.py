@@ -1,6 +1,6 @@
 """A well-formed request body with something in every field, for each API and version that the server lists."""
 
-from kwire import APIS, Conn, batch, encode
+from tests.support.kwire import APIS, Conn, batch, encode
 
 TOPIC = "hostile"
 UUID = "33" * 16

@@ -1,14 +1,22 @@
-"""Iggy clients that mean harm, and an honest one to see what is left after them. Frames and batches: tests/iggy/wire.py."""
+"""Iggy clients that mean harm, and an honest one to see what is left after them. Frames and batches: tests/support/wire.py."""
 
 import socket
 import struct
 import time
 import weakref
 
-from server import ROOT_PASSWORD, ROOT_USER
-from wire import FRAMED, HEADER, Connection, Refusal, Silence, batch, consumer, ident, maybe_partition, name, tlv, to_partition
-
-FRAMED.add(150)  # update_resource, which 0.11 doesn't have
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wire import (
+    Connection,
+    Refusal,
+    batch,
+    consumer,
+    ident,
+    maybe_partition,
+    name,
+    tlv,
+    to_partition,
+)
 
 P11, P12 = 0x2C00, 0x3002
 SECRET = bytes(range(32))

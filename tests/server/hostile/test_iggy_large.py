@@ -3,8 +3,10 @@
 import os
 import struct
 
-from conftest import MIB, SLACK, settle, sockets, versions, with_timeouts
-from iggy_client import (
+import pytest
+
+from tests.server.hostile.conftest import MIB, settle, slack, sockets, versions, with_timeouts
+from tests.server.hostile.iggy_client import (
     CLOSED,
     COMMANDS,
     NEVER,
@@ -26,6 +28,8 @@ from iggy_client import (
     tlv,
     topic_body,
 )
+
+pytestmark = pytest.mark.repeated("asan", "tsan")
 
 OK = b""
 INVALID_COMMAND, TOO_MANY_PARTITIONS, TOO_MANY_TOPICS, OPTIONS_TOO_LARGE, NO_SUCH_OPTION = -3, -2015, -2021, -4043, -4041
@@ -177,7 +181,7 @@ def test_a_stream_has_4096_topics_and_lists_cost_in_proportion():
         assert set(answers(client, frames[1024:]).values()) == {0}
         grown = server.rss() - before
         print(f"{grown / 4096 / 1024:.1f} KiB a topic")
-        assert grown < 128 * MIB + SLACK, f"{grown / MIB:.0f} MiB"
+        assert grown < 128 * MIB + slack(), f"{grown / MIB:.0f} MiB"
         assert client.ask("create_topic", topic_body("one-more", 1, stream="many")) == TOO_MANY_TOPICS
         for command, body in lists.items():
             ratio = cost_ns(server, client, command, body) / few[command]
@@ -262,7 +266,7 @@ def test_offsets_of_many_consumers_are_kept_in_little_memory():
         frames = [client.build("store_consumer_offset", consumer(number) + PLACE + maybe_partition(0) + struct.pack("<QB", 0, 1)) for number in range(many)]
         assert set(answers(client, frames).values()) == {0}
         grown = server.rss() - before
-        assert grown < many * 1300 + SLACK, f"{grown / many:.0f} bytes a consumer"
+        assert grown < many * 1300 + slack(), f"{grown / many:.0f} bytes a consumer"
         assert isinstance(client.ask("get_consumer_offset", consumer(many - 1) + PLACE + maybe_partition(0)), bytes)
         client.close()
 

@@ -9,12 +9,31 @@ import struct
 import time
 
 import pytest
-from conftest import versions
-from iggy_client import CLOSED, COMMANDS, EVERY, HEADER, METADATA, P11, P12, Client, answers, ident, name, of_version, send_body, topic_body
-from server import TESTS, Server
 
-SEED = int(os.environ.get("HOSTILE_SEED", time.time_ns() % 1_000_000))
-EFFORT = int(os.environ.get("HOSTILE_EFFORT", "1"))
+from tests import TESTS
+from tests.server.hostile.conftest import versions
+from tests.server.hostile.iggy_client import (
+    CLOSED,
+    COMMANDS,
+    EVERY,
+    METADATA,
+    P11,
+    P12,
+    Client,
+    answers,
+    ident,
+    name,
+    of_version,
+    send_body,
+    topic_body,
+)
+from tests.support import effort
+from tests.support.server import Server
+from tests.support.wire import HEADER
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
+
+SEED = effort.seed()
 FRAME_MAX = 64 << 20
 INVALID_COMMAND, INVALID_FORMAT, NO_FEATURE, UNAUTHENTICATED = 3, 4, 5, 40
 
@@ -95,7 +114,7 @@ def test_random_bytes_end_no_one(iggy):
     print(f"seed {SEED}")
     rng = random.Random(SEED)
     witness = Client(iggy)
-    for _ in range(300 * EFFORT):
+    for _ in range(300):
         client = Client(iggy, login=False)
         client.send(rng.randbytes(rng.choice((1, 48, 100, 255, 256, 257, 512, 20000))))
         client.close()
@@ -108,7 +127,7 @@ def test_random_headers_end_no_one(iggy):
     rng = random.Random(SEED + 2)
     for login in (True, False):
         client = Client(iggy, login=login)
-        for _ in range(400 * EFFORT):
+        for _ in range(400):
             body = rng.randbytes(rng.choice((0, 0, 2, 30)))
             header = bytearray(rng.randbytes(HEADER))
             struct.pack_into("<I", header, 48, HEADER + len(body))
@@ -224,7 +243,7 @@ def test_flipped_bits_anywhere_are_answered(iggy, version):
     client = Client(iggy, version)
     for command, body in of_version(version):
         frames = []
-        for _ in range(20 * EFFORT if body else 0):
+        for _ in range(20 if body else 0):
             changed = bytearray(body)
             for _ in range(rng.choice((1, 1, 2, 5))):
                 changed[rng.randrange(len(changed))] = rng.randrange(256)
@@ -239,7 +258,7 @@ def test_recorded_frames_with_flipped_bits_end_no_one(iggy):
     with gzip.open(os.path.join(TESTS, "golden", "iggy.jsonl.gz"), "rt") as rows:
         sent = [row for row in map(json.loads, rows) if row["direction"] == "c2s"]
     clients = {version: Client(iggy, version) for version in EVERY}
-    for _ in range(3 * EFFORT):
+    for _ in range(3):
         for row in sent:
             frame = bytes.fromhex(row["hex"])
             operation, body = frame[176], bytearray(frame[HEADER:])

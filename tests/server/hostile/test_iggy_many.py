@@ -1,21 +1,19 @@
 """Many Iggy clients at once, in each other's way: every request is answered, and when they have left the server is as it was before."""
 
-import os
 import random
 import struct
 import threading
-import time
 
 import pytest
-from conftest import PATIENCE, SANITIZED, settle, sockets, versions, with_timeouts
-from iggy_client import (
+
+from tests.server.hostile.conftest import PATIENCE, settle, sockets, versions, with_timeouts
+from tests.server.hostile.iggy_client import (
     CLOSED,
     COMMANDS,
     EVERY,
     P11,
     P12,
     Client,
-    Silence,
     answers,
     consumer,
     deferred_body,
@@ -29,9 +27,14 @@ from iggy_client import (
     send_body,
     topic_body,
 )
-from server import ROOT_PASSWORD, ROOT_USER
+from tests.support import effort
+from tests.support.builds import binary, is_sanitized
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wire import Silence
 
-SEED = int(os.environ.get("HOSTILE_SEED", time.time_ns() % 1_000_000))
+pytestmark = [pytest.mark.build("tsan"), pytest.mark.repeated("asan", "release")]
+
+SEED = effort.seed()
 WAIT_US = 600_000_000  # the longest wait that a poll may ask for
 NEVER_THERE = 1 << 40  # an offset
 OK = b""
@@ -215,7 +218,7 @@ def test_disconnects_in_the_middle_of_everything_leave_nothing(iggy):
     """Connections with some requests of all kinds, cut off at any byte, read in part or not, closed or reset."""
     print(f"seed {SEED}")
     rng = random.Random(SEED)
-    for _ in range(100 if SANITIZED else 300):
+    for _ in range(100 if is_sanitized(binary()) else 300):
         version = rng.choice(EVERY)
         client = Client(iggy, version, login=False)
         data = client.frame(1, client.login_body(ROOT_USER, ROOT_PASSWORD), request=0, session=0, checksum=int(version == P12))

@@ -10,12 +10,12 @@ import threading
 import time
 
 import pytest
-from conftest import MIB, PATIENCE, SLACK, Peak, reads_nothing, settle, sockets, versions, with_timeouts
-from iggy_client import (
+
+from tests.server.hostile.conftest import MIB, PATIENCE, Peak, reads_nothing, settle, slack, sockets, versions, with_timeouts
+from tests.server.hostile.iggy_client import (
     CLOSED,
     COMMANDS,
     EVERY,
-    HEADER,
     P12,
     SECRET,
     Client,
@@ -31,6 +31,9 @@ from iggy_client import (
     send_body,
     topic_body,
 )
+from tests.support.wire import HEADER
+
+pytestmark = pytest.mark.repeated("asan", "tsan")
 
 READ = WRITE = 1
 TOO_MANY_DEFERRED = 90
@@ -75,7 +78,7 @@ def test_half_a_header_holds_no_memory(iggy):
         for client in clients:
             client.send(b"\0" * 200)
         assert Client(iggy).alive()
-    assert peak.grown < 30 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB"
+    assert peak.grown < 30 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB"
     for client in clients:
         reset(client)
 
@@ -99,7 +102,7 @@ def test_frames_that_were_announced_and_never_came_hold_no_memory():
             for client in clients:
                 client.send(client.frame(160, b"\0" * 100, request=client.number(), size=FRAME_MAX))
             assert all(client.outcome() == CLOSED for client in clients)
-        assert peak.grown < 30 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB"
+        assert peak.grown < 30 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB"
 
 
 @versions
@@ -139,10 +142,10 @@ def test_clients_that_read_nothing_end_at_the_write_time():
                 assert root.alive()
                 settle(server, before)
             assert time.monotonic() - began > WRITE - 0.1
-            assert peak.grown < 200 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB"
+            assert peak.grown < 200 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB"
             heights.append(server.rss())
         print(f"{[height // MIB for height in heights]} MiB after clients that asked for 10 MB 120 times and read nothing")
-        assert heights[2] < heights[0] + 32 * MIB + SLACK, f"{[height // MIB for height in heights]} MiB"
+        assert heights[2] < heights[0] + 32 * MIB + slack(), f"{[height // MIB for height in heights]} MiB"
         root.close()
 
 
@@ -193,7 +196,7 @@ def test_thousands_of_requests_without_reading_are_answered_in_the_end(small, co
             numbers.discard(client.answered_number())
         sender.join()
     print(f"{command}: {sent >> 10} KiB taken unread, peak {peak.grown / MIB:.0f} MiB")
-    assert peak.grown < 200 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB"
+    assert peak.grown < 200 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB"
     client.close()
 
 
@@ -227,7 +230,7 @@ def test_polls_of_everything_by_many_at_once_stay_within_the_budget():
         print(f"{sum(sizes) / MIB:.0f} MiB polled, peak {peak.grown / MIB:.0f} MiB")
         assert not failures, failures[:3]
         assert len(sizes) == 32, f"{len(sizes)} of 32 polls were answered"
-        assert peak.grown < 250 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB"
+        assert peak.grown < 250 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB"
         root.close()
 
 
@@ -248,7 +251,7 @@ def test_lists_that_nobody_reads_count_as_memory_too():
             assert root.alive()
             settle(server, before)  # a client that waits for memory is served when others have been cut off, and is cut off later
         print(f"an answer has {len(answer) >> 10} KiB, 2000 were asked for; peak {peak.grown / MIB:.0f} MiB")
-        assert peak.grown < 250 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB"
+        assert peak.grown < 250 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB"
         root.close()
 
 
@@ -265,7 +268,7 @@ def test_a_client_that_polls_much_and_reads_nothing_leaves_room_for_others():
             for _ in range(10):
                 answer = root.ask("poll_messages", body)
                 assert struct.unpack_from("<I", answer, 12)[0] > 0
-        assert peak.grown < 100 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB"
+        assert peak.grown < 100 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB"
         for client in (root, *greedy):
             reset(client)
 
@@ -280,7 +283,7 @@ def test_two_thousand_connections_cost_little_and_all_are_served():
         assert all(client.alive() for client in clients)
         grown = server.rss() - before[0]
         print(f"{grown / 2000 / 1024:.1f} KiB a connection")
-        assert grown < 40 * MIB + SLACK, f"{grown / MIB:.0f} MiB"
+        assert grown < 40 * MIB + slack(), f"{grown / MIB:.0f} MiB"
         for client in clients:
             reset(client)
         settle(server, before[1])
@@ -331,7 +334,7 @@ def test_sessions_that_are_left_behind_are_bounded(token):
             client.close()
     grown = server.rss() - before
     print(f"{grown / MIB:.0f} MiB for {MANY_SESSIONS} sessions")
-    assert grown < 40 * MIB + SLACK, f"{grown / MIB:.0f} MiB"
+    assert grown < 40 * MIB + slack(), f"{grown / MIB:.0f} MiB"
 
 
 def test_sessions_without_a_connection_are_bounded(token):
@@ -346,7 +349,7 @@ def test_sessions_without_a_connection_are_bounded(token):
         reset(client)
     grown = server.rss() - before
     print(f"{grown / MIB:.0f} MiB for {MANY_SESSIONS} sessions")
-    assert grown < 64 * MIB + SLACK, f"{grown / MIB:.0f} MiB"
+    assert grown < 64 * MIB + slack(), f"{grown / MIB:.0f} MiB"
     thief = Client(server, P12, login=False)
     thief.send(thief.frame(2, binds[0], 15, request=1))
     assert thief.outcome() == ("eviction", 1), "the oldest goes when there are too many"

@@ -1,18 +1,20 @@
 """Bytes that no client sends: each is answered or closes its connection, and touches nobody else (B-1, B-2, B-40 to B-46)."""
 
-import os
 import random
 import struct
 import time
 
 import pytest
-from conftest import PATIENCE, with_timeouts
-from kwire import CLOSED, SILENT, Conn, batch, encode, perr, produce
-from examples import TOPIC, example, offered
-from server import ROOT_PASSWORD, ROOT_USER
 
-SEED = int(os.environ.get("HOSTILE_SEED", time.time_ns() % 1_000_000))
-EFFORT = int(os.environ.get("HOSTILE_EFFORT", "1"))  # more connections of random bytes
+from tests.server.hostile.conftest import PATIENCE, with_timeouts
+from tests.server.hostile.examples import TOPIC, example, offered
+from tests.support import effort
+from tests.support.kwire import CLOSED, SILENT, Conn, batch, encode, perr, produce
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+
+pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
+
+SEED = effort.seed()
 INT_MAX = 2**31 - 1
 
 
@@ -63,7 +65,7 @@ def test_random_bytes_end_no_one(server):  # B-46
     print(f"seed {SEED}")
     rng = random.Random(SEED)
     witness = Conn(server.bootstrap)
-    for _ in range(300 * EFFORT):
+    for _ in range(300):
         conn = Conn(server.bootstrap)
         conn.raw(rng.randbytes(rng.choice((1, 3, 4, 7, 12, 40, 500, 20000))))
         conn.close()
@@ -73,7 +75,7 @@ def test_random_bytes_end_no_one(server):  # B-46
 def test_random_bodies_are_answered_or_close(server):
     rng = random.Random(SEED + 1)
     for api, version in offered(server.bootstrap):
-        for _ in range(6 * EFFORT):
+        for _ in range(6):
             conn = send(server, api, version, rng.randbytes(rng.choice((1, 5, 30, 200, 3000))))
             if api != "Produce":  # acks 0 is answered by silence
                 outcome(conn)

@@ -13,8 +13,11 @@ import lz4.frame
 import pytest
 import snappy
 import zstandard
-from conftest import MIB, PATIENCE, SLACK, Peak, reads_nothing, settle, sockets, with_timeouts
-from kwire import CLOSED, SILENT, Conn, batch, fetch_body, mktopic, perr, produce, record
+
+from tests.server.hostile.conftest import MIB, PATIENCE, Peak, reads_nothing, settle, slack, sockets, with_timeouts
+from tests.support.kwire import CLOSED, SILENT, Conn, batch, fetch_body, mktopic, perr, produce, record
+
+pytestmark = pytest.mark.repeated("asan", "tsan")
 
 IDLE = READ = WRITE = 1
 HOUR_MS = 3600 * 1000
@@ -108,7 +111,7 @@ def test_clients_that_read_nothing_end_at_the_write_time():  # B-12
             assert conn.alive(PATIENCE) == "open"
             settle(server, before)
         assert time.monotonic() - began > WRITE - 0.1
-        assert peak.grown < 150 * MIB + SLACK, f"{peak.grown / MIB:.0f} MiB for clients that read nothing"
+        assert peak.grown < 150 * MIB + slack(), f"{peak.grown / MIB:.0f} MiB for clients that read nothing"
 
 
 def test_the_connection_cap_closes_the_next_and_frees_places():  # B-20
@@ -168,7 +171,7 @@ def test_over_the_memory_budget_reading_pauses_and_nothing_is_dropped():
         assert not refused, f"{len(refused)} of {len(answers)} were refused: {refused[:3]}"
         assert sorted(answer["base"] for answer in answers) == list(range(50))
         print(f"peak {peak.grown / MIB:.0f} MiB")
-        assert peak.grown < 100 * MIB + SLACK, f"the peak was {peak.grown / MIB:.0f} MiB"
+        assert peak.grown < 100 * MIB + slack(), f"the peak was {peak.grown / MIB:.0f} MiB"
 
 
 BOMBS = {1: lambda data: gzip.compress(data, 1), 2: snappy.compress, 3: lambda data: lz4.frame.compress(data, block_linked=False), 4: zstandard.compress}  # by their numbers in batches

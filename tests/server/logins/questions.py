@@ -1,8 +1,8 @@
 """What a Kafka-protocol server answers about logins and permissions. Every answer is a short text of error codes, so that two servers can be compared."""
 
-from kwire import Conn, batch
-from permissions import PASSWORD
-from server import ROOT_PASSWORD, ROOT_USER
+from tests.support.kwire import Conn, batch
+from tests.support.permissions import PASSWORD
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 # What each user may do with the topic t. dora may also use the groups whose names begin with "dora."
 USERS = {"alice": None, "bob": "write", "carl": "read", "dora": "read"}

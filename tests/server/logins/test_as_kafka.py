@@ -4,10 +4,13 @@ import concurrent.futures
 import pathlib
 
 import pytest
-from kwire import Conn, mktopic, topic_id
-from permissions import Root
-from questions import SASL, TOPICS, USERS, WITHOUT_LOGINS, each, logged_in, permissions, sasl, summary
-from server import ROOT_USER, Server
+
+from tests.server.logins.questions import SASL, TOPICS, USERS, WITHOUT_LOGINS, each, logged_in, permissions, sasl, summary
+from tests.support.kwire import Conn, mktopic, topic_id
+from tests.support.permissions import Root
+from tests.support.server import ROOT_USER, Server
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 HERE = pathlib.Path(__file__).parent
 RECORDING = HERE / "kafka-4.4.0.txt"

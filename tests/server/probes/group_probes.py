@@ -4,10 +4,12 @@ J, SY, HB, L, OC, OF, OD, LG: one JoinGroup, SyncGroup, Heartbeat, LeaveGroup, O
 of a Stable group of its own.
 """
 
-import struct, threading, time
+import struct
+import threading
+import time
 
-from kwire import topic_id
-from probes import DT, P, Setup, Z1
+from tests.server.probes.probes import DT, Z1, P, Setup
+from tests.support.kwire import topic_id
 
 # ================================================================== groups
 S = "groups"

@@ -5,10 +5,15 @@ topics, partitions and resources (except in probes named "order"), how records a
 A probe that gets nothing within 6 s has the value "no answer".
 """
 
-import gzip, json, os, re, struct, sys, threading, time
+import gzip
+import json
+import os
+import re
+import struct
+import threading
+import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "support"))
-from kwire import *
+from tests.support.kwire import *
 
 LIMIT = 6.0
 M = 2**31 - 1

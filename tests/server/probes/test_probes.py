@@ -1,10 +1,11 @@
-"""The comparison of ./run as a test."""
+"""The comparison of compare.py as a test."""
 
-import pathlib
-import subprocess
-import sys
+import pytest
+
+from tests.server.probes import compare
+
+pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 
 def test_answers_differ_from_kafka_only_where_a_rule_says_so():
-    done = subprocess.run([sys.executable, pathlib.Path(__file__).with_name("run")], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert compare.main([]) == 0

@@ -3,8 +3,8 @@
 import struct
 from functools import partial
 
-from kwire import batch, produce
-from probes import B0, P
+from tests.server.probes.probes import B0, P
+from tests.support.kwire import batch, produce
 
 QUORUM = "__cluster_metadata"
 ONE = struct.unpack(">q", struct.pack(">d", 1.0))[0]

@@ -3,7 +3,7 @@
 What it answers is other suites' matter. Here it must live: after each phase it answers a newcomer, its log has no report of a sanitizer and its
 memory is bounded; while all that still goes on SIGTERM ends it with 0, without a leak; and a start on what it left behind works.
 Threads of clients run beside every phase: kcat producers of every codec, kcat consumers, and connections that leave while they wait.
-A run depends on its seed (printed; the argument repeats it) and on timing.
+A run depends on its seed (printed; --seed repeats it) and on timing.
 """
 
 import concurrent.futures
@@ -15,23 +15,20 @@ import re
 import socket
 import struct
 import subprocess
-import sys
 import threading
 import time
-import traceback
 
-sys.dont_write_bytecode = True
-TESTS = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(TESTS, "support"), os.path.join(TESTS, "server", "probes")]
-import probes  # noqa: E402
-from kwire import APIS, CLOSED, COMPRESS, SILENT, Conn, batch, encode, fetch_body, mktopic, perr, pparts, produce  # noqa: E402
-from server import BINARY, Server  # noqa: E402
+from tests import TESTS
+from tests.server.probes import probes
+from tests.support.builds import binary
+from tests.support.kwire import APIS, CLOSED, COMPRESS, SILENT, Conn, batch, encode, fetch_body, mktopic, perr, pparts, produce
 
 SERVED = {"Produce": (3, 13), "Fetch": (4, 18), "ListOffsets": (1, 11), "Metadata": (0, 13), "FindCoordinator": (0, 6), "ApiVersions": (0, 5),
           "CreateTopics": (2, 7), "DeleteTopics": (1, 6), "DeleteRecords": (0, 2), "InitProducerId": (0, 5), "OffsetForLeaderEpoch": (2, 4), "DescribeConfigs": (1, 4),
           "AlterConfigs": (0, 2), "DescribeLogDirs": (1, 5), "CreatePartitions": (0, 3), "IncrementalAlterConfigs": (0, 1), "DescribeCluster": (0, 2), "DescribeTopicPartitions": (0, 0)}
 SETTINGS = {"THREADS": 4, "MAX_CONNECTIONS": 400, "READ_TIMEOUT_SECS": 600, "WRITE_TIMEOUT_SECS": 2, "SHUTDOWN_DRAIN_TIMEOUT_SECS": 5,
             "MEMORY_BUDGET": "64MiB", "MAX_FRAME_SIZE": "8MiB", "SEGMENT_BYTES": "1MiB", "RETENTION_BYTES": "4MiB", "DEFAULT_PARTITIONS": 3, "LOG_LEVEL": "debug"}
+PROBES = [probe for probe in probes.PROBES if probe[0] not in ("groups", "offsets", "tools")]  # other modules add those
 REPORT = re.compile(r"ERROR: AddressSanitizer|runtime error:|LeakSanitizer|WARNING: ThreadSanitizer|Assertion .* failed")
 ERROR = re.compile(r"^\S+ error .*", re.MULTILINE)  # an operator must act: nothing that clients do is a reason
 RSS_BYTES_MAX = {"__asan_init": 400 << 20, "__tsan_init": 800 << 20}  # ever, with a budget of 64 MiB; most is the sanitizers' own memory
@@ -50,11 +47,11 @@ class Trial:
 
     def __init__(self, server, seed):
         self.server, self.random, self.over = server, random.Random(seed), False
-        with open(BINARY, "rb") as file:
+        with open(binary(), "rb") as file:
             content = file.read()
         self.rss_max = max((most for name, most in RSS_BYTES_MAX.items() if name.encode() in content), default=0)
         if not self.rss_max:
-            raise Failure(f"{BINARY} has no sanitizer")
+            raise Failure(f"{binary()} has no sanitizer")
 
     @property
     def bootstrap(self):
@@ -267,7 +264,7 @@ class Crowd:
 
 def all_raw_probes(trial):
     with concurrent.futures.ThreadPoolExecutor(32) as pool:
-        list(pool.map(lambda probe: probes.run_probe(probe, trial.bootstrap), probes.PROBES))
+        list(pool.map(lambda probe: probes.run_probe(probe, trial.bootstrap), PROBES))
 
 
 def connections_that_end_inside_a_request(trial):
@@ -540,22 +537,3 @@ def drive(server, seed):
         raise Failure("the records can't be read after a restart")
     end_by_signal(server, "SIGTERM after a restart")
     print(f"{time.monotonic() - began:5.1f} s  restarted, read, ended: passed")
-
-
-def main(argument):
-    seed = int(argument) if argument else int.from_bytes(os.urandom(4), "big")
-    print(f"seed {seed}", flush=True)
-    try:
-        with Server(**SETTINGS) as server:
-            drive(server, seed)
-    except Exception as error:  # noqa: BLE001  (whatever it is, the seed must be known)
-        summary, *details = str(error).split("\n")
-        if not isinstance(error, Failure):
-            traceback.print_exc()
-        print("\n".join([*details, f"sanitized: failed with seed {seed}: {summary or repr(error)}"]), file=sys.stderr)
-        return 1
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))

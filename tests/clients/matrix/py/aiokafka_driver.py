@@ -11,7 +11,7 @@ from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
 from aiokafka.coordinator.assignors.range import RangePartitionAssignor
 from aiokafka.errors import OffsetOutOfRangeError
 from base import Driver, Failure, security
-from records import Record
+from tests.support.records import Record
 
 logging.basicConfig(level=logging.CRITICAL)
 

@@ -4,9 +4,7 @@ import os
 import ssl
 import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from records import from_line, pack, to_line, unpack  # noqa: E402
-
+from tests.support.records import from_line, pack, to_line, unpack
 
 # For logins and TLS, by librdkafka's names.
 SECURITY = dict(line.split("=", 1) for line in os.environ.get("CLIENT_SECURITY", "").splitlines())

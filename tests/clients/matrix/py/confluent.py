@@ -6,7 +6,7 @@ import time
 import confluent_kafka as ck
 from base import SECURITY, Driver, Failure
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ConfigSource, NewPartitions, NewTopic, OffsetSpec
-from records import Record
+from tests.support.records import Record
 
 SECONDS = 60
 FATAL = (ck.KafkaError.FENCED_INSTANCE_ID, 111)

@@ -8,7 +8,7 @@ import kafka
 from base import Driver, Failure, security
 from kafka.admin import NewPartitions, NewTopic
 from kafka.coordinator.assignors.range import RangePartitionAssignor
-from records import Record
+from tests.support.records import Record
 
 logging.basicConfig(level=logging.CRITICAL, format="%(asctime)s %(name)s %(message)s")
 logging.getLogger("kafka.coordinator").setLevel(logging.INFO)  # what a member did, where one goes wrong

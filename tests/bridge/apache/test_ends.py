@@ -1,0 +1,56 @@
+"""The end of a partition, as a gateway that has not written to it sees it in front of Apache's three nodes."""
+
+import re
+
+import pytest
+
+from tests.bridge.apache import nodes
+from tests.bridge.apache.traffic import until
+from tests.support.asks import LATEST
+from tests.support.gateways import Gateways
+from tests.support.kwire import batch, list_offset, mktopic, perr, produce
+from tests.support.ledger import Ledger
+
+pytestmark = pytest.mark.apache
+
+ELECTION_IS_OVER = re.compile(r'plane="metadata".* view=[1-9].* status="normal"')
+
+
+def wait_for_election(iggy, *voters):
+    """Reads the logs, because a login during an election can block Iggy (README.md)."""
+
+    def is_over(node):
+        return ELECTION_IS_OVER.search(re.sub(r"\x1b\[[0-9;]*m", "", iggy.log(node)))
+
+    assert until(lambda: all(map(is_over, voters)), 120)
+
+
+def served(request):
+    """The answer for one partition, once it has no error."""
+    part = until(lambda: (one := request())["err"] == 0 and one, 120)
+    assert part, request()
+    return part
+
+
+def test_after_a_failover_another_gateway_knows_the_end_of_a_new_topic(tmp_path):
+    """The primary of a new partition is then not the leader of the metadata, and a gateway that has not
+    written to the partition has not met its primary."""
+    with Gateways("apache-cluster", 2, str(tmp_path)) as gateways:
+        iggy, ledger = gateways.server, Ledger()
+        iggy.stop(0)
+        wait_for_election(iggy, 1, 2)
+        iggy.start(0)
+        wait_for_election(iggy, 0)
+        assert until(lambda: set(nodes.leaders(iggy).values()) in ({1}, {2}), 120), nodes.leaders(iggy)
+        gateways.settle()
+
+        with gateways.connect(1) as writer, gateways.connect(2) as asker:
+            assert mktopic(writer, "new") == 0
+            for number in range(20):
+                data = batch([(None, b"%d" % number)])
+                offset = served(lambda data=data: perr(produce(writer, [("new", 0, data)])))["base"]
+                ledger.acknowledge(0, offset, number)
+
+                question = ledger.question()
+                question.answer_end("gateway 2", 0, served(lambda: list_offset(asker, "new", 0, LATEST))["off"])
+        assert not ledger.verdict()

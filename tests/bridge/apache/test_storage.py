@@ -1,0 +1,256 @@
+"""How Apache's server keeps records, where our own Iggy listener differs: it acknowledges from memory,
+begins at offset 0 after a purge, deletes only whole segments, and shares a size limit among partitions."""
+
+import contextlib
+import time
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Consumer
+
+from tests.support.apache import APACHE_NODES
+from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, try_commit, write
+from tests.support.bridge import Bridge
+from tests.support.kwire import Conn, batch, fetch_all, list_offset, mktopic, perr, produce
+from tests.support.metrics import metrics
+from tests.support.sdk import Client, eventually
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+
+pytestmark = pytest.mark.apache
+
+SECONDS = 90
+MIB = 1 << 20
+SMALL_SEGMENTS = {"segment.bytes": str(MIB)}
+COORDINATOR_LOAD_IN_PROGRESS, INVALID_TOPIC, INVALID_REPLICATION_FACTOR = 14, 17, 38
+SETTINGS = {"HTTP_ADDR": "127.0.0.1:0", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
+
+
+@pytest.fixture(scope="module", params=APACHE_NODES)
+def bridge(request, tmp_path_factory):
+    folder = str(tmp_path_factory.mktemp(request.param))
+    with Bridge(request.param, folder, server_settings={"cleaner": "1 s"}, **SETTINGS) as running:
+        yield running
+
+
+def connect(bridge):
+    return Conn(bridge.bootstrap, timeout=SECONDS)
+
+
+def numbered(label, count):
+    return [f"{label} {number}".encode() for number in range(count)]
+
+
+def warnings(bridge, text):
+    return [line for line in bridge.gateway.log().splitlines() if " warn " in line and text in line]
+
+
+# ---- a node that is killed ----
+
+
+def test_a_single_node_without_persisted_topics_gets_a_warning(bridge):
+    assert len(warnings(bridge, "TOPIC_DURABILITY")) == (len(bridge.server.nodes) == 1)
+
+
+def test_persisted_records_commits_and_the_cluster_id_outlive_a_kill(tmp_path):
+    with Bridge("apache", str(tmp_path), TOPIC_DURABILITY="persisted") as bridge:
+        assert not warnings(bridge, "TOPIC_DURABILITY")
+        conn, values = connect(bridge), numbered("kept", 20)
+        known_id = cluster_id(conn)
+        assert mktopic(conn, "kept") == 0
+        for value in values:
+            write(conn, "kept", [value])
+        commit(conn, "g", "kept", 7)
+
+        bridge.server.kill()
+        bridge.gateway.kill()
+        bridge.server.start()
+        bridge.gateway.start()
+
+        conn = connect(bridge)
+        assert [record.val for record in fetch_all(conn, "kept")] == values
+        assert commits(conn, "g") == {("kept", 0): 7}
+        assert cluster_id(conn) == known_id
+
+
+def test_the_cluster_id_outlives_a_kill_with_default_settings(tmp_path):
+    with Bridge("apache", str(tmp_path)) as bridge:
+        known_id = cluster_id(connect(bridge))
+        bridge.server.kill()
+        bridge.gateway.kill()
+        bridge.server.start()
+        bridge.gateway.start()
+        assert cluster_id(connect(bridge)) == known_id
+
+
+# ---- a commit beyond the end ----
+
+
+def group_starts_again(bridge, topic):
+    """The group has committed 500, and the partition has lost its records. The group reads all new ones."""
+    conn, values, found = connect(bridge), numbered("new", 100), []
+    assert write(conn, topic, values) == 0
+    settings = {"bootstrap.servers": bridge.bootstrap, "group.id": topic, "auto.offset.reset": "earliest"}
+
+    with contextlib.closing(Consumer(settings)) as consumer:
+
+        def has_all():
+            found.extend(message.value() for message in consumer.consume(100, 0.5))
+            return len(found) >= len(values)
+
+        consumer.subscribe([topic])
+        eventually("the group reads the new records", has_all, SECONDS)
+
+    assert found == values
+    assert warnings(bridge, f'topic="{topic}" partition=0'), bridge.gateway.log()
+    assert metrics(bridge.gateway)["fetches_beyond_end_total"][("topic", topic), ("partition", "0")] > 0
+
+
+def test_a_group_starts_again_after_a_purge(bridge):
+    conn = connect(bridge)
+    assert mktopic(conn, "purged") == 0
+    write(conn, "purged", numbered("old", 500))
+    commit(conn, "purged", "purged", 500)
+
+    with contextlib.closing(Client("python-0.11", bridge.server.iggy_address)) as iggy:
+        iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
+        topic = {"stream": "kafka", "topic": "purged"}
+        iggy.purge_topic(**topic)
+        eventually("the purge", lambda: not iggy.poll(**topic, partition=0, consumer="c", how="first", count=1))
+
+    group_starts_again(bridge, "purged")
+
+
+def test_a_group_starts_again_after_a_kill_has_lost_records(tmp_path):
+    with Bridge("apache", str(tmp_path), **SETTINGS) as bridge:
+        conn = connect(bridge)
+        assert mktopic(conn, "lost") == 0
+        write(conn, "lost", numbered("old", 500))
+        bridge.server.kill()
+        bridge.server.start()
+
+        def committed():  # until the gateway has connected again, it asks the client to try again
+            error = try_commit(conn, "lost", "lost", 500)["err"]
+            assert error in (0, COORDINATOR_LOAD_IN_PROGRESS)
+            return error == 0
+
+        eventually("the commit", committed, SECONDS)
+        group_starts_again(bridge, "lost")
+
+
+# ---- copies ----
+
+
+def test_a_topic_can_have_as_many_copies_as_there_are_nodes(bridge):
+    def create(name, factor, in_sync):
+        configs = [{"name": "min.insync.replicas", "value": str(in_sync)}]
+        topic = {"name": name, "n": 1, "rf": factor, "configs": configs}
+        return conn.rq("CreateTopics", 5, {"topics": [topic]})["topics"][0]["err"]
+
+    conn, nodes = connect(bridge), len(bridge.server.nodes)
+    assert create("too-many", nodes + 1, 1) == INVALID_REPLICATION_FACTOR
+    assert create("copies", nodes, nodes // 2 + 1) == 0
+    assert write(conn, "copies", [b"v"]) == 0
+
+
+# ---- retention ----
+
+
+def fill(conn, topic, settings, count=24):
+    """A new topic with records of 256 KiB, four in a segment."""
+    assert mktopic(conn, topic, 1, SMALL_SEGMENTS | settings) == 0
+    for _ in range(count):
+        write(conn, topic, [bytes(MIB // 4)])
+
+
+def wait_for_deletion(conn, topic):
+    """Of all segments but the last. While Iggy deletes, the answer may be an error that clients retry."""
+    eventually(f"{topic} expires", lambda: list_offset(conn, topic, 0, EARLIEST)["off"] >= 20, SECONDS)
+
+
+def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
+    conn = connect(bridge)
+    fill(conn, "expiring", {"retention.ms": "3000"})
+    assert setting(conn, "expiring", "segment.bytes") == str(MIB)
+
+    wait_for_deletion(conn, "expiring")
+    assert offset_at(conn, "expiring", LATEST) == 24
+    assert write(conn, "expiring", [b"next"]) == 24
+
+
+def test_more_partitions_delete_no_record(bridge):
+    """Iggy keeps about 64 MiB of a partition whatever the limit is, so the topic needs more."""
+    conn, limit = connect(bridge), str(200 * MIB)
+    fill(conn, "growing", {"retention.bytes": limit}, 400)
+    answer = conn.rq("CreatePartitions", 1, {"topics": [{"name": "growing", "count": 8}], "timeout": 30000})
+    assert answer["topics"][0]["err"] == 0, answer
+
+    # Each topic that expires shows a run of Iggy's cleaner, so one whole run lies between the two.
+    for witness in ("witness-1", "witness-2"):
+        fill(conn, witness, {"retention.ms": "1000"})
+        wait_for_deletion(conn, witness)
+
+    assert [record.off for record in fetch_all(conn, "growing", t=SECONDS)] == list(range(400))
+    assert setting(conn, "growing", "retention.bytes") == limit
+
+
+# ---- times ----
+
+
+@pytest.mark.parametrize("ahead_ms", [2000, 3_600_000, 0, -2000, -3_600_000])
+def test_a_search_by_time_uses_the_producer_s_clock(bridge, ahead_ms):
+    conn, topic, times = connect(bridge), f"clock{ahead_ms}", []
+    assert mktopic(conn, topic) == 0
+    for _ in range(30):
+        times.append(time.time_ns() // 1_000_000 + ahead_ms)
+        write(conn, topic, [b"v"], ts=times[-1])
+        time.sleep(0.1)  # Iggy's own times must spread over more than the smaller differences
+
+    assert [offset_at(conn, topic, time_ms) for time_ms in times] == list(range(30))
+    assert offset_at(conn, topic, times[-1] + 1) == -1
+
+
+# ---- the topic with the commits ----
+
+
+def test_clients_can_neither_write_nor_delete_the_topic_of_commits(bridge):
+    conn, name = connect(bridge), "__kafka_offsets"
+    assert mktopic(conn, "read") == 0
+    commit(conn, "readers", "read", 0)
+
+    (topic,) = conn.rq("Metadata", 12, {"topics": [{"name": name}]})["topics"]
+    assert (topic["err"], topic["internal"]) == (0, True)
+    assert perr(produce(conn, [(name, 0, batch())]))["err"] == INVALID_TOPIC
+    assert conn.rq("DeleteTopics", 3, {"names": [name]})["topics"][0]["err"] == INVALID_TOPIC
+
+    assert bridge.gateway.stop() == 0
+    bridge.gateway.start()
+    assert commits(connect(bridge), "readers") == {("read", 0): 0}
+
+
+# ---- a copy in the wrong order ----
+
+
+def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path):
+    """A node that catches up can leave such a file. Here each node has two other batches swapped."""
+    values = [b"ordered %02d" % number for number in range(20)]
+
+    def copies():
+        files = Path(tmp_path).glob("server/data-*/streams/**/*.log")
+        return [file for file in files if values[-1] in file.read_bytes()]
+
+    with Bridge("apache-cluster", str(tmp_path), TOPIC_DURABILITY="persisted") as bridge:
+        conn = connect(bridge)
+        assert mktopic(conn, "t", 1) == 0
+        for value in values:
+            write(conn, "t", [value])
+        eventually("three copies", lambda: len(copies()) == 3, SECONDS)
+
+        for number, file in enumerate(copies()):
+            size = file.stat().st_size // len(values)
+            with file.open("r+b") as log:
+                start = log.seek((2 + 6 * number) * size)
+                first, between, last = (log.read(size) for _ in range(3))
+                log.seek(start)
+                log.write(last + between + first)
+
+        assert [record.val for record in fetch_all(conn, "t")] == values

@@ -1,0 +1,69 @@
+"""Three gateways under random faults. README.md lists the faults and the checks."""
+
+import re
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from tests import ROOT
+from tests.bridge.cluster.faults.log_audit import PARTITION_BYTES_MAX
+from tests.bridge.cluster.faults.ordeal import ordeal
+from tests.support import effort
+
+BALLAST = 150_000  # bytes per second: a slot is trimmed after 8 minutes
+
+
+def endure(kind, folder, seconds):
+    """A run of ten minutes also lasts until one slot has got more than it may hold, which proves that it is trimmed."""
+    bytes_min = PARTITION_BYTES_MAX if seconds >= 600 else 0
+    end = time.monotonic() + seconds
+    with ordeal(kind, folder, effort.seed(), BALLAST) as run:
+        while time.monotonic() < end or max(slot.bytes for slot in run.audit.slots) <= bytes_min:
+            run.depose()
+            for _ in range(4):
+                run.round()
+        run.restart_all()
+
+
+def test_each_fault_of_a_gateway_once(tmp_path):
+    with ordeal("cluster", tmp_path, effort.seed(1)) as run:
+        run.depose()
+        while run.untried():
+            run.round()
+
+
+@pytest.mark.long(20)
+def test_many_faults(tmp_path, seconds):
+    endure("cluster", tmp_path, seconds)
+
+
+@pytest.mark.apache
+def test_twenty_minutes_on_apaches_nodes(tmp_path, pytestconfig):
+    endure("apache-cluster", tmp_path, 60 * (pytestconfig.option.minutes or 20))
+
+
+def build_without(folder, file, function):
+    """The program of a copy of the sources in which the function always returns true."""
+    shutil.copytree(ROOT, folder, ignore=lambda at, _: {"build", ".git"} if Path(at) == ROOT else ())
+    source = folder / file
+    changed, count = re.subn(rf"bool {function}\([^)]*\) {{", r"\g<0> return true;", source.read_text())
+    assert count == 1, f"{file} does not define {function}"
+    source.write_text(changed)
+
+    subprocess.run([folder / "tools/build", "release", "iggy-gateway-kafka"], check=True)
+    return str(folder / "build/release/iggy-gateway-kafka")
+
+
+@pytest.mark.release("mutants")
+def test_the_checks_fail_without_fencing(tmp_path, monkeypatch):
+    monkeypatch.setenv("IGGY_KAFKA_BIN", build_without(tmp_path / "copy", "src/cluster/fold.c", "follows_head"))
+
+    with pytest.raises(AssertionError, match="a deposed gateway's|commit went back") as failure:
+        with ordeal("cluster", tmp_path, effort.seed(1)) as run:
+            for _ in range(5):
+                run.depose()
+    assert run.counts["late_commit"]
+    print(failure.value)

@@ -1,0 +1,104 @@
+"""Stock producers that get errors and repeat their batches. Node 1 is the primary of partitions 0 and 3."""
+
+import contextlib
+import logging
+import subprocess
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from tests import TESTS
+from tests.bridge.standin.rig import Rig
+from tests.clients.matrix.report import eventually
+
+pytestmark = pytest.mark.build("asan")
+
+BACKLOG = 900  # records without a result
+JAVA_TOOL = f"{TESTS}/peers/kafka-tool.sh"
+
+
+def stored(rig, partition):
+    end = rig.offset(partition)["off"]
+    with contextlib.closing(Consumer(rig.client | {"group.id": "g", "enable.auto.commit": False})) as consumer:
+        consumer.assign([TopicPartition("t", partition, 0)])
+        return [message.value() for message in consumer.consume(end, 60)] if end else []
+
+
+def test_the_java_producer_continues_after_iggy_has_forgotten_it(cluster, rig):
+    def count():
+        return sum(rig.offset(partition)["off"] for partition in range(6))
+
+    command = [JAVA_TOOL, "org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", rig.bootstrap]
+    command += ["--topic", "t", "--reader-property", "parse.key=true", "--request-timeout-ms", "30000"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, text=True) as java:
+        print("key\tbefore", file=java.stdin, flush=True)
+        eventually("the first record", count)
+        cluster.forget_producers()
+        print("key\tafter", file=java.stdin)
+
+    assert cluster.counters().refusals[94] == 1
+    assert [value for partition in range(6) for value in stored(rig, partition)] == [b"before", b"after"]
+
+
+class Stream(logging.Handler):
+    """librdkafka with numbers for three partitions. Its log tells how many batches have failed."""
+
+    def __init__(self, settings):
+        super().__init__()
+        self.failed, self.sent, self.results = 0, 0, []
+        log = logging.Logger("librdkafka")
+        log.addHandler(self)
+        self.producer = Producer(settings | {"debug": "msg", "log_level": 7, "logger": log})
+
+    def emit(self, record):
+        self.failed += "encountered error" in record.getMessage()
+
+    def on_delivery(self, error, message):
+        self.results.append((error, message.partition(), message.offset(), message.value()))
+
+    def send_until(self, what, condition):
+        def step():
+            while self.sent - len(self.results) < BACKLOG:
+                self.producer.produce("t", b"%d" % self.sent, partition=self.sent % 3, on_delivery=self.on_delivery)
+                self.sent += 1
+            self.producer.poll(0)
+            return condition()
+
+        eventually(what, step)
+
+
+@pytest.mark.parametrize(("idempotent", "in_flight"), [(False, 16), (False, 1), (True, 16)])
+def test_librdkafka_keeps_its_order_when_batches_fail_before_others(cluster, tmp_path, idempotent, in_flight):
+    with Rig(cluster, tmp_path, MAX_IN_FLIGHT=in_flight) as rig:
+        rig.create("t", 3)
+        check_order(cluster, rig, idempotent)
+
+
+def check_order(cluster, rig, idempotent):
+    stream = Stream(rig.client | {"enable.idempotence": idempotent, "batch.num.messages": 20})
+
+    def send_until_a_failure():
+        before = stream.failed
+        stream.send_until("a failed batch", lambda: stream.failed > before)
+
+    def recover():
+        goal = stream.sent + BACKLOG
+        stream.send_until("deliveries", lambda: len(stream.results) >= goal)
+        assert stream.producer.flush(120) == 0
+
+    recover()
+    cluster.fault("message.send", 61)  # NotConnected: one write fails, and the next would be stored
+    send_until_a_failure()
+    recover()
+
+    cluster.stop(1, failover=False)
+    send_until_a_failure()
+    cluster.stop(1)
+    recover()
+
+    logs = [stored(rig, partition) for partition in range(3)]
+    for partition, values in enumerate(logs):
+        first_copies = values if idempotent else list(dict.fromkeys(values))
+        assert first_copies == [b"%d" % n for n in range(partition, stream.sent, 3)]
+    assert all(not error and logs[p][offset] == value for error, p, offset, value in stream.results)
+    assert cluster.counters().overlaps == 0

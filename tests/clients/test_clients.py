@@ -1,0 +1,56 @@
+"""All clients see what was recorded on Apache Kafka (matrix/), and their own test suites pass (suites/).
+
+On the bridge, ./test --all leaves out how members share partitions: the same code does that on every
+backend, and groups/ tries it on the bridge too."""
+
+import subprocess
+import sys
+
+import pytest
+
+CURRENT = pytest.mark.needs("java", "node", "go", "rust", "c")
+OLD = pytest.mark.needs("java", "old_confluent", "old_python")
+
+pytestmark = pytest.mark.slow
+
+
+def run(module, *arguments):
+    return subprocess.call([sys.executable, "-m", f"tests.clients.{module}", *arguments])
+
+
+@CURRENT
+@pytest.mark.parametrize(
+    "server",
+    [
+        *("embedded", "bridge-0.11", "gateways-cluster"),
+        *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.12.2")),
+        *(pytest.param(one, marks=[pytest.mark.apache, pytest.mark.alone]) for one in ("bridge-apache", "bridge-apache-cluster")),
+    ],
+)
+def test_clients(server):
+    assert run("matrix.compare", "--on", server) == 0
+
+
+@CURRENT
+@pytest.mark.release
+@pytest.mark.parametrize("server", ["bridge-0.11", "bridge-0.12", "bridge-cluster", "gateways-cluster"])
+def test_every_scenario(server):
+    assert run("matrix.compare", "--on", server, "--all") == 0
+
+
+@OLD
+@pytest.mark.parametrize(
+    "server",
+    [
+        "embedded",
+        *(pytest.param(one, marks=pytest.mark.release) for one in ("kafka", "bridge-0.11", "bridge-0.12", "gateways-cluster")),
+    ],
+)
+def test_old(server):
+    assert run("matrix.compare", "--on", server, "--old", "--all") == 0
+
+
+@pytest.mark.needs("suites", "kafka")
+@pytest.mark.parametrize("suite", ["kgo", "librdkafka", "librdkafka-admin"])
+def test_suite(suite):
+    assert run("suites.run", suite) == 0

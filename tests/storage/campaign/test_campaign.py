@@ -1,0 +1,50 @@
+"""The campaign finds nothing in the server, and it does find a server that breaks its promise."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from tests import TESTS
+from tests.support.builds import binary
+
+SEEDS = "1-24"
+
+
+def campaign(*options):
+    """(exit status, output)"""
+    command = [sys.executable, "-m", "tests.storage.campaign.campaign", *map(str, options)]
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    print(done.stdout)
+    return done.returncode, done.stdout
+
+
+def finds_nothing(*options):
+    status, output = campaign(*options)
+    assert status == 0, [line for line in output.splitlines() if line.startswith("FINDING")] or output[-500:]
+
+
+def test_fixed_seeds_find_nothing():
+    finds_nothing("--seeds", SEEDS)
+
+
+def test_a_server_that_does_not_sync_records_is_found(tmp_path):
+    program = tmp_path / "server"
+    program.write_text(f"#!/bin/sh\nIGGY_KAFKA_FSYNC=never exec '{binary()}'\n")
+    program.chmod(0o755)
+
+    status, output = campaign("--seeds", SEEDS, "--faults", "power", "--program", program)
+    assert status == 1 and re.search("FINDING.*(is lost|are lost|never stored)", output), output[-500:]
+
+
+@pytest.mark.long(20)
+def test_random_seeds_find_nothing(seconds):
+    finds_nothing("--seconds", seconds, "--all")
+
+
+@pytest.mark.long(4)
+@pytest.mark.parametrize("volume", ["ext4", "xfs"])
+def test_random_seeds_find_nothing_on_a_real_file_system(volume, seconds):
+    subprocess.run([f"{TESTS}/../tools/setup", "file-systems"], check=False)
+    finds_nothing("--seconds", seconds, "--all", "--volume", volume)

@@ -1,0 +1,81 @@
+"""A disk whose syncs do not return delays only the requests that need a sync."""
+
+import os
+import subprocess
+
+import pytest
+
+from tests import TESTS
+from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.support.kwire import Conn, batch, fetch, mktopic, pparts, produce
+from tests.support.server import Server, ready
+
+THREADS = 16  # for records, and as many for syncs, when THREADS=1
+SYNCED, REQUESTS = 4 * THREADS, 5
+VALUE = b"v" * 1_500_000  # an event loop reads at most 1 MiB at once, so a thread of the work pool reads this
+
+
+@pytest.fixture
+def held(tmp_path, monkeypatch):
+    """While this file exists, syncs do not return. It has a byte for each of them."""
+    library, path = tmp_path / "held_syncs.so", tmp_path / "held"
+    source = os.path.join(TESTS, "support", "held_syncs.c")
+    subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-o", library, source], check=True)
+    monkeypatch.setenv("LD_PRELOAD", str(library))  # for the server, which is the only program that this test starts
+    monkeypatch.setenv("HELD_SYNCS", str(path))
+    yield path
+    path.unlink(missing_ok=True)
+
+
+def answered(answer):
+    assert isinstance(answer, dict), answer
+    return answer
+
+
+def write_and_read(conn, offset):
+    """A record with acks=1, and a Fetch of it."""
+    (part,) = pparts(answered(produce(conn, [("plain", 0, batch([(None, VALUE)]))], acks=1))).values()
+    assert (part["err"], part["base"]) == (0, offset)
+    (part,) = pparts(answered(fetch(conn, [("plain", 0, offset)]))).values()
+    assert len(part["rec"]) > len(VALUE)
+
+
+def test_slow_syncs_and_catalog_changes_delay_no_other_producer_or_consumer(held, tmp_path):
+    with Server(str(tmp_path), THREADS=1) as server:
+        conn = Conn(server.bootstrap, timeout=PATIENCE_S)
+        mktopic(conn, "plain", cfg={"max.message.bytes": "2000000"})
+        mktopic(conn, "synced", SYNCED)
+        write_and_read(conn, 0)
+
+        held.touch()
+        waiting = [Conn(server.bootstrap, timeout=PATIENCE_S) for _ in range(2 * SYNCED)]
+        for _ in range(REQUESTS):  # the first sync of a partition blocks its next batches
+            for number, other in enumerate(waiting[:SYNCED]):
+                part = {"p": number, "rec": batch([(None, b"synced")])}
+                other.send("Produce", 7, {"acks": -1, "timeout": 20000, "topics": [{"name": "synced", "parts": [part]}]})
+        for other in waiting[SYNCED:]:
+            setting = {"name": "retention.ms", "value": "100000000"}
+            other.send("AlterConfigs", 0, {"res": [{"type": 2, "name": "synced", "configs": [setting]}]})
+        wait_until(lambda: held.stat().st_size >= THREADS, "fewer syncs than threads began")
+
+        write_and_read(conn, 1)
+
+        held.unlink()
+        for other in waiting:
+            while other.pend:
+                answered(other.recv())
+
+
+def test_a_server_that_shuts_down_is_not_ready(held, tmp_path):
+    with Server(str(tmp_path), HTTP_ADDR="127.0.0.1:0") as server:
+        address = server.http_address
+        conn = Conn(server.bootstrap, timeout=PATIENCE_S)
+        mktopic(conn, "synced")
+        held.touch()
+        part = {"p": 0, "rec": batch([(None, b"synced")])}
+        conn.send("Produce", 7, {"acks": -1, "timeout": 20000, "topics": [{"name": "synced", "parts": [part]}]})
+        wait_until(lambda: held.stat().st_size >= 1, "no sync began")
+        server.process.terminate()
+        wait_until(lambda: ready(address) == (503, "not ready: the server is shutting down"), "it is still ready")
+        held.unlink()
+        assert server.process.wait(PATIENCE_S) == 0

@@ -1,0 +1,63 @@
+"""A start does not depend on the size of the log: after a kill -9 the server reads only the end of each partition."""
+
+import re
+
+import pytest
+
+from tests.storage.durability.load import PATIENCE_S, create, fetch
+from tests.support.kwire import Conn, batch
+from tests.support.server import Server
+
+MIB = 1 << 20
+LOG_BYTES = 256 * MIB
+VALUE_BYTES = 1_000_000
+TAIL_BYTES = 18 * MIB  # of a partition: the index is written every 16 MiB (src/store/partition.c)
+REST_BYTES = 4 * MIB  # program, libraries and catalog
+IN_FLIGHT = 8
+
+
+def fill(bootstrap, topic, partitions):
+    """acks=1, about 1 MB a batch, several requests in flight. Returns partition -> end offset."""
+    data = batch([(None, b"x" * VALUE_BYTES)])
+    conn = Conn(bootstrap, timeout=PATIENCE_S)
+    ends = [0] * partitions
+
+    def note():
+        part = conn.recv()["topics"][0]["parts"][0]
+        assert part["err"] == 0 and part["base"] == ends[part["p"]], part
+        ends[part["p"]] += 1
+
+    count = LOG_BYTES // len(data) + 1
+    for number in range(count):
+        part = {"p": number % partitions, "rec": data}
+        conn.send("Produce", 7, {"acks": 1, "timeout": PATIENCE_S * 1000, "topics": [{"name": topic, "parts": [part]}]})
+        if number >= IN_FLIGHT:
+            note()
+    for _ in range(IN_FLIGHT):
+        note()
+    conn.close()
+    assert sum(ends) == count
+    return ends
+
+
+def bytes_read(server):
+    """From files and sockets, since it was started."""
+    with open(f"/proc/{server.pid}/io", encoding="ascii") as file:
+        return int(re.search(r"rchar: (\d+)", file.read())[1])
+
+
+@pytest.mark.parametrize("partitions", [1, 4])
+def test_a_start_after_kill_9_reads_only_the_end_of_each_partition(partitions):
+    with Server() as server:
+        create(server.bootstrap, "big", partitions)
+        ends = fill(server.bootstrap, "big", partitions)
+        server.kill()
+        server.start(seconds=PATIENCE_S)
+        read = bytes_read(server)
+        assert read < partitions * TAIL_BYTES + REST_BYTES, f"{read / MIB:.0f} MiB of {LOG_BYTES / MIB:.0f} MiB were read"
+
+        conn = Conn(server.bootstrap, timeout=PATIENCE_S)
+        for partition, end in enumerate(ends):
+            first, last = fetch(conn, "big", partition, 0), fetch(conn, "big", partition, end - 1)
+            assert (first["err"], last["err"], last["hw"]) == (0, 0, end)
+            assert first["rec"] and last["rec"]

@@ -1,0 +1,48 @@
+"""record folder|backup|release NAME PROGRAM: keeps what PROGRAM stores, or accepts and serves (README.md)."""
+
+import json
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from tests.storage.promises import folder, surface
+
+
+def without_owner(member):
+    member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""
+    return member
+
+
+def keep_sample(name, program, scratch, token):
+    with tarfile.open(folder.SAMPLES / f"{name}.tar.xz", "w:xz") as archive:
+        for end in folder.ENDS:
+            archive.add(scratch / end, end, filter=without_owner)
+
+    with folder.server_on(scratch / "stopped", program) as server:
+        sample = {"token": token, "seen": folder.observe(server, token)}
+    (folder.SAMPLES / f"{name}.json").write_text(json.dumps(sample, indent=1, sort_keys=True) + "\n")
+
+
+def record_folder(name, program, scratch):
+    keep_sample(name, program, scratch, folder.store(scratch, program))
+
+
+def record_backup(name, program, scratch):
+    token = folder.store(scratch, program)
+    keep_sample(name, program, folder.back_up(scratch, program), token)
+
+
+def record_release(name, program, scratch):
+    accepted = surface.Settings(program, scratch).accepted()
+    served = surface.folded(surface.facts(program, scratch))
+    (surface.RELEASES / f"{name}.json").write_text(json.dumps(accepted, indent=1) + "\n")
+    (surface.RELEASES / f"{name}.served").write_text("\n".join(served) + "\n")
+
+
+if __name__ == "__main__":
+    kinds = {"folder": record_folder, "backup": record_backup, "release": record_release}
+    if len(sys.argv) != 4 or sys.argv[1] not in kinds:
+        sys.exit(__doc__)
+    with tempfile.TemporaryDirectory() as temporary:
+        kinds[sys.argv[1]](sys.argv[2], str(Path(sys.argv[3]).resolve()), Path(temporary))

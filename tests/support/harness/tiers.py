@@ -1,0 +1,72 @@
+"""The tiers in which a test runs, on which build, and under which name. pytest.ini explains the markers."""
+
+import itertools
+import re
+from typing import NamedTuple
+
+TIERS = ("quick", "main", "all", "release", "long", "apache")
+PYTHON_ONLY = ("quick", "main")
+ON_REQUEST = ("release", "long", "apache")  # ./test --all leaves these out
+UNNAMED_FOLDERS = ("bridge", "operations", "storage")  # the names in their subfolders begin with the subfolder
+
+
+class Run(NamedTuple):
+    tier: str
+    build: str | None  # None: the test starts no server
+    part: str | None = None  # of --release
+
+
+def _path(item):
+    return item.nodeid.partition("::")[0].removesuffix(".py").split("/")
+
+
+def _release_runs(item, builds, part=None):
+    """A part has one build, because the fixtures of a file can keep a server for all its tests."""
+    return [Run("release", one, one if one in ("asan", "tsan") else part or _path(item)[0]) for one in builds]
+
+
+def runs(item):
+    """Never empty, so no test can be left out by mistake."""
+    marker = item.get_closest_marker
+    build = marker("build").args[0] if marker("build") else "release"
+
+    if apache := marker("apache"):
+        return [Run("apache", apache.kwargs.get("build", "release"))]
+    if release := marker("release"):
+        return _release_runs(item, release.kwargs.get("builds") or [build and "release"], *release.args)
+    if long := marker("long"):
+        return [Run(tier, build) for tier in (("all", "long") if "short" in long.kwargs else ("long",))]
+
+    earlier = PYTHON_ONLY if marker("quick") else ("main",) if marker("main") else ()
+    repeats = _release_runs(item, marker("repeated").args) if marker("repeated") else []
+    return [*(Run(tier, build and "asan") for tier in earlier), Run("all", build), *repeats]
+
+
+def name(item, run):
+    """Such as unit.wire, clients.tls.reload.a-new-certificate, or asan.apache.bridge.topics.a-claim.apache."""
+    path = _path(item)
+    if path[0] in UNNAMED_FOLDERS and len(path) > 2:
+        del path[0]
+
+    function, _, parameters = item.name.removesuffix("]").partition("[")
+    prefixes = [run.build != "release" and run.build, run.tier in ON_REQUEST and run.tier]
+    words = [word.removeprefix("test_") for word in [*prefixes, *path, function, parameters] if word]
+    return ".".join(word for word, _ in itertools.groupby(words)).replace("_", "-")
+
+
+def tier_of(pattern):
+    """Where ./test looks for a name that comes without an option for the tier."""
+    found = re.match(rf"\^?(?:[at]san\W+)?({'|'.join(ON_REQUEST)})\b", pattern)
+    return found[1] if found else "all"
+
+
+def matches(item, run, pattern):
+    """Searches the name and the path. Outside square brackets, - and _ match any separator."""
+    loose = re.sub(r"(\[.*?\]|\\.)|[-_]", lambda found: found[1] or ".", pattern)
+    return any(re.search(loose, text) for text in (name(item, run), f"tests/{item.nodeid}"))
+
+
+def selected(item, tier, part=None, patterns=()):
+    """The runs of a test that belong to this selection."""
+    found = [run for run in runs(item) if run.tier == tier and part in (None, run.part)]
+    return [run for run in found if not patterns or any(matches(item, run, one) for one in patterns)]

@@ -1,0 +1,76 @@
+"""The unit tests beside the C code, on each build. CMakeLists.txt defines them for ctest."""
+
+import os
+import re
+import subprocess
+
+import pytest
+
+from tests import ROOT
+from tests.support.builds import BUILDS, THREADED, built
+from tests.support.peers import need_packages
+
+FOLDERS = re.findall(r"^ *module\(([\w/]+)", (ROOT / "CMakeLists.txt").read_text(), re.M)
+MODULES = [folder.replace("/", "_") for folder in FOLDERS if any((ROOT / "src" / folder).rglob("*_test.c"))]
+
+# module: the name of its simulator's test, and the number of histories
+HISTORIES = {
+    "coordinator": ("random_histories", {"GROUP_HISTORIES": "50000"}),
+    "cluster": ("random_histories", {"CLUSTER_HISTORIES": "10000"}),
+    "backend_iggy": ("table_histories", {"TABLE_HISTORIES": "200"}),
+}
+
+pytestmark = pytest.mark.build(None)
+
+
+@pytest.fixture(autouse=True)
+def full_quarantine(monkeypatch):
+    """The address sanitizer's default finds more than the small one that servers get."""
+    monkeypatch.delenv("ASAN_OPTIONS")
+
+
+def ctest(folder, module):
+    options = ["--output-on-failure", "--no-tests=error", "-R", rf"^unit\.{module}$"]
+    return subprocess.call(["ctest", "--test-dir", folder, *options])
+
+
+@pytest.mark.quick
+@pytest.mark.slow
+@pytest.mark.build("asan")
+@pytest.mark.parametrize("module", MODULES)
+def test_unit(module):
+    assert ctest(built("dev"), module) == 0
+
+
+@pytest.mark.quick
+@pytest.mark.build("asan")
+def test_ctest_has_no_other_module():
+    defined = re.findall(r"add_test\(\W*unit\.(\w+)", (built("dev") / "CTestTestfile.cmake").read_text())
+    assert sorted(defined) == sorted(MODULES)
+
+
+@pytest.mark.slow
+@pytest.mark.build("tsan")
+@pytest.mark.parametrize("module", THREADED)
+def test_tsan(module):
+    only = ["beside"] if module == "store" else []  # the word in the names of its few tests that start threads
+    assert subprocess.call([built(*BUILDS["tsan"]) / f"{module}_tests", *only]) == 0
+
+
+@pytest.mark.release("clang")
+@pytest.mark.parametrize("module", MODULES)
+def test_clang(module):
+    assert subprocess.call([built("clang", f"{module}_tests") / f"{module}_tests"]) == 0
+
+
+@pytest.mark.release("histories")
+@pytest.mark.parametrize("module", HISTORIES)
+def test_histories(module):
+    name, count = HISTORIES[module]
+    assert subprocess.call([built("dev") / f"{module}_tests", name], env=os.environ | count) == 0
+
+
+@pytest.mark.release("arm64")
+def test_arm64():
+    need_packages("arm64")
+    assert ctest(built("arm64"), ".*") == 0
