@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "backend/iggy/cluster/cluster_log.h"
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 #include "base/mem.h"
 
 struct server_check {

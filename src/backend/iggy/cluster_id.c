@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "backend/iggy/meta_topic.h"
-#include "backend/iggy/sends.h"
+#include "backend/iggy/core/sends.h"
+#include "backend/iggy/metadata/meta_topic.h"
 #include "base/logging.h"
 #include "base/random.h"
 #include "base/utf8.h"

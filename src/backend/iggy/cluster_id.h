@@ -5,7 +5,7 @@
 #ifndef BACKEND_IGGY_CLUSTER_ID_H
 #define BACKEND_IGGY_CLUSTER_ID_H
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 #include "iggy_client/blocking.h"
 
 #define CLUSTER_ID_BYTES_MAX 255

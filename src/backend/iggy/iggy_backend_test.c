@@ -1,5 +1,5 @@
+#include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/testing/bridge_rig_test.h"
-#include "backend/iggy/topics/topic_metadata.h"
 #include "base/clock.h"
 #include "iggy/errors.h"
 #include "net/loop.h"

@@ -8,7 +8,7 @@
 
 #include "backend/iggy/cluster/log_topic.h"
 #include "backend/iggy/cluster_id.h"
-#include "backend/iggy/meta_topic.h"
+#include "backend/iggy/metadata/meta_topic.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "base/clock.h"
 #include "base/le.h"

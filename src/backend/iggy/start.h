@@ -1,7 +1,7 @@
 #ifndef BACKEND_IGGY_START_H
 #define BACKEND_IGGY_START_H
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 
 /*
  * Connect to the Iggy server before any client can connect (A-34): log in, create the default stream if it does not exist, check that the topic map

@@ -7,7 +7,7 @@
 #define BACKEND_IGGY_CLUSTER_LOG_H
 
 #include "backend/coordination.h"
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 #include "cluster/cluster.h"
 
 /* The first byte of a key is its kind. This kind holds the members of a group; the hooks own all others. */

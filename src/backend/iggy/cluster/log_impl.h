@@ -12,8 +12,8 @@
 
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/cluster/log_topic.h"
-#include "backend/iggy/polls.h"
-#include "backend/iggy/sends.h"
+#include "backend/iggy/core/polls.h"
+#include "backend/iggy/core/sends.h"
 #include "base/logging.h"
 
 /* Values of log_slot.here_until_ms that are no times. */

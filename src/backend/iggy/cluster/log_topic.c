@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "backend/iggy/polls.h"
+#include "backend/iggy/core/polls.h"
 #include "base/logging.h"
 #include "cluster/cluster.h"
 

@@ -2,7 +2,7 @@
 #ifndef BACKEND_IGGY_LOG_TOPIC_H
 #define BACKEND_IGGY_LOG_TOPIC_H
 
-#include "backend/iggy/meta_topic.h"
+#include "backend/iggy/metadata/meta_topic.h"
 
 #define LOG_TOPIC        "cluster_log"
 #define LOG_REASON_BYTES 512

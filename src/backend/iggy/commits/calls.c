@@ -8,7 +8,7 @@
 
 #include "backend/iggy/commits/commits_impl.h"
 #include "backend/iggy/groups/group_offsets.h"
-#include "backend/iggy/topics/parts_lookup.h"
+#include "backend/iggy/metadata/parts_lookup.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/logging.h"

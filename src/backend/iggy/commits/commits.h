@@ -14,7 +14,7 @@
 #ifndef BACKEND_IGGY_COMMITS_H
 #define BACKEND_IGGY_COMMITS_H
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 
 /* Sets the hooks of the log, so call it before the loops run. ST_NO_MEMORY. */
 enum status commits_new(struct cluster_log *log, struct commits **out) MUST_USE;

@@ -4,7 +4,7 @@
 
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/entries.h"
-#include "backend/iggy/topics/listing.h"
+#include "backend/iggy/metadata/listing.h"
 
 /* ---- reading. Texts are valid until the caller returns to the loop ---- */
 

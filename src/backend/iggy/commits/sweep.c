@@ -10,7 +10,7 @@
  * UNSEEN_KEEP_MS. It must have been missing for GONE_MS, unless a commit finds no room in the slot.
  */
 #include "backend/iggy/commits/commits_impl.h"
-#include "backend/iggy/topics/parts_lookup.h"
+#include "backend/iggy/metadata/parts_lookup.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"

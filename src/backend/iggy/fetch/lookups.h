@@ -5,8 +5,8 @@
 #ifndef BACKEND_IGGY_FETCH_LOOKUPS_H
 #define BACKEND_IGGY_FETCH_LOOKUPS_H
 
-#include "backend/iggy/topics/listing.h"
-#include "backend/iggy/topics/topic_metadata.h"
+#include "backend/iggy/metadata/listing.h"
+#include "backend/iggy/metadata/topic_metadata.h"
 
 /*
  * in   name, id, use, newer_than_ms and deadline_ms of `topic`

@@ -5,8 +5,8 @@
  * serve a later round or the client's next Fetch.
  */
 #include "backend/coordination.h"
-#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
+#include "backend/iggy/pages/fetch_loop.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"

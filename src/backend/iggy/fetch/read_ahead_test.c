@@ -1,6 +1,6 @@
-#include "backend/iggy/fetch/page_cache.h"
 #include "backend/iggy/fetch/reader_test.h"
-#include "backend/iggy/topics/topic_metadata.h"
+#include "backend/iggy/metadata/topic_metadata.h"
+#include "backend/iggy/pages/page_cache.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
 

@@ -1,6 +1,6 @@
 #include "backend/iggy/fetch/reader_test.h"
 
-#include "backend/iggy/fetch/page_request.h"
+#include "backend/iggy/pages/page_request.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "iggy/errors.h"

@@ -12,7 +12,7 @@
 #define BACKEND_IGGY_READS_H
 
 #include "backend/iggy/fetch/lookups.h"
-#include "backend/iggy/fetch/page_request.h"
+#include "backend/iggy/pages/page_request.h"
 
 struct watch;
 

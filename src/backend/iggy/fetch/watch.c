@@ -14,8 +14,8 @@
  */
 #include <sys/param.h>
 
-#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
+#include "backend/iggy/pages/fetch_loop.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"

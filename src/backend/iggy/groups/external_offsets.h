@@ -11,7 +11,7 @@
 #define BACKEND_IGGY_EXTERNAL_OFFSETS_H
 
 #include "backend/backend.h"
-#include "backend/iggy/topics/topic_metadata.h"
+#include "backend/iggy/metadata/topic_metadata.h"
 
 #define EXTERNAL_GROUP_PREFIX "kafka.cg." /* D12-1: before the name of the Kafka group */
 

@@ -6,7 +6,7 @@
 #ifndef BACKEND_IGGY_GROUP_OFFSETS_H
 #define BACKEND_IGGY_GROUP_OFFSETS_H
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 
 void iggy_commit_op(struct backend *b, struct backend_commit *c);
 void iggy_committed_op(struct backend *b, struct backend_committed *c);

@@ -2,7 +2,7 @@
 #ifndef BACKEND_IGGY_GROUP_SCAN_H
 #define BACKEND_IGGY_GROUP_SCAN_H
 
-#include "backend/iggy/topics/listing.h"
+#include "backend/iggy/metadata/listing.h"
 #include "base/sorted.h"
 
 #define SCAN_CALLS_MAX 32

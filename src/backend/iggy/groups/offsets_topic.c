@@ -9,7 +9,7 @@
 
 #include "backend/iggy/groups/group_offsets.h"
 #include "backend/iggy/groups/offsets_kind.h"
-#include "backend/iggy/topics/parts_lookup.h"
+#include "backend/iggy/metadata/parts_lookup.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"

@@ -9,8 +9,8 @@
 #define BACKEND_IGGY_OFFSETS_TOPIC_H
 
 #include "backend/iggy/groups/offsets_table.h"
+#include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/topic_log/topic_log.h"
-#include "backend/iggy/topics/listing.h"
 
 /*
  * Stores the offsets of a commit in the topic, and completes the call. Commits of a loop keep their order.

@@ -6,7 +6,7 @@
 #ifndef BACKEND_IGGY_PRODUCER_IDS_H
 #define BACKEND_IGGY_PRODUCER_IDS_H
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 
 /* Uses this session for new ids. Any thread. */
 void producer_ids_use(struct producer_ids *ids, uint64_t session);

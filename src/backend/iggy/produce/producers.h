@@ -6,7 +6,7 @@
 #ifndef BACKEND_IGGY_PRODUCERS_H
 #define BACKEND_IGGY_PRODUCERS_H
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 #include "backend/iggy/produce/record_gaps.h"
 #include "backend/sequence_gaps.h"
 

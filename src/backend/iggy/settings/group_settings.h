@@ -7,7 +7,7 @@
 #ifndef BACKEND_IGGY_GROUP_SETTINGS_H
 #define BACKEND_IGGY_GROUP_SETTINGS_H
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 
 #define GROUP_ENTRIES 1024
 

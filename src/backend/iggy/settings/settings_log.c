@@ -8,7 +8,7 @@
 
 #include <unistd.h>
 
-#include "backend/iggy/meta_topic.h"
+#include "backend/iggy/metadata/meta_topic.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"

@@ -7,9 +7,9 @@
 #ifndef BACKEND_IGGY_SETTINGS_LOG_H
 #define BACKEND_IGGY_SETTINGS_LOG_H
 
+#include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_table.h"
 #include "backend/iggy/topic_log/topic_log.h"
-#include "backend/iggy/topics/topic_metadata.h"
 
 #define SETTINGS_TOPIC "topic_settings"
 

@@ -4,7 +4,7 @@
 
 #include <semaphore.h>
 
-#include "backend/iggy/iggy_impl.h"
+#include "backend/iggy/core/iggy_impl.h"
 #include "backend/iggy/testing/fake_server_test.h"
 #include "wire/records.h"
 

@@ -5,7 +5,7 @@
  */
 #include "backend/iggy/topic_log/topic_log_impl.h"
 
-#include "backend/iggy/meta_topic.h"
+#include "backend/iggy/metadata/meta_topic.h"
 #include "iggy/errors.h"
 
 #define SEND_HEAD_BYTES  2048 /* header and target of a send, at most */

@@ -13,8 +13,8 @@
 #ifndef BACKEND_IGGY_TOPIC_LOG_H
 #define BACKEND_IGGY_TOPIC_LOG_H
 
+#include "backend/iggy/metadata/waiters.h"
 #include "backend/iggy/topic_log/replay.h"
-#include "backend/iggy/topics/waiters.h"
 
 struct topic_log;
 

@@ -4,10 +4,10 @@
 
 #include <pthread.h>
 
-#include "backend/iggy/polls.h"
-#include "backend/iggy/sends.h"
+#include "backend/iggy/core/polls.h"
+#include "backend/iggy/core/sends.h"
+#include "backend/iggy/metadata/topic_create.h"
 #include "backend/iggy/topic_log/topic_log.h"
-#include "backend/iggy/topics/topic_create.h"
 #include "net/loop.h"
 
 enum round_pass {

@@ -4,8 +4,8 @@
  *   create_check -> create_begin -> topic_create_start -> create_on_created -> [create_store] -> create_end
  *                                -> with validate_only: look up -> create_on_validated
  */
+#include "backend/iggy/metadata/topic_create.h"
 #include "backend/iggy/topics/topic_changes.h"
-#include "backend/iggy/topics/topic_create.h"
 #include "base/logging.h"
 
 struct creation {

@@ -5,10 +5,10 @@
  */
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/commits.h"
-#include "backend/iggy/fetch/ends.h"
+#include "backend/iggy/metadata/ends.h"
+#include "backend/iggy/metadata/listing.h"
+#include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_log.h"
-#include "backend/iggy/topics/listing.h"
-#include "backend/iggy/topics/topic_metadata.h"
 #include "net/loop.h"
 
 #define LOOKUPS_MAX 16 /* at a time, so that other requests do not wait for all of them */

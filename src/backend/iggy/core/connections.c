@@ -1,0 +1,90 @@
+/* The loops of a bridge, and requests. All other files of the bridge build on these functions. */
+#include "backend/iggy/core/iggy_impl.h"
+#include "base/logging.h"
+#include "base/mem.h"
+#include "iggy/errors.h"
+#include "net/loop.h"
+
+/* ---- loops ---- */
+
+struct bridge_loop *bridge_here(struct bridge *b) {
+    struct loop *loop = loop_current();
+    for (int i = 0; i < b->settings.loops_count; i++)
+        if (b->per_loop[i].loop == loop)
+            return &b->per_loop[i];
+    assert(false); /* backends are called on their loops only */
+    return NULL;
+}
+
+struct cross_loop_call {
+    struct op op;
+    struct bridge_loop *loop;
+    bridge_loop_fn *fn;
+    int32_t partition;
+    int32_t name_len;
+    char name[];
+};
+
+static void cross_loop_run(struct op *op) {
+    struct cross_loop_call *call = container_of(op, struct cross_loop_call, op);
+    call->fn(call->loop, (struct str){call->name, call->name_len}, call->partition);
+    mem_free(call);
+}
+
+void bridge_run_on(struct bridge_loop *l, bridge_loop_fn *fn, struct str name, int32_t partition) {
+    if (l->loop == loop_current()) {
+        fn(l, name, partition);
+        return;
+    }
+    struct cross_loop_call *call = mem_take_zeroed(1, sizeof *call + (size_t)name.len);
+    if (!call)
+        return;
+    call->loop = l;
+    call->fn = fn;
+    call->partition = partition;
+    call->name_len = name.len;
+    memcpy(call->name, name.ptr, (size_t)name.len);
+    op_init(&call->op, l->loop, cross_loop_run);
+    loop_post(&call->op);
+}
+
+/* ---- requests ---- */
+
+void bridge_call(struct bridge_loop *l, struct iggy_request *r, uint32_t code, const void *body,
+                 op_fn *done) {
+    op_init(&r->op, l->loop, done);
+    iggy_router_call(l->router, r, code, body);
+}
+
+void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t deadline_ms, uint32_t code,
+                         const void *body, op_fn *done) {
+    iggy_request_release(r);
+    *r = (struct iggy_request){.deadline_ms = deadline_ms};
+    bridge_call(l, r, code, body, done);
+}
+
+static enum status status_of_answer(const struct iggy_request *r, enum iggy_call_kind call) {
+    enum status st = iggy_status_of(r->code, call);
+    if (st == ST_REFUSED || st == ST_IO)
+        log_line_limited(LOG_WARN, "iggy", "the Iggy server refused a request",
+                         LTEXT("command", r->command ? r->command->name : "?"), LINT("code", r->code),
+                         LTEXT("error", iggy_error_name(r->code)));
+    return st;
+}
+
+enum status bridge_status(const struct iggy_request *r, enum iggy_call_kind call) {
+    bool changes = call == IGGY_CALL_SEND || call == IGGY_CALL_ADMIN;
+    switch (r->op.status) {
+    case ST_OK:
+        return status_of_answer(r, call);
+    case ST_TIMED_OUT:
+        return changes ? ST_TIMED_OUT : ST_UNAVAILABLE;
+    case ST_CANCELED:
+        return r->may_have_landed && changes ? ST_TIMED_OUT : ST_UNAVAILABLE;
+    case ST_INVALID:
+    case ST_UNSUPPORTED:
+        return ST_REFUSED;
+    default:
+        return r->op.status;
+    }
+}

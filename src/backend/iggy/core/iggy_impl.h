@@ -1,0 +1,157 @@
+/*
+ * The state that all folders of the bridge share. Each event loop has its own connections and caches, which
+ * only that loop uses. A folder calls only folders that are listed below it:
+ *
+ *   testing/      a fake server for the unit tests
+ *   backend/iggy  start, stop, health, and the table of the backend's calls
+ *   topics/       calls that create, delete, grow, configure and describe topics
+ *   produce/      Produce
+ *   commits/      committed offsets in the cluster log (CLUSTER=on)
+ *   fetch/        Fetch and ListOffsets
+ *   groups/       committed offsets in Iggy's groups, or in a topic
+ *   settings/     Kafka's settings of topics and groups, in a log of their own
+ *   pages/        the page cache, and the reads that consumers share
+ *   topic_log/    a table in an Iggy topic, for the offsets and the settings
+ *   cluster/      the log of groups and gateways (CLUSTER=on)
+ *   metadata/     cached topics, listings, lookups, and the ends of partitions
+ *   core/         loops, requests, polls and sends
+ */
+#ifndef BACKEND_IGGY_IGGY_IMPL_H
+#define BACKEND_IGGY_IGGY_IMPL_H
+
+#include <stdatomic.h>
+
+#include "backend/iggy/iggy_backend.h"
+#include "iggy_client/router.h"
+#include "mapping/error_map.h"
+#include "net/loop_call.h"
+#include "net/timer.h"
+#include "net/work.h"
+
+#define CALL_MS           ((int64_t)15000) /* one request to the server, including the time to connect (F-1) */
+#define METADATA_FRESH_MS ((int64_t)100)   /* cached metadata may be this old (D2-50) */
+
+struct bridge_loop;
+struct cluster_log;
+struct commits;
+struct ends;
+struct feed;
+struct fetch_loop;
+struct group_renewal;
+struct listings;
+struct external_offsets;
+struct offsets_topic;
+struct page_cache;
+struct producers;
+struct seen_producers;
+struct metadata_cache;
+struct settings_log;
+struct turns;
+
+/* producer_ids.h */
+struct producer_ids {
+    _Atomic uint64_t next;                  /* the next id; 0: there is no session */
+    _Atomic(struct bridge_loop *) renewing; /* the loop that logs in; NULL: none does */
+    struct iggy_request login;              /* of that loop; it owns its writer */
+};
+
+struct bridge {
+    struct backend base;
+    struct backend_ops ops;
+    struct iggy_backend_settings settings; /* texts owned */
+    struct uuid cluster;                   /* what topic ids are derived from */
+    uint32_t version;                      /* at the start */
+    struct producer_ids producer_ids;
+    struct seen_producers *seen_producers;    /* owned; produce/seen_producers.h */
+    struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
+    /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
+    struct budget *answers;
+    struct ends *ends;                   /* owned; metadata/ends.h */
+    struct page_cache *pages;            /* owned; pages/page_cache.h */
+    struct cluster_log *log;             /* owned; cluster/cluster_log.h. NULL without CLUSTER=on */
+    struct commits *commits;             /* owned; commits/commits.h. NULL without CLUSTER=on */
+    struct settings_log *settings_log;   /* owned; settings/settings_log.h */
+    struct turns *turns;                 /* owned; topics/turns.h */
+    struct group_renewal *group_renewal; /* owned; settings/group_settings.h */
+    struct offsets_topic *offsets_topic; /* owned; groups/offsets_topic.h */
+    struct bridge_loop *per_loop;        /* owned; settings.loops_count of them */
+    struct loop_call closed;             /* ended by each loop that has closed its connections */
+};
+
+struct bridge_metrics {
+    struct iggy_client_metrics clients;
+    struct counter produce_sessions; /* connections for one producer each, now */
+    struct counter sends_in_doubt;
+};
+
+struct bridge_loop {
+    struct bridge *bridge;
+    struct loop *loop;
+    struct bridge_metrics metrics; /* summed by usage.c */
+    struct iggy_router *router;
+    struct producers *producers;               /* producers.h: the connections that send (G-1) */
+    struct metadata_cache *metadata;           /* topic_metadata.h */
+    struct fetch_loop *fetch;                  /* fetch_loop.h */
+    struct listings *listings;                 /* listing.h: lists of all topics */
+    struct feed *feed;                         /* feed.h: whether topics have changed */
+    struct external_offsets *external_offsets; /* external_offsets.h */
+    struct link topic_commits;                 /* groups/offsets_topic.c: in the order of the calls */
+    bool stopping;                             /* no connection is made any more */
+    struct op stop_op, router_stopped, reads_stopped;
+};
+
+static inline struct bridge *bridge_of(struct backend *b) {
+    return container_of(b, struct bridge, base);
+}
+
+/* ---- connections.c ---- */
+
+struct bridge_loop *bridge_here(struct bridge *b); /* the current loop's */
+
+/* Call fn on l: at once if that is the current loop, otherwise soon. Without memory fn is not called on another loop. */
+typedef void bridge_loop_fn(struct bridge_loop *l, struct str name, int32_t partition);
+void bridge_run_on(struct bridge_loop *l, bridge_loop_fn *fn, struct str name, int32_t partition);
+
+/* iggy_router_call, after r was zeroed and its deadline_ms and options were set. */
+void bridge_call(struct bridge_loop *l, struct iggy_request *r, uint32_t code, const void *body, op_fn *done);
+
+/* The same without options. r is zeroed or has ended; its answer is released. */
+void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t deadline_ms, uint32_t code,
+                         const void *body, op_fn *done);
+
+/*
+ * The result of a request that has ended: its op.status, or the status for its code (mapping/error_map.h). Without an answer: ST_TIMED_OUT for a
+ * send or a change that may have been made, otherwise ST_UNAVAILABLE. Logs unknown codes, at most once a second.
+ */
+enum status bridge_status(const struct iggy_request *r, enum iggy_call_kind call);
+
+/* ---- watch.c ---- */
+
+/*
+ * Records were appended through this gateway: wake the clients that wait for them, on every loop (D2-41).
+ * Call it on a loop, before they are acknowledged. base: the offset of the first one; -1: unknown.
+ */
+struct topic_metadata;
+void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
+                     const struct iggy_request *send, int64_t base, int64_t count);
+
+/* ---- the functions of the backend (backend/backend.h) ---- */
+
+void iggy_topics_op(struct backend *b, struct backend_topics *t);
+void iggy_create_op(struct backend *b, struct backend_create *c);
+void iggy_delete_op(struct backend *b, struct backend_delete *d);
+void iggy_grow_op(struct backend *b, struct backend_grow *g);
+void iggy_configure_op(struct backend *b, struct backend_configure *c);
+enum status iggy_defaults_op(struct backend *b, struct arena *a, struct setting_list *out) MUST_USE;
+enum status iggy_assignment_op(struct backend *b, const struct uuid *id, struct arena *a,
+                               struct str *out) MUST_USE;
+void iggy_append_op(struct backend *b, struct backend_append *a);
+void iggy_read_op(struct backend *b, struct backend_read *r);
+void iggy_read_release_op(struct backend *b, struct backend_read *r);
+void iggy_watch_op(struct backend *b, struct backend_watch *w);
+void iggy_offsets_op(struct backend *b, struct backend_offsets *o);
+void iggy_producers_op(struct backend *b, struct backend_producers *call);
+void iggy_check_op(struct backend *b, struct backend_check *c);
+void iggy_usage_op(struct backend *b, struct backend_usage *u);
+void iggy_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
+#endif

@@ -1,0 +1,195 @@
+#include "backend/iggy/core/polls.h"
+
+#include "net/loop.h"
+
+#define COUNT_DIVISOR     16
+#define DECODED_BYTES_MAX 4096
+
+static void poll_on_answer(struct op *op);
+
+static void poll_send(struct poll_request *p) {
+    struct iggy_request *r = &p->request;
+    iggy_request_release(r);
+    *r = (struct iggy_request){.context = r->context,
+                               .writer = r->writer,
+                               .deadline_ms = r->deadline_ms,
+                               .for_offsets = r->for_offsets,
+                               .copy = p->surveyed > 0                 ? p->surveyed
+                                       : p->repeats == 0               ? p->copy
+                                       : p->repeats <= p->copies_count ? p->repeats
+                                                                       : 0,
+                               .once = p->body.count > POLL_SAFE_MESSAGES};
+    bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);
+}
+
+/* Repeats 1 to copies_count ask one node each. A last one asks any node, and its answer counts. */
+static bool poll_needs_repeat(const struct poll_request *p) {
+    if (p->copies_count == 1 || p->repeats > p->copies_count || p->wants_end ||
+        p->body.strategy.kind != IGGY_FROM_OFFSET || p->request.op.status == ST_CANCELED)
+        return false;
+
+    struct message_page page;
+    struct page_head head;
+    if (poll_result(p, &page) || !page_head(&page, &head))
+        return p->repeats > 0;
+    return (uint64_t)head.offset > p->body.strategy.value;
+}
+
+/* Takes one node's answer. Returns whether another request follows: to the next node, or to the best one. */
+static bool survey_continues(struct poll_request *p) {
+    struct message_page page;
+    const bool has_page = poll_result(p, &page) == ST_OK;
+    p->has_all_copies &= has_page;
+    if (has_page && page_end(&page) >= p->best_end) {
+        p->best_end = page_end(&page);
+        p->best_copy = p->surveyed;
+    }
+
+    if (p->request.op.status == ST_CANCELED)
+        return false;
+    if (p->surveyed++ < p->copies_count)
+        return true;
+
+    p->surveyed = 0;
+    p->copy = p->best_copy;
+    return p->best_copy != p->copies_count;
+}
+
+static void poll_on_answer(struct op *op) {
+    struct poll_request *p = container_of(op, struct poll_request, request.op);
+    if (p->surveyed > 0 && survey_continues(p)) {
+        poll_send(p);
+        return;
+    }
+
+    if (p->repeats == 0 && p->request.version < IGGY_0_12_0)
+        p->copies_count = iggy_cluster_nodes_count(p->loop->bridge->settings.cluster);
+
+    if (poll_needs_repeat(p)) {
+        p->repeats++;
+        poll_send(p);
+    } else {
+        p->done(op);
+    }
+}
+
+int32_t poll_copies_count(const struct bridge_loop *l) {
+    struct iggy_cluster *cluster = l->bridge->settings.cluster;
+    return iggy_cluster_version(cluster) < IGGY_0_12_0 ? iggy_cluster_nodes_count(cluster) : 1;
+}
+
+void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,
+                   uint32_t partition, const struct iggy_partition_context *context, op_fn *done) {
+    p->loop = l;
+    p->done = done;
+    p->copies_count = 1;
+    p->repeats = 0;
+    p->surveyed = 0;
+    if (p->wants_end) {
+        p->copies_count = poll_copies_count(l);
+        p->surveyed = p->copies_count > 1;
+        p->has_all_copies = true;
+        p->copy = p->best_copy = 0;
+        p->best_end = 0;
+    }
+    p->request.context = context ? *context : (struct iggy_partition_context){0};
+
+    p->body.consumer = (struct iggy_consumer){.kind = IGGY_CONSUMER, .id = iggy_by_name(STR(POLL_CONSUMER))};
+    p->body.stream = iggy_by_name(place->stream);
+    p->body.topic = iggy_by_name(place->topic);
+    p->body.partition = (struct iggy_maybe_partition){.present = true, .id = partition};
+    poll_send(p);
+}
+
+bool poll_reduce(struct poll_request *p) {
+    const struct iggy_request *r = &p->request;
+    bool too_large = r->once && r->op.status == ST_TIMED_OUT && r->may_have_landed &&
+                     loop_now_ms(r->op.loop) < r->deadline_ms;
+    if (too_large)
+        p->body.count /= COUNT_DIVISOR; /* once: it was more than POLL_SAFE_MESSAGES */
+    return too_large;
+}
+
+enum status poll_result(const struct poll_request *p, struct message_page *page_out) {
+    struct iggy_poll_messages_res res;
+    struct arena arena;
+    enum status st = bridge_status(&p->request, IGGY_CALL_READ);
+    if (st)
+        return st;
+    arena_init(&arena, NULL, 0, DECODED_BYTES_MAX);
+    st = iggy_request_decode(&p->request, &arena, &res);
+    arena_release(&arena);
+    if (!st && res.partition_id != p->body.partition.id)
+        st = ST_REFUSED;
+    if (!st)
+        *page_out =
+            (struct message_page){res.batches, res.messages_count, res.current_offset, p->request.began_us};
+    if (!st && p->copies_count > 1)
+        page_cut_at_hole(page_out);
+    return st;
+}
+
+enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out) {
+    while (iggy_messages_next(&i->messages, out)) {
+        enum status st = i->left.len > 0 ? iggy_batch_read(i->left, true, &i->batch) : ST_NOT_FOUND;
+        if (st)
+            return st;
+        iggy_messages_init(&i->messages, &i->batch);
+        i->left = (struct bytes){i->left.ptr + i->batch.size_bytes, i->left.len - i->batch.size_bytes};
+    }
+    *offset_out = i->batch.base_offset + out->offset_delta;
+    return ST_OK;
+}
+
+void page_cut_at_hole(struct message_page *page) {
+    uint64_t next = 0;
+    uint32_t count = 0;
+    for (struct bytes left = page->messages; left.len > 0;) {
+        struct page_iter i = {.left = left};
+        struct iggy_message m;
+        uint64_t offset;
+        if (page_next(&i, &m, &offset))
+            return; /* the reader of the page reports the damage */
+
+        if (count > 0 && offset != next) {
+            page->messages.len -= left.len;
+            page->count = count;
+            return;
+        }
+        next = offset + i.batch.messages_count;
+        count += i.batch.messages_count;
+        left = i.left;
+    }
+}
+
+bool page_head(const struct message_page *page, struct page_head *out) {
+    struct page_iter i = {.left = page->messages};
+    struct iggy_message m;
+    uint64_t offset;
+    if (page_next(&i, &m, &offset) || i.left.len + i.batch.size_bytes < page->messages.len ||
+        offset >= INT64_MAX)
+        return false;
+
+    *out = (struct page_head){(int64_t)offset, i.batch.base_timestamp_us};
+    return true;
+}
+
+int64_t page_next_offset(const struct message_page *page) {
+    struct page_iter i = {.left = page->messages};
+    struct iggy_batch b;
+    while (i.left.len > 0 && !iggy_batch_read(i.left, true, &b) && b.size_bytes < i.left.len)
+        i.left = (struct bytes){i.left.ptr + b.size_bytes, i.left.len - b.size_bytes};
+
+    /* Iggy has gaps only between batches. */
+    struct iggy_message m;
+    uint64_t offset;
+    if (page_next(&i, &m, &offset) || offset >= (uint64_t)INT64_MAX - i.batch.messages_count)
+        return -1;
+    return (int64_t)(offset + i.batch.messages_count);
+}
+
+int64_t page_end(const struct message_page *page) {
+    if (page->last_offset == 0 && page->count == 0)
+        return 0;
+    return page->last_offset < INT64_MAX ? (int64_t)page->last_offset + 1 : INT64_MAX;
+}

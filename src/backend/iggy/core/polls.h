@@ -1,0 +1,88 @@
+/* PollMessages requests: a page of messages of one partition. Everything runs on the loop of the request. */
+#ifndef BACKEND_IGGY_POLLS_H
+#define BACKEND_IGGY_POLLS_H
+
+#include "backend/iggy/core/iggy_impl.h"
+#include "iggy/batch.h"
+#include "mapping/topic_map.h"
+
+#define POLL_CONSUMER      "iggy-gateway-kafka" /* the consumer that polls name; it stores no offsets */
+#define POLL_SAFE_MESSAGES 16                   /* this many messages always fit into one response */
+
+struct message_page {
+    struct bytes messages; /* Iggy batches, in the frame of the response */
+    uint32_t count;
+    uint64_t last_offset; /* of the partition, not of the page; 0 also if the partition is empty */
+    int64_t asked_us;     /* monotonic; the page is not older */
+};
+
+/*
+ * A node of Iggy 0.9 that catches up can store batches in a wrong order, so that its answers skip offsets.
+ * In a cluster with protocol 0.11, a page is therefore cut at the first skipped offset. If the requested offset
+ * is skipped, the poll asks the other nodes; if no node has it, the poll returns the later messages.
+ *
+ * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.writer
+ */
+struct poll_request {
+    struct iggy_request request;
+    struct iggy_poll_messages_req body;
+    int32_t copy; /* in: the node to ask first, as request.copy */
+
+    /* in: where any copy may answer, ask each node that is up, and return the answer with the highest end. */
+    bool wants_end;
+    bool has_all_copies; /* out, with wants_end: no node was left out, so no copy has a higher end */
+
+    struct bridge_loop *loop; /* the rest is private */
+    op_fn *done;
+    int32_t copies_count; /* nodes that can answer the poll */
+    int32_t repeats;
+    int32_t surveyed; /* with wants_end: the node that is being asked; 0: none */
+    int32_t best_copy;
+    int64_t best_end;
+};
+
+/* The nodes that answer polls from their own copy of a partition; 1 if only its primary does. */
+int32_t poll_copies_count(const struct bridge_loop *l);
+
+/*
+ * Sends the request, also if it was used before. The names are borrowed until done.
+ * context NULL: of the present partition.
+ */
+void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,
+                   uint32_t partition, const struct iggy_partition_context *context, op_fn *done);
+
+/*
+ * A response that is too large breaks the connection. If that may have happened, this function reduces body.count and returns true:
+ * start the request again.
+ */
+bool poll_reduce(struct poll_request *p);
+
+/* The response, as bridge_status. page_out is valid until the request is released. */
+enum status poll_result(const struct poll_request *p, struct message_page *page_out) MUST_USE;
+
+/* Iterates over the messages of a page. in: left; all else zero. */
+struct page_iter {
+    struct bytes left; /* batches */
+    struct iggy_batch batch;
+    struct iggy_messages_iter messages;
+};
+/* ST_NOT_FOUND: there are no more. Any other error: the header of a batch is malformed. After a malformed message, the next batch follows. offset_out: of the message. */
+enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out) MUST_USE;
+
+/* Ends the page before the first batch that does not continue the offsets of the previous one. */
+void page_cut_at_hole(struct message_page *page);
+
+/* The first message of a page. */
+struct page_head {
+    int64_t offset;
+    uint64_t appended_us; /* by the server's clock */
+};
+/* False: the page is empty, or begins with a malformed batch. */
+bool page_head(const struct message_page *page, struct page_head *out) MUST_USE;
+
+/* The offset after the last message of the page; -1: the page is empty. */
+int64_t page_next_offset(const struct message_page *page);
+
+/* The end of the partition, as the page shows it. A page without messages shows 0 also for the end 1. */
+int64_t page_end(const struct message_page *page);
+#endif

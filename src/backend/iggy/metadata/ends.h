@@ -1,0 +1,86 @@
+/*
+ * What this gateway knows about the ends of partitions, and who reads beyond them. All loops share it.
+ *
+ * An answer with a lower end than the known one comes from a late copy, or the partition has lost records.
+ * The known end stays, unless one of these proves a new history:
+ *
+ *   - the topic or the partition was created again
+ *   - a write got an offset that was in use before it was sent
+ *   - a message is younger than one that was read at the same or a later offset
+ *   - a server without other nodes shows the lower end, and it is above 1 (Iggy shows 0 or 1 while it loads)
+ *
+ * Without a proof, the lower end counts when it has lasted. This file has no I/O and no clock. Any thread.
+ * Times are monotonic. Without memory, a partition is only as well known as its metadata tell.
+ */
+#ifndef BACKEND_IGGY_METADATA_ENDS_H
+#define BACKEND_IGGY_METADATA_ENDS_H
+
+#include "backend/iggy/metadata/topic_metadata.h"
+
+#define KNOWN_ENDS_MAX 100000 /* partitions; at the limit, the oldest entry is removed */
+#define BEYOND_END_MAX 50000  /* the same for reads beyond an end */
+#define END_LABELS_MAX 1000   /* partitions that the metric names */
+
+/* How long a lower end must last if a primary shows it, and if any copy may show it. */
+#define END_PRIMARY_US ((int64_t)30 * 1000000)
+#define END_COPY_US    ((int64_t)300 * 1000000)
+
+struct ends;
+
+enum status ends_new(struct ends **out) MUST_USE;
+void ends_free(struct ends *e); /* takes NULL */
+
+struct known_end {
+    int64_t offset;     /* after the last message */
+    int64_t checked_us; /* when a read or a write has last confirmed it; 0: never */
+    int64_t found_us;   /* when it has last risen without a write of this gateway; 0: never */
+    int64_t lowered_us; /* when it has last gone back; 0: never. Answers to earlier requests do not count */
+};
+
+/* The counters of the metadata can raise the end. Here and below, m must have the partition. */
+struct known_end ends_get(struct ends *e, const struct topic_metadata *m, int32_t partition);
+
+enum end_source {
+    END_SILENCE,     /* the primary has no message from `end` on; the true end may be lower */
+    END_COPY,        /* a read from any node */
+    END_PRIMARY,     /* a read from the primary in a cluster */
+    END_ONLY_NODE,   /* a read from a single server */
+    END_WRITE,       /* a write that was stored now */
+    END_MAYBE_REPEAT /* a write that the server may have recognized, and answered with its old offset */
+};
+
+struct end_report {
+    enum end_source source;
+    int64_t asked_us, now_us;
+    int64_t end;          /* 0 also for a read that cannot tell 0 from 1 */
+    int64_t first;        /* the offset of the first message that was read or written */
+    uint64_t appended_us; /* the server's time of that message; 0: unknown, or no message */
+};
+
+/* Takes an answer of the server. Returns the known end. Logs a warning if that goes back. */
+int64_t ends_report(struct ends *e, const struct topic_metadata *m, int32_t partition,
+                    const struct end_report *report);
+
+/* A read that the server has answered. */
+struct end_reader {
+    uintptr_t loop;
+    uint64_t connection;
+    int64_t offset;
+    bool is_ahead; /* the answer shows an end below the offset */
+    bool is_exact; /* no late copy can have answered */
+    bool is_final; /* nor a server that still loads, and the gateway is one of a cluster (D2-26) */
+    int64_t now_us;
+    int64_t wait_us; /* for the log to reach the offset */
+};
+
+/*
+ * ST_OK            the offset is not beyond the known end
+ * ST_UNAVAILABLE   it is, but for less than wait_us, or the partition looks empty (D2-26)
+ * ST_OUT_OF_RANGE  after that, with is_final, or if the offset belongs to an earlier history
+ */
+enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t partition,
+                       const struct end_reader *reader) MUST_USE;
+
+/* Leaves out the topics that the user may not describe; NULL may describe all. */
+void ends_write_metrics(struct ends *e, const struct access_user *user, FILE *to);
+#endif

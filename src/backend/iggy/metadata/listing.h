@@ -1,0 +1,57 @@
+/* Lists of all topics that Kafka clients can see. One list at a time is read for each loop, and serves all callers. On the loop. */
+#ifndef BACKEND_IGGY_LISTING_H
+#define BACKEND_IGGY_LISTING_H
+
+#include "backend/iggy/metadata/topic_facts.h"
+#include "backend/iggy/metadata/waiters.h"
+#include "base/arena.h"
+
+struct listed_topic {
+    struct str name; /* Kafka's */
+    struct topic_facts facts;
+};
+
+/* Never changes. Counted. */
+struct listing {
+    int32_t refs;
+    int64_t requested_ms; /* monotonic; the data is not older */
+    struct arena memory;
+    struct listed_topic *topics; /* owned; in name order */
+    int32_t topics_count, topics_room;
+};
+
+/*
+ * op.status  ST_OK: listing is a counted reference. ST_DENIED, ST_UNAVAILABLE, ST_TIMED_OUT, ST_LOGIN_REFUSED, ST_REFUSED, ST_NO_MEMORY; then it
+ *            is NULL
+ */
+struct listing_lookup {
+    struct waiter;
+    bool with_counts; /* those of messages and bytes must be as recent, too */
+    struct listing *listing;
+};
+void listing_get(struct bridge_loop *l, struct listing_lookup *lookup, op_fn *done);
+
+/* A topic was created, deleted or changed: later callers get a list that is requested after this call. */
+void listings_invalidate(struct listings *ls);
+
+/* NULL: no topic has this name or id. */
+const struct listed_topic *listing_find(const struct listing *list, struct str name);
+const struct listed_topic *listing_find_id(const struct listing *list, const struct uuid *id);
+
+void listing_unref(struct listing *list); /* takes NULL */
+
+/* The position in a list that the server sends in pages. Zeroed: the beginning. */
+struct list_cursor {
+    uint8_t bytes[UINT8_MAX];
+    uint8_t len;
+};
+
+/* Asks for the next page. Borrows c. */
+struct iggy_page list_page(const struct list_cursor *c);
+
+/* Continue after a page whose cursor is next. *more_out: whether there is another page. ST_REFUSED: the cursor leads to the same page again. */
+enum status list_advance(struct list_cursor *c, struct bytes next, bool *more_out) MUST_USE;
+
+enum status listings_new(struct bridge_loop *l, struct listings **out) MUST_USE;
+void listings_free(struct listings *ls); /* takes NULL */
+#endif

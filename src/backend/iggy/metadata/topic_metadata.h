@@ -1,0 +1,84 @@
+/*
+ * Metadata of topics, as the Iggy server's get_topic returns it. Each loop has a cache; all functions must be called on the loop.
+ */
+#ifndef BACKEND_IGGY_TOPIC_METADATA_H
+#define BACKEND_IGGY_TOPIC_METADATA_H
+
+#include "backend/iggy/metadata/topic_facts.h"
+#include "backend/iggy/metadata/waiters.h"
+
+struct partition_metadata {
+    uint64_t messages_count, current_offset, size_bytes;
+    struct iggy_partition_context context; /* 0.12, else zeros */
+};
+
+/* Never changes, apart from the cached rules and what fetch/lookups.c notes; a newer one replaces it in the cache. Counted. */
+struct topic_metadata {
+    int32_t refs;
+    struct str name;          /* Kafka's */
+    struct str stream, topic; /* Iggy's */
+    struct topic_facts facts;
+    uint32_t version;         /* of the server's layouts; 0.12 and newer: partitions have contexts */
+    int64_t requested_ms;     /* monotonic; the data is not older */
+    int64_t first_seen_ms;    /* monotonic; since when the cache has this topic id */
+    struct topic_rules rules; /* with rules_generation: of settings_cached_rules */
+    uint64_t rules_generation;
+    bool is_quiet;          /* the metadata before it have shown the same messages */
+    int64_t listed_ms;      /* monotonic; a listing that was requested then has shown them, too; 0: none */
+    int64_t counted_second; /* in which it was last counted among the quiet topics */
+    uint32_t partitions_count;
+    struct partition_metadata partitions[];
+};
+
+/*
+ * Find a topic by name, or by id if name.len is -1. One request at a time for each topic serves all lookups (D2-50, D2-51).
+ * op.status  ST_OK: metadata is a counted reference. ST_NOT_FOUND, ST_UNKNOWN_ID, ST_DENIED (also if the topic does not exist), ST_UNAVAILABLE,
+ *            ST_TIMED_OUT, ST_LOGIN_REFUSED, ST_CANCELED ...
+ */
+struct topic_lookup {
+    struct waiter;
+    struct str name;
+    struct uuid id;
+    bool any_counts; /* message counts and sizes may be older than newer_than_ms */
+    struct topic_use use;
+    struct topic_metadata *metadata;
+};
+void topic_look_up(struct bridge_loop *l, struct topic_lookup *lookup, op_fn *done);
+
+/*
+ * For how long cached metadata may show which topics and partitions exist. In a cluster, a client changes a
+ * topic through one gateway and uses it at once through another (D2-50).
+ */
+static inline int64_t metadata_age_ms_max(const struct bridge_loop *l) {
+    return l->bridge->log ? 0 : METADATA_FRESH_MS;
+}
+
+/* The cached metadata, however old, without a reference; NULL: none. Found as by a lookup. */
+struct topic_metadata *metadata_cached(struct bridge_loop *l, struct str name, const struct uuid *id);
+
+/* The average size of a message, or a guess if there is none. */
+int64_t metadata_message_bytes(const struct partition_metadata *p);
+/* The offset after the last message, as far as the node that has answered knows it. See metadata/ends.h. */
+int64_t metadata_end(const struct partition_metadata *p);
+/* For reports only: the offset of the first message if there are no gaps, otherwise a later one. */
+static inline int64_t metadata_start(const struct partition_metadata *p) {
+    int64_t end = metadata_end(p);
+    return p->messages_count < (uint64_t)end ? end - (int64_t)p->messages_count : 0;
+}
+/* Whether the partition has reached this end, and keeps no message. */
+static inline bool metadata_has_expired(const struct partition_metadata *p, int64_t end) {
+    return p->messages_count == 0 && metadata_end(p) >= end;
+}
+
+void metadata_ref(struct topic_metadata *m);
+void metadata_unref(struct topic_metadata *m); /* takes NULL */
+
+/*
+ * A topic was created, deleted or changed, or an answer contradicts its metadata: the next lookup and the next listing ask the server. On this
+ * loop at once, on the others soon. name must not belong to metadata that only the cache refers to.
+ */
+void metadata_invalidate(struct bridge *b, struct str name);
+
+enum status metadata_cache_new(struct bridge_loop *l, struct metadata_cache **out) MUST_USE;
+void metadata_cache_free(struct metadata_cache *cache); /* takes NULL */
+#endif

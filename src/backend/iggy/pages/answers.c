@@ -1,0 +1,176 @@
+/*
+ * What the server's answer for a partition means. Some answers leave a question open:
+ *
+ *   no section, and the end is not known      ASK_END    a poll shows it
+ *   the first message is after the offset     ASK_START  a poll shows whether this is a gap, or the start
+ *   no message, though the offset is no end   ASK_START
+ *   no first message, though the end is > 1   ASK_COUNT  the metadata show whether all have expired
+ */
+#include "backend/iggy/pages/page_request.h"
+#include "base/clock.h"
+#include "net/loop.h"
+
+/* Takes the end that a page shows. Returns that end. */
+static int64_t part_take_end(struct request_part *p, const struct message_page *page) {
+    p->end = page_report(p->request->loop->bridge, p->request->metadata, p->partition, page);
+
+    /* A page without messages looks the same for the ends 0 and 1. */
+    int64_t shown = page_end(page) == 0 && p->end == 1 && p->offset > 0 ? 1 : page_end(page);
+    p->is_ahead = p->offset > shown;
+    p->is_exact = p->is_ahead && page_source(p->request->loop->bridge, p->request->metadata) != END_COPY;
+    return shown;
+}
+
+void request_part_answer(struct request_part *p, const struct message_page *page) {
+    struct page_request *r = p->request;
+    struct page_head head;
+    p->settled = true;
+    p->page = *page;
+    if (page->count > 0 && !page_head(page, &head)) {
+        p->status = ST_REFUSED;
+        return;
+    }
+
+    int64_t shown = part_take_end(p, page);
+    p->read->arrived_us = clock_us();
+    if (page->count == 0) {
+        p->page.messages = BYTES_NULL;
+        if (p->is_ahead || (p->offset < shown && !r->has_messages))
+            p->question = ASK_START;
+        return;
+    }
+
+    if (head.offset > p->offset && !r->loop->bridge->settings.read_below_start)
+        p->question = ASK_START;
+}
+
+/* The partition has nothing new, or the response had no room for it. */
+void request_part_omitted(struct request_part *p) {
+    struct page_request *r = p->request;
+    struct ends *ends = r->loop->bridge->ends;
+    int64_t now_us = clock_us();
+    p->settled = true;
+
+    /* A wait for one message ends with the first one, so the others had none until then. */
+    bool is_empty = !r->has_messages || page_request_waits(r);
+    if (p->offset < p->end) {
+        p->question = r->has_messages ? ASK_NOTHING : ASK_END;
+    } else if (p->offset == p->end && is_empty) {
+        const struct end_report silence = {END_SILENCE, r->request.began_us, now_us, .end = p->end};
+        p->end = ends_report(ends, r->metadata, p->partition, &silence);
+    } else {
+        const struct known_end known = ends_get(ends, r->metadata, p->partition);
+        p->end = known.offset;
+
+        /* The counters of a single server are not late. */
+        bool is_counted = r->metadata->requested_ms >= r->began_ms &&
+                          page_source(r->loop->bridge, r->metadata) == END_ONLY_NODE;
+        if (p->offset > p->end || (!is_counted && now_us - known.checked_us > END_FRESH_US))
+            p->question = ASK_END;
+    }
+}
+
+/* ---- questions ---- */
+
+/* page: from the offset of the part. Its message is left for the next request. */
+static void part_on_end(struct request_part *p, const struct message_page *page) {
+    int64_t shown = part_take_end(p, page);
+    if (page->count == 0 && p->offset != shown)
+        p->question = ASK_START;
+}
+
+/* page: the first message of the partition (D2-23 to D2-25). */
+static void part_on_start(struct request_part *p, const struct message_page *page) {
+    struct page_head head;
+    bool was_ahead = p->is_ahead, has_messages = p->page.count > 0;
+    (void)part_take_end(p, page);
+    p->is_exact |= p->is_ahead && p->poll.wants_end && p->poll.has_all_copies;
+    if (was_ahead)
+        return;
+
+    p->is_ahead = false;
+    bool has_start = page_head(page, &head);
+    if (!has_start && !has_messages)
+        p->question = ASK_COUNT;
+    else if (has_start && p->offset < head.offset && !p->request->loop->bridge->settings.read_below_start)
+        p->status = ST_OUT_OF_RANGE;
+    else if (!has_start || !has_messages)
+        p->status = ST_UNAVAILABLE;
+}
+
+static void part_on_poll(struct op *op) {
+    struct request_part *p = container_of(op, struct request_part, poll.request.op);
+    struct message_page page;
+    enum read_question question = p->question;
+    enum status st = poll_result(&p->poll, &page);
+
+    p->question = ASK_NOTHING;
+    if (st)
+        request_part_fail(p, st);
+    else if (question == ASK_END)
+        part_on_end(p, &page);
+    else
+        part_on_start(p, &page);
+
+    iggy_request_release(&p->poll.request);
+    p->poll.wants_end = false;
+    p->poll.copy = 0;
+    if (--p->request->polls == 0)
+        page_request_judge(p->request);
+}
+
+static void request_on_counts(struct op *op) {
+    struct page_request *r = container_of(op, struct page_request, lookup.op);
+    const struct topic_metadata *m = r->lookup.metadata;
+    for (int32_t i = 0; i < r->parts_count; i++) {
+        struct request_part *p = &r->parts[i];
+        if (p->question != ASK_COUNT)
+            continue;
+
+        if (op->status)
+            p->status = op->status;
+        else if ((uint32_t)p->partition >= m->partitions_count ||
+                 !metadata_has_expired(&m->partitions[p->partition], p->offset + 1))
+            p->status = ST_UNAVAILABLE;
+        else if (!r->loop->bridge->settings.read_below_start)
+            p->status = ST_OUT_OF_RANGE;
+    }
+
+    metadata_unref(r->lookup.metadata);
+    page_request_finish(r);
+}
+
+void page_request_judge(struct page_request *r) {
+    bool needs_counts = false;
+    assert(r->polls == 0);
+    for (int32_t i = 0; i < r->parts_count; i++) {
+        struct request_part *p = &r->parts[i];
+        assert(p->settled);
+        needs_counts |= p->question == ASK_COUNT;
+        if (p->status || (p->question != ASK_END && p->question != ASK_START))
+            continue;
+
+        /* With several gateways, the offset may come from another one, so only all copies can judge it. */
+        p->poll.wants_end =
+            p->question == ASK_START && p->is_ahead && p->offset > p->end && r->loop->bridge->log;
+        p->poll.body.count = 1;
+        p->poll.body.strategy = p->question == ASK_END
+                                    ? (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset}
+                                    : (struct iggy_polling){IGGY_FROM_FIRST, 0};
+        p->poll.request.deadline_ms = r->deadline_ms;
+        r->polls++;
+        poll_start(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_poll);
+    }
+
+    if (r->polls > 0)
+        return;
+    if (!needs_counts) {
+        page_request_finish(r);
+        return;
+    }
+
+    r->lookup = (struct topic_lookup){.newer_than_ms = loop_now_ms(r->loop->loop),
+                                      .deadline_ms = r->deadline_ms,
+                                      .name = r->metadata->name};
+    topic_look_up(r->loop, &r->lookup, request_on_counts);
+}

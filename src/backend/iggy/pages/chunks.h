@@ -1,0 +1,72 @@
+/*
+ * A chunk is a part of a page of Iggy messages, converted to one Kafka batch. Its content never changes, so
+ * any number of responses on all loops can send it. Counted; any thread.
+ */
+#ifndef BACKEND_IGGY_PAGES_CHUNKS_H
+#define BACKEND_IGGY_PAGES_CHUNKS_H
+
+#include "backend/iggy/core/polls.h"
+#include "wire/compress.h"
+
+/* Of a batch with several records. A consumer that begins or ends inside a chunk needs a copy of that part. */
+#define CHUNK_BYTES_MAX ((int64_t)64 << 10)
+
+struct cached_partition;
+
+struct chunk {
+    _Atomic int32_t refs;
+    struct scratch batch;
+    int64_t from, next;    /* it answers reads from `from` to before `next` */
+    int64_t base;          /* of the batch; between `from` and this offset is a gap */
+    bool has_skipped;      /* messages that are no records (H-15), so it only answers reads up to `base` */
+    bool is_backlog;       /* its page is far from the end of the partition */
+    int32_t message_bytes; /* to expect of the messages after it, in Iggy's form */
+    uint64_t oldest_us, newest_us; /* when Iggy has appended its messages, by the server's clock */
+
+    /* The page cache's, under its lock. Times are monotonic. */
+    struct cached_partition *home; /* NULL: it is not in the cache */
+    struct link age, unread;
+    int64_t read_us;               /* when its page has arrived */
+    int64_t asked_us, answered_us; /* of the last request that has shown that Iggy has it, */
+    int64_t shown_from;            /* from this offset on */
+};
+
+/* Counted references, in the order of their offsets. Zeroed: empty. */
+struct chunk_list {
+    struct chunk **all; /* owned */
+    int32_t count, room;
+};
+
+void chunk_unref(struct chunk *c); /* takes NULL */
+
+/* Adds a reference. False: no memory. */
+bool chunk_list_add(struct chunk_list *list, struct chunk *c) MUST_USE;
+void chunk_list_release(struct chunk_list *list);
+
+static inline bool chunk_answers(const struct chunk *c, int64_t offset) {
+    return c->from <= offset && offset < c->next && (offset <= c->base || !c->has_skipped);
+}
+
+struct page_conversion {
+    struct message_page page;
+    int64_t offset;     /* that was asked for */
+    int64_t bytes_max;  /* the rest of the page is left out after this many bytes of chunks */
+    int64_t near_bytes; /* a page is a backlog if about this many bytes of messages follow it, or more */
+    int32_t leader_epoch;
+    bool skip;                /* as in message_map_init */
+    struct chunk_list chunks; /* out; the caller releases it */
+    int64_t skipped_count;    /* out */
+};
+
+/*
+ * Converts a page. An error is returned only if no chunk comes before the message that causes it (D2-35).
+ * ST_UNMAPPABLE, ST_REFUSED: the page is malformed, ST_NO_MEMORY.
+ */
+enum status page_convert(struct page_conversion *c) MUST_USE;
+
+/*
+ * A new chunk with the records of c from an offset that it answers: the first one, and more up to a size of
+ * bytes_max. NULL: no memory.
+ */
+struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max) MUST_USE;
+#endif

@@ -1,0 +1,67 @@
+#include "backend/iggy/pages/fetch_loop.h"
+
+#include "backend/iggy/pages/page_cache.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "net/loop.h"
+
+#define EXPIRY_MS 1000
+
+static void loop_on_expiry(struct timer *timer);
+
+/* Without memory for the timer, the end of the next request applies the limits. */
+static void expire_later(struct fetch_loop *f) {
+    struct loop *loop = f->loop->loop;
+    if (f->expiry.place == 0 && !f->loop->stopping)
+        (void)!timer_set(loop_timers(loop), &f->expiry, loop_on_expiry, loop_now_ms(loop) + EXPIRY_MS);
+}
+
+static void loop_on_expiry(struct timer *timer) {
+    struct fetch_loop *f = container_of(timer, struct fetch_loop, expiry);
+    bool has_shrunk = false;
+    if (page_cache_expire(f->loop->bridge->pages, clock_us(), &has_shrunk))
+        expire_later(f);
+
+    /* The allocator would keep the size of a full cache for each loop that has filled it. */
+    if (has_shrunk)
+        mem_trim();
+}
+
+static void report_stop(struct fetch_loop *f) {
+    if (!f->stopped || f->requests_count > 0)
+        return;
+
+    loop_post(f->stopped);
+    f->stopped = NULL;
+}
+
+void fetch_loop_request_ended(struct bridge_loop *l) {
+    assert(l->fetch->requests_count > 0);
+    l->fetch->requests_count--;
+    expire_later(l->fetch);
+    report_stop(l->fetch);
+}
+
+enum status fetch_loop_new(struct bridge_loop *l, struct fetch_loop **out) {
+    struct fetch_loop *f = mem_take_zeroed(1, sizeof *f);
+    if (!f)
+        return ST_NO_MEMORY;
+
+    f->loop = l;
+    list_init(&f->watches);
+    *out = f;
+    return ST_OK;
+}
+
+void fetch_loop_stop(struct fetch_loop *f, struct op *stopped) {
+    assert(f->loop->stopping);
+    timer_clear(loop_timers(f->loop->loop), &f->expiry);
+    f->stopped = stopped;
+    report_stop(f);
+}
+
+void fetch_loop_free(struct fetch_loop *f) {
+    if (f)
+        cache_release(&f->positions);
+    mem_free(f);
+}

@@ -1,0 +1,71 @@
+/* Which pages of a backlog the cache keeps. The clock stands still, so only their sizes decide. */
+#include "backend/iggy/pages/page_cache.h"
+
+#include "base/mem.h"
+#include "testing/test.h"
+
+#define NOW_US       ((int64_t)10000000)
+#define CACHE_CHUNKS (PAGE_CACHE_BYTES_MAX / CHUNK_BYTES_MAX)
+
+static struct page_cache *cache;
+
+static struct page_place place_at(int64_t offset) {
+    return (struct page_place){.offset = offset, .end = INT32_MAX, .now_us = NOW_US};
+}
+
+/* Iggy answers the only read of the list with one record that fills a chunk. */
+static void answer(struct link *led) {
+    struct shared_read *read = container_of(led->next, struct shared_read, request_link);
+    struct chunk *c = mem_take_zeroed(1, sizeof *c);
+    CHECK(c && !scratch_reserve(&c->batch, CHUNK_BYTES_MAX));
+    c->batch.len = CHUNK_BYTES_MAX;
+    c->from = c->base = read->place.offset;
+    c->next = c->base + 1;
+    c->is_backlog = true;
+
+    CHECK(chunk_list_add(&read->chunks, c));
+    read->arrived_us = NOW_US;
+    shared_reads_end(cache, led, NOW_US);
+}
+
+/* Returns whether the record is still there after the consumer has got it. */
+static bool is_kept_after(uint64_t consumer, int64_t offset) {
+    struct page_claim claim = {.place = place_at(offset), .consumer = consumer};
+    struct link led;
+    list_init(&led);
+    if (page_claim(cache, &claim, &led) == CLAIM_WAITS) {
+        CHECK(page_leave(cache, &claim, NOW_US));
+        answer(&led);
+    }
+    chunk_list_release(&claim.chunks);
+
+    struct page_place place = place_at(offset + 1);
+    page_passed(cache, &place, offset);
+    place.offset = offset;
+    return page_count_bytes(cache, &place, 1) > 0;
+}
+
+TEST(a_backlog_is_kept_only_while_another_consumer_keeps_up) { /* D2-44 */
+    CHECK_EQ(page_cache_new(&cache), ST_OK);
+    CHECK(!is_kept_after(1, 0));
+
+    /* The first consumer asks, and its request stays under way. */
+    struct page_claim first = {.place = place_at(0), .consumer = 1};
+    struct link led;
+    list_init(&led);
+    CHECK_EQ(page_claim(cache, &first, &led), CLAIM_WAITS);
+    CHECK(page_leave(cache, &first, NOW_US));
+
+    int64_t offset = 1;
+    for (; offset < 2 * CACHE_CHUNKS; offset++)
+        CHECK(is_kept_after(2, offset) && is_kept_after(1, offset));
+
+    int64_t kept_count = 0;
+    for (; offset < 4 * CACHE_CHUNKS; offset++)
+        kept_count += is_kept_after(2, offset);
+    CHECK(kept_count > CACHE_CHUNKS / 4 && kept_count <= CACHE_CHUNKS);
+    CHECK(is_kept_after(1, offset));
+
+    answer(&led);
+    page_cache_free(cache);
+}

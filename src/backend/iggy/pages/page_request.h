@@ -1,0 +1,107 @@
+/*
+ * One request to Iggy for shared reads of one topic and primary. It belongs to no consumer. All runs on the loop
+ * that leads the reads.
+ *
+ *   page_requests_start -> [locate] -> fetch.c or poll.c -> answers.c -> page_request_finish -> shared_reads_end
+ */
+#ifndef BACKEND_IGGY_PAGES_PAGE_REQUEST_H
+#define BACKEND_IGGY_PAGES_PAGE_REQUEST_H
+
+#include "backend/iggy/pages/page_cache.h"
+#include "backend/iggy/pages/topic_polls.h"
+
+/* A known end that was confirmed this recently can stand for the answer of the primary. */
+#define END_FRESH_US ((int64_t)1000000)
+
+/* How long a SHARED_WAIT waits at the server. The default limit of servers is 30 s. */
+#define LONG_WAIT_MS ((int64_t)25000)
+
+static inline bool metadata_fetches(const struct topic_metadata *m) {
+    return m->version >= IGGY_0_12_1;
+}
+
+/* Iggy may have lost what was read before this time: a node that restarts can lose its last messages. */
+static inline int64_t page_doubt_us(struct bridge *b, const struct known_end *known) {
+    const int64_t troubled_us = 1000 * iggy_cluster_troubled_ms(b->settings.cluster);
+    return troubled_us > known->lowered_us ? troubled_us : known->lowered_us;
+}
+
+struct request_terms {
+    struct bridge_loop *loop;
+    struct topic_metadata *metadata; /* a request takes its own reference */
+    int32_t leader_epoch;            /* of the batches (D4-11) */
+    uint64_t connection;             /* of the consumer that leads */
+    int64_t began_ms;                /* when that consumer began to read */
+    int64_t bytes_max;               /* of a FetchMessages */
+};
+
+/* Takes over the reads, which are linked by request_link. All or none are of the kind SHARED_WAIT. */
+void page_requests_start(const struct request_terms *terms, struct link *reads);
+
+/* page_read_ahead, and its requests, unless memory or the connection are in demand. */
+void page_requests_read_ahead(const struct request_terms *terms, const struct page_place *from,
+                              const struct page_size *size);
+
+/* ---- for the files of a request ---- */
+
+/* What must be known before an answer can be understood. */
+enum read_question { ASK_NOTHING, ASK_END, ASK_START, ASK_COUNT };
+
+struct request_part {
+    struct page_outcome; /* end: the known one from before the request, until the server shows one */
+    struct page_request *request;
+    struct shared_read *read;
+    int32_t partition;
+    int64_t offset;
+
+    bool settled; /* status is final, or the server has answered */
+    enum read_question question;
+    struct message_page page;
+    struct frame *frame; /* owned: of a page that was polled */
+    struct poll_request poll;
+    struct iggy_get_partition_route_req place;
+};
+
+struct page_request {
+    struct request_terms;
+    int64_t deadline_ms;
+    bool has_messages; /* in other partitions, so an empty one may only have met the limit of bytes */
+    int32_t polls;     /* requests of its parts in flight */
+
+    struct topic_lookup lookup;
+    struct iggy_request request;
+    struct iggy_fetch_messages_req fetch; /* partitions owned */
+    struct timer review;                  /* of a wait */
+
+    struct work work;
+    struct op slice; /* continues the conversion */
+    int32_t converted_count;
+
+    int32_t parts_count;
+    struct request_part parts[];
+};
+
+static inline bool page_request_waits(const struct page_request *r) {
+    return r->parts[0].read->kind == SHARED_WAIT;
+}
+
+/* Ends the part, or all parts that are not settled. */
+void request_part_fail(struct request_part *p, enum status st);
+void page_request_fail(struct page_request *r, enum status st);
+
+/* May start a prefetch. Converts the pages, ends the shared reads, and frees r. Nothing of r is in flight. */
+void page_request_finish(struct page_request *r);
+
+/* fetch.c and poll.c: ask for all parts that are not settled. page_request_judge follows, perhaps at once. */
+void page_request_fetch(struct page_request *r);
+void page_request_poll(struct page_request *r);
+
+/* answers.c: the server has answered for a part. Its frame or that of the request holds the messages. */
+void request_part_answer(struct request_part *p, const struct message_page *page);
+
+/* The response to a FetchMessages has no section for the part. */
+void request_part_omitted(struct request_part *p);
+
+/* Every part is settled. Asks what their answers leave open. page_request_finish follows, perhaps at once. */
+void page_request_judge(struct page_request *r);
+#endif

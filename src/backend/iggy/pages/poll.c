@@ -1,0 +1,39 @@
+/*
+ * Servers before 0.12.1 have no FetchMessages: each partition is read with a PollMessages. The poll asks for as
+ * many messages as the wanted bytes hold, by the size of the messages before (D2-31, D2-32).
+ */
+#include "backend/iggy/pages/page_request.h"
+
+static void part_on_page(struct op *op);
+
+static void part_poll(struct request_part *p) {
+    const struct page_request *r = p->request;
+    p->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset};
+    p->poll.request.deadline_ms = r->deadline_ms;
+    poll_start(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_page);
+}
+
+static void part_on_page(struct op *op) {
+    struct request_part *p = container_of(op, struct request_part, poll.request.op);
+    if (poll_reduce(&p->poll)) {
+        part_poll(p);
+        return;
+    }
+
+    struct message_page page;
+    const enum status st = poll_result(&p->poll, &page);
+    if (st) {
+        request_part_fail(p, st);
+    } else {
+        request_part_answer(p, &page);
+        p->frame = iggy_request_take_frame(&p->poll.request);
+    }
+    page_request_judge(p->request);
+}
+
+void page_request_poll(struct page_request *r) {
+    assert(r->parts_count == 1 && !page_request_waits(r));
+    struct request_part *p = &r->parts[0];
+    p->poll.body.count = (uint32_t)p->read->count;
+    part_poll(p);
+}
