@@ -1,6 +1,7 @@
 /* Whether the Iggy server answers: a ping, and for a cluster also its quorum. With CLUSTER=on also the lease. */
 #include <stdio.h>
 
+#include "backend/iggy/check.h"
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/core/iggy_impl.h"
 #include "base/mem.h"

@@ -2,9 +2,11 @@
 
 #include <stdio.h>
 
+#include "backend/iggy/check.h"
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/commits.h"
 #include "backend/iggy/core/iggy_impl.h"
+#include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
 #include "backend/iggy/groups/offsets_topic.h"
@@ -14,12 +16,15 @@
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/pages/fetch_loop.h"
 #include "backend/iggy/pages/page_cache.h"
+#include "backend/iggy/produce/produce.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "backend/iggy/produce/producers.h"
 #include "backend/iggy/produce/seen_producers.h"
 #include "backend/iggy/settings/group_settings.h"
+#include "backend/iggy/settings/settings.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/start.h"
+#include "backend/iggy/topics/topics.h"
 #include "backend/iggy/topics/turns.h"
 #include "base/clock.h"
 #include "base/logging.h"
@@ -221,6 +226,19 @@ const char *iggy_backend_cluster_id(const struct backend *b) {
 
 uint32_t iggy_backend_version(const struct backend *b) {
     return container_of(b, struct bridge, base)->version;
+}
+
+void iggy_backend_load_settings(struct backend *b) {
+    settings_log_load(bridge_of(b)->settings_log);
+}
+
+enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
+                              char reason_out[512]) {
+    return cluster_log_join(bridge_of(b)->log, membership, reason_out);
+}
+
+void iggy_backend_leave(struct backend *b) {
+    cluster_log_leave(bridge_of(b)->log);
 }
 
 void iggy_backend_stop(struct backend *backend) {

@@ -74,6 +74,27 @@ class Checks(unittest.TestCase):
         self.plant("src/extra/x.c", "int x;\n")
         self.fails("check_layers", 'src/net/x.c:1: "op.h": write it as', "src/extra/x.c:1: its folder is not in LAYERS")
 
+    def test_layers_refuses_a_cycle_through_three_folders(self):
+        self.plant("src/LAYERS", "base   wire   *\nnet    base   op.h\nwire   net    codec.h\n")
+        self.fails("check_layers", "src/LAYERS: these folders form a cycle", "base", "net", "wire")
+
+    def test_layers_refuses_a_cycle_through_a_folder_that_may_include_all(self):
+        self.plant("src/LAYERS", "base   net   *\nnet    *     op.h\n")
+        self.fails("check_layers", "src/LAYERS: these folders form a cycle")
+
+    def test_layers_refuses_a_declaration_of_a_function_of_another_folder(self):
+        self.plant("src/net/x.c", "int *net_two(int x,\n             int y) {\n    return 0;\n}\n")
+        self.plant("src/base/up.h", "int *net_two(int x,\n             int y) MUST_USE; /* { */\n")
+        self.fails("check_layers", "src/base/up.h:1: net_two is defined in net")
+
+    def test_layers_lets_only_tests_include_a_folder_named_testing(self):
+        self.plant("src/LAYERS", CLEAN["src/LAYERS"] + "net/testing   net   *\n")
+        self.plant("src/net/x_test.c", '#include "net/testing/rig_test.h"\n')
+        self.passes("check_layers")
+
+        self.plant("src/net/x.c", '#include "net/testing/rig_test.h"\n')
+        self.fails("check_layers", "src/net/x.c:1: net may not include net/testing")
+
     def test_layers_refuses_libuv_outside_net(self):
         self.plant("src/wire/x.c", "#include <uv.h>\n")
         self.fails("check_layers", "src/wire/x.c:1: libuv")

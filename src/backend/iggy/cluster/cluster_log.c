@@ -1,6 +1,6 @@
 /*
- *   iggy_backend_join  -> log_on_join  -> log_on_step .. CLUSTER_SERVING -> join_end
- *   iggy_backend_leave -> log_on_leave -> log_on_step .. CLUSTER_STOPPED, or the time is up -> log_close
+ *   cluster_log_join  -> log_on_join  -> log_on_step .. CLUSTER_SERVING -> join_end
+ *   cluster_log_leave -> log_on_leave -> log_on_step .. CLUSTER_STOPPED, or the time is up -> log_close
  *
  * A step follows each answer of Iggy, each write and the timer. After log_close no group is coordinated here.
  */
@@ -298,15 +298,14 @@ static void log_on_join(struct op *op) {
     }
 }
 
-enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
-                              char reason_out[512]) {
-    struct cluster_log *log = bridge_of(b)->log;
+enum status cluster_log_join(struct cluster_log *log, const struct iggy_membership *membership,
+                             char reason_out[512]) {
     log->membership = *membership;
     loop_call_start(&log->join, log->loop->loop, log_on_join);
 
     while (!loop_call_wait(&log->join, clock_ms() + JOIN_WAIT_MS)) {
         if (membership->is_canceled()) {
-            iggy_backend_leave(b);
+            cluster_log_leave(log);
             return ST_CANCELED;
         }
     }
@@ -329,8 +328,7 @@ static void log_on_leave(struct op *op) {
     cluster_log_wake(log);
 }
 
-void iggy_backend_leave(struct backend *b) {
-    struct cluster_log *log = bridge_of(b)->log;
+void cluster_log_leave(struct cluster_log *log) {
     loop_call_run(&log->leave, log->loop->loop, log_on_leave);
 }
 

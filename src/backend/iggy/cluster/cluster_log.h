@@ -18,9 +18,14 @@
 
 struct cluster_log;
 
-/* Before the loops run; iggy_backend_join starts the log. Sets the backend's coordination. ST_NO_MEMORY. */
+/* Before the loops run; cluster_log_join starts the log. Sets the backend's coordination. ST_NO_MEMORY. */
 enum status cluster_log_new(struct bridge_loop *l, struct cluster_log **out) MUST_USE;
 void cluster_log_free(struct cluster_log *log); /* after the loops have stopped; takes NULL */
+
+/* As iggy_backend_join and iggy_backend_leave. Both block, so do not call them on a loop. */
+enum status cluster_log_join(struct cluster_log *log, const struct iggy_membership *membership,
+                             char reason_out[512]) MUST_USE;
+void cluster_log_leave(struct cluster_log *log);
 
 /* Whether Iggy has confirmed this gateway's place in the list lately. Any thread, as the next function. */
 bool cluster_log_has_lease(const struct cluster_log *log);

@@ -21,7 +21,7 @@
 
 #include <stdatomic.h>
 
-#include "backend/iggy/iggy_backend.h"
+#include "backend/iggy/core/backend_settings.h"
 #include "iggy_client/router.h"
 #include "mapping/error_map.h"
 #include "net/loop_call.h"
@@ -124,34 +124,4 @@ void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t 
  * send or a change that may have been made, otherwise ST_UNAVAILABLE. Logs unknown codes, at most once a second.
  */
 enum status bridge_status(const struct iggy_request *r, enum iggy_call_kind call);
-
-/* ---- watch.c ---- */
-
-/*
- * Records were appended through this gateway: wake the clients that wait for them, on every loop (D2-41).
- * Call it on a loop, before they are acknowledged. base: the offset of the first one; -1: unknown.
- */
-struct topic_metadata;
-void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
-                     const struct iggy_request *send, int64_t base, int64_t count);
-
-/* ---- the functions of the backend (backend/backend.h) ---- */
-
-void iggy_topics_op(struct backend *b, struct backend_topics *t);
-void iggy_create_op(struct backend *b, struct backend_create *c);
-void iggy_delete_op(struct backend *b, struct backend_delete *d);
-void iggy_grow_op(struct backend *b, struct backend_grow *g);
-void iggy_configure_op(struct backend *b, struct backend_configure *c);
-enum status iggy_defaults_op(struct backend *b, struct arena *a, struct setting_list *out) MUST_USE;
-enum status iggy_assignment_op(struct backend *b, const struct uuid *id, struct arena *a,
-                               struct str *out) MUST_USE;
-void iggy_append_op(struct backend *b, struct backend_append *a);
-void iggy_read_op(struct backend *b, struct backend_read *r);
-void iggy_read_release_op(struct backend *b, struct backend_read *r);
-void iggy_watch_op(struct backend *b, struct backend_watch *w);
-void iggy_offsets_op(struct backend *b, struct backend_offsets *o);
-void iggy_producers_op(struct backend *b, struct backend_producers *call);
-void iggy_check_op(struct backend *b, struct backend_check *c);
-void iggy_usage_op(struct backend *b, struct backend_usage *u);
-void iggy_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
 #endif

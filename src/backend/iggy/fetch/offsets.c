@@ -12,6 +12,7 @@
  * A scan that has used half of its time is far behind: it halves the rest of the partition, and goes on there.
  * The greatest time is searched in the whole partition.
  */
+#include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/pages/topic_polls.h"
 #include "base/clock.h"
 #include "base/mem.h"

@@ -5,6 +5,7 @@
  * serve a later round or the client's next Fetch.
  */
 #include "backend/coordination.h"
+#include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/reads.h"
 #include "backend/iggy/pages/fetch_loop.h"
 #include "base/clock.h"

@@ -14,6 +14,7 @@
  */
 #include <sys/param.h>
 
+#include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/reads.h"
 #include "backend/iggy/pages/fetch_loop.h"
 #include "base/clock.h"

@@ -1,5 +1,6 @@
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/produce/lanes.h"
+#include "backend/iggy/produce/produce.h"
 #include "backend/iggy/produce/seen_producers.h"
 #include "base/clock.h"
 #include "net/loop.h"

@@ -1,5 +1,6 @@
 /* backend_producers: looks up the topics of all parts at the same time, and answers from seen_producers.h. */
 #include "backend/iggy/metadata/topic_metadata.h"
+#include "backend/iggy/produce/produce.h"
 #include "backend/iggy/produce/seen_producers.h"
 #include "net/loop.h"
 

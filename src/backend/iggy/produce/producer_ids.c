@@ -1,5 +1,6 @@
 #include "backend/iggy/produce/producer_ids.h"
 
+#include "backend/iggy/produce/produce.h"
 #include "net/loop.h"
 
 #define INDEX_BITS   20

@@ -13,7 +13,4 @@ void producer_ids_use(struct producer_ids *ids, uint64_t session);
 
 /* The loop stops: ends its login for another session. On the loop. */
 void producer_ids_stop(struct producer_ids *ids, struct bridge_loop *l);
-
-/* As backend_producer_id. */
-enum status iggy_producer_id_op(struct backend *b, int64_t *out) MUST_USE;
 #endif

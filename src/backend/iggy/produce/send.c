@@ -4,6 +4,7 @@
  *
  * The router repeats all other refusals that may pass.
  */
+#include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/produce/lanes.h"
 #include "iggy/errors.h"
 

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "backend/iggy/settings/settings.h"
 #include "backend/iggy/settings/settings_view.h"
 #include "base/clock.h"
 #include "base/crc32c.h"

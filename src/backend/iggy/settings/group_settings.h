@@ -14,12 +14,6 @@
 /* Of the names of all groups with settings, so that the settings of topics keep most of the table. */
 #define GROUP_NAMES_BYTES_MAX ((int64_t)8 << 20)
 
-/* As in backend.h. iggy_group_settings_op returns the known settings, and calls group_settings_renew. */
-void iggy_configure_groups_op(struct backend *b, struct backend_configure_groups *call);
-struct backend_group_settings iggy_group_settings_op(struct backend *b, struct str group);
-enum status iggy_configured_groups_op(struct backend *b, struct arena *a, struct str **out,
-                                      int32_t *count_out) MUST_USE;
-
 /* Reads the changes of other gateways in the background, at most once a second. Any thread. */
 void group_settings_renew(struct bridge *b);
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "backend/iggy/metadata/meta_topic.h"
+#include "backend/iggy/settings/settings.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -333,9 +334,9 @@ static void load_begin(struct op *op) {
     topic_log_read_start(load->log->topic, &load->round, load->deadline_ms, load_on_round);
 }
 
-void iggy_backend_load_settings(struct backend *b) {
+void settings_log_load(struct settings_log *log) {
     const int64_t deadline_ms = clock_ms() + LOAD_WAIT_MS;
-    struct settings_load load = {.log = bridge_of(b)->settings_log, .deadline_ms = deadline_ms};
+    struct settings_load load = {.log = log, .deadline_ms = deadline_ms};
     loop_call_init(&load.call);
 
     for (;;) {

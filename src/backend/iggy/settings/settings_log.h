@@ -2,7 +2,7 @@
  * Kafka's settings of topics, in the Iggy topic `<default stream>.meta/topic_settings` (D9-30 to D9-33).
  *
  * The topic is a topic log (topic_log/topic_log.h) on the first loop. All loops share its table.
- * Until iggy_backend_load_settings, the table is empty and writes end with ST_DENIED.
+ * Until settings_log_load, the table is empty and writes end with ST_DENIED.
  */
 #ifndef BACKEND_IGGY_SETTINGS_LOG_H
 #define BACKEND_IGGY_SETTINGS_LOG_H
@@ -82,6 +82,9 @@ bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *met
 
 /* settings_log_rules, cached in the metadata. On the loop of the metadata; valid until the next call. */
 const struct topic_rules *settings_cached_rules(struct settings_log *log, struct topic_metadata *metadata);
+
+/* As iggy_backend_load_settings. Blocks, so do not call it on a loop. */
+void settings_log_load(struct settings_log *log);
 
 enum status settings_log_new(struct bridge_loop *l, struct settings_log **out) MUST_USE; /* ST_NO_MEMORY */
 void settings_log_stop(struct settings_log *log, const struct bridge_loop *l);           /* on each loop */

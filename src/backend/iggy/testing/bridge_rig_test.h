@@ -5,6 +5,7 @@
 #include <semaphore.h>
 
 #include "backend/iggy/core/iggy_impl.h"
+#include "backend/iggy/iggy_backend.h"
 #include "backend/iggy/testing/fake_server_test.h"
 #include "wire/records.h"
 

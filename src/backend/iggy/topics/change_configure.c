@@ -8,6 +8,7 @@
  * Iggy depends on the number of partitions, so a part that sets it first takes the topic's turn.
  */
 #include "backend/iggy/topics/topic_changes.h"
+#include "backend/iggy/topics/topics.h"
 #include "net/loop.h"
 
 #define TOO_SMALL                                                                                     \

@@ -6,6 +6,7 @@
  */
 #include "backend/iggy/metadata/topic_create.h"
 #include "backend/iggy/topics/topic_changes.h"
+#include "backend/iggy/topics/topics.h"
 #include "base/logging.h"
 
 struct creation {

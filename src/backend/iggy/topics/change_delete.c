@@ -9,6 +9,7 @@
  */
 #include "backend/iggy/groups/offsets_drop.h"
 #include "backend/iggy/topics/topic_changes.h"
+#include "backend/iggy/topics/topics.h"
 #include "net/loop.h"
 
 struct topic_deletion {

@@ -7,6 +7,7 @@
  *                       no answer: look up -> grow_on_checked -> grow_end
  */
 #include "backend/iggy/topics/topic_changes.h"
+#include "backend/iggy/topics/topics.h"
 #include "base/logging.h"
 
 struct growth {

@@ -4,6 +4,7 @@
  *   iggy_topics_op -> [settings_read_start] -> topic_look_up for each part, and listing_get if all topics are wanted
  *                  -> create_missing: iggy_create_op (D4-5) -> topic_look_up for each new topic -> done
  */
+#include "backend/iggy/topics/topics.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_view.h"

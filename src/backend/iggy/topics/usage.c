@@ -9,6 +9,7 @@
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_log.h"
+#include "backend/iggy/topics/topics.h"
 #include "net/loop.h"
 
 #define LOOKUPS_MAX 16 /* at a time, so that other requests do not wait for all of them */
