@@ -14,6 +14,7 @@
 #include "backend/iggy/metadata/feed.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
+#include "backend/iggy/metrics.h"
 #include "backend/iggy/pages/fetch_loop.h"
 #include "backend/iggy/pages/page_cache.h"
 #include "backend/iggy/produce/produce.h"

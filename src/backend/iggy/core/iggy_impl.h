@@ -3,7 +3,7 @@
  * only that loop uses. A folder calls only folders that are listed below it:
  *
  *   testing/      a fake server for the unit tests
- *   backend/iggy  start, stop, health, and the table of the backend's calls
+ *   backend/iggy  start, stop, health, metrics, and the table of the backend's calls
  *   topics/       calls that create, delete, grow, configure and describe topics
  *   produce/      Produce
  *   commits/      committed offsets in the cluster log (CLUSTER=on)
@@ -87,7 +87,7 @@ struct bridge_metrics {
 struct bridge_loop {
     struct bridge *bridge;
     struct loop *loop;
-    struct bridge_metrics metrics; /* summed by usage.c */
+    struct bridge_metrics metrics; /* summed by metrics.c */
     struct iggy_router *router;
     struct producers *producers;               /* producers.h: the connections that send (G-1) */
     struct metadata_cache *metadata;           /* topic_metadata.h */

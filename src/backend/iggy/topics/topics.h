@@ -11,5 +11,4 @@ void iggy_delete_op(struct backend *b, struct backend_delete *d);
 void iggy_grow_op(struct backend *b, struct backend_grow *g);
 void iggy_configure_op(struct backend *b, struct backend_configure *c);
 void iggy_usage_op(struct backend *b, struct backend_usage *u);
-void iggy_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
 #endif

@@ -1,10 +1,8 @@
 /*
- * The sizes of topics, as the Iggy server reports them, and the metrics of the bridge.
+ * The sizes of topics, as the Iggy server reports them.
  *
  *   iggy_usage_op -> [all topics: listing_get] -> usage_look_up, several at a time -> usage_on_metadata -> usage_look_up ..
  */
-#include "backend/iggy/cluster/cluster_log.h"
-#include "backend/iggy/commits/commits.h"
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
@@ -161,44 +159,4 @@ void iggy_usage_op(struct backend *b, struct backend_usage *call) {
     }
     job->listing = (struct listing_lookup){.newer_than_ms = job->began_ms, .deadline_ms = call->deadline_ms};
     listing_get(l, &job->listing, usage_on_listing);
-}
-
-/* ---- metrics ---- */
-
-static void write_durations(const struct bridge *b, FILE *to) {
-    metric_begin(to, GATEWAY "iggy_request_duration_seconds", METRIC_HISTOGRAM,
-                 "Time from a request to the answer of the Iggy server. Some polls wait for messages.");
-    for (int command = 0; command < IGGY_COMMANDS_COUNT; command++) {
-        struct histogram_sum sum = {0};
-        for (int i = 0; i < b->settings.loops_count; i++)
-            histogram_sum_add(&sum, &b->per_loop[i].metrics.clients.requests[command]);
-        histogram_write(to, GATEWAY "iggy_request_duration_seconds", &sum,
-                        (struct metric_label){
-                            "command", str_of(iggy_command_at((enum iggy_command_place)command)->name)});
-    }
-}
-
-void iggy_write_metrics(const struct backend *backend, const struct access_user *user, FILE *to) {
-    const struct bridge *b = container_of(backend, const struct bridge, base);
-    int64_t reconnects = 0, sessions = 0, in_doubt = 0;
-    for (int i = 0; i < b->settings.loops_count; i++) {
-        const struct bridge_metrics *m = &b->per_loop[i].metrics;
-        reconnects += counter_get(&m->clients.reconnects);
-        sessions += counter_get(&m->produce_sessions);
-        in_doubt += counter_get(&m->sends_in_doubt);
-    }
-    write_durations(b, to);
-    ends_write_metrics(b->ends, user, to);
-    if (b->commits)
-        commits_write_metrics(b->commits, to);
-    if (b->log)
-        cluster_log_write_metrics(b->log, to);
-    metric_single(to, GATEWAY "iggy_reconnects_total", METRIC_COUNTER,
-                  "Lost connections to the Iggy server that were made again.", reconnects);
-    metric_single(to, GATEWAY "produce_sessions", METRIC_GAUGE,
-                  "Producers that may use a session of their own with the Iggy server.", sessions);
-    metric_single(
-        to, GATEWAY "produce_sends_in_doubt_total", METRIC_COUNTER,
-        "Sends of records whose result is unknown, because the connection was lost or the time was up.",
-        in_doubt);
 }
