@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
+#include "net/op_join.h"
 
 /* Both count from the end of the lease. An election in Iggy stops all gateways, so clients should stay. */
 #define CUT_OFF_MS  2000
@@ -274,10 +275,18 @@ struct members_write {
 
 struct members_writes {
     struct coordination_save *call;
-    int32_t open_count;
+    struct op_join join;                /* of the writes */
     int64_t added_bytes[CLUSTER_SLOTS]; /* by the parts that were accepted */
     struct members_write parts[];       /* one for each part of the call */
 };
+
+static void save_advance(struct members_writes *all) {
+    if (!op_join_arrive(&all->join))
+        return;
+
+    op_complete(&all->call->op, ST_OK);
+    mem_free(all);
+}
 
 static void save_on_written(struct op *op) {
     const struct members_write *w = container_of(op, struct members_write, write.op);
@@ -285,11 +294,7 @@ static void save_on_written(struct op *op) {
 
     /* ST_POLICY: the slot is full. A retry may never succeed, so the group is served but not saved. */
     all->call->parts[w - all->parts].status = op->status == ST_POLICY ? ST_TOO_BIG : op->status;
-    if (--all->open_count > 0)
-        return;
-
-    op_complete(&all->call->op, ST_OK);
-    mem_free(all);
+    save_advance(all);
 }
 
 static int64_t members_bytes(const struct slot_table *table, struct str group) {
@@ -349,11 +354,13 @@ static void coordination_save(struct coordination *c, struct coordination_save *
     }
 
     all->call = call;
-    all->open_count = count;
+    op_join_init(&all->join);
     for (int32_t i = 0; i < count; i++) {
         all->parts[i].all = all;
+        op_join_add(&all->join);
         save_part(log_of(c), &call->parts[i], &all->parts[i]);
     }
+    save_advance(all);
 }
 
 /* ---- life ---- */

@@ -130,7 +130,7 @@ struct edit_piece {
 
 static void edit_advance(struct entries_edit *edit, enum status st) {
     edit->status = edit->status ? edit->status : st;
-    if (--edit->pieces_count == 0)
+    if (op_join_arrive(&edit->join))
         op_complete(&edit->op, edit->status);
 }
 
@@ -152,7 +152,7 @@ static int32_t piece_end(const struct entries_edit *edit, int32_t at) {
 void edit_start(struct entries_edit *edit, struct cluster_log *log, int64_t deadline_ms, op_fn *done) {
     op_init(&edit->op, cluster_log_loop(log)->loop, done);
     op_start(&edit->op, NULL);
-    edit->pieces_count = 1;
+    op_join_init(&edit->join);
 
     for (int32_t at = 0; at < edit->count && !edit->status;) {
         struct edit_piece *piece = arena_take(&edit->memory, sizeof *piece);
@@ -168,7 +168,7 @@ void edit_start(struct entries_edit *edit, struct cluster_log *log, int64_t dead
                                                   .changes_count = piece_end(edit, at) - at,
                                                   .deadline_ms = deadline_ms};
         at += piece->write.changes_count;
-        edit->pieces_count++;
+        op_join_add(&edit->join);
         op_init(&piece->write.op, edit->op.loop, piece_on_written);
         cluster_log_write(log, &piece->write);
     }

@@ -5,6 +5,7 @@
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/entries.h"
 #include "backend/iggy/metadata/listing.h"
+#include "net/op_join.h"
 
 /* ---- reading. Texts are valid until the caller returns to the loop ---- */
 
@@ -37,7 +38,8 @@ struct entries_edit {
     uint64_t tenure;
     struct str group;
     struct slot_change *changes; /* owned */
-    int32_t count, room, pieces_count;
+    int32_t count, room;
+    struct op_join join; /* of the writes of its pieces */
     struct arena memory;
     enum status status; /* the first error; if it is set before edit_start, nothing is written */
 };

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "net/op_join.h"
 
 #define IMPORT_READ_MS   ((int64_t)120000)
 #define IMPORT_RETRY_MS  1000
@@ -25,7 +26,8 @@ struct commits_import {
 
     int32_t slot; /* the rest is about the slot that has its turn */
     struct str last_group;
-    int32_t edits_count, taken_count;
+    struct op_join join; /* of the edits */
+    int32_t taken_count;
     enum status problem;
     struct entries_edit era;
 };
@@ -151,7 +153,7 @@ static void group_compare(struct commits_import *im, struct str group,
                           p->offset);
     }
 
-    im->edits_count++;
+    op_join_add(&im->join);
     edit_start(&g->edit, log, clock_ms() + CALL_MS, group_on_written);
 }
 
@@ -178,7 +180,7 @@ static void slot_next(struct commits_import *im) {
     im->last_group = STR_NULL;
     im->problem = ST_OK;
     im->taken_count = 0;
-    im->edits_count = 1;
+    op_join_init(&im->join);
     entries_of_slot(im->commits->log, im->slot, group_compare_missing, im);
     for (int32_t i = 0; i < im->mirror.groups_count; i++)
         if (cluster_slot_of(im->mirror.groups[i]) == im->slot)
@@ -206,7 +208,7 @@ static void slot_on_written(struct op *op) {
 static void slot_advance(struct commits_import *im, enum status st) {
     struct cluster_log *log = im->commits->log;
     im->problem = st ? st : im->problem;
-    if (--im->edits_count > 0)
+    if (!op_join_arrive(&im->join))
         return;
 
     char text[ERA_GROUP_BYTES];

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "net/op_join.h"
 
 #define GONE_MS           10000 /* longer than it takes to notice a new leader of Iggy */
 #define UNSEEN_KEEP_MS    ((int64_t)7 * 24 * 3600 * 1000)
@@ -49,7 +50,7 @@ struct commits_sweep {
     struct sweep_suspect *suspects; /* owned */
     int32_t suspects_count, suspects_room;
     struct parts_lookup lookup;
-    int32_t edits_count; /* and one while they are begun */
+    struct op_join join; /* of the edits */
     enum status problem;
 
     /* About the slot whose entries are visited. */
@@ -153,7 +154,7 @@ static void sweep_end(struct commits_sweep *sweep, enum status st) {
 
 static void sweep_advance(struct commits_sweep *sweep, enum status st) {
     sweep->problem = st ? st : sweep->problem;
-    if (--sweep->edits_count == 0)
+    if (op_join_arrive(&sweep->join))
         sweep_end(sweep, sweep->problem);
 }
 
@@ -174,7 +175,7 @@ static void sweep_write(struct commits_sweep *sweep) {
     if (!sweep->edit)
         return;
 
-    sweep->edits_count++;
+    op_join_add(&sweep->join);
     edit_start(&sweep->edit->edit, sweep->commits->log, clock_ms() + CALL_MS, sweep_on_written);
     sweep->edit = NULL;
 }
@@ -246,7 +247,7 @@ static void sweep_on_answers(struct op *op) {
     for (int32_t i = 0; i < sweep->suspects_count; i++)
         has_gone[sweep->suspects[i].slot] |= suspect_judge(sweep, &sweep->suspects[i]);
 
-    sweep->edits_count = 1;
+    op_join_init(&sweep->join);
     for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
         if (has_gone[i])
             slot_delete_gone(sweep, &sweep->commits->slots[i]);

@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "mapping/message_map.h"
 #include "net/loop.h"
+#include "net/op_join.h"
 
 #define PAGE_BYTES        ((int64_t)1 << 20)
 #define PAGE_MESSAGES_MAX 10000
@@ -48,13 +49,13 @@ struct offset_search {
 struct offsets_call {
     struct bridge_loop *loop;
     struct backend_offsets *call;
-    int32_t left; /* parts that are not done, and one more while they are started */
+    struct op_join join; /* of the searches */
     struct offset_search parts[];
 };
 
 static void offsets_advance(struct offsets_call *all) {
     struct backend_offsets *call = all->call;
-    if (--all->left > 0)
+    if (!op_join_arrive(&all->join))
         return;
     mem_free(all);
     op_complete(&call->op, ST_OK);
@@ -237,18 +238,17 @@ void iggy_offsets_op(struct backend *backend, struct backend_offsets *call) {
     op_start(&call->op, NULL);
     struct offsets_call *all =
         mem_take_zeroed(1, sizeof *all + (size_t)call->parts_count * sizeof all->parts[0]);
-    if (all)
-        *all = (struct offsets_call){.loop = l, .call = call, .left = call->parts_count + 1};
+    if (all) {
+        *all = (struct offsets_call){.loop = l, .call = call};
+        op_join_init(&all->join);
+    }
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct backend_offset_part *part = &call->parts[i];
         part->offset = -1;
         if (!all && !part->status)
             part->status = ST_UNAVAILABLE;
-        if (part->status) {
-            if (all)
-                all->left--;
+        if (part->status)
             continue;
-        }
         struct offset_search *s = &all->parts[i];
         *s = (struct offset_search){.all = all, .call = part, .offset = -1, .time_ms = -1};
         s->lookup = (struct topic_lookup){.name = part->topic,
@@ -256,6 +256,7 @@ void iggy_offsets_op(struct backend *backend, struct backend_offsets *call) {
                                           .newer_than_ms = loop_now_ms(l->loop),
                                           .deadline_ms = call->deadline_ms,
                                           .use = {call->user, ACTION_DESCRIBE_TOPIC}};
+        op_join_add(&all->join);
         topic_look_up(l, &s->lookup, search_on_metadata);
     }
     if (all)

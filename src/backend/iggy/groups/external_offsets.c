@@ -71,7 +71,7 @@ bool external_offsets_supported(const struct bridge_loop *l, struct str group) {
 /* ---- calls ---- */
 
 static void call_advance(struct external_offsets_call *call) {
-    if (--call->left > 0)
+    if (!op_join_arrive(&call->join))
         return;
     timer_clear(loop_timers(call->loop->loop), &call->timer);
     op_complete(&call->op, ST_OK);
@@ -80,14 +80,14 @@ static void call_advance(struct external_offsets_call *call) {
 /* D12-20 */
 static void call_on_deadline(struct timer *t) {
     struct external_offsets_call *call = container_of(t, struct external_offsets_call, timer);
-    call->left++;
+    op_join_add(&call->join);
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct external_offset *part = &call->parts[i];
         if (!link_in_list(&part->link))
             continue;
         list_remove(&part->link);
         part->status = ST_UNAVAILABLE;
-        call->left--;
+        call_advance(call);
     }
     call_advance(call);
 }
@@ -100,7 +100,7 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
     op_init(&call->op, l->loop, done);
     op_start(&call->op, NULL);
     call->loop = l;
-    call->left = 1;
+    op_join_init(&call->join);
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct external_offset *part = &call->parts[i];
         part->call = call;
@@ -113,7 +113,7 @@ void external_offsets_start(struct bridge_loop *l, struct external_offsets_call 
         place += (uint32_t)part->partition;
         part->key = XXH3_64bits_withSeed(&place, sizeof place, group_hash);
         list_push_tail(&queue->waiting, &part->link);
-        call->left++;
+        op_join_add(&call->join);
     }
     queue_run(queue);
     call_advance(call);

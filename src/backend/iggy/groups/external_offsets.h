@@ -12,6 +12,7 @@
 
 #include "backend/backend.h"
 #include "backend/iggy/metadata/topic_metadata.h"
+#include "net/op_join.h"
 
 #define EXTERNAL_GROUP_PREFIX "kafka.cg." /* D12-1: before the name of the Kafka group */
 
@@ -47,7 +48,7 @@ struct external_offsets_call {
 
     struct bridge_loop *loop; /* the rest is external_offsets.c's */
     struct timer timer;
-    int32_t left; /* parts that are not done, and one more while they are queued */
+    struct op_join join; /* of the parts */
 };
 void external_offsets_start(struct bridge_loop *l, struct external_offsets_call *call, op_fn *done);
 

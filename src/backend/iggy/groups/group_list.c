@@ -7,6 +7,7 @@
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
 #include "base/mem.h"
+#include "net/fan_out.h"
 #include "net/loop.h"
 
 #define READERS_MAX 16 /* groups whose offsets a listing reads at a time */
@@ -26,7 +27,7 @@ struct stored_groups_job {
     bool is_mirrored;
     struct offsets_topic_append append;
     struct group_reader readers[READERS_MAX];
-    int32_t next_group, readers_count;
+    struct fan_out fan; /* of the groups to the readers */
 };
 
 static void groups_end(struct stored_groups_job *job, enum status st) {
@@ -69,30 +70,31 @@ static enum status groups_give(struct stored_groups_job *job) {
 
 static void reader_on_read(struct op *op);
 
-/* Reads only the topics in which the scan has found the next group. */
-static void reader_next(struct group_reader *reader) {
-    struct stored_groups_job *all = reader->job;
-    while (all->reads && all->next_group < all->call->groups_count &&
-           !all->reads(all->call, all->call->groups[all->next_group]))
-        all->next_group++;
-    if (all->next_group == all->call->groups_count) {
-        if (--all->readers_count == 0)
-            groups_end(all, ST_OK);
-        return;
-    }
+/* Reads only the topics in which the scan has found the group. */
+static bool reader_begin(struct fan_out *fan, void *worker, int32_t index) {
+    struct stored_groups_job *all = container_of(fan, struct stored_groups_job, fan);
+    struct group_reader *reader = worker;
+    if (all->reads && !all->reads(all->call, all->call->groups[index]))
+        return false;
 
-    reader->group = all->next_group++;
+    reader->job = all;
+    reader->group = index;
     const struct scanned_group *g = all->scan.names.rows[reader->group];
     reader->call = (struct backend_committed){
         .arena = all->call->arena, .deadline_ms = all->call->deadline_ms, .group = g->name, .all = true};
     op_init(&reader->call.op, all->loop->loop, reader_on_read);
     committed_read_listed(all->loop, &reader->call, &all->read, g->topics);
+    return true;
 }
 
 static void reader_on_read(struct op *op) {
     struct group_reader *reader = container_of(op, struct group_reader, call.op);
     reader->job->call->offsets[reader->group] = reader->call;
-    reader_next(reader);
+    fan_out_continue(&reader->job->fan, reader);
+}
+
+static void readers_end(struct fan_out *fan) {
+    groups_end(container_of(fan, struct stored_groups_job, fan), ST_OK);
 }
 
 static void groups_read_offsets(struct stored_groups_job *job) {
@@ -104,11 +106,9 @@ static void groups_read_offsets(struct stored_groups_job *job) {
         return;
     }
 
-    job->readers_count = READERS_MAX;
-    for (int i = 0; i < READERS_MAX; i++) {
-        job->readers[i].job = job;
-        reader_next(&job->readers[i]);
-    }
+    job->fan =
+        (struct fan_out){.items_count = call->groups_count, .begin = reader_begin, .done = readers_end};
+    fan_out_start(&job->fan, job->readers, READERS_MAX, sizeof job->readers[0]);
 }
 
 static void groups_on_deleted(struct op *op) {

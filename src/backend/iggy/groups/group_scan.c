@@ -1,5 +1,5 @@
 /*
- *   group_scan_start -> listing_get -> for each topic: get_group, or get_groups page by page -> [delete_group] -> call_next ..
+ *   group_scan_start -> listing_get -> for each topic: get_group, or get_groups page by page -> [delete_group] -> scan_end
  */
 #include "backend/iggy/groups/group_scan.h"
 
@@ -32,16 +32,23 @@ static void call_ask(struct scan_call *c) {
     }
 }
 
-/* The next topic. After an error there is none. */
-static void call_next(struct scan_call *c) {
-    struct group_scan *s = c->scan;
-    if (!s->status && s->next < s->listing->topics_count) {
-        c->topic = s->next++;
-        c->cursor.len = 0;
-        call_ask(c);
-    } else if (--s->running == 0) {
-        op_complete(&s->op, s->status);
-    }
+/* After an error, the remaining topics are skipped. */
+static bool call_begin(struct fan_out *fan, void *worker, int32_t index) {
+    struct group_scan *s = container_of(fan, struct group_scan, fan);
+    struct scan_call *c = worker;
+    if (s->status)
+        return false;
+
+    c->scan = s;
+    c->topic = index;
+    c->cursor.len = 0;
+    call_ask(c);
+    return true;
+}
+
+static void scan_end(struct fan_out *fan) {
+    struct group_scan *s = container_of(fan, struct group_scan, fan);
+    op_complete(&s->op, s->status);
 }
 
 static void scan_on_listing(struct op *op) {
@@ -52,11 +59,10 @@ static void scan_on_listing(struct op *op) {
         s->has_group = mem_take_zeroed((size_t)s->listing->topics_count + 1, sizeof *s->has_group);
         s->status = s->has_group ? ST_OK : ST_NO_MEMORY;
     }
-    s->running = SCAN_CALLS_MAX;
-    for (int i = 0; i < SCAN_CALLS_MAX; i++) {
-        s->calls[i].scan = s;
-        call_next(&s->calls[i]);
-    }
+
+    const int32_t count = s->listing ? s->listing->topics_count : 0;
+    s->fan = (struct fan_out){.items_count = count, .begin = call_begin, .done = scan_end};
+    fan_out_start(&s->fan, s->calls, SCAN_CALLS_MAX, sizeof s->calls[0]);
 }
 
 void group_scan_start(struct bridge_loop *l, struct group_scan *s, op_fn *done) {
@@ -142,6 +148,6 @@ static void call_on_answer(struct op *op) {
     } else if (!st && more) {
         call_ask(c);
     } else {
-        call_next(c);
+        fan_out_continue(&s->fan, c);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "backend/iggy/metadata/listing.h"
 #include "base/sorted.h"
+#include "net/fan_out.h"
 
 #define SCAN_CALLS_MAX 32
 
@@ -56,7 +57,7 @@ struct group_scan {
     struct listing_lookup lookup;
     char iggy_group_text[IGGY_NAME_BYTES_MAX];
     struct str iggy_group;
-    int32_t next, running;
+    struct fan_out fan; /* of the topics to the calls */
     enum status status;
     struct scan_call calls[SCAN_CALLS_MAX];
 };

@@ -9,9 +9,8 @@ struct drop_append {
 };
 
 static void drop_advance(struct offsets_drop *drop, enum status st) {
-    assert(drop->open_count > 0);
     drop->problem = st ? st : drop->problem;
-    if (--drop->open_count == 0)
+    if (op_join_arrive(&drop->join))
         op_complete(&drop->op, drop->problem);
 }
 
@@ -43,7 +42,7 @@ static enum status group_drop_offsets(struct offsets_drop *drop, const struct of
         return ST_NO_MEMORY;
 
     *a = (struct drop_append){drop, {.is_mirrored = true, .deadline_ms = drop->deadline_ms}};
-    drop->open_count++;
+    op_join_add(&drop->join);
     offsets_message_end(&drop->message);
     offsets_topic_append(drop->loop, &a->append, &drop->message, drop_on_appended);
     return ST_OK;
@@ -67,6 +66,6 @@ void offsets_drop_start(struct bridge_loop *l, struct offsets_drop *drop, op_fn 
     op_start(&drop->op, NULL);
     drop->loop = l;
     drop->problem = ST_OK;
-    drop->open_count = 1;
+    op_join_init(&drop->join);
     topic_log_read_start(offsets_topic_log(l->bridge), &drop->read, drop->deadline_ms, drop_on_read);
 }

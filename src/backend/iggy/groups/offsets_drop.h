@@ -3,6 +3,7 @@
 #define BACKEND_IGGY_OFFSETS_DROP_H
 
 #include "backend/iggy/groups/offsets_topic.h"
+#include "net/op_join.h"
 
 /* On one loop; it cannot be cancelled. The offsets of a later topic with that name stay. */
 struct offsets_drop {
@@ -15,7 +16,7 @@ struct offsets_drop {
     struct topic_log_call read;
     struct offsets_message message;
     enum status problem;
-    int32_t open_count; /* appends, and one while they are begun */
+    struct op_join join; /* of the appends */
 };
 
 void offsets_drop_start(struct bridge_loop *l, struct offsets_drop *drop, op_fn *done);

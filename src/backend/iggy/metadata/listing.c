@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/search.h"
 #include "net/loop.h"
+#include "net/op_join.h"
 
 #define LIST_BYTES_MAX   ((size_t)256 << 20) /* of names, and of one decoded answer */
 #define TOPICS_ROOM_MIN  64
@@ -33,8 +34,8 @@ struct listings {
     struct list_cursor cursor;
     struct iggy_get_topics_req body;
     struct iggy_request request;
-    int32_t found_count;  /* topics in the pages */
-    int32_t lookups_left; /* of missing topics, and one while they are begun */
+    int32_t found_count; /* topics in the pages */
+    struct op_join join; /* of the lookups of missing topics */
     enum status status;
 };
 
@@ -230,7 +231,7 @@ static void run_on_topics(struct op *op) {
 static void confirm_end_one(struct listings *ls, enum status st) {
     if (st)
         ls->status = st;
-    if (--ls->lookups_left > 0)
+    if (!op_join_arrive(&ls->join))
         return;
     if (ls->next->topics_count > ls->found_count)
         list_sort(ls->next);
@@ -256,7 +257,7 @@ static void run_confirm(struct listings *ls) {
     int64_t now_ms = loop_now_ms(ls->loop->loop);
     list_sort(ls->next);
     ls->found_count = now->topics_count;
-    ls->lookups_left = 1;
+    op_join_init(&ls->join);
     ls->status = ST_OK;
     for (int32_t i = 0, k = 0; before && i < before->topics_count; i++) {
         while (k < now->topics_count && str_compare(now->topics[k].name, before->topics[i].name) < 0)
@@ -272,7 +273,7 @@ static void run_confirm(struct listings *ls) {
             ls,
             &before->topics[i],
             {.name = before->topics[i].name, .newer_than_ms = now_ms, .deadline_ms = now_ms + CALL_MS}};
-        ls->lookups_left++;
+        op_join_add(&ls->join);
         topic_look_up(ls->loop, &m->lookup, run_on_missing);
     }
     confirm_end_one(ls, ST_OK);

@@ -53,16 +53,16 @@ static void lane_look_up(struct parts_lane *lane, bool at_leader) {
     topic_look_up(call->loop, &lane->topic, lane_on_topic);
 }
 
-/* False: no run is left. */
-static bool lane_take(struct parts_lane *lane) {
-    struct parts_lookup *call = lane->call;
-    lane->at = run_begin(call, call->next);
-    call->next = lane->at;
-    if (lane->at == call->parts_count)
+static bool lane_take(struct fan_out *fan, void *worker, int32_t index) {
+    struct parts_lookup *call = container_of(fan, struct parts_lookup, fan);
+    struct parts_lane *lane = worker;
+    if (part_at(call, index)->status)
         return false;
 
-    lane->end = run_end(call, lane->at);
-    call->next = lane->end;
+    lane->call = call;
+    lane->at = index;
+    lane->end = run_end(call, index);
+    fan_out_seek(fan, lane->end);
     lane_look_up(lane, call->at_leader);
     return true;
 }
@@ -97,17 +97,23 @@ static bool lane_fill(struct parts_lane *lane) {
 static void lane_on_topic(struct op *op) {
     struct parts_lane *lane = container_of(op, struct parts_lane, topic.op);
     struct parts_lookup *call = lane->call;
-    bool is_filled = lane_fill(lane), is_late = loop_now_ms(op->loop) >= call->deadline_ms;
+    const bool is_filled = lane_fill(lane);
+    call->is_late = loop_now_ms(op->loop) >= call->deadline_ms;
     metadata_unref(lane->topic.metadata);
 
-    if (!is_late && !is_filled) {
+    if (!call->is_late && !is_filled) {
         lane_look_up(lane, true);
         return;
     }
-    if ((!is_late && lane_take(lane)) || --call->busy_count > 0)
-        return;
 
-    if (is_late)
+    if (call->is_late)
+        fan_out_stop(&call->fan);
+    fan_out_continue(&call->fan, lane);
+}
+
+static void lookup_end(struct fan_out *fan) {
+    struct parts_lookup *call = container_of(fan, struct parts_lookup, fan);
+    if (call->is_late)
         parts_fail(call->parts, call->parts_count, call->part_bytes, ST_UNAVAILABLE);
     mem_free(call->lanes);
     op_complete(&call->op, ST_OK);
@@ -117,13 +123,12 @@ void parts_look_up(struct bridge_loop *l, struct parts_lookup *lookup, op_fn *do
     op_init(&lookup->op, l->loop, done);
     op_start(&lookup->op, NULL);
     lookup->loop = l;
-    lookup->next = 0;
+    lookup->is_late = false;
 
     int32_t count = 0;
     for (int32_t at = run_begin(lookup, 0); at < lookup->parts_count && count < PARTS_LOOKUPS_MAX; count++)
         at = run_begin(lookup, run_end(lookup, at));
 
-    lookup->busy_count = count;
     lookup->lanes = count > 0 ? mem_take((size_t)count * sizeof *lookup->lanes) : NULL;
     if (!lookup->lanes) {
         parts_fail(lookup->parts, lookup->parts_count, lookup->part_bytes, ST_NO_MEMORY);
@@ -131,8 +136,7 @@ void parts_look_up(struct bridge_loop *l, struct parts_lookup *lookup, op_fn *do
         return;
     }
 
-    for (int32_t i = 0; i < count; i++) {
-        lookup->lanes[i].call = lookup;
-        lane_take(&lookup->lanes[i]);
-    }
+    lookup->fan =
+        (struct fan_out){.items_count = lookup->parts_count, .begin = lane_take, .done = lookup_end};
+    fan_out_start(&lookup->fan, lookup->lanes, count, sizeof *lookup->lanes);
 }

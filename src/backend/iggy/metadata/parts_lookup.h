@@ -9,6 +9,7 @@
 #define BACKEND_IGGY_PARTS_LOOKUP_H
 
 #include "backend/iggy/metadata/topic_metadata.h"
+#include "net/fan_out.h"
 
 /* At most this many lookups of one call are under way, so that other requests do not wait for all of them. */
 #define PARTS_LOOKUPS_MAX 64
@@ -40,8 +41,8 @@ struct parts_lookup {
     /* private */
     struct bridge_loop *loop;
     struct parts_lane *lanes; /* owned */
-    int32_t busy_count;       /* of lanes */
-    int32_t next;             /* the first part that no lane has taken */
+    struct fan_out fan;       /* of the parts to the lanes */
+    bool is_late;             /* a lookup has ended at or after the deadline */
 };
 
 /* Cannot be cancelled. */

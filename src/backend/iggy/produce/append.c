@@ -22,7 +22,7 @@ static void call_on_ended(struct op *op) {
 
 static void call_advance(struct producer_call *c) {
     struct producer *p = c->producer;
-    if (--c->left > 0)
+    if (!op_join_arrive(&c->join))
         return;
     timer_clear(loop_timers(p->loop->loop), &c->deadline);
     list_remove(&c->link);
@@ -210,12 +210,12 @@ void iggy_append_op(struct backend *backend, struct backend_append *a) {
     c->producer = p;
     c->producer_id = id;
     c->source = record_source_of(&l->producers->record_gaps, a, now_of(c));
-    c->left = 1;
+    op_join_init(&c->join);
     for (int32_t i = 0; i < a->parts_count; i++) {
         if (a->parts[i].status)
             continue;
         c->parts[i] = (struct producer_part){.call = c, .part = &a->parts[i]};
-        c->left++;
+        op_join_add(&c->join);
         if (l->bridge->log)
             sequence_gaps_arrive(&l->producers->sequence_gaps, a->connection, &a->parts[i]);
     }

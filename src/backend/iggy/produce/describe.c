@@ -3,6 +3,7 @@
 #include "backend/iggy/produce/produce.h"
 #include "backend/iggy/produce/seen_producers.h"
 #include "net/loop.h"
+#include "net/op_join.h"
 
 struct producers_lookup {
     struct topic_lookup lookup;
@@ -14,13 +15,12 @@ struct producers_lookup {
 struct producers_listing {
     struct backend_producers *call;
     struct seen_producers *seen;
-    int32_t left; /* lookups that run, and one more while they are started */
+    struct op_join join; /* of the lookups */
     struct producers_lookup lookups[];
 };
 
 static void listing_advance(struct producers_listing *listing) {
-    assert(listing->left > 0);
-    if (--listing->left == 0)
+    if (op_join_arrive(&listing->join))
         op_complete(&listing->call->op, ST_OK);
 }
 
@@ -51,7 +51,8 @@ void iggy_producers_op(struct backend *b, struct backend_producers *call) {
         return;
     }
 
-    *listing = (struct producers_listing){.call = call, .seen = l->bridge->seen_producers, .left = 1};
+    *listing = (struct producers_listing){.call = call, .seen = l->bridge->seen_producers};
+    op_join_init(&listing->join);
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct producers_lookup *one = &listing->lookups[i];
         if (call->parts[i].status)
@@ -63,7 +64,7 @@ void iggy_producers_op(struct backend *b, struct backend_producers *call) {
                                             .newer_than_ms = loop_now_ms(l->loop),
                                             .deadline_ms = call->deadline_ms,
                                             .use = {call->user, ACTION_POLL}};
-        listing->left++;
+        op_join_add(&listing->join);
         topic_look_up(l, &one->lookup, listing_on_metadata);
     }
     listing_advance(listing);

@@ -15,6 +15,7 @@
 #include "backend/iggy/produce/producers.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "iggy/batch.h"
+#include "net/op_join.h"
 
 #define JOINED_BYTES_MAX (512 << 10) /* of a write with several batches, which the loop copies */
 
@@ -47,7 +48,7 @@ struct producer_call {
     struct op ended;
     struct record_source source;
     int64_t used_bytes, used_slots; /* D1-41 */
-    int32_t left;                   /* parts without a result, and one more during the lookups */
+    struct op_join join;            /* of the parts; its first branch ends after the lookups */
     struct producer_part parts[];
 };
 

@@ -27,8 +27,8 @@ static void configure_on_stored(struct op *op) {
     struct change *c = container_of(op, struct change, record.op);
     struct backend_configure_part *part = (void *)c->part;
     if (op->status == ST_AGAIN) {
-        assert(c->running_count == 1);
-        c->next--;
+        assert(c->lanes_count == 1);
+        fan_out_seek(&c->fan, c->part_index);
         change_end_part(c, ST_OK);
     } else if (op->status == ST_DENIED) {
         part->reason = NO_DEFAULTS;

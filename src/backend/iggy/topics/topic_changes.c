@@ -16,27 +16,27 @@ void change_look_up(struct change *c, struct topic_use use, op_fn *done) {
     topic_look_up(c->loop, &c->lookup, done);
 }
 
-static void change_next(struct change *c) {
-    struct change *first = c->first;
-    while (first->next < c->parts_count) {
-        c->part = (void *)((char *)c->parts + (size_t)first->next++ * c->part_bytes);
-        if (!c->part->status && loop_now_ms(c->loop->loop) >= c->deadline_ms)
-            c->part->status = ST_TIMED_OUT;
-        if (!c->part->status && c->kind->check)
-            c->part->status = c->kind->check(c);
-        if (c->part->status)
-            continue;
+static bool change_begin_part(struct fan_out *fan, void *worker, int32_t index) {
+    (void)fan;
+    struct change *c = worker;
+    c->part_index = index;
+    c->part = (void *)((char *)c->parts + (size_t)index * c->part_bytes);
 
-        arena_init(&c->memory, NULL, 0, CHANGE_PART_BYTES_MAX);
-        c->kind->begin(c);
-        return;
-    }
+    if (!c->part->status && loop_now_ms(c->loop->loop) >= c->deadline_ms)
+        c->part->status = ST_TIMED_OUT;
+    if (!c->part->status && c->kind->check)
+        c->part->status = c->kind->check(c);
+    if (c->part->status)
+        return false;
 
-    assert(first->running_count > 0);
-    if (--first->running_count > 0)
-        return;
+    arena_init(&c->memory, NULL, 0, CHANGE_PART_BYTES_MAX);
+    c->kind->begin(c);
+    return true;
+}
 
-    struct op *call = c->call;
+static void change_end(struct fan_out *fan) {
+    struct change *first = container_of(fan, struct change, fan);
+    struct op *call = first->call;
     mem_free(first);
     op_complete(call, ST_OK);
 }
@@ -47,7 +47,7 @@ static void change_release_part(struct change *c) {
     iggy_request_release(&c->request);
     c->request = (struct iggy_request){0};
     arena_release(&c->memory);
-    change_next(c);
+    fan_out_continue(&c->first->fan, c);
 }
 
 static void change_on_turn_ended(struct op *op) {
@@ -163,15 +163,14 @@ static struct change *change_lane(struct change *first, int32_t number) {
     return (void *)((char *)first + (size_t)number * first->kind->bytes);
 }
 
-/* Topics can be deleted without their settings. change_next reports a deadline that has passed. */
+/* Topics can be deleted without their settings. change_begin_part reports a deadline that has passed. */
 static void change_on_settings(struct op *op) {
     struct change *c = container_of(op, struct change, read.op);
     if (op->status && (c->stores || c->kind->needs_settings) && loop_now_ms(op->loop) < c->deadline_ms)
         parts_fail(c->parts, c->parts_count, c->part_bytes, op->status);
 
-    /* The first lane begins last, because the last lane to end frees all. */
-    for (int32_t i = c->running_count - 1; i >= 0; i--)
-        change_next(change_lane(c, i));
+    c->fan = (struct fan_out){.items_count = c->parts_count, .begin = change_begin_part, .done = change_end};
+    fan_out_start(&c->fan, c, c->lanes_count, c->kind->bytes);
 }
 
 void change_start(struct backend *b, const struct change *input) {
@@ -189,9 +188,9 @@ void change_start(struct backend *b, const struct change *input) {
     *c = *input;
     c->loop = bridge_here(bridge_of(b));
     c->first = c;
+    c->lanes_count = count;
     for (int32_t i = 1; i < count; i++)
         *change_lane(c, i) = *c;
-    c->running_count = count;
 
     settings_read_start(c->loop, &c->read, c->stores ? SETTINGS_CURRENT : SETTINGS_TO_APPLY, c->deadline_ms,
                         change_on_settings);

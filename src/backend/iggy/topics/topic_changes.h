@@ -11,6 +11,7 @@
 
 #include "backend/iggy/settings/settings_view.h"
 #include "backend/iggy/topics/turns.h"
+#include "net/fan_out.h"
 
 #define CHANGE_PART_BYTES_MAX ((size_t)4 << 20) /* memory for the settings of one part */
 #define CHANGE_STORE_MS_MIN   5000 /* for the record of a change that Iggy has made, even after the deadline */
@@ -42,9 +43,9 @@ struct change {
     int32_t lanes_count; /* at most; 0: one */
 
     struct bridge_loop *loop;
-    struct change *first;  /* the lane that has the next two fields, and owns the memory of all */
-    int32_t next;          /* the index of the first part that no lane has taken */
-    int32_t running_count; /* lanes */
+    struct change *first; /* the lane that has the fan-out, and owns the memory of all */
+    struct fan_out fan;   /* of the parts to the lanes */
+    int32_t part_index;
     struct backend_part *part;
     struct arena memory; /* of the part */
     struct settings_read read;

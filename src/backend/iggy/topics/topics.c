@@ -9,6 +9,7 @@
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_view.h"
 #include "net/loop.h"
+#include "net/op_join.h"
 
 /* After this time a lookup of a known topic is answered from the cache. */
 #define KNOWN_TOPIC_WAIT_MS 2000
@@ -27,7 +28,7 @@ struct topics_job {
     struct settings_read settings;
     struct listing_lookup listing;
     struct backend_create create;
-    int32_t lookups_left; /* and one while they are begun */
+    struct op_join join; /* of the lookups and the listing */
     struct topics_part parts[];
 };
 
@@ -57,7 +58,7 @@ static enum status topic_fill(struct topics_job *job, struct str name, const str
 }
 
 static void topics_end_one(struct topics_job *job) {
-    if (--job->lookups_left == 0 && !create_missing(job))
+    if (op_join_arrive(&job->join) && !create_missing(job))
         op_complete(&job->call->op, ST_OK);
 }
 
@@ -117,7 +118,7 @@ static void part_look_up(struct topics_part *p, int64_t newer_than_ms) {
                                       .at_leader = p->job->call->with_settings,
                                       .any_counts = !p->job->call->with_settings,
                                       .use = topic_use_of(p->job->call)};
-    p->job->lookups_left++;
+    op_join_add(&p->job->join);
     topic_look_up(l, &p->lookup, topics_on_part);
 }
 
@@ -125,14 +126,14 @@ static void topics_look_up(struct topics_job *job) {
     struct bridge_loop *l = job->loop;
     struct backend_topics *call = job->call;
     int64_t newer_than_ms = loop_now_ms(l->loop) - (call->with_settings ? 0 : metadata_age_ms_max(l));
-    job->lookups_left = 1;
+    op_join_init(&job->join);
     for (int32_t i = 0; i < call->parts_count; i++) {
         job->parts[i] = (struct topics_part){.job = job, .part = &call->parts[i]};
         if (!call->parts[i].status)
             part_look_up(&job->parts[i], newer_than_ms);
     }
     if (call->all) {
-        job->lookups_left++;
+        op_join_add(&job->join);
         job->listing =
             (struct listing_lookup){.newer_than_ms = newer_than_ms, .deadline_ms = call->deadline_ms};
         listing_get(l, &job->listing, topics_on_listing);
@@ -171,7 +172,7 @@ void iggy_topics_op(struct backend *b, struct backend_topics *call) {
 
 static void topics_on_created(struct op *op) {
     struct topics_job *job = container_of(op, struct topics_job, create.op);
-    job->lookups_left = 1;
+    op_join_init(&job->join);
     for (int32_t i = 0; i < job->call->parts_count; i++) {
         struct topics_part *p = &job->parts[i];
         if (!p->created)

@@ -1,13 +1,14 @@
 /*
  * The sizes of topics, as the Iggy server reports them.
  *
- *   iggy_usage_op -> [all topics: listing_get] -> usage_look_up, several at a time -> usage_on_metadata -> usage_look_up ..
+ *   iggy_usage_op -> [all topics: listing_get] -> usage_look_up, several at a time -> usage_on_metadata -> usage_end
  */
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "backend/iggy/topics/topics.h"
+#include "net/fan_out.h"
 #include "net/loop.h"
 
 #define LOOKUPS_MAX 16 /* at a time, so that other requests do not wait for all of them */
@@ -23,29 +24,34 @@ struct usage_job {
     struct bridge_loop *loop;
     struct backend_usage *call;
     struct listing_lookup listing;
-    int32_t next;     /* topic to look up */
-    int32_t running;  /* lookups that have not ended */
-    int64_t began_ms; /* monotonic: sizes are not older */
+    struct fan_out fan; /* of the topics to the lookups */
+    int64_t began_ms;   /* monotonic: sizes are not older */
     struct usage_lookup lookups[LOOKUPS_MAX];
 };
 
 static void usage_on_metadata(struct op *op);
 
-/* The next topic, or the end of the call. usage_on_metadata has removed the names of topics that do not exist. */
-static void usage_look_up(struct usage_lookup *lookup) {
-    struct usage_job *job = lookup->job;
+static bool usage_look_up(struct fan_out *fan, void *worker, int32_t index) {
+    struct usage_job *job = container_of(fan, struct usage_job, fan);
     struct backend_usage *call = job->call;
-    if (!call->status && job->next < call->topics_count) {
-        lookup->topic = &call->topics[job->next++];
-        lookup->lookup = (struct topic_lookup){.name = lookup->topic->name,
-                                               .newer_than_ms = job->began_ms,
-                                               .deadline_ms = call->deadline_ms,
-                                               .use = {call->user, ACTION_DESCRIBE_TOPIC}};
-        topic_look_up(job->loop, &lookup->lookup, usage_on_metadata);
-        return;
-    }
-    if (--job->running > 0)
-        return;
+    struct usage_lookup *lookup = worker;
+    if (call->status)
+        return false;
+
+    lookup->job = job;
+    lookup->topic = &call->topics[index];
+    lookup->lookup = (struct topic_lookup){.name = lookup->topic->name,
+                                           .newer_than_ms = job->began_ms,
+                                           .deadline_ms = call->deadline_ms,
+                                           .use = {call->user, ACTION_DESCRIBE_TOPIC}};
+    topic_look_up(job->loop, &lookup->lookup, usage_on_metadata);
+    return true;
+}
+
+/* Leaves out the topics without a name: they do not exist, or the user may not see them. */
+static void usage_end(struct fan_out *fan) {
+    struct usage_job *job = container_of(fan, struct usage_job, fan);
+    struct backend_usage *call = job->call;
     int32_t count = 0;
     for (int32_t i = 0; i < call->topics_count && !call->status; i++)
         if (call->topics[i].name.len >= 0)
@@ -88,15 +94,15 @@ static void usage_on_metadata(struct op *op) {
     else if (st)
         call->status = st;
     metadata_unref(metadata);
-    usage_look_up(lookup);
+    fan_out_continue(&lookup->job->fan, lookup);
 }
 
 /* With sums_only, the listing replaces the lookups. */
 static void usage_from_listing(struct usage_job *job) {
     struct backend_usage *call = job->call;
-    for (; !call->status && job->next < call->topics_count; job->next++) {
-        const struct listed_topic *from = &job->listing.listing->topics[job->next];
-        struct backend_topic_usage *to = &call->topics[job->next];
+    for (int32_t i = 0; !call->status && i < call->topics_count; i++) {
+        const struct listed_topic *from = &job->listing.listing->topics[i];
+        struct backend_topic_usage *to = &call->topics[i];
         *to = (struct backend_topic_usage){.name = arena_text(call->arena, from->name),
                                            .partitions_count = from->facts.partitions_count,
                                            .size_bytes = (int64_t)from->facts.size_bytes,
@@ -125,13 +131,15 @@ static void usage_begin(struct usage_job *job) {
         call->status = ST_NO_MEMORY;
     for (int32_t i = 0; i < call->topics_count; i++)
         call->topics[i].name = call->all ? list->topics[i].name : call->names[i];
-    if (list && call->sums_only)
+
+    if (list && call->sums_only) {
         usage_from_listing(job);
-    job->running = LOOKUPS_MAX;
-    for (int32_t i = 0; i < LOOKUPS_MAX; i++) {
-        job->lookups[i].job = job;
-        usage_look_up(&job->lookups[i]);
+        usage_end(&job->fan);
+        return;
     }
+
+    job->fan = (struct fan_out){.items_count = call->topics_count, .begin = usage_look_up, .done = usage_end};
+    fan_out_start(&job->fan, job->lookups, LOOKUPS_MAX, sizeof job->lookups[0]);
 }
 
 static void usage_on_listing(struct op *op) {
