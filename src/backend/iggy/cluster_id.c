@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/core/sends.h"
 #include "backend/iggy/metadata/meta_topic.h"
 #include "base/logging.h"
@@ -32,7 +33,7 @@ static enum status take_id(struct search *f, struct bytes batches) {
     struct iggy_batch batch;
     struct iggy_messages_iter it;
     struct iggy_message m;
-    enum status st = iggy_batch_read(batches, f->server->request.version >= IGGY_0_12_0, &batch);
+    enum status st = iggy_batch_read(batches, protocol_has_producers(f->server->request.version), &batch);
     if (st)
         return st;
     iggy_messages_init(&it, &batch);

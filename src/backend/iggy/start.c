@@ -8,6 +8,7 @@
 
 #include "backend/iggy/cluster/log_topic.h"
 #include "backend/iggy/cluster_id.h"
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/metadata/meta_topic.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "base/clock.h"
@@ -96,7 +97,7 @@ static enum status log_in(struct start *s) {
                               : "can't connect to the Iggy server at",
                           s->server.failed);
     b->version = s->server.version;
-    if (b->version >= IGGY_0_12_0)
+    if (protocol_has_producers(b->version))
         producer_ids_use(&b->producer_ids, s->server.session);
     return ST_OK;
 }

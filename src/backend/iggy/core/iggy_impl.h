@@ -14,7 +14,7 @@
  *   topic_log/    a table in an Iggy topic, for the offsets and the settings
  *   cluster/      the log of groups and gateways (CLUSTER=on)
  *   metadata/     cached topics, listings, lookups, and the ends of partitions
- *   core/         loops, requests, polls and sends
+ *   core/         loops, requests, polls, sends, and the abilities of each protocol version
  */
 #ifndef BACKEND_IGGY_IGGY_IMPL_H
 #define BACKEND_IGGY_IGGY_IMPL_H

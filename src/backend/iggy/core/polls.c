@@ -1,5 +1,6 @@
 #include "backend/iggy/core/polls.h"
 
+#include "backend/iggy/core/abilities.h"
 #include "net/loop.h"
 
 #define COUNT_DIVISOR     16
@@ -62,7 +63,7 @@ static void poll_on_answer(struct op *op) {
         return;
     }
 
-    if (p->repeats == 0 && p->request.version < IGGY_0_12_0)
+    if (p->repeats == 0 && !protocol_polls_at_primary(p->request.version))
         p->copies_count = iggy_cluster_nodes_count(p->loop->bridge->settings.cluster);
 
     if (poll_needs_repeat(p)) {
@@ -75,7 +76,7 @@ static void poll_on_answer(struct op *op) {
 
 int32_t poll_copies_count(const struct bridge_loop *l) {
     struct iggy_cluster *cluster = l->bridge->settings.cluster;
-    return iggy_cluster_version(cluster) < IGGY_0_12_0 ? iggy_cluster_nodes_count(cluster) : 1;
+    return protocol_polls_at_primary(iggy_cluster_version(cluster)) ? 1 : iggy_cluster_nodes_count(cluster);
 }
 
 void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct iggy_place *place,

@@ -5,6 +5,7 @@
  * serve a later round or the client's next Fetch.
  */
 #include "backend/coordination.h"
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/reads.h"
 #include "backend/iggy/pages/fetch_loop.h"
@@ -105,7 +106,7 @@ static int32_t topic_backlogs(const struct read_topic *t) {
  * so it gets at most twice the equal share. A topic's weight is its number of parts with messages (D2-4).
  */
 static int64_t round_share(const struct reading *r, int32_t weight, int32_t backlogs, int32_t backlog_parts) {
-    int32_t shares = r->loop->bridge->version >= IGGY_0_12_1 ? (r->topics_count + 1) / 2 : 1;
+    int32_t shares = protocol_has_fetch_messages(r->loop->bridge->version) ? (r->topics_count + 1) / 2 : 1;
     shares = shares > backlogs ? shares : backlogs;
 
     int64_t share = r->call->bytes_max / (shares > 1 ? shares : 1);

@@ -3,6 +3,7 @@
  */
 #include <sys/param.h>
 
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/reads.h"
 #include "net/loop.h"
 
@@ -84,7 +85,7 @@ enum status read_topic_take_lookup(struct read_topic *t) {
 static bool topic_takes_any_age(const struct read_topic *t) {
     struct bridge_loop *l = t->reading->loop;
     if (!t->metadata)
-        return l->bridge->version >= IGGY_0_12_1;
+        return protocol_has_fetch_messages(l->bridge->version);
     if (metadata_fetches(t->metadata))
         return true;
 

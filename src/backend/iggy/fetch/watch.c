@@ -14,6 +14,7 @@
  */
 #include <sys/param.h>
 
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/reads.h"
 #include "backend/iggy/pages/fetch_loop.h"
@@ -348,7 +349,8 @@ void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, in
                      const struct iggy_request *send, int64_t base, int64_t count) {
     const bool has_offset = base >= 0 && base <= INT64_MAX - count;
     if (has_offset) {
-        const struct end_report report = {send->version < IGGY_0_12_0 ? END_WRITE : END_MAYBE_REPEAT,
+        const struct end_report report = {protocol_has_producers(send->version) ? END_MAYBE_REPEAT
+                                                                                : END_WRITE,
                                           send->began_us, clock_us(), .end = base + count, .first = base};
         (void)ends_report(b->ends, metadata, partition, &report);
     }

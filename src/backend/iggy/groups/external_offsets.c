@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backend/iggy/core/abilities.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "net/loop.h"
@@ -65,7 +66,7 @@ struct str external_group_name(struct str group, char out[IGGY_NAME_BYTES_MAX]) 
 
 bool external_offsets_supported(const struct bridge_loop *l, struct str group) {
     return group.len <= EXTERNAL_ID_BYTES_MAX &&
-           iggy_cluster_version(l->bridge->settings.cluster) >= IGGY_0_12_0;
+           protocol_has_external_groups(iggy_cluster_version(l->bridge->settings.cluster));
 }
 
 /* ---- calls ---- */
@@ -304,7 +305,8 @@ static void request_on_answer(struct op *op) {
     uint32_t code = op->status == ST_OK ? r->request.code : 0;
     enum status st = bridge_status(&r->request, IGGY_CALL_OFFSETS);
     /* Iggy gives code 3 to a request number that conflicts. The client's retry gets another number. */
-    if (code == IGGY_ERR_INVALID_COMMAND || (st == ST_REFUSED && r->request.version < IGGY_0_12_0))
+    if (code == IGGY_ERR_INVALID_COMMAND ||
+        (st == ST_REFUSED && !protocol_has_external_groups(r->request.version)))
         st = ST_UNAVAILABLE;
     if (reads && code == IGGY_ERR_REQUEST_ALREADY_APPLIED)
         st = ST_REFUSED; /* this answer has no offset */

@@ -7,6 +7,7 @@
  */
 #include "backend/iggy/metadata/topic_create.h"
 
+#include "backend/iggy/core/abilities.h"
 #include "base/logging.h"
 #include "net/loop.h"
 
@@ -100,7 +101,7 @@ void topic_create_start(struct bridge_loop *l, struct topic_create *c, op_fn *do
     op_start(&c->op, NULL);
     c->loop = l;
     /* Newer servers check the number themselves. */
-    if (iggy_cluster_version(l->bridge->settings.cluster) < IGGY_0_12_0 &&
+    if (!protocol_has_replication_factor(iggy_cluster_version(l->bridge->settings.cluster)) &&
         !topic_may_have_replicas(l->bridge, c->plan.replicas_count)) {
         op_complete(&c->op, ST_BAD_REPLICAS);
         return;

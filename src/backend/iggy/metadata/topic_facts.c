@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backend/iggy/core/abilities.h"
 #include "base/le.h"
 #include "iggy/errors.h"
 #include "iggy/tlv.h"
@@ -70,12 +71,13 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
     out->is_internal = str_equal(offsets.topic, t->name) && str_equal(offsets.stream, stream);
 
     /* With 0.11 every node has a copy. */
-    uint64_t replicas = version < IGGY_0_12_0 ? (uint64_t)iggy_cluster_nodes_count(b->settings.cluster)
-                                              : option_uint(t, STR("replication_factor"), &ignored);
+    uint64_t replicas = !protocol_has_replication_factor(version)
+                            ? (uint64_t)iggy_cluster_nodes_count(b->settings.cluster)
+                            : option_uint(t, STR("replication_factor"), &ignored);
     out->replicas_count = replicas >= 1 && replicas <= BACKEND_REPLICAS_MAX ? (int32_t)replicas : 1;
     out->expiry_is_set &= out->message_expiry_us != 0;
     out->size_is_set &= out->max_topic_size != 0;
-    if (version < IGGY_0_12_0) {
+    if (!protocol_has_retention_options(version)) {
         out->message_expiry_us = t->message_expiry_us;
         out->max_topic_size = t->max_topic_size;
     }
@@ -266,14 +268,16 @@ int32_t topic_options_write(const struct bridge *b, const struct topic_plan *pla
     topic_rules_set_all(&rules, (struct setting_list){plan->settings, plan->settings_count});
 
     uint8_t *at = options_write_durability(options_write_retention(out, &rules, plan), b, &rules, plan);
-    if (plan->replicas_count > 0 && iggy_cluster_version(b->settings.cluster) >= IGGY_0_12_0)
+    if (plan->replicas_count > 0 &&
+        protocol_has_replication_factor(iggy_cluster_version(b->settings.cluster)))
         at = option_write_uint(at, STR("replication_factor"), TLV_U32, (uint64_t)plan->replicas_count);
     assert(at - out <= TOPIC_OPTIONS_BYTES_MAX);
     return (int32_t)(at - out);
 }
 
 bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) {
-    if (plan->by_fsync || r->code != IGGY_ERR_UNSUPPORTED_OPTION_KEY || r->version >= IGGY_0_12_0)
+    if (plan->by_fsync || r->code != IGGY_ERR_UNSUPPORTED_OPTION_KEY ||
+        protocol_always_has_durability(r->version))
         return false;
     plan->by_fsync = true;
     return true;
@@ -287,13 +291,13 @@ static void update_set(struct topic_update *out, struct str key, uint64_t value)
 }
 
 static void update_reset(struct topic_update *out, uint32_t version, struct str key) {
-    if (version < IGGY_0_12_0)
+    if (!protocol_has_update_resource(version))
         update_set(out, key, IGGY_NEVER);
     out->reset[out->reset_count++] = (struct iggy_reset_option){key};
 }
 
 bool topic_update_continue(struct topic_update *update, uint32_t version) {
-    if (version >= IGGY_0_12_0 || update->reset_count == 0)
+    if (protocol_has_update_resource(version) || update->reset_count == 0)
         return false;
 
     update->options_len = 0;

@@ -7,6 +7,7 @@
 #ifndef BACKEND_IGGY_PAGES_PAGE_REQUEST_H
 #define BACKEND_IGGY_PAGES_PAGE_REQUEST_H
 
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/pages/page_cache.h"
 #include "backend/iggy/pages/topic_polls.h"
 
@@ -17,7 +18,7 @@
 #define LONG_WAIT_MS ((int64_t)25000)
 
 static inline bool metadata_fetches(const struct topic_metadata *m) {
-    return m->version >= IGGY_0_12_1;
+    return protocol_has_fetch_messages(m->version);
 }
 
 /* Iggy may have lost what was read before this time: a node that restarts can lose its last messages. */

@@ -1,5 +1,6 @@
 #include "backend/iggy/pages/topic_polls.h"
 
+#include "backend/iggy/core/abilities.h"
 #include "base/clock.h"
 
 void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topic_metadata *metadata,
@@ -11,7 +12,7 @@ void poll_start(struct poll_request *p, struct bridge_loop *l, const struct topi
 enum end_source page_source(struct bridge *b, const struct topic_metadata *metadata) {
     if (iggy_cluster_nodes_count(b->settings.cluster) == 1)
         return END_ONLY_NODE;
-    return metadata->version >= IGGY_0_12_0 ? END_PRIMARY : END_COPY;
+    return protocol_polls_at_primary(metadata->version) ? END_PRIMARY : END_COPY;
 }
 
 bool topic_is_loaded(struct bridge *b, const struct topic_metadata *metadata) {

@@ -1,4 +1,5 @@
 /* conversion_start -> [wait for memory] -> conversion_begin -> [work pool] -> conversion_finish */
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/produce/lanes.h"
 #include "base/mem.h"
 #include "mapping/record_map.h"
@@ -111,7 +112,7 @@ static void conversion_on_done(struct op *op) {
 
 static void conversion_begin(struct conversion *c) {
     c->phase = CONVERSION_RUNNING;
-    c->with_producer = iggy_cluster_version(loop_of(c)->bridge->settings.cluster) >= IGGY_0_12_0;
+    c->with_producer = protocol_has_producers(iggy_cluster_version(loop_of(c)->bridge->settings.cluster));
 
     if (call_is_over_budget(c->part->call)) {
         conversion_finish(c, ST_OVER_BUDGET);

@@ -1,5 +1,6 @@
 #include "backend/iggy/produce/producers.h"
 
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/produce/lanes.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -152,7 +153,7 @@ enum status producers_new(struct bridge_loop *l, struct producers **out) {
     int32_t loops_count = s->loops_count - s->has_cluster_log; /* those that serve connections */
     ps->loop = l;
     ps->count_max = s->produce_sessions / loops_count + (number < s->produce_sessions % loops_count);
-    if (l->bridge->version < IGGY_0_12_0 && ps->count_max > JOINING_SESSIONS_MAX)
+    if (!protocol_has_producers(l->bridge->version) && ps->count_max > JOINING_SESSIONS_MAX)
         ps->count_max = JOINING_SESSIONS_MAX;
     random_fill(&ps->record_gaps.seed, sizeof ps->record_gaps.seed);
     for (int i = 0; i < LANE_BUCKETS; i++)

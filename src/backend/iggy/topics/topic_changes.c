@@ -1,5 +1,6 @@
 #include "backend/iggy/topics/topic_changes.h"
 
+#include "backend/iggy/core/abilities.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
@@ -141,7 +142,7 @@ void change_send(struct change *c, uint32_t command, op_fn *done) {
 void change_send_update(struct change *c, op_fn *done) {
     const struct topic_metadata *m = c->lookup.metadata;
     const struct bytes options = {c->update.options, c->update.options_len};
-    if (m->version < IGGY_0_12_0) {
+    if (!protocol_has_update_resource(m->version)) {
         c->body.update_topic = (struct iggy_update_topic_req){.stream = iggy_by_name(m->stream),
                                                               .topic = iggy_by_name(m->topic),
                                                               .name = m->topic,

@@ -1,0 +1,51 @@
+/*
+ * What an Iggy server can do, by the version of its protocol (enum iggy_version).
+ *
+ * An upgrade of Iggy changes the version while the gateway runs. So each caller passes the version that
+ * applies: that of the start, of the cluster now, of one request, or of a topic's metadata.
+ */
+#ifndef BACKEND_IGGY_CORE_ABILITIES_H
+#define BACKEND_IGGY_CORE_ABILITIES_H
+
+#include "iggy/iggy.h"
+
+/* A batch can carry a producer id and a sequence, by which the server recognizes a repeated write. */
+static inline bool protocol_has_producers(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* The server stores the offsets of groups that another coordinator manages. */
+static inline bool protocol_has_external_groups(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* Each topic has a replication factor, which the server checks. Otherwise every node has a replica. */
+static inline bool protocol_has_replication_factor(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* UpdateResource sets and resets the options of a topic. Otherwise UpdateTopic can only set them. */
+static inline bool protocol_has_update_resource(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* The options of a topic show its current retention. Otherwise the fields of the topic show it. */
+static inline bool protocol_has_retention_options(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* Every server of this version accepts the topic option `durability`. */
+static inline bool protocol_always_has_durability(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* The primary of a partition answers its polls. Otherwise a replica may answer, which can lag. */
+static inline bool protocol_polls_at_primary(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* FetchMessages reads several partitions at once, and can wait at the server. */
+static inline bool protocol_has_fetch_messages(uint32_t version) {
+    return version >= IGGY_0_12_1;
+}
+#endif
