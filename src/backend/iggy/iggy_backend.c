@@ -7,6 +7,7 @@
 #include "backend/iggy/commits/commits.h"
 #include "backend/iggy/core/iggy_impl.h"
 #include "backend/iggy/fetch/fetch.h"
+#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
 #include "backend/iggy/groups/offsets_topic.h"
@@ -15,8 +16,8 @@
 #include "backend/iggy/metadata/listing.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "backend/iggy/metrics.h"
-#include "backend/iggy/pages/fetch_loop.h"
 #include "backend/iggy/pages/page_cache.h"
+#include "backend/iggy/pages/page_loop.h"
 #include "backend/iggy/produce/produce.h"
 #include "backend/iggy/produce/producer_ids.h"
 #include "backend/iggy/produce/producers.h"
@@ -80,7 +81,7 @@ static void loop_on_reads_stopped(struct op *op) {
 static void loop_on_router_stopped(struct op *op) {
     struct bridge_loop *l = container_of(op, struct bridge_loop, router_stopped);
     op_init(&l->reads_stopped, l->loop, loop_on_reads_stopped);
-    fetch_loop_stop(l->fetch, &l->reads_stopped);
+    page_loop_stop(l->pages, &l->reads_stopped);
 }
 
 static void loop_on_stop(struct op *op) {
@@ -110,6 +111,8 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
         st = metadata_cache_new(l, &l->metadata);
     if (!st)
         st = external_offsets_new(&l->external_offsets);
+    if (!st)
+        st = page_loop_new(l, &l->pages);
     if (!st)
         st = fetch_loop_new(l, &l->fetch);
     if (!st)
@@ -265,6 +268,7 @@ void iggy_backend_free(struct backend *backend) {
         producers_free(l->producers);
         external_offsets_free(l->external_offsets);
         fetch_loop_free(l->fetch);
+        page_loop_free(l->pages);
         metadata_cache_free(l->metadata);
         listings_free(l->listings);
         feed_free(l->feed);

@@ -42,6 +42,7 @@ struct listings;
 struct external_offsets;
 struct offsets_topic;
 struct page_cache;
+struct page_loop;
 struct producers;
 struct seen_producers;
 struct metadata_cache;
@@ -91,6 +92,7 @@ struct bridge_loop {
     struct iggy_router *router;
     struct producers *producers;               /* producers.h: the connections that send (G-1) */
     struct metadata_cache *metadata;           /* topic_metadata.h */
+    struct page_loop *pages;                   /* page_loop.h */
     struct fetch_loop *fetch;                  /* fetch_loop.h */
     struct listings *listings;                 /* listing.h: lists of all topics */
     struct feed *feed;                         /* feed.h: whether topics have changed */

@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "backend/iggy/pages/fetch_loop.h"
+#include "backend/iggy/fetch/fetch_loop.h"
 #include "net/loop.h"
 
 /* A listing pays for this many topics, and if they are at least this share of all. */

@@ -8,7 +8,7 @@
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/reads.h"
-#include "backend/iggy/pages/fetch_loop.h"
+#include "backend/iggy/pages/page_loop.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
@@ -80,7 +80,7 @@ void reading_rest(struct reading *r) {
 static void round_on_patience(struct timer *timer) {
     struct reading *r = container_of(timer, struct reading, patience);
     const bool is_overdue = timer->due_ms >= r->call->deadline_ms;
-    const bool may_leave = r->loop->fetch->reads_count <= LATE_READS_MAX;
+    const bool may_leave = r->loop->pages->reads_count <= LATE_READS_MAX;
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
         if (p->state != PART_ASKING || !(is_overdue || (may_leave && p->topic->metadata)))
             continue;

@@ -10,8 +10,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
-#include "backend/iggy/pages/fetch_loop.h"
 #include "base/clock.h"
 #include "net/loop.h"
 

@@ -45,7 +45,8 @@ static void topic_claim(struct read_topic *t) {
 /* ---- lookups ---- */
 
 /* A topic with metadata borrows no name from the call. Its user is checked at the end of the round. */
-bool read_topic_look_up(struct read_topic *t, int64_t newer_than_ms, int64_t deadline_ms, op_fn *done) {
+bool read_topic_look_up(struct read_topic *t, const struct access_user *user, int64_t newer_than_ms,
+                        int64_t deadline_ms, op_fn *done) {
     struct reading *r = t->reading;
     struct topic_lookup *lookup = &t->lookup.topic;
     assert(!t->is_looking);
@@ -56,7 +57,7 @@ bool read_topic_look_up(struct read_topic *t, int64_t newer_than_ms, int64_t dea
     } else {
         lookup->name = t->parts[0].call->topic;
         lookup->id = t->parts[0].call->id;
-        lookup->use = (struct topic_use){t->by_metadata ? NULL : r->call->user, ACTION_POLL};
+        lookup->use = (struct topic_use){user, ACTION_POLL};
     }
 
     if (fresh_look_up(r->loop, &t->lookup, done)) {
@@ -114,7 +115,7 @@ static void topic_read_metadata(struct read_topic *t, int64_t newer_than_ms) {
     int64_t deadline_ms = t->metadata ? now_ms + CALL_MS : MIN(now_ms + CALL_MS, r->call->deadline_ms);
     if (topic_has_old_metadata(t))
         deadline_ms = now_ms + (is_cluster ? METADATA_WAIT_CLUSTER_MS : METADATA_WAIT_MS);
-    if (read_topic_look_up(t, newer_than_ms, deadline_ms, topic_on_metadata))
+    if (read_topic_look_up(t, r->call->user, newer_than_ms, deadline_ms, topic_on_metadata))
         topic_use_metadata(t);
 }
 

@@ -38,11 +38,13 @@ struct read_part {
     bool is_waiting;      /* the op of its claim will run */
     int32_t tries;        /* claims in this round */
 
+    /* The next three pass results between a watch and the rounds, so they outlast the watch. */
     bool ask_anyway;  /* request messages even if the known end shows none: it may be outdated */
     bool woken;       /* a watch ended because the known end showed messages here */
     bool unconfirmed; /* the read after that found none, so the next watch does not trust that end at once */
-    bool has_failed;  /* in the last round */
-    bool is_overdue;  /* it was still asking at the deadline of a round */
+
+    bool has_failed; /* in the last round */
+    bool is_overdue; /* it was still asking at the deadline of a round */
 
     /* What the last response to its connection says about this offset, once read_part.c has looked. */
     bool has_position;
@@ -50,9 +52,6 @@ struct read_part {
     bool was_late;         /* it has left this part without an answer */
     int64_t message_bytes; /* of the messages before; 0: unknown */
     struct page_needs needs;
-
-    /* The records from its offset that a watch for many bytes has counted in the page cache. */
-    int64_t counted_next, counted_bytes;
 
     struct bytes *records; /* owned; of the chunks of the claim */
     bool is_backlog;       /* as the first of those */
@@ -73,8 +72,6 @@ struct read_topic {
     bool any_age;     /* metadata of any age will do */
     bool refreshed;   /* the metadata were read again in this round */
     bool is_appended; /* this gateway has written to it during the watch, so it still exists */
-    bool by_metadata; /* a watch reads its metadata */
-    bool has_heard;   /* a wait at the server has ended, and the watch needs the next one */
 
     struct fresh_lookup lookup;
     struct op again; /* read_topic_ask_soon */
@@ -131,8 +128,12 @@ void read_topic_ask(struct read_topic *t);
 /* The same after the ops that are ready, so that several parts share a request. */
 void read_topic_ask_soon(struct read_topic *t);
 
-/* Returns true if the metadata of t are newer than that time now. Otherwise t->lookup runs. */
-bool read_topic_look_up(struct read_topic *t, int64_t newer_than_ms, int64_t deadline_ms, op_fn *done);
+/*
+ * Returns true if the metadata of t are newer than that time now. Otherwise t->lookup runs.
+ * user  needs the permission to read the topic, if t has no metadata yet. NULL: no permission is checked
+ */
+bool read_topic_look_up(struct read_topic *t, const struct access_user *user, int64_t newer_than_ms,
+                        int64_t deadline_ms, op_fn *done);
 
 /* In `done`: takes the result of the lookup, and returns its status. */
 enum status read_topic_take_lookup(struct read_topic *t);

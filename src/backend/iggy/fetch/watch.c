@@ -16,13 +16,23 @@
 
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
+#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
-#include "backend/iggy/pages/fetch_loop.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
 #define WAIT_BYTES_MAX ((int64_t)256 * 1024) /* of the answer to a wait */
+
+/* The records from a part's offset that a watch for many bytes has counted in the page cache. */
+struct watched_part {
+    int64_t counted_next, counted_bytes;
+};
+
+struct watched_topic {
+    bool by_metadata; /* the watch reads the topic's metadata */
+    bool has_heard;   /* a wait at the server has ended, and the watch needs the next one */
+};
 
 /* One backend_watch. */
 struct watch {
@@ -38,7 +48,21 @@ struct watch {
     struct op finished;         /* posted when nothing is in flight */
     int32_t lookups, listeners; /* in flight */
     bool has_ticked;
+
+    /* One for each topic and part of the reading. The topics follow the parts in the same allocation. */
+    struct watched_topic *topics;
+    struct watched_part parts[];
 };
+
+static struct watched_topic *watched_topic_of(struct watch *w, const struct read_topic *t) {
+    assert(t->reading == w->reading);
+    return &w->topics[t - w->reading->topics];
+}
+
+static struct watched_part *watched_part_of(struct watch *w, const struct read_part *p) {
+    assert(p->topic->reading == w->reading);
+    return &w->parts[p - w->reading->parts];
+}
 
 /* Kafka ends a Fetch for these errors, and waits despite the others (D2-40). */
 static bool status_ends_wait(enum status st) {
@@ -52,8 +76,6 @@ static void watch_on_finished(struct op *op) {
     struct backend_watch *call = w->call;
     struct reading *r = w->reading;
     enum status outcome = w->outcome;
-    for (int32_t i = 0; i < r->topics_count; i++)
-        r->topics[i].by_metadata = false;
     r->watch = NULL;
     call->backend_state = NULL;
     mem_free(w);
@@ -85,7 +107,7 @@ static void watch_end(struct watch *w, enum status outcome) {
     timer_clear(timers, &w->review);
 
     for (struct read_topic *t = r->topics; w->lookups > 0 && t < r->topics + r->topics_count; t++)
-        if (t->by_metadata)
+        if (watched_topic_of(w, t)->by_metadata)
             op_cancel(&t->lookup.op);
     for (struct read_part *p = r->parts; w->listeners > 0 && p < r->parts + r->parts_count; p++) {
         if (p->state == PART_LISTENING)
@@ -138,32 +160,34 @@ static bool part_is_watched(const struct read_part *p) {
  * The size of the messages that a read would return. *fails_out: whether it would fail. If the last read has
  * contradicted the metadata, they count only after a pause, because they may stay wrong for long.
  */
-static int64_t part_bytes(const struct watch *w, struct read_part *p, bool *fails_out) {
+static int64_t part_bytes(struct watch *w, const struct read_part *p, bool *fails_out) {
     const struct topic_metadata *m = p->topic->metadata;
     const int64_t offset = p->call->offset;
     if (!part_is_watched(p) || (p->unconfirmed && !w->has_ticked))
         return 0;
 
     const struct partition_metadata *seen = read_part_exists(p) ? &m->partitions[p->call->partition] : NULL;
-    *fails_out |= w->has_ticked && p->topic->by_metadata && (!seen || offset > metadata_end(seen));
+    *fails_out |=
+        w->has_ticked && watched_topic_of(w, p->topic)->by_metadata && (!seen || offset > metadata_end(seen));
     const struct known_end known = seen ? read_part_end(p) : (struct known_end){0};
     if (offset >= known.offset)
         return 0;
     if (w->call->bytes_min <= 1)
         return 1;
 
+    struct watched_part *watched = watched_part_of(w, p);
     const int64_t bytes_max = MIN(p->call->bytes_max, w->call->bytes_min);
-    struct page_place at = read_part_place(p, p->counted_next, &known);
-    if (at.offset < at.end && p->counted_bytes < bytes_max)
-        p->counted_bytes += page_count_bytes(w->reading->loop->bridge->pages, &at, bytes_max);
-    p->counted_next = at.offset;
+    struct page_place at = read_part_place(p, watched->counted_next, &known);
+    if (at.offset < at.end && watched->counted_bytes < bytes_max)
+        watched->counted_bytes += page_count_bytes(w->reading->loop->bridge->pages, &at, bytes_max);
+    watched->counted_next = at.offset;
 
     const int64_t others = MIN(MAX(at.end - at.offset, 0), INT32_MAX);
-    return MIN(p->counted_bytes + others * metadata_message_bytes(seen), bytes_max);
+    return MIN(watched->counted_bytes + others * metadata_message_bytes(seen), bytes_max);
 }
 
 /* Whether there are enough messages, or an error. */
-static bool watch_is_met(const struct watch *w) {
+static bool watch_is_met(struct watch *w) {
     struct reading *r = w->reading;
     int64_t bytes = 0;
     bool fails = false;
@@ -220,9 +244,10 @@ static void watch_on_review(struct timer *timer) {
         watch_end(w, ST_OK);
 
     for (struct read_topic *t = r->topics; !w->ended && t < r->topics + r->topics_count; t++) {
-        if (t->has_heard && !t->by_metadata && !topic_listen(w, t))
+        struct watched_topic *watched = watched_topic_of(w, t);
+        if (watched->has_heard && !watched->by_metadata && !topic_listen(w, t))
             watch_retry_later(w);
-        t->has_heard = false;
+        watched->has_heard = false;
     }
 }
 
@@ -246,7 +271,7 @@ static void part_on_heard(struct op *op) {
         p->woken = true;
         watch_end(w, ST_OK);
     } else {
-        p->topic->has_heard = true;
+        watched_topic_of(w, p->topic)->has_heard = true;
         watch_set(w, &w->review, watch_on_review, 0);
     }
     watch_finish_if_idle(w);
@@ -305,8 +330,9 @@ static void watch_check(struct watch *w) {
         return;
 
     for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++)
-        if (t->by_metadata &&
-            !read_topic_look_up(t, topic_newer_than_ms(w, t, now_ms), now_ms + CALL_MS, watch_on_metadata))
+        if (watched_topic_of(w, t)->by_metadata &&
+            !read_topic_look_up(t, NULL, topic_newer_than_ms(w, t, now_ms), now_ms + CALL_MS,
+                                watch_on_metadata))
             w->lookups++;
 
     if (w->lookups == 0)
@@ -322,7 +348,8 @@ static void loop_appended(struct bridge_loop *l, struct str name, int32_t partit
         bool concerned = false;
         next = at->next;
         for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
-            bool is_topic = t->by_metadata && t->metadata && str_equal(t->metadata->name, name);
+            bool is_topic =
+                watched_topic_of(w, t)->by_metadata && t->metadata && str_equal(t->metadata->name, name);
             for (struct read_part *p = t->parts; is_topic && p < t->parts + t->parts_count; p++) {
                 if (p->call->partition != partition)
                     continue;
@@ -367,8 +394,7 @@ void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, in
 static void topic_watch(struct watch *w, struct read_topic *t) {
     bool is_late = false;
     for (struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
-        p->counted_next = p->call->offset;
-        p->counted_bytes = 0;
+        watched_part_of(w, p)->counted_next = p->call->offset;
         is_late |= p->state == PART_LATE;
         if (p->state == PART_ANSWERED)
             watch_end(w, ST_OK);
@@ -376,13 +402,25 @@ static void topic_watch(struct watch *w, struct read_topic *t) {
             watch_retry_later(w);
     }
 
-    t->has_heard = false;
     if (w->ended || topic_listen(w, t))
         return;
     if (is_late)
         watch_retry_later(w);
     else
-        t->by_metadata = true;
+        watched_topic_of(w, t)->by_metadata = true;
+}
+
+/* NULL: no memory. */
+static struct watch *watch_new(struct reading *r) {
+    const size_t parts_bytes = (size_t)r->parts_count * sizeof(struct watched_part);
+    const size_t topics_bytes = (size_t)r->topics_count * sizeof(struct watched_topic);
+    struct watch *w = mem_take_zeroed(1, sizeof *w + parts_bytes + topics_bytes);
+    if (!w)
+        return NULL;
+
+    w->reading = r;
+    w->topics = (struct watched_topic *)&w->parts[r->parts_count];
+    return w;
 }
 
 void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
@@ -394,14 +432,13 @@ void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
     if (r)
         reading_drop_records(r);
     if (r && call->deadline_ms > loop_now_ms(l->loop))
-        w = mem_take_zeroed(1, sizeof *w);
+        w = watch_new(r);
     if (!w) {
         op_complete(&call->op, ST_TIMED_OUT);
         return;
     }
 
     w->call = call;
-    w->reading = r;
     r->watch = w;
     r->has_watched = true;
     call->backend_state = w;
@@ -410,7 +447,7 @@ void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
     bool by_metadata = false;
     for (struct read_topic *t = r->topics; !w->ended && t < r->topics + r->topics_count; t++) {
         topic_watch(w, t);
-        by_metadata |= t->by_metadata;
+        by_metadata |= watched_topic_of(w, t)->by_metadata;
     }
 
     if (by_metadata && !w->ended) {

@@ -3,7 +3,7 @@
  * names the incarnation of each partition, so the server refuses it for a topic that was recreated.
  * The response has a section only for a partition that was read or refused.
  */
-#include "backend/iggy/pages/fetch_loop.h"
+#include "backend/iggy/pages/page_loop.h"
 #include "backend/iggy/pages/page_request.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -20,7 +20,7 @@
  * its partitions may have been left out. The steps are irregular, because many clients rotate, too.
  */
 static uint32_t *turn_of(const struct page_request *r) {
-    return &r->loop->fetch->turns[r->connection % FETCH_TURNS];
+    return &r->loop->pages->turns[r->connection % FETCH_TURNS];
 }
 
 static void turn_advance(const struct page_request *r) {

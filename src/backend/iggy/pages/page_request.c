@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "backend/iggy/pages/fetch_loop.h"
+#include "backend/iggy/pages/page_loop.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -52,7 +52,7 @@ static void request_end(struct page_request *r) {
     struct bridge_loop *l = r->loop;
     struct link reads;
     bool is_contradicted = false;
-    l->fetch->reads_count -= page_request_waits(r) ? 0 : r->parts_count;
+    l->pages->reads_count -= page_request_waits(r) ? 0 : r->parts_count;
     list_init(&reads);
     for (int32_t i = 0; i < r->parts_count; i++) {
         struct request_part *p = &r->parts[i];
@@ -75,7 +75,7 @@ static void request_end(struct page_request *r) {
     metadata_unref(r->metadata);
     mem_free(r->fetch.partitions);
     mem_free(r);
-    fetch_loop_request_ended(l);
+    page_loop_request_ended(l);
 }
 
 static int64_t part_page_bytes(const struct request_part *p) {
@@ -145,7 +145,7 @@ static void part_read_ahead(const struct request_part *p) {
     const int64_t bytes = part_page_bytes(p), expected_bytes = p->read->size.bytes;
     if (!p->read->is_planned || llabs(bytes - expected_bytes) >= expected_bytes / SIZE_ERROR_DIVISOR)
         return;
-    if (r->loop->fetch->reads_count > PAGES_AHEAD ||
+    if (r->loop->pages->reads_count > PAGES_AHEAD ||
         loop_now_ms(r->loop->loop) - r->began_ms > METADATA_FRESH_MS ||
         !shared_read_is_wanted(r->loop->bridge->pages, p->read, INT64_MAX))
         return;
@@ -247,8 +247,8 @@ static struct page_request *request_new(const struct request_terms *terms, struc
     assert(r->parts_count == count && count > 0);
 
     r->deadline_ms = loop_now_ms(l->loop) + CALL_MS + (page_request_waits(r) ? LONG_WAIT_MS : 0);
-    l->fetch->requests_count++;
-    l->fetch->reads_count += page_request_waits(r) ? 0 : count;
+    l->pages->requests_count++;
+    l->pages->reads_count += page_request_waits(r) ? 0 : count;
     return r;
 }
 

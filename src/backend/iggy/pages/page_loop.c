@@ -1,4 +1,4 @@
-#include "backend/iggy/pages/fetch_loop.h"
+#include "backend/iggy/pages/page_loop.h"
 
 #include "backend/iggy/pages/page_cache.h"
 #include "base/clock.h"
@@ -10,14 +10,14 @@
 static void loop_on_expiry(struct timer *timer);
 
 /* Without memory for the timer, the end of the next request applies the limits. */
-static void expire_later(struct fetch_loop *f) {
+static void expire_later(struct page_loop *f) {
     struct loop *loop = f->loop->loop;
     if (f->expiry.place == 0 && !f->loop->stopping)
         (void)!timer_set(loop_timers(loop), &f->expiry, loop_on_expiry, loop_now_ms(loop) + EXPIRY_MS);
 }
 
 static void loop_on_expiry(struct timer *timer) {
-    struct fetch_loop *f = container_of(timer, struct fetch_loop, expiry);
+    struct page_loop *f = container_of(timer, struct page_loop, expiry);
     bool has_shrunk = false;
     if (page_cache_expire(f->loop->bridge->pages, clock_us(), &has_shrunk))
         expire_later(f);
@@ -27,7 +27,7 @@ static void loop_on_expiry(struct timer *timer) {
         mem_trim();
 }
 
-static void report_stop(struct fetch_loop *f) {
+static void report_stop(struct page_loop *f) {
     if (!f->stopped || f->requests_count > 0)
         return;
 
@@ -35,33 +35,30 @@ static void report_stop(struct fetch_loop *f) {
     f->stopped = NULL;
 }
 
-void fetch_loop_request_ended(struct bridge_loop *l) {
-    assert(l->fetch->requests_count > 0);
-    l->fetch->requests_count--;
-    expire_later(l->fetch);
-    report_stop(l->fetch);
+void page_loop_request_ended(struct bridge_loop *l) {
+    assert(l->pages->requests_count > 0);
+    l->pages->requests_count--;
+    expire_later(l->pages);
+    report_stop(l->pages);
 }
 
-enum status fetch_loop_new(struct bridge_loop *l, struct fetch_loop **out) {
-    struct fetch_loop *f = mem_take_zeroed(1, sizeof *f);
+enum status page_loop_new(struct bridge_loop *l, struct page_loop **out) {
+    struct page_loop *f = mem_take_zeroed(1, sizeof *f);
     if (!f)
         return ST_NO_MEMORY;
 
     f->loop = l;
-    list_init(&f->watches);
     *out = f;
     return ST_OK;
 }
 
-void fetch_loop_stop(struct fetch_loop *f, struct op *stopped) {
+void page_loop_stop(struct page_loop *f, struct op *stopped) {
     assert(f->loop->stopping);
     timer_clear(loop_timers(f->loop->loop), &f->expiry);
     f->stopped = stopped;
     report_stop(f);
 }
 
-void fetch_loop_free(struct fetch_loop *f) {
-    if (f)
-        cache_release(&f->positions);
+void page_loop_free(struct page_loop *f) {
     mem_free(f);
 }

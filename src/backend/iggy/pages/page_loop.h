@@ -1,0 +1,27 @@
+/* What one loop keeps for its page requests. On that loop, unless a comment says otherwise. */
+#ifndef BACKEND_IGGY_PAGES_PAGE_LOOP_H
+#define BACKEND_IGGY_PAGES_PAGE_LOOP_H
+
+#include "backend/iggy/core/iggy_impl.h"
+
+#define FETCH_TURNS 1024
+
+struct page_loop {
+    struct bridge_loop *loop;
+    uint32_t turns[FETCH_TURNS]; /* fetch.c, by connection */
+    int32_t requests_count;      /* of page_request.h */
+    int32_t reads_count;         /* their parts, without those that wait at the server */
+    struct timer expiry;         /* of the page cache */
+    struct op *stopped;
+};
+
+enum status page_loop_new(struct bridge_loop *l, struct page_loop **out) MUST_USE;
+
+/* After the connections were closed. `stopped` is posted when the last request has ended. */
+void page_loop_stop(struct page_loop *f, struct op *stopped);
+
+void page_loop_free(struct page_loop *f); /* takes NULL; any thread after the stop */
+
+/* A request has ended, and may have added to the page cache. */
+void page_loop_request_ended(struct bridge_loop *l);
+#endif
