@@ -68,12 +68,8 @@ class Target:
     pid: int | None = None
     name: str = ""
     iggy_pid: int | None = None  # of the server behind a gateway
-    secured: str | None = None  # the listener for the loads; topics are always made at `bootstrap`
-    login: tuple[str, ...] = ()  # librdkafka's settings for that listener
 
     def kbench(self, command: str, topic: str, *words: object) -> Figures:
-        if self.secured and command not in ("create", "delete"):
-            return client(KBENCH, command, self.secured, topic, *words, *self.login)
         return client(KBENCH, command, self.bootstrap, topic, *words)
 
     @contextlib.contextmanager

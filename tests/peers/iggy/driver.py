@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""driver.py   the PyPI SDK apache-iggy behind the line protocol of ../sdk.py
+"""driver.py   the PyPI SDK apache-iggy behind the line protocol of tests/support/sdk.py
 
 One file for both generations: apache-iggy 0.9.0 (protocol 0.11) and 0.9.1 (0.12). What the SDK has no method for goes through its
 send_binary_request, which still uses its session, framing and error handling.

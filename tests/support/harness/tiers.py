@@ -37,7 +37,8 @@ def runs(item):
     if long := marker("long"):
         return [Run(tier, build) for tier in (("all", "long") if "short" in long.kwargs else ("long",))]
 
-    earlier = PYTHON_ONLY if marker("quick") else ("main",) if marker("main") else ()
+    is_main = any(not one.args or one.args[0] in item.name for one in item.iter_markers("main"))
+    earlier = PYTHON_ONLY if marker("quick") else ("main",) if is_main else ()
     repeats = _release_runs(item, marker("repeated").args) if marker("repeated") else []
     return [*(Run(tier, build and "asan") for tier in earlier), Run("all", build), *repeats]
 

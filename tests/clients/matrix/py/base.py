@@ -1,4 +1,4 @@
-"""The driver protocol (../driver.py) for client libraries in Python."""
+"""The driver protocol (tests/support/driver.py) for client libraries in Python."""
 
 import os
 import ssl

@@ -1,4 +1,4 @@
-//! What Apache's SDK for Iggy 0.10 reaches as a producer, for ../commits.py to compare with:
+//! What Apache's SDK for Iggy 0.10 reaches as a producer, for bench/modes/commits.py to compare with:
 //!
 //!   sdk-producer ADDRESS USER PASSWORD TOPIC PARTITIONS COUNT SIZE BATCH
 //!
