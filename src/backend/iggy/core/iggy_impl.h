@@ -1,6 +1,6 @@
 /*
  * The state that all folders of the bridge share. Each event loop has its own connections and caches, which
- * only that loop uses. A folder calls only folders that are listed below it:
+ * only that loop uses. A folder includes only folders that are listed below it:
  *
  *   testing/      a fake server for the unit tests
  *   backend/iggy  start, stop, health, metrics, and the table of the backend's calls

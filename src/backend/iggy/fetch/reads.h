@@ -71,7 +71,7 @@ struct read_topic {
     bool by_id;       /* the client has named the topic by its id */
     bool any_age;     /* metadata of any age will do */
     bool refreshed;   /* the metadata were read again in this round */
-    bool is_appended; /* this gateway has written to it during the watch, so it still exists */
+    bool is_appended; /* this gateway has written to it during the last watch, so it still exists */
 
     struct fresh_lookup lookup;
     struct op again; /* read_topic_ask_soon */

@@ -81,7 +81,7 @@ static void call_advance(struct external_offsets_call *call) {
 /* D12-20 */
 static void call_on_deadline(struct timer *t) {
     struct external_offsets_call *call = container_of(t, struct external_offsets_call, timer);
-    op_join_add(&call->join);
+    op_join_add(&call->join); /* keeps the call alive during the loop */
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct external_offset *part = &call->parts[i];
         if (!link_in_list(&part->link))

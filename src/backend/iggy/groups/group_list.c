@@ -27,7 +27,7 @@ struct stored_groups_job {
     bool is_mirrored;
     struct offsets_topic_append append;
     struct group_reader readers[READERS_MAX];
-    struct fan_out fan; /* of the groups to the readers */
+    struct fan_out fan; /* distributes the groups to the readers */
 };
 
 static void groups_end(struct stored_groups_job *job, enum status st) {

@@ -57,7 +57,7 @@ struct group_scan {
     struct listing_lookup lookup;
     char iggy_group_text[IGGY_NAME_BYTES_MAX];
     struct str iggy_group;
-    struct fan_out fan; /* of the topics to the calls */
+    struct fan_out fan; /* distributes the topics to the calls */
     enum status status;
     struct scan_call calls[SCAN_CALLS_MAX];
 };

@@ -41,7 +41,7 @@ struct parts_lookup {
     /* private */
     struct bridge_loop *loop;
     struct parts_lane *lanes; /* owned */
-    struct fan_out fan;       /* of the parts to the lanes */
+    struct fan_out fan;       /* distributes the parts to the lanes */
     bool is_late;             /* a lookup has ended at or after the deadline */
 };
 

@@ -40,11 +40,11 @@ struct change {
     int64_t deadline_ms;
     bool validate_only;
     bool stores;         /* the call fails if the settings log cannot be read now */
-    int32_t lanes_count; /* at most; 0: one */
+    int32_t lanes_count; /* at most; 0: one. After the start: the actual number */
 
     struct bridge_loop *loop;
     struct change *first; /* the lane that has the fan-out, and owns the memory of all */
-    struct fan_out fan;   /* of the parts to the lanes */
+    struct fan_out fan;   /* distributes the parts to the lanes */
     int32_t part_index;
     struct backend_part *part;
     struct arena memory; /* of the part */

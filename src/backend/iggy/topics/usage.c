@@ -24,7 +24,7 @@ struct usage_job {
     struct bridge_loop *loop;
     struct backend_usage *call;
     struct listing_lookup listing;
-    struct fan_out fan; /* of the topics to the lookups */
+    struct fan_out fan; /* distributes the topics to the lookups */
     int64_t began_ms;   /* monotonic: sizes are not older */
     struct usage_lookup lookups[LOOKUPS_MAX];
 };
