@@ -5,7 +5,7 @@ import time
 
 from tests.bridge.answers import UNKNOWN_ID, Read, check_limits
 from tests.support.kwire import fetch, fetch_body, perr, pparts, topic_id
-from tests.support.server import wait_until
+from tests.support.wait import wait_until
 
 MIB = 1 << 20
 BY_NAME, BY_ID = 11, 13  # versions of Fetch
@@ -135,7 +135,7 @@ class Audience:
                     del offsets[read.consumer]
             return not offsets
 
-        wait_until(step)
+        wait_until(step, pause=0.002)
         partition.is_troubled = False
         partition.beyond.clear()
 

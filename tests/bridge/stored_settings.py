@@ -5,7 +5,6 @@ import struct
 
 from tests.support.bridge import gateway
 from tests.support.kwire import Conn, batch, perr, produce
-from tests.support.sdk import eventually
 
 TOPIC, BROKER = 2, 4
 OWN = 1
@@ -60,7 +59,3 @@ def another(bridge, **settings):
     address = bridge.proxy.address if bridge.proxy else bridge.server.iggy_address
     with gateway(address, **(bridge.settings | settings)) as running:
         yield Admin(running)
-
-
-def soon(check):
-    eventually("the gateway follows", check, 90)

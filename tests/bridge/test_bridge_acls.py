@@ -6,7 +6,8 @@ from tests.bridge.kinds import APACHE
 from tests.support.bridge import Bridge
 from tests.support.kwire import mktopic, topic_id
 from tests.support.permissions import USERS, Root, error, log_in, read_by_pattern
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 

@@ -9,7 +9,8 @@ from tests.support.bridge import GENERATIONS, Bridge, gateway
 from tests.support.kwire import CLOSED, Conn, batch, fetch, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, ROWS, USERS, Root, error
 from tests.support.permissions import log_in as user_logs_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 

@@ -11,7 +11,8 @@ import pytest
 from tests.bridge.kinds import ALL
 from tests.support.bridge import Bridge, gateway, iggy_server
 from tests.support.fast_clock import fast_clock
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 

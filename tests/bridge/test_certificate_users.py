@@ -11,7 +11,8 @@ from tests.support.authority import Authority, files_of
 from tests.support.bridge import Bridge, gateway
 from tests.support.kwire import CLOSED, Conn, batch, fetch_all, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, Root
-from tests.support.server import ROOT_USER, wait_until
+from tests.support.server import ROOT_USER
+from tests.support.wait import wait_until
 from tests.support.wire import name
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]

@@ -11,8 +11,9 @@ from tests.support.bridge import GENERATIONS, Bridge, gateway
 from tests.support.faults import BY_CODE, Faults
 from tests.support.gateways import Gateways
 from tests.support.permissions import error
-from tests.support.sdk import Client, eventually
+from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
@@ -150,7 +151,7 @@ def test_the_turn_of_a_paused_gateway_expires_and_it_adds_nothing_when_it_wakes(
 
         holder.gateway.pause()
         try:
-            eventually("the claim expires", lambda: grow(admin, "t", 6, timeout_ms=1) != TIMED_OUT, SECONDS)
+            wait_until(lambda: grow(admin, "t", 6, timeout_ms=1) != TIMED_OUT, "the claim expires", SECONDS)
             assert has_partitions(admin, "t", 6)
             proxy.refused_operation = None
         finally:

@@ -7,12 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.bridge.kinds import APACHE
-from tests.bridge.stored_settings import LOG, Admin, another, record, soon
+from tests.bridge.stored_settings import LOG, Admin, another, record
 from tests.support.bridge import Bridge
 from tests.support.gateways import Gateways
 from tests.support.joins import join_consumer
 from tests.support.kwire import crc32c, rnd
 from tests.support.permissions import PASSWORD, Root
+from tests.support.wait import wait_until
 from tests.support.wire import name, to_partition
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
@@ -109,7 +110,7 @@ def test_members_follow_a_change_through_any_gateway(one, two):
     assert beat(one.conn, member)["interval"] == 6000
 
     assert two.alter(group, {HEARTBEAT: "7000"}, GROUP) == 0
-    soon(lambda: beat(one.conn, member)["interval"] == 7000)
+    wait_until(lambda: beat(one.conn, member)["interval"] == 7000, seconds=90)
 
 
 def test_a_group_keeps_its_session_timeout_in_a_takeover():
@@ -126,7 +127,7 @@ def test_a_group_keeps_its_session_timeout_in_a_takeover():
         with gateways.connect(1) as conn:
             assert beat(conn, member)["interval"] == 6000
             plain = join_consumer(conn, "plain", "m", topics=["t"])
-            soon(lambda: not conn.rq("ConsumerGroupDescribe", 1, {"groups": ["plain"]})["groups"][0]["members"])
+            wait_until(lambda: not conn.rq("ConsumerGroupDescribe", 1, {"groups": ["plain"]})["groups"][0]["members"], seconds=90)
             assert [beat(conn, each)["err"] for each in (plain, member)] == [UNKNOWN_MEMBER, 0]
 
 
@@ -191,4 +192,4 @@ def test_a_gateway_that_has_never_read_the_log_shows_no_settings():
         with another(bridge) as fresh:
             assert own(fresh, "g") == NOT_LEADER
             bridge.cluster.start(2)
-            soon(lambda: own(fresh, "g") == BOTH)
+            wait_until(lambda: own(fresh, "g") == BOTH, seconds=90)

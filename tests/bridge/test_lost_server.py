@@ -10,6 +10,7 @@ from tests.support.kwire import Conn, batch, batches, perr
 from tests.support.permissions import Root
 from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 from tests.support.wire import ident, name
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
@@ -75,13 +76,6 @@ def timed(work):
     return work(), time.monotonic() - began
 
 
-def eventually(what, check, seconds=CALL):
-    deadline = time.monotonic() + seconds
-    while not check():
-        assert time.monotonic() < deadline, f"not within {seconds:.0f} s: {what}"
-        time.sleep(0.05)
-
-
 def patience(bridge):
     """A cluster needs an election after a restart, and a late copy may answer a read beyond the end (D2-26)."""
     return 4 * CALL if bridge.is_cluster else CALL
@@ -108,8 +102,8 @@ def test_every_request_is_answered_while_the_server_is_away_and_served_when_it_i
         assert code in codes
         assert seconds < CALL + SLACK
     bridge.server.start()
-    eventually("records are taken again", lambda: send(conn, b"w")["err"] == 0, patience(bridge))
-    eventually("and served", lambda: b"w" in [record.val for found in batches(fetch(conn, 0)["rec"] or b"") for record in found["recs"]])
+    wait_until(lambda: send(conn, b"w")["err"] == 0, "records are taken again", patience(bridge))
+    wait_until(lambda: b"w" in [record.val for found in batches(fetch(conn, 0)["rec"] or b"") for record in found["recs"]], "and served", CALL)
 
 
 def test_a_fetch_that_waits_outlives_the_server(bridge, conn):
@@ -119,14 +113,14 @@ def test_a_fetch_that_waits_outlives_the_server(bridge, conn):
     waiting = Conn(bridge.bootstrap, timeout=CALL)
     for node in bridge.server.nodes if bridge.is_cluster else ():  # a follower of Iggy 0.9 serves a record before it stores it
         partition = bridge.server.folder / f"data-{node}/streams/0/topics/0/partitions/0"
-        eventually("each node has stored the record", lambda: any(file.stat().st_size for file in partition.glob("*.log")))
+        wait_until(lambda: any(file.stat().st_size for file in partition.glob("*.log")), "each node has stored the record", CALL)
     ask_fetch(waiting, 1, 4000)
     time.sleep(0.3)
     bridge.server.kill()
     assert perr(waiting.recv())["err"] in (0, 6)
     bridge.server.start()
-    eventually("a record is taken", lambda: send(conn, b"new")["err"] == 0, patience(bridge))
-    eventually("and comes", lambda: b"new" in [record.val for found in batches(fetch(waiting, 1, 200)["rec"] or b"") for record in found["recs"]])
+    wait_until(lambda: send(conn, b"new")["err"] == 0, "a record is taken", patience(bridge))
+    wait_until(lambda: b"new" in [record.val for found in batches(fetch(waiting, 1, 200)["rec"] or b"") for record in found["recs"]], "and comes", CALL)
     waiting.close()
 
 
@@ -173,7 +167,7 @@ def test_a_topic_deleted_by_an_iggy_client_ends_what_waits_for_it(bridge, conn):
     assert perr(waiting.recv())["err"] == 3
     assert send(conn)["err"] == 3
     assert fetch(conn, 0)["err"] == 3
-    eventually("the topic is not listed", lambda: metadata(conn) == 3)
+    wait_until(lambda: metadata(conn) == 3, "the topic is not listed", CALL)
     iggy.close()
     waiting.close()
 
@@ -195,7 +189,7 @@ def test_a_topic_made_anew_is_another_one(bridge, conn):
         answer = send(conn, b"new")
     assert (answer["err"], answer["base"]) == (0, 0)
     assert send(conn, b"more")["base"] == 1  # with 0.11 an end of 1 proves nothing (D2-26)
-    eventually("nothing of the old topic is left", lambda: fetch(conn, 3)["err"] == 1, patience(bridge))
+    wait_until(lambda: fetch(conn, 3)["err"] == 1, "nothing of the old topic is left", patience(bridge))
     found = fetch(conn, 0)
     assert found["err"] == 0 and [record.val for one in batches(found["rec"]) for record in one["recs"]] == [b"new", b"more"]
 
@@ -226,7 +220,7 @@ def test_producers_and_consumers_of_a_deleted_topic_are_told_and_live_on(bridge,
             seen.append((message.topic(), message.value()))
         return ("next", b"value") in seen
 
-    eventually("the other topic is read", next_is_read)
+    wait_until(next_is_read, "the other topic is read", CALL)
     consumer.close()
 
 
@@ -258,9 +252,9 @@ def test_a_user_without_permissions_is_told_29(bridge, user):
     iggy = root(bridge)
     iggy.permit(user="looker", permissions=None)
     iggy.close()
-    eventually("a Fetch is denied", lambda: fetch(conn, 0)["err"] == 29)
-    eventually("ListOffsets is", lambda: latest(conn)["err"] == 29)
-    eventually("Metadata is", lambda: metadata(conn) == 29)
+    wait_until(lambda: fetch(conn, 0)["err"] == 29, "a Fetch is denied", CALL)
+    wait_until(lambda: latest(conn)["err"] == 29, "ListOffsets is", CALL)
+    wait_until(lambda: metadata(conn) == 29, "Metadata is", CALL)
     conn.close()
 
 

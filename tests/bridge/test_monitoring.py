@@ -7,7 +7,8 @@ from tests.support.asks import commit, write
 from tests.support.bridge import GENERATIONS, Bridge
 from tests.support.kwire import Conn, batch, mktopic, perr, produce
 from tests.support.metrics import log_dir, metrics
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 

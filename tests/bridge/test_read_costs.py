@@ -11,7 +11,7 @@ from tests.support.bridge import Bridge
 from tests.support.faults import Faults
 from tests.support.kwire import Conn, batch, batches, fetch_body, mktopic, perr, pparts, produce
 from tests.support.permissions import Root
-from tests.support.server import wait_until
+from tests.support.wait import wait_until
 from tests.support.wire import to_partition
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]

@@ -18,7 +18,8 @@ from tests.support.bridge import GENERATIONS, PINNED, Bridge, gateway
 from tests.support.gateways import PROBES, Gateways
 from tests.support.kwire import Conn, fetch_all
 from tests.support.sdk import Client
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 

@@ -19,8 +19,9 @@ from tests.support.direct import Direct, Record
 from tests.support.faults import Faults
 from tests.support.kwire import NOW, batch, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, log_in, permissions
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.standin import Standin
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 

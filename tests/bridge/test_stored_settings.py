@@ -9,13 +9,14 @@ import pytest
 from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, Consumer, TopicPartition
 
 from tests.bridge.kinds import APACHE
-from tests.bridge.stored_settings import BROKER, LOG, Admin, another, record, soon
+from tests.bridge.stored_settings import BROKER, LOG, Admin, another, record
 from tests.support.asks import offset_at, setting
 from tests.support.bridge import Bridge
 from tests.support.kwire import topic_id
 from tests.support.permissions import error
 from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 from tests.support.wire import Connection, to_partition
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
@@ -126,7 +127,7 @@ def test_a_recreated_topic_inherits_nothing(one, two):
     assert error(one.conn.rq("DeleteTopics", 3, {"names": ["again"], "timeout": 60_000})) == 0
 
     one.create("again", {}, factor=1)
-    soon(lambda: two.send("again", 2000)["err"] == 0)
+    wait_until(lambda: two.send("again", 2000)["err"] == 0, seconds=90)
     assert (two.own("again"), two.factor("again")) == ({}, 1)
 
 
@@ -135,7 +136,7 @@ def test_a_producer_alone_makes_a_gateway_notice_a_recreated_topic(one, two):
     assert two.send("swapped", 2000)["err"] == 0
     assert error(one.conn.rq("DeleteTopics", 3, {"names": ["swapped"], "timeout": 60_000})) == 0
     one.create("swapped", SMALL)
-    soon(lambda: two.send("swapped", 2000)["err"] == TOO_LARGE)
+    wait_until(lambda: two.send("swapped", 2000)["err"] == TOO_LARGE, seconds=90)
 
 
 def test_changes_of_different_keys_at_the_same_time_are_both_kept(one, two):
@@ -155,9 +156,9 @@ def test_the_size_limit_applies_on_every_gateway(bridge, one, two):
     assert [one.send("sized", size)["err"] for size in (900, 1000)] == [0, TOO_LARGE]
     with another(bridge, CLUSTER="on") as fresh:
         assert fresh.send("sized", 1000)["err"] == TOO_LARGE
-        soon(lambda: two.send("sized", 1000)["err"] == TOO_LARGE)
+        wait_until(lambda: two.send("sized", 1000)["err"] == TOO_LARGE, seconds=90)
         assert fresh.alter("sized", {"max.message.bytes": None}) == 0
-    soon(lambda: two.send("sized", 1000)["err"] == 0)
+    wait_until(lambda: two.send("sized", 1000)["err"] == 0, seconds=90)
 
 
 def test_times_are_limited_only_where_a_topic_says_so(one):
@@ -223,12 +224,12 @@ def test_iggy_clients_change_retention_and_the_log(kind):
             raw.login(ROOT_USER, ROOT_PASSWORD)
             raw.send_messages(*LOG, to_partition(0), [(0, 1, payload, b"") for payload in payloads])
         assert admin.own("t") == retention | {"segment.ms": "6"}
-        soon(lambda: admin.lines("in an unknown version") == admin.lines("are not topic settings") == 1)
+        wait_until(lambda: admin.lines("in an unknown version") == admin.lines("are not topic settings") == 1, seconds=90)
 
         iggy.delete_topic(stream=LOG[0], topic=LOG[1])
-        soon(lambda: admin.alter("t", SMALL) == 0)
+        wait_until(lambda: admin.alter("t", SMALL) == 0, seconds=90)
         assert admin.own("t") == retention | SMALL
-        soon(lambda: admin.lines("has lost topic settings") == 1)
+        wait_until(lambda: admin.lines("has lost topic settings") == 1, seconds=90)
 
 
 @pytest.mark.parametrize("kind", ["any", APACHE[0]])
@@ -246,7 +247,7 @@ def test_a_gateway_that_may_not_store_settings_derives_them_and_its_topics_keep_
             assert (limited.own("table"), limited.own("events")) == (compacted, {"retention.ms": "9000"})
             assert limited.send("table", 2000)["err"] == 0
             assert limited.alter("", {"message.max.bytes": "1000"}, BROKER) == INVALID_CONFIG
-            soon(lambda: limited.lines("may not store") == 1)
+            wait_until(lambda: limited.lines("may not store") == 1, seconds=90)
 
             with another(bridge, IGGY_STREAM="shop") as root:
                 before = iggy.topic(stream="shop", topic="table")
@@ -271,12 +272,12 @@ def test_producers_go_on_with_the_known_settings_while_the_log_has_no_primary():
             assert [admin.send("t", size)["err"] for size in (1, 2000)] == [0, TOO_LARGE]
             return admin.lines("the known ones stay in effect")
 
-        soon(is_noticed)
+        wait_until(is_noticed, seconds=90)
         assert is_noticed() == 1
         assert admin.own("t") == SMALL
 
         bridge.cluster.start(2)
-        soon(lambda: admin.alter("t", {"max.message.bytes": None}) == 0)
+        wait_until(lambda: admin.alter("t", {"max.message.bytes": None}) == 0, seconds=90)
         assert admin.send("t", 2000)["err"] == 0
         for fault in ("lost", "unknown", IGGY_NOT_READY):
             bridge.cluster.fault("message.send", fault)
@@ -293,9 +294,9 @@ def test_a_gateway_that_starts_without_the_log_stores_no_record_until_it_has_rea
 
         with another(bridge) as fresh:
             assert fresh.send("t", 2000)["err"] == NOT_LEADER
-            soon(lambda: fresh.lines("producers must wait") == 1)
+            wait_until(lambda: fresh.lines("producers must wait") == 1, seconds=90)
             bridge.cluster.start(2)
-            soon(lambda: fresh.send("t", 2000)["err"] == TOO_LARGE)
+            wait_until(lambda: fresh.send("t", 2000)["err"] == TOO_LARGE, seconds=90)
             assert fresh.send("t")["base"] == 0
 
 
@@ -307,7 +308,7 @@ def test_settings_outlive_the_kill_of_a_node(kind):
         bridge.server.kill(0)
         bridge.server.start(0)
 
-        soon(lambda: admin.alter("t", {"segment.ms": "5"}) == 0)
+        wait_until(lambda: admin.alter("t", {"segment.ms": "5"}) == 0, seconds=90)
         with another(bridge) as fresh:
             assert fresh.send("t", 2000)["err"] != 0
-            soon(lambda: fresh.own("t") == SMALL | {"segment.ms": "5"})
+            wait_until(lambda: fresh.own("t") == SMALL | {"segment.ms": "5"}, seconds=90)

@@ -6,9 +6,9 @@ import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
-from tests.clients.matrix.report import eventually
 from tests.support import clients
 from tests.support.server import Kafka, Server
+from tests.support.wait import wait_until
 
 CLIENTS = ["franz-go", "sarama", "kafkajs", "librdkafka-current", "java-4.4"]
 PARTITIONS = 40
@@ -38,8 +38,8 @@ def create(bootstrap, topic):
         asked = {TopicPartition(topic, partition): OffsetSpec.latest() for partition in range(PARTITIONS)}
         return not any(answer.exception() for answer in admin.list_offsets(asked).values())
 
-    eventually("a leader of each partition", has_leaders)
-    eventually("the end of each partition", is_served)
+    wait_until(has_leaders, "a leader of each partition", pause=0.05)
+    wait_until(is_served, "the end of each partition", pause=0.05)
 
 
 def keys_in(bootstrap, topic):

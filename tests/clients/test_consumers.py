@@ -11,7 +11,8 @@ from tests.support.bridge import Bridge
 from tests.support.gateways import Gateways
 from tests.support.joins import described, heartbeat, join_classic, join_consumer
 from tests.support.kwire import Conn, batch, fetch, mktopic, perr, pparts, produce, rnd
-from tests.support.server import Server, wait_until
+from tests.support.server import Server
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 

@@ -21,7 +21,8 @@ from tests.server.hostile.iggy_client import (
 )
 from tests.support.kwire import fetch_body, mktopic
 from tests.support.permissions import PASSWORD, USERS, Root, error, log_in, permissions, topics
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 from tests.support.wire import ident, name, stream_header, tlv
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]

@@ -5,7 +5,8 @@ import pytest
 from tests.support.joins import join_consumer
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import error, topics
-from tests.support.server import Server, wait_until
+from tests.support.server import Server
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 

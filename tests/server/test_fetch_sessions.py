@@ -7,7 +7,8 @@ import pytest
 from tests.support.asks import write
 from tests.support.bridge import Bridge
 from tests.support.kwire import Conn, batch, fetch, fetch_body, mktopic, topic_id
-from tests.support.server import Server, wait_until
+from tests.support.server import Server
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -106,7 +107,7 @@ def test_partitions_take_turns_under_the_limit_of_the_client(bootstrap):
         write(session.conn, "turns", [b"v" * 1000], partition)
 
     served = set()
-    wait_until(lambda: served.update(session.with_records(max=1)) or served == {0, 1, 2})
+    wait_until(lambda: served.update(session.with_records(max=1)) or served == {0, 1, 2}, pause=0.002)
 
 
 def test_wrong_requests_are_refused_and_leave_the_session_alone(bootstrap):

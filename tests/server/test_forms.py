@@ -8,7 +8,8 @@ from tests.server.gateway import Gateway, run
 from tests.support.asks import LATEST, offset_at, write
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import log_in
-from tests.support.server import ROOT_PASSWORD, Server, wait_until
+from tests.support.server import ROOT_PASSWORD, Server
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 

@@ -12,7 +12,8 @@ from tests.support.asks import commit
 from tests.support.bridge import Bridge
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import PASSWORD, Root, error, log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, ready, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, ready
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -100,7 +101,7 @@ def test_requests_that_wait_for_iggy_do_not_keep_out_a_health_check(path):
             conn.raw(request)
             return page(address, "/")[0] == 503
 
-        wait_until(is_refused)
+        wait_until(is_refused, pause=0.002)
         for _ in range(4):  # these would take the last places
             is_refused()
         assert page(address, "/live")[0] == 200

@@ -6,7 +6,8 @@ import pytest
 from confluent_kafka import Producer
 
 from tests.support.kwire import Conn
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 

@@ -13,7 +13,8 @@ from tests.support.bridge import Bridge
 from tests.support.builds import binary
 from tests.support.kwire import Conn, fetch_body, mktopic
 from tests.support.permissions import Root
-from tests.support.server import Server, wait_until
+from tests.support.server import Server
+from tests.support.wait import wait_until
 from tests.support.wire import Refusal, tlv, to_partition
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]

@@ -15,7 +15,8 @@ from confluent_kafka import admin
 from tests.support.bridge import Bridge
 from tests.support.kwire import CLOSED, Conn
 from tests.support.permissions import PASSWORD, Root
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.wait import wait_until
 from tests.support.wire import Connection, Refusal, ident, name
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -165,7 +166,7 @@ def expect_no_block_beside_an_old_password(server, ways):
     with ThreadPoolExecutor(3 * len(ways)) as pool:
         clients = [pool.submit(keep_trying, way) for way in ways * 3]
         try:
-            wait_until(root_logs_in)
+            wait_until(root_logs_in, pause=0.002)
         finally:
             done.set()
         for client in clients:
@@ -193,7 +194,7 @@ def expect_no_block_beside_its_own_old_password(server):
     with ThreadPoolExecutor(6) as pool:
         clients = [pool.submit(keep_trying) for _ in range(6)]
         try:
-            wait_until(lambda: re.search(r"address_blocked_ms=\d{4}", server.log()))
+            wait_until(lambda: re.search(r"address_blocked_ms=\d{4}", server.log()), pause=0.002)
             wait_until(lambda: by_plain(server, ROOT_USER, ROOT_PASSWORD) == ACCEPTED)  # after the first refusal
             for _ in range(20):
                 assert by_plain(server, ROOT_USER, ROOT_PASSWORD) == ACCEPTED
@@ -237,6 +238,6 @@ def test_a_name_that_the_iggy_server_blocks_is_no_outage():
             logins = [pool.submit(by_plain, both.gateway, "billing", "old-one", next(sources)) for _ in range(8)]
             return BLOCKED in [login.result() for login in logins]
 
-        wait_until(some_are_blocked)
+        wait_until(some_are_blocked, pause=0.002)
         wait_until(lambda: "the login was refused: ConnectionClosed" in both.gateway.log())
         assert by_plain(both.gateway, ROOT_USER, ROOT_PASSWORD) == ACCEPTED

@@ -3,12 +3,12 @@
 import contextlib
 import itertools
 import shutil
-import time
 
 from tests.support.apache import reserve_port
 from tests.support.bridge import Bridge, gateway
 from tests.support.kwire import Conn, crc32c
 from tests.support.relay import Link, Relay
+from tests.support.wait import wait_until
 
 SLOTS = 16
 NOT_SERVED = (14, 15, 16)  # loading, no coordinator, another coordinator
@@ -154,16 +154,15 @@ class Gateways(Bridge):
     def settle(self, seconds=90):
         """Waits until the running gateways list exactly each other, agree on the owners, and serve their
         shares of the slots. Returns the owner of each slot."""
-        deadline = time.monotonic() + seconds
-        while True:
-            nodes = self.running()
-            views = [self._view(node) for node in nodes]
-            owners = views[0][1]
-            if all(view == (nodes, owners) for view in views) and is_balanced(owners, nodes):
-                return owners
+        views = []
 
-            assert time.monotonic() < deadline, f"the gateways {nodes} do not settle: {views}"
-            time.sleep(0.1)
+        def agreed_owners():
+            nodes = self.running()
+            views[:] = [self._view(node) for node in nodes]
+            owners = views[0][1]
+            return all(view == (nodes, owners) for view in views) and is_balanced(owners, nodes) and owners
+
+        return wait_until(agreed_owners, lambda: f"the gateways {self.running()} do not settle: {views}", seconds, pause=0.1)
 
 
 def is_balanced(owners, nodes):

@@ -2,10 +2,10 @@
 
 import os
 import subprocess
-import time
 
 from tests import TESTS
 from tests.support.peers import HOME, installed
+from tests.support.wait import wait_until
 
 # What starts quickest: these programs run for seconds, many at a time.
 OPTIONS = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"]
@@ -35,14 +35,13 @@ class Java:
 
     def until(self, what, check, seconds=300):
         """What check returns once it is true. Fails at once when the program has ended."""
-        deadline = time.monotonic() + seconds
-        while not (value := check()):
-            if self.process.poll() is not None:
+
+        def result():
+            if not (value := check()) and self.process.poll() is not None:
                 raise AssertionError(f"{self.name} ended with {self.process.returncode}, waiting for {what}: {self.log()[-2000:]}")
-            if time.monotonic() > deadline:
-                raise AssertionError(f"{self.name}: not within {seconds} s: {what}: {self.log()[-2000:]}")
-            time.sleep(0.05)
-        return value
+            return value
+
+        return wait_until(result, lambda: f"{self.name}: {what}: {self.log()[-2000:]}", seconds, pause=0.05)
 
     def kill(self):
         """SIGKILL."""

@@ -4,8 +4,9 @@ import contextlib
 
 from tests.support import clients
 from tests.support.records import Record
-from tests.support.sdk import Client, eventually, message
+from tests.support.sdk import Client, message
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 TOPIC, PARTITIONS, RECORDS = "orders", 6, 1200
 SECONDS = 120
@@ -41,7 +42,7 @@ def read_in_group(driver, group, count):
         return len(records) >= count
 
     driver.join(group, TOPIC)
-    eventually(f"{group} reads {count} records", has_all, SECONDS)
+    wait_until(has_all, f"{group} reads {count} records", SECONDS)
     driver.commit()
     driver.leave()
 

@@ -11,18 +11,10 @@ from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, 
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
 from tests.support.builds import binary
+from tests.support.wait import wait_until
 
 PATIENCE_S = 120
 _numbers = itertools.count()
-
-
-def until(look, what):
-    """Repeats look() until its result is true, and returns that."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not (result := look()):
-        assert time.monotonic() < deadline, f"in vain: {what}"
-        time.sleep(0.02)
-    return result
 
 
 class Side:
@@ -40,11 +32,11 @@ class Side:
 
     def create(self, topic, partitions=1, config=None):
         self.admin.create_topics([NewTopic(topic, partitions, -1, config=config or {})])[topic].result()
-        until(lambda: self.topics().get(topic) == partitions, f"the topic {topic}")
+        wait_until(lambda: self.topics().get(topic) == partitions, f"the topic {topic}", PATIENCE_S)
 
     def delete(self, topic):
         self.admin.delete_topics([topic])[topic].result()
-        until(lambda: topic not in self.topics(), f"the deletion of {topic}")
+        wait_until(lambda: topic not in self.topics(), f"the deletion of {topic}", PATIENCE_S)
 
     def config(self, topic):
         """{key: effective value}"""
@@ -98,7 +90,7 @@ class Side:
             answer = self.admin.alter_consumer_group_offsets([request])[group].result()
             return not any(one.error for one in answer.topic_partitions)
 
-        until(is_stored, f"a commit of {group}")
+        wait_until(is_stored, f"a commit of {group}", PATIENCE_S)
 
     def groups(self):
         listed = self.admin.list_consumer_groups().result()

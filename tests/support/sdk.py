@@ -59,7 +59,6 @@ import os
 import queue
 import subprocess
 import threading
-import time
 
 from tests import TESTS
 from tests.support.peers import HOME, installed
@@ -163,12 +162,3 @@ def payloads(messages):
 
 def offsets(messages):
     return [found["offset"] for found in messages]
-
-
-def eventually(what, check, seconds=10.0):
-    """For what a server may do a moment after it answered."""
-    deadline = time.monotonic() + seconds
-    while not (found := check()):
-        assert time.monotonic() < deadline, f"not within {seconds:.0f} s: {what}"
-        time.sleep(0.02)
-    return found

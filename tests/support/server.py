@@ -14,6 +14,7 @@ import urllib.request
 
 from tests import TESTS
 from tests.support.builds import binary
+from tests.support.wait import wait_until
 
 ROOT_USER, ROOT_PASSWORD = "iggy", "iggy-secret"
 
@@ -98,6 +99,21 @@ class Server:
             file.seek(self.log_start)
             return file.read()
 
+    def lines(self, text=""):
+        """The lines of log() that contain the text, with their line ends."""
+        return [line for line in self.log().splitlines(keepends=True) if text in line]
+
+    def wait_for_line(self, text, count=1):
+        """Waits for so many lines with the text, and returns the last of them. Fails at once if the process ends."""
+
+        def line():
+            status = self.process.poll()
+            found = self.lines(text)[count - 1 :]
+            assert found or status is None, f"ended with {status} without {text!r}: {self.log()[-2000:]}"
+            return found and found[0]
+
+        return wait_until(line, lambda: f"a line with {text!r}: {self.log()[-2000:]}", pause=0.01)
+
     def rss(self):
         """Resident memory in bytes."""
         with open(f"/proc/{self.pid}/status", encoding="ascii") as file:
@@ -176,13 +192,6 @@ class Kafka:
         subprocess.run([os.path.join(TESTS, "peers", "kafka-down.sh"), self.folder, "--wipe"], stdout=subprocess.DEVNULL)
         if self.temporary:
             shutil.rmtree(self.folder, ignore_errors=True)
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.002)
 
 
 _port_locks = []

@@ -14,13 +14,13 @@ import threading
 import time
 
 from tests.bridge.apache import nodes
-from tests.bridge.apache.traffic import until
 from tests.support.application import PROTOCOLS, flow, read_log
 from tests.support.gateways import SLOTS, Gateways, group_in
 from tests.support.kwire import batch, batches, fetch_body, mktopic, perr
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger, Numbered
 from tests.support.seeker import Seeker, coordinator_of, leader_of, reported
 from tests.support.verifiable import Verifiable
+from tests.support.wait import TimedOut, wait_until
 
 TOPIC, PARTITIONS = "crowd", SLOTS  # each partition is read by a group of another slot
 START_SECONDS = 2  # in which all producers start
@@ -118,7 +118,8 @@ class Crowd:
 
     def _all_succeed(self, lists, after):
         """The time at which the last of these clients had its first success after `after`."""
-        until(lambda: self.verdict() or all(times and times[-1] > after for times in lists), PATIENCE)
+        with contextlib.suppress(TimedOut):
+            wait_until(lambda: self.verdict() or all(times and times[-1] > after for times in lists), seconds=PATIENCE, pause=0.2)
         assert not self.verdict(), self.verdict()
         return max(next((at for at in times if at > after), math.inf) for times in lists)
 
@@ -152,7 +153,8 @@ class Crowd:
     def check(self, address):
         """All groups read what is acknowledged by now, and the logs have it."""
         due = {group: set(self.ledger.unread(group)) for group in self.ledger.readers}
-        until(lambda: all(keys.isdisjoint(self.ledger.unread(group)) for group, keys in due.items()), PATIENCE)
+        with contextlib.suppress(TimedOut):
+            wait_until(lambda: all(keys.isdisjoint(self.ledger.unread(group)) for group, keys in due.items()), seconds=PATIENCE, pause=0.2)
         for group, keys in due.items():
             self.ledger.passed(group, keys)
         flow([self.java], "at the end")

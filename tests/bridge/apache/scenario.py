@@ -7,10 +7,11 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.bridge.apache import nodes
-from tests.bridge.apache.traffic import PARTITIONS, QUIET, TOPIC, Traffic, say, until
+from tests.bridge.apache.traffic import PARTITIONS, QUIET, TOPIC, Traffic, say
 from tests.support.apache import Apache
 from tests.support.bridge import gateway
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
+from tests.support.wait import wait_until
 
 BLOCKED = "on_replicate: dropping out-of-order prepare (gap)"
 SETTINGS = {
@@ -85,7 +86,7 @@ def scenario(folder, count=3, named=0, **settings):
     IGGY_ADDR. Settings are the gateway's."""
     with Apache(folder, count) as iggy, contextlib.ExitStack() as stack:
         agreed = dict.fromkeys(iggy.nodes, 0)
-        assert until(lambda: nodes.leaders(iggy) == agreed, 30), "node 0 is not the first leader"
+        wait_until(lambda: nodes.leaders(iggy) == agreed, "node 0 is not the first leader", 30, pause=0.2)
         say("logs and data:", folder)
 
         run = Scenario(folder, stack, iggy, named, settings)

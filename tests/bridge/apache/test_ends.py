@@ -5,11 +5,11 @@ import re
 import pytest
 
 from tests.bridge.apache import nodes
-from tests.bridge.apache.traffic import until
 from tests.support.asks import LATEST
 from tests.support.gateways import Gateways
 from tests.support.kwire import batch, list_offset, mktopic, perr, produce
 from tests.support.ledger import Ledger
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.apache
 
@@ -22,14 +22,12 @@ def wait_for_election(iggy, *voters):
     def is_over(node):
         return ELECTION_IS_OVER.search(re.sub(r"\x1b\[[0-9;]*m", "", iggy.log(node)))
 
-    assert until(lambda: all(map(is_over, voters)), 120)
+    wait_until(lambda: all(map(is_over, voters)), "the end of the election", 120, pause=0.2)
 
 
 def served(request):
     """The answer for one partition, once it has no error."""
-    part = until(lambda: (one := request())["err"] == 0 and one, 120)
-    assert part, request()
-    return part
+    return wait_until(lambda: (one := request())["err"] == 0 and one, request, 120, pause=0.2)
 
 
 def test_after_a_failover_another_gateway_knows_the_end_of_a_new_topic(tmp_path):
@@ -41,7 +39,7 @@ def test_after_a_failover_another_gateway_knows_the_end_of_a_new_topic(tmp_path)
         wait_for_election(iggy, 1, 2)
         iggy.start(0)
         wait_for_election(iggy, 0)
-        assert until(lambda: set(nodes.leaders(iggy).values()) in ({1}, {2}), 120), nodes.leaders(iggy)
+        wait_until(lambda: set(nodes.leaders(iggy).values()) in ({1}, {2}), lambda: nodes.leaders(iggy), 120, pause=0.2)
         gateways.settle()
 
         with gateways.connect(1) as writer, gateways.connect(2) as asker:

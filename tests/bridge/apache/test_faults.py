@@ -13,8 +13,9 @@ from confluent_kafka.admin import AdminClient
 
 import kafka
 from tests.bridge.apache.scenario import scenario
-from tests.bridge.apache.traffic import TOPIC, say, until
+from tests.bridge.apache.traffic import TOPIC, say
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.apache
 
@@ -230,7 +231,7 @@ def test_no_quorum(tmp_path):
         run.load()
         address, began = run.gateway.http_address, monotonic()
         run.iggy.pause(1, 2)
-        assert until(lambda: "quorum" in ready(address)[1], 15), ready(address)
+        wait_until(lambda: "quorum" in ready(address)[1], lambda: ready(address), 15, pause=0.2)
         say(f"after {monotonic() - began:.1f} s:", ready(address))
 
         sleep(max(0, began + 40 - monotonic()))
@@ -239,7 +240,7 @@ def test_no_quorum(tmp_path):
 
         run.iggy.resume(1, 2)
         run.flows()
-        assert until(lambda: ready(address)[0] == 200, 30), ready(address)
+        wait_until(lambda: ready(address)[0] == 200, lambda: ready(address), 30, pause=0.2)
 
 
 # ---- orderly restarts ----

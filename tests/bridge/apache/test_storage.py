@@ -13,8 +13,9 @@ from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, of
 from tests.support.bridge import Bridge
 from tests.support.kwire import Conn, batch, fetch_all, list_offset, mktopic, perr, produce
 from tests.support.metrics import metrics
-from tests.support.sdk import Client, eventually
+from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.apache
 
@@ -98,7 +99,7 @@ def group_starts_again(bridge, topic):
             return len(found) >= len(values)
 
         consumer.subscribe([topic])
-        eventually("the group reads the new records", has_all, SECONDS)
+        wait_until(has_all, "the group reads the new records", SECONDS)
 
     assert found == values
     assert warnings(bridge, f'topic="{topic}" partition=0'), bridge.gateway.log()
@@ -115,7 +116,7 @@ def test_a_group_starts_again_after_a_purge(bridge):
         iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
         topic = {"stream": "kafka", "topic": "purged"}
         iggy.purge_topic(**topic)
-        eventually("the purge", lambda: not iggy.poll(**topic, partition=0, consumer="c", how="first", count=1))
+        wait_until(lambda: not iggy.poll(**topic, partition=0, consumer="c", how="first", count=1), "the purge", seconds=10)
 
     group_starts_again(bridge, "purged")
 
@@ -133,7 +134,7 @@ def test_a_group_starts_again_after_a_kill_has_lost_records(tmp_path):
             assert error in (0, COORDINATOR_LOAD_IN_PROGRESS)
             return error == 0
 
-        eventually("the commit", committed, SECONDS)
+        wait_until(committed, "the commit", SECONDS)
         group_starts_again(bridge, "lost")
 
 
@@ -164,7 +165,7 @@ def fill(conn, topic, settings, count=24):
 
 def wait_for_deletion(conn, topic):
     """Of all segments but the last. While Iggy deletes, the answer may be an error that clients retry."""
-    eventually(f"{topic} expires", lambda: list_offset(conn, topic, 0, EARLIEST)["off"] >= 20, SECONDS)
+    wait_until(lambda: list_offset(conn, topic, 0, EARLIEST)["off"] >= 20, f"{topic} expires", SECONDS)
 
 
 def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
@@ -243,7 +244,7 @@ def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path
         assert mktopic(conn, "t", 1) == 0
         for value in values:
             write(conn, "t", [value])
-        eventually("three copies", lambda: len(copies()) == 3, SECONDS)
+        wait_until(lambda: len(copies()) == 3, "three copies", SECONDS)
 
         for number, file in enumerate(copies()):
             size = file.stat().st_size // len(values)

@@ -18,6 +18,7 @@ from tests.support.ledger import AT_LEAST_ONCE, GAP, MOVED, REPLACED, REREAD, RE
 from tests.support.peers import installed
 from tests.support.sdk import SDKS
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import TimedOut, wait_until
 
 TOPIC, PARTITIONS = "numbered", range(3)
 QUIET = {"log_level": 0}
@@ -28,14 +29,6 @@ STEPS = [*itertools.product(("produce", "consume"), PARTITIONS), ("commit", 0)]
 # offsets of a record (README.md). A reset fails a scenario through librdkafka's log.
 TOLERATED = (*AT_LEAST_ONCE, MOVED, REPLACED, GAP, REREAD, RESET, "client error", "nodes differ")
 GROUP = "g"
-
-
-def until(condition, seconds):
-    """The first true result of condition(), or the last one."""
-    deadline = time.monotonic() + seconds
-    while not (result := condition()) and time.monotonic() < deadline:
-        time.sleep(0.2)
-    return result
 
 
 def say(*words):
@@ -161,7 +154,8 @@ class Traffic:
         def late():
             return [step for step, times in self.times.items() if times[-1] < since]
 
-        until(lambda: not late(), seconds)
+        with contextlib.suppress(TimedOut):
+            wait_until(lambda: not late(), seconds=seconds, pause=0.2)
         return late()
 
     def stop(self):
@@ -172,7 +166,8 @@ class Traffic:
         self.control.wait()
         self.threads[0].join()
 
-        until(lambda: not self.ledger.unread(GROUP), 15)
+        with contextlib.suppress(TimedOut):
+            wait_until(lambda: not self.ledger.unread(GROUP), seconds=15, pause=0.2)
         self.reading = False
         for thread in self.threads:
             thread.join(20)

@@ -13,7 +13,7 @@ from tests import TESTS
 from tests.support.gateways import Gateways
 from tests.support.joins import join_classic, join_consumer
 from tests.support.kwire import mktopic, perr, topic_id
-from tests.support.sdk import eventually
+from tests.support.wait import wait_until
 
 RECORDINGS = TESTS / "golden" / "cluster-log"
 LOG = {"stream": "kafka.meta", "topic": "cluster_log"}
@@ -32,7 +32,7 @@ def ask(conn, api, version, body):
         answer = conn.rq(api, version, body)
         return (answer if "err" in answer else perr(answer))["err"] != LOADING and answer
 
-    return eventually(api, answered, SECONDS)
+    return wait_until(answered, api, SECONDS)
 
 
 @dataclasses.dataclass

@@ -5,10 +5,10 @@ import uuid
 
 import pytest
 
-from tests.clients.matrix.report import eventually
 from tests.support.asks import LATEST, offset_at, setting, write
 from tests.support.gateways import PROBES, Gateways
 from tests.support.kwire import Conn, batch, batches, fetch, fetch_all, fetch_body, mktopic, perr, produce, rnd, topic_id
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -118,13 +118,13 @@ def test_a_gateway_that_leaves_and_returns_moves_only_its_own_partitions(standin
     before = leaders(conns[1], name)
 
     standin.stop(1)
-    eventually("two brokers", lambda: list(addresses(conns[1])) == [2, 3])
+    wait_until(lambda: list(addresses(conns[1])) == [2, 3], "two brokers")
     assert conns[1].rq("DescribeCluster", 0)["controller"] == 2
     assert all(new != 1 and old in (1, new) for old, new in zip(before, leaders(conns[1], name), strict=True))
     assert {len(one["replicas"]) for one in described(conns[1], name)["parts"]} == {3}
 
     standin.restart(1)
-    eventually("the old leaders", lambda: leaders(conns[1], name) == before)
+    wait_until(lambda: leaders(conns[1], name) == before, "the old leaders")
 
 
 def test_clients_get_the_addresses_of_their_own_listener():

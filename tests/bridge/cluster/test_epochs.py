@@ -4,10 +4,10 @@ import concurrent.futures
 
 import pytest
 
-from tests.clients.matrix.report import eventually
 from tests.support.asks import LATEST, write
 from tests.support.gateways import Gateways
 from tests.support.kwire import batch, batches, fetch, fetch_all, fetch_body, list_offset, mktopic, perr, produce, rnd
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -56,7 +56,7 @@ def agreed(gateways, topic):
             return list_offset(conn, topic, 0, LATEST, cle=epoch)["err"] == 0
 
     nodes = gateways.running()
-    return eventually("one answer", same)
+    return wait_until(same, "one answer")
 
 
 def new_topic(gateways, partitions=24):
@@ -133,7 +133,7 @@ def test_a_gateway_that_is_cut_off_names_others_with_an_epoch_between_the_agreed
     shown(gateways, 3, topic)
 
     gateways.cut(3, silent=False)
-    alone, leaders = eventually("other leaders", lambda: [3] not in (now := shown(gateways, 3, topic))[1] and now)
+    alone, leaders = wait_until(lambda: [3] not in (now := shown(gateways, 3, topic))[1] and now, "other leaders")
     without, others = agreed(gateways, topic)
     assert before < alone < without and leaders == others
 

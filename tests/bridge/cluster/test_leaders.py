@@ -6,12 +6,12 @@ import functools
 
 import pytest
 
-from tests.clients.matrix.report import eventually
 from tests.support import clients
 from tests.support.driver import ClientError
 from tests.support.gateways import Gateways
 from tests.support.kwire import mktopic
 from tests.support.records import Record
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -53,11 +53,11 @@ class Application:
 
     def write_and_read(self, value):
         records = [Record(partition, b"key", value) for partition in range(PARTITIONS)]
-        places = eventually("a write", lambda: self.write(records))
+        places = wait_until(lambda: self.write(records), "a write", pause=0.05)
         if "group" not in self.driver.can:
             for place in places:
                 read = functools.partial(self.attempt, self.driver.consume, self.topic, *place, 1)
-                assert eventually("a record", read)[0].value == value
+                assert wait_until(read, "a record")[0].value == value
             return
 
         missing = set(range(PARTITIONS))
@@ -67,8 +67,8 @@ class Application:
             missing.difference_update(one.partition for one in found if one.value == value)
             return not missing
 
-        eventually("a record of each partition", has_all)
-        eventually("a commit", lambda: self.attempt(self.driver.commit) is not None)
+        wait_until(has_all, "a record of each partition")
+        wait_until(lambda: self.attempt(self.driver.commit) is not None, "a commit", pause=0.05)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,8 @@ from tests.support.gateways import Gateways, group_in
 from tests.support.kwire import Conn, mktopic, perr, pparts, rnd
 from tests.support.metrics import metrics
 from tests.support.permissions import Root, error, log_in, topics
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 

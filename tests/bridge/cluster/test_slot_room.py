@@ -14,7 +14,7 @@ from tests.support.kwire import Conn, mktopic, pparts
 from tests.support.metrics import metrics
 from tests.support.permissions import Root, error
 from tests.support.relay import Relay, _frames
-from tests.support.server import wait_until
+from tests.support.wait import wait_until
 from tests.support.wire import ident
 
 pytestmark = pytest.mark.build("asan")

@@ -10,8 +10,9 @@ import pytest
 from tests.bridge.cluster.stored_log import LOG, RECORDINGS, SECONDS, SETTINGS, Member
 from tests.support.gateways import SLOTS, Gateways, group_in
 from tests.support.metrics import metrics
-from tests.support.sdk import Client, eventually, message
+from tests.support.sdk import Client, message
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.repeated("asan", "tsan")
 
@@ -57,7 +58,7 @@ def records(iggy, partitions=range(SLOTS + 1)):
 def test_gateways_that_start_at_once_share_one_log(kind):
     with Gateways(kind, 0) as gateways:
         started = [gateways.add(node).spawn() for node in (1, 2, 3)]
-        eventually("the starts", lambda: all("listening for Kafka" in one.log() for one in started), SECONDS)
+        wait_until(lambda: all("listening for Kafka" in one.log() for one in started), "the starts", SECONDS)
 
         assert set(gateways.settle()) == {1, 2, 3}
         assert not any(errors(one) for one in started)
@@ -114,7 +115,7 @@ def test_a_running_gateway_waits_for_a_permission_that_was_withdrawn(gateways, i
     gateways.settle()
 
     iggy.permit(user="limited", permissions={"global": {"read_streams": True}})
-    eventually("not ready", lambda: "cluster log" in ready(limited.http_address)[1], SECONDS)
+    wait_until(lambda: "cluster log" in ready(limited.http_address)[1], "not ready", SECONDS)
     (line,) = errors(limited)
     assert "needs the permission send_messages" in line
 
@@ -139,13 +140,13 @@ def test_a_record_of_an_unknown_version_is_left_alone(gateways, iggy):
     iggy.send(**LOG, to={"partition": 4}, messages=[FUTURE_RECORD])
     gateway = gateways.add(1).start()
 
-    eventually("the other slots", lambda: gateway.log().count("took over a slot") == SLOTS - 1, SECONDS)
+    wait_until(lambda: gateway.log().count("took over a slot") == SLOTS - 1, "the other slots", SECONDS)
 
     def waits_in_vain():
         began = time.monotonic()
         return gateways.owner(group_in(3)) == -1 and time.monotonic() - began > 3
 
-    eventually("FindCoordinator waits for an owner, and finds none", waits_in_vain, SECONDS)
+    wait_until(waits_in_vain, "FindCoordinator waits for an owner, and finds none", SECONDS)
     gateways.stop(1)
     (line,) = errors(gateway)
     assert "partition 4" in line
@@ -164,7 +165,7 @@ def test_a_foreign_message_in_the_log_is_skipped(gateways, iggy):
     gateways.settle()
     for partition in (0, 4):
         iggy.send(**LOG, to={"partition": partition}, messages=[message(b"hello")])
-    eventually("the warning", lambda: "is no record of a gateway" in gateway.log(), SECONDS)
+    wait_until(lambda: "is no record of a gateway" in gateway.log(), "the warning", SECONDS)
 
     gateways.stop(1)
     gateways.restart(1)
@@ -176,7 +177,7 @@ def test_a_signal_ends_a_start_that_waits_for_the_log():
     with Gateways("node", 0, CLUSTER_ID="fixed") as gateways:
         gateways.cluster.fault("message.poll", 58, count=1_000_000)
         gateway = gateways.add(1).spawn()
-        eventually("the join", lambda: "joining the cluster" in ready(gateway.http_address)[1], SECONDS)
+        wait_until(lambda: "joining the cluster" in ready(gateway.http_address)[1], "the join", SECONDS)
 
         gateways.stop(1)
         assert "stopped before joining" in gateway.log()
@@ -188,8 +189,8 @@ def test_a_deleted_log_is_reported_and_the_next_start_creates_it(kind):
         with contextlib.closing(Client("python-0.11", gateways.server.iggy_address)) as iggy:
             iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
             iggy.delete_topic(**LOG)
-        eventually("the error", lambda: "the next start of a gateway" in gateways[1].log(), SECONDS)
-        eventually("not ready", lambda: "cluster log" in ready(gateways[1].http_address)[1], SECONDS)
+        wait_until(lambda: "the next start of a gateway" in gateways[1].log(), "the error", SECONDS)
+        wait_until(lambda: "cluster log" in ready(gateways[1].http_address)[1], "not ready", SECONDS)
 
         gateways.add(2).start()
         assert set(gateways.settle()) == {1, 2}

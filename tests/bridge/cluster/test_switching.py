@@ -8,7 +8,7 @@ from tests.support.asks import commit, commits
 from tests.support.gateways import Gateways
 from tests.support.kwire import mktopic, perr
 from tests.support.metrics import metrics
-from tests.support.server import wait_until
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -113,7 +113,7 @@ def test_a_crash_and_a_late_write_to_the_mirror_take_nothing_back(switch):
     link = gateways.links[ON]
     link.marker = switch.mirror_write
     commit(switch.on, "late", "t", 60)
-    wait_until(lambda: link.marker is None)
+    wait_until(lambda: link.marker is None, pause=0.002)
     gateways.kill(ON)
 
     switch.start(*groups)

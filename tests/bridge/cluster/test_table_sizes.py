@@ -15,7 +15,7 @@ from tests.support.kwire import Conn, encode, fetch_all, mktopic
 from tests.support.metrics import metrics
 from tests.support.permissions import PASSWORD, Root
 from tests.support.relay import Relay
-from tests.support.server import wait_until
+from tests.support.wait import wait_until
 
 MIB = 1 << 20
 SPACE_MAX, START_MAX = 8 * MIB, 3 * MIB  # for the tables of these tests

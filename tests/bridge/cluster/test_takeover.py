@@ -12,8 +12,9 @@ from tests.support.asks import write
 from tests.support.gateways import NOT_SERVED, SLOTS, Gateways, group_in
 from tests.support.kwire import mktopic, perr
 from tests.support.metrics import metrics
-from tests.support.sdk import Client, eventually
+from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.repeated("asan", "tsan")
 
@@ -66,8 +67,10 @@ def test_members_continue_after_each_kind_of_failure(kind):
         assert survivor["cluster_gateways"][()] == survivor["ready"][()] == 1
 
         with gateways.connect(4) as conn:
-            eventually(
-                "the gateway that is cut off leaves itself out", lambda: 4 not in brokers(conn), SECONDS
+            wait_until(
+                lambda: 4 not in brokers(conn),
+                "the gateway that is cut off leaves itself out",
+                SECONDS,
             )
             assert members[4][0].commit(conn, 100) == NOT_COORDINATOR
             assert conn.rq("FindCoordinator", 3, {"key": members[4][0].group})["node"] in {1, 2, 3}
@@ -101,7 +104,7 @@ def test_members_outlive_a_crash_of_iggy_and_a_stop_does_not_wait_for_it(kind):
         gateways.stop(2)
         assert "Iggy has not confirmed the stop" in gateways[2].log()
         with gateways.connect(1) as conn:
-            eventually("the gateway drops its groups", lambda: brokers(conn) == {2}, SECONDS)
+            wait_until(lambda: brokers(conn) == {2}, "the gateway drops its groups", SECONDS)
 
         gateways.server.start()
         go_on(gateways, members, 2)
@@ -112,7 +115,7 @@ def test_an_election_in_iggy_moves_no_client():
     with Gateways("cluster", 2, **SETTINGS) as gateways, gateways.connect(1) as conn:
         members = join_everywhere(gateways)
         gateways.cluster.election()
-        eventually("the end of the lease", lambda: "no contact" in gateways[1].log(), SECONDS)
+        wait_until(lambda: "no contact" in gateways[1].log(), "the end of the lease", SECONDS)
         time.sleep(3)  # a gateway that is cut off leaves itself out after 2 s
         assert brokers(conn) == {1, 2}
         assert ready(gateways[1].http_address)[0] == 503
@@ -129,7 +132,7 @@ def test_iggy_counts_as_reachable_while_it_renews_no_lease():
             found = metrics(gateways[1])
             return (found["ready"][()], found["iggy_reachable"][()]) == (0, 1)
 
-        eventually("the end of the lease", shows_only_the_lease, SECONDS)
+        wait_until(shows_only_the_lease, "the end of the lease", SECONDS)
         gateways.cluster.hold_commits(False)
 
 
@@ -150,7 +153,7 @@ def test_a_partition_without_a_primary_does_not_hold_up_the_others():
 
         gateways.cluster.start(silent)
         waiting.recv()
-        eventually("the last slot", lambda: stuck.commit(conn, 3) == 0, SECONDS)
+        wait_until(lambda: stuck.commit(conn, 3) == 0, "the last slot", SECONDS)
 
 
 @pytest.mark.parametrize("kind", [LONG[0], APACHE])
@@ -176,7 +179,7 @@ def test_iggy_trims_a_busy_slot_and_an_idle_group_in_it_stays(kind):
                 )
                 return 100 * (1 - first[0]["offset"] / last[0]["offset"]) if first else 100
 
-            eventually("the trim", lambda: kept_mib() < 80, 4 * SECONDS)
+            wait_until(lambda: kept_mib() < 80, "the trim", 4 * SECONDS)
             print(f"about {kept_mib():.0f} of 100 MiB are kept")
             assert kept_mib() >= 64
 
@@ -229,7 +232,7 @@ def test_a_consumer_commits_its_batch_after_the_only_gateway_has_restarted(kind)
             end(1)
             gateways.restart(1)
             for consumer in consumers:
-                eventually("the commit", lambda consumer=consumer: commits(consumer), SECONDS)
+                wait_until(lambda consumer=consumer: commits(consumer), "the commit", SECONDS)
 
         read_a_batch()
         assert len(assigned) == len(consumers)

@@ -23,9 +23,10 @@ from tests.support.gateways import Gateways
 from tests.support.kwire import mktopic, pparts
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
 from tests.support.seeker import Seeker, coordinator_of
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.steady import Steady
 from tests.support.verifiable import Verifiable
+from tests.support.wait import wait_until
 
 RELEASE = "2d23a3d"
 COMMITS = 40  # that a gateway takes after a step

@@ -3,7 +3,7 @@
 import contextlib
 import time
 
-from tests.clients.matrix.report import eventually
+from tests.support.wait import wait_until
 
 
 def primaries_move(cluster, _node):
@@ -48,7 +48,7 @@ def election(cluster, node):
     cluster.election()
     before = cluster.counters().refusals[58]
     cluster.cut()
-    eventually("a refusal", lambda: cluster.counters().refusals[58] > before)
+    wait_until(lambda: cluster.counters().refusals[58] > before, "a refusal")
     cluster.set_leader(node)
     cluster.move_all()
     cluster.election(False)
@@ -69,7 +69,7 @@ def producer_is_forgotten(cluster, _node):
         cluster.step()
         return cluster.counters().refusals[94] > before
 
-    eventually("an unknown producer", is_refused)
+    wait_until(is_refused, "an unknown producer")
 
 
 # A client notices each of these without a timeout.
@@ -82,7 +82,7 @@ def during_a_send(cluster, mishap, node, begin):
     cluster.hold_commits()
     try:
         sending = begin()
-        eventually("an uncommitted write", lambda: cluster.counters().uncommitted)
+        wait_until(lambda: cluster.counters().uncommitted, "an uncommitted write")
         mishap(cluster, node)
     finally:
         cluster.hold_commits(False)

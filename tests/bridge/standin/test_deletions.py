@@ -5,7 +5,7 @@ import pytest
 from tests.bridge.standin import raw
 from tests.bridge.standin.raw import Raw, refusal
 from tests.bridge.standin.rig import Requests, Rig
-from tests.clients.matrix.report import eventually
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -44,7 +44,7 @@ def test_deletions_of_topics_overlap_and_hold_up_nothing_else(cluster, rig):
 
     cluster.hold_deletions()
     deleting = begin(rig, "DeleteTopics", 4, {"names": names, "timeout": 30_000})
-    eventually("eight pending deletions", lambda: cluster.counters().deleting == 8)
+    wait_until(lambda: cluster.counters().deleting == 8, "eight pending deletions")
     check_other_work_goes_on(rig)
 
     cluster.hold_deletions(False)
@@ -62,7 +62,7 @@ def test_deletions_of_a_group_overlap_and_hold_up_nothing_else(cluster, rig):
 
     cluster.hold_deletions()
     deleting = begin(rig, "DeleteGroups", 2, {"groups": ["g"]})
-    eventually("four pending deletions", lambda: cluster.counters().deleting == 4)
+    wait_until(lambda: cluster.counters().deleting == 4, "four pending deletions")
     check_other_work_goes_on(rig)
 
     cluster.hold_deletions(False)
@@ -76,7 +76,7 @@ def test_a_blocked_change_waits_alone_and_the_leader_keeps_its_route(cluster, ri
 
     change = {"type": TOPIC, "name": "t", "configs": [{"name": "retention.ms", "op": 0, "value": "9000"}]}
     altering = begin(rig, "IncrementalAlterConfigs", 1, {"res": [change]})
-    eventually("many refusals", lambda: cluster.counters().refusals[58] >= 8)
+    wait_until(lambda: cluster.counters().refusals[58] >= 8, "many refusals")
     check_other_work_goes_on(rig)
 
     cluster.hold_deletions(False)

@@ -5,8 +5,8 @@ import contextlib
 import pytest
 
 from tests.bridge.standin import mishaps
-from tests.clients.matrix.report import eventually
 from tests.support.sdk import PASSWORD, USER, Client, message, offsets, payloads
+from tests.support.wait import wait_until
 
 TOPIC = {"stream": "kafka", "topic": "t"}
 
@@ -59,7 +59,7 @@ def test_its_waiting_reader_follows_the_primaries(cluster, sdk):
         reader.login(user=USER, password=PASSWORD)
         reader.begin("fetch", **TOPIC, consumer="c", partitions=3, count=9)
         for change in (cluster.move_all, lambda: cluster.stop(0), cluster.move_all):
-            eventually("a waiting reader", lambda: cluster.counters().deferred)
+            wait_until(lambda: cluster.counters().deferred, "a waiting reader")
             change()
             for partition in range(3):
                 begin_send(sdk, partition, "x").end()

@@ -9,11 +9,11 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.bridge.standin.raw import CREATE_STREAM, Raw
 from tests.bridge.standin.rig import EARLIEST, Requests, Rig, offsets_of
-from tests.clients.matrix.report import eventually
 from tests.support import kwire, wire
 from tests.support.bridge import Bridge
 from tests.support.compose import check_topics_of_connect, settings_of
 from tests.support.sdk import PASSWORD, USER, Client, payloads
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -88,7 +88,7 @@ def test_a_fetch_of_several_topics_has_valid_byte_limits(rig):
 
 def test_a_waiting_consumer_gets_a_record_that_another_client_sends_to_the_new_primary(cluster, rig):
     with consumer_of(rig, (0, 0), (1, 0)) as consumer:
-        eventually("a wait", lambda: cluster.counters().deferred)
+        wait_until(lambda: cluster.counters().deferred, "a wait")
         cluster.move("t", 0, 0)
         Raw(cluster.addresses[0]).send(0, payload=b"moved")
         assert take(consumer, 1)[0].value() == b"moved"
@@ -101,7 +101,7 @@ def test_more_consumers_wait_than_a_session_has_places(cluster, rig):
     waiting = Requests(rig.bootstrap)
     with ThreadPoolExecutor() as pool:
         fetching = pool.submit(kwire.fetch, waiting.conn, [(name, 0, 0) for name in names], wait=100_000)
-        eventually("a wait", lambda: cluster.counters().deferred)
+        wait_until(lambda: cluster.counters().deferred, "a wait")
         rig.fill(0, topic=names[-1])
         parts = kwire.pparts(fetching.result())
     assert {part["err"] for part in parts.values()} == {0}
@@ -157,7 +157,7 @@ def test_writes_to_different_partitions_overlap(cluster, rig):
     with ThreadPoolExecutor() as pool:
         batches = [("t", partition, kwire.batch()) for partition in range(6)]
         producing = pool.submit(kwire.produce, rig.conn, batches, timeout=60_000)
-        eventually("six uncommitted writes", lambda: cluster.counters().uncommitted == 6)
+        wait_until(lambda: cluster.counters().uncommitted == 6, "six uncommitted writes")
         cluster.hold_commits(False)
         assert [part["err"] for part in kwire.pparts(producing.result()).values()] == [0] * 6
 
@@ -214,7 +214,7 @@ def test_a_factor_without_failover_is_warned_of(rig):
     rig.create("three", factor=3)
     for factor in (1, 2):
         rig.create(f"few-{factor}", factor=factor)
-    eventually("a warning", lambda: "no failover" in rig.gateway.log())
+    wait_until(lambda: "no failover" in rig.gateway.log(), "a warning")
     assert "few-1" in next(line for line in rig.gateway.log().splitlines() if "no failover" in line)
 
 

@@ -12,9 +12,9 @@ import pytest
 
 from tests.bridge.standin import mishaps
 from tests.bridge.standin.rig import RETRIED, RETRIED_BY_GROUPS, Requests
-from tests.clients.matrix.report import eventually
 from tests.support import clients, effort
 from tests.support.records import Record
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -98,7 +98,7 @@ def run(cluster, rig, tmp_path, monkeypatch):
                 return all(not end["err"] and end["off"] == readers.acknowledged[p] for p, end in ends.items())
 
             write(writer)
-            eventually("the first backlog", has_committed_all)
+            wait_until(has_committed_all, "the first backlog")
             first = [sorted(keys) for keys in readers.keys]
             assert readers.keys == first
             assert sorted(key for keys in first for key in keys) == list(range(BACKLOG))
@@ -108,7 +108,7 @@ def run(cluster, rig, tmp_path, monkeypatch):
                 starts = [len(keys) for keys in readers.keys]
                 with mishaps.during_a_send(cluster, mishap, node, lambda: pool.submit(write, writer)) as sending:
                     sending.result()
-                    eventually(f"the backlog after {mishap.__name__}", has_committed_all)
+                    wait_until(has_committed_all, f"the backlog after {mishap.__name__}")
 
                 # A key always has the same partition, so every backlog must look like the first.
                 added = [keys[start:] for keys, start in zip(readers.keys, starts, strict=True)]
@@ -122,7 +122,7 @@ def run(cluster, rig, tmp_path, monkeypatch):
                 thread.result()
 
         for partition, keys in enumerate(readers.keys):
-            eventually("the last commit", lambda p=partition, keys=keys: rig.committed("g", p)["off"] == len(keys))
+            wait_until(lambda p=partition, keys=keys: rig.committed("g", p)["off"] == len(keys), "the last commit")
 
     return one
 

@@ -7,9 +7,9 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.bridge.standin.rig import RETRIED, RETRIED_BY_GROUPS, Requests, Rig, offsets_of
-from tests.clients.matrix.report import eventually
 from tests.support import kwire
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -89,8 +89,8 @@ def test_without_a_quorum_clients_get_errors_that_they_retry(cluster, rig):
     assert committed.result()["err"] in RETRIED_BY_GROUPS
 
     cluster.start(2)
-    eventually("a stored record", lambda: rig.produce(0)["err"] == 0)
-    eventually("the old record", lambda: offsets_of(rig.fetch(2, 0)) == [0])
+    wait_until(lambda: rig.produce(0)["err"] == 0, "a stored record")
+    wait_until(lambda: offsets_of(rig.fetch(2, 0)) == [0], "the old record")
 
 
 def test_without_a_quorum_an_idle_gateway_is_not_ready_and_says_why(cluster, rig):
@@ -98,12 +98,12 @@ def test_without_a_quorum_an_idle_gateway_is_not_ready_and_says_why(cluster, rig
         found = ready(rig.gateway.http_address)
         return found[0] == status and word in found[1]
 
-    eventually("ready", lambda: says(200))
+    wait_until(lambda: says(200), "ready")
     cluster.stop(1)
     cluster.stop(2)
-    eventually("the reason", lambda: says(503, "quorum"))
+    wait_until(lambda: says(503, "quorum"), "the reason")
     cluster.start(1)
-    eventually("ready again", lambda: says(200))
+    wait_until(lambda: says(200), "ready again")
 
 
 def test_an_election_causes_few_logins(cluster, tmp_path):
@@ -124,7 +124,7 @@ def test_an_election_causes_few_logins(cluster, tmp_path):
         cluster.end_sessions()
         cluster.cut()
         produce()
-        eventually("logins for 4 s", lambda: cluster.counters().requests[LOGIN] > before and time.monotonic() > began + 4)
+        wait_until(lambda: cluster.counters().requests[LOGIN] > before and time.monotonic() > began + 4, "logins for 4 s")
         assert cluster.counters().requests[LOGIN] - before <= 8 + 2 * (time.monotonic() - began)
 
         cluster.election(False)
@@ -148,14 +148,14 @@ def test_only_the_leader_can_say_that_a_topic_does_not_exist(cluster, rig):
     cluster.fault("topic.get", 2011)  # as from a node that does not have the topic yet
     assert rig.fill(0, topic="new") == 0
 
-    eventually("an answer of the leader", lambda: committed("none")["err"] == 0)
+    wait_until(lambda: committed("none")["err"] == 0, "an answer of the leader")
     cluster.stop(0, failover=False)
     assert committed("none")["err"] in RETRIED_BY_GROUPS
 
 
 def test_commits_that_wait_for_a_primary_do_not_hold_up_others(cluster, rig):
     for partition in (0, 1):
-        eventually("a first commit", lambda partition=partition: rig.commit("g", partition, 1)["err"] == 0)
+        wait_until(lambda partition=partition: rig.commit("g", partition, 1)["err"] == 0, "a first commit")
     cluster.stop(1, failover=False)
 
     # All parts have one deadline, which the last one would miss behind the others.
@@ -164,4 +164,4 @@ def test_commits_that_wait_for_a_primary_do_not_hold_up_others(cluster, rig):
         answer = rig.conn.rq("OffsetCommit", 7, {"group": "g", "topics": [{"name": "t", "parts": parts}]})
         return {partition: one["err"] for (_, partition), one in kwire.pparts(answer).items()}
 
-    eventually("only the partitions of the stopped node fail", lambda: errors() == {0: 14, 3: 14, 1: 0})
+    wait_until(lambda: errors() == {0: 14, 3: 14, 1: 0}, "only the partitions of the stopped node fail")

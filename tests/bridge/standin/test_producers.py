@@ -9,7 +9,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests import TESTS
 from tests.bridge.standin.rig import Rig
-from tests.clients.matrix.report import eventually
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -32,7 +32,7 @@ def test_the_java_producer_continues_after_iggy_has_forgotten_it(cluster, rig):
     command += ["--topic", "t", "--reader-property", "parse.key=true", "--request-timeout-ms", "30000"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, text=True) as java:
         print("key\tbefore", file=java.stdin, flush=True)
-        eventually("the first record", count)
+        wait_until(count, "the first record")
         cluster.forget_producers()
         print("key\tafter", file=java.stdin)
 
@@ -64,7 +64,7 @@ class Stream(logging.Handler):
             self.producer.poll(0)
             return condition()
 
-        eventually(what, step)
+        wait_until(step, what, pause=0.05)
 
 
 @pytest.mark.parametrize(("idempotent", "in_flight"), [(False, 16), (False, 1), (True, 16)])

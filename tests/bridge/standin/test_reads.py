@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.bridge.standin.rig import Rig, offsets_of
-from tests.clients.matrix.report import eventually
 from tests.support import kwire
 from tests.support.metrics import metrics
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -34,7 +34,7 @@ class Reader:
         return parts
 
     def reach(self, offsets):
-        eventually(f"the offsets {offsets}", lambda: self.fetch() and self.offsets == offsets)
+        wait_until(lambda: self.fetch() and self.offsets == offsets, f"the offsets {offsets}")
 
 
 def reads(cluster):
@@ -50,7 +50,7 @@ def test_an_idle_consumer_costs_nothing_also_after_its_primaries_have_moved(clus
 
     reader = Reader(rig)
     for count in (1, 2):
-        eventually("five fetches without a request", is_quiet)
+        wait_until(is_quiet, "five fetches without a request", pause=0.05)
         cluster.move("t", count, count)
         for partition in PARTITIONS:
             rig.fill(partition)
@@ -93,7 +93,7 @@ def test_a_late_answer_serves_the_next_fetch_although_the_end_has_moved(cluster,
         ends[0] += 2
         rig.fill(0)
         before = fetch_while_node_1_hangs()
-        eventually("the late read", lambda: reads(cluster) > before)
+        wait_until(lambda: reads(cluster) > before, "the late read")
         rig.fill(0)
         fetch_while_node_1_hangs()
         has_only_the_late_record = reader.offsets[0] == ends[0] - 1
@@ -113,11 +113,11 @@ def test_an_offset_beyond_the_end_is_retried_first_and_is_reported(cluster, tmp_
         rig.create("t", 2)
         rig.fill(1, 3)
         assert [rig.fetch(partition, 9, 0)["err"] for partition in (0, 1)] == [NOT_LEADER] * 2
-        eventually("the final error", lambda: rig.fetch(1, 9)["err"] == OUT_OF_RANGE)
+        wait_until(lambda: rig.fetch(1, 9)["err"] == OUT_OF_RANGE, "the final error")
         assert rig.fetch(0, 9)["err"] == NOT_LEADER
 
         assert metrics(rig.gateway)["fetches_beyond_end_total"][("topic", "t"), ("partition", "1")] >= 2
-        eventually("the warning", lambda: 'topic="t" partition=1 offset=9 end=3' in rig.gateway.log())
+        wait_until(lambda: 'topic="t" partition=1 offset=9 end=3' in rig.gateway.log(), "the warning")
 
 
 def test_consumers_that_exceed_the_read_budget_of_the_session_all_get_their_records(cluster, tmp_path):
@@ -133,7 +133,7 @@ def test_consumers_that_exceed_the_read_budget_of_the_session_all_get_their_reco
             return all(offsets == [0, 1, 2] for offsets in got.values())
 
         conn, got = kwire.Conn(rig.bootstrap, timeout=120), {p: [] for p in partitions}
-        eventually("the records", has_all_records)
+        wait_until(has_all_records, "the records")
         conn.close()
 
     with Rig(cluster, tmp_path, THREADS=1) as rig, ThreadPoolExecutor(32) as pool:
@@ -143,7 +143,7 @@ def test_consumers_that_exceed_the_read_budget_of_the_session_all_get_their_reco
 
         cluster.hold_reads()
         consumers = [pool.submit(consume) for _ in range(32)]
-        eventually("a full budget", lambda: cluster.counters().refusals[90] > 0)
+        wait_until(lambda: cluster.counters().refusals[90] > 0, "a full budget")
 
         cluster.hold_reads(False)
         for consumer in consumers:
@@ -156,7 +156,7 @@ def test_a_slow_read_gives_its_records_or_an_error_that_clients_retry(cluster, r
     cluster.hold_reads()
     with ThreadPoolExecutor(1) as pool:
         fetch = pool.submit(rig.fetch, 0, 0, 0)
-        eventually("the read", lambda: cluster.counters().reading == 1)
+        wait_until(lambda: cluster.counters().reading == 1, "the read")
         cluster.age_reads(read_ms)
         cluster.hold_reads(False)
         assert (fetch.result()["err"], offsets_of(fetch.result())) == (error, offsets)

@@ -8,10 +8,10 @@ import pytest
 
 from tests.bridge.standin import raw
 from tests.bridge.standin.raw import Raw, refusal
-from tests.clients.matrix.report import eventually
 from tests.support import wire
 from tests.support.server import Server
 from tests.support.standin import Standin
+from tests.support.wait import wait_until
 
 TO_PARTITION_0 = {
     "send": (raw.SEND, 0, raw.send_body(0)),
@@ -52,7 +52,7 @@ def test_what_apaches_decoder_refuses_fails_the_test(cluster, nodes):
     assert refusal(nodes[1].read, 404, raw.NAMES) == 3
     nodes[1].begin(129)  # an operation of protocol 0.11
 
-    eventually("five invalid requests", lambda: len(cluster.counters().invalid) == 5)
+    wait_until(lambda: len(cluster.counters().invalid) == 5, "five invalid requests")
     with pytest.raises(AssertionError, match="invalid fetch target"):
         cluster.close()
 
@@ -98,7 +98,7 @@ def test_a_session_has_one_uncommitted_write_in_each_partition(cluster, nodes):
     node, other = nodes[1], Raw(cluster.addresses[1])
     cluster.hold_commits()
     admitted = [(node, node.begin_send(0)), (node, node.begin_send(3)), (other, other.begin_send(0))]
-    eventually("three admitted writes", lambda: cluster.counters().uncommitted == 3)
+    wait_until(lambda: cluster.counters().uncommitted == 3, "three admitted writes")
 
     assert refusal(node.send, 0) == 58
     assert refusal(node.call, raw.STORE_OFFSET, TO_PARTITION_0["store"][2], context=node.route(0)) == 58
@@ -174,7 +174,7 @@ def test_a_fetch_reads_at_most_64_partitions(leader):
 
 def test_a_wait_ends_with_a_message_or_with_a_new_primary(cluster, nodes):
     first, second = (nodes[1].begin_fetch({partition: 0}, wait_s=30) for partition in (0, 3))
-    eventually("two waits", lambda: cluster.counters().deferred == 2)
+    wait_until(lambda: cluster.counters().deferred == 2, "two waits")
 
     nodes[1].send(0)
     assert raw.sections_in(nodes[1].end(first)) == {0: (0, [0])}
@@ -188,7 +188,7 @@ def test_a_session_has_64_waits_at_a_node_and_a_cancelled_one_gets_no_reply(clus
     assert nodes[2].fetch({1: 0}) == {}
 
     nodes[1].begin(raw.BY_CODE, code=raw.CANCEL, number=waits[0])
-    eventually("a free place", lambda: cluster.counters().deferred == 63)
+    wait_until(lambda: cluster.counters().deferred == 63, "a free place")
     assert (nodes[1].fetch({0: 0}), nodes[1].replies) == ({}, {})
 
 
@@ -197,7 +197,7 @@ def test_a_node_has_1024_waits(cluster, nodes):
     others = [Raw(cluster.addresses[1]) for _ in range(16)]
     for other in others * 64:
         other.begin_fetch({0: 0}, wait_s=30, incarnation=incarnation)
-    eventually("all waits", lambda: cluster.counters().deferred == 1024)
+    wait_until(lambda: cluster.counters().deferred == 1024, "all waits")
     assert refusal(nodes[1].fetch, {0: 0}) == 90
 
 
@@ -220,7 +220,7 @@ def test_a_late_follower_has_old_counters_and_routes(cluster, nodes):
 
     cluster.lag(0, False)
     assert nodes[0].route(0) == nodes[2].route(0)
-    eventually("new counters", lambda: nodes[0].topic()[1] == (1, 2))
+    wait_until(lambda: nodes[0].topic()[1] == (1, 2), "new counters")
 
 
 def test_a_session_reads_at_most_64_mib_at_a_time_at_each_node(cluster, nodes):
@@ -232,15 +232,15 @@ def test_a_session_reads_at_most_64_mib_at_a_time_at_each_node(cluster, nodes):
     other = Raw(cluster.addresses[1])
     cluster.hold_reads()
     held = [(nodes[1], begin(nodes[1], {0: 0}, mib)) for mib in (16, 16, 16, 8)]
-    eventually("56 MiB of reads", lambda: cluster.counters().reading == 4)
+    wait_until(lambda: cluster.counters().reading == 4, "56 MiB of reads")
 
     # Only one of these two partitions has room.
     held.append((nodes[1], begin(nodes[1], {0: 0, 3: 0}, 8)))
-    eventually("64 MiB of reads", lambda: cluster.counters().reading == 5)
+    wait_until(lambda: cluster.counters().reading == 5, "64 MiB of reads")
     assert refusal(nodes[1].fetch, {0: 0}) == 90
 
     held += [(other, begin(other, {0: 0}, 16)), (nodes[2], begin(nodes[2], {1: 0}, 16))]
-    eventually("reads of another session, and at another node", lambda: cluster.counters().reading == 7)
+    wait_until(lambda: cluster.counters().reading == 7, "reads of another session, and at another node")
 
     cluster.hold_reads(False)
     for node, number in held:
@@ -254,7 +254,7 @@ def test_a_read_that_misses_the_deadline_of_its_fetch_gets_11001(cluster, nodes)
     assert nodes[1].fetch({0: 0, 3: 0}) == {0: (11001, [])}
 
     number = nodes[1].begin_fetch({0: 0}, wait_s=30)
-    eventually("the read", lambda: cluster.counters().reading == 1)
+    wait_until(lambda: cluster.counters().reading == 1, "the read")
     cluster.age_reads(30_600)  # the timeout of 31 s, less 400 ms
     assert raw.sections_in(nodes[1].end(number)) == {0: (11001, [])}
 
@@ -277,7 +277,7 @@ def test_a_late_primary_refuses_a_newer_metadata_operation_until_the_next_broadc
 
     assert 58 not in refusals(nodes[1], old)
     assert refusal(nodes[1].call, raw.SEND, raw.send_body(0), context=new) == 58
-    eventually("the broadcast", lambda: 58 not in refusals(nodes[1], new))
+    wait_until(lambda: 58 not in refusals(nodes[1], new), "the broadcast")
 
 
 def test_a_deletion_gets_57_and_blocks_the_changes_of_its_topic_until_it_is_done(cluster, nodes):
@@ -292,7 +292,7 @@ def test_a_deletion_gets_57_and_blocks_the_changes_of_its_topic_until_it_is_done
     assert refusal(other.call, raw.CREATE_STREAM, wire.name("s")) == 0
 
     cluster.hold_deletions(False)
-    eventually("the result", lambda: refusal(leader.call, raw.DELETE_TOPIC, raw.NAMES, number=number) == 0)
+    wait_until(lambda: refusal(leader.call, raw.DELETE_TOPIC, raw.NAMES, number=number) == 0, "the result")
     assert leader.read(raw.GET_TOPIC, raw.NAMES) == b""
 
 
@@ -354,7 +354,7 @@ def test_a_session_ends_on_all_nodes(cluster, nodes, how):
         nodes[2].call(raw.LOGOUT)
     else:
         cluster.lease(1)
-    eventually("no session", lambda: cluster.counters().sessions == 0)
+    wait_until(lambda: cluster.counters().sessions == 0, "no session")
 
     assert refusal(nodes[0].route, 0) == 40
     assert refusal(Raw, cluster.address, like=nodes[0]) == 40

@@ -8,12 +8,12 @@ import subprocess
 import pytest
 
 from tests import TESTS
-from tests.clients.matrix.report import eventually
 from tests.support import clients
 from tests.support.authority import Authority, files_of
 from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root
 from tests.support.records import Record
-from tests.support.server import Server, wait_until
+from tests.support.server import Server
+from tests.support.wait import wait_until
 
 USER = "alice"
 WAYS = [("SASL_PLAINTEXT", "PLAIN"), ("SASL_PLAINTEXT", "SCRAM-SHA-256"), ("SASL_SSL", "PLAIN"), ("SASL_SSL", "SCRAM-SHA-512"), ("SSL", None)]
@@ -62,7 +62,7 @@ def write_and_read(driver, topic):
     if "group" in driver.can:
         driver.join(f"{topic}-group", topic)
         found = []
-        eventually("all records", lambda: found.extend(driver.poll(3 - len(found), 1000)[1]) or len(found) == 3)
+        wait_until(lambda: found.extend(driver.poll(3 - len(found), 1000)[1]) or len(found) == 3, "all records")
         driver.commit()
         driver.leave()
 

@@ -6,10 +6,10 @@ import pytest
 from confluent_kafka.admin import AdminClient, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion
 
 from tests.clients.logins.test_every_client import write_and_read
-from tests.clients.matrix.report import eventually
 from tests.support import clients
 from tests.support.bridge import Bridge
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, Server, free_ports
+from tests.support.wait import wait_until
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 # test_every_client.py tries these on the embedded log.
@@ -46,7 +46,7 @@ def add_scram_user(bootstrap):
         described = admin.describe_user_scram_credentials([ROOT_USER])[ROOT_USER]
         return not described.exception(60) and len(described.result().scram_credential_infos) == 2
 
-    eventually("both credentials on the broker", has_both)
+    wait_until(has_both, "both credentials on the broker")
 
 
 @pytest.fixture(scope="module")

@@ -10,9 +10,10 @@ import subprocess
 import sys
 import tempfile
 
-from tests.clients.matrix.report import BROKERS, Report, eventually, expect, topic_name
+from tests.clients.matrix.report import BROKERS, Report, expect, topic_name
 from tests.support.driver import Driver
 from tests.support.records import FIRST_MS, pack, unpack
+from tests.support.wait import wait_until
 
 BOOTSTRAP = sys.argv[1]
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -70,7 +71,7 @@ class JavaTools:
             text = self.topics("--describe", "--topic", self.topic)
             return re.search(r"PartitionCount: 3\s+ReplicationFactor: (\d+)", text)
 
-        head = eventually("3 partitions", described)
+        head = wait_until(described, "3 partitions", pause=0.05)
         text, factor = head.string, int(head[1])
         rows = re.findall(r"Partition: (\d)\s+Leader: (\d+)\s+Replicas: ([\d,]+)\s+Isr: ([\d,]+)", text)
         expect([row[0] for row in rows], ["0", "1", "2"], "rows")
@@ -177,7 +178,7 @@ class JavaTools:
         command = [TOOL, "kafka-console-consumer", "--bootstrap-server", BOOTSTRAP, "--topic", self.topic, "--group", self.group]
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as consumer:
             try:
-                eventually("a stable group", lambda: "Stable" in self.described("--state"))
+                wait_until(lambda: "Stable" in self.described("--state"), "a stable group", pause=0.05)
                 facts = {
                     "state": self.described("--state"),
                     "offsets": self.described("--offsets"),
@@ -194,7 +195,7 @@ class JavaTools:
         return self.neutral(self.groups("--reset-offsets", "--group", self.group, "--topic", self.topic, *how, "--execute"))
 
     def group_reset(self):
-        eventually("a group without members", lambda: "Empty" in self.described("--state"))
+        wait_until(lambda: "Empty" in self.described("--state"), "a group without members", pause=0.05)
         facts = {
             "earliest": self.reset("--to-earliest"),
             "shift": self.reset("--shift-by", "5"),
@@ -218,7 +219,7 @@ class JavaTools:
 
     def configs_alter(self):
         def described(settings):
-            return eventually(f"{settings} settings", lambda: (text := self.configs("--describe")).count("{DYNAMIC_TOPIC_CONFIG") == settings and text)
+            return wait_until(lambda: (text := self.configs("--describe")).count("{DYNAMIC_TOPIC_CONFIG") == settings and text, f"{settings} settings", pause=0.05)
 
         facts = {"altered": self.configs("--alter", "--add-config", "retention.ms=80000000,retention.bytes=5000000000"), "both": described(2)}
         self.configs("--alter", "--delete-config", "retention.ms", "--add-config", "retention.bytes=6000000000")
@@ -236,7 +237,7 @@ class JavaTools:
             return with_server("ConfigCommand", "--entity-type", "groups", "--entity-name", self.group, *options, **more)
 
         def described(settings):
-            return eventually(f"{settings} settings", lambda: (text := configs("--describe")).count("{DYNAMIC_GROUP_CONFIG") == settings and self.neutral(text))
+            return wait_until(lambda: (text := configs("--describe")).count("{DYNAMIC_GROUP_CONFIG") == settings and self.neutral(text), f"{settings} settings", pause=0.05)
 
         said = [self.neutral(configs("--alter", "--add-config", "consumer.session.timeout.ms=50000,consumer.heartbeat.interval.ms=6000", fails=None))]
         if "Completed" in said[0]:
@@ -257,7 +258,7 @@ class JavaTools:
 
     def topics_alter(self):
         self.topics("--alter", "--topic", self.topic, "--partitions", "5")
-        eventually("5 partitions", lambda: "PartitionCount: 5" in self.topics("--describe", "--topic", self.topic))
+        wait_until(lambda: "PartitionCount: 5" in self.topics("--describe", "--topic", self.topic), "5 partitions", pause=0.05)
         fewer = self.topics("--alter", "--topic", self.topic, "--partitions", "2", fails=True)
         self.report.saw("topics-alter", partitions=5, fewer=re.findall(r"errors\.(\w+)", fewer)[-1])
 
@@ -297,7 +298,7 @@ class JavaTools:
 
     def topics_delete(self):
         self.topics("--delete", "--topic", self.topic)
-        eventually("the topic is gone", lambda: self.topic not in self.topics("--list").split())
+        wait_until(lambda: self.topic not in self.topics("--list").split(), "the topic is gone", pause=0.05)
         again = self.topics("--delete", "--topic", self.topic, fails=True)
         self.report.saw("topics-delete", again="does not exist" in again)
 

@@ -4,7 +4,8 @@ import json
 import subprocess
 import sys
 
-from tests.clients.matrix.report import BROKERS, SCENARIO_SECONDS, Report, eventually, expect, topic_name
+from tests.clients.matrix.report import BROKERS, SCENARIO_SECONDS, Report, expect, topic_name
+from tests.support.wait import wait_until
 
 BOOTSTRAP = sys.argv[1]
 LINES = "".join(f"k{i}:value {i} " + "v" * (i % 50) + "\n" for i in range(500))
@@ -114,7 +115,7 @@ class Kcat:
     def unknown_partition(self):
         topic = self.topic("unknown")
         kcat("-P", "-t", topic, input="x\n")
-        eventually("the topic", lambda: topic in kcat("-L"))
+        wait_until(lambda: topic in kcat("-L"), "the topic", pause=0.05)
         command = ["kcat", "-b", BOOTSTRAP, "-C", "-q", "-e", "-t", topic, "-p", "7", "-o", "beginning"]
         done = subprocess.run(command, capture_output=True, text=True, timeout=SCENARIO_SECONDS)
         expect(done.returncode != 0, True, f"a failure, not {done.stdout!r}")

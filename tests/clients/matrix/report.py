@@ -10,8 +10,6 @@ import traceback
 
 from tests.support.driver import SCENARIO_SECONDS
 
-# Limits only end what is stuck: a busy machine may need 20 s to start a client.
-CHECK_SECONDS = 60
 BROKERS = int(os.environ.get("BROKERS_COUNT", "1"))  # of the server
 _print_lock = threading.Lock()
 # Topics of one run share this suffix, so that runs on one server do not meet.
@@ -30,18 +28,6 @@ def topic_name(client, scenario):
 def expect(got, want, what):
     if got != want:
         raise AssertionError(f"{what}: got {str(got)[:160]!r}, want {str(want)[:160]!r}")
-
-
-def eventually(what, check):
-    """Servers may publish an admin change a moment after they answered."""
-    deadline = time.monotonic() + CHECK_SECONDS
-    while True:
-        value = check()
-        if value:
-            return value
-        if time.monotonic() > deadline:
-            raise AssertionError(f"not within {CHECK_SECONDS} s: {what}")
-        time.sleep(0.05)
 
 
 class Report:

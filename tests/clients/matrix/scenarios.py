@@ -4,9 +4,10 @@ import concurrent.futures
 import time
 from dataclasses import replace
 
-from tests.clients.matrix.report import BROKERS, eventually, expect, topic_name
+from tests.clients.matrix.report import BROKERS, expect, topic_name
 from tests.support.driver import ClientError
 from tests.support.records import FIRST_MS, STEP_MS, Record, big_record, data_set
+from tests.support.wait import wait_until
 
 
 def error_of(call, *arguments):
@@ -76,7 +77,7 @@ class Members:
             expect(always(), True, f"while waiting for {what}")
             return check()
 
-        eventually(what, goes_on)
+        wait_until(goes_on, what)
 
     def _stop_polling(self, name):
         if name in self.polls:
@@ -128,7 +129,7 @@ class Scenarios:
         self._await_partitions(topic, partitions)
         # A partition may have no leader yet. A producer that meets this repeats all of its request, and some do so record by record.
         for partition in range(partitions):
-            eventually("a leader", lambda: error_of(self.admin.offset, topic, partition, "earliest") == "none")
+            wait_until(lambda: error_of(self.admin.offset, topic, partition, "earliest") == "none", "a leader")
         return topic
 
     def _await_partitions(self, topic, partitions):
@@ -139,7 +140,7 @@ class Scenarios:
             topics = attempt(lister.topics)
             return topics is not None and topics.get(topic, 0) == partitions
 
-        eventually(f"{partitions} partitions in {topic}", as_expected)
+        wait_until(as_expected, f"{partitions} partitions in {topic}")
 
     def _consume(self, topic, partition, offset, count):
         reader = self.driver if "consume" in self.can else self.reader
@@ -297,7 +298,7 @@ class Scenarios:
                 value, of_topic = self.driver.setting(topic, key)
                 return not of_topic if expected is None else (value, of_topic) == (expected, True)
 
-            eventually(f"{key} {expected}", as_expected)
+            wait_until(as_expected, f"{key} {expected}")
 
         self.driver.configure(topic, "retention.ms", "set", "80000000")
         settled("retention.ms", "80000000")
@@ -332,7 +333,7 @@ class Scenarios:
         for fact, error in facts.items():
             expect(error != "none", True, f"an error for {fact}")
         # The partitions of a running producer may be older than the topic: its client fetches them again.
-        new = eventually("a record in the new partition", lambda: attempt(self.driver.produce, topic, [Record(4, b"k", b"after")]))
+        new = wait_until(lambda: attempt(self.driver.produce, topic, [Record(4, b"k", b"after")]), "a record in the new partition", pause=0.05)
         values = [self._consume(topic, partition, 0, 1)[0].value for partition in (2, 4)]
         expect(values, [b"before", b"after"], "values")
         self.report.saw("grow", partitions=5, offset=new[0][1], **facts)
@@ -362,7 +363,7 @@ class Scenarios:
 
     def auto_create(self):
         topic = topic_name(self.report.client, "auto")
-        positions = eventually("a record in a topic that nobody created", lambda: attempt(self.driver.produce, topic, [Record(0, b"k", b"v")]))
+        positions = wait_until(lambda: attempt(self.driver.produce, topic, [Record(0, b"k", b"v")]), "a record in a topic that nobody created", pause=0.05)
         self._await_partitions(topic, 1)
         expect(self._consume(topic, 0, 0, 1)[0].value, b"v", "value")
         self.report.saw("auto-create", partitions=1, offset=positions[0][1])
@@ -377,7 +378,7 @@ class Scenarios:
         creator = self.driver if "create" in self.can else self.admin
         creator.create(topic, 1)
         self._await_partitions(topic, 1)
-        reborn = eventually("a record in the new topic", lambda: attempt(self.driver.produce, topic, [Record(0, b"k", b"new")]))
+        reborn = wait_until(lambda: attempt(self.driver.produce, topic, [Record(0, b"k", b"new")]), "a record in the new topic", pause=0.05)
         expect([record.value for record in self._consume(topic, 0, 0, 1)], [b"new"], "records of the new topic")
         self.report.saw("delete", again=again, reborn_offset=reborn[0][1])
 
@@ -397,7 +398,7 @@ class Scenarios:
         for most in (7, 6, 20):  # more than there are: until the time is over
             member = self.processes.take()
             member.join(group, topic)
-            found = eventually("records", lambda: member.poll(most, 2000)[1])
+            found = wait_until(lambda: member.poll(most, 2000)[1], "records")
             while len(found) < most and (more := member.poll(most - len(found), 1000)[1]):
                 found += more
             offsets.append([record.offset for record in found])
@@ -477,17 +478,17 @@ class Scenarios:
             seen.update(int(record.value) for record in records)
             return len(assigned) == partitions and seen == set(range(numbers))
 
-        eventually("the topic there is", lambda: has(1, 10))
+        wait_until(lambda: has(1, 10), "the topic there is")
         creator = self.driver if "create" in self.can else self.admin
         creator.create(topic + "-other", 5)
         creator.create(topic + "-later", 3)
         self._await_partitions(topic + "-later", 3)
         self._numbered(topic + "-later", range(10, 40), 3)
-        eventually("the topic that came", lambda: has(3, 40))
+        wait_until(lambda: has(3, 40), "the topic that came")
         member.leave()
         wrong = member
         wrong.join(topic + "-wrong", topic + r"(x)\1", None, "pattern")  # which no client refuses itself
-        refused = eventually("a refusal", lambda: error_of(wrong.poll, 1, 500).replace("none", ""))
+        refused = wait_until(lambda: error_of(wrong.poll, 1, 500).replace("none", ""), "a refusal")
         wrong.close()
         self.report.saw("group-pattern", records=len(seen), assigned=len(assigned), refused=refused)
 

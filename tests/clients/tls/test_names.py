@@ -11,7 +11,8 @@ from tests.clients.tls.clients import CLIENTS, Trust
 from tests.support.authority import files_of
 from tests.support.kwire import CLOSED, Conn, mktopic, topic_id
 from tests.support.permissions import Root, error, read_by_pattern
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.wait import wait_until
 from tests.support.wire import ident, name
 
 RULES = r"RULE:^CN=([^,]+),O=Shop$/$1/L"

@@ -14,7 +14,8 @@ from tests.clients.tls.clients import Librdkafka, Trust
 from tests.clients.tls.hangup import BAD, GOOD, OFF, hang_up
 from tests.support.authority import files_of
 from tests.support.kwire import Conn
-from tests.support.server import Server, wait_until
+from tests.support.server import Server
+from tests.support.wait import wait_until
 
 
 @pytest.fixture

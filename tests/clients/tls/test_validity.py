@@ -16,7 +16,8 @@ from tests.support.authority import Authority, Certificate, files_of
 from tests.support.bridge import gateway
 from tests.support.kwire import Conn
 from tests.support.permissions import log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 
 VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 DAY_MINUTES = 24 * 60

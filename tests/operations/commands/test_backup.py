@@ -25,12 +25,13 @@ from tests.operations.commands.inspection import (
     succeeds,
     tree,
 )
-from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.storage.durability.test_disk import Mount, ends_badly
 from tests.storage.power import readers
 from tests.storage.promises import folder
 from tests.support.kwire import batch, mktopic, perr, produce
 from tests.support.server import Server
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -62,7 +63,7 @@ def halted_backup(data, target, wrapper=()):
 
     with spawn(data, "backup", target, wrapper=wrapper, stderr=terminal) as process:
         try:
-            wait_until((target / FIRST_PARTITION).exists, "the backup does not begin")
+            wait_until((target / FIRST_PARTITION).exists, "the backup does not begin", PATIENCE_S, pause=0.005)
             yield process, resume
         finally:
             process.kill()
@@ -106,7 +107,7 @@ def test_compaction_and_deletions_during_a_backup_leave_a_consistent_copy(wrappe
                 assert commit(conn, "t", append_segment(conn, "t", [record]))
             conn.rq("DeleteTopics", 3, {"names": ["gone"]})
             conn.rq("IncrementalAlterConfigs", 0, {"res": [{"type": 2, "name": "t", "configs": configs}]})
-            wait_until(lambda: min(read_all(consumer, "t")[0]) == 3, "the tombstone stays")
+            wait_until(lambda: min(read_all(consumer, "t")[0]) == 3, "the tombstone stays", PATIENCE_S)
             resume()
 
     with Server(data=str(tmp_path / "copy")) as restored, consumer_of(restored) as consumer:

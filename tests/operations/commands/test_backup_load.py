@@ -10,11 +10,12 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from tests.operations.commands.inspection import append, commit, connect, consumer_of, read_topics, state, succeeds
-from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.support import effort
 from tests.support.fast_clock import fast_clock
 from tests.support.kwire import mktopic
 from tests.support.server import Server
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.repeated("asan")
 
@@ -101,7 +102,7 @@ def test_a_backup_under_load_has_all_that_was_acknowledged(tmp_path, monkeypatch
         with ThreadPoolExecutor() as pool:
             load = pool.submit(keep_changing, server, acknowledged, stopping)
             try:
-                wait_until(has_retained_and_compacted, "retention or compaction does not run")
+                wait_until(has_retained_and_compacted, "retention or compaction does not run", PATIENCE_S, pause=0.005)
                 for _ in range(ROUNDS):
                     due = acknowledged.copy()
                     succeeds(server.data, "backup", tmp_path / "copy")

@@ -10,6 +10,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.support.bridge import Bridge
 from tests.support.server import Server, page
+from tests.support.wait import wait_until
 
 HTTP = {"HTTP_ADDR": "127.0.0.1:0"}
 
@@ -24,14 +25,6 @@ def serving(kind, **settings):
     else:
         with Bridge(kind, **settings) as bridge:
             yield bridge.gateway, bridge.server
-
-
-def eventually(find):
-    deadline = time.monotonic() + 90
-    while not (found := find()):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-    return found
 
 
 class Api:
@@ -55,7 +48,7 @@ class Api:
     def refresh(self):
         """Waits until the shared measurements include all that has happened."""
         now = time.time() * 1000
-        eventually(lambda: (o := self.get("overview"))["taken_at"] > now and o["greatest_lag"] is not None)
+        wait_until(lambda: (o := self.get("overview"))["taken_at"] > now and o["greatest_lag"] is not None, seconds=90)
 
 
 class Clients:

@@ -8,11 +8,12 @@ import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource
 
-from tests.operations.console.api_client import HTTP, Api, Clients, eventually, serving
+from tests.operations.console.api_client import HTTP, Api, Clients, serving
 from tests.support.bridge import Bridge
 from tests.support.kwire import Conn, batch, produce
 from tests.support.permissions import Root, error, topics
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 from tests.support.wire import Connection, tlv, to_partition
 
 pytestmark = pytest.mark.build("asan")
@@ -115,7 +116,7 @@ def test_lag_is_exact_and_every_group_can_be_opened(api, kafka):
 def test_members_are_those_that_an_admin_client_sees(api, kafka, protocol):
     with kafka.consumer(protocol, {"group.protocol": protocol, "client.id": "<i>app"}) as consumer:
         consumer.subscribe(["orders"])
-        eventually(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3)
+        wait_until(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3, seconds=90)
         described = kafka.admin.describe_consumer_groups([protocol])[protocol].result()
         group = api.get("group", id=protocol)
 
@@ -142,7 +143,7 @@ def test_the_lag_is_unknown_while_an_assigned_partition_has_records_and_no_commi
 
     with kafka.consumer(name, {"group.protocol": protocol}) as consumer:
         consumer.subscribe([name])
-        eventually(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3)
+        wait_until(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3, seconds=90)
         assert lags() == {None}
         consumer.commit(offsets=[TopicPartition(name, 0, 4)], asynchronous=False)
         assert lags() == {None}
@@ -320,13 +321,13 @@ def test_gaps_of_compaction_are_crossed_and_the_plot_counts_every_record():
             produce(conn, [("t", 0, batch([(str(time.time()).encode(), b"v", [])]))])
             return offsets(api.get("records", topic="t", offset=3000, limit=1)) == [11_999]
 
-        eventually(is_compacted)
+        wait_until(is_compacted, seconds=90)
         assert_as_consumed(walk(api, "t", limit=500), kafka.read("t"))
 
         assert search(api, "t", search="2999", read_bytes=1) == [2999]
 
         sent = int(api.get("topic", name="t")["records"])
-        eventually(lambda: sum(api.get("overview")["traffic"]["records_in"]) * 2 == sent)
+        wait_until(lambda: sum(api.get("overview")["traffic"]["records_in"]) * 2 == sent, seconds=90)
         conn.close()
 
 

@@ -6,9 +6,10 @@ import http.client
 
 import pytest
 
-from tests.operations.console.api_client import Api, Clients, eventually, serving
+from tests.operations.console.api_client import Api, Clients, serving
 from tests.support.gateways import Gateways
 from tests.support.server import page
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("tsan")
 
@@ -37,7 +38,7 @@ def test_a_gateway_names_the_coordinator_of_a_group_that_it_does_not_have():
             addresses = [one["address"] for one in answers[1].get("gateways", [])]
             return is_right and addresses == gateways.bootstrap.split(",")
 
-        eventually(is_shown)
+        wait_until(is_shown, seconds=90)
 
 
 @pytest.mark.parametrize("fault", ["kill", pytest.param("pause", marks=pytest.mark.release(builds=["asan"]))])
@@ -48,9 +49,9 @@ def test_an_outage_of_iggy_gives_clear_answers(fault):
         assert api.get("overview")["iggy_nodes"] == [{"address": iggy.iggy_address, "state": "up"}]
         getattr(iggy, fault)()
 
-        errors = pool.map(lambda route: eventually(lambda: api.ask(route)[1].get("error")), ROUTES[1:])
+        errors = pool.map(lambda route: wait_until(lambda: api.ask(route)[1].get("error"), seconds=90), ROUTES[1:])
         assert page(api.address, "/live")[0] == 200
-        assert "Iggy" in eventually(lambda: api.get("overview")["problem"])
+        assert "Iggy" in wait_until(lambda: api.get("overview")["problem"], seconds=90)
         assert {error.split(": ")[-1] for error in errors} == {"Iggy does not answer"}
         iggy.kill()
 
@@ -67,7 +68,7 @@ def test_the_server_stops_during_requests(kind):
 
         polls = pool.map(poll, ROUTES)
         kafka.send("t", [{"value": "v"}] * 100)
-        eventually(lambda: served >= {(route, 200) for route in ROUTES})
+        wait_until(lambda: served >= {(route, 200) for route in ROUTES}, seconds=90)
         assert server.stop() == 0, server.log()[-4000:]
         list(polls)
         assert {status for _, status in served} <= {200, 503}
@@ -87,4 +88,4 @@ def test_waiting_requests_leave_room_for_health_checks():
         assert [page(api.address, path)[0] for path in ("/live", "/ready")] == [200, 503]
         assert {one.result()[0] for one in asked} == {503}
         iggy.resume()
-        eventually(lambda: api.ask("topics")[0] == 200)
+        wait_until(lambda: api.ask("topics")[0] == 200, seconds=90)

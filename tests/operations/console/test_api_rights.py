@@ -13,12 +13,13 @@ import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AclBinding, ConfigResource
 
-from tests.operations.console.api_client import HTTP, Api, Clients, eventually, serving
+from tests.operations.console.api_client import HTTP, Api, Clients, serving
 from tests.support.authority import Authority, files_of
 from tests.support.builds import binary
 from tests.support.kwire import fetch_body
 from tests.support.permissions import PASSWORD, Root, error, log_in, permissions
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -82,7 +83,7 @@ def check_hidden_members(server, kafka):
     login = f"reader:{PASSWORD}"
     with kafka.consumer("third", {"group.protocol": "consumer"}) as consumer:
         consumer.subscribe(list(LAGS))
-        eventually(lambda: consumer.poll(0) is None and consumer.assignment())
+        wait_until(lambda: consumer.poll(0) is None and consumer.assignment(), seconds=90)
 
         reader = Clients(server, login)
         assert not succeeds(reader.admin.describe_consumer_groups(["third"]))
@@ -131,7 +132,7 @@ def test_each_user_sees_what_the_kafka_port_shows(kind):
         assert Api(server, "sender:wrong").ask("overview")[0] == 401
         assert page(api.address, "/metrics")[0] == 200
         root.delete("reader")
-        eventually(lambda: Api(server, f"reader:{PASSWORD}").ask("topics")[0] == 401)
+        wait_until(lambda: Api(server, f"reader:{PASSWORD}").ask("topics")[0] == 401, seconds=90, pause=0.05)
 
 
 def test_the_well_known_password_opens_nothing_under_a_foreign_host_name():
@@ -184,7 +185,7 @@ def test_https_serves_the_console_and_health_checks_and_takes_a_new_certificate(
         shutil.copy(renewed.cert, used.cert)
         shutil.copy(renewed.key, used.key)
         os.kill(server.pid, signal.SIGHUP)
-        eventually(lambda: is_ready(new))
+        wait_until(lambda: is_ready(new), seconds=90)
 
     os.truncate(used.key, 10)
     with Server(HTTP_TLS="true", **HTTP, **files_of(used)).spawn() as server:

@@ -10,7 +10,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.operations.console.tabs import MARKUP, cells, check_layouts, click, create, figure, pass_timers, produce, serving, text
 from tests.support.gateways import Gateways
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 
 JSON = '{"id":12345678901234567890123,"id":1.10,"a":[{},"x\\",:["],"html":"<b>"}'
 INDENTED = """{

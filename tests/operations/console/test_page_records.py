@@ -10,7 +10,8 @@ from tests.operations.console.api_client import Clients
 from tests.operations.console.api_client import serving as serving_with_iggy
 from tests.operations.console.tabs import MARKUP, cells, check_layouts, click, create, pass_timers, produce, serving, text
 from tests.support.permissions import PASSWORD, Root
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 PARTITIONS, BEGIN = 40, 1_600_000_000_000
 LARGE = "€".encode() * 250_000 + b"\xff"

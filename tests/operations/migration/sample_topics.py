@@ -13,7 +13,8 @@ from confluent_kafka.admin import (
     OffsetSpec,
 )
 
-from tests.support.migration import PATIENCE_S, until
+from tests.support.migration import PATIENCE_S
+from tests.support.wait import wait_until
 
 HOUR_MS = 3_600_000
 YEAR_MS = 365 * 24 * HOUR_MS
@@ -58,7 +59,7 @@ def alter(side, topic, changes):
         own = own_config(side, topic)
         return all(own.get(key) == value for key, value in changes.items())
 
-    until(is_shown, f"the new settings of {topic}")
+    wait_until(is_shown, f"the new settings of {topic}", PATIENCE_S)
 
 
 def trim(side, topic, partition, offset):
@@ -80,7 +81,7 @@ def ends(side, prefix):
             return None
         return {(one.topic, one.partition): answer.result().offset for one, answer in answers.items()}
 
-    return until(ask, f"the ends of {prefix}")
+    return wait_until(ask, f"the ends of {prefix}", PATIENCE_S)
 
 
 def begin_transaction(side, topic, records, producer=None):
@@ -191,7 +192,7 @@ def compacted(side, topic):
     records = [{"key": f"k{dice.randrange(60)}", "value": f"v{n}" if n % 7 else None} for n in range(200)]
     fill(side, topic, records, config=EAGER_COMPACTION)
     seal(side, topic, "last")
-    until(lambda: len(keys := keys_of(side, topic)) == len(set(keys)), f"the compaction of {topic}")
+    wait_until(lambda: len(keys := keys_of(side, topic)) == len(set(keys)), f"the compaction of {topic}", PATIENCE_S)
 
 
 def transactions(side, topic):
@@ -211,7 +212,7 @@ def transactions(side, topic):
     for commits, records in steps:
         producer = begin_transaction(side, topic, records, producer)
         (producer.commit_transaction if commits else producer.abort_transaction)(PATIENCE_S)
-    until(lambda: ends(side, topic)[topic, 0] == GROUPS - 1, "the last marker")
+    wait_until(lambda: ends(side, topic)[topic, 0] == GROUPS - 1, "the last marker", PATIENCE_S)
 
 
 ON_BRIDGE = (shapes, empty, codecs, recoded, append_time, large, fits_compressed, small_batches)

@@ -16,10 +16,11 @@ from tests.operations.migration.sample_topics import alter, fill, numbered, own_
 from tests.support import kwire
 from tests.support.bridge import Bridge
 from tests.support.gateways import Gateways
-from tests.support.migration import PATIENCE_S, Move, Side, until
+from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, need
 from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -66,7 +67,7 @@ def assert_settings_read_back(move):
         def reads_back(topic=topic, expected=expected):
             return expected.items() <= move.target.config(topic).items()
 
-        until(reads_back, f"{topic} with {expected}")
+        wait_until(reads_back, f"{topic} with {expected}", PATIENCE_S)
         left = {key: value for key, value in own_config(move.target, topic).items() if key in PUT_ASIDE}
         assert left.items() <= effective.items(), f"{topic} still has settings for the copy"
 
@@ -170,7 +171,7 @@ def test_an_open_transaction_does_not_hold_up_a_run_and_arrives_after_its_commit
     assert "a transaction is open" in move.run("--verify", code=1)
 
     producer.commit_transaction(PATIENCE_S)
-    until(lambda: len(move.source.read(topic)[0]) == 7, "the marker")
+    wait_until(lambda: len(move.source.read(topic)[0]) == 7, "the marker", PATIENCE_S)
     move.run()
     assert move.assert_equal() == (12, 1)
 
@@ -234,7 +235,7 @@ def test_retention_deletes_nothing_while_compaction_is_put_aside(kafka, embedded
 
         witness = move.name("witness")
         fill(move.target, witness, numbered(1, timestamp=1000), config={"retention.ms": "1000"})
-        until(lambda: move.target.read(witness) == [[]], "a pass of retention")
+        wait_until(lambda: move.target.read(witness) == [[]], "a pass of retention", PATIENCE_S)
         process.send_signal(signal.SIGINT)
         assert process.wait(PATIENCE_S) == 0
 
@@ -265,7 +266,7 @@ def test_a_later_run_brings_changed_settings_and_more_partitions(kafka, target, 
 
     alter(kafka, topic, {"retention.ms": "99999999", "max.message.bytes": None})
     kafka.admin.create_partitions([NewPartitions(topic, 5)])[topic].result()
-    until(lambda: kafka.topics()[topic] == 5, "more partitions")
+    wait_until(lambda: kafka.topics()[topic] == 5, "more partitions", PATIENCE_S)
     write(kafka, topic, numbered(20, 4, first=10))
     kafka.commit(move.name("group"), (topic, 3, 2), (topic, 4, 0))
 
@@ -321,7 +322,7 @@ def test_a_group_follows_its_source_backwards_and_keeps_its_metadata(kafka, targ
 
 
 def next_value(consumer):
-    message = until(lambda: consumer.poll(0.05), "a record")
+    message = wait_until(lambda: consumer.poll(0.05), "a record", PATIENCE_S)
     assert not message.error(), message.error()
     return message.value()
 

@@ -18,8 +18,9 @@ from tests.support import effort
 from tests.support.bridge import Bridge
 from tests.support.faults import Faults
 from tests.support.gateways import Gateways
-from tests.support.migration import PATIENCE_S, Move, Side, until
+from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.server import Kafka, Server
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -75,9 +76,10 @@ class Load:
         source = self.move.source
         with contextlib.closing(source.consumer(**{"isolation.level": "read_uncommitted"})) as consumer:
             parts = [TopicPartition(self.gaps, n) for n in range(PARTITIONS)]
-            until(
+            wait_until(
                 lambda: stored(source, self.gaps) == sum(consumer.get_watermark_offsets(p, PATIENCE_S)[1] for p in parts),
                 "the last markers",
+                PATIENCE_S,
             )
 
         self.move.run()
@@ -151,7 +153,7 @@ def test_100_killed_imports_and_crashes_of_both_sides_end_equal(target, tmp_path
         with open(os.path.join(broker.folder, "pid"), encoding="ascii") as file:
             pid = int(file.read())
         os.kill(pid, signal.SIGKILL)
-        until(lambda: not os.path.exists(f"/proc/{pid}"), "the end of Kafka")
+        wait_until(lambda: not os.path.exists(f"/proc/{pid}"), "the end of Kafka", PATIENCE_S)
         port = broker.bootstrap.rpartition(":")[2]
         subprocess.run([os.path.join(TESTS, "peers", "kafka-up.sh"), port, broker.folder], check=True)
 
@@ -234,7 +236,7 @@ def test_follow_outlasts_an_outage_that_is_longer_than_its_timeout(own):
         assert any(line.startswith("error: the target") for line in process.stdout)
 
         server.start()
-        until(lambda: stored(move.target, topic) == 20, "the new records")
+        wait_until(lambda: stored(move.target, topic) == 20, "the new records", PATIENCE_S)
     assert move.assert_equal() == (20, 0)
 
 

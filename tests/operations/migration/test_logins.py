@@ -23,9 +23,10 @@ from confluent_kafka.admin import (
 
 from tests.operations.migration.test_refusals import assert_one_error, errors, keys, run_alone, unchanged, write
 from tests.support.authority import Authority, files_of, openssl
-from tests.support.migration import PATIENCE_S, Move, Side, until
+from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, need
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, Server, free_ports
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -68,7 +69,7 @@ class Guarded:
         acls = {AclBinding(kind, *names, principal, "*", action, "ALLOW") for kind, action in words}
         for answer in admin.create_acls(list(acls)).values():
             answer.result()
-        until(lambda: set(admin.describe_acls(own).result()) == acls, "the new ACLs")
+        wait_until(lambda: set(admin.describe_acls(own).result()) == acls, "the new ACLs", PATIENCE_S)
 
 
 @pytest.fixture(scope="module")
@@ -83,7 +84,7 @@ def own_server(authority):
     tls = files_of(authority.issue(), authority.ca)
 
     with Server(iggy=True, AUTO_CREATE_TOPICS="false", **settings, **tls) as server:
-        listeners = until(lambda: len(found := server.listeners()) == len(PROTOCOLS) and found, "all listeners")
+        listeners = wait_until(lambda: len(found := server.listeners()) == len(PROTOCOLS) and found, "all listeners", PATIENCE_S)
         login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
         login |= {"sasl.username": ROOT_USER, "sasl.password": ROOT_PASSWORD}
         root = Side(listeners["SASL_PLAINTEXT"], **login)
@@ -241,7 +242,7 @@ def try_wrong_password(move, side, text, *options):
 
     # Our server blocks the user for a while.
     move.log_in(side, text)
-    until(lambda: not errors(move.run(code=None)), "a run with the right password")
+    wait_until(lambda: not errors(move.run(code=None)), "a run with the right password", PATIENCE_S)
     assert move.assert_equal() == (2, 1)
 
 

@@ -12,8 +12,9 @@ from confluent_kafka.admin import AclBinding, NewTopic
 
 from tests.operations.migration import sample_topics as samples
 from tests.operations.migration.sample_topics import alter, fill, keys_of, numbered, own_config, seal, trim, write
-from tests.support.migration import PATIENCE_S, Move, Side, until
+from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -164,7 +165,7 @@ def test_verify_accepts_and_counts_what_the_targets_retention_has_deleted(move_b
     move.run()
 
     alter(move.target, topic, {"retention.ms": "1000"})
-    until(lambda: move.target.read(topic) == [[]], "the target's retention")
+    wait_until(lambda: move.target.read(topic) == [[]], "the target's retention", PATIENCE_S)
     assert "retention has deleted 20 records that the source still has" in move.run("--verify")
 
 
@@ -175,7 +176,7 @@ def test_verify_accepts_what_the_sources_retention_has_deleted(move):
     move.run()
 
     alter(move.source, topic, {"retention.ms": "1000"})
-    until(lambda: move.source.read(topic) == [[]], "the source's retention")
+    wait_until(lambda: move.source.read(topic) == [[]], "the source's retention", PATIENCE_S)
     assert "Equal" in move.run("--verify") and len(move.target.read(topic)[0]) == 20
 
 
@@ -188,7 +189,7 @@ def test_verify_fails_while_a_group_needs_records_that_the_targets_retention_has
     move.run()
 
     alter(move.target, topic, {"retention.ms": "1000"})
-    until(lambda: move.target.read(topic) == [[]], "the target's retention")
+    wait_until(lambda: move.target.read(topic) == [[]], "the target's retention", PATIENCE_S)
     assert f"note: group {group}, topic {topic}: the target has deleted records" in move.run()
     assert "the target has deleted records that the group has not read" in move.run("--verify", code=1)
 
@@ -209,7 +210,7 @@ def test_verify_accepts_the_compaction_of_either_side(move, first):
 
     for side in (move.source, move.target) if first == "source" else (move.target, move.source):
         alter(side, topic, {"min.compaction.lag.ms": "0"})
-        until(lambda side=side: len(keys := keys_of(side, topic)) == len(set(keys)), "the compaction")
+        wait_until(lambda side=side: len(keys := keys_of(side, topic)) == len(set(keys)), "the compaction", PATIENCE_S)
         move.run("--verify")
 
 
@@ -316,7 +317,7 @@ def test_follow_brings_new_records_topics_and_groups_until_a_signal(move, stop):
         fill(move.source, second, numbered(5))
         move.source.commit(group, (first, 0, 28), (second, 0, 5))
 
-        until(lambda: len(move.target.positions(group)) == 2, "the group")
+        wait_until(lambda: len(move.target.positions(group)) == 2, "the group", PATIENCE_S)
         process.send_signal(stop)
         output = process.communicate(timeout=PATIENCE_S)[0]
     assert process.returncode == 0 and "Copied 65 records and set 2 positions" in output, output

@@ -14,8 +14,9 @@ from confluent_kafka import TopicPartition
 
 from tests.storage.errors.disks import Mount, take_space
 from tests.support.builds import binary
-from tests.support.migration import PATIENCE_S, Move, Side, until
+from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.server import Server
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -150,14 +151,14 @@ def test_a_group_that_is_active_on_the_target_keeps_its_positions(move, protocol
 
     with contextlib.closing(move.target.consumer(group, **{"group.protocol": protocol})) as member:
         member.subscribe([topic])
-        until(lambda: member.poll(0.05), "a record for the member")
+        wait_until(lambda: member.poll(0.05), "a record for the member", PATIENCE_S)
 
         assert_one_error(move.run(code=1), f"group {group} is active on the target", "--groups")
         assert move.target.positions(group) == {(topic, 0): 1, (topic, 1): 1}
         assert move.target.positions(other) == {(topic, 0): 3}
         move.run(f"--groups={other}")
 
-    until(lambda: not errors(move.run(code=None)), "a run after the member has left")
+    wait_until(lambda: not errors(move.run(code=None)), "a run after the member has left", PATIENCE_S)
     assert move.assert_equal() == (5, 3)
 
 
@@ -166,12 +167,12 @@ def test_a_group_that_has_moved_on_the_target_is_not_rewound(move, protocol):
     topic, group = copy_once(move)
     with contextlib.closing(move.target.consumer(group, **{"group.protocol": protocol})) as member:
         member.subscribe([topic])
-        until(lambda: member.poll(0.05), "a record for the member")
+        wait_until(lambda: member.poll(0.05), "a record for the member", PATIENCE_S)
         member.commit(offsets=[TopicPartition(topic, 1, 2)], asynchronous=False)
     move.source.commit(group, (topic, 0, 0))
 
     with unchanged(move):
-        output = until(lambda: "is active" not in (found := move.run(code=1)) and found, "an empty group")
+        output = wait_until(lambda: "is active" not in (found := move.run(code=1)) and found, "an empty group", PATIENCE_S)
         assert_one_error(output, f"group {group} has moved on the target, to offset 2", "or delete it there")
 
     move.target.admin.delete_consumer_groups([group])[group].result()
@@ -230,7 +231,7 @@ def test_a_tombstone_that_the_cleaner_removed_before_it_was_copied_is_reported(m
         write(move.source, topic, "filler")
         return "gone" not in keys(move.source, topic)[0]
 
-    until(is_cleaned, "the removal of the tombstone")
+    wait_until(is_cleaned, "the removal of the tombstone", PATIENCE_S)
     for options in [], [], ["--verify"]:
         output = move.run(*options, code=1)
         assert_one_error(output, "the record at offset 1 of the target", "removed a tombstone")
@@ -405,7 +406,7 @@ def test_a_full_disk_of_the_target_is_named_and_the_run_goes_on_when_there_is_ro
         ballast = take_space(disk.path, leave_bytes=4 << 20)
 
         # On a busy machine, the short time can also end a run earlier.
-        until(lambda: "disk full" in move.run("--timeout=1", code=1), "an error that names the disk")
+        wait_until(lambda: "disk full" in move.run("--timeout=1", code=1), "an error that names the disk", PATIENCE_S)
         assert keys(move.target, topic)[0].startswith("a b c")
         assert move.target.positions(group) == {(topic, 0): 1, (topic, 1): 1}
         assert move.target.config(topic) == settings
@@ -420,7 +421,7 @@ def test_a_full_disk_of_the_target_is_named_and_the_run_goes_on_when_there_is_ro
 
 def test_the_same_server_on_both_sides_is_refused(tmp_path):
     with Server(LISTENERS="one:PLAINTEXT://127.0.0.1:0,two:PLAINTEXT://127.0.0.1:0") as server:
-        one, two = until(lambda: len(found := server.listeners()) == 2 and found, "both listeners").values()
+        one, two = wait_until(lambda: len(found := server.listeners()) == 2 and found, "both listeners", PATIENCE_S).values()
         move = Move(Side(one), Side(two), tmp_path)
         assert_one_error(move.run(code=1), "the source shows no topic")
         move.source.create(move.name("orders"))
@@ -458,7 +459,7 @@ def test_a_side_that_does_not_answer_is_named(quick, request, option, side, kind
         return f"the {side} at {address} does not answer" in output and output
 
     with unchanged(quick):
-        assert_one_error(until(run, "an error about that side"), f"Check {option}")
+        assert_one_error(wait_until(run, "an error about that side", PATIENCE_S), f"Check {option}")
     quick.run()
 
 

@@ -12,7 +12,8 @@ from tests.support.authority import Authority, files_of
 from tests.support.gateways import Gateways
 from tests.support.metrics import metrics
 from tests.support.peers import need_packages
-from tests.support.server import Server, wait_until
+from tests.support.server import Server
+from tests.support.wait import wait_until
 
 RULES = Path(TESTS).parent / "contrib/alerts.yaml"
 PREFIX = "iggy_kafka_gateway_"

@@ -15,7 +15,8 @@ import pytest
 
 from kafka import KafkaConsumer, KafkaProducer
 from tests.support.python_package import lay_out, write_examples
-from tests.support.server import ready, wait_until
+from tests.support.server import ready
+from tests.support.wait import wait_until
 
 PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
 FREE = "127.0.0.1:0"

@@ -11,7 +11,8 @@ from tests import ROOT
 from tests.support.builds import binary
 from tests.support.compose import check_topics_of_connect
 from tests.support.gateways import Gateways
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
+from tests.support.wait import wait_until
 
 MANIFESTS = list(yaml.safe_load_all((ROOT / "contrib/kubernetes.yaml").read_text()))
 SERVICE, HEADLESS, BUDGET, STATEFUL_SET = (manifest["spec"] for manifest in MANIFESTS)

@@ -10,7 +10,7 @@ import pytest
 
 from tests import TESTS
 from tests.support.builds import binary
-from tests.support.server import wait_until
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.needs("junit", "go", "node")
 

@@ -7,7 +7,8 @@ from tests.server.acls.asking import GROUPS, MISSING, SUBSCRIPTION, TOPICS, name
 from tests.server.acls.bindings import CLIENTS, EVERYTHING, USUAL, Dice, unusual
 from tests.support.kwire import CLOSED, mktopic, topic_id
 from tests.support.permissions import error, log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 RECORDING = pathlib.Path(__file__).parent / "kafka-4.4.0.json.xz"
 MARKER = USUAL._replace(name="marker", principal="User:marker")._asdict()

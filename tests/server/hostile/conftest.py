@@ -6,7 +6,6 @@ import shutil
 import socket
 import tempfile
 import threading
-import time
 
 import pytest
 
@@ -14,6 +13,7 @@ from tests.server.hostile.iggy_client import CLIENTS, EVERY, Client, prepare, se
 from tests.support.builds import binary, is_sanitized
 from tests.support.kwire import Conn
 from tests.support.server import Server
+from tests.support.wait import wait_until
 
 PATIENCE = 300  # seconds for anything that must happen; only a server that hangs takes so long
 HOUR = 3600
@@ -67,10 +67,7 @@ def sockets(server):
 
 def settle(server, count):
     """Until no more than so many sockets are open."""
-    deadline = time.monotonic() + PATIENCE
-    while (found := sockets(server)) > count:
-        assert time.monotonic() < deadline, f"{found} sockets are open, there were {count}"
-        time.sleep(0.01)
+    wait_until(lambda: sockets(server) <= count, lambda: f"{sockets(server)} sockets are open, there were {count}", PATIENCE, pause=0.01)
 
 
 def reads_nothing(client):

@@ -9,8 +9,9 @@ import pytest
 
 from tests.support import clients
 from tests.support.records import FIRST_MS, STEP_MS, Record, data_set
-from tests.support.sdk import PASSWORD, SDKS, USER, Client, eventually, message, offsets, payloads
+from tests.support.sdk import PASSWORD, SDKS, USER, Client, message, offsets, payloads
 from tests.support.server import page
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -160,20 +161,20 @@ def test_topics_are_the_same_on_both_sides(kafka, root, name):
     assert name in root.topics(stream=STREAM)
     assert len(root.topic(stream=STREAM, topic=name)["partitions"]) == 3
     root.add_partitions(stream=STREAM, topic=name, count=1)
-    eventually("four partitions on the Kafka side", lambda: kafka.topics().get(name) == 4)
+    wait_until(lambda: kafka.topics().get(name) == 4, "four partitions on the Kafka side", seconds=10)
     root.create_topic(stream=STREAM, topic=name + "-i", partitions=2)
-    eventually("the SDK's topic on the Kafka side", lambda: kafka.topics().get(name + "-i") == 2)
+    wait_until(lambda: kafka.topics().get(name + "-i") == 2, "the SDK's topic on the Kafka side", seconds=10)
     kafka.delete(name + "-i")
-    eventually("gone on the Iggy side", lambda: root.topic(stream=STREAM, topic=name + "-i") is None)
+    wait_until(lambda: root.topic(stream=STREAM, topic=name + "-i") is None, "gone on the Iggy side", seconds=10)
     root.delete_topic(stream=STREAM, topic=name)
-    eventually("gone on the Kafka side", lambda: name not in kafka.topics())
+    wait_until(lambda: name not in kafka.topics(), "gone on the Kafka side", seconds=10)
 
 
 def test_topics_of_other_streams_are_not_kafka_topics(kafka_clients, root, stream, name):
     root.create_topic(stream=stream, topic=name + "-elsewhere", partitions=1)
     root.create_topic(stream=STREAM, topic=name, partitions=1)
     kafka = kafka_clients["librdkafka-current"]
-    eventually("the topic of the stream kafka", lambda: name in kafka.topics())
+    wait_until(lambda: name in kafka.topics(), "the topic of the stream kafka", seconds=10)
     assert name + "-elsewhere" not in kafka.topics()
     root.delete_topic(stream=STREAM, topic=name)
 

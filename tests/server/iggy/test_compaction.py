@@ -6,7 +6,8 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.support.sdk import PASSWORD, USER, Client, eventually, message, offsets, payloads
+from tests.support.sdk import PASSWORD, USER, Client, message, offsets, payloads
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -59,7 +60,7 @@ def compacted(server, logs):
         end += len(keys)
         time.sleep(0.002)  # Kafka's times are whole milliseconds, and the times of the batches must ascend
 
-    eventually("the topic is compacted", lambda: offsets(poll(iggy, "first")) == KEPT, 120)
+    wait_until(lambda: offsets(poll(iggy, "first")) == KEPT, "the topic is compacted", seconds=120)
     yield
     iggy.delete_topic(**WHERE)
     iggy.close()

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.support.sdk import eventually, message, offsets, payloads
+from tests.support.sdk import message, offsets, payloads
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -65,7 +66,7 @@ def test_two_members_share_the_partitions_and_each_message_goes_to_one(root, con
         shares = members(root, stream, topic, "g")
         return [len(share) for share in shares] == [2, 2] and sorted(sum(shares, [])) == [0, 1, 2, 3]
 
-    eventually("two partitions each", shared)
+    wait_until(shared, "two partitions each", seconds=10)
     for partition in range(4):
         root.send(stream=stream, topic=topic, to={"partition": partition}, messages=[message(f"{partition}-{index}") for index in range(5)])
     for member in found:
@@ -88,7 +89,7 @@ def test_partitions_of_a_member_that_leaves_go_to_the_others(root, connect, stre
         second.poll_group(stream=stream, topic=topic, group="g", count=1, commit=False)
         return members(root, stream, topic, "g") == [[0, 1, 2]]
 
-    eventually("all partitions at the one that stays", all_at_second)
+    wait_until(all_at_second, "all partitions at the one that stays", seconds=10)
     assert first.refusal("leave", stream=stream, topic=topic, group="g") == 5006
 
 
@@ -99,7 +100,7 @@ def test_a_member_whose_connection_breaks_is_none_any_more(root, connect, stream
     assert members(root, stream, topic, "g") == [[0, 1, 2]]
     member.kill()
     # A client of 0.12 has some seconds to come back and take its session up again.
-    eventually("no member", lambda: members(root, stream, topic, "g") == [], 20)
+    wait_until(lambda: members(root, stream, topic, "g") == [], "no member", seconds=20)
 
 
 def test_the_group_goes_on_where_it_stopped(root, connect, stream):
@@ -113,7 +114,7 @@ def test_the_group_goes_on_where_it_stopped(root, connect, stream):
     second = connect()
     second.join(stream=stream, topic="one", group="g")
     found = []
-    eventually("the rest", lambda: found.extend(second.poll_group(stream=stream, topic="one", group="g", count=10, commit=True)) or len(found) >= 6)
+    wait_until(lambda: found.extend(second.poll_group(stream=stream, topic="one", group="g", count=10, commit=True)) or len(found) >= 6, "the rest", seconds=10)
     assert offsets(found) == [4, 5, 6, 7, 8, 9]
 
 
@@ -125,4 +126,4 @@ def test_partitions_that_are_added_reach_the_members(root, connect, stream, topi
     assert members(root, stream, topic, "g") == [[0, 1, 2, 3, 4]]
     root.send(stream=stream, topic=topic, to={"partition": 4}, messages=[message("new")])
     found = []
-    eventually("the message", lambda: found.extend(drain(member, stream, topic, "g")) or payloads(found) == [b"new"])
+    wait_until(lambda: found.extend(drain(member, stream, topic, "g")) or payloads(found) == [b"new"], "the message", seconds=10)

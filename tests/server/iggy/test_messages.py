@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from tests.support.sdk import eventually, message, offsets, payloads
+from tests.support.sdk import message, offsets, payloads
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -88,7 +89,7 @@ def test_polls_begin_where_they_say(root, stream, topic):
 
 def test_a_poll_by_time_begins_with_the_first_batch_stored_at_that_time_or_later(root, stream, topic):
     fill(root, stream, topic, 5)
-    eventually("some milliseconds", lambda: read(root, stream, topic, how="last")[0]["timestamp"] < int(time.time() * 1_000_000) - 20_000)
+    wait_until(lambda: read(root, stream, topic, how="last")[0]["timestamp"] < int(time.time() * 1_000_000) - 20_000, "some milliseconds", seconds=10)
     fill(root, stream, topic, 5, start=5)
     second = read(root, stream, topic, how="offset", value=5)[0]["timestamp"]
     assert offsets(read(root, stream, topic, how="timestamp", value=second)) == [5, 6, 7, 8, 9]
@@ -118,7 +119,7 @@ def test_auto_commit_stores_the_last_offset_that_was_polled(root, stream, topic)
     place = {"stream": stream, "topic": topic, "partition": 0, "consumer": "c"}
     for first in (0, 4, 8):
         assert offsets(read(root, stream, topic, how="next", count=4, commit=True)) == list(range(first, min(first + 4, 10)))
-        eventually("stored", lambda: root.get_offset(**place) == min(first + 3, 9))
+        wait_until(lambda: root.get_offset(**place) == min(first + 3, 9), "stored", seconds=10)
     assert read(root, stream, topic, how="next", count=4, commit=True) == []
     assert root.get_offset(**place) == 9
 
@@ -182,14 +183,14 @@ def test_the_high_level_producer_and_consumer_work_together(root, connect, strea
     assert [(one["partition"], one["offset"], one["payload"]) for one in found] == [(1, index, sent[index]["payload"]) for index in range(20)]
     assert found[19]["headers"] == [["string", "n", "uint32", "19"]]
     group = {"stream": stream, "topic": topic, "partition": 1, "consumer": "readers", "kind": 2}
-    eventually("the offset of the last message is stored", lambda: root.get_offset(**group) == 19)
+    wait_until(lambda: root.get_offset(**group) == 19, "the offset of the last message is stored", seconds=10)
 
 
 @pytest.mark.parametrize("on_read", [False, True], ids=["commits-after", "commits-on-read"])
 def test_a_consumer_that_waits_on_all_partitions_gets_what_comes_to_any(root, connect, stream, topic, on_read):
     consumer = connect()
     consumer.begin("consume", stream=stream, topic=topic, group="readers", count=6, on_read=on_read)
-    eventually("a member with all partitions", lambda: (root.group(stream=stream, topic=topic, group="readers") or {}).get("members") == [[0, 1, 2]])
+    wait_until(lambda: (root.group(stream=stream, topic=topic, group="readers") or {}).get("members") == [[0, 1, 2]], "a member with all partitions", seconds=10)
     for partition in (2, 0, 1, 0, 2, 1):
         fill(root, stream, topic, 1, partition)
     found = consumer.end()

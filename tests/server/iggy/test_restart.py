@@ -6,8 +6,9 @@ import threading
 import pytest
 
 from tests.support.faults import Faults
-from tests.support.sdk import PASSWORD, USER, Client, eventually, message, offsets, payloads
+from tests.support.sdk import PASSWORD, USER, Client, message, offsets, payloads
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -130,7 +131,7 @@ def test_a_client_of_0_12_takes_its_session_up_again_without_a_password(server, 
     for index in range(3):
         client.send(stream=name, topic="t", to={"partition": 0}, messages=[message(f"m{index}")])
         between.cut()
-        eventually("an answer after the cut", client.answers)
+        wait_until(client.answers, "an answer after the cut", seconds=10)
     assert between.count >= 4
     found = client.poll(stream=name, topic="t", partition=0, consumer="c", how="first", count=100)
     assert payloads(found) == [b"m%d" % index for index in range(3)]

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.support.sdk import PASSWORD, USER, eventually
+from tests.support.sdk import PASSWORD, USER
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -62,4 +63,4 @@ def test_a_client_that_vanishes_is_no_longer_counted(root, connect):
     client = connect()
     with_it = root.stats()["clients"]
     client.kill()
-    eventually("one client less", lambda: root.stats()["clients"] < with_it)
+    wait_until(lambda: root.stats()["clients"] < with_it, "one client less", seconds=10)

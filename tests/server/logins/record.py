@@ -5,7 +5,8 @@ import os
 from tests.server.logins import questions
 from tests.server.logins.test_as_kafka import RECORDING, answers, prepare
 from tests.support.kwire import Conn
-from tests.support.server import ROOT_USER, Kafka, free_ports, wait_until
+from tests.support.server import ROOT_USER, Kafka, free_ports
+from tests.support.wait import wait_until
 
 SETTINGS = """listeners=PLAINTEXT://127.0.0.1:{plain},CONTROLLER://127.0.0.1:{controller},SASL_PLAINTEXT://127.0.0.1:{sasl}
 advertised.listeners=PLAINTEXT://127.0.0.1:{plain},SASL_PLAINTEXT://127.0.0.1:{sasl}

@@ -2,7 +2,6 @@
 
 import subprocess
 import tarfile
-import time
 from pathlib import Path
 
 import pytest
@@ -15,7 +14,8 @@ from tests.support.asks import EARLIEST, offset_at
 from tests.support.builds import binary
 from tests.support.kwire import fetch_all
 from tests.support.permissions import MANAGE_TOPICS, Root, log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
@@ -80,10 +80,7 @@ def updates_in(conn, topic):
 
 
 def wait_for_compaction(conn, topic):
-    deadline = time.monotonic() + 60
-    while updates_in(conn, topic) != 1:
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    wait_until(lambda: updates_in(conn, topic) == 1, f"the compaction of {topic}", pause=0.05)
 
 
 def test_a_default_policy_compacts_a_topic_that_nobody_writes_to():

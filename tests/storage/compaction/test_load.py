@@ -15,9 +15,10 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, KafkaError, TopicPartition
 
-from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.storage.power.test_power_cuts import SEED, Machine
 from tests.support.kwire import Conn, batch, batches, fetch, mktopic, perr, produce
+from tests.support.wait import wait_until
 
 FAULTS = {"a full disk": f"write {errno.ENOSPC} 20\n", "failed syncs": f"sync {errno.EIO} 1\n"}  # see faults.c
 ENDS = ("kill", "stop", "power cut", *FAULTS)
@@ -84,7 +85,7 @@ def interrupt(machine, end, faults, truth):
             time.sleep(machine.random.uniform(0.5, 2))
             keep_tombstones(admin, 3_600_000)  # or the reader after the restart could miss one
             pattern = machine.random.choice(("*.new", "*.merge"))
-            wait_until(lambda: any(Path(server.data, "topics/1/1/0").glob(pattern)), "no pass begins")
+            wait_until(lambda: any(Path(server.data, "topics/1/1/0").glob(pattern)), "no pass begins", PATIENCE_S, pause=0.005)
             if end in FAULTS:
                 faults.write_text(FAULTS[end])
                 time.sleep(machine.random.uniform(0, 0.5))

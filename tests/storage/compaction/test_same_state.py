@@ -12,7 +12,8 @@ from tests.support import clients
 from tests.support.asks import LATEST, commit, offset_at
 from tests.support.kwire import Conn, batches, fetch, mktopic, perr
 from tests.support.records import FIRST_MS, Record
-from tests.support.server import Kafka, Server, wait_until
+from tests.support.server import Kafka, Server
+from tests.support.wait import wait_until
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 PARTITIONS = [(codec,) for codec in CODECS] + [CODECS]  # the codecs in each partition
@@ -145,7 +146,7 @@ def read_as_member(bootstrap, driver, topic, partitions):
         return len(found) >= len(wanted)
 
     driver.join(topic, topic)
-    wait_until(has_all)
+    wait_until(has_all, pause=0.002)
     driver.leave()
     assert state(sorted(found, key=lambda record: record.partition)) == state(wanted)
 

@@ -17,11 +17,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, fetch, wait_until
+from tests.storage.durability.load import PATIENCE_S, fetch
 from tests.storage.power.disk import Disk
 from tests.support.builds import binary
 from tests.support.kwire import Conn, batch, batches, mktopic, perr, produce
 from tests.support.server import Server, page
+from tests.support.wait import wait_until
 
 GO, SKIP = 0, 255  # answers to steps.c
 KEEP = {"retention.ms": "-1"}
@@ -107,7 +108,7 @@ def check_images(images):
 
 def wait_for_idle_cleaner(server):
     idle = "compaction_pending_partitions 0"
-    wait_until(lambda: idle in page(server.http_address, "/metrics")[1], "the cleaner stays busy")
+    wait_until(lambda: idle in page(server.http_address, "/metrics")[1], "the cleaner stays busy", PATIENCE_S)
 
 
 def wait_for_compaction(server, count):
@@ -116,6 +117,7 @@ def wait_for_compaction(server, count):
             wait_until(
                 lambda p=partition: not leftovers(server, p) and read(conn, p) == COMPACTED,
                 f"partition {partition} is not compacted",
+                PATIENCE_S,
             )
     wait_for_idle_cleaner(server)
 
@@ -262,7 +264,7 @@ def test_a_disk_that_fails_from_each_step_on_loses_nothing_and_compaction_resume
         return error if done[partition] > partition else GO
 
     with stepping(server, preload, answer), connect(server) as conn:
-        wait_until(lambda: all(done[one] > one for one in range(count)), "a step is not reached")
+        wait_until(lambda: all(done[one] > one for one in range(count)), "a step is not reached", PATIENCE_S, pause=0.005)
         wait_for_idle_cleaner(server)
         for partition in range(count):
             check(conn, partition)
@@ -284,7 +286,7 @@ def test_a_nearly_full_disk_is_left_to_producers(preload, dirty):
         return errno.ENOSPC if step.startswith("measure") else GO
 
     with stepping(server, preload, answer), connect(server) as conn:
-        wait_until(lambda: "compaction failed" in server.log(), "no pass fails")
+        wait_until(lambda: "compaction failed" in server.log(), "no pass fails", PATIENCE_S)
         assert "write .log.new" not in steps and "delete .log.new" in steps
         assert read(conn, 0) == WRITTEN
         assert perr(produce(conn, [("t", 0, batch([(b"g", b"1")]))], timeout=120_000))["err"] == 0

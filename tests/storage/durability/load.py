@@ -119,14 +119,6 @@ class TopicMaker(threading.Thread):
         self.conn.close()
 
 
-def wait_until(condition, what):
-    """Polls a condition that becomes true soon."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.005)
-
-
 def create(bootstrap, topic, partitions):
     conn = Conn(bootstrap, timeout=PATIENCE_S)
     answer = conn.rq("CreateTopics", 4, {"topics": [{"name": topic, "n": partitions, "rf": 1}]})

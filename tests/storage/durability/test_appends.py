@@ -5,10 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, create, stored, wait_until
+from tests.storage.durability.load import PATIENCE_S, create, stored
 from tests.storage.durability.test_disk import flip, produce
 from tests.support.kwire import Conn, batch
 from tests.support.server import Server
+from tests.support.wait import wait_until
 
 
 class Watched:
@@ -34,7 +35,7 @@ class Watched:
                         return True
             return False
 
-        wait_until(is_in_journal, "the journal is not used")
+        wait_until(is_in_journal, "the journal is not used", PATIENCE_S, pause=0.005)
 
     def check_after_start(self):
         conn = Conn(self.server.start().bootstrap, timeout=PATIENCE_S)
@@ -48,13 +49,13 @@ def watched(preload, tmp_path):
 
 
 def test_a_loop_writes_small_batches_but_no_compressed_ones(watched):
-    wait_until(lambda: watched.append(acks=1) == "loop", "no loop writes")
+    wait_until(lambda: watched.append(acks=1) == "loop", "no loop writes", PATIENCE_S, pause=0.005)
     assert watched.append(acks=1, codec="zstd") == "records"
 
 
 def test_after_a_slow_write_the_loops_leave_writes_to_the_pool(watched):
     (watched.controls / "slow").touch()
-    wait_until(lambda: watched.append(acks=1) == "loop", "no loop writes")
+    wait_until(lambda: watched.append(acks=1) == "loop", "no loop writes", PATIENCE_S, pause=0.005)
     assert [watched.append(acks=1) for _ in range(3)] == ["records"] * 3
 
 
@@ -79,4 +80,4 @@ def test_the_journal_repairs_a_segment_and_is_then_deleted(watched):
 
     flip(segment, segment.stat().st_size - 1)
     watched.check_after_start()
-    wait_until(lambda: not any(data.glob("journal-*")), "the journal of the last run stays")
+    wait_until(lambda: not any(data.glob("journal-*")), "the journal of the last run stays", PATIENCE_S)

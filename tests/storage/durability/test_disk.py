@@ -10,7 +10,8 @@ import pytest
 from tests.storage.durability.load import PATIENCE_S, create, fetch, stored
 from tests.support.kwire import Conn, batch
 from tests.support.metrics import metrics
-from tests.support.server import Server, ready, wait_until
+from tests.support.server import Server, ready
+from tests.support.wait import wait_until
 
 STORAGE_ERROR = 56
 
@@ -147,7 +148,7 @@ def test_appends_after_a_failed_sync_ask_for_a_restart_and_report_no_damage(tmp_
             assert produce(conn, "keep", 0, numbered(0, 10))[0] == STORAGE_ERROR
             return '"append failed"' in server.log()
 
-        wait_until(retry_is_logged)
+        wait_until(retry_is_logged, pause=0.002)
         assert 'cause="the disk failed earlier; check it, then restart the server"' in server.log()
         assert "fails its check" not in server.log()
 

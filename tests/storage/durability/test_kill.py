@@ -8,10 +8,11 @@ import time
 
 import pytest
 
-from tests.storage.durability.load import Acknowledged, Producer, TopicMaker, compare, create, wait_until
+from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, TopicMaker, compare, create
 from tests.support import effort
 from tests.support.kwire import Conn
 from tests.support.server import Server
+from tests.support.wait import wait_until
 
 ROUNDS = 10
 SEED = effort.seed()
@@ -35,7 +36,7 @@ def under_load(server, acknowledged, seed, end):
     enough = acknowledged.count() + 50
     for thread in threads:
         thread.start()
-    wait_until(lambda: acknowledged.count() >= enough, f"seed {SEED}: only {acknowledged.count()} batches are acknowledged, not {enough}")
+    wait_until(lambda: acknowledged.count() >= enough, f"seed {SEED}: only {acknowledged.count()} batches are acknowledged, not {enough}", PATIENCE_S, pause=0.005)
     time.sleep(random.Random(seed).uniform(0, 0.5))
     result = end()
     for thread in threads:

@@ -6,11 +6,12 @@ import time
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, create, wait_until
+from tests.storage.durability.load import PATIENCE_S, create
 from tests.support import effort
 from tests.support.bridge import GENERATIONS, Bridge
 from tests.support.kwire import Conn
 from tests.support.server import Server
+from tests.support.wait import wait_until
 
 SEED = effort.seed()
 ROUNDS = 4
@@ -68,7 +69,7 @@ def commit_until(bootstrap, seed, numbers, end):
     committers = [Committer(bootstrap, f"group-{i}", numbers[i], seed + i) for i in range(GROUPS)]
     for committer in committers:
         committer.start()
-    wait_until(lambda: all(committer.confirmed or committer.errors for committer in committers), f"seed {SEED}: a group has no confirmed offset")
+    wait_until(lambda: all(committer.confirmed or committer.errors for committer in committers), f"seed {SEED}: a group has no confirmed offset", PATIENCE_S)
     time.sleep(random.Random(seed).uniform(0, 0.5))
     end()
     for committer in committers:
@@ -132,6 +133,6 @@ def test_offsets_wait_for_a_server_that_is_away(generation):
         assert conn.rq("OffsetFetch", 7, ask | {"topics": None})["err"] == 14
         assert conn.rq("OffsetCommit", 7, body)["topics"][0]["parts"][0]["err"] == 14
         bridge.server.start()
-        wait_until(lambda: conn.rq("OffsetFetch", 7, ask)["err"] != 14, "the server is back, but offsets are not")
+        wait_until(lambda: conn.rq("OffsetFetch", 7, ask)["err"] != 14, "the server is back, but offsets are not", PATIENCE_S)
         assert conn.rq("OffsetFetch", 7, ask)["topics"][0]["parts"][0]["off"] == 42
         conn.close()

@@ -6,9 +6,10 @@ import subprocess
 import pytest
 
 from tests import TESTS
-from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.support.kwire import Conn, batch, fetch, mktopic, pparts, produce
 from tests.support.server import Server, ready
+from tests.support.wait import wait_until
 
 THREADS = 16  # for records, and as many for syncs, when THREADS=1
 SYNCED, REQUESTS = 4 * THREADS, 5
@@ -56,7 +57,7 @@ def test_slow_syncs_and_catalog_changes_delay_no_other_producer_or_consumer(held
         for other in waiting[SYNCED:]:
             setting = {"name": "retention.ms", "value": "100000000"}
             other.send("AlterConfigs", 0, {"res": [{"type": 2, "name": "synced", "configs": [setting]}]})
-        wait_until(lambda: held.stat().st_size >= THREADS, "fewer syncs than threads began")
+        wait_until(lambda: held.stat().st_size >= THREADS, "fewer syncs than threads began", PATIENCE_S)
 
         write_and_read(conn, 1)
 
@@ -74,8 +75,8 @@ def test_a_server_that_shuts_down_is_not_ready(held, tmp_path):
         held.touch()
         part = {"p": 0, "rec": batch([(None, b"synced")])}
         conn.send("Produce", 7, {"acks": -1, "timeout": 20000, "topics": [{"name": "synced", "parts": [part]}]})
-        wait_until(lambda: held.stat().st_size >= 1, "no sync began")
+        wait_until(lambda: held.stat().st_size >= 1, "no sync began", PATIENCE_S)
         server.process.terminate()
-        wait_until(lambda: ready(address) == (503, "not ready: the server is shutting down"), "it is still ready")
+        wait_until(lambda: ready(address) == (503, "not ready: the server is shutting down"), "it is still ready", PATIENCE_S, pause=0.005)
         held.unlink()
         assert server.process.wait(PATIENCE_S) == 0

@@ -7,13 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, create, wait_until
+from tests.storage.durability.load import PATIENCE_S, create
 from tests.storage.durability.test_disk import Mount
 from tests.storage.durability.test_lost_end import restart, write
 from tests.support.asks import commit
 from tests.support.joins import described, heartbeat, join_classic, join_consumer
 from tests.support.kwire import Conn
 from tests.support.server import Server, free_ports
+from tests.support.wait import wait_until
 
 UNKNOWN_MEMBER = 25
 
@@ -146,7 +147,7 @@ def test_members_join_while_saves_fail_and_no_outdated_group_is_restored(server)
     members = join_without_saves("first-")
     limit_files(resource.RLIM_INFINITY)
     boot = Path(server.data, "members.boot")
-    wait_until(lambda: boot.exists() and boot.stat().st_size, "the save is not repeated")
+    wait_until(lambda: boot.exists() and boot.stat().st_size, "the save is not repeated", PATIENCE_S)
     crash(server)
     assert errors(server, members) == {0}
 

@@ -4,10 +4,11 @@ import select
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.storage.errors.steered import HOUR_AGO_MS, one
 from tests.support.asks import EARLIEST, LATEST, offset_at
 from tests.support.kwire import Conn, perr
+from tests.support.wait import wait_until
 
 PARTITIONS = 64  # four for each thread that syncs, when THREADS=1
 
@@ -22,7 +23,7 @@ def test_acks_all_does_not_wait_behind_syncs_of_upkeep(start, tmp_path):
             server.store("t", one(b"x"), partition)
         return len(server.journals()) == 2
 
-    wait_until(store_everywhere, "there is no journal")
+    wait_until(store_everywhere, "there is no journal", PATIENCE_S, pause=0.005)
     store_everywhere()
     server.create("expiring", retention_ms=1000)
     assert {path.parts[-3] for path in server.segments()} == {"1"}
@@ -45,7 +46,7 @@ def test_acks_all_does_not_wait_behind_syncs_of_upkeep(start, tmp_path):
     def waiting():
         return PARTITIONS - len(select.select([conn.s for conn in conns], [], [], 0)[0])
 
-    wait_until(lambda: waiting() <= held.stat().st_size, "producers wait behind syncs of other partitions")
+    wait_until(lambda: waiting() <= held.stat().st_size, "producers wait behind syncs of other partitions", PATIENCE_S)
     assert waiting() <= PARTITIONS // 2
     held.unlink()
     assert {perr(conn.recv())["err"] for conn in conns} == {0}
@@ -66,7 +67,7 @@ def test_direct_writes_are_given_up_on_a_disk_with_large_sectors(start, mount, t
         server.store("t", one(values[-1]))
         return server.journals()
 
-    wait_until(store, "there is no journal")
+    wait_until(store, "there is no journal", PATIENCE_S, pause=0.005)
     for _ in range(300):
         store()
     assert refused.stat().st_size <= 2  # one for each file

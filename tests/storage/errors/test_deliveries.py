@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.storage.errors.disks import take_space
 from tests.storage.errors.steered import COMPACTED, one
 from tests.support.asks import LATEST, offset_at
@@ -25,6 +25,7 @@ from tests.support.peers import HOME, installed
 from tests.support.relay import Relay, port_of
 from tests.support.server import free_ports
 from tests.support.steady import LOG4J
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.needs("kafka")
 
@@ -84,7 +85,7 @@ class Sender:
         self.process.stdin.flush()
 
     def flush(self):
-        wait_until(lambda: len(self.reports) == self.count, "records have no report")
+        wait_until(lambda: len(self.reports) == self.count, "records have no report", PATIENCE_S)
 
     def compare(self, server):
         self.flush()
@@ -139,7 +140,7 @@ def send_pairs(network, sender, large=LARGE):
     for place in PLACES:
         expected = network.answered + 2
         sender.send(place, large, SMALL)
-        wait_until(lambda expected=expected: network.answered >= expected, "the producer gets no answers")
+        wait_until(lambda expected=expected: network.answered >= expected, "the producer gets no answers", PATIENCE_S, pause=0.005)
 
 
 def send_mixture(sender):
@@ -172,9 +173,9 @@ def exhaust_budget(server):
     """Connections whose unfinished requests hold the memory."""
     conns = [Conn(server.bootstrap, timeout=PATIENCE_S) for _ in range(2)]
     conns[0].raw(struct.pack(">i", 48_000_000) + bytes(47_000_000))
-    wait_until(lambda: metric(server, "memory_used_bytes") > 47_000_000, "the request has no memory")
+    wait_until(lambda: metric(server, "memory_used_bytes") > 47_000_000, "the request has no memory", PATIENCE_S, pause=0.005)
     conns[1].raw(struct.pack(">i", 4_000_000) + bytes(200_000))
-    wait_until(lambda: metric(server, "reads_paused_total") > 0, "no request waits for memory")
+    wait_until(lambda: metric(server, "reads_paused_total") > 0, "no request waits for memory", PATIENCE_S, pause=0.005)
     return conns
 
 
@@ -188,7 +189,7 @@ def test_through_an_exhausted_memory_budget_that_delays_requests(connect):
     for place in PLACES:
         sender.send(place, LARGE, SMALL)
     send_mixture(sender)
-    wait_until(lambda: metric(server, "reads_paused_total") > before, "no request of the producer waits")
+    wait_until(lambda: metric(server, "reads_paused_total") > before, "no request of the producer waits", PATIENCE_S, pause=0.005)
 
     for conn in conns:
         conn.close()
@@ -217,7 +218,7 @@ def test_through_a_kill_after_much_other_data(connect):
     network.loses_answers = True
     end, other = offset_at(server.conn, "plain", LATEST), one(bytes(1_000_000), b"other")
     sender.send(("plain", 0), SMALL, 1, LARGE, 1)
-    wait_until(lambda: offset_at(server.conn, "plain", LATEST) > end, "no record arrives")
+    wait_until(lambda: offset_at(server.conn, "plain", LATEST) > end, "no record arrives", PATIENCE_S, pause=0.005)
     for _ in range(40):
         server.store("plain", other, acks=1)
 

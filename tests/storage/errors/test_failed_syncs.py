@@ -14,7 +14,7 @@ import pytest
 
 from tests import TESTS
 from tests.storage.campaign import volumes
-from tests.storage.durability.load import wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.storage.durability.test_disk import flip
 from tests.storage.errors.disks import run
 from tests.storage.errors.steered import STORAGE_ERROR, numbered, one
@@ -22,6 +22,7 @@ from tests.storage.power.disk import Disk
 from tests.support.asks import LATEST, commit, commits, offset_at, try_commit
 from tests.support.joins import heartbeat, join_classic
 from tests.support.kwire import batch, pparts
+from tests.support.wait import wait_until
 
 UNKNOWN_MEMBER = 25
 
@@ -132,7 +133,7 @@ def test_a_failed_sync_of_commits_is_logged_and_the_server_is_not_ready_while_co
         assert try_commit(server.conn, "g", "t", 2)["err"] != 0
         assert server.ready() == 503
 
-    wait_until(lambda: server.complaints()[before:], "the log has no line")
+    wait_until(lambda: server.complaints()[before:], "the log has no line", PATIENCE_S)
     assert server.ready() == 503 or try_commit(server.conn, "other", "t", 3)["err"] == 0
     server.restart("stop")
     commit(server.conn, "g", "t", 4)
@@ -150,7 +151,7 @@ def test_damage_in_records_that_a_stop_has_left_synced_is_not_cut_off(start, tmp
     journals = server.journals()
     writes.unlink()
     server.start()
-    wait_until(lambda: not journals & server.journals(), "the journal is not replayed")
+    wait_until(lambda: not journals & server.journals(), "the journal is not replayed", PATIENCE_S)
     assert server.stop() == 0
 
     boot.write_text("second boot")

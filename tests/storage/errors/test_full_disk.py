@@ -6,13 +6,14 @@ import struct
 import pytest
 
 from tests.server.settings.settings_calls import CLUSTER, TOPIC, alter, done, replace
-from tests.storage.durability.load import PATIENCE_S, wait_until
+from tests.storage.durability.load import PATIENCE_S
 from tests.storage.errors.disks import MIB, REAL, take_space
 from tests.storage.errors.steered import HOUR_AGO_MS, STORAGE_ERROR, one
 from tests.support import wire
 from tests.support.asks import EARLIEST, LATEST, commit, commits, offset_at, setting
 from tests.support.joins import heartbeat, join_classic, join_consumer
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
 
 DISKS = ["tmpfs", "no-inodes", *REAL]
 BATCHES = [one(bytes(size), ts=HOUR_AGO_MS) for size in (500_000, 30_000, 2000, 20)]
@@ -134,7 +135,7 @@ def test_each_way_makes_room_again_and_again(full, kind, way):
         if end:
             journals = server.journals()
             server.restart(end)
-            wait_until(lambda old=journals: not old & server.journals(), "the old journal stays")
+            wait_until(lambda old=journals: not old & server.journals(), "the old journal stays", PATIENCE_S)
             fill(server)
         assert server.ready() == 503
 

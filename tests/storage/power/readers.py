@@ -13,11 +13,12 @@ import time
 from confluent_kafka import Consumer, TopicPartition
 
 from tests import TESTS
-from tests.storage.durability.load import PATIENCE_S, create, wait_until
+from tests.storage.durability.load import PATIENCE_S, create
 from tests.support import java
 from tests.support.kwire import Conn, batch
 from tests.support.ledger import Ledger
 from tests.support.peers import HOME, installed
+from tests.support.wait import wait_until
 
 TOPIC, PARTITIONS = "numbered", 2
 TIMERS = {
@@ -171,7 +172,7 @@ class Groups:
         due = {reader: self.ledger.unread(reader.name) for reader in self.readers}
         last = next(self.numbers)
         for reader in self.readers:
-            wait_until(lambda reader=reader: min(reader.latest) > last, f"{reader.name} gets no new records")
+            wait_until(lambda reader=reader: min(reader.latest) > last, f"{reader.name} gets no new records", PATIENCE_S)
             self.ledger.passed(reader.name, due[reader])
         return self.ledger.verdict()
 
@@ -180,4 +181,4 @@ class Groups:
         leaving = [reader for reader in self.readers if reader.running and reader.habit in habits]
         for reader in leaving:
             reader.client.stop(reader)
-        wait_until(lambda: not any(reader.running for reader in leaving), "a consumer does not close")
+        wait_until(lambda: not any(reader.running for reader in leaving), "a consumer does not close", PATIENCE_S)

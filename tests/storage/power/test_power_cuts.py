@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer as StockProducer
 
-from tests.storage.durability.load import Acknowledged, Producer, TopicMaker, compare, create, stored, wait_until
+from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, TopicMaker, compare, create, stored
 from tests.storage.durability.test_offsets import PARTITIONS as COMMITTED_PARTITIONS
 from tests.storage.durability.test_offsets import TOPIC as COMMITTED_TOPIC
 from tests.storage.durability.test_offsets import Committer, fetch_all
@@ -27,6 +27,7 @@ from tests.support import effort
 from tests.support.builds import binary
 from tests.support.kwire import Conn, batch
 from tests.support.server import Server, free_ports
+from tests.support.wait import wait_until
 
 SEED = effort.seed()
 PARTITIONS = [(f"load-{topic}", partition) for topic in range(2) for partition in range(3)]
@@ -65,7 +66,7 @@ class Machine:
         for thread in threads:
             thread.start()
         before = self.acknowledged.count()
-        wait_until(lambda: self.acknowledged.count() > before, "no batch is acknowledged")
+        wait_until(lambda: self.acknowledged.count() > before, "no batch is acknowledged", PATIENCE_S, pause=0.005)
         time.sleep(seconds)
         end()
         for thread in threads:
@@ -239,7 +240,7 @@ def test_records_that_only_the_servers_journal_has(preload, tmp_path, start_from
         assert producer.flush(120) == 0
         return any(value in path.read_bytes() for path in Path(machine.server.data).glob("journal-*"))
 
-    wait_until(is_in_journal, "the journal is not used")
+    wait_until(is_in_journal, "the journal is not used", PATIENCE_S, pause=0.005)
     machine.server.kill()
     machine.cut_power(OnlyWhatWasSynced())
 

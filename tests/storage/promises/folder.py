@@ -18,7 +18,8 @@ from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, offset_at, 
 from tests.support.joins import described, join_classic, join_consumer
 from tests.support.kwire import Conn, batch, batches, fetch, mktopic, perr, produce
 from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root, error, log_in, topics
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, wait_until
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.wait import wait_until
 from tests.support.wire import Connection, consumer, ident, name, short_text, tlv, to_partition
 
 SAMPLES = Path(__file__).parent / "folders"
@@ -235,7 +236,7 @@ def _store_in_journal(server):
         assert perr(produce(conn, [("journaled", 0, batch([(None, JOURNALED)], ts=FIRST_MS))], acks=-1))["err"] == 0
         return any(JOURNALED in path.read_bytes() for path in Path(server.data).glob("journal-*"))
 
-    wait_until(is_in_journal)
+    wait_until(is_in_journal, pause=0.002)
     return next((path.relative_to(server.data), size) for path, size in synced.items() if JOURNALED in path.read_bytes())
 
 

@@ -15,6 +15,7 @@ from tests.support.kwire import mktopic
 from tests.support.ledger import AT_LEAST_ONCE, END_BACK, GAP, MOVED, REREAD, RESET, Ledger
 from tests.support.steady import IDEMPOTENT, LIBRARIES, Steady
 from tests.support.verifiable import Verifiable
+from tests.support.wait import wait_until
 
 NODES = (1, 2, 3)
 SURVIVOR = 1  # is only paused and cut off, so that a leak adds up
@@ -67,13 +68,11 @@ class Ordeal:
         self.until_none(what, lambda: not condition())
 
     def until_none(self, what, missing):
-        deadline = time.monotonic() + PATIENCE
-        while True:
+        def is_complete():
             self.check()
-            if not (rest := missing()):
-                return
-            assert time.monotonic() < deadline, f"not within {PATIENCE} s: {what}; missing: {rest}"
-            time.sleep(0.2)
+            return not missing()
+
+        wait_until(is_complete, lambda: f"{what}; missing: {missing()}", PATIENCE, pause=0.2)
 
     def wait(self, seconds):
         end = time.monotonic() + seconds
