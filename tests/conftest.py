@@ -1,11 +1,13 @@
 """Fixtures for all tests."""
 
+import contextlib
 import os
 import subprocess
 
 import pytest
 
 from tests import TESTS
+from tests.support.deployment import deployment
 
 
 @pytest.fixture(scope="session")
@@ -21,3 +23,10 @@ def preload(tmp_path_factory):
         return ["env", f"LD_PRELOAD={built[name]}", *(f"{key}={value}" for key, value in environment.items())]
 
     return command
+
+
+@pytest.fixture
+def deploy():
+    """deploy(kind, folder, **settings) starts a deployment(), which is stopped after the test."""
+    with contextlib.ExitStack() as started:
+        yield lambda *arguments, **settings: started.enter_context(deployment(*arguments, **settings))

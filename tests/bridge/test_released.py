@@ -15,7 +15,8 @@ from tests.bridge.stored_settings import Admin
 from tests.support import releases
 from tests.support.asks import commit, commits, write
 from tests.support.bridge import GENERATIONS, PINNED, Bridge, gateway
-from tests.support.gateways import PROBES, Gateways
+from tests.support.deployment import deployment
+from tests.support.gateways import PROBES
 from tests.support.kwire import Conn, fetch_all
 from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -68,12 +69,11 @@ def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(generation, k
 
     settings = {"server_settings": NO_EXPIRY, "ACCEPT_COMPACT": "true"}
     if cluster == "on":
-        bridge = Gateways(kind, 1, str(tmp_path), **settings, **NO_EXPIRY)
+        settings |= {"gateways": 1, **NO_EXPIRY}
     else:
-        bridge = Bridge(kind, str(tmp_path), **settings)
         expected[METADATA] = str((-1, ""))
 
-    with bridge:
+    with deployment(kind, tmp_path, **settings) as bridge:
         conn = Conn(bridge.bootstrap, timeout=60)
         asked = {"groups": [{"group": group, "topics": None} for group in PROBES]}
         wait_until(lambda: not any(one["err"] for one in conn.rq("OffsetFetch", 8, asked)["groups"]))

@@ -7,11 +7,9 @@ import pytest
 from confluent_kafka import Consumer
 
 from tests.support.asks import commit, commits, try_commit, write
-from tests.support.bridge import Bridge
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.joins import described, heartbeat, join_classic, join_consumer
 from tests.support.kwire import Conn, batch, fetch, mktopic, perr, pparts, produce, rnd
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -26,15 +24,8 @@ INVALID_GROUP_ID, GROUP_ID_NOT_FOUND = 24, 69
 @pytest.fixture(scope="module", params=KINDS)
 def server(request):
     kind, _, cluster = request.param.partition(" ")
-    if kind == "embedded":
-        with Server(**SETTINGS) as started:
-            yield started
-    elif cluster:
-        with Gateways(kind, count=1, **SETTINGS) as started:
-            yield started[1]
-    else:
-        with Bridge(kind, **SETTINGS) as started:
-            yield started.gateway
+    with deployment(kind, gateways=1 if cluster else None, **SETTINGS) as started:
+        yield started.brokers[0]
 
 
 def connect(server):

@@ -5,7 +5,7 @@ import contextlib
 import pytest
 
 from tests.support.asks import write
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, fetch_body, mktopic, topic_id
 from tests.support.server import Server
 from tests.support.wait import wait_until
@@ -18,7 +18,7 @@ UNKNOWN_TOPIC, NOT_FOUND, BAD_EPOCH, TOPIC_ID_ERROR = 3, 70, 71, 106
 
 @pytest.fixture(scope="module", params=["embedded", "0.12"])
 def bootstrap(request):
-    with Server() if request.param == "embedded" else Bridge(request.param) as server:
+    with deployment(request.param) as server:
         yield server.bootstrap
 
 

@@ -44,6 +44,14 @@ class Bridge:
         return self.gateway.bootstrap
 
     @property
+    def brokers(self):
+        return [self.gateway]
+
+    @property
+    def iggy_server(self):
+        return self.server
+
+    @property
     def cluster(self):
         return self.proxy
 

@@ -46,6 +46,10 @@ class Gateways(Bridge):
         return ",".join(one.bootstrap for one in self.nodes.values())
 
     @property
+    def brokers(self):
+        return list(self.nodes.values())
+
+    @property
     def iggy_addresses(self):
         if self.proxy:
             return getattr(self.proxy, "addresses", [self.proxy.address])

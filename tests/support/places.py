@@ -5,10 +5,9 @@ import os
 
 import pytest
 
-from tests.support.bridge import Bridge
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root
-from tests.support.server import Server, free_ports
+from tests.support.server import free_ports
 
 GIVEN = os.environ.get("BOOTSTRAP")
 RUN_SETTINGS = {"AUTO_CREATE_TOPICS": "true"}  # all that ./run sets, beside ports and the root password
@@ -47,18 +46,16 @@ def place(name, folder):
     if name == "given":
         yield Place(name, GIVEN)
     elif name == "run":
-        with Server(str(folder), iggy=True, **RUN_SETTINGS) as server:
-            yield Place(name, server.bootstrap, [server])
+        with deployment("embedded", folder, iggy=True, **RUN_SETTINGS) as server:
+            yield Place(name, server.bootstrap, server.brokers)
     elif name == "embedded":
         port = free_ports()
         listeners = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{port + 1}"
-        with Server(str(folder), iggy=True, LISTENERS=listeners, **settings) as server:
+        with deployment("embedded", folder, iggy=True, LISTENERS=listeners, **settings) as server:
             Root(server.iggy_address).create("worker", MANAGE_TOPICS)
             sasl = scram_login("worker", PASSWORD)
-            yield Place(name, f"127.0.0.1:{port}", [server], {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
-    elif name == "gateways":
-        with Gateways("cluster", folder=str(folder), ACCEPT_COMPACT="true", **settings) as gateways:
-            yield Place(name, gateways.balancer(), gateways.nodes.values())
+            yield Place(name, f"127.0.0.1:{port}", server.brokers, {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
     else:
-        with Bridge("cluster", str(folder), ACCEPT_COMPACT="true", **settings) as bridge:
-            yield Place(name, bridge.bootstrap, [bridge.gateway])
+        gateways = 3 if name == "gateways" else None
+        with deployment("cluster", folder, gateways=gateways, ACCEPT_COMPACT="true", **settings) as running:
+            yield Place(name, running.balancer() if gateways else running.bootstrap, running.brokers)

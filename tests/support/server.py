@@ -38,6 +38,14 @@ class Server:
         return f"127.0.0.1:{self.port}"
 
     @property
+    def brokers(self):
+        return [self]
+
+    @property
+    def iggy_server(self):
+        return self if self.iggy else None
+
+    @property
     def iggy_address(self):
         return f"127.0.0.1:{self.iggy_port}"
 
@@ -181,6 +189,7 @@ class Kafka:
     def __init__(self, folder=None):
         self.folder = folder or tempfile.mkdtemp(prefix="kafka-")
         self.temporary = folder is None
+        self.brokers, self.iggy_server = [], None
 
     def __enter__(self):
         port = free_ports()

@@ -14,7 +14,6 @@ env: IGGY_KAFKA_BIN (default build/release/iggy-gateway-kafka); PAR=6 clients at
 """
 
 import argparse
-import functools
 import os
 import re
 import subprocess
@@ -22,10 +21,9 @@ import sys
 import tempfile
 
 from tests.support.apache import APACHE_NODES
-from tests.support.bridge import GENERATIONS, PINNED, STANDINS, Bridge
+from tests.support.bridge import GENERATIONS, PINNED, STANDINS
 from tests.support.clients import OLD_DRIVERS
-from tests.support.gateways import Gateways
-from tests.support.server import Kafka, Server
+from tests.support.deployment import deployment
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 RECORDING = os.path.join(HERE, "kafka-4.4.0.txt")
@@ -33,9 +31,12 @@ SETTINGS = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}  # as of tests/peers' Kafka
 # Apache Kafka's retention would delete the records, whose timestamps are old. And its Metadata can lack a topic
 # that it has just created, which kafkajs takes for a failure.
 ON_KAFKA = {"KEXTRA": "log.initial.task.delay.ms=3600000", "LATE_METADATA": "yes"}
-BRIDGES = {f"bridge-{version}": functools.partial(Bridge, version, FETCH_BEYOND_END_WAIT_MS=0, **SETTINGS) for version in (*GENERATIONS, *PINNED, *STANDINS, *APACHE_NODES)}
-BRIDGES |= {f"gateways-{one.args[0]}": functools.partial(Gateways, *one.args, **one.keywords) for one in BRIDGES.values()}
-SERVERS = {"kafka": Kafka, "embedded": functools.partial(Server, **SETTINGS)} | BRIDGES
+BRIDGES = {
+    f"{name}-{kind}": {"kind": kind, "gateways": gateways, "FETCH_BEYOND_END_WAIT_MS": 0, **SETTINGS}
+    for name, gateways in (("bridge", None), ("gateways", 3))
+    for kind in (*GENERATIONS, *PINNED, *STANDINS, *APACHE_NODES)
+}
+SERVERS = {"kafka": {"kind": "kafka"}, "embedded": {"kind": "embedded", **SETTINGS}} | BRIDGES
 # The coordinator of groups is the same code on every backend. It uses the backend only to commit and to look up topics: group-resume and commit try that.
 ABOVE_THE_BACKEND = "group-(split|static|consumer|pattern).*"
 OLD = "|".join(map(re.escape, OLD_DRIVERS))
@@ -127,8 +128,8 @@ def main():
         scenarios = f"^(?!{ABOVE_THE_BACKEND}$)"
     logs = os.environ.get("KEEP") or tempfile.mkdtemp(prefix="compare-")
     os.makedirs(logs, exist_ok=True)
-    with SERVERS[asked.on](folder=logs) as server:
-        is_cluster = isinstance(server, Gateways)
+    with deployment(folder=logs, **SERVERS[asked.on]) as server:
+        is_cluster = len(server.brokers) > 1
         os.environ["BROKERS_COUNT"] = str(server.count if is_cluster else 1)
         facts, wrong, summary = observe(server.balancer() if is_cluster else server.bootstrap, [clients, scenarios], logs)
     if asked.record and not wrong:

@@ -19,8 +19,8 @@ import tempfile
 import time
 
 from tests import TESTS
+from tests.support.deployment import deployment
 from tests.support.peers import HOME
-from tests.support.server import Kafka, Server
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 # librdkafka's tests ask for four partitions, and 0118 for two members that meet in their first generation.
@@ -143,7 +143,8 @@ def main():
     expected = {test for test in rows(options.suite + ".txt") if test.startswith(tuple(options.tests or [""]))}
     os.environ["KEXTRA"] = "num.partitions=4"  # of Kafka
     began = time.monotonic()
-    with tempfile.TemporaryDirectory(prefix="suites-") as folder, Kafka() if options.on == "kafka" else Server(**SETTINGS) as server:
+    kind, settings = ("kafka", {}) if options.on == "kafka" else ("embedded", SETTINGS)
+    with tempfile.TemporaryDirectory(prefix="suites-") as folder, deployment(kind, **settings) as server:
         left_out = [test for test, is_out in excepted.items() if is_out]
         seen = SUITES[options.suite](server.bootstrap, folder, options.tests, left_out)
         again = sorted(test for test in expected - set(excepted) if seen.get(test) != "PASS")

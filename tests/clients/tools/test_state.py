@@ -36,8 +36,7 @@ def gateways(build):
 
 @pytest.fixture(params=["embedded", "gateways"])
 def server(request):
-    servers = request.getfixturevalue(request.param)
-    return servers if request.param == "embedded" else servers[1]
+    return request.getfixturevalue(request.param).brokers[0]
 
 
 def connect(server):

@@ -9,25 +9,24 @@ import subprocess
 import pytest
 
 from tests import TESTS
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.driver import Driver
-from tests.support.gateways import Gateways
 from tests.support.java import OPTIONS
 from tests.support.peers import HOME
 from tests.support.places import scram_login
 from tests.support.records import pack, unpack
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 pytestmark = pytest.mark.needs("kafka")
 
 HERE = pathlib.Path(__file__).parent
 NO_DELAY = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 SERVERS = {
-    "embedded": lambda: Server(**NO_DELAY),
-    "bridge": lambda: Bridge("cluster", NODE_ID=1, **NO_DELAY),
-    "logins": lambda: Server(iggy=True, SASL_ENABLED="true", **NO_DELAY),
-    "gateways": lambda: Gateways("cluster", **NO_DELAY),
-    "kafka": Kafka,
+    "embedded": {"kind": "embedded", **NO_DELAY},
+    "bridge": {"kind": "cluster", "NODE_ID": 1, **NO_DELAY},
+    "logins": {"kind": "embedded", "iggy": True, "SASL_ENABLED": "true", **NO_DELAY},
+    "gateways": {"kind": "cluster", "gateways": 3, **NO_DELAY},
+    "kafka": {"kind": "kafka"},
 }
 LONG = [pytest.param(place, marks=pytest.mark.release) for place in ("logins", "gateways", "kafka")]
 FILES = {
@@ -73,7 +72,7 @@ def test_each_command_gets_its_answer(jvm, place, tmp_path):
         (tmp_path / name).write_text(json.dumps(content))
 
     wrong = []
-    with SERVERS[place]() as server:
+    with deployment(**SERVERS[place]) as server:
         options = f"--bootstrap-server {server.bootstrap} --command-config @F/client"
         for command, expected, pattern in commands(place):
             status, text = run(jvm, command.replace("@B", options).replace("@F", str(tmp_path)))

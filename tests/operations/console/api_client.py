@@ -8,8 +8,8 @@ import urllib.parse
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.support.bridge import Bridge
-from tests.support.server import Server, page
+from tests.support.deployment import deployment
+from tests.support.server import page
 from tests.support.wait import wait_until
 
 HTTP = {"HTTP_ADDR": "127.0.0.1:0"}
@@ -19,12 +19,8 @@ HTTP = {"HTTP_ADDR": "127.0.0.1:0"}
 def serving(kind, **settings):
     """Gives the server for Kafka clients, and the one for Iggy clients."""
     settings |= HTTP | {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
-    if kind == "embedded":
-        with Server(iggy=True, **settings) as server:
-            yield server, server
-    else:
-        with Bridge(kind, **settings) as bridge:
-            yield bridge.gateway, bridge.server
+    with deployment(kind, iggy=True, **settings) as running:
+        yield running.brokers[0], running.iggy_server
 
 
 class Api:

@@ -8,8 +8,7 @@ import re
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.support.bridge import Bridge
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 SCREENSHOTS = os.environ.get("SCREENSHOTS")
 HEIGHT = 900 if SCREENSHOTS else 240  # painting a tall window costs CPU time
@@ -19,12 +18,8 @@ MARKUP = """<img src=x onerror="window.injected=1"></td><b>&amp;'#?%41+"""
 
 @contextlib.contextmanager
 def serving(backend):
-    if backend == "embedded":
-        with Server(HTTP_ADDR="127.0.0.1:0") as server:
-            yield server
-    else:
-        with Bridge("0.12", HTTP_ADDR="127.0.0.1:0") as bridge:
-            yield bridge.gateway
+    with deployment("0.12" if backend == "bridge" else backend, HTTP_ADDR="127.0.0.1:0") as running:
+        yield running.brokers[0]
 
 
 def create(server, partitions):

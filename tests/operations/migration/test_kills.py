@@ -16,10 +16,10 @@ from confluent_kafka import TopicPartition
 from tests import TESTS
 from tests.support import effort
 from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.faults import Faults
-from tests.support.gateways import Gateways
 from tests.support.migration import PATIENCE_S, Move, Side
-from tests.support.server import Kafka, Server
+from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -160,9 +160,9 @@ def test_100_killed_imports_and_crashes_of_both_sides_end_equal(target, tmp_path
         # The judge's admin client does not find its coordinator again.
         move.source = Side(broker.bootstrap)
 
-    ours = Server(**SETTINGS) if target == "embedded" else Gateways("cluster", **SETTINGS)
-    with Kafka() as broker, ours:
-        servers = [ours] if target == "embedded" else list(ours.nodes.values())
+    kind, gateways = ("embedded", None) if target == "embedded" else ("cluster", 3)
+    with deployment("kafka") as broker, deployment(kind, gateways=gateways, **SETTINGS) as ours:
+        servers = ours.brokers
         restarts = [crash_kafka] + [functools.partial(crash, servers[n % len(servers)]) for n in range(3)]
         move = Move(Side(broker.bootstrap), Side(ours.bootstrap), tmp_path)
         storm(move, seed, 100, 2500, restarts)

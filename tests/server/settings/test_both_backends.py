@@ -7,9 +7,8 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 
 from tests.server.settings import settings_calls as calls
 from tests.server.settings.settings_calls import CLUSTER, TOPIC, done
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import fetch_all, rnd
-from tests.support.server import Server
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
@@ -21,8 +20,8 @@ USUAL |= {"max.message.bytes": "2000000", "min.insync.replicas": "1"}
 
 @pytest.fixture(scope="module", params=["embedded", *calls.BRIDGES])
 def server(request):
-    kind, options = request.param, {"ACCEPT_ANY_REPLICATION": "true"}
-    with Server(**options) if kind == "embedded" else Bridge(kind, ACCEPT_COMPACT="true", **options) as one:
+    options = {} if request.param == "embedded" else {"ACCEPT_COMPACT": "true"}
+    with deployment(request.param, ACCEPT_ANY_REPLICATION="true", **options) as one:
         yield one
 
 
