@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from tests import ROOT
-from tests.server.gateway import run
+from tests.support.command_line import run
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 

@@ -9,7 +9,7 @@ from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
 from tests import ROOT
-from tests.server.gateway import run
+from tests.support.command_line import run
 from tests.support.compose import SERVICES, TEXT, environment_of, settings_of
 from tests.support.server import Server
 

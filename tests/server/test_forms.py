@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
-from tests.server.gateway import Gateway, run
 from tests.support.asks import LATEST, offset_at, write
+from tests.support.command_line import run, serve
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import log_in
 from tests.support.server import ROOT_PASSWORD, Server
@@ -72,14 +72,14 @@ def test_a_syntax_error_does_not_show_a_password(tmp_path):
 @pytest.mark.parametrize("typed", ["log\r", "log ", '"log"', "~/log", "${BASE}/log"])
 def test_a_folder_with_the_literal_name_stays_in_use(tmp_path, monkeypatch, typed):
     monkeypatch.setenv("HOME", str(tmp_path))
-    with Gateway(tmp_path) as first:
+    with serve(tmp_path) as first:
         assert add_record(f"127.0.0.1:{first.port}") == 1
     (tmp_path / typed).parent.mkdir(exist_ok=True)
     (tmp_path / "data").rename(tmp_path / typed)
 
-    with Gateway(tmp_path, f"--data-dir={typed}") as second:
+    with serve(tmp_path, f"--data-dir={typed}") as second:
         assert add_record(f"127.0.0.1:{second.port}") == 2
-        assert "is used literally" in "".join(second.lines)
+        assert "is used literally" in second.log()
     assert not (tmp_path / "log").exists()
 
 

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from tests.server.gateway import Gateway, run
+from tests.support.command_line import run, serve
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page, ready
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -49,9 +49,9 @@ def test_the_default_port_in_use_is_a_warning(tmp_path):
         with contextlib.ExitStack() as others:
             with contextlib.suppress(OSError):
                 others.enter_context(socket.create_server(("127.0.0.1", 9096)))
-            with Gateway(tmp_path, HTTP_ADDR=None) as gateway:
+            with serve(tmp_path, HTTP_ADDR=None) as gateway:
                 assert gateway.stop() == 0
-        lines = [line for line in gateway.lines if "health checks" in line]
+        lines = [line for line in gateway.lines() if "health checks" in line]
     assert [line[25:] for line in lines] == [
         'warn  app "can\'t listen for health checks and metrics" address=127.0.0.1:9096 reason="another process uses it" '
         'solution="--http-addr=127.0.0.1:0 takes a free port, off takes none"\n']

@@ -8,12 +8,12 @@ import subprocess
 import pytest
 from confluent_kafka import Producer
 
-from tests.server.gateway import environment, run
 from tests.support.bridge import Bridge
 from tests.support.builds import binary
+from tests.support.command_line import run
 from tests.support.kwire import Conn, fetch_body, mktopic
 from tests.support.permissions import Root
-from tests.support.server import Server
+from tests.support.server import Server, environment
 from tests.support.wait import wait_until
 from tests.support.wire import Refusal, tlv, to_partition
 

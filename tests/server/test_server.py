@@ -8,7 +8,7 @@ import struct
 
 import pytest
 
-from tests.server.gateway import Gateway, run
+from tests.support.command_line import run, serve
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -21,40 +21,44 @@ def answer(client):
         return stream.read(struct.unpack(">i", stream.read(4))[0])
 
 
+def ready_line(gateway):
+    return gateway.wait_for_line("listening for Kafka clients")
+
+
 def test_the_ready_line_names_address_backend_and_ids(tmp_path):  # A-37
-    with Gateway(tmp_path, "--advertised-host=broker.example.com", INSTANCE_ID="7", CLUSTER_ID="testing") as gateway:
-        assert f" info  app \"listening for Kafka clients\" address=127.0.0.1:{gateway.port} " in gateway.ready
-        assert f" advertised=broker.example.com:{gateway.port} " in gateway.ready
-        assert " cluster_id=testing instance_id=7 " in gateway.ready
-        assert f" data_dir={tmp_path}/data " in gateway.ready
-        assert gateway.lines == [gateway.ready]
+    with serve(tmp_path, "--advertised-host=broker.example.com", INSTANCE_ID="7", CLUSTER_ID="testing") as gateway:
+        assert f" info  app \"listening for Kafka clients\" address=127.0.0.1:{gateway.port} " in ready_line(gateway)
+        assert f" advertised=broker.example.com:{gateway.port} " in ready_line(gateway)
+        assert " cluster_id=testing instance_id=7 " in ready_line(gateway)
+        assert f" data_dir={tmp_path}/data " in ready_line(gateway)
+        assert gateway.lines()[0] == ready_line(gateway)
         assert gateway.stop() == 0
 
 
 def test_it_answers_and_ends_well_on_either_signal(tmp_path):  # A-40, B-51
     for number in (signal.SIGINT, signal.SIGTERM):
-        with Gateway(tmp_path, INSTANCE_ID="0") as gateway:
+        with serve(tmp_path, INSTANCE_ID="0") as gateway:
             with socket.create_connection(("127.0.0.1", gateway.port)) as client:
                 client.sendall(API_VERSIONS)
                 assert answer(client)[:6] == struct.pack(">ih", 7, 0)
-                gateway.send_signal(number)
+                gateway.process.send_signal(number)
                 assert client.recv(1) == b""  # idle between frames: closed at once (B-50)
-            assert gateway.wait() == 0
-            assert f'"stopping" signal={signal.Signals(number).name}' in gateway.lines[-2]
-            assert gateway.lines[-1].endswith(' info  app "stopped"\n')
+            assert gateway.process.wait(20) == 0
+            assert f'"stopping" signal={signal.Signals(number).name}' in gateway.lines()[-2]
+            assert gateway.lines()[-1].endswith(' info  app "stopped"\n')
 
 
 def test_the_stub_needs_no_folder(tmp_path):
-    with Gateway(tmp_path, BRIDGE_ENABLED="false") as gateway:
-        assert " backend=stub " in gateway.ready
+    with serve(tmp_path, BRIDGE_ENABLED="false") as gateway:
+        assert " backend=stub " in ready_line(gateway)
         assert gateway.stop() == 0
     assert list(tmp_path.iterdir()) == []
 
 
 def test_log_lines_can_be_json(tmp_path):
-    with Gateway(tmp_path, LOG_FORMAT="json", PRODUCE_SESSIONS="1") as gateway:
+    with serve(tmp_path, LOG_FORMAT="json", PRODUCE_SESSIONS="1") as gateway:
         assert gateway.stop() == 0
-    lines = [json.loads(line) for line in gateway.lines]
+    lines = [json.loads(line) for line in gateway.lines()]
     assert [line["level"] for line in lines] == ["warn", "info", "info", "info"]
     assert lines[0]["message"] == "IGGY_KAFKA_PRODUCE_SESSIONS has no effect without IGGY_KAFKA_BACKEND=iggy"
     assert lines[1]["address"] == f"127.0.0.1:{gateway.port}"
@@ -86,7 +90,7 @@ def test_an_address_of_another_machine_is_refused(tmp_path):
 
 
 def test_a_second_server_on_the_same_folder_is_refused(tmp_path):
-    with Gateway(tmp_path) as gateway:
+    with serve(tmp_path) as gateway:
         result = run("--bind-addr=127.0.0.1:0", f"--data-dir={tmp_path}/data", LOG_LEVEL="error")
         assert result.returncode == 1
         assert " error app \"can't open the data folder\" " in result.stderr and f"(process {gateway.process.pid})" in result.stderr
@@ -98,8 +102,8 @@ def test_a_second_server_on_the_same_folder_is_refused(tmp_path):
 def test_the_cluster_id_stays_the_same(tmp_path):  # D4-1
     ids = set()
     for _ in range(2):
-        with Gateway(tmp_path) as gateway:
-            ids.add(gateway.ready.partition("cluster_id=")[2].split(" ")[0])
+        with serve(tmp_path) as gateway:
+            ids.add(ready_line(gateway).partition("cluster_id=")[2].split(" ")[0])
             assert gateway.stop() == 0
     assert len(ids) == 1 and len(ids.pop()) > 8
 
@@ -113,23 +117,23 @@ def half_a_request(gateway):
 
 
 def test_the_drain_ends_at_its_deadline(tmp_path):  # A-9, B-50
-    with Gateway(tmp_path, SHUTDOWN_DRAIN_TIMEOUT_SECS="0") as gateway, half_a_request(gateway):
+    with serve(tmp_path, SHUTDOWN_DRAIN_TIMEOUT_SECS="0") as gateway, half_a_request(gateway):
         assert gateway.stop() == 0
 
 
 def test_a_second_signal_ends_the_drain_at_once(tmp_path):
-    with Gateway(tmp_path) as gateway, half_a_request(gateway):
-        gateway.send_signal(signal.SIGTERM)
+    with serve(tmp_path) as gateway, half_a_request(gateway):
+        gateway.process.send_signal(signal.SIGTERM)
         gateway.wait_for_line('"stopping"')
-        gateway.send_signal(signal.SIGTERM)
-        assert gateway.wait() == -signal.SIGTERM
+        gateway.process.send_signal(signal.SIGTERM)
+        assert gateway.process.wait(20) == -signal.SIGTERM
 
 
 def test_systemd_is_told_when_it_is_ready_and_when_it_stops(tmp_path):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
         notify.bind(str(tmp_path / "notify"))
         notify.settimeout(20)
-        with Gateway(tmp_path, NOTIFY_SOCKET=str(tmp_path / "notify")) as gateway:
+        with serve(tmp_path, NOTIFY_SOCKET=str(tmp_path / "notify")) as gateway:
             assert notify.recv(64) == b"READY=1"
             assert gateway.stop() == 0
             assert notify.recv(64) == b"STOPPING=1"
@@ -137,8 +141,8 @@ def test_systemd_is_told_when_it_is_ready_and_when_it_stops(tmp_path):
 
 @pytest.mark.parametrize("number", [signal.SIGPIPE, signal.SIGXFSZ])
 def test_signals_about_one_write_do_not_end_it(tmp_path, number):
-    with Gateway(tmp_path) as gateway:
-        gateway.send_signal(number)
+    with serve(tmp_path) as gateway:
+        gateway.process.send_signal(number)
         with socket.create_connection(("127.0.0.1", gateway.port)) as client:
             client.sendall(API_VERSIONS)
             assert answer(client)[:4] == struct.pack(">i", 7)
@@ -146,9 +150,9 @@ def test_signals_about_one_write_do_not_end_it(tmp_path, number):
 
 
 def test_signals_that_mean_nothing_to_it_are_a_line_and_do_not_end_it(tmp_path):
-    with Gateway(tmp_path) as gateway:
+    with serve(tmp_path) as gateway:
         for name in ("SIGUSR1", "SIGUSR2", "SIGHUP"):
-            gateway.send_signal(signal.Signals[name])
+            gateway.process.send_signal(signal.Signals[name])
             assert '"signal ignored' in gateway.wait_for_line(f" signal={name}\n")
         assert gateway.stop() == 0
 
@@ -167,33 +171,33 @@ def test_a_first_start_that_fails_loses_no_password(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         result = run("--bind-addr=127.0.0.1:0", f"--iggy-listen-addr=127.0.0.1:{taken.getsockname()[1]}", f"--data-dir={tmp_path}/data")
     assert result.returncode == 1 and "password" not in result.stderr
-    with Gateway(tmp_path, "--iggy-listen-addr=127.0.0.1:0") as gateway:
+    with serve(tmp_path, "--iggy-listen-addr=127.0.0.1:0") as gateway:
         assert gateway.stop() == 0
-    assert any("created the Iggy user iggy with the password" in line for line in gateway.lines)
+    assert any("created the Iggy user iggy with the password" in line for line in gateway.lines())
 
 
 def test_the_first_start_makes_a_root_user_and_shows_its_password_once(tmp_path):
     for start in (1, 2):
-        with Gateway(tmp_path, "--iggy-listen-addr=127.0.0.1:0", INSTANCE_ID="0", ROOT_USERNAME="admin") as gateway:
+        with serve(tmp_path, "--iggy-listen-addr=127.0.0.1:0", INSTANCE_ID="0", ROOT_USERNAME="admin") as gateway:
             assert gateway.stop() == 0
-        shown = [line for line in gateway.lines if "password" in line]
+        shown = [line for line in gateway.lines() if "password" in line]
         if start == 1:
             assert re.fullmatch(r"iggy-gateway-kafka: created the Iggy user admin with the password [0-9A-Za-z]{32} - "
                                 r"it is not shown again\n", shown[0])
         assert len(shown) == (1 if start == 1 else 0)
-        assert sum('"listening for Iggy clients" address=127.0.0.1:' in line for line in gateway.lines) == 1
+        assert sum('"listening for Iggy clients" address=127.0.0.1:' in line for line in gateway.lines()) == 1
 
 
 def test_a_root_password_that_was_given_is_never_shown(tmp_path):
-    with Gateway(tmp_path, "--iggy-listen-addr=127.0.0.1:0", "--root-password=my-secret-password", LOG_LEVEL="debug") as gateway:
+    with serve(tmp_path, "--iggy-listen-addr=127.0.0.1:0", "--root-password=my-secret-password", LOG_LEVEL="debug") as gateway:
         assert b"my-secret-password" not in pathlib.Path(f"/proc/{gateway.process.pid}/cmdline").read_bytes()
         assert gateway.stop() == 0
-    assert not any("my-secret-password" in line or "created the Iggy user" in line for line in gateway.lines)
+    assert not any("my-secret-password" in line or "created the Iggy user" in line for line in gateway.lines())
     for file in (tmp_path / "data").rglob("*"):
         assert not file.is_file() or b"my-secret-password" not in file.read_bytes()
 
 
 def test_iggy_clients_are_not_listened_for_where_it_says_off(tmp_path):
-    with Gateway(tmp_path, "--iggy-listen-addr=off", INSTANCE_ID="0") as gateway:
+    with serve(tmp_path, "--iggy-listen-addr=off", INSTANCE_ID="0") as gateway:
         assert gateway.stop() == 0
-    assert not any("Iggy" in line for line in gateway.lines)
+    assert not any("Iggy" in line for line in gateway.lines())

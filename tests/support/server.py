@@ -19,17 +19,24 @@ from tests.support.wait import wait_until
 ROOT_USER, ROOT_PASSWORD = "iggy", "iggy-secret"
 
 
+def environment(variables):
+    """Ours without any IGGY_KAFKA_ variable, and these. None: not set."""
+    clean = {k: v for k, v in os.environ.items() if not k.startswith("IGGY_KAFKA_") and k != "NOTIFY_SOCKET"}
+    return clean | {k if k == "NOTIFY_SOCKET" else "IGGY_KAFKA_" + k: v for k, v in variables.items() if v is not None}
+
+
 class Server:
     """Our binary. Settings are given without their prefix: Server(IDLE_TIMEOUT_SECS=1). iggy: it serves Iggy clients as well, and its first
-    start makes the root user above. Restart keeps ports and data."""
+    start makes the root user above. A setting of None is not set at all. options: its command line. Restart keeps ports and data."""
 
-    def __init__(self, folder=None, data=None, iggy=False, program=None, **settings):
+    def __init__(self, folder=None, data=None, iggy=False, program=None, options=(), **settings):
         self.program = program  # None: that of the test
         self.folder = folder or tempfile.mkdtemp(prefix="gateway-")
         self.temporary = folder is None
         self.data = data or os.path.join(self.folder, "data")
         self.log_path = os.path.join(self.folder, "log")
-        self.settings = {"AUTO_CREATE_TOPICS": "true"} | {key: str(value) for key, value in settings.items()}
+        self.options = options
+        self.settings = {"AUTO_CREATE_TOPICS": "true"} | {key: None if value is None else str(value) for key, value in settings.items()}
         self.process, self.port, self.iggy_port = None, 0, 0
         self.iggy = iggy
 
@@ -60,22 +67,24 @@ class Server:
 
     def spawn(self, wrapper=()):
         """Starts it without waiting for it to listen; wrapper is a command that runs it."""
-        environment = {key: value for key, value in os.environ.items() if not key.startswith("IGGY_KAFKA_")}
-        environment |= {"IGGY_KAFKA_" + key: value for key, value in self.settings.items()}
+        variables = dict(self.settings)
         if "LISTENERS" not in self.settings:
-            environment["IGGY_KAFKA_BIND_ADDR"] = f"127.0.0.1:{self.port}"
+            variables["BIND_ADDR"] = f"127.0.0.1:{self.port}"
         if self.settings.get("BACKEND") != "iggy":
-            environment["IGGY_KAFKA_DATA_DIR"] = self.data
+            variables["DATA_DIR"] = self.data
         # Two servers on one machine must not meet on a default port.
-        environment.setdefault("IGGY_KAFKA_HTTP_ADDR", "off")
+        variables.setdefault("HTTP_ADDR", "off")
         if self.settings.get("BACKEND", "embedded") == "embedded" and "BRIDGE_ENABLED" not in self.settings:
-            environment.setdefault("IGGY_KAFKA_IGGY_LISTEN_ADDR", "off")
+            variables.setdefault("IGGY_LISTEN_ADDR", "off")
         if self.iggy:
-            environment |= {"IGGY_KAFKA_ROOT_USERNAME": ROOT_USER, "IGGY_KAFKA_ROOT_PASSWORD": ROOT_PASSWORD}
-            environment["IGGY_KAFKA_IGGY_LISTEN_ADDR"] = self.iggy_address
+            variables |= {"ROOT_USERNAME": ROOT_USER, "ROOT_PASSWORD": ROOT_PASSWORD}
+            variables["IGGY_LISTEN_ADDR"] = self.iggy_address
+        variables |= {key: None for key, value in self.settings.items() if value is None}
+
+        command = [*wrapper, self.program or binary(), *self.options]
         self.log_start = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen([*wrapper, self.program or binary()], env=environment, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+            self.process = subprocess.Popen(command, env=environment(variables), stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         return self
 
     def start(self, wrapper=(), seconds=120):
@@ -92,6 +101,7 @@ class Server:
             if self.process.poll() is not None:
                 raise RuntimeError(f"ended with {self.process.returncode} before it listened: {self.log()[-2000:]}")
             if time.monotonic() > deadline:
+                self.kill()
                 raise RuntimeError(f"does not listen in time: {self.log()[-2000:]}")
             time.sleep(0.005)
         return int(found[1])
