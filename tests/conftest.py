@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from tests import TESTS
+from tests.support.authority import Authority
 from tests.support.deployment import deployment
 
 
@@ -30,3 +31,9 @@ def deploy():
     """deploy(kind, folder, **settings) starts a deployment(), which is stopped after the test."""
     with contextlib.ExitStack() as started:
         yield lambda *arguments, **settings: started.enter_context(deployment(*arguments, **settings))
+
+
+@pytest.fixture(scope="session")
+def authority(tmp_path_factory):
+    """The CA that servers and clients trust."""
+    return Authority(tmp_path_factory.mktemp("roots"), "root")

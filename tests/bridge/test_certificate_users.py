@@ -7,7 +7,7 @@ import pytest
 from confluent_kafka import Producer
 
 from tests.bridge.kinds import APACHE
-from tests.support.authority import Authority, files_of
+from tests.support.authority import files_of
 from tests.support.bridge import Bridge, gateway
 from tests.support.kwire import CLOSED, Conn, batch, fetch_all, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, Root
@@ -18,11 +18,6 @@ from tests.support.wire import name
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 TOPIC_AUTHORIZATION_FAILED = 29
-
-
-@pytest.fixture(scope="module")
-def authority(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("roots"), "root")
 
 
 @pytest.fixture(scope="module")

@@ -6,10 +6,10 @@ import struct
 import pytest
 from confluent_kafka import Consumer
 
-from tests.support.asks import commit, commits, try_commit, write
+from tests.support.asks import commit, commits, connect, try_commit, write
 from tests.support.deployment import deployment
 from tests.support.joins import described, heartbeat, join_classic, join_consumer
-from tests.support.kwire import Conn, batch, fetch, mktopic, perr, pparts, produce, rnd
+from tests.support.kwire import batch, fetch, mktopic, perr, pparts, produce, rnd
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -26,10 +26,6 @@ def server(request):
     kind, _, cluster = request.param.partition(" ")
     with deployment(kind, gateways=1 if cluster else None, **SETTINGS) as started:
         yield started.brokers[0]
-
-
-def connect(server):
-    return contextlib.closing(Conn(server.bootstrap, timeout=60))
 
 
 @contextlib.contextmanager

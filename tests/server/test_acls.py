@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.server.logins.questions import acl
 from tests.support.kwire import CLOSED, Conn
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
 
@@ -33,10 +34,6 @@ def log_in(server, user=ROOT_USER, password=ROOT_PASSWORD):
 @pytest.fixture(name="root")
 def log_in_as_root(server):
     return log_in(server)
-
-
-def acl(user, operation, name="orders", kind=TOPIC, **more):
-    return {"type": kind, "name": name, "principal": f"User:{user}", "host": "*", "op": operation} | more
 
 
 def credential(user, mechanism=SHA_256, **more):

@@ -1,9 +1,19 @@
 """Single Kafka requests on a kwire connection, for tests that care only about their results."""
 
-from tests.support.kwire import batch, list_offset, perr, produce
+from tests.support.kwire import Conn, batch, list_offset, perr, produce
 
 EARLIEST, LATEST = -2, -1
 TOPIC_RESOURCE = 2
+
+
+def connect(server):
+    return Conn(server.bootstrap, timeout=60)
+
+
+def done(answer):
+    """The answer, which must have no error."""
+    assert answer["err"] == 0, answer
+    return answer
 
 
 def write(conn, topic, values, partition=0, **batch_fields):
@@ -36,6 +46,11 @@ def commits(conn, group):
     answer = conn.rq("OffsetFetch", 7, {"group": group, "topics": None})
     assert answer["err"] == 0, answer
     return {(topic["name"], one["p"]): one["off"] for topic in answer["topics"] for one in topic["parts"]}
+
+
+def offsets_of(conn, groups):
+    """Each group's committed offset for partition 0 of the topic t, or None."""
+    return {group: commits(conn, group).get(("t", 0)) for group in groups}
 
 
 def setting(conn, topic, name):

@@ -2,10 +2,7 @@
 
 import struct
 
-
-def _ok(answer):
-    assert answer["err"] == 0, answer
-    return answer
+from tests.support.asks import done
 
 
 def join_classic(conn, group, topic, instance=None):
@@ -13,17 +10,17 @@ def join_classic(conn, group, topic, instance=None):
     names = struct.pack(">hih", 0, 1, len(topic)) + topic.encode()
     protocols = [{"name": "range", "meta": names + struct.pack(">i", -1)}]
     request = {"group": group, "inst": instance, "session": 600_000, "ptype": "consumer", "protos": protocols}
-    joined = _ok(conn.rq("JoinGroup", 5 if instance else 3, request))
+    joined = done(conn.rq("JoinGroup", 5 if instance else 3, request))
 
     member = {"group": group, "inst": instance, "member": joined["member"], "gen": joined["gen"]}
     assignment = {"member": joined["member"], "data": names + struct.pack(">iii", 1, 0, -1)}
-    _ok(conn.rq("SyncGroup", 3, member | {"assigns": [assignment]}))
+    done(conn.rq("SyncGroup", 3, member | {"assigns": [assignment]}))
     return member
 
 
 def join_consumer(conn, group, name, **fields):
     member = {"group": group, "member": name}
-    joined = _ok(conn.rq("ConsumerGroupHeartbeat", 1, member | {"rebalance": 600_000, "owned": []} | fields))
+    joined = done(conn.rq("ConsumerGroupHeartbeat", 1, member | {"rebalance": 600_000, "owned": []} | fields))
     return member | {"epoch": joined["epoch"]}
 
 

@@ -6,7 +6,13 @@ Layout notation, one line per message, fields in wire order:  name:type[@version
          (..) struct, (?..) nullable struct.  versions: 3+, 0-7, 5.  Any string, bytes or array may be null (None) both ways.
 """
 
-import gzip, os, re, socket, struct, time, zlib
+import gzip
+import os
+import re
+import socket
+import struct
+import time
+import zlib
 
 import zstandard  # this and the next from tests/requirements.txt
 from crc32c import crc32c
@@ -465,6 +471,12 @@ class Conn:
             s.s.close()
         except OSError:
             pass
+
+    def __enter__(s):
+        return s
+
+    def __exit__(s, *_):
+        s.close()
 
     def read(s, n, end):
         while len(s.buf) < n:

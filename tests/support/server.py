@@ -178,6 +178,12 @@ class Server:
             shutil.rmtree(self.folder, ignore_errors=True)
 
 
+def crash(server):
+    """Kills it, and starts it again."""
+    server.kill()
+    server.start()
+
+
 def page(address, path, login=None, **headers):
     """(status, text) of a page of a server's HTTP_ADDR. login: "user:password"."""
     if login:

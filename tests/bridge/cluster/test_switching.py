@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from tests.support.asks import commit, commits
+from tests.support.asks import commit, offsets_of
 from tests.support.gateways import Gateways
 from tests.support.kwire import mktopic, perr
 from tests.support.metrics import metrics
@@ -47,10 +47,6 @@ def switch(request):
         yield Switch(request.param, gateways)
 
 
-def offsets(conn, groups):
-    return {group: commits(conn, group).get(("t", 0)) for group in groups}
-
-
 def listed(conn):
     wait_until(lambda: conn.rq("ListGroups", 4)["err"] == 0)
     return {one["group"] for one in conn.rq("ListGroups", 4)["groups"]}
@@ -68,7 +64,7 @@ def test_commits_rewinds_and_deletions_pass_in_both_directions(switch):
     commit(switch.off, "one-gone", "t", 1, partition=1)
 
     switch.start(*expected)
-    assert offsets(switch.on, expected) == expected
+    assert offsets_of(switch.on, expected) == expected
     assert listed(switch.on) == set(expected)
     with_text = [{"name": "t", "parts": [{"p": 0, "off": 51, "meta": "text"}]}]
     assert perr(switch.on.rq("OffsetCommit", 8, {"group": "same", "topics": with_text}))["err"] == 0
@@ -78,7 +74,7 @@ def test_commits_rewinds_and_deletions_pass_in_both_directions(switch):
     switch.gateways.stop(ON)
 
     expected |= {"same": 51, "ahead": 60, "back": 40, "gone-on": None}
-    assert offsets(switch.off, expected) == expected
+    assert offsets_of(switch.off, expected) == expected
     assert "gone-on" not in listed(switch.off)
     changes = {"ahead": 50, "back": 70, "new": 0}
     for group, offset in changes.items():
@@ -88,7 +84,7 @@ def test_commits_rewinds_and_deletions_pass_in_both_directions(switch):
 
     expected |= changes | {"gone-off": None, "one-gone": None}
     switch.start(*expected)
-    assert offsets(switch.on, expected) == expected
+    assert offsets_of(switch.on, expected) == expected
     assert listed(switch.on) == set(expected) - {"gone-on", "gone-off"}
     assert perr(switch.on.rq("OffsetFetch", 7, {"group": "same", "topics": None}))["meta"] == "text"
 
@@ -100,7 +96,7 @@ def test_the_last_gateway_retries_the_mirror_before_it_stops(switch):
     commit(switch.on, "g", "t", 5)
     switch.gateways.stop(ON)
     assert "cannot be mirrored yet" in switch.gateways[ON].log()
-    assert offsets(switch.off, ["g"]) == {"g": 5}
+    assert offsets_of(switch.off, ["g"]) == {"g": 5}
 
 
 @pytest.mark.parametrize("switch", ["cluster", pytest.param("0.11", marks=pytest.mark.release(builds=["asan"])), APACHE], indirect=True)
@@ -117,7 +113,7 @@ def test_a_crash_and_a_late_write_to_the_mirror_take_nothing_back(switch):
     gateways.kill(ON)
 
     switch.start(*groups)
-    assert offsets(switch.on, ["late"]) == {"late": 60}
+    assert offsets_of(switch.on, ["late"]) == {"late": 60}
     commit(switch.on, "late", "t", 70)
     switch.wait_for_mirror()
     commit(switch.on, "unmirrored", "t", 20)
@@ -127,10 +123,10 @@ def test_a_crash_and_a_late_write_to_the_mirror_take_nothing_back(switch):
 
     commit(switch.off, "rewound", "t", 10)
     link.mend()
-    wait_until(lambda: offsets(switch.off, ["late"]) == {"late": 60})
+    wait_until(lambda: offsets_of(switch.off, ["late"]) == {"late": 60})
 
     expected = {"late": 70, "unmirrored": 20, "deleted": None, "rewound": 10}
     switch.start(*groups)
-    assert offsets(switch.on, groups) == expected
+    assert offsets_of(switch.on, groups) == expected
     gateways.stop(ON)
-    assert offsets(switch.off, groups) == expected
+    assert offsets_of(switch.off, groups) == expected

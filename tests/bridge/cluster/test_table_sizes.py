@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support import releases
-from tests.support.asks import EARLIEST, commit, commits, offset_at, try_commit, write
+from tests.support.asks import EARLIEST, commit, commits, offset_at, offsets_of, try_commit, write
 from tests.support.bridge import gateway
 from tests.support.gateways import PROBES, Gateways
 from tests.support.kwire import Conn, encode, fetch_all, mktopic
@@ -233,10 +233,6 @@ def commit_in_cluster(gateways, offsets):
     for group, offset in offsets.items():
         wait_until(lambda group=group, offset=offset: try_commit(conn, group, "t", offset)["err"] == 0)
     gateways.stop(1)
-
-
-def offsets_of(conn, groups):
-    return {group: commits(conn, group).get(("t", 0)) for group in groups}
 
 
 @pytest.mark.parametrize("loss", ["tail", "topic"])

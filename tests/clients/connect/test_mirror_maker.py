@@ -1,15 +1,14 @@
 """MirrorMaker copies from Apache Kafka, and keeps its own state here."""
 
-import contextlib
 import json
 
 import pytest
 
 from tests.clients.connect.workers import properties
-from tests.support.asks import LATEST, offset_at
+from tests.support.asks import LATEST, connect, offset_at
 from tests.support.flat import assert_stays_flat
 from tests.support.java import Java
-from tests.support.kwire import Conn, batch, fetch_all, mktopic, pparts, produce
+from tests.support.kwire import batch, fetch_all, mktopic, pparts, produce
 from tests.support.places import place
 from tests.support.server import Kafka
 
@@ -35,10 +34,6 @@ def start(folder, name, old, new):
     addresses = {"old.bootstrap.servers": old, "new.bootstrap.servers": new}
     path = properties(folder / "mirror.properties", SETTINGS | addresses)
     return Java(folder, name, ["connect/libs/*"], "org.apache.kafka.connect.mirror.MirrorMaker", path)
-
-
-def connect(server):
-    return contextlib.closing(Conn(server.bootstrap, timeout=60))
 
 
 def positions(conn):

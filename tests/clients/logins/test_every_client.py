@@ -9,7 +9,7 @@ import pytest
 
 from tests import TESTS
 from tests.support import clients
-from tests.support.authority import Authority, files_of
+from tests.support.authority import files_of
 from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root
 from tests.support.records import Record
 from tests.support.server import Server
@@ -18,11 +18,6 @@ from tests.support.wait import wait_until
 USER = "alice"
 WAYS = [("SASL_PLAINTEXT", "PLAIN"), ("SASL_PLAINTEXT", "SCRAM-SHA-256"), ("SASL_SSL", "PLAIN"), ("SASL_SSL", "SCRAM-SHA-512"), ("SSL", None)]
 WITHOUT_TLS = {"rust-rskafka"}  # the program is built without it, because that would need another TLS library
-
-
-@pytest.fixture(scope="module")
-def authority(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("roots"), "root")
 
 
 @pytest.fixture(scope="module")

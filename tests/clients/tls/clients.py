@@ -17,6 +17,7 @@ import kafka
 from tests import TESTS
 from tests.support.authority import Certificate
 from tests.support.driver import ClientError, Driver
+from tests.support.kwire import Conn
 from tests.support.peers import HOME
 from tests.support.records import Record
 
@@ -215,3 +216,10 @@ class Franz(Client):
 
 
 CLIENTS = {"kcat": Kcat, "librdkafka": Librdkafka, "kafka-python": KafkaPython, "aiokafka": Aiokafka, "java": Java, "franz-go": Franz}
+
+
+def connect(server, trust, port=None):
+    """A kwire connection over TLS."""
+    conn = Conn(f"127.0.0.1:{port}" if port else server.bootstrap, timeout=60)
+    conn.s = trust.context().wrap_socket(conn.s, server_hostname="localhost")
+    return conn

@@ -7,12 +7,6 @@ from tests.support.server import Server
 
 
 @pytest.fixture(scope="package")
-def authority(tmp_path_factory):
-    """The root that everyone here trusts."""
-    return Authority(tmp_path_factory.mktemp("roots"), "root")
-
-
-@pytest.fixture(scope="package")
 def stranger(tmp_path_factory):
     """A root that nobody trusts."""
     return Authority(tmp_path_factory.mktemp("roots"), "stranger")

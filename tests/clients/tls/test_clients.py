@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.clients.tls.clients import CLIENTS, Refused, Trust
+from tests.clients.tls.clients import CLIENTS, Refused, Trust, connect
 from tests.support.authority import files_of
 from tests.support.kwire import Conn, mktopic
 from tests.support.server import Server
@@ -22,13 +22,6 @@ _topics = (f"tls-{number}" for number in itertools.count())
 @pytest.fixture(params=CLIENTS)
 def client(request):
     return CLIENTS[request.param]
-
-
-def by_tls(server, trust):
-    """A wire client by TLS."""
-    conn = Conn(server.bootstrap, timeout=60)
-    conn.s = trust.context().wrap_socket(conn.s, server_hostname="localhost")
-    return conn
 
 
 @pytest.mark.parametrize("way", ["tls", "mutual"])
@@ -44,7 +37,7 @@ def test_every_client_writes_and_reads(request, client, way, authority):
 @pytest.mark.parametrize("name", ["librdkafka", "kafka-python", "aiokafka"])
 def test_a_batch_of_5_mb_goes_in_and_out(name, secure, authority):
     topic, trust = next(_topics), Trust(authority.ca)
-    assert mktopic(by_tls(secure, trust), topic, cfg={"max.message.bytes": "6000000"}) == 0
+    assert mktopic(connect(secure, trust), topic, cfg={"max.message.bytes": "6000000"}) == 0
     one = CLIENTS[name](secure.bootstrap, trust, topic)
     value = os.urandom(2_500_000).hex()
     one.send([value])
@@ -96,7 +89,7 @@ def closed_without_an_answer(server, data):
 
 
 def test_who_does_not_speak_tls_is_closed_without_harm(secure, authority):
-    steady = by_tls(secure, Trust(authority.ca))
+    steady = connect(secure, Trust(authority.ca))
     for data in (API_VERSIONS, b"GET / HTTP/1.1\r\n\r\n", bytes(4096), b"\x16\x03\x01\xff\xff" + bytes(70000)):
         found = closed_without_an_answer(secure, data)
         assert found == b"" or found[0] == 21, found  # 21: an alert of TLS (RFC 8446, 5.1)
@@ -106,7 +99,7 @@ def test_who_does_not_speak_tls_is_closed_without_harm(secure, authority):
 
 def test_a_client_by_tls_is_closed_at_a_plain_port(authority):
     with Server(INSTANCE_ID=1) as plain, pytest.raises((ssl.SSLError, OSError)):
-        by_tls(plain, Trust(authority.ca))
+        connect(plain, Trust(authority.ca))
 
 
 def test_who_never_shakes_hands_is_closed_at_the_read_deadline(authority):  # B-11

@@ -7,9 +7,9 @@ import subprocess
 import pytest
 
 from tests import TESTS
-from tests.clients.tls.clients import CLIENTS, Trust
+from tests.clients.tls.clients import CLIENTS, Trust, connect
 from tests.support.authority import files_of
-from tests.support.kwire import CLOSED, Conn, mktopic, topic_id
+from tests.support.kwire import CLOSED, mktopic, topic_id
 from tests.support.permissions import Root, error, read_by_pattern
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
 from tests.support.wait import wait_until
@@ -24,12 +24,6 @@ def start_named(authority):
     settings = files_of(authority.issue(), authority.ca) | {"TLS_CLIENT_AUTH": "requested", "TLS_PRINCIPAL_MAPPING_RULES": RULES}
     with Server(INSTANCE_ID=1, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD, **settings) as server:
         yield server
-
-
-def connect(server, trust):
-    conn = Conn(server.bootstrap, timeout=60)
-    conn.s = trust.context().wrap_socket(conn.s, server_hostname="localhost")
-    return conn
 
 
 @pytest.mark.parametrize("name", ["librdkafka", "java"])

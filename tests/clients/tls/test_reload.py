@@ -10,7 +10,7 @@ import time
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from tests.clients.tls.clients import Librdkafka, Trust
+from tests.clients.tls.clients import Librdkafka, Trust, connect
 from tests.clients.tls.hangup import BAD, GOOD, OFF, hang_up
 from tests.support.authority import files_of
 from tests.support.kwire import Conn
@@ -29,12 +29,6 @@ def files(tmp_path, authority):
     install.settings = {"TLS_CERT_FILE": tmp_path / "cert.pem", "TLS_KEY_FILE": tmp_path / "key.pem", "TLS_RELOAD_INTERVAL_SECS": 0}
     install.mutual = install.settings | {"TLS_CLIENT_CA_FILE": tmp_path / "roots.pem"}
     return install
-
-
-def connect(server, trust, port=None):
-    conn = Conn(f"127.0.0.1:{port}" if port else server.bootstrap, timeout=60)
-    conn.s = trust.context().wrap_socket(conn.s, server_hostname="localhost")
-    return conn
 
 
 def serial(conn):

@@ -7,8 +7,9 @@ from contextlib import closing
 import pytest
 
 from tests import ROOT
+from tests.support.asks import connect
 from tests.support.gateways import Gateways
-from tests.support.kwire import Conn, batch, mktopic, produce, rnd
+from tests.support.kwire import batch, mktopic, produce, rnd
 from tests.support.permissions import error
 from tests.support.server import Server
 
@@ -37,10 +38,6 @@ def gateways(build):
 @pytest.fixture(params=["embedded", "gateways"])
 def server(request):
     return request.getfixturevalue(request.param).brokers[0]
-
-
-def connect(server):
-    return Conn(server.bootstrap, timeout=60)
 
 
 def send(conn, topic, producer, sequence):

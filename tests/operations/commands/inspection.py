@@ -10,7 +10,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartiti
 
 from tests.storage.durability.load import PATIENCE_S
 from tests.support.builds import binary
-from tests.support.kwire import Conn, batch, perr, produce
+from tests.support.kwire import batch, perr, produce
 
 TIMED_OUT = 7  # the records were not written
 
@@ -44,10 +44,6 @@ def tree(folder):
     """Changes with each write in the folder, and with each change of a name, owner or mode."""
     paths = [Path(folder), *Path(folder).rglob("*")]
     return {path: (path.stat().st_ctime_ns, path.is_file() and path.read_bytes()) for path in paths}
-
-
-def connect(server):
-    return contextlib.closing(Conn(server.bootstrap, timeout=PATIENCE_S))
 
 
 def append(conn, topic, records, partition=0, acks=1):

@@ -15,7 +15,6 @@ from tests.operations.commands.inspection import (
     append,
     append_segment,
     commit,
-    connect,
     consumer_of,
     fails,
     read_all,
@@ -25,7 +24,7 @@ from tests.operations.commands.inspection import (
     succeeds,
     tree,
 )
-from tests.storage.durability.load import PATIENCE_S
+from tests.storage.durability.load import PATIENCE_S, connect
 from tests.storage.durability.test_disk import Mount, ends_badly
 from tests.storage.power import readers
 from tests.storage.promises import folder

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import TopicPartition
 
-from tests.operations.commands.inspection import append, commit, connect, consumer_of, read_topics, state, succeeds
-from tests.storage.durability.load import PATIENCE_S
+from tests.operations.commands.inspection import append, commit, consumer_of, read_topics, state, succeeds
+from tests.storage.durability.load import PATIENCE_S, connect
 from tests.support import effort
 from tests.support.fast_clock import fast_clock
 from tests.support.kwire import mktopic

@@ -9,7 +9,8 @@ import struct
 
 import pytest
 
-from tests.operations.commands.inspection import append, commit, connect, fails, succeeds, tree
+from tests.operations.commands.inspection import append, commit, fails, succeeds, tree
+from tests.storage.durability.load import connect
 from tests.storage.durability.test_disk import ends_badly
 from tests.support import effort
 from tests.support.kwire import mktopic

@@ -19,7 +19,7 @@ from tests.support.bridge import Bridge
 from tests.support.deployment import deployment
 from tests.support.faults import Faults
 from tests.support.migration import PATIENCE_S, Move, Side
-from tests.support.server import Server
+from tests.support.server import Server, crash
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -131,11 +131,6 @@ def storm(move, seed, kills, records, restarts):
         assert process.returncode in (0, -signal.SIGKILL) or found_none, f"round {rounds}: {output}"
         killed += process.returncode == -signal.SIGKILL
     load.finish()
-
-
-def crash(server):
-    server.kill()
-    server.start()
 
 
 def test_killed_imports_and_a_crashed_target_end_equal(kafka, tmp_path):

@@ -72,11 +72,6 @@ class Guarded:
         wait_until(lambda: set(admin.describe_acls(own).result()) == acls, "the new ACLs", PATIENCE_S)
 
 
-@pytest.fixture(scope="module")
-def authority(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("roots"), "root")
-
-
 @contextlib.contextmanager
 def own_server(authority):
     settings = {"LISTENERS": ",".join(f"{protocol}://127.0.0.1:0" for protocol in PROTOCOLS)}

@@ -105,7 +105,7 @@ READ, WRITE = 3, 4
 BROKER_SETTINGS, GROUP_SETTINGS = 4, 32
 
 
-def acl(user, operation, name, kind=TOPIC, **more):
+def acl(user, operation, name="orders", kind=TOPIC, **more):
     return {"type": kind, "name": name, "principal": f"User:{user}", "host": "*", "op": operation} | more
 
 

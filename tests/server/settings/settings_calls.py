@@ -3,7 +3,8 @@
 import pytest
 
 from tests.support.apache import APACHE_NODES
-from tests.support.kwire import Conn, batch, perr, produce
+from tests.support.asks import done
+from tests.support.kwire import batch, perr, produce
 
 TOPIC, BROKER = 2, 4
 SET, DELETE, APPEND, SUBTRACT = range(4)
@@ -13,10 +14,6 @@ CLUSTER = (BROKER, "")
 
 BRIDGES = ["cluster", pytest.param("0.11", marks=pytest.mark.release)]
 BRIDGES += [pytest.param(kind, marks=pytest.mark.apache) for kind in APACHE_NODES]
-
-
-def connect(server):
-    return Conn(server.bootstrap, timeout=60)
 
 
 def node_of(conn):
@@ -42,11 +39,6 @@ def alter(conn, resource, settings, verb=SET, validate=False):
 def replace(conn, resource, settings):
     asked = {"type": resource[0], "name": resource[1], "configs": entries(settings)}
     return conn.rq("AlterConfigs", 2, {"res": [asked]})["res"][0]
-
-
-def done(answer):
-    assert answer["err"] == 0, answer
-    return answer
 
 
 def describe(conn, resource):

@@ -6,7 +6,8 @@ import pytest
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
 from tests.server.settings import settings_calls as calls
-from tests.server.settings.settings_calls import CLUSTER, TOPIC, done
+from tests.server.settings.settings_calls import CLUSTER, TOPIC
+from tests.support.asks import connect, done
 from tests.support.deployment import deployment
 from tests.support.kwire import fetch_all, rnd
 
@@ -32,7 +33,7 @@ def admin(server):
 
 @pytest.fixture(scope="module")
 def conn(server):
-    return calls.connect(server)
+    return connect(server)
 
 
 def result(futures):

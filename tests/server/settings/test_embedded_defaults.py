@@ -8,9 +8,9 @@ import pytest
 
 from tests import TESTS
 from tests.server.settings import settings_calls as calls
-from tests.server.settings.settings_calls import CLUSTER, TOPIC, done
+from tests.server.settings.settings_calls import CLUSTER, TOPIC
 from tests.support import releases
-from tests.support.asks import EARLIEST, offset_at
+from tests.support.asks import EARLIEST, connect, done, offset_at
 from tests.support.builds import binary
 from tests.support.kwire import fetch_all
 from tests.support.permissions import MANAGE_TOPICS, Root, log_in
@@ -45,7 +45,7 @@ def test_a_bad_default_is_an_error_of_the_configuration(text, reason):
 
 def test_defaults_for_segments_and_retention_reach_an_existing_topic_and_survive_a_crash():
     with Server(RETENTION_BYTES=5_000_000) as server:
-        conn = calls.connect(server)
+        conn = connect(server)
         done(calls.create(conn, "orders", {}))
         assert calls.describe(conn, (TOPIC, "orders"))["retention.bytes"]["value"] == "5000000"
 
@@ -54,7 +54,7 @@ def test_defaults_for_segments_and_retention_reach_an_existing_topic_and_survive
             done(calls.send(conn, "orders", [(None, b"v" * 600_000)]))
 
         server.kill()
-        conn = calls.connect(server.start())  # retention runs at the start
+        conn = connect(server.start())  # retention runs at the start
         wait_until(lambda: offset_at(conn, "orders", EARLIEST) == 1)
 
 
@@ -85,7 +85,7 @@ def wait_for_compaction(conn, topic):
 
 def test_a_default_policy_compacts_a_topic_that_nobody_writes_to():
     with Server() as server:
-        conn = calls.connect(server)
+        conn = connect(server)
         done(calls.create(conn, "quiet", {"max.compaction.lag.ms": "1"}))
         update(conn, "quiet")
 
@@ -102,7 +102,7 @@ def released_folder(origin, parent):
 
     program = releases.program("9b780aa")
     with Server(data=str(parent / "data"), program=program, ACCEPT_COMPACT="true") as old:
-        conn = calls.connect(old)
+        conn = connect(old)
         done(calls.create(conn, "compacted", {"cleanup.policy": "compact", "segment.ms": "1"}))
         update(conn, "compacted")
     return parent / "data", UPDATES
@@ -115,7 +115,7 @@ def test_a_compacted_topic_of_the_release_keeps_all_records_until_its_policy_is_
         (line,) = [line for line in server.log().splitlines() if KEPT_LINE in line]
         assert "topics=compacted " in line and "kafka-configs.sh" in line
 
-        conn = calls.connect(server)
+        conn = connect(server)
         done(calls.alter(conn, topic, {"cleanup.policy": "compact"}, validate=True))
         done(calls.alter(conn, topic, {"min.cleanable.dirty.ratio": "0", "server.keeps.all": None}))
         done(calls.replace(conn, topic, {}))  # now the default policy applies
@@ -125,7 +125,7 @@ def test_a_compacted_topic_of_the_release_keeps_all_records_until_its_policy_is_
         update(conn, "new")
         wait_for_compaction(conn, "new")
         assert server.stop() == 0
-        conn = calls.connect(server.start())
+        conn = connect(server.start())
         assert updates_in(conn, "compacted") == stored + UPDATES and KEPT_LINE in server.log()
 
         done(calls.alter(conn, topic, {"cleanup.policy": "compact"}))

@@ -6,8 +6,9 @@ import time
 import pytest
 
 from tests.server.settings import settings_calls as calls
-from tests.server.settings.settings_calls import BUILT_IN, CLUSTER, OF_CLUSTER, OF_NODE, OF_START, OF_TOPIC, TOPIC, done
+from tests.server.settings.settings_calls import BUILT_IN, CLUSTER, OF_CLUSTER, OF_NODE, OF_START, OF_TOPIC, TOPIC
 from tests.support import effort
+from tests.support.asks import connect, done
 from tests.support.bridge import Bridge
 from tests.support.server import Kafka, Server
 
@@ -61,7 +62,7 @@ class Model:
     """Each step sends one request. of_storage: settings whose default is the storage's own."""
 
     def __init__(self, server, factors, of_storage=()):
-        self.random, self.conn = random.Random(SEED), calls.connect(server)
+        self.random, self.conn = random.Random(SEED), connect(server)
         self.factors, self.of_storage = factors, of_storage
         self.brokers = {OF_NODE: calls.node_of(self.conn), OF_CLUSTER: CLUSTER}
         self.defaults = {OF_NODE: {}, OF_CLUSTER: {}, OF_START: AT_START}
@@ -171,7 +172,7 @@ def run_with_restarts(server, of_storage=()):
         model.step()
         if step % 50 == 0:
             (server.kill if step % 100 else server.stop)()
-            model.conn = calls.connect(server.start())
+            model.conn = connect(server.start())
         model.check()
 
 

@@ -17,10 +17,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, fetch
+from tests.storage.durability.load import PATIENCE_S, connect, fetch
 from tests.storage.power.disk import Disk
 from tests.support.builds import binary
-from tests.support.kwire import Conn, batch, batches, mktopic, perr, produce
+from tests.support.kwire import batch, batches, mktopic, perr, produce
 from tests.support.server import Server, page
 from tests.support.wait import wait_until
 
@@ -54,10 +54,6 @@ def image_of(folder):
 
 def leftovers(server, partition):
     return [path.name for path in folder_of(server, partition).iterdir() if path.suffix in (".new", ".merge")]
-
-
-def connect(server):
-    return contextlib.closing(Conn(server.bootstrap, timeout=PATIENCE_S))
 
 
 def server_with(images, settings):

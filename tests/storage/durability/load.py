@@ -177,3 +177,7 @@ def compare(bootstrap, acknowledged):
     complaints += [f"deleted topic {name} is back" for name in acknowledged.deleted & listed]
     conn.close()
     return read, complaints
+
+
+def connect(server):
+    return Conn(server.bootstrap, timeout=PATIENCE_S)

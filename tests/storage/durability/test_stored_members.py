@@ -7,13 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, create
+from tests.storage.durability.load import PATIENCE_S, connect, create
 from tests.storage.durability.test_disk import Mount
 from tests.storage.durability.test_lost_end import restart, write
 from tests.support.asks import commit
 from tests.support.joins import described, heartbeat, join_classic, join_consumer
-from tests.support.kwire import Conn
-from tests.support.server import Server, free_ports
+from tests.support.server import Server, crash, free_ports
 from tests.support.wait import wait_until
 
 UNKNOWN_MEMBER = 25
@@ -34,10 +33,6 @@ def server():
         yield started
 
 
-def connect(server):
-    return Conn(server.bootstrap, timeout=PATIENCE_S)
-
-
 def join_both(server, prefix=""):
     conn = connect(server)
     return [join_classic(conn, f"{prefix}classic", "t", "i"), join_consumer(conn, f"{prefix}new", "m", topics=["t"])]
@@ -45,11 +40,6 @@ def join_both(server, prefix=""):
 
 def errors(server, members):
     return {heartbeat(connect(server), member) for member in members}
-
-
-def crash(server):
-    server.kill()
-    server.start()
 
 
 def test_every_acknowledged_change_survives_a_kill(server):

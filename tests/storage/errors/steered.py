@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.server.settings import settings_calls
 from tests.storage.durability import test_disk
 from tests.storage.durability.load import PATIENCE_S, stored
+from tests.support.asks import done
 from tests.support.kwire import NOW, Conn, batch, batches
 from tests.support.server import Server, ready
 
@@ -99,17 +100,17 @@ class SteeredServer(Server):
 
     def create(self, topic, partitions=1, **settings):
         named = {name.replace("_", "."): str(value) for name, value in settings.items()}
-        settings_calls.done(settings_calls.create(self.conn, topic, named, partitions))
+        done(settings_calls.create(self.conn, topic, named, partitions))
 
     def delete(self, topic):
-        settings_calls.done(self.conn.rq("DeleteTopics", 3, {"names": [topic], "timeout": 120_000})["topics"][0])
+        done(self.conn.rq("DeleteTopics", 3, {"names": [topic], "timeout": 120_000})["topics"][0])
 
     def trim(self, topic, offset):
         asked = {"topics": [{"name": topic, "parts": [{"p": 0, "off": offset}]}], "timeout": 120_000}
-        settings_calls.done(self.conn.rq("DeleteRecords", 1, asked)["topics"][0]["parts"][0])
+        done(self.conn.rq("DeleteRecords", 1, asked)["topics"][0]["parts"][0])
 
     def producer_id(self):
-        return settings_calls.done(self.conn.rq("InitProducerId", 1, {}))["pid"]
+        return done(self.conn.rq("InitProducerId", 1, {}))["pid"]
 
     def send(self, topic, data, partition=0, acks=-1):
         """(error, offset)"""

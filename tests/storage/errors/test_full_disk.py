@@ -5,12 +5,12 @@ import struct
 
 import pytest
 
-from tests.server.settings.settings_calls import CLUSTER, TOPIC, alter, done, replace
+from tests.server.settings.settings_calls import CLUSTER, TOPIC, alter, replace
 from tests.storage.durability.load import PATIENCE_S
 from tests.storage.errors.disks import MIB, REAL, take_space
 from tests.storage.errors.steered import HOUR_AGO_MS, STORAGE_ERROR, one
 from tests.support import wire
-from tests.support.asks import EARLIEST, LATEST, commit, commits, offset_at, setting
+from tests.support.asks import EARLIEST, LATEST, commit, commits, done, offset_at, setting
 from tests.support.joins import heartbeat, join_classic, join_consumer
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until

@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 from tests.operations.commands import inspection
-from tests.server.settings.settings_calls import TOPIC, alter, done
+from tests.server.settings.settings_calls import TOPIC, alter
+from tests.storage.durability.load import connect
 from tests.storage.durability.test_disk import flip
 from tests.storage.errors.steered import COMPACTED, one
-from tests.support.asks import commit, setting
+from tests.support.asks import commit, done, setting
 from tests.support.kwire import mktopic
 from tests.support.server import Server
 
@@ -86,7 +87,7 @@ def test_compaction_goes_on_after_the_clock_was_a_year_ahead(start, restart):
 def test_a_long_path_of_the_data_folder_works_or_is_named_as_the_cause(tmp_path, names):
     server = Server(str(tmp_path), data=str(tmp_path.joinpath(*["d" * 100] * names)))
     if starts(server):
-        with server, inspection.connect(server) as conn:
+        with server, connect(server) as conn:
             assert mktopic(conn, "t") == 0
             assert inspection.append(conn, "t", [(None, b"record")], acks=-1) == 1
         inspection.succeeds(server.data, "verify")
