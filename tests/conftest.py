@@ -1,14 +1,12 @@
 """Fixtures for all tests."""
 
 import contextlib
-import os
-import subprocess
 
 import pytest
 
-from tests import TESTS
 from tests.support.authority import Authority
 from tests.support.deployment import deployment
+from tests.support.preload import compile_library
 
 
 @pytest.fixture(scope="session")
@@ -18,9 +16,7 @@ def preload(tmp_path_factory):
 
     def command(name, **environment):
         if name not in built:
-            built[name] = folder / f"{os.path.basename(name)}.so"
-            source = os.path.join(TESTS, f"{name}.c")
-            subprocess.run(["gcc", "-Wall", "-Werror", "-O2", "-shared", "-fPIC", "-pthread", "-o", built[name], source, "-ldl"], check=True)
+            built[name] = compile_library(name, folder)
         return ["env", f"LD_PRELOAD={built[name]}", *(f"{key}={value}" for key, value in environment.items())]
 
     return command

@@ -1,18 +1,17 @@
 """Committed offsets in the cluster log."""
 
 import contextlib
-import subprocess
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from tests import TESTS
 from tests.support.asks import commit, commits, write
 from tests.support.bridge import gateway
 from tests.support.gateways import Gateways, group_in
 from tests.support.kwire import Conn, mktopic, perr, pparts, rnd
 from tests.support.metrics import metrics
 from tests.support.permissions import Root, error, log_in, topics
+from tests.support.preload import compile_library
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
@@ -165,11 +164,10 @@ def test_a_user_needs_rights_on_the_topic():
 
 
 def test_offsets_expire_in_both_places_and_keep_their_age_in_a_restart(tmp_path, monkeypatch):
-    library, minutes = tmp_path / "later_date.so", tmp_path / "minutes"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, f"{TESTS}/support/later_date.c"], check=True)
+    library, minutes = compile_library("support/later_date", tmp_path), tmp_path / "minutes"
     settings = {"OFFSETS_RETENTION_MINUTES": 1, "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
     with Gateways("cluster", count=0, **settings) as one, mirror(one) as plain:
-        monkeypatch.setenv("LD_PRELOAD", str(library))
+        monkeypatch.setenv("LD_PRELOAD", library)
         monkeypatch.setenv("LATER_DATE", str(minutes))
         monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")
         one.add(1).start()

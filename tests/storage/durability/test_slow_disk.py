@@ -1,13 +1,11 @@
 """A disk whose syncs do not return delays only the requests that need a sync."""
 
-import os
-import subprocess
 
 import pytest
 
-from tests import TESTS
 from tests.storage.durability.load import PATIENCE_S
 from tests.support.kwire import Conn, batch, fetch, mktopic, pparts, produce
+from tests.support.preload import compile_library
 from tests.support.server import Server, ready
 from tests.support.wait import wait_until
 
@@ -19,10 +17,8 @@ VALUE = b"v" * 1_500_000  # an event loop reads at most 1 MiB at once, so a thre
 @pytest.fixture
 def held(tmp_path, monkeypatch):
     """While this file exists, syncs do not return. It has a byte for each of them."""
-    library, path = tmp_path / "held_syncs.so", tmp_path / "held"
-    source = os.path.join(TESTS, "support", "held_syncs.c")
-    subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-o", library, source], check=True)
-    monkeypatch.setenv("LD_PRELOAD", str(library))  # for the server, which is the only program that this test starts
+    library, path = compile_library("support/held_syncs", tmp_path), tmp_path / "held"
+    monkeypatch.setenv("LD_PRELOAD", library)  # for the server, which is the only program that this test starts
     monkeypatch.setenv("HELD_SYNCS", str(path))
     yield path
     path.unlink(missing_ok=True)

@@ -1,0 +1,15 @@
+"""Libraries for LD_PRELOAD."""
+
+import subprocess
+from pathlib import Path
+
+from tests import TESTS
+
+
+def compile_library(name, folder, *options):
+    """Compiles tests/NAME.c into the folder, and returns the library's path."""
+    library = f"{folder}/{Path(name).name}.so"
+    compiler = ["gcc", "-Wall", "-Werror", "-O2", "-shared", "-fPIC", "-pthread", *options]
+
+    subprocess.run([*compiler, "-o", library, TESTS / f"{name}.c", "-ldl"], check=True)
+    return library
