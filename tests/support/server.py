@@ -200,15 +200,16 @@ def ready(address):
 
 
 class Kafka:
-    """A one-node Apache Kafka, started by tests/peers/kafka-up.sh on free ports."""
+    """A one-node Apache Kafka, started by tests/peers/kafka-up.sh on free ports. port: from free_ports(), if KEXTRA must name it."""
 
-    def __init__(self, folder=None):
+    def __init__(self, folder=None, port=None):
+        self.port = port
         self.folder = folder or tempfile.mkdtemp(prefix="kafka-")
         self.temporary = folder is None
         self.brokers, self.iggy_server = [], None
 
     def __enter__(self):
-        port = free_ports()
+        port = self.port or free_ports()
         subprocess.run([os.path.join(TESTS, "peers", "kafka-up.sh"), str(port), self.folder], check=True, stdout=subprocess.DEVNULL)
         self.bootstrap = f"127.0.0.1:{port}"
         return self

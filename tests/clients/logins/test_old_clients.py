@@ -51,12 +51,12 @@ def add_scram_user(bootstrap):
 
 @pytest.fixture(scope="module")
 def kafka():
-    plain = free_ports()  # the port that Kafka() chooses
+    plain = free_ports()
     address = f"127.0.0.1:{free_ports()}"
     login = {"modules": "org.apache.kafka.common.security", "user": ROOT_USER, "password": ROOT_PASSWORD}
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("KEXTRA", KAFKA_SETTINGS.format(plain=plain, controller=plain + 1, address=address, **login))
-        with Kafka() as broker:
+        with Kafka(port=plain) as broker:
             add_scram_user(broker.bootstrap)
             yield address
 

@@ -94,7 +94,7 @@ def servers(authority):
 
 @pytest.fixture(scope="module")
 def guarded_kafka(authority):
-    plain = free_ports()  # the port that Kafka() chooses
+    plain = free_ports()
     ports = [plain]
     while len(ports) < len(PROTOCOLS):
         ports.append(free_ports())
@@ -117,7 +117,7 @@ def guarded_kafka(authority):
     with pytest.MonkeyPatch.context() as variables:
         variables.setenv("KEXTRA", "\n".join(lines))
         variables.setenv("KHEAP", "-Xmx512m -XX:TieredStopAtLevel=1")
-        with Kafka() as broker:
+        with Kafka(port=plain) as broker:
             variables.undo()
             side = Side(broker.bootstrap)
             yield Guarded(side, listeners, side.admin).add_user()

@@ -23,7 +23,7 @@ super.users=User:{ROOT_USER};User:ANONYMOUS
 offsets.topic.num.partitions=1
 controller.quorum.append.linger.ms=0"""
 
-with Kafka():
+with Kafka(port=plain):
     trial = Trial(address)
     found = {"unusual": trial.unusual(), "sets": [trial.answers(seed) for seed in range(SETS)]}
 

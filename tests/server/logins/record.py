@@ -33,7 +33,7 @@ plain = free_ports()
 sasl = free_ports()
 users = " ".join(f'user_{user}="{password}"' for user, password in questions.PASSWORDS.items())
 os.environ["KEXTRA"] = SETTINGS.format(plain=plain, controller=plain + 1, sasl=sasl, users=users, root=ROOT_USER)
-with Kafka() as kafka:
+with Kafka(port=plain) as kafka:
     address = f"127.0.0.1:{sasl}"
     root = Conn(kafka.bootstrap, timeout=60)
     # Until the topic with the committed offsets is there, Kafka has no coordinator.
