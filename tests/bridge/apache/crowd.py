@@ -8,7 +8,6 @@ import contextlib
 import dataclasses
 import itertools
 import math
-import resource
 import sys
 import threading
 import time
@@ -18,6 +17,7 @@ from tests.support.application import PROTOCOLS, flow, read_log
 from tests.support.gateways import SLOTS, Gateways, group_in
 from tests.support.kwire import batch, batches, fetch_body, mktopic, perr
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger, Numbered
+from tests.support.limits import many_open_files
 from tests.support.seeker import Seeker, coordinator_of, leader_of, reported
 from tests.support.verifiable import Verifiable
 from tests.support.wait import TimedOut, wait_until
@@ -169,10 +169,9 @@ class Crowd:
         assert not self.verdict(), self.verdict()
 
 
+@many_open_files()
 def trial(folder, producers):
     """Returns the Times, and a report. Fails at a fault in a ledger, or if a process ends by itself."""
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     result = Times()
 
     with Gateways("apache-cluster", folder=str(folder)) as gateways, contextlib.ExitStack() as stack:

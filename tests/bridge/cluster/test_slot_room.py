@@ -1,7 +1,6 @@
 """The room in a slot of the cluster log: offsets go with their topic, and members leave them their half."""
 
 import contextlib
-import resource
 import struct
 
 import pytest
@@ -11,6 +10,7 @@ from tests.support.faults import BY_CODE, HEADER, REPLY
 from tests.support.gateways import Gateways, group_in
 from tests.support.joins import heartbeat
 from tests.support.kwire import Conn, mktopic, pparts
+from tests.support.limits import many_open_files
 from tests.support.metrics import metrics
 from tests.support.permissions import Root, error
 from tests.support.relay import Relay, _frames
@@ -224,8 +224,7 @@ def test_a_group_of_1000_members_stores_10000_offsets():
     protocols = [{"name": name, "meta": b"\0\0" + names + b"\xff" * 4} for name in ("range", "cooperative-sticky")]
     join = {"group": group, "session": 600_000, "rebalance": 600_000, "ptype": "consumer", "protos": protocols}
 
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    with Gateways("0.11", count=1, MAX_CONNECTIONS=1100) as one, contextlib.ExitStack() as stack:
+    with many_open_files(), Gateways("0.11", count=1, MAX_CONNECTIONS=1100) as one, contextlib.ExitStack() as stack:
         conns = [stack.enter_context(one.connect(1)) for _ in range(1000)]
         assert [mktopic(conns[0], topic, 250) for topic in topics] == [0] * len(topics)
 

@@ -221,6 +221,7 @@ class listening:
         return "127.0.0.1:%d" % self.socket.getsockname()[1]
 
     def __exit__(self, *_):
+        self.socket.shutdown(socket.SHUT_RDWR)  # close() alone does not end accept()
         self.socket.close()
 
 

@@ -116,6 +116,7 @@ class Cut:
         self.pairs.clear()
 
     def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)  # close() alone does not end accept()
         self.listener.close()
         self.cut()
 

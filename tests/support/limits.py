@@ -1,0 +1,16 @@
+"""Resource limits of the test process, which its servers inherit."""
+
+import contextlib
+import resource
+
+
+@contextlib.contextmanager
+def many_open_files():
+    """Raises the soft limit to the hard one, and restores it for later tests. Also a decorator."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
