@@ -102,7 +102,7 @@ class Apache:
         return (self.folder / f"node-{node}.log").read_text(encoding="utf-8", errors="replace")
 
     def _cut_broken_journal(self, node):
-        """A node of a cluster can refuse its own journal of metadata (../apache/README.md). It gets the rest from the others."""
+        """A node of a cluster can refuse its own journal of metadata (tests/bridge/apache/README.md). It gets the rest from the others."""
         broken = re.search(r"interior WAL corruption at pos (\d+)", self.log(node)[-2000:])
         journal = self.folder / f"data-{node}/metadata/journal.wal"
         if not broken or len(self.nodes) == 1 or journal.stat().st_size <= int(broken[1]):

@@ -49,7 +49,8 @@ def need(*parts):
 
 
 def need_packages(group):
-    """Installs this group of tools/packages, or raises RuntimeError."""
+    """Installs this group of tools/packages, or raises RuntimeError. metrics.py leaves promtool to --all by itself."""
+    assert not python_only or group == "prometheus", f"a test with the marker main or quick needs {group}"
     _install("tools/setup", group)
 
 

@@ -29,8 +29,8 @@ from tests.support.verifiable import Verifiable
 from tests.support.wait import wait_until
 
 RELEASE = "2d23a3d"
-COMMITS = 40  # that a gateway takes after a step
-CHANGES = 40  # that a gateway takes after a step
+COMMITS = 40  # for each gateway, after each step
+CHANGES = 40  # for each gateway, after each step
 KINDS = [
     *(pytest.param(kind, marks=pytest.mark.release("upgrades")) for kind in ("0.11", "cluster")),
     pytest.param("apache-cluster", marks=[pytest.mark.apache, pytest.mark.alone]),

@@ -1,4 +1,4 @@
-"""against_server ADDRESS [USER PASSWORD] [CLIENT-REGEX] [SCENARIO-REGEX]   all Kafka clients through a gateway in front of a running Iggy server
+"""tests/python against_server.py ADDRESS [USER PASSWORD] [CLIENT-REGEX] [SCENARIO-REGEX]   all Kafka clients through a gateway in front of a running Iggy server
 
 Starts the gateway's binary (IGGY_KAFKA_BIN, default build/release/iggy-gateway-kafka) with BACKEND=iggy, runs tests/clients/matrix/run.py on it, and prints what
 failed or differs from Apache Kafka. Topics are made in the stream STREAM (default kafka-clients), and stay there. USER and PASSWORD: iggy and iggy unless given.

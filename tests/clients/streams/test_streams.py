@@ -82,7 +82,7 @@ def test_a_killed_application_goes_on_at_its_counts(where, tmp_path):
             before = words.counts()["word0"]
             second.until("new counts", lambda: words.counts()["word0"] > before)
             second.kill()
-    if where.name == "embedded":  # so ./test has Streams without any option, and needs no further JVM
+    if where.name == "embedded":  # so --all has Streams without any option, and needs no further JVM
         where.gateways[0].settings, application.client = RUN_SETTINGS, {"bootstrap.servers": where.bootstrap}
         where.restart()
     words.send(20)

@@ -1,4 +1,4 @@
-"""run SUITE [--on kafka] [--record] [TEST...]   the tests that other projects test their Kafka clients with, against the gateway
+"""tests/python run.py SUITE [--on kafka] [--record] [TEST...]   the tests that other projects test their Kafka clients with, against the gateway
 
 SUITE: kgo (franz-go's pkg/kgo), librdkafka (its own tests), librdkafka-consumer (the same with the protocol of KIP-848), librdkafka-admin (the parts of
 its test 0081, which as a whole ends with the first that fails).

@@ -1,4 +1,4 @@
-"""Kafka's own tools get the answers of commands.txt. With -m long, Apache Kafka must give them too."""
+"""Kafka's own tools get the answers of commands.txt. In --release, Apache Kafka must give them too."""
 
 import contextlib
 import json

@@ -31,7 +31,7 @@ def test_the_help_of_a_mode_is_the_method_of_its_module(name):
     assert python(BENCH / "run", option, "--help").stdout == module.__doc__
 
 
-@pytest.mark.parametrize("words", ["--bridge --restart", "--acls", "--restart --json x", "--restart --repeats 0"])
+@pytest.mark.parametrize("words", ["--bridge --restart", "--restart --json x", "--restart --repeats 0"])
 def test_a_wrong_command_line_is_refused(words):
     done = python(BENCH / "run", *words.split())
     assert (done.returncode, "run: error:" in done.stderr) == (2, True), done.stderr

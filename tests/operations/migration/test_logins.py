@@ -295,6 +295,7 @@ def test_a_missing_login_names_the_option(servers, forms, tmp_path, protocol):
 
 
 @pytest.mark.release
+@pytest.mark.needs("kafka")
 def test_the_advice_for_stores_in_jks_works(servers, forms, authority, tmp_path):
     def keytool(*words):
         command = ["keytool", "-noprompt", *map(str, words)]

@@ -100,6 +100,7 @@ FAILURES = {
     "skipped file": ("pytest.importorskip('absent')", "no test may be skipped"),
     "idle": ("def test_good(): pass\n@mark.idle\ndef test_it(): assert False", "1 failed"),
     "before alone": ("def test_it(): assert False\n@mark.alone\ndef test_good(): pass", "1 failed"),
+    "crash": ("def test_it(): os._exit(0)\ndef test_good(): pass", "1 failed"),
     "missing tool": ("def test_it(): peers.need('missing')", "setup.sh missing failed"),
     "java in main": ("@mark.main\ndef test_it(): peers.need('java')", "main or quick needs java"),
     "unknown marker": ("@mark.lnog\ndef test_it(): pass", "'lnog' not found"),

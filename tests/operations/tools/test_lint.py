@@ -7,7 +7,6 @@ import subprocess
 import pytest
 
 from tests import ROOT
-from tests.support.peers import need_packages
 
 pytestmark = pytest.mark.build(None)
 
@@ -59,7 +58,6 @@ def test_a_fault_is_found_in(lint, path):
 
 def test_a_c_file_that_has_passed_is_not_checked_again(lint, tmp_path):
     subprocess.run([CHECK.with_name("setup"), "lint-c"], check=True)
-    need_packages("lint-c")
     runs, spy = tmp_path / "runs", tmp_path / "build/clang-tidy-16"
     spy.parent.mkdir()
     spy.write_text(f'#!/bin/sh\necho "$@" >> {runs}\nexec {shutil.which(spy.name)} "$@"\n')

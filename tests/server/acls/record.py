@@ -1,4 +1,4 @@
-"""record   writes the answers of a live Apache Kafka to kafka-4.4.0.json.xz. Needs tests/peers/setup.sh."""
+"""tests/python record.py   writes the answers of a live Apache Kafka to kafka-4.4.0.json.xz. Needs tests/peers/setup.sh."""
 
 import json
 import lzma

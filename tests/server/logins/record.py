@@ -1,4 +1,4 @@
-"""record   writes to kafka-4.4.0.txt what a live Apache Kafka answers to questions.py. Needs tests/peers/setup.sh."""
+"""tests/python record.py   writes to kafka-4.4.0.txt what a live Apache Kafka answers to questions.py. Needs tests/peers/setup.sh."""
 
 import os
 

@@ -3,6 +3,7 @@
 import re
 import subprocess
 import sys
+import warnings
 
 import pytest
 
@@ -23,6 +24,7 @@ def campaign(*options):
 def finds_nothing(*options):
     status, output = campaign(*options)
     assert status == 0, [line for line in output.splitlines() if line.startswith("FINDING")] or output[-500:]
+    return output
 
 
 def test_fixed_seeds_find_nothing():
@@ -47,4 +49,6 @@ def test_random_seeds_find_nothing(seconds):
 @pytest.mark.parametrize("volume", ["ext4", "xfs"])
 def test_random_seeds_find_nothing_on_a_real_file_system(volume, seconds):
     subprocess.run([f"{TESTS}/../tools/setup", "file-systems"], check=False)
-    finds_nothing("--seconds", seconds, "--all", "--volume", volume)
+    for line in finds_nothing("--seconds", seconds, "--all", "--volume", volume).splitlines():
+        if "the simulated volume is used" in line:
+            warnings.warn(line, stacklevel=1)

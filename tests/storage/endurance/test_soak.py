@@ -17,6 +17,7 @@ LIMITS = {"SEGMENT_BYTES": "4MiB", "RETENTION_BYTES": "16MiB"}  # for each parti
 
 @pytest.mark.long(12)
 @pytest.mark.alone
+@pytest.mark.needs("iggy_python")
 def test_nothing_is_lost_and_nothing_grows(tmp_path, seconds):
     began, logs = time.monotonic(), str(tmp_path)
     act = members_come_and_go(began + seconds * 2 / 3)

@@ -1,4 +1,4 @@
-"""record folder|backup|release NAME PROGRAM: keeps what PROGRAM stores, or accepts and serves (README.md)."""
+"""tests/python record.py folder|backup|release NAME PROGRAM: keeps what PROGRAM stores, or accepts and serves (README.md)."""
 
 import json
 import sys

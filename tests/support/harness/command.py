@@ -16,11 +16,12 @@ from pathlib import Path
 
 import pytest
 
-from tests import TESTS
+from tests import ROOT, TESTS
 from tests.support import builds, effort
 from tests.support.harness import schedule, tiers
 
 WORKERS = len(os.sched_getaffinity(0)) + 1  # many tests wait most of the time
+PACKAGES_OF_ALL = ("browser", "cppcheck", "format", "fuzz", "groff", "lint-c", "lint-shell", "prometheus")
 TIMEOUT_SECONDS = {"release": 7200, "apache": 2400, "idle": 7200}  # of one test; otherwise as in pytest.ini
 
 
@@ -36,7 +37,7 @@ def parse(arguments):
     }.items():
         choice.add_argument(f"--{tier}", dest="tier", action="store_const", const=tier, help=text)
     parser.add_argument("--list", action="store_true", help="print the names of the tests instead")
-    parser.add_argument("--seed", type=int, help="the seed of all seeded tests")
+    parser.add_argument("--seed", type=int, help="repeats the choices of a test that has printed this seed")
     parser.add_argument("--minutes", type=float, help="the time of --long, or of apache.cluster.faults")
     parser.add_argument("names", metavar="NAME", nargs="*", help="a regular expression for names or paths of tests")
 
@@ -93,7 +94,8 @@ def plan(items, options):
 
 def prepare(tier, tests, is_whole):
     """Tests can do all this themselves. Here it shows its progress, and does not load the machine beside them."""
-    if is_whole and tier == "all":
+    if is_whole and tier in ("all", "release", "apache") and any(run.build for run in tests.values()):
+        subprocess.run([ROOT / "tools/setup", *(PACKAGES_OF_ALL if tier == "all" else ["prometheus"])], check=True)
         subprocess.run([TESTS / "peers/setup.sh"], check=True)
     elif needs := {part for item in tests for marker in item.iter_markers("needs") for part in marker.args}:
         subprocess.run([TESTS / "peers/setup.sh", *sorted(needs)], check=True)
@@ -170,7 +172,7 @@ def main():
     failed = []
     for (tier, part), (patterns, tests) in steps.items():
         title = f"{tier} {part}" if part else tier
-        prepare(tier, tests, not options.names)
+        prepare(tier, tests, "" in patterns)
         print(f"== {title}: {len(tests)} tests", flush=True)
 
         phases = {schedule.phase(item) for item in tests}

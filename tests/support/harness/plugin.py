@@ -21,11 +21,14 @@ def pytest_addoption(parser):
     add("--name", action="append", default=[], help="only tests whose name or path has this regular expression")
     add("--phase", choices=schedule.PHASES, help="only the tests that ./test runs in this phase")
     add("--workers", type=int, default=1, help="the number of workers that share the time budget")
-    add("--seed", type=int, help="the seed of all seeded tests")
+    add("--seed", type=int, help="repeats the choices of a test that has printed this seed")
     add("--minutes", type=float, help="the time budget of the tier long, or of apache.cluster.faults")
 
 
 def pytest_configure(config):
+    if config.option.tier == "release" and not config.option.part:
+        raise pytest.UsageError("--tier=release needs --part, which decides the build; see ./test --release --list")
+
     if not hasattr(config, "workerinput"):  # a worker inherits the variables
         effort.choose(config.option.tier, config.option.seed, random.randrange(1_000_000))
     os.environ.setdefault("ASAN_OPTIONS", "quarantine_size_mb=16")
@@ -96,6 +99,11 @@ def pytest_runtest_makereport():
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_make_collect_report():
     return forbid_skip((yield))
+
+
+def pytest_terminal_summary(terminalreporter, exitstatus):
+    if exitstatus == pytest.ExitCode.TESTS_FAILED:
+        terminalreporter.write_line(f"Tests that draw a seed had --seed={effort.seed()}")
 
 
 @pytest.fixture

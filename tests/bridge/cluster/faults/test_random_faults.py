@@ -13,6 +13,8 @@ from tests.bridge.cluster.faults.log_audit import PARTITION_BYTES_MAX
 from tests.bridge.cluster.faults.ordeal import ordeal
 from tests.support import effort
 
+pytestmark = pytest.mark.needs("standin", "steady")
+
 BALLAST = 150_000  # bytes per second: a slot is trimmed after 8 minutes
 
 
@@ -21,10 +23,12 @@ def endure(kind, folder, seconds):
     bytes_min = PARTITION_BYTES_MAX if seconds >= 600 else 0
     end = time.monotonic() + seconds
     with ordeal(kind, folder, effort.seed(), BALLAST) as run:
-        while time.monotonic() < end or max(slot.bytes for slot in run.audit.slots) <= bytes_min:
+        while True:
             run.depose()
             for _ in range(4):
                 run.round()
+            if time.monotonic() >= end and max(slot.bytes for slot in run.audit.slots) > bytes_min:
+                break
         run.restart_all()
 
 
