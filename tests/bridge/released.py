@@ -12,8 +12,8 @@ from tests import ROOT
 from tests.bridge.stored_settings import BROKER, Admin
 from tests.support import releases
 from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, write
-from tests.support.bridge import GENERATIONS, Bridge
-from tests.support.gateways import Gateways
+from tests.support.bridge import GENERATIONS
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
 from tests.support.permissions import error
 
@@ -132,7 +132,7 @@ def record_cluster(release):
     settings = {"server_settings": {"program": released}, "program": released, "ACCEPT_COMPACT": "true"}
     for generation in GENERATIONS:
         with tempfile.TemporaryDirectory() as folder:
-            with Gateways(generation, 1, folder, **settings) as gateways:
+            with deployment(generation, folder, gateways=1, **settings) as gateways:
                 store(gateways.bootstrap)
                 store_more(gateways[1])
                 seen = observe_more(gateways[1])
@@ -143,7 +143,7 @@ def record_first():
     released = releases.program(RELEASE)
     for generation in GENERATIONS:
         with tempfile.TemporaryDirectory() as folder:
-            with Bridge(generation, folder, server_settings={"program": released}, program=released) as bridge:
+            with deployment(generation, folder, server_settings={"program": released}, program=released) as bridge:
                 store(bridge.bootstrap)
                 seen = observe(bridge.bootstrap)
             save(generation, seen, bridge.server)

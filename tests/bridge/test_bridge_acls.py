@@ -3,7 +3,7 @@
 import pytest
 
 from tests.bridge.kinds import APACHE
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import mktopic, topic_id
 from tests.support.permissions import USERS, Root, error, log_in, read_by_pattern
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -20,7 +20,7 @@ def described(conn):
 
 @pytest.mark.parametrize("kind", ["any", *APACHE])
 def test_users_see_their_own_acls(kind):
-    with Bridge(kind, SASL_ENABLED="true") as both:
+    with deployment(kind, SASL_ENABLED="true") as both:
         root = log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD)
         Root(both.server.iggy_address).create_all(root)
         assert described(log_in(both.bootstrap, "send")) == {("t-send", "User:send", 4)}
@@ -34,7 +34,7 @@ def test_users_see_their_own_acls(kind):
 
 @pytest.mark.parametrize("kind", ["any", *APACHE])
 def test_groups_hide_forbidden_topics_and_belong_to_the_longest_name(kind):
-    with Bridge(kind, SASL_ENABLED="true", GROUP_OWNERS="prefix") as both:
+    with deployment(kind, SASL_ENABLED="true", GROUP_OWNERS="prefix") as both:
         admin, users = log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD), Root(both.server.iggy_address)
         assert [mktopic(admin, topic) for topic in ("orders", "secret")] == [0, 0]
         users.create("alice", users.rights_on("orders", USERS["poll"]))

@@ -5,7 +5,8 @@ import pytest
 from confluent_kafka.admin import AdminClient
 
 from tests.bridge.kinds import ALL, APACHE
-from tests.support.bridge import GENERATIONS, Bridge, gateway
+from tests.support.bridge import GENERATIONS, gateway
+from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn, batch, fetch, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, ROWS, USERS, Root, error
 from tests.support.permissions import log_in as user_logs_in
@@ -29,7 +30,7 @@ def warnings(server):
 
 @pytest.mark.parametrize("generation", ALL)
 def test_the_iggy_server_checks_the_password(generation):
-    with Bridge(generation, SASL_ENABLED="true") as both:
+    with deployment(generation, SASL_ENABLED="true") as both:
         conn, answer = log_in(both.bootstrap)
         assert answer["err"] == 0
         assert mktopic(conn, "letters") == 0
@@ -45,7 +46,7 @@ def test_the_iggy_server_checks_the_password(generation):
 @pytest.fixture(scope="module", name="clients", params=["any", *APACHE])
 def start_clients(request):
     """A connection for each of USERS. Broker 1, as the table has it."""
-    with Bridge(request.param, SASL_ENABLED="true", NODE_ID=1) as both:
+    with deployment(request.param, SASL_ENABLED="true", NODE_ID=1) as both:
         Root(both.server.iggy_address).create_all(log_in(both.bootstrap)[0])
         yield {user: user_logs_in(both.bootstrap, user) for user in USERS}
 
@@ -59,7 +60,7 @@ def test_each_user_gets_what_the_table_says(clients, row):
 
 @pytest.mark.parametrize("kind", ["any", *APACHE])
 def test_a_permission_that_is_taken_away_ends_for_connected_clients(kind):
-    with Bridge(kind, SASL_ENABLED="true") as both:
+    with deployment(kind, SASL_ENABLED="true") as both:
         admin, _ = log_in(both.bootstrap)
         assert [mktopic(admin, topic) for topic in ("orders", "secret")] == [0, 0]
         root = Root(both.server.iggy_address)
@@ -75,7 +76,7 @@ def test_a_permission_that_is_taken_away_ends_for_connected_clients(kind):
 
 @pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])
 def test_a_client_gets_in_when_the_iggy_server_is_back(kind):
-    with Bridge(kind, SASL_ENABLED="true") as both:
+    with deployment(kind, SASL_ENABLED="true") as both:
         sasl = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": ROOT_USER, "sasl.password": ROOT_PASSWORD}
         both.server.kill()
         assert log_in(both.bootstrap)[1] == CLOSED  # not a refusal, after which clients give up
@@ -85,7 +86,7 @@ def test_a_client_gets_in_when_the_iggy_server_is_back(kind):
 
 
 def test_the_gateway_s_own_user_is_the_upper_limit():
-    with Server(iggy=True) as server:
+    with deployment("embedded", iggy=True) as server:
         assert mktopic(Conn(server.bootstrap), "orders") == 0
         reads_all = b"\0\0\0\0\0\1\0\1\1\0" + b"\0"  # read_streams, read_topics and poll_messages
         Root(server.iggy_address).create("gateway", reads_all)
@@ -98,7 +99,7 @@ def test_the_gateway_s_own_user_is_the_upper_limit():
 
 
 def test_a_server_without_storage_asks_the_iggy_server():
-    with Server(iggy=True) as iggy, Server(BACKEND="stub", SASL_ENABLED="true", IGGY_ADDR=iggy.iggy_address) as stub:
+    with deployment("embedded", iggy=True) as iggy, Server(BACKEND="stub", SASL_ENABLED="true", IGGY_ADDR=iggy.iggy_address) as stub:
         conn, answer = log_in(stub.bootstrap)
         assert answer["err"] == 0
         assert conn.rq("Metadata", 9, {"topics": None})["topics"] == []

@@ -9,7 +9,8 @@ import time
 import pytest
 
 from tests.bridge.kinds import ALL
-from tests.support.bridge import Bridge, gateway, iggy_server
+from tests.support.bridge import gateway, iggy_server
+from tests.support.deployment import deployment
 from tests.support.fast_clock import fast_clock
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, ready
 from tests.support.wait import wait_until
@@ -103,7 +104,7 @@ def test_a_server_that_comes_later_is_taken(tmp_path):
     folders = [tmp_path / name for name in ("server", "gateway")]
     for folder in folders:
         os.makedirs(folder)
-    server = Server(str(folders[0]), iggy=True)
+    server = deployment("embedded", folders[0], iggy=True)
     server.iggy_port = free_ports()
     one = gateway(server.iggy_address, str(folders[1]), IGGY_USERNAME=ROOT_USER, IGGY_PASSWORD=ROOT_PASSWORD)
     one.settings["HTTP_ADDR"] = "127.0.0.1:0"
@@ -118,5 +119,5 @@ def test_a_server_that_comes_later_is_taken(tmp_path):
 def test_a_topic_map_that_points_into_the_gateways_own_stream_is_warned_of(tmp_path):
     topic_map = tmp_path / "topics.toml"
     topic_map.write_text('default_stream = "kafka"\n[topics.ids]\nstream = "kafka.meta"\ntopic = "cluster_id"\n')
-    with Bridge("0.12", TOPIC_MAP_PATH=topic_map) as bridge:
+    with deployment("0.12", TOPIC_MAP_PATH=topic_map) as bridge:
         assert bridge.gateway.log().count("the topic map points into") == 1

@@ -8,7 +8,8 @@ from confluent_kafka import Producer
 
 from tests.bridge.kinds import APACHE
 from tests.support.authority import files_of
-from tests.support.bridge import Bridge, gateway
+from tests.support.bridge import gateway
+from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn, batch, fetch_all, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, Root
 from tests.support.server import ROOT_USER
@@ -28,7 +29,7 @@ def settings(authority):
 
 @pytest.fixture(scope="module", params=["any", *APACHE[:1]])
 def bridge(request, settings):
-    with Bridge(request.param, **settings) as both:
+    with deployment(request.param, **settings) as both:
         yield both
 
 
@@ -89,7 +90,7 @@ def test_a_gateway_that_may_not_read_users_admits_nobody_and_says_why(bridge, co
 
 
 def test_requests_wait_for_the_lookup_and_a_client_may_leave_meanwhile(connect, settings):
-    with Bridge("cluster", **settings) as both:
+    with deployment("cluster", **settings) as both:
         leaving, staying = connect(both, ROOT_USER), connect(both, ROOT_USER)
         both.server.pause()
         for conn in [leaving, staying] * 3:

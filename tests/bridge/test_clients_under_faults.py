@@ -10,7 +10,7 @@ from tests.bridge.kinds import ONE_NODE, protocol_of
 from tests.bridge.load import DEADLINE, Reader, create, ends_of
 from tests.bridge.test_faults import PLANS, SECONDS, SEED
 from tests.support import clients
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.driver import ClientError
 from tests.support.faults import Faults
 from tests.support.ledger import AT_LEAST_ONCE, Ledger, Numbered
@@ -51,7 +51,7 @@ def write(library, driver, topic, ledger, end):
 
 @pytest.mark.parametrize("generation", ONE_NODE)
 def test_other_libraries_lose_nothing_acknowledged(generation, tmp_path):
-    with Bridge(generation, between=lambda address: Faults(address, SEED)) as bridge, concurrent.futures.ThreadPoolExecutor(len(LIBRARIES)) as pool:
+    with deployment(generation, between=lambda address: Faults(address, SEED)) as bridge, concurrent.futures.ThreadPoolExecutor(len(LIBRARIES)) as pool:
         create(bridge.bootstrap, "t", PARTITIONS)
         ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" else Ledger()
         drivers = dict(zip(LIBRARIES, pool.map(lambda one: clients.start(one, bridge.bootstrap, str(tmp_path)), LIBRARIES)))

@@ -7,9 +7,9 @@ import pytest
 
 from tests.bridge.kinds import ALL, ONE_NODE
 from tests.bridge.stored_settings import Admin
-from tests.support.bridge import GENERATIONS, Bridge, gateway
+from tests.support.bridge import GENERATIONS, gateway
+from tests.support.deployment import deployment
 from tests.support.faults import BY_CODE, Faults
-from tests.support.gateways import Gateways
 from tests.support.permissions import error
 from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -69,18 +69,18 @@ def hold_the_turn(admin, proxy, timeout_ms):
 
 @pytest.mark.parametrize("kind", ALL)
 def test_of_three_equal_requests_one_succeeds(kind):
-    with Bridge(kind) as bridge, gateway(bridge.server.iggy_address, **bridge.settings) as other:
+    with deployment(kind) as bridge, gateway(bridge.server.iggy_address, **bridge.settings) as other:
         check_one_succeeds([Admin(bridge.gateway) for _ in range(3)], "one")
         check_one_succeeds([Admin(bridge.gateway), Admin(other), Admin(other)], "two")
 
 
 def test_of_equal_requests_to_three_gateways_of_a_cluster_one_succeeds():
-    with Gateways("cluster") as gateways:
+    with deployment("cluster", gateways=3) as gateways:
         check_one_succeeds([Admin(gateways[node]) for node in (1, 2, 3)], "t")
 
 
 def test_a_gateway_that_may_not_store_claims_orders_its_own_changes():
-    with Bridge("0.11", IGGY_STREAM="other") as bridge:
+    with deployment("0.11", IGGY_STREAM="other") as bridge:
         with contextlib.closing(Client("python-0.11", bridge.server.iggy_address)) as iggy:
             iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
             iggy.create_stream(name="shop")
@@ -96,7 +96,7 @@ def test_a_gateway_that_may_not_store_claims_orders_its_own_changes():
 @pytest.mark.parametrize("kind", ONE_NODE)
 def test_a_change_waits_for_the_turn_of_another_gateway(kind):
     limit = {"retention.bytes": str(8 << 30)}
-    with Bridge(kind) as bridge, behind_a_proxy(bridge) as (holder, proxy), ThreadPoolExecutor() as pool:
+    with deployment(kind) as bridge, behind_a_proxy(bridge) as (holder, proxy), ThreadPoolExecutor() as pool:
         admin = Admin(bridge.gateway)
         admin.create("t", {"retention.bytes": str(2 << 30)})
         admin.create("u", {})
@@ -117,7 +117,7 @@ def test_a_change_waits_for_the_turn_of_another_gateway(kind):
 
 @pytest.mark.parametrize("kind", GENERATIONS)
 def test_a_lost_answer_adds_nothing_twice_and_ends_the_turn(kind):
-    with Bridge(kind, between=Faults) as bridge:
+    with deployment(kind, between=Faults) as bridge:
         admin = Admin(bridge.gateway)
         admin.create("t", {})
         bridge.proxy.lose_answer(PARTITIONS_CREATED)
@@ -129,7 +129,7 @@ def test_a_lost_answer_adds_nothing_twice_and_ends_the_turn(kind):
 
 @pytest.mark.parametrize("kind", ONE_NODE)
 def test_a_change_times_out_in_whichever_step_its_time_ends(kind):  # D6-7
-    with Bridge(kind) as bridge, behind_a_proxy(bridge) as (admin, proxy):
+    with deployment(kind) as bridge, behind_a_proxy(bridge) as (admin, proxy):
         admin.create("t", {})
         assert error(hold_the_turn(admin, proxy, 1000).recv()) == TIMED_OUT
 
@@ -144,7 +144,7 @@ def test_a_change_times_out_in_whichever_step_its_time_ends(kind):  # D6-7
 
 @pytest.mark.parametrize("kind", ONE_NODE)
 def test_the_turn_of_a_paused_gateway_expires_and_it_adds_nothing_when_it_wakes(kind):
-    with Bridge(kind) as bridge, behind_a_proxy(bridge) as (holder, proxy):
+    with deployment(kind) as bridge, behind_a_proxy(bridge) as (holder, proxy):
         admin = Admin(bridge.gateway)
         admin.create("t", {})
         held = hold_the_turn(holder, proxy, 2000)
@@ -166,7 +166,7 @@ def test_a_deletion_removes_the_claim_of_a_killed_gateway():
     def deleted(admin, timeout_ms):
         return error(admin.conn.rq("DeleteTopics", 4, {"names": ["t"], "timeout": timeout_ms})) == 0
 
-    with Bridge("0.11") as bridge, behind_a_proxy(bridge) as (holder, proxy):
+    with deployment("0.11") as bridge, behind_a_proxy(bridge) as (holder, proxy):
         admin = Admin(bridge.gateway)
         admin.create("t", {})
         hold_the_turn(holder, proxy, 10_000)

@@ -13,7 +13,7 @@ import pytest
 from tests.bridge.kinds import ONE_NODE, protocol_of
 from tests.bridge.load import DEADLINE, GRACE, Asker, Reader, Writer, create, ends_of
 from tests.support import effort
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.faults import Faults, Plan
 from tests.support.ledger import AT_LEAST_ONCE, Ledger
 
@@ -92,7 +92,7 @@ class Load:
 def run(generation, plan, during=None, **settings):
     keep = os.environ.get("KEEP")
     folder = tempfile.mkdtemp(prefix="faults-", dir=keep) if keep else None
-    with Bridge(generation, folder, between=lambda address: Faults(address, SEED), **settings) as bridge:
+    with deployment(generation, folder, between=lambda address: Faults(address, SEED), **settings) as bridge:
         ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" else Ledger()
         load = Load(bridge, "numbered", SEED, ledger)
         time.sleep(0.3)

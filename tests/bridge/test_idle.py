@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.faults import Faults
 from tests.support.kwire import Conn, batch, mktopic, produce
 
@@ -33,7 +33,7 @@ def fetch_all(consumers, wait_ms):
 
 
 def test_consumers_without_records_cost_the_server_only_heartbeats():
-    with Bridge("0.12", between=Faults) as bridge:
+    with deployment("0.12", between=Faults) as bridge:
         create(Conn(bridge.bootstrap), NAMES)
         consumers = [Conn(bridge.bootstrap) for _ in range(CONSUMERS)]
         quiet = 0  # rounds in a row that the server has not noticed
@@ -57,7 +57,7 @@ def listed(conn):
 
 
 def test_topics_are_listed_again_only_after_a_change():
-    with Bridge("0.12", between=Faults) as bridge:
+    with deployment("0.12", between=Faults) as bridge:
         conn, other = Conn(bridge.bootstrap), Conn(bridge.server.bootstrap)
         mktopic(conn, "first")
         commands = bridge.proxy.commands

@@ -5,7 +5,8 @@ import time
 import pytest
 
 from tests.bridge.kinds import ALL, protocol_of
-from tests.support.bridge import Bridge, gateway
+from tests.support.bridge import gateway
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, batches, perr
 from tests.support.permissions import Root
 from tests.support.sdk import Client
@@ -23,7 +24,7 @@ TOPIC = "waiting"
 
 @pytest.fixture(params=ALL)
 def bridge(request, tmp_path):
-    with Bridge(request.param, str(tmp_path), AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
+    with deployment(request.param, tmp_path, AUTO_CREATE_TOPICS="false", TOPIC_DURABILITY="persisted") as both:
         both.generation = protocol_of(request.param)
         both.is_cluster = request.param == "apache-cluster"
         yield both

@@ -4,7 +4,8 @@ from confluent_kafka import Producer
 
 from tests.bridge.kinds import APACHE
 from tests.support.asks import commit, write
-from tests.support.bridge import GENERATIONS, Bridge
+from tests.support.bridge import GENERATIONS
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, mktopic, perr, produce
 from tests.support.metrics import log_dir, metrics
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
@@ -15,7 +16,7 @@ pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
 @pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])
 def test_a_gateway_without_its_server_is_not_ready(kind):
-    with Bridge(kind, HTTP_ADDR="127.0.0.1:0") as both:
+    with deployment(kind, HTTP_ADDR="127.0.0.1:0") as both:
         address = both.gateway.http_address
         wait_until(lambda: ready(address) == (200, "ready"))  # on a busy machine the login may take longer than a health check
         both.server.kill()
@@ -28,7 +29,7 @@ def test_a_gateway_without_its_server_is_not_ready(kind):
 
 @pytest.mark.parametrize("kind", [GENERATIONS[-1], *APACHE])
 def test_metrics_of_a_gateway(kind):
-    with Bridge(kind, HTTP_ADDR="127.0.0.1:0") as both:
+    with deployment(kind, HTTP_ADDR="127.0.0.1:0") as both:
         conn = Conn(both.bootstrap)
         mktopic(conn, "letters")
         sends = metrics(both.gateway)["iggy_request_duration_seconds_count"][(("command", "send_messages"),)]  # to the settings log
@@ -52,7 +53,7 @@ def test_the_lag_of_all_groups_costs_one_pass(kind):
         return sum(counts.values()) - counts.get("ping", 0) - counts.get("get_cluster_metadata", 0), lag
 
     count, expected = 30, {}
-    with Bridge(kind, HTTP_ADDR="127.0.0.1:0") as both:
+    with deployment(kind, HTTP_ADDR="127.0.0.1:0") as both:
         conn = Conn(both.bootstrap, timeout=60)
         for number in range(count):
             topic = f"t{number}"
@@ -69,7 +70,7 @@ def test_the_lag_of_all_groups_costs_one_pass(kind):
 
 
 def test_other_machines_read_the_metrics_with_the_gateway_s_own_login():
-    with Bridge(GENERATIONS[-1], HTTP_ADDR="0.0.0.0:0") as both:
+    with deployment(GENERATIONS[-1], HTTP_ADDR="0.0.0.0:0") as both:
         address = both.gateway.http_address
         for login, status in ((None, 401), (f"{ROOT_USER}:wrong", 401), (f"x:{ROOT_PASSWORD}", 401), (f"{ROOT_USER}:{ROOT_PASSWORD}", 200)):
             assert page(address, "/metrics", login, Host="gateway")[0] == status
@@ -77,7 +78,7 @@ def test_other_machines_read_the_metrics_with_the_gateway_s_own_login():
 
 @pytest.mark.parametrize("generation", GENERATIONS)
 def test_the_sizes_of_partitions_are_those_of_the_iggy_server(generation):
-    with Bridge(generation) as both:
+    with deployment(generation) as both:
         conn = Conn(both.bootstrap)
         for number in range(40):  # more topics than are looked up at a time
             mktopic(conn, f"t{number}", 2)
@@ -90,7 +91,7 @@ def test_the_sizes_of_partitions_are_those_of_the_iggy_server(generation):
 
 
 def test_metrics_of_a_lost_server():
-    with Bridge(GENERATIONS[-1], HTTP_ADDR="127.0.0.1:0") as both:
+    with deployment(GENERATIONS[-1], HTTP_ADDR="127.0.0.1:0") as both:
         def value(name):
             return metrics(both.gateway)[name][()]
 

@@ -7,7 +7,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, Resourc
 from tests.bridge.kinds import ALL
 from tests.support.apache import Apache
 from tests.support.asks import setting
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
 from tests.support.permissions import Root
 from tests.support.wire import ident, topic_header
@@ -19,7 +19,7 @@ SECONDS = 60
 
 @pytest.fixture(scope="module", params=ALL)
 def bridge(request):
-    with Bridge(request.param, TOPIC_RETENTION_MS=3600000, TOPIC_RETENTION_BYTES=5000000000, TOPIC_DURABILITY="replicated") as running:
+    with deployment(request.param, TOPIC_RETENTION_MS=3600000, TOPIC_RETENTION_BYTES=5000000000, TOPIC_DURABILITY="replicated") as running:
         yield running
 
 
@@ -70,6 +70,6 @@ def test_the_iggy_server_decides_about_the_replication_factor(bridge):
 
 
 def test_any_replication_factor_can_be_accepted():
-    with Bridge("0.12", ACCEPT_ANY_REPLICATION="true") as accepting:
+    with deployment("0.12", ACCEPT_ANY_REPLICATION="true") as accepting:
         create(accepting, NewTopic("three", 1, 3))
         assert len(admin(accepting.bootstrap).list_topics("three", SECONDS).topics["three"].partitions[0].replicas) == 3

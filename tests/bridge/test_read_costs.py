@@ -7,7 +7,7 @@ import pytest
 
 from tests.bridge.kinds import APACHE, ONE_NODE
 from tests.support.asks import write
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.faults import Faults
 from tests.support.kwire import Conn, batch, batches, fetch_body, mktopic, perr, pparts, produce
 from tests.support.permissions import Root
@@ -23,7 +23,7 @@ ATTEMPTS = 5
 
 @pytest.fixture(scope="module", name="bridge", params=ONE_NODE)
 def start_bridge(request):
-    with Bridge(request.param, between=Faults, THREADS=2) as bridge:
+    with deployment(request.param, between=Faults, THREADS=2) as bridge:
         bridge.kind = request.param
         yield bridge
 

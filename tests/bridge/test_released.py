@@ -14,7 +14,7 @@ from tests.bridge.released import CLUSTER_RELEASE, COMMITS, METADATA, NO_EXPIRY,
 from tests.bridge.stored_settings import Admin
 from tests.support import releases
 from tests.support.asks import commit, commits, write
-from tests.support.bridge import GENERATIONS, PINNED, Bridge, gateway
+from tests.support.bridge import GENERATIONS, PINNED, gateway
 from tests.support.deployment import deployment
 from tests.support.gateways import PROBES
 from tests.support.kwire import Conn, fetch_all
@@ -53,7 +53,7 @@ def test_the_recording_is_read_as_the_release_read_it(generation, kind, tmp_path
     with tarfile.open(RECORDING / f"{generation}.tar.gz") as archive:
         archive.extractall(tmp_path)
 
-    with Bridge(kind, str(tmp_path), server_settings=NO_EXPIRY) as bridge:
+    with deployment(kind, tmp_path, server_settings=NO_EXPIRY) as bridge:
         assert observe(bridge.bootstrap) == json.loads((RECORDING / f"{generation}.json").read_bytes())
         go_on(bridge.bootstrap)
 
@@ -83,7 +83,7 @@ def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(generation, k
 
 @pytest.mark.parametrize("kind", [*LISTENERS, *APACHE])
 def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
-    with Bridge(kind, str(tmp_path), program=program) as bridge:
+    with deployment(kind, tmp_path, program=program) as bridge:
         store(bridge.bootstrap)
         before = observe(bridge.bootstrap)
         replace(bridge.gateway, None)
@@ -99,7 +99,7 @@ def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
 def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tmp_path):
     """The release shows Iggy's own limits, and reads records with LogAppendTime."""
     changes = {"retention.ms": "1", "message.timestamp.type": "LogAppendTime"}
-    with Bridge(kind, str(tmp_path), program=program, ACCEPT_COMPACT="true") as bridge:
+    with deployment(kind, tmp_path, program=program, ACCEPT_COMPACT="true") as bridge:
         admin = Admin(bridge.gateway)
         admin.create("table", {"cleanup.policy": "compact"})
         write(admin.conn, "table", [b"no key"], ts=1000)
@@ -120,7 +120,7 @@ def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tm
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.release("upgrades")), *APACHE])
 def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
     """Its user may not create the stream for the id. Later it gets a user who may."""
-    with Bridge(kind, IGGY_STREAM="other") as bridge:
+    with deployment(kind, IGGY_STREAM="other") as bridge:
         address = bridge.server.iggy_address
         iggy = Client("python-0.11", address)
         iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
@@ -144,7 +144,7 @@ def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
 @pytest.mark.release("upgrades")
 @pytest.mark.parametrize("generation", GENERATIONS)
 def test_the_release_serves_stock_clients_in_front_of_our_listener(program, generation, tmp_path):
-    with Bridge(generation, program=program, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge:
+    with deployment(generation, program=program, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge:
         command = [sys.executable, "-m", "tests.clients.matrix.run", bridge.bootstrap]
         libraries = "^(java-4.4|confluent-kafka-python|franz-go)$"
         subprocess.run([*command, libraries], env=os.environ | {"LOGS": str(tmp_path)}, check=True)

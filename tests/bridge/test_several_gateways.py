@@ -7,7 +7,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from tests.bridge.kinds import ALL
-from tests.support.bridge import Bridge, gateway, iggy_server
+from tests.support.bridge import gateway, iggy_server
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
@@ -47,7 +48,7 @@ def test_gateways_that_start_at_once_show_the_same_cluster_id(generation, tmp_pa
 
 def test_gateways_with_the_same_instance_id_share_no_producer_id_and_store_each_record_once():
     """An Iggy server drops a batch whose producer id and sequence it has seen. Both gateways start again after each round."""
-    with Bridge("0.12") as bridge, gateway(bridge.server.iggy_address, **bridge.settings) as other:
+    with deployment("0.12") as bridge, gateway(bridge.server.iggy_address, **bridge.settings) as other:
         sessions, sent, failures = [], [], []
         for number in range(ROUNDS):
             for name, one in (("first", bridge.gateway), ("other", other)):

@@ -14,7 +14,7 @@ from tests.bridge.audience import MIB, QUIET, Audience
 from tests.bridge.kinds import APACHE
 from tests.support import effort, wire
 from tests.support.asks import write
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.direct import Direct, Record
 from tests.support.faults import Faults
 from tests.support.kwire import NOW, batch, mktopic, perr, produce
@@ -319,7 +319,7 @@ class Story:
 def compare(kind, seed, times, folder):
     generation, between = BRIDGES[kind]
     settings = {"THREADS": 2 + seed % 2, "SASL_ENABLED": "true", "AUTO_CREATE_TOPICS": "false"}
-    with Bridge(generation, str(folder), between, **settings) as bridge:
+    with deployment(generation, folder, between=between, **settings) as bridge:
         # The rights of the root user cannot be withdrawn.
         Direct(bridge.server.iggy_address).create("gateway", permissions(everywhere=True))
         assert bridge.gateway.stop() == 0

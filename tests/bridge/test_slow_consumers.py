@@ -7,7 +7,7 @@ import pytest
 
 from tests.bridge.kinds import APACHE
 from tests.support.asks import write
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batches, fetch_body, mktopic, perr
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
@@ -38,7 +38,7 @@ def test_slow_consumers_hold_up_nobody_and_memory_does_not_grow(kind, monkeypatc
     # The address sanitizer would keep 256 MiB of freed memory.
     monkeypatch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1")
 
-    with Bridge(kind, THREADS=2, WRITE_TIMEOUT_SECS=600) as bridge:
+    with deployment(kind, THREADS=2, WRITE_TIMEOUT_SECS=600) as bridge:
         writer, *conns = (Conn(bridge.bootstrap, timeout=60) for _ in range(7))
         fast, slow = conns[:2], conns[2:]
         assert mktopic(writer, "t") == 0

@@ -11,7 +11,7 @@ from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, Co
 from tests.bridge.kinds import APACHE
 from tests.bridge.stored_settings import BROKER, LOG, Admin, another, record
 from tests.support.asks import offset_at, setting
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import topic_id
 from tests.support.permissions import error
 from tests.support.sdk import Client
@@ -39,7 +39,7 @@ def iggy_client(bridge):
 
 @pytest.fixture(scope="module", params=["0.11", "cluster", *APACHE])
 def bridge(request):
-    with Bridge(request.param, **ACCEPTS) as running:
+    with deployment(request.param, **ACCEPTS) as running:
         yield running
 
 
@@ -98,7 +98,7 @@ def test_a_retention_beyond_136_years_reads_back(one, two):
 
 
 def test_a_retention_beyond_136_years_is_endless_in_iggy_and_for_older_gateways():
-    with Bridge("0.11") as bridge, iggy_client(bridge) as iggy:
+    with deployment("0.11") as bridge, iggy_client(bridge) as iggy:
         admin = Admin(bridge.gateway)
         admin.create("endless", {"retention.ms": "-1"})
         admin.create("long", {"retention.ms": str(2**63 - 1)})
@@ -209,7 +209,7 @@ def test_defaults_apply_on_every_gateway_and_their_retention_to_new_topics(one, 
 
 @pytest.mark.parametrize("kind", ["0.11", APACHE[0]])
 def test_iggy_clients_change_retention_and_the_log(kind):
-    with Bridge(kind) as bridge, iggy_client(bridge) as iggy:
+    with deployment(kind) as bridge, iggy_client(bridge) as iggy:
         admin = Admin(bridge.gateway)
         admin.create("t", SMALL | {"retention.ms": "9000"})
         iggy.update_topic(stream="kafka", topic="t", name="t", expiry_us=HOUR_MS * 1000)
@@ -235,7 +235,7 @@ def test_iggy_clients_change_retention_and_the_log(kind):
 @pytest.mark.parametrize("kind", ["any", APACHE[0]])
 def test_a_gateway_that_may_not_store_settings_derives_them_and_its_topics_keep_their_meaning(kind):
     compacted = ENDLESS | {"cleanup.policy": "compact"}
-    with Bridge(kind, IGGY_STREAM="other", **ACCEPTS) as bridge, iggy_client(bridge) as iggy:
+    with deployment(kind, IGGY_STREAM="other", **ACCEPTS) as bridge, iggy_client(bridge) as iggy:
         iggy.create_stream(name="shop")
         rights = {"global": {"read_streams": True, "manage_topics": True}}
         iggy.create_user(name="limited", password=ROOT_PASSWORD, permissions=rights)
@@ -260,7 +260,7 @@ def test_a_gateway_that_may_not_store_settings_derives_them_and_its_topics_keep_
 
 
 def test_producers_go_on_with_the_known_settings_while_the_log_has_no_primary():
-    with Bridge("cluster") as bridge:
+    with deployment("cluster") as bridge:
         admin = Admin(bridge.gateway)
         admin.create("t", SMALL)
         bridge.cluster.move("t", 0, 0)
@@ -286,7 +286,7 @@ def test_producers_go_on_with_the_known_settings_while_the_log_has_no_primary():
 
 
 def test_a_gateway_that_starts_without_the_log_stores_no_record_until_it_has_read_it():
-    with Bridge("cluster", CLUSTER_ID="given") as bridge:
+    with deployment("cluster", CLUSTER_ID="given") as bridge:
         Admin(bridge.gateway).create("t", SMALL)
         bridge.cluster.move("t", 0, 0)
         bridge.cluster.move(LOG[1], 0, 2, stream=LOG[0])
@@ -302,7 +302,7 @@ def test_a_gateway_that_starts_without_the_log_stores_no_record_until_it_has_rea
 
 @pytest.mark.parametrize("kind", APACHE)
 def test_settings_outlive_the_kill_of_a_node(kind):
-    with Bridge(kind) as bridge:
+    with deployment(kind) as bridge:
         admin = Admin(bridge.gateway)
         admin.create("t", SMALL)
         bridge.server.kill(0)

@@ -7,7 +7,8 @@ import pytest
 
 from tests.bridge.kinds import ALL, APACHE
 from tests.support.asks import TOPIC_RESOURCE, cluster_id, commit, commits, setting
-from tests.support.bridge import Bridge, gateway
+from tests.support.bridge import gateway
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, topic_id
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
@@ -27,7 +28,7 @@ def describe(conn, topic):
 
 @pytest.mark.parametrize("kind", ["0.11", *APACHE])
 def test_clients_can_only_read_the_topic_of_offsets(kind):
-    with Bridge(kind, AUTO_CREATE_TOPICS="true") as both:
+    with deployment(kind, AUTO_CREATE_TOPICS="true") as both:
         conn = Conn(both.bootstrap, timeout=60)
         assert mktopic(conn, OFFSETS) == INVALID_TOPIC
         assert describe(conn, OFFSETS)["err"] == UNKNOWN_TOPIC
@@ -53,7 +54,7 @@ def test_clients_can_only_read_the_topic_of_offsets(kind):
 @pytest.mark.parametrize("kind", [*ALL, "cluster"])
 def test_more_partitions_keep_the_sizes_of_a_topic(kind):
     sizes = {"retention.bytes": "400000000", "segment.bytes": str(16 << 20), "retention.ms": "86400000"}
-    with Bridge(kind) as both:
+    with deployment(kind) as both:
         conn = Conn(both.bootstrap, timeout=60)
         assert mktopic(conn, "t", 1, sizes) == 0
         for count in (3, 8):
@@ -68,7 +69,7 @@ def test_min_insync_replicas_may_be_what_iggy_waits_for(kind):
         topic = {"name": f"t{factor}-{in_sync}", "n": 1, "rf": factor, "configs": configs}
         return conn.rq("CreateTopics", 5, {"topics": [topic]})["topics"][0]["err"]
 
-    with Bridge(kind) as both:
+    with deployment(kind) as both:
         conn = Conn(both.bootstrap, timeout=60)
         assert [create(3, 2), create(-1, 2)] == [0, 0]
         assert [create(3, 3), create(1, 2)] == [INVALID_CONFIG] * 2
@@ -81,7 +82,7 @@ def test_gateways_that_start_at_once_agree_on_a_new_cluster_id(kind):
         one = gateway(address, IGGY_STREAM="second", **both.settings)
         return cluster_id(Conn(running.enter_context(one).bootstrap, timeout=60))
 
-    with Bridge(kind) as both, contextlib.ExitStack() as running, ThreadPoolExecutor(3) as pool:
+    with deployment(kind) as both, contextlib.ExitStack() as running, ThreadPoolExecutor(3) as pool:
         (shared,) = set(pool.map(start, range(3)))
         assert shared != cluster_id(Conn(both.bootstrap, timeout=60))
 
@@ -91,5 +92,5 @@ def test_gateways_that_start_at_once_agree_on_a_new_cluster_id(kind):
     [("node", "replicated", True), ("node", "persisted", False), ("cluster", "replicated", False)],
 )
 def test_the_start_warns_of_a_single_node_without_persisted_topics(kind, durability, warns):
-    with Bridge(kind, TOPIC_DURABILITY=durability) as both:
+    with deployment(kind, TOPIC_DURABILITY=durability) as both:
         assert ("can lose acknowledged records" in both.gateway.log()) == warns

@@ -4,7 +4,8 @@ import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.support.bridge import PINNED, Bridge
+from tests.support.bridge import PINNED
+from tests.support.deployment import deployment
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
@@ -19,7 +20,7 @@ def results(futures):
 
 @pytest.mark.parametrize("version", PINNED)
 def test_a_server_that_takes_one_version_alone_is_served(version):
-    with Bridge(version, AUTO_CREATE_TOPICS="false") as bridge:
+    with deployment(version, AUTO_CREATE_TOPICS="false") as bridge:
         client = {"bootstrap.servers": bridge.bootstrap}
         admin = AdminClient(client)
         for begin in range(0, len(TOPICS), 100):

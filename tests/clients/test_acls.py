@@ -8,9 +8,10 @@ import pytest
 from confluent_kafka import admin
 
 from tests import TESTS
+from tests.support.deployment import deployment
 from tests.support.driver import Driver
 from tests.support.records import pack, unpack
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 SECONDS = 60
 ACLS = "org.apache.kafka.tools.AclCommand"
@@ -19,7 +20,7 @@ CONFIGS = "org.apache.kafka.tools.ConfigCommand"
 
 @pytest.fixture(scope="module", name="server")
 def start_server():
-    with Server(SASL_ENABLED="true", ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD) as server:
+    with deployment("embedded", SASL_ENABLED="true", ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD) as server:
         yield server
 
 

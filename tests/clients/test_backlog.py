@@ -7,7 +7,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartiti
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 from tests.support import clients
-from tests.support.server import Kafka, Server
+from tests.support.deployment import deployment
 from tests.support.wait import wait_until
 
 CLIENTS = ["franz-go", "sarama", "kafkajs", "librdkafka-current", "java-4.4"]
@@ -16,13 +16,13 @@ PARTITIONS = 40
 
 @pytest.fixture(scope="module")
 def server():
-    with Server() as one:
+    with deployment("embedded") as one:
         yield one
 
 
 @pytest.fixture(scope="module")
 def kafka():
-    with Kafka() as one:
+    with deployment("kafka") as one:
         yield one
 
 

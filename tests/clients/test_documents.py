@@ -24,7 +24,8 @@ import pytest
 
 from tests import TESTS
 from tests.support.builds import binary
-from tests.support.server import Kafka, free_ports
+from tests.support.deployment import deployment
+from tests.support.server import free_ports
 
 pytestmark = pytest.mark.needs("kafka", "iggy_python")
 
@@ -166,7 +167,7 @@ def old_cluster(document, tmp_path):
     if "127.0.0.1:9092" not in "".join(content for _, language, content in blocks(document) if language == "sh"):
         yield "9092"
         return
-    with Kafka(str(tmp_path / "kafka")) as kafka:
+    with deployment("kafka", tmp_path / "kafka") as kafka:
         yield kafka.bootstrap.split(":")[1]
 
 

@@ -11,9 +11,9 @@ import pytest
 from compare.processes import cpu_seconds
 from modes.kbench import KBENCH, Row, Target
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, decode, encode, mktopic
 from tests.support.members_load import EACH, GROUPS, SETTINGS, TOPIC, Members, group_names
-from tests.support.server import Server
 
 pytestmark = pytest.mark.needs("bench")
 
@@ -61,7 +61,7 @@ def states(conn, protocol):
 @contextlib.contextmanager
 def many_members(protocol):
     """(server, its 10,000 members)"""
-    with Server(**SETTINGS) as server:
+    with deployment("embedded", **SETTINGS) as server:
         with contextlib.closing(Conn(server.bootstrap, timeout=60)) as conn:
             assert mktopic(conn, TOPIC, EACH) == 0 and mktopic(conn, "load", 2) == 0
         with Members(server.bootstrap, protocol) as members:
@@ -131,7 +131,7 @@ def test_members_leave_producers_and_consumers_their_rates():
     """What else happens on a machine makes a run slower, never faster: so the highest rates are compared, of as many runs as it takes. The rates
     themselves are for bench/run --members."""
     best, best_beside = {}, {}
-    with Server(**SETTINGS) as server:
+    with deployment("embedded", **SETTINGS) as server:
         rates = Rates(server)
         rates.subject.kbench("create", TOPIC, EACH)
         for _ in range(RATE_TRIES):
@@ -203,7 +203,7 @@ def commit_together(server, conn, consumers, partitions, attempt=0):
 @pytest.fixture
 def committed():
     """A server with a topic of 500 partitions, and a connection."""
-    with Server() as server, contextlib.closing(Conn(server.bootstrap, timeout=60)) as conn:
+    with deployment("embedded") as server, contextlib.closing(Conn(server.bootstrap, timeout=60)) as conn:
         assert mktopic(conn, "committed", 500) == 0
         yield server, conn
 

@@ -19,9 +19,10 @@ from tests.server.hostile.iggy_client import (
     send_body,
     topic_body,
 )
+from tests.support.deployment import deployment
 from tests.support.kwire import fetch_body, mktopic
 from tests.support.permissions import PASSWORD, USERS, Root, error, log_in, permissions, topics
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import ident, name, stream_header, tlv
 
@@ -79,7 +80,7 @@ def fetch(conn, topic=TOPIC):
 
 
 def with_logins(**settings):
-    return Server(iggy=True, SASL_ENABLED="true", IGGY_STREAM=STREAM, **settings)
+    return deployment("embedded", iggy=True, SASL_ENABLED="true", IGGY_STREAM=STREAM, **settings)
 
 
 @pytest.fixture(scope="module", name="running")

@@ -3,8 +3,9 @@
 import pytest
 
 from tests.server.logins.questions import acl
+from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -20,7 +21,7 @@ PASSWORD = "bob-secret"
 
 @pytest.fixture(scope="module", name="server")
 def start_server():
-    with Server(SASL_ENABLED="true", ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD) as server:
+    with deployment("embedded", SASL_ENABLED="true", ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD) as server:
         yield server
 
 
@@ -48,7 +49,7 @@ def codes(answer):
 def test_they_take_effect_only_where_clients_log_in():
     first = free_ports()
     listeners = f"SASL_PLAINTEXT://127.0.0.1:{first},PLAINTEXT://127.0.0.1:{first + 1}"
-    with Server(LISTENERS=listeners, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD):
+    with deployment("embedded", LISTENERS=listeners, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD):
         for port, keys in ((first, set(ACLS.values())), (first + 1, {29, 48, 50, 51})):
             conn = Conn(f"127.0.0.1:{port}")
             listed = {entry["key"] for entry in conn.rq("ApiVersions", 0, {})["keys"]}
@@ -64,7 +65,7 @@ def test_they_take_effect_only_where_clients_log_in():
 def test_a_listener_without_logins_shows_no_acls_and_says_that_security_is_off():  # D13-40
     first = free_ports()
     listeners = f"SASL_PLAINTEXT://127.0.0.1:{first},PLAINTEXT://127.0.0.1:{first + 1}"
-    with Server(LISTENERS=listeners, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD) as server:
+    with deployment("embedded", LISTENERS=listeners, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD) as server:
         assert codes(log_in(server).rq("CreateAcls", 3, {"acls": [acl("dave", READ)]})) == [0]
 
         conn = Conn(f"127.0.0.1:{first + 1}")

@@ -2,10 +2,10 @@
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.joins import join_consumer
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import error, topics
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -14,7 +14,7 @@ STALE_MEMBER_EPOCH = 113
 
 
 def test_an_earlier_epoch_counts_only_for_partitions_that_the_member_has_kept():
-    with Server() as server:
+    with deployment("embedded") as server:
         conn = Conn(server.bootstrap, timeout=60)
         assert mktopic(conn, "kept") == mktopic(conn, "other") == 0
         worker = join_consumer(conn, "g", "worker", topics=["kept"])

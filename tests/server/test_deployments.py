@@ -11,7 +11,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 from tests import ROOT
 from tests.support.command_line import run
 from tests.support.compose import SERVICES, TEXT, environment_of, settings_of
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -23,8 +23,15 @@ IMAGE = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\S+)", CONTAINERFILE))
 def test_clients_work_with_node_zero_in_a_pod_with_the_variables_of_apaches_gateway(protocol):
     image = {name: IMAGE[name] for name in ("BIND_ADDR", "ADVERTISED_HOST")}
     pod = {"GATEWAY_SERVICE_HOST": "127.0.0.1", "GATEWAY_PORT": "tcp://127.0.0.1:9093"}
-    with Server(NODE_ID=0, BROKERS="0@localhost:9093", LISTENERS="PLAINTEXT://127.0.0.1:0",
-                GROUP_INITIAL_REBALANCE_DELAY_MS=0, **image, **pod) as server:
+    with deployment(
+        "embedded",
+        NODE_ID=0,
+        BROKERS="0@localhost:9093",
+        LISTENERS="PLAINTEXT://127.0.0.1:0",
+        GROUP_INITIAL_REBALANCE_DELAY_MS=0,
+        **image,
+        **pod,
+    ) as server:
         client = {"bootstrap.servers": server.bootstrap}
         admin = AdminClient(client)
         admin.create_topics([NewTopic("zero", 1, replica_assignment=[[0]])])["zero"].result(60)
@@ -60,7 +67,7 @@ def test_compose_publishes_the_console_and_names_a_login_that_works():
     assert f"- 127.0.0.1:{port}:{IMAGE['HTTP_ADDR'].removeprefix('0.0.0.0:')} " in SERVICES["kafka"]
 
     # Inside a container, no browser counts as local.
-    with Server(HTTP_ADDR="127.0.0.1:0", HTTP_LOGIN="always", ROOT_PASSWORD=settings_of("kafka")["ROOT_PASSWORD"]) as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", HTTP_LOGIN="always", ROOT_PASSWORD=settings_of("kafka")["ROOT_PASSWORD"]) as server:
         login = base64.b64encode(f"{user}:{password}".encode()).decode()
         for headers, status in ({}, 401), ({"Authorization": f"Basic {login}"}, 200):
             browser = http.client.HTTPConnection(server.http_address, timeout=60)

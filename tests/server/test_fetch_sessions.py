@@ -7,7 +7,6 @@ import pytest
 from tests.support.asks import write
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, fetch_body, mktopic, topic_id
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -137,7 +136,7 @@ def test_requests_behind_a_waiting_one_get_no_session(bootstrap):
 
 def test_sessions_beyond_their_share_of_memory_are_served_as_full_requests():
     parts = [("none", partition, 0) for partition in range(20_000)]
-    with Server(MEMORY_BUDGET="64MiB") as server, contextlib.ExitStack() as stack:
+    with deployment("embedded", MEMORY_BUDGET="64MiB") as server, contextlib.ExitStack() as stack:
         conns = [stack.enter_context(contextlib.closing(Conn(server.bootstrap, timeout=SECONDS))) for _ in range(7)]
         answers = [fetch(conn, parts, sep=0) for conn in conns]
         assert [len(parts_of(answer)) for answer in answers] == [len(parts)] * 7

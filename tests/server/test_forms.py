@@ -6,6 +6,7 @@ import pytest
 
 from tests.support.asks import LATEST, offset_at, write
 from tests.support.command_line import run, serve
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import log_in
 from tests.support.server import ROOT_PASSWORD, Server
@@ -39,7 +40,7 @@ def add_record(address):
 
 @pytest.mark.parametrize("encoding", ENCODINGS)
 def test_a_saved_password_logs_in(tmp_path, encoding):
-    with Server(SASL_ENABLED="true", ROOT_PASSWORD_FILE=saved(tmp_path, SECRET + " \n", encoding)) as server:
+    with deployment("embedded", SASL_ENABLED="true", ROOT_PASSWORD_FILE=saved(tmp_path, SECRET + " \n", encoding)) as server:
         log_in(server.bootstrap, "iggy", SECRET).close()
         assert "ROOT_PASSWORD has a byte order mark" in server.log()
         assert SECRET not in server.log()
@@ -85,7 +86,7 @@ def test_a_folder_with_the_literal_name_stays_in_use(tmp_path, monkeypatch, type
 
 def test_a_literal_root_password_stays_valid(tmp_path):
     for typed in (literally(SECRET + "\n"), SECRET + "\n"):
-        with Server(str(tmp_path), SASL_ENABLED="true", ROOT_PASSWORD=typed) as server:
+        with deployment("embedded", tmp_path, SASL_ENABLED="true", ROOT_PASSWORD=typed) as server:
             log_in(server.bootstrap, "iggy", SECRET + "\n").close()
             assert "stored literally stays valid" in server.log()
 
@@ -93,10 +94,10 @@ def test_a_literal_root_password_stays_valid(tmp_path):
 @pytest.mark.parametrize("backend", ["embedded", "iggy"])
 def test_a_literal_stream_is_used_only_if_it_exists(tmp_path, backend):
     starts = [("a", 1, False), ("a\r", 2, False), (literally("a\r"), 1, False), ("a\r", 2, True)]
-    with Server(iggy=True) as iggy:
+    with deployment("embedded", iggy=True) as iggy:
         settings = {"BACKEND": backend, "IGGY_ADDR": iggy.iggy_address, "IGGY_PASSWORD": ROOT_PASSWORD}
         for typed, count, warns in starts:
-            with Server(str(tmp_path), IGGY_STREAM=typed, **settings) as server:
+            with deployment("embedded", tmp_path, IGGY_STREAM=typed, **settings) as server:
                 assert add_record(server.bootstrap) == count
                 assert ("is used literally" in server.log()) == warns
 
@@ -107,7 +108,7 @@ def test_the_bridge_logs_in_with_the_clean_or_the_literal_values(end):
     root = {"ROOT_USERNAME": literally(user), "ROOT_PASSWORD": literally(password)}
     typed = {"IGGY_USERNAME": "admin\r", "IGGY_PASSWORD": SECRET + "\r"}
 
-    with Server(IGGY_LISTEN_ADDR="localhost:0", **root) as iggy:
+    with deployment("embedded", IGGY_LISTEN_ADDR="localhost:0", **root) as iggy:
         address = f"127.0.0.1:{iggy._listening('Iggy', float('inf'))}"
         with Server(BACKEND="iggy", IGGY_ADDR=address, SASL_ENABLED="true", **typed) as bridge:
             assert mktopic(log_in(bridge.bootstrap, user, password), "orders") == 0
@@ -116,7 +117,8 @@ def test_the_bridge_logs_in_with_the_clean_or_the_literal_values(end):
 
 
 def test_kcat_uses_listeners_that_are_written_as_for_kafka():
-    with Server(
+    with deployment(
+        "embedded",
         LISTENERS="INTERNAL://localhost:0,EXTERNAL://localhost:0",
         LISTENER_SECURITY_PROTOCOL_MAP="INTERNAL:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT",
         ROOT_PASSWORD=SECRET,

@@ -6,13 +6,14 @@ import subprocess
 import pytest
 
 from tests.support.command_line import run, serve
+from tests.support.deployment import deployment
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page, ready
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 
 def test_a_server_that_serves_is_live_and_ready():
-    with Server(HTTP_ADDR="127.0.0.1:0") as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0") as server:
         address = server.http_address
         assert page(address, "/live") == (200, "live")
         assert ready(address) == (200, "ready")
@@ -65,7 +66,7 @@ def test_another_port_in_use_is_one_clear_line_and_exit_code_1(tmp_path):
 
 
 def test_other_machines_see_health_checks_and_need_a_login_for_the_metrics():
-    with Server(HTTP_ADDR="0.0.0.0:0", iggy=True) as server:
+    with deployment("embedded", HTTP_ADDR="0.0.0.0:0", iggy=True) as server:
         local = server.http_address
         port = local.split(":")[1]
         own = [address for address in subprocess.run(["hostname", "-I"], capture_output=True, text=True, check=True).stdout.split() if "." in address]
@@ -86,5 +87,5 @@ def test_other_machines_see_health_checks_and_need_a_login_for_the_metrics():
 
 
 def test_users_can_read_the_metrics_without_a_listener_for_iggy_clients():
-    with Server(HTTP_ADDR="0.0.0.0:0", ROOT_USERNAME="eve", ROOT_PASSWORD="first-password") as server:
+    with deployment("embedded", HTTP_ADDR="0.0.0.0:0", ROOT_USERNAME="eve", ROOT_PASSWORD="first-password") as server:
         assert page(server.http_address, "/metrics", "eve:first-password", Host="gateway")[0] == 200

@@ -9,10 +9,10 @@ import signal
 import pytest
 
 from tests.support.asks import commit
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import PASSWORD, Root, error, log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page, ready
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -25,7 +25,7 @@ DESCRIBE, DENY = 8, 2
 
 @pytest.fixture(scope="module")
 def server():
-    with Server(iggy=True, HTTP_ADDR="127.0.0.1:0") as running:
+    with deployment("embedded", iggy=True, HTTP_ADDR="127.0.0.1:0") as running:
         yield running
 
 
@@ -47,9 +47,9 @@ def expect_logins_of_everyone(address):
 
 def test_a_setting_asks_everyone_to_log_in():
     settings = {"HTTP_ADDR": "127.0.0.1:0", "HTTP_LOGIN": "always"}
-    with Server(ROOT_PASSWORD=ROOT_PASSWORD, **settings) as own:
+    with deployment("embedded", ROOT_PASSWORD=ROOT_PASSWORD, **settings) as own:
         expect_logins_of_everyone(own.http_address)
-    with Bridge("0.12", **settings) as both:
+    with deployment("0.12", **settings) as both:
         expect_logins_of_everyone(both.gateway.http_address)
 
 
@@ -63,7 +63,7 @@ def test_an_upload_is_answered_after_its_head(server, method, header):
 
 @pytest.mark.parametrize(("addresses", "each"), [(1, 40), (8, 12)])
 def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
-    with Server(HTTP_ADDR="127.0.0.1:0") as own, contextlib.ExitStack() as stack:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0") as own, contextlib.ExitStack() as stack:
         wait_until(lambda: ready(own.http_address)[0] == 200)
         slow = []
         for number in range(addresses * each):
@@ -89,7 +89,7 @@ def test_slow_requests_do_not_keep_out_a_health_check(addresses, each):
 def test_requests_that_wait_for_iggy_do_not_keep_out_a_health_check(path):
     login = base64.b64encode(ROOT_LOGIN.encode()).decode()
     request = f"GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic {login}\r\n\r\n".encode()
-    with Bridge("0.12", HTTP_ADDR="127.0.0.1:0") as both, contextlib.ExitStack() as stack:
+    with deployment("0.12", HTTP_ADDR="127.0.0.1:0") as both, contextlib.ExitStack() as stack:
         address = both.gateway.http_address
         wait_until(lambda: ready(address)[0] == 200)
         os.kill(both.server.pid, signal.SIGSTOP)
@@ -121,7 +121,7 @@ def prepare(admin):
 
 
 def test_metrics_have_only_what_the_user_may_describe():
-    with Server(iggy=True, SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as own:
+    with deployment("embedded", iggy=True, SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as own:
         admin = log_in(own.bootstrap, ROOT_USER, ROOT_PASSWORD)
         prepare(admin)
         Root(own.iggy_address).create("watcher")
@@ -137,7 +137,7 @@ def test_metrics_have_only_what_the_user_may_describe():
 
 @pytest.mark.parametrize("kind", ["0.11", "any"])
 def test_metrics_of_the_bridge_follow_the_permissions_in_iggy(kind):
-    with Bridge(kind, SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as both:
+    with deployment(kind, SASL_ENABLED="true", HTTP_ADDR="127.0.0.1:0") as both:
         prepare(log_in(both.bootstrap, ROOT_USER, ROOT_PASSWORD))
         users = Root(both.server.iggy_address)
         read_servers = b"\0\1"

@@ -5,8 +5,8 @@ import pytest
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient
 
+from tests.support.deployment import deployment
 from tests.support.metrics import metrics
-from tests.support.server import Server
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -21,8 +21,14 @@ def certificate(tmp_path_factory):
 
 @pytest.fixture
 def server(certificate):
-    with Server(LISTENERS="PLAINTEXT://127.0.0.1:0,internal:PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", ADVERTISED_LISTENERS="internal://localhost:0",
-                TLS_CERT_FILE=certificate / "cert", TLS_KEY_FILE=certificate / "key", HTTP_ADDR="127.0.0.1:0") as running:
+    with deployment(
+        "embedded",
+        LISTENERS="PLAINTEXT://127.0.0.1:0,internal:PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+        ADVERTISED_LISTENERS="internal://localhost:0",
+        TLS_CERT_FILE=certificate / "cert",
+        TLS_KEY_FILE=certificate / "key",
+        HTTP_ADDR="127.0.0.1:0",
+    ) as running:
         yield running
 
 

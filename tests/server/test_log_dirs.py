@@ -4,9 +4,9 @@ import pathlib
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, mktopic, produce
 from tests.support.metrics import log_dir
-from tests.support.server import Server
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -17,7 +17,7 @@ def file_sizes(server):
 
 
 def test_sizes_are_those_of_the_files_also_after_a_restart():
-    with Server() as server:
+    with deployment("embedded") as server:
         admin = Conn(server.bootstrap)
         mktopic(admin, "letters", 3)
         mktopic(admin, "parcels")

@@ -5,8 +5,9 @@ import subprocess
 import pytest
 from confluent_kafka import Producer
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -15,7 +16,7 @@ CLOSED_AT_ONCE = ""
 
 
 def with_logins(**settings):
-    return Server(SASL_ENABLED="true", ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD, HTTP_ADDR="127.0.0.1:0", **settings)
+    return deployment("embedded", SASL_ENABLED="true", ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD, HTTP_ADDR="127.0.0.1:0", **settings)
 
 
 @pytest.fixture(scope="module", name="server")

@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -16,7 +16,7 @@ def codes(answer, field="topics"):
 
 
 def test_one_request_creates_changes_and_deletes_any_number_of_topics():  # D6-6, D7-3, D9-2
-    with Server() as server:
+    with deployment("embedded") as server:
         conn = Conn(server.bootstrap, timeout=120)
         create = [{"name": name, "n": 1, "rf": 1, "configs": [{"name": "retention.ms", "value": "60000"}]} for name in TOPICS]
         assert codes(conn.rq("CreateTopics", 5, {"topics": create, "timeout": 30_000})) == {0}
@@ -32,7 +32,7 @@ def test_one_request_creates_changes_and_deletes_any_number_of_topics():  # D6-6
 
 
 def test_metadata_creates_a_limited_number_of_topics_at_once_and_no_internal_ones():  # D4-5
-    with Server(DEFAULT_PARTITIONS=1000) as server:  # so 10 topics have the 10,000 partitions that one request may create
+    with deployment("embedded", DEFAULT_PARTITIONS=1000) as server:  # so 10 topics have the 10,000 partitions that one request may create
         conn = Conn(server.bootstrap, timeout=120)
         asked = {"topics": [{"name": name} for name in ["__consumer_offsets", "__transaction_state", *TOPICS[:15]]], "auto": True}
         for created in (10, 15):
@@ -44,7 +44,7 @@ def test_metadata_creates_a_limited_number_of_topics_at_once_and_no_internal_one
 
 def test_min_insync_replicas_is_accepted_with_any_replication_and_logged_once():  # D6-5
     for accepts, code in (("false", 40), ("true", 0)):
-        with Server(ACCEPT_ANY_REPLICATION=accepts) as server:
+        with deployment("embedded", ACCEPT_ANY_REPLICATION=accepts) as server:
             conn = Conn(server.bootstrap, timeout=60)
             configs = [{"name": "min.insync.replicas", "value": "2"}]
             create = [{"name": name, "n": 1, "rf": 1, "configs": configs} for name in TOPICS[:3]]
@@ -60,7 +60,7 @@ def test_requests_behind_one_with_thousands_of_partitions_wait_for_it():  # B-5
         parts = [{"p": p, "off": offset, "meta": "a large request"} for p in range(count)]
         return {"group": "g", "gen": -1, "member": "", "topics": [{"name": name, "parts": parts} for name in topics]}
 
-    with Server(DEFAULT_PARTITIONS=count) as server:
+    with deployment("embedded", DEFAULT_PARTITIONS=count) as server:
         conn = Conn(server.bootstrap, timeout=120)
         assert codes(conn.rq("CreateTopics", 4, {"topics": [{"name": name, "n": -1, "rf": -1} for name in names]})) == {0}
         for offset in range(10):

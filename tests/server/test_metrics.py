@@ -9,16 +9,16 @@ import time
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, mktopic, perr, produce
 from tests.support.metrics import metrics
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
 @pytest.fixture
 def server():
-    with Server(HTTP_ADDR="127.0.0.1:0", iggy=True) as running:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", iggy=True) as running:
         yield running
 
 
@@ -50,7 +50,7 @@ def test_the_duration_of_a_fetch_does_not_include_its_wait(server):
 
 
 def test_closed_connections_are_counted_by_cause():
-    with Server(HTTP_ADDR="127.0.0.1:0", IDLE_TIMEOUT_SECS=1, READ_TIMEOUT_SECS=1) as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", IDLE_TIMEOUT_SECS=1, READ_TIMEOUT_SECS=1) as server:
         def closed_with(sent):
             """Sends these bytes, and waits until the server closes."""
             with socket.create_connection(("127.0.0.1", server.port)) as client:
@@ -175,7 +175,7 @@ def records_on_disk(server):
 
 
 def test_what_retention_deletes_is_counted():
-    with Server(HTTP_ADDR="127.0.0.1:0", SEGMENT_BYTES="1MiB") as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", SEGMENT_BYTES="1MiB") as server:
         conn = Conn(server.bootstrap)
         mktopic(conn, "letters")
         for _ in range(4):
@@ -190,7 +190,7 @@ def test_what_retention_deletes_is_counted():
 
 
 def test_reads_of_damaged_records_are_counted():
-    with Server(HTTP_ADDR="127.0.0.1:0") as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0") as server:
         conn = Conn(server.bootstrap)
         mktopic(conn, "letters")
         produce(conn, [("letters", 0, batch([(b"k", b"v" * 1000)]))])
@@ -206,7 +206,7 @@ def test_reads_of_damaged_records_are_counted():
 
 
 def test_requests_that_wait_for_memory_are_counted():
-    with Server(HTTP_ADDR="127.0.0.1:0", MEMORY_BUDGET="24MiB") as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", MEMORY_BUDGET="24MiB") as server:
         paused = (("listener", "kafka"),)
         assert metrics(server)["reads_paused_total"][paused] == 0
         halves = [Conn(server.bootstrap) for _ in range(10)]
@@ -222,5 +222,5 @@ def test_the_end_of_the_certificate_is_a_metric(tmp_path):
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30", "-subj", "/CN=localhost",
                     "-keyout", key, "-out", cert], check=True, capture_output=True)
     end = subprocess.run(["openssl", "x509", "-noout", "-enddate", "-in", cert], check=True, capture_output=True, text=True).stdout.strip().split("=")[1]
-    with Server(HTTP_ADDR="127.0.0.1:0", TLS_CERT_FILE=cert, TLS_KEY_FILE=key) as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", TLS_CERT_FILE=cert, TLS_KEY_FILE=key) as server:
         assert metrics(server)["tls_certificate_expiry_timestamp_seconds"][()] == ssl.cert_time_to_seconds(end)

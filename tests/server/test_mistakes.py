@@ -8,12 +8,12 @@ import subprocess
 import pytest
 from confluent_kafka import Producer
 
-from tests.support.bridge import Bridge
 from tests.support.builds import binary
 from tests.support.command_line import run
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, fetch_body, mktopic
 from tests.support.permissions import Root
-from tests.support.server import Server, environment
+from tests.support.server import environment
 from tests.support.wait import wait_until
 from tests.support.wire import Refusal, tlv, to_partition
 
@@ -24,7 +24,7 @@ NAMED = {"name": "tests", "ver": "1"}
 
 @pytest.fixture(scope="module")
 def server():
-    with Server(iggy=True, HTTP_ADDR="127.0.0.1:0") as running:
+    with deployment("embedded", iggy=True, HTTP_ADDR="127.0.0.1:0") as running:
         yield running
 
 
@@ -92,11 +92,11 @@ def refused_mechanism(server, mechanism):
 
 
 def test_a_wrong_mechanism_is_named_with_the_served_ones_and_a_setting_only_if_that_helps():
-    with Server(SASL_ENABLED="true", SASL_MECHANISMS="PLAIN,SCRAM-SHA-512") as own:
+    with deployment("embedded", SASL_ENABLED="true", SASL_MECHANISMS="PLAIN,SCRAM-SHA-512") as own:
         line = refused_mechanism(own, "SCRAM-SHA-256")
         assert 'served="PLAIN,SCRAM-SHA-512" setting=IGGY_KAFKA_SASL_MECHANISMS' in line
 
-    with Bridge("0.12", SASL_ENABLED="true") as both:
+    with deployment("0.12", SASL_ENABLED="true") as both:
         line = refused_mechanism(both.gateway, "SCRAM-SHA-256")
         assert "SCRAM needs the embedded log" in line and line.endswith('served="PLAIN"')
 
@@ -114,7 +114,7 @@ def test_the_variables_of_kafka_are_named_and_stop_no_start(monkeypatch):
     for name in (*ignored, "KAFKA_PORT", "KAFKA_SERVICE_HOST", "KAFKA_BOOTSTRAP_SERVERS"):
         monkeypatch.setenv(name, "a-secret")
 
-    with Server() as own:
+    with deployment("embedded") as own:
         for output in own.log(), run("--check-config", DATA_DIR=own.data + "-other").stderr:
             lines = [line for line in output.splitlines() if "is a setting of Apache Kafka" in line]
             assert len(lines) == len(ignored) and "a-secret" not in output
@@ -125,7 +125,7 @@ def test_the_variables_of_kafka_are_named_and_stop_no_start(monkeypatch):
 @pytest.mark.parametrize(("logins", "advice"), [("false", "set IGGY_KAFKA_LISTENERS"), ("true", "ACLs apply on each")])
 def test_an_authorizer_gets_advice_only_without_logins(monkeypatch, logins, advice):
     monkeypatch.setenv("KAFKA_AUTHORIZER_CLASS_NAME", "any")
-    with Server(iggy=True, SASL_ENABLED=logins) as own:
+    with deployment("embedded", iggy=True, SASL_ENABLED=logins) as own:
         assert f"has no effect here: {advice}" in own.log()
 
 
@@ -204,7 +204,7 @@ def join(conn, group, session_ms=60_000, metadata=b"x"):
     ],
 )
 def test_a_limit_of_groups_is_named(setting, value, second):
-    with Server(GROUP_INITIAL_REBALANCE_DELAY_MS=0, **{setting: value}) as own:
+    with deployment("embedded", GROUP_INITIAL_REBALANCE_DELAY_MS=0, **{setting: value}) as own:
         conn = Conn(own.bootstrap, timeout=60)
         assert join(conn, "g")["err"] == 0
         assert join(conn, **second)["err"] != 0
@@ -212,14 +212,14 @@ def test_a_limit_of_groups_is_named(setting, value, second):
 
 
 def test_a_version_of_iggys_protocol_that_is_not_served_names_the_setting():
-    with Server(iggy=True, IGGY_LISTEN_VERSIONS="0.12") as own:
+    with deployment("embedded", iggy=True, IGGY_LISTEN_VERSIONS="0.12") as own:
         with pytest.raises(Refusal):
             Root(own.iggy_address)
         assert "setting=IGGY_KAFKA_IGGY_LISTEN_VERSIONS" in own.log()
 
 
 def test_a_message_that_stops_a_consumer_names_the_setting():
-    with Bridge("any") as both:
+    with deployment("any") as both:
         assert mktopic(Conn(both.bootstrap, timeout=60), "t") == 0
         later_version = tlv([((2, b"kafka.v"), (1, b"\2"))])
         Root(both.server.iggy_address).client.send_messages("kafka", "t", to_partition(0), [(1, 1, b"x", later_version)])
@@ -230,7 +230,7 @@ def test_a_message_that_stops_a_consumer_names_the_setting():
 
 
 def test_a_topic_that_is_not_created_names_the_setting():
-    with Server(AUTO_CREATE_TOPICS="false") as own:
+    with deployment("embedded", AUTO_CREATE_TOPICS="false") as own:
         conn = Conn(own.bootstrap, timeout=60)
         assert conn.rq("Metadata", 9, {"topics": [{"name": "t"}], "auto": True})["topics"][0]["err"] == 3
         assert 'topic="t" setting=IGGY_KAFKA_AUTO_CREATE_TOPICS' in own.log()

@@ -9,8 +9,8 @@ import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from tests.support.deployment import deployment
 from tests.support.fast_clock import fast_clock
-from tests.support.server import Server
 
 pytestmark = pytest.mark.quick
 
@@ -76,8 +76,7 @@ class Groups:
 @pytest.fixture
 def server(tmp_path, monkeypatch):
     fast_clock(str(tmp_path), SPEED, monkeypatch)
-    with Server(str(tmp_path), OFFSETS_RETENTION_MINUTES=1, GROUP_INITIAL_REBALANCE_DELAY_MS=0,
-                GROUP_CONSUMER_SESSION_TIMEOUT_MS=SESSION_MS) as running:
+    with deployment("embedded", tmp_path, OFFSETS_RETENTION_MINUTES=1, GROUP_INITIAL_REBALANCE_DELAY_MS=0, GROUP_CONSUMER_SESSION_TIMEOUT_MS=SESSION_MS) as running:
         yield running
 
 

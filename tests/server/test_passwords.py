@@ -12,10 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from confluent_kafka import admin
 
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn
 from tests.support.permissions import PASSWORD, Root
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 from tests.support.wire import Connection, Refusal, ident, name
 
@@ -28,7 +28,7 @@ NEW = "a-new-password"
 
 @pytest.fixture(scope="module", name="server")
 def start_server():
-    with Server(iggy=True, **LOGINS) as server:
+    with deployment("embedded", iggy=True, **LOGINS) as server:
         yield server
 
 
@@ -174,12 +174,12 @@ def expect_no_block_beside_an_old_password(server, ways):
 
 
 def test_an_old_password_blocks_no_other_user_of_the_embedded_log():
-    with Server(iggy=True, MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as own:
+    with deployment("embedded", iggy=True, MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as own:
         expect_no_block_beside_an_old_password(own, WAYS)
 
 
 def test_an_old_password_blocks_no_other_user_of_the_bridge():
-    with Bridge("0.12", MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as both:
+    with deployment("0.12", MAX_CONCURRENT_AUTHENTICATIONS=1, **LOGINS) as both:
         expect_no_block_beside_an_old_password(both.gateway, (by_plain, by_http))
 
 
@@ -205,9 +205,9 @@ def expect_no_block_beside_its_own_old_password(server):
 
 
 def test_an_old_password_does_not_block_the_right_one_of_the_same_user():
-    with Server(iggy=True, **LOGINS) as own:
+    with deployment("embedded", iggy=True, **LOGINS) as own:
         expect_no_block_beside_its_own_old_password(own)
-    with Bridge("0.12", **LOGINS) as both:
+    with deployment("0.12", **LOGINS) as both:
         expect_no_block_beside_its_own_old_password(both.gateway)
 
 
@@ -221,18 +221,18 @@ def expect_bare_plain(server):
 
 
 def test_tokens_are_bare_after_the_first_version_of_the_handshake():
-    with Server(iggy=True, **LOGINS) as own:
+    with deployment("embedded", iggy=True, **LOGINS) as own:
         for bits in 256, 512:
             assert by_scram(own, ROOT_USER, ROOT_PASSWORD, bits, exchange=bare) == ACCEPTED
         expect_bare_plain(own)
-    with Bridge("0.12", **LOGINS) as both:
+    with deployment("0.12", **LOGINS) as both:
         expect_bare_plain(both.gateway)
 
 
 def test_a_name_that_the_iggy_server_blocks_is_no_outage():
     """The Iggy server sees all clients of the bridge at one address."""
     sources = (f"127.0.0.{number}" for number in range(2, 250))
-    with Bridge("0.12", **LOGINS) as both, ThreadPoolExecutor(8) as pool:
+    with deployment("0.12", **LOGINS) as both, ThreadPoolExecutor(8) as pool:
 
         def some_are_blocked():
             logins = [pool.submit(by_plain, both.gateway, "billing", "old-one", next(sources)) for _ in range(8)]

@@ -5,9 +5,10 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 
 from tests import ROOT
+from tests.support.deployment import deployment
 from tests.support.kwire import APIS, batch, fetch, mktopic, pparts, topic_id
 from tests.support.permissions import PASSWORD, ROWS, USER_ROWS, USERS, Root, error, log_in, read_by_pattern, topics
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -15,7 +16,7 @@ API_DEF = ROOT / "src/kafka/api.def"
 
 
 def with_logins(**settings):
-    return Server(iggy=True, SASL_ENABLED="true", **settings)
+    return deployment("embedded", iggy=True, SASL_ENABLED="true", **settings)
 
 
 @pytest.fixture(scope="module", name="server")

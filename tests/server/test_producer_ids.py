@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, list_offset, mktopic, perr, produce
-from tests.support.server import Server
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -22,7 +22,7 @@ def producer_ids(conn):
 @pytest.mark.parametrize("starts", (2, pytest.param(11, marks=[pytest.mark.release, pytest.mark.alone])))
 def test_no_producer_id_is_given_twice_and_all_their_records_are_stored(starts):
     given, stored = set(), 0
-    with Server() as server:
+    with deployment("embedded") as server:
         for start in range(starts):
             conn = Conn(server.bootstrap, timeout=60)
             if start == 0:

@@ -9,7 +9,7 @@ import pytest
 
 from tests import TESTS
 from tests.support.builds import binary
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -71,7 +71,7 @@ def test_run_sets_its_password_only_if_all_listeners_are_on_loopback(tmp_path, s
 
 
 def log_of_start(folder, **settings):
-    with Server(str(folder), SASL_ENABLED="true", **settings) as server:
+    with deployment("embedded", folder, SASL_ENABLED="true", **settings) as server:
         return server.log()
 
 

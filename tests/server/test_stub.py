@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn, batch
 from tests.support.server import Server
 
@@ -345,7 +346,7 @@ def test_kcat_sees_the_broker_and_its_record_is_not_taken(server):
 
 @pytest.mark.parametrize("settings", [{"BACKEND": "stub"}, {"BRIDGE_ENABLED": "false"}], ids=["backend", "bridge"])
 def test_it_says_what_it_is_keeps_nothing_and_ends_well(settings):  # A-37, B-51
-    with Server(**settings) as own:
+    with deployment("embedded", **settings) as own:
         assert " backend=stub data_dir=none " in own.log()
         conn = Conn(own.bootstrap)
         assert conn.rq("CreateTopics", 2, {"topics": [topic("t")]})["topics"][0]["err"] == 41
@@ -357,7 +358,7 @@ def test_it_says_what_it_is_keeps_nothing_and_ends_well(settings):  # A-37, B-51
 
 def test_settings_that_disagree_stop_the_start():
     for settings in ({"BACKEND": "embedded", "BRIDGE_ENABLED": "false"}, {"BACKEND": "stub", "BRIDGE_ENABLED": "true"}):
-        own = Server(**settings)
+        own = deployment("embedded", **settings)
         with pytest.raises(RuntimeError, match="BRIDGE_ENABLED"):
             own.start()
         own.__exit__(None)

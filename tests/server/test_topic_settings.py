@@ -6,9 +6,8 @@ import confluent_kafka
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, batches, fetch, list_offset, mktopic, perr, produce
-from tests.support.server import Server
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -28,7 +27,7 @@ def alter(conn, key, verb, value):
 
 @pytest.mark.parametrize("codec", (None, "gzip"))
 def test_a_topic_that_is_to_be_compacted_refuses_records_without_keys_and_names_them(codec):  # D6-3, D6-15
-    with Server() as server:
+    with deployment("embedded") as server:
         conn = Conn(server.bootstrap)
         assert mktopic(conn, "orders") == 0
         records = batch(codec=codec, **KEYLESS)
@@ -45,7 +44,7 @@ def test_a_topic_that_is_to_be_compacted_refuses_records_without_keys_and_names_
 
 
 def test_a_setting_is_there_after_a_crash_and_retention_obeys_it():  # D9-11
-    with Server(SEGMENT_BYTES="1MiB") as server:
+    with deployment("embedded", SEGMENT_BYTES="1MiB") as server:
         conn = Conn(server.bootstrap)
         assert mktopic(conn, "orders") == 0
         records = batch(recs=[(b"k", b"v" * 400_000)], codec=None)
@@ -102,7 +101,7 @@ def stored_codecs(conn, topic, end):
 def test_batches_are_stored_in_the_compression_of_their_topic():  # D1-16
     sent = {codec: [b"%-8s number %d of some words, &c." % (codec.encode(), i) * 3 for i in range(20)] for codec in CODECS}
     everything = [value for values in sent.values() for value in values]
-    with Server() as server:
+    with deployment("embedded") as server:
         admin = AdminClient({"bootstrap.servers": server.bootstrap, "log_level": 0})
         topics = [NewTopic(codec, 1, 1, config={"compression.type": codec}) for codec in CODECS]
         for made in admin.create_topics(topics).values():
@@ -119,7 +118,7 @@ def test_batches_are_stored_in_the_compression_of_their_topic():  # D1-16
 
 
 def test_the_compression_of_a_topic_can_be_changed_and_holds_for_the_next_batch():  # D1-16, D9-10
-    with Server() as server:
+    with deployment("embedded") as server:
         conn = Conn(server.bootstrap)
         assert mktopic(conn, "orders") == 0
         records = batch(n=10, codec="gzip")
@@ -137,7 +136,7 @@ def test_the_compression_of_a_topic_can_be_changed_and_holds_for_the_next_batch(
 
 
 def test_a_retention_that_an_iggy_server_cannot_store_is_accepted_and_reads_back():  # D6-11
-    with Bridge("0.12") as both:
+    with deployment("0.12") as both:
         conn = Conn(both.bootstrap)
         longest = 4_294_967_295_000
         assert mktopic(conn, "more", cfg={"retention.ms": str(longest + 1)}) == 0

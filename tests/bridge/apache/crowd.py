@@ -14,7 +14,8 @@ import time
 
 from tests.bridge.apache import nodes
 from tests.support.application import PROTOCOLS, flow, read_log
-from tests.support.gateways import SLOTS, Gateways, group_in
+from tests.support.deployment import deployment
+from tests.support.gateways import SLOTS, group_in
 from tests.support.kwire import batch, batches, fetch_body, mktopic, perr
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger, Numbered
 from tests.support.limits import many_open_files
@@ -174,7 +175,7 @@ def trial(folder, producers):
     """Returns the Times, and a report. Fails at a fault in a ledger, or if a process ends by itself."""
     result = Times()
 
-    with Gateways("apache-cluster", folder=str(folder)) as gateways, contextlib.ExitStack() as stack:
+    with deployment("apache-cluster", gateways=3, folder=str(folder)) as gateways, contextlib.ExitStack() as stack:
         # A thread that waits for Python's lock wakes up at this interval. With 5 ms, a thousand fill a core.
         stack.callback(sys.setswitchinterval, sys.getswitchinterval())
         sys.setswitchinterval(0.5)

@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.apache import Apache
 from tests.support.compose import SERVICES, environment_of, settings_of
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 pytestmark = pytest.mark.apache
 
@@ -48,7 +48,7 @@ def kcat(gateway, *options, lines=""):
 def test_a_group_continues_on_the_second_gateway(tmp_path):
     with ComposedNodes(tmp_path, 3) as iggy, contextlib.ExitStack() as stack:
         here = {"IGGY_ADDR": ",".join(iggy.addresses)}
-        gateways = [stack.enter_context(Server(**settings_of(f"gateway-{node}") | here)) for node in (1, 2)]
+        gateways = [stack.enter_context(deployment("embedded", **settings_of(f"gateway-{node}") | here)) for node in (1, 2)]
         assert " 2 brokers:" in kcat(gateways[1], "-L")
 
         for gateway, line in zip(gateways, ("first\n", "second\n"), strict=True):

@@ -6,7 +6,7 @@ import pytest
 
 from tests.bridge.apache import nodes
 from tests.support.asks import LATEST
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.kwire import batch, list_offset, mktopic, perr, produce
 from tests.support.ledger import Ledger
 from tests.support.wait import wait_until
@@ -33,7 +33,7 @@ def served(request):
 def test_after_a_failover_another_gateway_knows_the_end_of_a_new_topic(tmp_path):
     """The primary of a new partition is then not the leader of the metadata, and a gateway that has not
     written to the partition has not met its primary."""
-    with Gateways("apache-cluster", 2, str(tmp_path)) as gateways:
+    with deployment("apache-cluster", tmp_path, gateways=2) as gateways:
         iggy, ledger = gateways.server, Ledger()
         iggy.stop(0)
         wait_for_election(iggy, 1, 2)

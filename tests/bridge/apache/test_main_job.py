@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.apache import APACHE_NODES
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.main_job import PARTITIONS, TOPIC, logged_in, started, write_and_read
 
 pytestmark = pytest.mark.apache
@@ -15,7 +15,7 @@ LIBRARIES = ("java-4.4", "confluent-kafka-python", "franz-go")  # the second is 
 def test_groups_and_the_sdk_read_each_record_at_its_acknowledged_offset(kind, tmp_path, monkeypatch):
     monkeypatch.setenv("SESSION_MS", "45000")
     with (
-        Bridge(kind, str(tmp_path), GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge,
+        deployment(kind, tmp_path, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as bridge,
         logged_in("python-0.11", bridge.server) as iggy,
         started(LIBRARIES, bridge.bootstrap, tmp_path) as drivers,
     ):

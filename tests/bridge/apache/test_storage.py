@@ -10,7 +10,7 @@ from confluent_kafka import Consumer
 
 from tests.support.apache import APACHE_NODES
 from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, try_commit, write
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch_all, list_offset, mktopic, perr, produce
 from tests.support.metrics import metrics
 from tests.support.sdk import Client
@@ -29,7 +29,7 @@ SETTINGS = {"HTTP_ADDR": "127.0.0.1:0", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 @pytest.fixture(scope="module", params=APACHE_NODES)
 def bridge(request, tmp_path_factory):
     folder = str(tmp_path_factory.mktemp(request.param))
-    with Bridge(request.param, folder, server_settings={"cleaner": "1 s"}, **SETTINGS) as running:
+    with deployment(request.param, folder, server_settings={"cleaner": "1 s"}, **SETTINGS) as running:
         yield running
 
 
@@ -53,7 +53,7 @@ def test_a_single_node_without_persisted_topics_gets_a_warning(bridge):
 
 
 def test_persisted_records_commits_and_the_cluster_id_outlive_a_kill(tmp_path):
-    with Bridge("apache", str(tmp_path), TOPIC_DURABILITY="persisted") as bridge:
+    with deployment("apache", tmp_path, TOPIC_DURABILITY="persisted") as bridge:
         assert not warnings(bridge, "TOPIC_DURABILITY")
         conn, values = connect(bridge), numbered("kept", 20)
         known_id = cluster_id(conn)
@@ -74,7 +74,7 @@ def test_persisted_records_commits_and_the_cluster_id_outlive_a_kill(tmp_path):
 
 
 def test_the_cluster_id_outlives_a_kill_with_default_settings(tmp_path):
-    with Bridge("apache", str(tmp_path)) as bridge:
+    with deployment("apache", tmp_path) as bridge:
         known_id = cluster_id(connect(bridge))
         bridge.server.kill()
         bridge.gateway.kill()
@@ -122,7 +122,7 @@ def test_a_group_starts_again_after_a_purge(bridge):
 
 
 def test_a_group_starts_again_after_a_kill_has_lost_records(tmp_path):
-    with Bridge("apache", str(tmp_path), **SETTINGS) as bridge:
+    with deployment("apache", tmp_path, **SETTINGS) as bridge:
         conn = connect(bridge)
         assert mktopic(conn, "lost") == 0
         write(conn, "lost", numbered("old", 500))
@@ -239,7 +239,7 @@ def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path
         files = Path(tmp_path).glob("server/data-*/streams/**/*.log")
         return [file for file in files if values[-1] in file.read_bytes()]
 
-    with Bridge("apache-cluster", str(tmp_path), TOPIC_DURABILITY="persisted") as bridge:
+    with deployment("apache-cluster", tmp_path, TOPIC_DURABILITY="persisted") as bridge:
         conn = connect(bridge)
         assert mktopic(conn, "t", 1) == 0
         for value in values:

@@ -10,7 +10,7 @@ import tarfile
 import tempfile
 
 from tests import TESTS
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.joins import join_classic, join_consumer
 from tests.support.kwire import mktopic, perr, topic_id
 from tests.support.wait import wait_until
@@ -95,7 +95,7 @@ def record(name):
         Member(f"Größe {kind} {static}", kind, static) for kind in PROTOCOLS for static in (None, "one")
     ]
     with tempfile.TemporaryDirectory() as folder:
-        with Gateways("0.12", 2, folder, **SETTINGS) as gateways, gateways.connect(1) as first:
+        with deployment("0.12", folder, gateways=2, **SETTINGS) as gateways, gateways.connect(1) as first:
             assert mktopic(first, TOPIC, 1) == 0
             deleted = Member("deleted", "classic", member="", epoch=-1)
             for member in members:

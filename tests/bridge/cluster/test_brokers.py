@@ -6,7 +6,8 @@ import uuid
 import pytest
 
 from tests.support.asks import LATEST, offset_at, setting, write
-from tests.support.gateways import PROBES, Gateways
+from tests.support.deployment import deployment
+from tests.support.gateways import PROBES
 from tests.support.kwire import Conn, batch, batches, fetch, fetch_all, fetch_body, mktopic, perr, produce, rnd, topic_id
 from tests.support.wait import wait_until
 
@@ -18,14 +19,14 @@ BROKER_RESOURCE = 4
 
 @pytest.fixture(scope="module")
 def standin():
-    with Gateways("cluster", THREADS=1) as gateways:
+    with deployment("cluster", gateways=3, THREADS=1) as gateways:
         yield gateways
 
 
 @pytest.fixture(scope="module")
 def older():
     """Protocol 0.11, with the variables of Apache's gateway. The addresses in BROKERS are not used."""
-    gateways = Gateways("0.11", THREADS=1, BROKERS="1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3")
+    gateways = deployment("0.11", gateways=3, THREADS=1, BROKERS="1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3")
     del gateways.settings["CLUSTER"]
     with gateways:
         yield gateways
@@ -131,7 +132,7 @@ def test_clients_get_the_addresses_of_their_own_listener():
     def listeners(*names):
         return ",".join(f"{name}:PLAINTEXT://127.0.0.1:0" for name in names)
 
-    with Gateways("0.12", count=0) as gateways:
+    with deployment("0.12", gateways=0) as gateways:
         gateways.add(1, LISTENERS=listeners("inside", "outside")).start()
         gateways.add(
             2, LISTENERS=listeners("INSIDE", "OUTSIDE"), ADVERTISED_LISTENERS="OUTSIDE://two.invalid:7"

@@ -5,7 +5,7 @@ import concurrent.futures
 import pytest
 
 from tests.support.asks import LATEST, write
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.kwire import batch, batches, fetch, fetch_all, fetch_body, list_offset, mktopic, perr, produce, rnd
 from tests.support.wait import wait_until
 
@@ -17,7 +17,7 @@ RACKS = {1: "east", 2: "west", 3: None}
 
 @pytest.fixture(scope="module")
 def cluster():
-    with Gateways("0.11", count=0, links=True, THREADS=1) as gateways:
+    with deployment("0.11", gateways=0, links=True, THREADS=1) as gateways:
         for node, rack in RACKS.items():
             gateways.add(node, **({"BROKER_RACK": rack} if rack else {})).start()
         yield gateways
@@ -164,7 +164,7 @@ def test_chosen_brokers_read_back_while_they_live(gateways):  # D6-4, D18-1
 
 
 def test_more_replicas_than_copies_need_the_setting():  # D18-1
-    with Gateways("0.12", count=2, THREADS=1) as gateways:
+    with deployment("0.12", gateways=2, THREADS=1) as gateways:
         topic = new_topic(gateways, 1)
         assert reassign(gateways, topic, {0: [2, 1]}) == [BAD_ASSIGNMENT]
 
@@ -192,7 +192,7 @@ def test_every_gateway_shows_the_racks(gateways):
 
 
 def test_a_gateway_that_never_saw_the_old_topic_refuses_its_offsets_at_once():  # D2-26
-    with Gateways("0.11", count=2, THREADS=1) as gateways, gateways.connect(1) as conn:
+    with deployment("0.11", gateways=2, THREADS=1) as gateways, gateways.connect(1) as conn:
         assert mktopic(conn, "t", 1) == 0
         write(conn, "t", [b"old"] * 100)
         assert conn.rq("DeleteTopics", 5, {"names": ["t"]})["topics"][0]["err"] == 0

@@ -9,7 +9,7 @@ import pytest
 
 from tests.bridge.cluster.test_leaders import PARTITIONS, topic_on_all_nodes
 from tests.support.application import PROTOCOLS, flow
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
 from tests.support.steady import IDEMPOTENT, LIBRARIES, OLD_LIBRARIES, Steady
 
@@ -32,7 +32,7 @@ def start(library, kind, gateways):
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_clients_follow_a_stop_a_crash_and_the_return_without_a_reset(kind, tmp_path):
-    gateways = Gateways(kind, folder=tmp_path, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
+    gateways = deployment(kind, gateways=3, folder=tmp_path, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
     with gateways, contextlib.ExitStack() as stack:
         clients = []
         for library in LIBRARIES | OLD_LIBRARIES:

@@ -7,8 +7,8 @@ import functools
 import pytest
 
 from tests.support import clients
+from tests.support.deployment import deployment
 from tests.support.driver import ClientError
-from tests.support.gateways import Gateways
 from tests.support.kwire import mktopic
 from tests.support.records import Record
 from tests.support.wait import wait_until
@@ -83,7 +83,7 @@ class Application:
 )
 def test_clients_take_new_leaders(fault, libraries, tmp_path, monkeypatch):
     monkeypatch.setenv("SESSION_MS", "30000")
-    gateways = Gateways("cluster", folder=tmp_path, links=fault == "cut", GROUP_INITIAL_REBALANCE_DELAY_MS=0)
+    gateways = deployment("cluster", gateways=3, folder=tmp_path, links=fault == "cut", GROUP_INITIAL_REBALANCE_DELAY_MS=0)
     with gateways, contextlib.ExitStack() as stack:
         balancer = gateways.balancer()
         applications = []

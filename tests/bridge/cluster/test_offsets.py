@@ -7,7 +7,8 @@ from confluent_kafka import Consumer, TopicPartition
 
 from tests.support.asks import commit, commits, write
 from tests.support.bridge import gateway
-from tests.support.gateways import Gateways, group_in
+from tests.support.deployment import deployment
+from tests.support.gateways import group_in
 from tests.support.kwire import Conn, mktopic, perr, pparts, rnd
 from tests.support.metrics import metrics
 from tests.support.permissions import Root, error, log_in, topics
@@ -20,7 +21,7 @@ pytestmark = pytest.mark.build("asan")
 
 @pytest.fixture(scope="module", params=["cluster", "0.11", pytest.param("apache", marks=pytest.mark.apache)])
 def gateways(request):
-    with Gateways(request.param, count=2) as started:
+    with deployment(request.param, gateways=2) as started:
         yield started
 
 
@@ -130,7 +131,7 @@ def test_metadata_and_leader_epoch_move_with_the_group(gateways, topic):
 
 
 def test_a_full_slot_refuses_only_new_offsets():
-    with Gateways("0.11", count=1) as one, one.connect(1) as conn:
+    with deployment("0.11", gateways=1) as one, one.connect(1) as conn:
         assert mktopic(conn, "t", 100) == 0
         large = [{"name": "t", "parts": [{"p": p, "off": 1, "meta": "x" * 4096} for p in range(100)]}]
         groups = [group_in(0, f"g{n}") for n in range(40)]
@@ -145,7 +146,7 @@ def test_a_full_slot_refuses_only_new_offsets():
 
 
 def test_a_user_needs_rights_on_the_topic():
-    with Gateways("0.11", count=0, SASL_ENABLED="true") as one:
+    with deployment("0.11", gateways=0, SASL_ENABLED="true") as one:
         address = one.add(1).start().bootstrap
         admin, root = log_in(address, ROOT_USER, ROOT_PASSWORD), Root(one.server.iggy_address)
         wait_until(lambda: fetch(admin, "g", "own")["err"] == 0)
@@ -166,7 +167,7 @@ def test_a_user_needs_rights_on_the_topic():
 def test_offsets_expire_in_both_places_and_keep_their_age_in_a_restart(tmp_path, monkeypatch):
     library, minutes = compile_library("support/later_date", tmp_path), tmp_path / "minutes"
     settings = {"OFFSETS_RETENTION_MINUTES": 1, "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
-    with Gateways("cluster", count=0, **settings) as one, mirror(one) as plain:
+    with deployment("cluster", gateways=0, **settings) as one, mirror(one) as plain:
         monkeypatch.setenv("LD_PRELOAD", library)
         monkeypatch.setenv("LATER_DATE", str(minutes))
         monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0", prepend=":")

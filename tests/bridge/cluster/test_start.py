@@ -8,7 +8,8 @@ import time
 import pytest
 
 from tests.bridge.cluster.stored_log import LOG, RECORDINGS, SECONDS, SETTINGS, Member
-from tests.support.gateways import SLOTS, Gateways, group_in
+from tests.support.deployment import deployment
+from tests.support.gateways import SLOTS, group_in
 from tests.support.metrics import metrics
 from tests.support.sdk import Client, message
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
@@ -27,7 +28,7 @@ ON_OUR_LISTENER = pytest.mark.parametrize("gateways", ["any"], indirect=True)
 
 @pytest.fixture(params=["any", APACHE])
 def gateways(request):
-    with Gateways(request.param, 0) as running:
+    with deployment(request.param, gateways=0) as running:
         yield running
 
 
@@ -56,7 +57,7 @@ def records(iggy, partitions=range(SLOTS + 1)):
 
 @pytest.mark.parametrize("kind", ["cluster", pytest.param("apache-cluster", marks=pytest.mark.apache)])
 def test_gateways_that_start_at_once_share_one_log(kind):
-    with Gateways(kind, 0) as gateways:
+    with deployment(kind, gateways=0) as gateways:
         started = [gateways.add(node).spawn() for node in (1, 2, 3)]
         wait_until(lambda: all("listening for Kafka" in one.log() for one in started), "the starts", SECONDS)
 
@@ -76,7 +77,7 @@ def test_a_node_id_in_use_is_refused(gateways):
 
 @SANITIZED_ONLY
 def test_a_paused_gateway_ends_if_another_has_taken_its_node_id():
-    with Gateways("0.12", 1) as gateways:
+    with deployment("0.12", gateways=1) as gateways:
         gateways.pause(1)
         second = gateways.add(2, NODE_ID=1).start()
         gateways.resume(1)
@@ -174,7 +175,7 @@ def test_a_foreign_message_in_the_log_is_skipped(gateways, iggy):
 
 
 def test_a_signal_ends_a_start_that_waits_for_the_log():
-    with Gateways("node", 0, CLUSTER_ID="fixed") as gateways:
+    with deployment("node", gateways=0, CLUSTER_ID="fixed") as gateways:
         gateways.cluster.fault("message.poll", 58, count=1_000_000)
         gateway = gateways.add(1).spawn()
         wait_until(lambda: "joining the cluster" in ready(gateway.http_address)[1], "the join", SECONDS)
@@ -185,7 +186,7 @@ def test_a_signal_ends_a_start_that_waits_for_the_log():
 
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=SANITIZED_ONLY), APACHE])
 def test_a_deleted_log_is_reported_and_the_next_start_creates_it(kind):
-    with Gateways(kind, 1) as gateways:
+    with deployment(kind, gateways=1) as gateways:
         with contextlib.closing(Client("python-0.11", gateways.server.iggy_address)) as iggy:
             iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
             iggy.delete_topic(**LOG)
@@ -203,7 +204,7 @@ def test_a_recorded_log_opens_with_its_members_and_commits(name, tmp_path):
     members = [Member(**one) for one in json.loads((RECORDINGS / f"{name}.json").read_bytes())]
 
     no_expiry = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1}  # a recording gets old
-    gateways = Gateways("0.12", 1, str(tmp_path), server_settings=no_expiry, **SETTINGS, **no_expiry)
+    gateways = deployment("0.12", tmp_path, gateways=1, server_settings=no_expiry, **SETTINGS, **no_expiry)
     with gateways, gateways.connect(1) as conn:
         for member in members:
             member.check(conn)

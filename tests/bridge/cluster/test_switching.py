@@ -5,7 +5,7 @@ import os
 import pytest
 
 from tests.support.asks import commit, offsets_of
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.kwire import mktopic, perr
 from tests.support.metrics import metrics
 from tests.support.wait import wait_until
@@ -43,7 +43,7 @@ class Switch:
 
 @pytest.fixture
 def switch(request):
-    with Gateways(request.param, count=0, links=True) as gateways:
+    with deployment(request.param, gateways=0, links=True) as gateways:
         yield Switch(request.param, gateways)
 
 

@@ -10,7 +10,8 @@ import pytest
 from tests.support import releases
 from tests.support.asks import EARLIEST, commit, commits, offset_at, offsets_of, try_commit, write
 from tests.support.bridge import gateway
-from tests.support.gateways import PROBES, Gateways
+from tests.support.deployment import deployment
+from tests.support.gateways import PROBES
 from tests.support.kwire import Conn, encode, fetch_all, mktopic
 from tests.support.metrics import metrics
 from tests.support.permissions import PASSWORD, Root
@@ -29,7 +30,7 @@ APACHE = [pytest.param(kind, marks=pytest.mark.apache) for kind in ("apache", "a
 
 def plain(kind, **settings):
     """An Iggy server, in front of which the test starts its gateways."""
-    return Gateways(kind, count=0, **{"CLUSTER": "off"} | settings)
+    return deployment(kind, gateways=0, **{"CLUSTER": "off"} | settings)
 
 
 def start(gateways, node, program=None):
@@ -237,7 +238,7 @@ def commit_in_cluster(gateways, offsets):
 
 @pytest.mark.parametrize("loss", ["tail", "topic"])
 def test_a_mirror_that_has_lost_commits_does_not_overrule_the_cluster_log(loss):
-    with Gateways("0.11", count=0) as gateways, contextlib.closing(Conn(gateways.server.bootstrap, timeout=60)) as iggy:
+    with deployment("0.11", gateways=0) as gateways, contextlib.closing(Conn(gateways.server.bootstrap, timeout=60)) as iggy:
         gateways.add(2, CLUSTER="off").start()
         off = gateways.cleanup.enter_context(gateways.connect(2))
         assert mktopic(off, "t") == 0

@@ -9,7 +9,8 @@ from confluent_kafka import Consumer, KafkaException
 from tests.bridge.cluster.stored_log import LOG, PROTOCOLS, SECONDS, SETTINGS, TOPIC, Member
 from tests.support import asks
 from tests.support.asks import write
-from tests.support.gateways import NOT_SERVED, SLOTS, Gateways, group_in
+from tests.support.deployment import deployment
+from tests.support.gateways import NOT_SERVED, SLOTS, group_in
 from tests.support.kwire import mktopic, perr
 from tests.support.metrics import metrics
 from tests.support.sdk import Client
@@ -55,7 +56,7 @@ def brokers(conn):
 @pytest.mark.parametrize("kind", ["cluster", *LONG, APACHE])
 def test_members_continue_after_each_kind_of_failure(kind):
     """The failures happen together, so that the test waits for silence only once."""
-    with Gateways(kind, 4, links=True, **SETTINGS) as gateways:
+    with deployment(kind, gateways=4, links=True, **SETTINGS) as gateways:
         members = join_everywhere(gateways)
         gateways.kill(2)
         gateways.pause(3)
@@ -98,7 +99,7 @@ def test_members_continue_after_each_kind_of_failure(kind):
 
 @pytest.mark.parametrize("kind", [*LONG, pytest.param("apache", marks=pytest.mark.apache)])
 def test_members_outlive_a_crash_of_iggy_and_a_stop_does_not_wait_for_it(kind):
-    with Gateways(kind, 2, **SETTINGS) as gateways:
+    with deployment(kind, gateways=2, **SETTINGS) as gateways:
         members = join_everywhere(gateways)
         gateways.server.kill()
         gateways.stop(2)
@@ -112,7 +113,7 @@ def test_members_outlive_a_crash_of_iggy_and_a_stop_does_not_wait_for_it(kind):
 
 @SANITIZED_ONLY
 def test_an_election_in_iggy_moves_no_client():
-    with Gateways("cluster", 2, **SETTINGS) as gateways, gateways.connect(1) as conn:
+    with deployment("cluster", gateways=2, **SETTINGS) as gateways, gateways.connect(1) as conn:
         members = join_everywhere(gateways)
         gateways.cluster.election()
         wait_until(lambda: "no contact" in gateways[1].log(), "the end of the lease", SECONDS)
@@ -125,7 +126,7 @@ def test_an_election_in_iggy_moves_no_client():
 
 
 def test_iggy_counts_as_reachable_while_it_renews_no_lease():
-    with Gateways("cluster", 1, **SETTINGS) as gateways:
+    with deployment("cluster", gateways=1, **SETTINGS) as gateways:
         gateways.cluster.hold_commits()
 
         def shows_only_the_lease():
@@ -137,7 +138,7 @@ def test_iggy_counts_as_reachable_while_it_renews_no_lease():
 
 
 def test_a_partition_without_a_primary_does_not_hold_up_the_others():
-    with Gateways("cluster", 1) as gateways, gateways.connect(1) as conn, gateways.connect(1) as waiting:
+    with deployment("cluster", gateways=1) as gateways, gateways.connect(1) as conn, gateways.connect(1) as waiting:
         assert mktopic(conn, TOPIC, 1) == 0
         primaries = [gateways.cluster.primary(**LOG, partition=p) for p in range(SLOTS + 1)]
         (silent,) = {0, 1, 2} - {primaries[0], gateways.cluster.leader()}
@@ -159,7 +160,7 @@ def test_a_partition_without_a_primary_does_not_hold_up_the_others():
 @pytest.mark.parametrize("kind", [LONG[0], APACHE])
 def test_iggy_trims_a_busy_slot_and_an_idle_group_in_it_stays(kind):
     cleaner = {"cleaner": "1 s"} if "apache" in kind else {}
-    with Gateways(kind, 1, server_settings=cleaner, **SETTINGS) as gateways, gateways.connect(1) as conn:
+    with deployment(kind, gateways=1, server_settings=cleaner, **SETTINGS) as gateways, gateways.connect(1) as conn:
         assert mktopic(conn, TOPIC, 1) == mktopic(conn, "wide", 32) == 0
         idle = Member(group_in(0, "idle"), "classic").join(conn)
         assert idle.commit(conn, 1) == 0
@@ -200,7 +201,7 @@ def commits(consumer):
 
 @pytest.mark.parametrize("kind", ["0.11", pytest.param("cluster", marks=SANITIZED_ONLY), APACHE])
 def test_a_consumer_commits_its_batch_after_the_only_gateway_has_restarted(kind):
-    with Gateways(kind, 1, **SETTINGS) as gateways, contextlib.ExitStack() as cleanup:
+    with deployment(kind, gateways=1, **SETTINGS) as gateways, contextlib.ExitStack() as cleanup:
         with gateways.connect(1) as conn:
             assert mktopic(conn, TOPIC, 1) == 0
 
@@ -240,7 +241,7 @@ def test_a_consumer_commits_its_batch_after_the_only_gateway_has_restarted(kind)
 
 def test_a_takeover_reads_past_the_end_of_a_segment():
     """Our listener ends a poll there. The table of 1 MB is written until it lies across the end at 4 MiB."""
-    with Gateways("0.12", 2) as gateways:
+    with deployment("0.12", gateways=2) as gateways:
         slot = gateways.settle().index(2)
         groups = [group_in(slot, f"large-{number}") for number in range(9)]
         topics = [{"name": TOPIC, "parts": [{"p": p, "off": 7, "meta": "m" * 4000} for p in range(25)]}]

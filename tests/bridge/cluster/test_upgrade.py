@@ -19,7 +19,7 @@ import pytest
 from tests.support import releases, wire
 from tests.support.application import PATIENCE, PROTOCOLS, flow
 from tests.support.asks import TOPIC_RESOURCE, cluster_id, setting, try_commit
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.kwire import mktopic, pparts
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
 from tests.support.seeker import Seeker, coordinator_of
@@ -164,7 +164,7 @@ def start_clients(stack, gateways, name, bootstrap, tolerated):
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, tables, tmp_path):
     old, is_cluster = releases.program(RELEASE), cluster == "on"
-    gateways = Gateways(kind, 0, str(tmp_path), program=old, CLUSTER=cluster, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
+    gateways = deployment(kind, tmp_path, gateways=0, program=old, CLUSTER=cluster, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
     if kind == "cluster":
         gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the test reads with protocol 0.11
     elif kind == "apache-cluster":

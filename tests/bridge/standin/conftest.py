@@ -3,14 +3,14 @@
 import pytest
 
 from tests.bridge.standin.rig import Rig
-from tests.support.server import Server
+from tests.support.deployment import deployment
 from tests.support.standin import Standin
 
 
 @pytest.fixture
 def cluster(tmp_path):
     """Three nodes, without a gateway."""
-    with Server(str(tmp_path), iggy=True, FSYNC="never") as server, Standin(server.iggy_address) as nodes:
+    with deployment("embedded", tmp_path, iggy=True, FSYNC="never") as server, Standin(server.iggy_address) as nodes:
         yield nodes
 
 

@@ -10,8 +10,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from tests.bridge.standin.raw import CREATE_STREAM, Raw
 from tests.bridge.standin.rig import EARLIEST, Requests, Rig, offsets_of
 from tests.support import kwire, wire
-from tests.support.bridge import Bridge
 from tests.support.compose import check_topics_of_connect, settings_of
+from tests.support.deployment import deployment
 from tests.support.sdk import PASSWORD, USER, Client, payloads
 from tests.support.wait import wait_until
 
@@ -41,7 +41,7 @@ def deliver(producer, values):
 
 @pytest.mark.parametrize("kind", ["node", "cluster"])
 def test_it_starts_and_finds_its_cluster_id_again(kind):
-    with Bridge(kind) as bridge:
+    with deployment(kind) as bridge:
         first = kwire.Conn(bridge.bootstrap, timeout=60).rq("Metadata", 12)["cluster"]
         assert first
         assert bridge.gateway.stop() == 0
@@ -291,7 +291,7 @@ def test_durability_and_segment_size_reach_the_server(cluster, tmp_path):
 def test_the_gateways_of_compose_accept_the_topics_of_connect_and_debezium(service, iggy):
     settings = {name: value for name, value in settings_of(service).items()
                 if name != "BACKEND" and not name.endswith(("_ADDR", "_PASSWORD"))}
-    with Bridge(iggy, **settings) as bridge:
+    with deployment(iggy, **settings) as bridge:
         check_topics_of_connect(bridge.bootstrap)
 
 

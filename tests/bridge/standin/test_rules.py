@@ -9,7 +9,7 @@ import pytest
 from tests.bridge.standin import raw
 from tests.bridge.standin.raw import Raw, refusal
 from tests.support import wire
-from tests.support.server import Server
+from tests.support.deployment import deployment
 from tests.support.standin import Standin
 from tests.support.wait import wait_until
 
@@ -111,7 +111,7 @@ def test_a_session_has_one_uncommitted_write_in_each_partition(cluster, nodes):
 
 
 def test_a_commit_takes_its_time_also_on_a_single_node():
-    with Server(iggy=True) as server, Standin(server.iggy_address, nodes=1, commit_us=100_000) as single:
+    with deployment("embedded", iggy=True) as server, Standin(server.iggy_address, nodes=1, commit_us=100_000) as single:
         node = Raw(single.address)
         node.create(2)
 

@@ -6,11 +6,11 @@ import pytest
 
 from tests.clients.connect.workers import properties
 from tests.support.asks import LATEST, connect, offset_at
+from tests.support.deployment import deployment
 from tests.support.flat import assert_stays_flat
 from tests.support.java import Java
 from tests.support.kwire import batch, fetch_all, mktopic, pparts, produce
 from tests.support.places import place
-from tests.support.server import Kafka
 
 pytestmark = pytest.mark.alone
 
@@ -54,7 +54,7 @@ def test_its_positions_stay_small_and_it_copies_nothing_twice_after_a_restart(tm
     def has_committed(conn):
         return positions(conn) == [len(sent) - 1] * len(PARTITIONS)
 
-    with Kafka() as old, place("run", tmp_path) as new, connect(old) as source:
+    with deployment("kafka") as old, place("run", tmp_path) as new, connect(old) as source:
         assert mktopic(source, TOPIC, len(PARTITIONS)) == 0
         with start(tmp_path, "first", old.bootstrap, new.bootstrap) as first, connect(new) as conn:
             assert_stays_flat(new.bootstrap, POSITIONS, first, send)

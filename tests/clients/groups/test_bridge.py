@@ -4,7 +4,8 @@ import pytest
 
 from tests.clients.groups import acts
 from tests.clients.groups.course import KINDS, SETTINGS, course
-from tests.support.bridge import GENERATIONS, Bridge
+from tests.support.bridge import GENERATIONS
+from tests.support.deployment import deployment
 
 pytestmark = pytest.mark.alone
 
@@ -23,7 +24,7 @@ def plans():
 # Groups live in the gateway. What a restart of the Iggy server means for its connections, tests/bridge tries with both versions of the protocol.
 @pytest.mark.parametrize("generation", [pytest.param(OLD, marks=pytest.mark.release), NEW])
 def test_nothing_is_skipped_when_either_side_restarts(generation, tmp_path):
-    with Bridge(generation, str(tmp_path), **SETTINGS) as bridge, course(plans(), bridge.bootstrap, str(tmp_path)) as groups:
+    with deployment(generation, tmp_path, **SETTINGS) as bridge, course(plans(), bridge.bootstrap, str(tmp_path)) as groups:
         groups.act()
         groups.interrupted(bridge.gateway, "stop", keeps_groups=False)
         groups.interrupted(bridge.gateway, "kill", keeps_groups=False)

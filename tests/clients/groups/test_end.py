@@ -5,8 +5,8 @@ import threading
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 
 pytestmark = pytest.mark.alone
 
@@ -35,7 +35,7 @@ class Member(threading.Thread):
 
 
 def test_heartbeats_that_are_under_way_when_the_server_ends_are_good_and_no_others_are_answered():
-    with Server(GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
+    with deployment("embedded", GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
         members = [Member(server.bootstrap, f"ends-{number}") for number in range(MEMBERS)]
         for member in members:
             member.start()

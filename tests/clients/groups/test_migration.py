@@ -4,7 +4,7 @@ import pytest
 
 from tests.clients.groups import acts
 from tests.clients.groups.course import SETTINGS, course
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 pytestmark = pytest.mark.alone
 
@@ -27,7 +27,7 @@ def outcomes(request, tmp_path_factory):
     """All groups whose tests were selected run beside each other."""
     selected = {test.callspec.params["name"] for test in request.session.items if test.module is request.module}
     logs = str(tmp_path_factory.mktemp("migration"))
-    with Server(logs, **SETTINGS) as server, course({name: PLANS[name] for name in PLANS if name in selected}, server.bootstrap, logs) as groups:
+    with deployment("embedded", logs, **SETTINGS) as server, course({name: PLANS[name] for name in PLANS if name in selected}, server.bootstrap, logs) as groups:
         groups.act()
         groups.finish()
     return groups.outcomes

@@ -4,7 +4,7 @@ import pytest
 
 from tests.clients.groups import acts
 from tests.clients.groups.course import KINDS, SETTINGS, course
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 pytestmark = pytest.mark.alone
 
@@ -42,7 +42,7 @@ def outcomes(request, tmp_path_factory):
     selected = {test.callspec.params["name"] for test in request.session.items if test.module is request.module}
     wanted = {name: plan for name, plan in plans().items() if name in selected}
     logs = str(tmp_path_factory.mktemp("groups"))
-    with Server(logs, **SETTINGS) as server, course(wanted, server.bootstrap, logs) as groups:
+    with deployment("embedded", logs, **SETTINGS) as server, course(wanted, server.bootstrap, logs) as groups:
         groups.act()
         groups.interrupted(server, "stop")
         groups.interrupted(server, "kill")

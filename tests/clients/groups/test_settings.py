@@ -5,8 +5,8 @@ import time
 import pytest
 from confluent_kafka import Consumer
 
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 
 pytestmark = pytest.mark.alone
 
@@ -37,7 +37,7 @@ def state(conn, group):
 
 
 def test_settings_of_groups_hold_from_the_answer_on_and_survive_a_kill():
-    with Server() as server:
+    with deployment("embedded") as server:
         conn = Conn(server.bootstrap, timeout=20)
         for number in range(20):
             assert alter(conn, f"g{number}", (SESSION, SET, str(46000 + number)), (HEARTBEAT, SET, "6000")) == 0
@@ -54,7 +54,7 @@ def test_settings_of_groups_hold_from_the_answer_on_and_survive_a_kill():
 
 
 def test_members_follow_their_groups_settings_and_a_deleted_group_leaves_them():
-    with Server(GROUP_CONSUMER_SESSION_TIMEOUT_MS=1500, GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS=500) as server:
+    with deployment("embedded", GROUP_CONSUMER_SESSION_TIMEOUT_MS=1500, GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS=500) as server:
         conn = Conn(server.bootstrap, timeout=20)
         assert described(conn, "patient") == {SESSION: ("1500", 4), HEARTBEAT: ("500", 4)}
         patient, plain = beat(conn, "patient", 0), beat(conn, "plain", 0)
@@ -92,7 +92,7 @@ class Member:
 
 def test_a_real_consumer_is_told_its_groups_heartbeat_interval():
     """librdkafka sends a heartbeat when the time is over that it was told: of two groups the one that was told less sends many meanwhile."""
-    with Server(GROUP_CONSUMER_SESSION_TIMEOUT_MS=60000, GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS=200) as server:
+    with deployment("embedded", GROUP_CONSUMER_SESSION_TIMEOUT_MS=60000, GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS=200) as server:
         conn = Conn(server.bootstrap, timeout=20)
         assert alter(conn, "slow", (HEARTBEAT, SET, "15000")) == 0
         slow, quick = Member(server.bootstrap, "slow"), Member(server.bootstrap, "quick")

@@ -3,7 +3,8 @@
 import pytest
 
 from tests.clients.groups.course import SETTINGS, course
-from tests.support.server import Server, free_ports
+from tests.support.deployment import deployment
+from tests.support.server import free_ports
 
 pytestmark = pytest.mark.alone
 
@@ -17,7 +18,7 @@ def one_of_two_is_static(group):
 @pytest.mark.parametrize("client", ["confluent-kafka-python", pytest.param("java-4.4", marks=pytest.mark.release)])
 def test_a_restart_causes_no_rebalance(client, tmp_path):
     plans = {assignor: (client, assignor, one_of_two_is_static) for assignor in ("default", "consumer")}
-    server = Server(str(tmp_path), **SETTINGS)
+    server = deployment("embedded", tmp_path, **SETTINGS)
     server.port = free_ports()  # a consumer that reconnects could take a port of the system's range
 
     with server, course(plans, server.bootstrap, str(tmp_path)) as groups:

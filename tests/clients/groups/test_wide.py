@@ -8,8 +8,8 @@ import pytest
 
 from tests import TESTS
 from tests.support import clients
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 
 pytestmark = pytest.mark.alone
 
@@ -30,7 +30,7 @@ def create_topics(bootstrap):
 
 @pytest.fixture(scope="module")
 def server():
-    with Server(GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
+    with deployment("embedded", GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
         create_topics(server.bootstrap)
         producer = ck.Producer({"bootstrap.servers": server.bootstrap})
         for name in ENDS:

@@ -10,9 +10,9 @@ import pytest
 from tests import TESTS
 from tests.support import clients
 from tests.support.authority import files_of
+from tests.support.deployment import deployment
 from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root
 from tests.support.records import Record
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 USER = "alice"
@@ -25,7 +25,7 @@ def server(authority):
     """It logs everything, and no line may hold a password."""
     settings = {"LISTENERS": ",".join(f"{protocol}://127.0.0.1:0" for protocol in ("SASL_PLAINTEXT", "SASL_SSL", "SSL")), "LOG_LEVEL": "debug"}
     settings |= {"TLS_CLIENT_AUTH": "requested", "TLS_PRINCIPAL_MAPPING_RULES": "RULE:^CN=(.*)$/$1/"}
-    with Server(iggy=True, GROUP_INITIAL_REBALANCE_DELAY_MS=0, **settings, **files_of(authority.issue(), authority.ca)) as running:
+    with deployment("embedded", iggy=True, GROUP_INITIAL_REBALANCE_DELAY_MS=0, **settings, **files_of(authority.issue(), authority.ca)) as running:
         Root(running.iggy_address).create(USER, MANAGE_TOPICS)
         yield running
         assert f'"logged in" user={USER}' in running.log()
@@ -155,7 +155,7 @@ def test_client_and_server_say_what_is_wrong_with(wrong, authority, tmp_path):
     listener, change, librdkafka_says, java_says, server_says = REFUSALS[wrong]
     certificate = authority.issue(days=-1 if "expired" in wrong else 2)
     listeners = "SASL_PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0"
-    with Server(iggy=True, LISTENERS=listeners, SASL_MECHANISMS="PLAIN,SCRAM-SHA-256", LOG_LEVEL="debug", **files_of(certificate)) as server:
+    with deployment("embedded", iggy=True, LISTENERS=listeners, SASL_MECHANISMS="PLAIN,SCRAM-SHA-256", LOG_LEVEL="debug", **files_of(certificate)) as server:
         Root(server.iggy_address).create(USER)
         security = LOGIN | change
         if security["security.protocol"] == "SASL_SSL":

@@ -7,8 +7,8 @@ from confluent_kafka.admin import AdminClient, ScramCredentialInfo, ScramMechani
 
 from tests.clients.logins.test_every_client import write_and_read
 from tests.support import clients
-from tests.support.bridge import Bridge
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, Server, free_ports
+from tests.support.deployment import deployment
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 from tests.support.wait import wait_until
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
@@ -26,13 +26,13 @@ listener.name.login.scram-sha-512.sasl.jaas.config={modules}.scram.ScramLoginMod
 
 @pytest.fixture(scope="module")
 def embedded():
-    with Server(iggy=True, **SETTINGS) as server:
+    with deployment("embedded", iggy=True, **SETTINGS) as server:
         yield server.bootstrap
 
 
 @pytest.fixture(scope="module")
 def bridge():
-    with Bridge("0.12", **SETTINGS) as both:
+    with deployment("0.12", **SETTINGS) as both:
         yield both.bootstrap
 
 
@@ -56,7 +56,7 @@ def kafka():
     login = {"modules": "org.apache.kafka.common.security", "user": ROOT_USER, "password": ROOT_PASSWORD}
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("KEXTRA", KAFKA_SETTINGS.format(plain=plain, controller=plain + 1, address=address, **login))
-        with Kafka(port=plain) as broker:
+        with deployment("kafka", port=plain) as broker:
             add_scram_user(broker.bootstrap)
             yield address
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.authority import Authority, files_of
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 
 @pytest.fixture(scope="package")
@@ -15,12 +15,12 @@ def stranger(tmp_path_factory):
 @pytest.fixture(scope="package")
 def secure(authority):
     """A server by TLS, for Iggy clients as well."""
-    with Server(iggy=True, IGGY_LISTEN_TLS="true", INSTANCE_ID=1, **files_of(authority.issue())) as server:
+    with deployment("embedded", iggy=True, IGGY_LISTEN_TLS="true", INSTANCE_ID=1, **files_of(authority.issue())) as server:
         yield server
 
 
 @pytest.fixture(scope="package")
 def mutual(authority):
     """A server by mutual TLS; Iggy clients need no certificate all the same."""
-    with Server(iggy=True, IGGY_LISTEN_TLS="true", INSTANCE_ID=1, **files_of(authority.issue(), authority.ca)) as server:
+    with deployment("embedded", iggy=True, IGGY_LISTEN_TLS="true", INSTANCE_ID=1, **files_of(authority.issue(), authority.ca)) as server:
         yield server

@@ -12,9 +12,10 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from tests.clients.tls.clients import Kcat, Librdkafka, Trust
 from tests.clients.tls.hangup import OFF, hang_up
 from tests.support.authority import files_of
-from tests.support.bridge import GENERATIONS, Bridge, gateway
+from tests.support.bridge import GENERATIONS, gateway
+from tests.support.deployment import deployment
 from tests.support.permissions import log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 _topics = (f"bridge-{number}" for number in itertools.count())
 LOGIN = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}
@@ -30,7 +31,7 @@ def bridge(request, authority):
     """TLS on both hops."""
     certificate = authority.issue()
     server, hop = by_tls(authority, certificate)
-    with Bridge(request.param, server_settings=server, **hop, **files_of(certificate)) as both:
+    with deployment(request.param, server_settings=server, **hop, **files_of(certificate)) as both:
         yield both
 
 
@@ -65,7 +66,7 @@ def test_a_server_that_restarts_with_another_certificate_is_used_again(authority
 
     install()
     server = {"IGGY_LISTEN_TLS": "true", "TLS_CERT_FILE": cert, "TLS_KEY_FILE": key}
-    with Bridge("0.12", server_settings=server, IGGY_TLS_ENABLED="true", IGGY_TLS_CA_FILE=authority.ca) as both:
+    with deployment("0.12", server_settings=server, IGGY_TLS_ENABLED="true", IGGY_TLS_CA_FILE=authority.ca) as both:
         settings = {"bootstrap.servers": both.bootstrap}
         producer, failed = Producer(settings), []
 
@@ -93,13 +94,13 @@ def test_a_server_that_restarts_with_another_certificate_is_used_again(authority
 @pytest.fixture(scope="module")
 def named(authority):
     """An Iggy server whose certificate is good for a name only, and not for the IP that it is reached by."""
-    with Server(iggy=True, INSTANCE_ID=2, **by_tls(authority, authority.issue("DNS:iggy.example.com"))[0]) as server:
+    with deployment("embedded", iggy=True, INSTANCE_ID=2, **by_tls(authority, authority.issue("DNS:iggy.example.com"))[0]) as server:
         yield server
 
 
 @pytest.fixture(scope="module")
 def plain():
-    with Server(iggy=True, INSTANCE_ID=2) as server:
+    with deployment("embedded", iggy=True, INSTANCE_ID=2) as server:
         yield server
 
 
@@ -147,7 +148,7 @@ def test_an_unknown_root_fails_the_start(secure, stranger):
 
 
 def test_an_expired_certificate_fails_the_start(authority):
-    with Server(iggy=True, INSTANCE_ID=2, **by_tls(authority, authority.issue(days=-1))[0]) as server:
+    with deployment("embedded", iggy=True, INSTANCE_ID=2, **by_tls(authority, authority.issue(days=-1))[0]) as server:
         fails(server.iggy_address, "the certificate is not good: certificate has expired", IGGY_TLS_CA_FILE=authority.ca)
 
 

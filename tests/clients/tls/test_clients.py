@@ -12,8 +12,8 @@ import pytest
 
 from tests.clients.tls.clients import CLIENTS, Refused, Trust, connect
 from tests.support.authority import files_of
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, mktopic
-from tests.support.server import Server
 
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 7, -1)  # length, key, version, correlation id, no client id
 _topics = (f"tls-{number}" for number in itertools.count())
@@ -98,12 +98,12 @@ def test_who_does_not_speak_tls_is_closed_without_harm(secure, authority):
 
 
 def test_a_client_by_tls_is_closed_at_a_plain_port(authority):
-    with Server(INSTANCE_ID=1) as plain, pytest.raises((ssl.SSLError, OSError)):
+    with deployment("embedded", INSTANCE_ID=1) as plain, pytest.raises((ssl.SSLError, OSError)):
         connect(plain, Trust(authority.ca))
 
 
 def test_who_never_shakes_hands_is_closed_at_the_read_deadline(authority):  # B-11
-    with Server(INSTANCE_ID=1, READ_TIMEOUT_SECS=1, **files_of(authority.issue())) as server:
+    with deployment("embedded", INSTANCE_ID=1, READ_TIMEOUT_SECS=1, **files_of(authority.issue())) as server:
         assert closed_without_an_answer(server, b"") == b""
         assert closed_without_an_answer(server, b"\x16\x03\x01") == b""
 

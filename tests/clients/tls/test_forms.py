@@ -10,7 +10,7 @@ import pytest
 
 from tests.clients.tls.clients import Trust
 from tests.support.authority import files_of
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 BOM = b"\xef\xbb\xbf"
 CERT, KEY, ROOTS, IGGY_ROOTS = "TLS_CERT_FILE", "TLS_KEY_FILE", "TLS_CLIENT_CA_FILE", "IGGY_TLS_CA_FILE"
@@ -80,7 +80,7 @@ def reason(clean, secure, tmp_path):
             settings |= {"BACKEND": "iggy", "IGGY_ADDR": secure.iggy_address}
             settings |= {"IGGY_PASSWORD": "secret", "IGGY_TLS_ENABLED": "true"}
 
-        with Server(**settings).spawn() as server:
+        with deployment("embedded", **settings).spawn() as server:
             assert server.process.wait(60) == 2
             (line,) = server.log().splitlines()
         return line.split('reason="')[1].split('"')[0].replace(str(tmp_path), "")
@@ -95,7 +95,7 @@ def test_a_harmless_form_works_in_all_files(form, clean, own, authority, tmp_pat
 
     context = Trust(authority.ca, own).context()
     context.maximum_version = ssl.TLSVersion.TLSv1_2  # its handshake includes the server's verdict
-    with Server(**{setting: tmp_path / setting for setting in clean}) as server:
+    with deployment("embedded", **{setting: tmp_path / setting for setting in clean}) as server:
         plain = socket.create_connection(("127.0.0.1", server.port), 60)
         with context.wrap_socket(plain, server_hostname="localhost") as secret:
             assert secret.version() == "TLSv1.2"

@@ -9,9 +9,10 @@ import pytest
 from tests import TESTS
 from tests.clients.tls.clients import CLIENTS, Trust, connect
 from tests.support.authority import files_of
+from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, mktopic, topic_id
 from tests.support.permissions import Root, error, read_by_pattern
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 from tests.support.wire import ident, name
 
@@ -22,7 +23,7 @@ RULES = r"RULE:^CN=([^,]+),O=Shop$/$1/L"
 def start_named(authority):
     """Asks for certificates, which name its users."""
     settings = files_of(authority.issue(), authority.ca) | {"TLS_CLIENT_AUTH": "requested", "TLS_PRINCIPAL_MAPPING_RULES": RULES}
-    with Server(INSTANCE_ID=1, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD, **settings) as server:
+    with deployment("embedded", INSTANCE_ID=1, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD, **settings) as server:
         yield server
 
 
@@ -77,7 +78,7 @@ def visible(conn):
 @pytest.mark.parametrize("authorization", ["principal", "gateway"])
 def test_a_whole_subject_without_a_user_has_the_rights_of_its_acls(authorization, authority):
     settings = files_of(authority.issue(), authority.ca) | {"AUTHORIZATION": authorization}
-    with Server(TLS_PRINCIPAL_MAPPING_RULES="RULE:^CN=(iggy)$/$1/,DEFAULT", **settings) as server:
+    with deployment("embedded", TLS_PRINCIPAL_MAPPING_RULES="RULE:^CN=(iggy)$/$1/,DEFAULT", **settings) as server:
         admin = connect(server, Trust(authority.ca, authority.issue(subject=f"/CN={ROOT_USER}")))
         assert {mktopic(admin, topic) for topic in ("own", "public", "other")} == {0}
         allow_reading(admin, "CN=billing.example.test,OU=Payments,O=Example Shop,L=Berlin,C=DE", "own")
@@ -100,7 +101,7 @@ def test_the_certificate_of_a_former_or_inactive_user_gets_nothing(authority):
     def seen():
         return [visible(connect(server, trusts[user])) for user in users]
 
-    with Server(iggy=True, TLS_PRINCIPAL_MAPPING_RULES=RULES, **files_of(authority.issue(), authority.ca)) as server:
+    with deployment("embedded", iggy=True, TLS_PRINCIPAL_MAPPING_RULES=RULES, **files_of(authority.issue(), authority.ca)) as server:
         admin, root = connect(server, trusts[ROOT_USER]), Root(server.iggy_address)
         assert mktopic(admin, "t") == 0
         for user in ("*", *users):
@@ -132,7 +133,7 @@ def test_java_logs_in_again_before_its_login_expires(authority, tmp_path):
     client = Trust(authority.ca).java() | {"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "sasl.jaas.config": login}
     file = tmp_path / "client.properties"
     file.write_text("".join(f"{name}={value}\n" for name, value in client.items()))
-    with Server(INSTANCE_ID=1, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD, **settings) as server:
+    with deployment("embedded", INSTANCE_ID=1, ROOT_USERNAME=ROOT_USER, ROOT_PASSWORD=ROOT_PASSWORD, **settings) as server:
         command = [f"{TESTS}/peers/kafka-tool.sh", "kafka-console-producer", "--bootstrap-server", server.bootstrap]
         command += ["--command-config", str(file), "--topic", "t"]
         producer = subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=dict(os.environ, KLL="WARN"))

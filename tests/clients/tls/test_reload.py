@@ -13,8 +13,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from tests.clients.tls.clients import Librdkafka, Trust, connect
 from tests.clients.tls.hangup import BAD, GOOD, OFF, hang_up
 from tests.support.authority import files_of
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 
@@ -42,7 +42,7 @@ def answers(conn):
 def test_old_connections_live_and_new_ones_see_the_new_certificate(authority, files):
     trust = Trust(authority.ca)
     files(authority.issue())
-    with Server(INSTANCE_ID=1, iggy=True, IGGY_LISTEN_TLS="true", **files.settings) as server:
+    with deployment("embedded", INSTANCE_ID=1, iggy=True, IGGY_LISTEN_TLS="true", **files.settings) as server:
         old, old_iggy = connect(server, trust), connect(server, trust, server.iggy_port)
         assert serial(old) == serial(old_iggy)
         files(authority.issue())
@@ -58,7 +58,7 @@ def test_old_connections_live_and_new_ones_see_the_new_certificate(authority, fi
 def test_changed_files_are_read_without_a_signal(authority, files):
     trust = Trust(authority.ca)
     files(authority.issue())
-    with Server(INSTANCE_ID=1, **files.settings | {"TLS_RELOAD_INTERVAL_SECS": 1}) as server:
+    with deployment("embedded", INSTANCE_ID=1, **files.settings | {"TLS_RELOAD_INTERVAL_SECS": 1}) as server:
         old = connect(server, trust)
         files(authority.issue(days=1))
         wait_until(lambda: serial(connect(server, trust)) != serial(old))
@@ -70,7 +70,7 @@ def test_changed_files_are_read_without_a_signal(authority, files):
 def test_files_that_are_not_good_are_one_error_line_and_the_old_ones_stay(authority, files):
     trust = Trust(authority.ca)
     files(authority.issue())
-    with Server(INSTANCE_ID=1, **files.settings) as server:
+    with deployment("embedded", INSTANCE_ID=1, **files.settings) as server:
         first = serial(connect(server, trust))
         cert, key = files.settings["TLS_CERT_FILE"], files.settings["TLS_KEY_FILE"]
         other = authority.issue()
@@ -94,7 +94,7 @@ def test_files_that_are_not_good_are_one_error_line_and_the_old_ones_stay(author
 def test_new_roots_for_clients_hold_for_new_connections(authority, stranger, files):
     ours, theirs = Trust(authority.ca, authority.issue()), Trust(authority.ca, stranger.issue())
     files(authority.issue(), authority.ca)
-    with Server(INSTANCE_ID=1, **files.mutual) as server:
+    with deployment("embedded", INSTANCE_ID=1, **files.mutual) as server:
         old = connect(server, ours)
         files(authority.issue(), stranger.ca)
         hang_up(server, GOOD)
@@ -109,7 +109,7 @@ def test_new_roots_for_clients_hold_for_new_connections(authority, stranger, fil
 def test_a_session_from_before_is_not_taken_up_again(authority, stranger, files):
     """Else a client that new roots exclude would come in with a ticket of the old ones."""
     files(authority.issue(), authority.ca)
-    with Server(INSTANCE_ID=1, **files.mutual) as server:
+    with deployment("embedded", INSTANCE_ID=1, **files.mutual) as server:
         context = Trust(authority.ca, authority.issue()).context()
         context.maximum_version = ssl.TLSVersion.TLSv1_2  # where a session is there when the handshake ends
 
@@ -128,7 +128,7 @@ def test_a_session_from_before_is_not_taken_up_again(authority, stranger, files)
 def test_nothing_is_lost_when_the_files_are_read_again_and_again(authority, files):
     trust, certificates = Trust(authority.ca), [authority.issue(), authority.issue()]
     files(certificates[0])
-    with Server(INSTANCE_ID=1, **files.settings) as server:
+    with deployment("embedded", INSTANCE_ID=1, **files.settings) as server:
         settings = {"bootstrap.servers": server.bootstrap} | trust.librdkafka()
         producer = Producer(settings | {"linger.ms": 1})
         stopping, failed, sent = threading.Event(), [], []
@@ -157,14 +157,14 @@ def test_nothing_is_lost_when_the_files_are_read_again_and_again(authority, file
 
 
 def test_without_tls_nothing_happens_but_a_line(authority):
-    with Server(INSTANCE_ID=1) as server:
+    with deployment("embedded", INSTANCE_ID=1) as server:
         conn = Conn(server.bootstrap, timeout=60)
         hang_up(server, OFF)
         assert answers(conn) and answers(Conn(server.bootstrap, timeout=60))
 
 
 def test_a_hang_up_while_it_drains_does_not_end_it(authority):  # B-50
-    with Server(INSTANCE_ID=1, **files_of(authority.issue())) as server:
+    with deployment("embedded", INSTANCE_ID=1, **files_of(authority.issue())) as server:
         busy = connect(server, Trust(authority.ca))
         assert answers(busy)
         server.process.send_signal(signal.SIGTERM)
@@ -177,7 +177,7 @@ def test_a_hang_up_while_it_drains_does_not_end_it(authority):  # B-50
 
 def test_a_client_that_connects_again_goes_on(authority, files):
     files(authority.issue())
-    with Server(INSTANCE_ID=1, **files.settings) as server:
+    with deployment("embedded", INSTANCE_ID=1, **files.settings) as server:
         client = Librdkafka(server.bootstrap, Trust(authority.ca), "again")
         client.send(["before"])
         files(authority.issue())

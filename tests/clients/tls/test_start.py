@@ -7,12 +7,12 @@ import pytest
 
 from tests.support.authority import files_of
 from tests.support.builds import binary
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 
 def refused(folder, **settings):
     """The status of a start that must not come off, and what it wrote."""
-    server = Server(str(folder), INSTANCE_ID=1, **settings).spawn()
+    server = deployment("embedded", folder, INSTANCE_ID=1, **settings).spawn()
     try:
         return server.process.wait(60), server.log()
     finally:
@@ -76,7 +76,7 @@ def test_nothing_was_made_before_the_files_were_read(tmp_path, certificate, auth
 
 
 def test_one_file_may_hold_the_key_and_the_certificate(tmp_path, certificate):
-    with Server(str(tmp_path), INSTANCE_ID=1, TLS_CERT_FILE=certificate.both, TLS_KEY_FILE=certificate.both):
+    with deployment("embedded", tmp_path, INSTANCE_ID=1, TLS_CERT_FILE=certificate.both, TLS_KEY_FILE=certificate.both):
         pass
 
 
@@ -89,6 +89,6 @@ def test_the_settings_can_be_checked_without_a_start(certificate):
 
 @pytest.mark.parametrize("days, warning", [(-1, "the TLS certificate has expired"), (2, "the TLS certificate expires soon"), (30, None)])
 def test_a_certificate_that_ends_within_two_weeks_is_a_warning(tmp_path, authority, days, warning):
-    with Server(str(tmp_path), **files_of(authority.issue(days=days))) as server:
+    with deployment("embedded", tmp_path, **files_of(authority.issue(days=days))) as server:
         assert ("the TLS certificate" in server.log()) == (warning is not None)
         assert (warning or "") in server.log()

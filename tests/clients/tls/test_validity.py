@@ -14,9 +14,10 @@ from tests.clients.tls.clients import Trust
 from tests.clients.tls.hangup import GOOD, hang_up
 from tests.support.authority import Authority, Certificate, files_of
 from tests.support.bridge import gateway
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
 from tests.support.permissions import log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
@@ -74,7 +75,7 @@ def test_lists_refuse_what_they_name_and_nothing_else(authority, stranger, tmp_p
     lists = authority.revocations(revoked[0].cert), authority.revocations(dropped.ca), kept.revocations(revoked[1].cert)
     roots = joined(tmp_path / "roots.pem", authority.ca, *lists, stranger.ca)
 
-    with Server(**files_of(authority.issue(), roots)) as server:
+    with deployment("embedded", **files_of(authority.issue(), roots)) as server:
         assert [Visitor(authority.ca, own).visit(server) for own in good] == ["accepted"] * 3
         assert [Visitor(authority.ca, own).visit(server) for own in revoked] == ["refused"] * 3
         logs(server, "certificate revoked")
@@ -89,7 +90,7 @@ def test_lists_refuse_what_they_name_and_nothing_else(authority, stranger, tmp_p
 def test_a_list_that_is_out_of_date_still_counts_and_is_a_warning(authority, tmp_path):
     revoked, good = authority.issue(), authority.issue()
     roots = joined(tmp_path / "roots.pem", authority.ca, authority.revocations(revoked.cert, due_in_hours=-1))
-    with Server(**files_of(good, roots)) as server:
+    with deployment("embedded", **files_of(good, roots)) as server:
         assert [Visitor(authority.ca, own).visit(server) for own in (revoked, good)] == ["refused", "accepted"]
         assert STALE in server.log()
 
@@ -98,7 +99,7 @@ def test_a_list_that_is_out_of_date_still_counts_and_is_a_warning(authority, tmp
 def test_a_new_list_holds_after_a_reload_also_for_a_session(version, authority, tmp_path):
     own, roots = authority.issue(), tmp_path / "roots.pem"
     visitor = Visitor(authority.ca, own, version)
-    with Server(**files_of(authority.issue(), joined(roots, authority.ca))) as server:
+    with deployment("embedded", **files_of(authority.issue(), joined(roots, authority.ca))) as server:
         assert [visitor.visit(server) for _ in range(2)] == ["accepted", "resumed"]
 
         joined(roots, authority.ca, authority.revocations(own.cert))
@@ -113,7 +114,7 @@ def test_a_session_ends_with_any_certificate_of_its_chain(version, authority, la
     visitors = [Visitor(authority.ca, own, version) for own in (*owned, authority.issue())]
 
     later(DAY_MINUTES - 30)
-    with Server(**files_of(authority.issue(), authority.ca)).start(later.wrapper) as server:
+    with deployment("embedded", **files_of(authority.issue(), authority.ca)).start(later.wrapper) as server:
         for outcome in ("accepted", "resumed", "resumed"):
             assert [one.visit(server) for one in visitors] == [outcome] * 3
 
@@ -124,7 +125,7 @@ def test_a_session_ends_with_any_certificate_of_its_chain(version, authority, la
 
 def test_a_running_server_warns_of_dates_once_a_day(authority, later, tmp_path):
     roots = joined(tmp_path / "roots.pem", authority.ca, authority.revocations())
-    with Server(TLS_RELOAD_INTERVAL_SECS=1, **files_of(authority.issue(days=30), roots)).start(later.wrapper) as server:
+    with deployment("embedded", TLS_RELOAD_INTERVAL_SECS=1, **files_of(authority.issue(days=30), roots)).start(later.wrapper) as server:
         assert "the TLS certificate" not in server.log()
 
         later(20 * DAY_MINUTES + 1)
@@ -158,7 +159,7 @@ def test_the_bridge_refuses_a_revoked_iggy_server(authority, secure, tmp_path):
 
 
 def test_each_reason_of_a_failed_handshake_is_one_warning_and_a_probe_is_none(authority, stranger):
-    with Server(LOG_LEVEL="debug", **files_of(authority.issue(), authority.ca)) as server:
+    with deployment("embedded", LOG_LEVEL="debug", **files_of(authority.issue(), authority.ca)) as server:
         for data in [b""] * 20 + [b"GET / HTTP/1.1\r\n\r\n"] * 20:
             with socket.create_connection(("127.0.0.1", server.port)) as probe:
                 probe.sendall(data)

@@ -8,10 +8,9 @@ import pytest
 
 from tests import ROOT
 from tests.support.asks import connect
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.kwire import batch, mktopic, produce, rnd
 from tests.support.permissions import error
-from tests.support.server import Server
 
 DOCUMENT = ROOT / "docs/COMPATIBILITY.md"
 TIME = 1_700_000_000_000
@@ -25,13 +24,13 @@ def build():
 
 @pytest.fixture(scope="module")
 def embedded(build):
-    with Server(ACCEPT_ANY_REPLICATION="true") as server:
+    with deployment("embedded", ACCEPT_ANY_REPLICATION="true") as server:
         yield server
 
 
 @pytest.fixture(scope="module")
 def gateways(build):
-    with Gateways("cluster", count=2) as servers:
+    with deployment("cluster", gateways=2) as servers:
         yield servers
 
 

@@ -28,8 +28,8 @@ from tests.storage.durability.load import PATIENCE_S, connect
 from tests.storage.durability.test_disk import Mount, ends_badly
 from tests.storage.power import readers
 from tests.storage.promises import folder
+from tests.support.deployment import deployment
 from tests.support.kwire import batch, mktopic, perr, produce
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -40,7 +40,7 @@ FIRST_PARTITION = "topics/1/1/0"
 @pytest.fixture(scope="module")
 def source():
     """A running server with 2 MB of records."""
-    with Server() as server, connect(server) as conn:
+    with deployment("embedded") as server, connect(server) as conn:
         assert mktopic(conn, "t") == 0
         for _ in range(4):
             append(conn, "t", [(None, bytes(500_000))])
@@ -93,7 +93,7 @@ def test_compaction_and_deletions_during_a_backup_leave_a_consistent_copy(wrappe
     compact = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}
     configs = [{"name": key, "op": 0, "value": value} for key, value in compact.items()]
 
-    server = Server(TOPIC_DEFAULTS="delete.retention.ms=0")
+    server = deployment("embedded", TOPIC_DEFAULTS="delete.retention.ms=0")
     with server, connect(server) as conn, consumer_of(server) as consumer:
         assert mktopic(conn, "t", 1, {"segment.ms": "1"}) == mktopic(conn, "gone") == 0
         for record in written:
@@ -109,7 +109,7 @@ def test_compaction_and_deletions_during_a_backup_leave_a_consistent_copy(wrappe
             wait_until(lambda: min(read_all(consumer, "t")[0]) == 3, "the tombstone stays", PATIENCE_S)
             resume()
 
-    with Server(data=str(tmp_path / "copy")) as restored, consumer_of(restored) as consumer:
+    with deployment("embedded", data=str(tmp_path / "copy")) as restored, consumer_of(restored) as consumer:
         found, end = read_all(consumer, "t")
         assert end >= 4 and state(found.values()) == state(written[:end])
         assert "gone" not in consumer.list_topics(timeout=PATIENCE_S).topics
@@ -119,7 +119,7 @@ def test_compaction_and_deletions_during_a_backup_leave_a_consistent_copy(wrappe
 def test_consumers_that_outlive_a_restore_skip_no_record(kind, tmp_path):
     """After the backup the source crashes, so the consumers know a later leader epoch than the copy has."""
     client = kind()
-    with Server(GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
+    with deployment("embedded", GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
         groups = readers.Groups([client], server.bootstrap, seed=0)
         try:
             groups.resume()
@@ -150,7 +150,7 @@ def test_an_interrupted_copy_is_refused(source, tmp_path):
         process.kill()
 
     for _ in range(2):
-        assert "incomplete backup" in ends_badly(Server(str(tmp_path), data=str(copy)))
+        assert "incomplete backup" in ends_badly(deployment("embedded", tmp_path, data=str(copy)))
     assert "incomplete backup" in fails(copy, "verify")
     assert "incomplete backup" in fails(copy, "backup", tmp_path / "second")
 
@@ -196,7 +196,7 @@ def test_a_full_target_is_an_error_and_leaves_nothing(source, tmp_path):
 def test_a_backup_does_not_fill_the_disk_of_the_server(source, tmp_path):
     with Mount(tmp_path / "disk", "size=4500k"):
         succeeds(source.data, "backup", tmp_path / "disk/data")
-        with Server(data=str(tmp_path / "disk/data")) as server, connect(server) as conn:
+        with deployment("embedded", data=str(tmp_path / "disk/data")) as server, connect(server) as conn:
             assert "no space for the backup" in fails(server.data, "backup", tmp_path / "disk/copy")
             assert append(conn, "t", [(None, bytes(500_000))], acks=-1) == 5
 
@@ -212,7 +212,7 @@ def test_the_commands_say_why_they_are_not_for_the_bridge(words, tmp_path):
 @pytest.mark.alone
 def test_ten_gigabytes_in_thousands_of_files_need_little_memory(tmp_path):
     try:
-        with Server(str(tmp_path)) as server, connect(server) as conn:
+        with deployment("embedded", tmp_path) as server, connect(server) as conn:
             assert mktopic(conn, "large") == mktopic(conn, "long", 1, {"segment.ms": "1"}) == 0
             for number in range(3000):
                 if number % 1000 == 0:
@@ -228,7 +228,7 @@ def test_ten_gigabytes_in_thousands_of_files_need_little_memory(tmp_path):
             for data, *words in ((server.data, "backup", tmp_path / "copy"), (tmp_path / "copy", "verify")):
                 assert "3002 partitions, 9.3 GiB" in succeeds(data, *words, wrapper=limits)
 
-        with Server(data=str(tmp_path / "copy")) as restored, consumer_of(restored) as consumer:
+        with deployment("embedded", data=str(tmp_path / "copy")) as restored, consumer_of(restored) as consumer:
             assert len(read_all(consumer, "long")[0]) == 3000
             assert consumer.get_watermark_offsets(TopicPartition("large", 0), PATIENCE_S) == (0, 10_000)
     finally:

@@ -12,9 +12,9 @@ from confluent_kafka import TopicPartition
 from tests.operations.commands.inspection import append, commit, consumer_of, read_topics, state, succeeds
 from tests.storage.durability.load import PATIENCE_S, connect
 from tests.support import effort
+from tests.support.deployment import deployment
 from tests.support.fast_clock import fast_clock
 from tests.support.kwire import mktopic
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.repeated("asan")
@@ -61,7 +61,7 @@ def keep_changing(server, acknowledged, stopping):
 
 def check_copy(copy, due):
     succeeds(copy, "verify")
-    with Server(data=str(copy)) as server, consumer_of(server) as consumer:
+    with deployment("embedded", data=str(copy)) as server, consumer_of(server) as consumer:
         brief = [name for name in consumer.list_topics(timeout=PATIENCE_S).topics if name.startswith("brief")]
         for topic, (found, end) in read_topics(consumer, [*TOPICS, *brief]).items():
             assert end >= due.get(("end", topic), 0)
@@ -83,7 +83,7 @@ def check_copy(copy, due):
 def test_a_backup_under_load_has_all_that_was_acknowledged(tmp_path, monkeypatch):
     # Only the source removes tombstones: the reader of a copy must not miss one.
     timeouts = {f"{name}_TIMEOUT_SECS": 86400 for name in ("IDLE", "READ", "WRITE")}
-    with Server(TOPIC_DEFAULTS="delete.retention.ms=0", **timeouts) as server, connect(server) as conn:
+    with deployment("embedded", TOPIC_DEFAULTS="delete.retention.ms=0", **timeouts) as server, connect(server) as conn:
         for topic, settings in TOPICS.items():
             assert mktopic(conn, topic, 1, settings | {"segment.ms": "30000" if topic == "plain" else "1000"}) == 0
         conn.close()

@@ -16,10 +16,10 @@ from confluent_kafka import KafkaError, KafkaException, Producer
 
 from tests.support.apache import reserve_port
 from tests.support.authority import Authority, files_of
-from tests.support.bridge import Bridge
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.permissions import PASSWORD, Root, permissions
-from tests.support.server import ROOT_PASSWORD, Server
+from tests.support.server import ROOT_PASSWORD
 
 pytestmark = pytest.mark.repeated("asan")
 
@@ -112,7 +112,7 @@ def logs_in(server, user, password, mechanism="PLAIN"):
 
 @pytest.fixture(scope="module")
 def server():
-    with Server(iggy=True, SASL_ENABLED="true") as running:
+    with deployment("embedded", iggy=True, SASL_ENABLED="true") as running:
         yield running
 
 
@@ -185,7 +185,7 @@ def test_with_tls_the_settings_decide_which_certificate_is_trusted(tmp_path):
     authority = Authority(tmp_path, "root")
     own, other = (files_of(authority.issue("DNS:kafka.example", subject="/CN=kafka")) for _ in range(2))
 
-    with Server(iggy=True, IGGY_LISTEN_TLS="true", LISTENERS="SASL_SSL://127.0.0.1:0", **own) as server:
+    with deployment("embedded", iggy=True, IGGY_LISTEN_TLS="true", LISTENERS="SASL_SSL://127.0.0.1:0", **own) as server:
         assert operator_of(server, tmp_path, IGGY_LISTEN_ADDR=f"0.0.0.0:{server.iggy_port}").names() == ["iggy"]
         assert "certificate" in operator_of(server, tmp_path, **other).run("list", 1)
 
@@ -210,7 +210,7 @@ def test_a_server_that_does_not_run_is_named(tmp_path):
     ],
 )
 def test_the_bridge_changes_the_users_of_its_iggy_server(kind, tmp_path):
-    with Bridge(kind, SASL_ENABLED="true") as bridge:
+    with deployment(kind, SASL_ENABLED="true") as bridge:
         operator = Operator(tmp_path, **bridge.gateway.settings)
         assert "poll_messages" in operator.run("add alice", password="first")
         assert "the user exists" in operator.run("add alice", 1, password="other")
@@ -229,7 +229,7 @@ def test_the_list_has_all_pages(tmp_path):
     """The users are copies of root, because each new password takes a slow hash."""
     names = [f"user-{number}" for number in range(2001)]
     columns = "created_us, active, password_hash"
-    with Server(iggy=True) as server:
+    with deployment("embedded", iggy=True) as server:
         server.stop()
         with closing(sqlite3.connect(Path(server.data, "catalog.db"))) as catalog, catalog:
             copy = f"INSERT INTO users (name, {columns}) SELECT ?, {columns} FROM users WHERE user_id = 0"
@@ -247,7 +247,7 @@ def files_in(folder):
 @pytest.mark.parametrize(("end", "mechanism"), [("stop", "PLAIN"), ("kill", "SCRAM-SHA-512")])
 def test_a_lost_root_password_is_set_in_the_stopped_folder(tmp_path, end, mechanism):
     owner = (os.getuid(), os.getgid()) if os.getuid() else (65534, 65534)
-    with Server(iggy=True, SASL_ENABLED="true") as server:
+    with deployment("embedded", iggy=True, SASL_ENABLED="true") as server:
         operator = operator_of(server, tmp_path, ROOT_PASSWORD=None)
         assert "stop the server" in operator.run("passwd iggy", 2, password="too early")
         assert logs_in(server, "iggy", ROOT_PASSWORD)

@@ -13,8 +13,8 @@ from tests.operations.commands.inspection import append, commit, fails, succeeds
 from tests.storage.durability.load import connect
 from tests.storage.durability.test_disk import ends_badly
 from tests.support import effort
+from tests.support.deployment import deployment
 from tests.support.kwire import mktopic
-from tests.support.server import Server
 
 pytestmark = pytest.mark.repeated("asan")
 
@@ -26,7 +26,7 @@ PARTITION = "topics/1/1/1"
 def folders(tmp_path_factory):
     """The same data in the folders killed, stopped and backup. Partition 1 has three segments."""
     parent = tmp_path_factory.mktemp("verify")
-    with Server(data=str(parent / "stopped"), SEGMENT_BYTES=2**20) as server:
+    with deployment("embedded", data=str(parent / "stopped"), SEGMENT_BYTES=2**20) as server:
         with connect(server) as conn:
             assert mktopic(conn, "orders", 2) == mktopic(conn, "last") == 0
             for number in range(15):
@@ -112,7 +112,7 @@ def test_a_flipped_byte_of_another_file_is_found(folders, name, file, unchecked_
 def is_refused(data, cause):
     """By `verify` and by the start, which changes no file of the catalog."""
     before = {path: path.read_bytes() for path in data.glob("catalog.*")}
-    found = cause in fails(data, "verify") and cause in ends_badly(Server(data=str(data)))
+    found = cause in fails(data, "verify") and cause in ends_badly(deployment("embedded", data=str(data)))
     return found and before == {path: path.read_bytes() for path in data.glob("catalog.*")}
 
 
@@ -137,7 +137,7 @@ def test_a_backup_that_lacks_a_file_or_its_end_starts_only_with_consent(folders,
     assert is_refused(copy, f"{name}: the file is missing")
 
     (copy / "accept-loss").touch()
-    with Server(data=str(copy)):
+    with deployment("embedded", data=str(copy)):
         assert not {"accept-loss", "backup.list", "catalog.sum"} & set(os.listdir(copy))
 
 

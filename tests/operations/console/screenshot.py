@@ -11,7 +11,7 @@ from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.support.browser import Browser
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 # name: partitions, records per second
 TOPICS = {
@@ -91,7 +91,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=320, help="of traffic before the picture")
     arguments = parser.parse_args()
 
-    with Browser() as browser, Server(HTTP_ADDR="127.0.0.1:0") as server:
+    with Browser() as browser, deployment("embedded", HTTP_ADDR="127.0.0.1:0") as server:
         print(f"http://{server.http_address}/ has traffic for {arguments.seconds} s", flush=True)
         stop = threading.Event()
         shop = threading.Thread(target=trade, args=(server.bootstrap, stop))

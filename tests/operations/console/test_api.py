@@ -9,7 +9,7 @@ from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource
 
 from tests.operations.console.api_client import HTTP, Api, Clients, serving
-from tests.support.bridge import Bridge
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, produce
 from tests.support.permissions import Root, error, topics
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -345,7 +345,7 @@ def test_group_names_that_are_not_utf8_stay_apart():
 
 
 def test_an_iggy_cluster_shows_its_nodes_and_a_partition_with_a_gap():
-    with Bridge("cluster", **HTTP) as bridge:
+    with deployment("cluster", **HTTP) as bridge:
         api, kafka = Api(bridge.gateway), Clients(bridge)
         kafka.create("t")
         kafka.send("t", [{"value": "before"}] * 3)

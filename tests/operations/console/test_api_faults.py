@@ -7,7 +7,7 @@ import http.client
 import pytest
 
 from tests.operations.console.api_client import Api, Clients, serving
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.server import page
 from tests.support.wait import wait_until
 
@@ -25,7 +25,7 @@ def fill(server, group="g"):
 
 
 def test_a_gateway_names_the_coordinator_of_a_group_that_it_does_not_have():
-    with Gateways("0.12", count=2) as gateways:
+    with deployment("0.12", gateways=2) as gateways:
         name = gateways.group_of(2)
         fill(gateways[1], name)
 

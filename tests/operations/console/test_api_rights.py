@@ -16,9 +16,10 @@ from confluent_kafka.admin import AclBinding, ConfigResource
 from tests.operations.console.api_client import HTTP, Api, Clients, serving
 from tests.support.authority import Authority, files_of
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.kwire import fetch_body
 from tests.support.permissions import PASSWORD, Root, error, log_in, permissions
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -136,7 +137,7 @@ def test_each_user_sees_what_the_kafka_port_shows(kind):
 
 
 def test_the_well_known_password_opens_nothing_under_a_foreign_host_name():
-    with Server(ROOT_PASSWORD="iggy", LISTENERS="SASL_PLAINTEXT://127.0.0.1:0", **HTTP) as server:
+    with deployment("embedded", ROOT_PASSWORD="iggy", LISTENERS="SASL_PLAINTEXT://127.0.0.1:0", **HTTP) as server:
         assert page(server.http_address, "/api/v1/topics", "iggy:iggy", Host="rebound.example")[0] == 403
         assert page(server.http_address, "/api/v1/topics", "iggy:iggy")[0] == 200
 
@@ -165,7 +166,7 @@ def test_https_serves_the_console_and_health_checks_and_takes_a_new_certificate(
     old, new = Authority(str(tmp_path), "old"), Authority(str(tmp_path), "new")
     used, renewed = old.issue(), new.issue()
 
-    with Server(HTTP_TLS="true", **HTTP, **files_of(used)) as server:
+    with deployment("embedded", HTTP_TLS="true", **HTTP, **files_of(used)) as server:
 
         def is_ready(authority):
             context = ssl.create_default_context(cafile=authority.ca)
@@ -188,6 +189,6 @@ def test_https_serves_the_console_and_health_checks_and_takes_a_new_certificate(
         wait_until(lambda: is_ready(new), seconds=90)
 
     os.truncate(used.key, 10)
-    with Server(HTTP_TLS="true", **HTTP, **files_of(used)).spawn() as server:
+    with deployment("embedded", HTTP_TLS="true", **HTTP, **files_of(used)).spawn() as server:
         assert server.process.wait(60) == 2
         assert "can't use the TLS files" in server.log()

@@ -9,8 +9,8 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.operations.console.tabs import MARKUP, cells, check_layouts, click, create, figure, pass_timers, produce, serving, text
-from tests.support.gateways import Gateways
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.deployment import deployment
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 JSON = '{"id":12345678901234567890123,"id":1.10,"a":[{},"x\\",:["],"html":"<b>"}'
@@ -287,7 +287,7 @@ def test_a_long_list_has_pages_and_can_be_sorted(tab):
 
 
 def test_a_gateway_names_the_coordinator_of_a_group_and_shows_the_loss_of_iggy(tab):
-    with Gateways("0.12", count=2) as gateways:
+    with deployment("0.12", gateways=2) as gateways:
         owner = gateways.owner("billing")
         other = gateways[3 - owner].http_address
 
@@ -305,7 +305,7 @@ def test_a_gateway_names_the_coordinator_of_a_group_and_shows_the_loss_of_iggy(t
 
 
 def test_a_server_with_logins_shows_data_only_after_a_login(tab):
-    with Server(iggy=True, HTTP_ADDR="127.0.0.1:0", SASL_ENABLED="true") as server:
+    with deployment("embedded", iggy=True, HTTP_ADDR="127.0.0.1:0", SASL_ENABLED="true") as server:
         errors = []
         stranger = Producer(
             {

@@ -1,7 +1,7 @@
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.migration import Move, Side
-from tests.support.server import Kafka, Server
 
 
 @pytest.fixture(scope="package")
@@ -12,7 +12,7 @@ def kafka():
     with pytest.MonkeyPatch.context() as variables:
         variables.setenv("KEXTRA", "\n".join([*often, *small, "auto.create.topics.enable=false"]))
         variables.setenv("KHEAP", "-Xmx1G -XX:TieredStopAtLevel=1")
-        with Kafka() as broker:
+        with deployment("kafka") as broker:
             variables.undo()
             yield Side(broker.bootstrap)
 
@@ -20,7 +20,7 @@ def kafka():
 @pytest.fixture(scope="package")
 def embedded():
     """One server with its own log, for the tests that do not disturb it."""
-    with Server(AUTO_CREATE_TOPICS="false", GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
+    with deployment("embedded", AUTO_CREATE_TOPICS="false", GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
         yield Side(server.bootstrap)
 
 

@@ -14,8 +14,7 @@ from confluent_kafka.admin import NewPartitions
 from tests.operations.migration import sample_topics as samples
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
 from tests.support import kwire
-from tests.support.bridge import Bridge
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, need
 from tests.support.sdk import Client
@@ -32,14 +31,14 @@ LONG_GATEWAYS = pytest.param("gateways", marks=pytest.mark.release)
 
 @pytest.fixture(scope="module")
 def gateways():
-    with Gateways("cluster", **BRIDGE) as three:
+    with deployment("cluster", gateways=3, **BRIDGE) as three:
         yield Side(three.bootstrap)
 
 
 @pytest.fixture(scope="module")
 def bridge():
     """One gateway with its defaults, which refuse compacted topics."""
-    with Bridge("0.12", AUTO_CREATE_TOPICS="false") as one:
+    with deployment("0.12", AUTO_CREATE_TOPICS="false") as one:
         yield Side(one.bootstrap)
 
 
@@ -95,7 +94,7 @@ def test_every_kind_of_topic_arrives_from_kafka(all_kinds, target, request):
 @pytest.mark.release
 @pytest.mark.parametrize("kind", ["0.11", "0.12", "cluster"])
 def test_every_kind_of_topic_arrives_through_one_gateway(all_kinds, kind):
-    with Bridge(kind, **BRIDGE) as one:
+    with deployment(kind, **BRIDGE) as one:
         assert_all_arrives(all_kinds(Side(one.bootstrap)))
 
 
@@ -137,7 +136,7 @@ def assert_sdk_reads(iggy, topic, partition, records):
 
 @pytest.mark.apache
 def test_every_kind_of_topic_arrives_in_apaches_iggy_and_its_sdk_reads_it(all_kinds, tmp_path):
-    with Bridge("apache", str(tmp_path), **BRIDGE) as one:
+    with deployment("apache", tmp_path, **BRIDGE) as one:
         move = all_kinds(Side(one.bootstrap))
         assert_all_arrives(move)
 
@@ -149,7 +148,7 @@ def test_every_kind_of_topic_arrives_in_apaches_iggy_and_its_sdk_reads_it(all_ki
 
 @pytest.mark.apache
 def test_every_kind_of_topic_goes_back_from_apaches_iggy(kafka, tmp_path):
-    with Bridge("apache", str(tmp_path), **BRIDGE) as one:
+    with deployment("apache", tmp_path, **BRIDGE) as one:
         move = Move(Side(one.bootstrap), kafka, tmp_path)
         samples.fill_all(move, samples.ON_BRIDGE)
         assert_all_arrives(move)

@@ -15,11 +15,10 @@ from confluent_kafka import TopicPartition
 
 from tests import TESTS
 from tests.support import effort
-from tests.support.bridge import Bridge
 from tests.support.deployment import deployment
 from tests.support.faults import Faults
 from tests.support.migration import PATIENCE_S, Move, Side
-from tests.support.server import Server, crash
+from tests.support.server import crash
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -134,7 +133,7 @@ def storm(move, seed, kills, records, restarts):
 
 
 def test_killed_imports_and_a_crashed_target_end_equal(kafka, tmp_path):
-    with Server(**SETTINGS) as server:
+    with deployment("embedded", **SETTINGS) as server:
         storm(Move(kafka, Side(server.bootstrap), tmp_path), 1, 5, 3000, [lambda: crash(server)])
 
 
@@ -173,7 +172,7 @@ def numbered(first, count):
 @pytest.fixture
 def own(kafka, tmp_path):
     """(move, server, topic): ten records have been copied to a server that the test may disturb."""
-    with Server(**SETTINGS) as server:
+    with deployment("embedded", **SETTINGS) as server:
         move = Move(kafka, Side(server.bootstrap), tmp_path)
         kafka.create(topic := move.name("t"))
         kafka.write(topic, numbered(0, 10))
@@ -237,7 +236,7 @@ def test_follow_outlasts_an_outage_that_is_longer_than_its_timeout(own):
 
 @pytest.mark.parametrize("protocol", ["0.11", "0.12"])
 def test_a_retry_is_stored_once_or_reported_with_a_way_out(kafka, protocol, tmp_path):
-    with Bridge(protocol, between=Faults, **SETTINGS) as bridge:
+    with deployment(protocol, between=Faults, **SETTINGS) as bridge:
         move = Move(kafka, Side(bridge.bootstrap), tmp_path)
         kafka.create(topic := move.name("t"))
         move.run()

@@ -23,9 +23,10 @@ from confluent_kafka.admin import (
 
 from tests.operations.migration.test_refusals import assert_one_error, errors, keys, run_alone, unchanged, write
 from tests.support.authority import Authority, files_of, openssl
+from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, need
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, Server, free_ports
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -78,7 +79,7 @@ def own_server(authority):
     settings |= {"TLS_CLIENT_AUTH": "requested", "TLS_PRINCIPAL_MAPPING_RULES": "RULE:^CN=(.*)$/$1/"}
     tls = files_of(authority.issue(), authority.ca)
 
-    with Server(iggy=True, AUTO_CREATE_TOPICS="false", **settings, **tls) as server:
+    with deployment("embedded", iggy=True, AUTO_CREATE_TOPICS="false", **settings, **tls) as server:
         listeners = wait_until(lambda: len(found := server.listeners()) == len(PROTOCOLS) and found, "all listeners", PATIENCE_S)
         login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
         login |= {"sasl.username": ROOT_USER, "sasl.password": ROOT_PASSWORD}
@@ -117,7 +118,7 @@ def guarded_kafka(authority):
     with pytest.MonkeyPatch.context() as variables:
         variables.setenv("KEXTRA", "\n".join(lines))
         variables.setenv("KHEAP", "-Xmx512m -XX:TieredStopAtLevel=1")
-        with Kafka(port=plain) as broker:
+        with deployment("kafka", port=plain) as broker:
             variables.undo()
             side = Side(broker.bootstrap)
             yield Guarded(side, listeners, side.admin).add_user()
@@ -276,7 +277,7 @@ def test_wrong_files_and_certificates_are_named(servers, forms, authority, tmp_p
 
 
 def test_a_certificate_for_another_host_is_refused_unless_the_check_is_off(servers, forms, authority, tmp_path):
-    with Server(**files_of(authority.issue("DNS:other.invalid"))) as server:
+    with deployment("embedded", **files_of(authority.issue("DNS:other.invalid"))) as server:
         move = GuardedMove(servers, tmp_path, forms["java-pem"])
         assert_one_error(move.run(f"--to={server.bootstrap}", code=1), "certificate verify failed")
 

@@ -12,8 +12,9 @@ from confluent_kafka.admin import AclBinding, NewTopic
 
 from tests.operations.migration import sample_topics as samples
 from tests.operations.migration.sample_topics import alter, fill, keys_of, numbered, own_config, seal, trim, write
+from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -267,7 +268,7 @@ def test_a_dry_run_names_acls_and_replicas_if_the_source_has_them(embedded, tmp_
     login |= {"sasl.username": ROOT_USER, "sasl.password": ROOT_PASSWORD}
     (tmp_path / "login").write_text("".join(f"{key}={value}\n" for key, value in login.items()))
 
-    with Server(iggy=True, SASL_ENABLED="true", ACCEPT_ANY_REPLICATION="true") as server:
+    with deployment("embedded", iggy=True, SASL_ENABLED="true", ACCEPT_ANY_REPLICATION="true") as server:
         move = Move(Side(server.bootstrap, **login), embedded, tmp_path, f"--from-config={tmp_path}/login")
         move.source.create(move.name("single"))
         assert not re.search("ACL|replication", move.run("--dry-run"))

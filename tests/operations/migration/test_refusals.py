@@ -14,8 +14,8 @@ from confluent_kafka import TopicPartition
 
 from tests.storage.errors.disks import Mount, take_space
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
@@ -83,7 +83,7 @@ def copy_anew(move, topic, output):
 @pytest.fixture
 def quick(embedded, tmp_path):
     """A move from our own server, for the cases in which the kind of the source does not matter."""
-    with Server(AUTO_CREATE_TOPICS="false") as server:
+    with deployment("embedded", AUTO_CREATE_TOPICS="false") as server:
         yield Move(Side(server.bootstrap), embedded, tmp_path)
 
 
@@ -397,7 +397,7 @@ def test_a_full_disk_of_the_state_file_loses_nothing(quick, tmp_path):
 
 
 def test_a_full_disk_of_the_target_is_named_and_the_run_goes_on_when_there_is_room(embedded, tmp_path):
-    with Mount(tmp_path / "disk", "size=64m") as disk, Server(data=f"{disk.path}/data") as server:
+    with Mount(tmp_path / "disk", "size=64m") as disk, deployment("embedded", data=f"{disk.path}/data") as server:
         move = Move(embedded, Side(server.bootstrap), tmp_path)
         topic, group = copy_once(move)
         settings = move.target.config(topic)
@@ -420,7 +420,7 @@ def test_a_full_disk_of_the_target_is_named_and_the_run_goes_on_when_there_is_ro
 
 
 def test_the_same_server_on_both_sides_is_refused(tmp_path):
-    with Server(LISTENERS="one:PLAINTEXT://127.0.0.1:0,two:PLAINTEXT://127.0.0.1:0") as server:
+    with deployment("embedded", LISTENERS="one:PLAINTEXT://127.0.0.1:0,two:PLAINTEXT://127.0.0.1:0") as server:
         one, two = wait_until(lambda: len(found := server.listeners()) == 2 and found, "both listeners", PATIENCE_S).values()
         move = Move(Side(one), Side(two), tmp_path)
         assert_one_error(move.run(code=1), "the source shows no topic")

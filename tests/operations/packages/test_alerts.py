@@ -9,10 +9,9 @@ from confluent_kafka import Consumer, TopicPartition
 
 from tests import TESTS
 from tests.support.authority import Authority, files_of
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.metrics import metrics
 from tests.support.peers import need_packages
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 RULES = Path(TESTS).parent / "contrib/alerts.yaml"
@@ -64,14 +63,14 @@ def test_each_alert_fires_for_its_fault_and_not_for_a_healthy_server(tmp_path):
 def test_real_servers_have_every_series_of_the_rules(tmp_path):
     tls = files_of(Authority(tmp_path, "root").issue())
     listeners = "inside:PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
-    with Server(HTTP_ADDR="127.0.0.1:0", LISTENERS=listeners, **tls) as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", LISTENERS=listeners, **tls) as server:
         subprocess.run(["kcat", "-b", server.bootstrap, "-P", "-t", "orders"], input=b"record", check=True)
         consumer = Consumer({"bootstrap.servers": server.bootstrap, "group.id": "shop"})
         consumer.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False)
         consumer.close()
         wait_until(lambda: "group_lag_records" in metrics(server))
         served = metrics(server)
-    with Gateways("0.12", count=1) as gateways:
+    with deployment("0.12", gateways=1) as gateways:
         served |= metrics(gateways[1])
 
     selectors = re.findall(PREFIX + r'(\w+)(?:\{(\w+)="(\w+)"\})?', RULES.read_text())

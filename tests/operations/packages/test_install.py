@@ -12,9 +12,9 @@ import pytest
 from tests import ROOT
 from tests.operations.packages.importing import assert_imports
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.migration import Side
 from tests.support.peers import need_packages
-from tests.support.server import Server
 
 NAME = "iggy-gateway-kafka"
 SETTINGS = re.findall(r"^VARIABLE\((\w+),", (ROOT / "src/app/config.def").read_text(), re.MULTILINE)
@@ -65,7 +65,7 @@ def test_a_build_with_an_old_librdkafka_serves_and_says_what_the_import_needs(tm
     run("cmake", "--install", build, "--prefix", tmp_path)
     assert list(program.parent.iterdir()) == [program]
 
-    with Server(program=program) as server:
+    with deployment("embedded", program=program) as server:
         side = Side(server.bootstrap)
         side.write("orders", [{"value": b"tea"}])
         assert [content[1] for _, content in side.read("orders")[0]] == [b"tea"]

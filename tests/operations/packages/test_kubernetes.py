@@ -10,7 +10,7 @@ import yaml
 from tests import ROOT
 from tests.support.builds import binary
 from tests.support.compose import check_topics_of_connect
-from tests.support.gateways import Gateways
+from tests.support.deployment import deployment
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 
@@ -62,7 +62,7 @@ def test_the_settings_are_valid_and_have_an_effect():
 
 @pytest.mark.parametrize("iggy", ["0.12", pytest.param("apache", marks=pytest.mark.apache)])
 def test_three_pods_pass_their_probes_and_serve_as_one_cluster(iggy, tmp_path):
-    with Gateways(iggy, count=0) as gateways:
+    with deployment(iggy, gateways=0) as gateways:
         del gateways.settings["CLUSTER"]
         for index in range(STATEFUL_SET["replicas"]):
             settings = {name.removeprefix("IGGY_KAFKA_"): value for name, value in variables_of(index).items()

@@ -6,8 +6,9 @@ import os
 
 from tests.server.acls.bindings import SETS
 from tests.server.acls.trial import RECORDING, Trial
+from tests.support.deployment import deployment
 from tests.support.permissions import PASSWORD
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Kafka, free_ports
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 
 plain = free_ports()
 address = f"127.0.0.1:{free_ports()}"
@@ -23,7 +24,7 @@ super.users=User:{ROOT_USER};User:ANONYMOUS
 offsets.topic.num.partitions=1
 controller.quorum.append.linger.ms=0"""
 
-with Kafka(port=plain):
+with deployment("kafka", port=plain):
     trial = Trial(address)
     found = {"unusual": trial.unusual(), "sets": [trial.answers(seed) for seed in range(SETS)]}
 

@@ -12,8 +12,8 @@ import pytest
 from tests.server.acls.bindings import CLIENTS, SETS, Dice
 from tests.server.acls.departures import Difference, reason_of
 from tests.server.acls.trial import RECORDING, Trial
+from tests.support.deployment import deployment
 from tests.support.permissions import Root
-from tests.support.server import Server
 
 pytestmark = pytest.mark.repeated("asan")
 
@@ -35,7 +35,7 @@ def kafka():
 
 @pytest.fixture
 def trial():
-    with Server(iggy=True, SASL_ENABLED="true") as server:
+    with deployment("embedded", iggy=True, SASL_ENABLED="true") as server:
         root = Root(server.iggy_address)
         for user in dict(CLIENTS):
             root.create(user)

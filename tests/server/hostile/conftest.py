@@ -11,8 +11,8 @@ import pytest
 
 from tests.server.hostile.iggy_client import CLIENTS, EVERY, Client, prepare, serve_honestly
 from tests.support.builds import binary, is_sanitized
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 PATIENCE = 300  # seconds for anything that must happen; only a server that hangs takes so long
@@ -46,7 +46,7 @@ def resources(tmp_path_factory):
 def with_timeouts(iggy=False, **settings):
     """A server whose timeouts are an hour, unless settings say otherwise. What it ends earlier, it ends for another reason."""
     hours = {"IDLE_TIMEOUT_SECS": HOUR, "READ_TIMEOUT_SECS": HOUR, "WRITE_TIMEOUT_SECS": HOUR}
-    return Server(iggy=iggy, **(hours | settings))
+    return deployment("embedded", iggy=iggy, **(hours | settings))
 
 
 def versions(test):

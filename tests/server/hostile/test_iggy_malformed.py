@@ -28,7 +28,7 @@ from tests.server.hostile.iggy_client import (
     topic_body,
 )
 from tests.support import effort
-from tests.support.server import Server
+from tests.support.deployment import deployment
 from tests.support.wire import HEADER
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -203,7 +203,7 @@ def test_a_refused_login_is_logged_without_the_password(iggy):
 @versions
 def test_the_body_that_kills_a_real_server_is_refused_on_every_write(tmp_path, version):
     """Protocol 12.2: a real server of August 2026 dies of it, and never starts again."""
-    with Server(str(tmp_path), iggy=True) as server:
+    with deployment("embedded", tmp_path, iggy=True) as server:
         client = Client(server, version)
         for command in METADATA + ["send_messages", "store_consumer_offset", "delete_consumer_offset"]:
             if version not in COMMANDS[command][2]:
@@ -306,7 +306,7 @@ def test_a_batch_that_is_not_sound_is_refused_and_nothing_is_stored(iggy, versio
 
 
 def test_a_frame_of_64_mib_is_taken_and_one_byte_more_is_not(tmp_path):
-    with Server(str(tmp_path), iggy=True) as server:
+    with deployment("embedded", tmp_path, iggy=True) as server:
         client = Client(server)
         assert isinstance(client.ask("create_stream", name("large")), bytes)
         assert isinstance(client.ask("create_topic", topic_body("t", 1, stream="large")), bytes)
@@ -334,7 +334,7 @@ def test_no_path_is_made_from_a_name(tmp_path, version):
     """Streams, topics, groups, users and tokens of all kinds of names: in the data folder there are numbers, and nothing outside it."""
     folder = tmp_path / "server"
     folder.mkdir()
-    with Server(str(folder), iggy=True) as server:
+    with deployment("embedded", folder, iggy=True) as server:
         client = Client(server, version)
         for raw in NAMES:
             made = client.ask("create_stream", bytes([len(raw)]) + raw)

@@ -6,8 +6,8 @@ import tempfile
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.sdk import PASSWORD, SDKS, USER, Client
-from tests.support.server import Server
 
 _numbers = itertools.count(os.getpid() * 1000)
 
@@ -25,7 +25,7 @@ def server():
     if address and "/" not in address:  # a path is for ./test --apache
         yield Foreign(address)
         return
-    with Server(iggy=True, HTTP_ADDR="127.0.0.1:0") as ours:
+    with deployment("embedded", iggy=True, HTTP_ADDR="127.0.0.1:0") as ours:
         yield ours
 
 

@@ -5,9 +5,10 @@ import threading
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.faults import Faults
 from tests.support.sdk import PASSWORD, USER, Client, message, offsets, payloads
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -16,7 +17,7 @@ pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")
 @pytest.fixture
 def own(tmp_path):
     """A server of this test's own."""
-    with Server(folder=str(tmp_path), iggy=True) as server:
+    with deployment("embedded", folder=str(tmp_path), iggy=True) as server:
         yield server
 
 

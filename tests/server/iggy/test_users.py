@@ -4,6 +4,7 @@ import contextlib
 
 import pytest
 
+from tests.support.deployment import deployment
 from tests.support.sdk import SDKS, USER, message, payloads
 from tests.support.server import Server
 
@@ -15,7 +16,7 @@ PASSWORD = "first-password"
 @pytest.fixture(scope="module")
 def servers():
     with contextlib.ExitStack() as stack:
-        yield {sdk: stack.enter_context(Server(iggy=True)) for sdk in SDKS}
+        yield {sdk: stack.enter_context(deployment("embedded", iggy=True)) for sdk in SDKS}
 
 
 @pytest.fixture

@@ -4,8 +4,9 @@ import os
 
 from tests.server.logins import questions
 from tests.server.logins.test_as_kafka import RECORDING, answers, prepare
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import ROOT_USER, Kafka, free_ports
+from tests.support.server import ROOT_USER, free_ports
 from tests.support.wait import wait_until
 
 SETTINGS = """listeners=PLAINTEXT://127.0.0.1:{plain},CONTROLLER://127.0.0.1:{controller},SASL_PLAINTEXT://127.0.0.1:{sasl}
@@ -33,7 +34,7 @@ plain = free_ports()
 sasl = free_ports()
 users = " ".join(f'user_{user}="{password}"' for user, password in questions.PASSWORDS.items())
 os.environ["KEXTRA"] = SETTINGS.format(plain=plain, controller=plain + 1, sasl=sasl, users=users, root=ROOT_USER)
-with Kafka(port=plain) as kafka:
+with deployment("kafka", port=plain) as kafka:
     address = f"127.0.0.1:{sasl}"
     root = Conn(kafka.bootstrap, timeout=60)
     # Until the topic with the committed offsets is there, Kafka has no coordinator.

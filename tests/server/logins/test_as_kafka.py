@@ -6,9 +6,10 @@ import pathlib
 import pytest
 
 from tests.server.logins.questions import SASL, TOPICS, USERS, WITHOUT_LOGINS, each, logged_in, permissions, sasl, summary
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, mktopic, topic_id
 from tests.support.permissions import Root
-from tests.support.server import ROOT_USER, Server
+from tests.support.server import ROOT_USER
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -47,7 +48,7 @@ def rows(name):
 @pytest.fixture(scope="module")
 def ours():
     listeners = "SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0"
-    with Server(iggy=True, LISTENERS=listeners, PRE_AUTH_TIMEOUT_SECS=120, AUTO_CREATE_TOPICS="false", GROUP_OWNERS="prefix", GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
+    with deployment("embedded", iggy=True, LISTENERS=listeners, PRE_AUTH_TIMEOUT_SECS=120, AUTO_CREATE_TOPICS="false", GROUP_OWNERS="prefix", GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
         address = server.listeners()
         number = prepare(Conn(address["PLAINTEXT"], timeout=60))
         users = Root(server.iggy_address)

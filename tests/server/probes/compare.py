@@ -23,7 +23,7 @@ from tests.server.probes import (
     probes,
     tool_probes,  # noqa: F401
 )
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 RECORDING = os.path.join(HERE, "kafka-4.4.0.json.gz")
@@ -136,7 +136,7 @@ def main(arguments):
     if bootstrap:
         return run(bootstrap, wanted, options)
     # As the recorded broker was set up; the rest are our defaults.
-    with Server(DEFAULT_PARTITIONS=4, RETENTION_MS=604800000, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
+    with deployment("embedded", DEFAULT_PARTITIONS=4, RETENTION_MS=604800000, GROUP_INITIAL_REBALANCE_DELAY_MS=0) as server:
         return run(server.bootstrap, wanted, options)
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from tests.server.sanitized.drive import SETTINGS, drive
 from tests.support import effort
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 OPTIONS = {
     "ASAN_OPTIONS": "detect_leaks=1:halt_on_error=1:quarantine_size_mb=16:malloc_context_size=20",
@@ -20,5 +20,5 @@ def test_the_server_outlives_good_broken_and_rude_clients(build, monkeypatch):
         monkeypatch.setenv(name, value)
 
     print(f"--seed={effort.seed()}")
-    with Server(**SETTINGS) as server:
+    with deployment("embedded", **SETTINGS) as server:
         drive(server, effort.seed())

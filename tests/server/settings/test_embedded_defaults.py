@@ -12,9 +12,10 @@ from tests.server.settings.settings_calls import CLUSTER, TOPIC
 from tests.support import releases
 from tests.support.asks import EARLIEST, connect, done, offset_at
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.kwire import fetch_all
 from tests.support.permissions import MANAGE_TOPICS, Root, log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
@@ -44,7 +45,7 @@ def test_a_bad_default_is_an_error_of_the_configuration(text, reason):
 
 
 def test_defaults_for_segments_and_retention_reach_an_existing_topic_and_survive_a_crash():
-    with Server(RETENTION_BYTES=5_000_000) as server:
+    with deployment("embedded", RETENTION_BYTES=5_000_000) as server:
         conn = connect(server)
         done(calls.create(conn, "orders", {}))
         assert calls.describe(conn, (TOPIC, "orders"))["retention.bytes"]["value"] == "5000000"
@@ -59,7 +60,7 @@ def test_defaults_for_segments_and_retention_reach_an_existing_topic_and_survive
 
 
 def test_the_right_to_manage_topics_does_not_change_defaults():
-    with Server(iggy=True, SASL_ENABLED="true") as server:
+    with deployment("embedded", iggy=True, SASL_ENABLED="true") as server:
         Root(server.iggy_address).create("manager", MANAGE_TOPICS)
         manager, root = log_in(server.bootstrap, "manager"), log_in(server.bootstrap, ROOT_USER, ROOT_PASSWORD)
 
@@ -84,7 +85,7 @@ def wait_for_compaction(conn, topic):
 
 
 def test_a_default_policy_compacts_a_topic_that_nobody_writes_to():
-    with Server() as server:
+    with deployment("embedded") as server:
         conn = connect(server)
         done(calls.create(conn, "quiet", {"max.compaction.lag.ms": "1"}))
         update(conn, "quiet")
@@ -101,7 +102,7 @@ def released_folder(origin, parent):
         return parent / "stopped", 0
 
     program = releases.program("9b780aa")
-    with Server(data=str(parent / "data"), program=program, ACCEPT_COMPACT="true") as old:
+    with deployment("embedded", data=str(parent / "data"), program=program, ACCEPT_COMPACT="true") as old:
         conn = connect(old)
         done(calls.create(conn, "compacted", {"cleanup.policy": "compact", "segment.ms": "1"}))
         update(conn, "compacted")
@@ -111,7 +112,7 @@ def released_folder(origin, parent):
 @pytest.mark.parametrize("origin", ["sample", pytest.param("program", marks=pytest.mark.release("upgrades"))])
 def test_a_compacted_topic_of_the_release_keeps_all_records_until_its_policy_is_set(origin, tmp_path):  # D9-21
     (data, stored), topic = released_folder(origin, tmp_path), (TOPIC, "compacted")
-    with Server(data=str(data), TOPIC_DEFAULTS=EAGER) as server:
+    with deployment("embedded", data=str(data), TOPIC_DEFAULTS=EAGER) as server:
         (line,) = [line for line in server.log().splitlines() if KEPT_LINE in line]
         assert "topics=compacted " in line and "kafka-configs.sh" in line
 

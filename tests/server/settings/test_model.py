@@ -9,8 +9,7 @@ from tests.server.settings import settings_calls as calls
 from tests.server.settings.settings_calls import BUILT_IN, CLUSTER, OF_CLUSTER, OF_NODE, OF_START, OF_TOPIC, TOPIC
 from tests.support import effort
 from tests.support.asks import connect, done
-from tests.support.bridge import Bridge
-from tests.support.server import Kafka, Server
+from tests.support.deployment import deployment
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release")]
 
@@ -177,20 +176,20 @@ def run_with_restarts(server, of_storage=()):
 
 
 def test_the_embedded_log_reads_back_what_was_set():  # D9-4, D9-5, D9-20
-    with Server(**OPTIONS) as server:
+    with deployment("embedded", **OPTIONS) as server:
         run_with_restarts(server)
 
 
 @pytest.mark.parametrize("kind", calls.BRIDGES)
 def test_the_bridge_reads_back_what_was_set(kind):
-    with Bridge(kind, ACCEPT_COMPACT="true", **OPTIONS) as bridge:
+    with deployment(kind, ACCEPT_COMPACT="true", **OPTIONS) as bridge:
         run_with_restarts(bridge.gateway, ("retention.ms", "retention.bytes", "segment.bytes", "flush.messages"))
 
 
 @pytest.mark.release
 def test_apache_kafka_agrees_with_the_model(monkeypatch):
     monkeypatch.setenv("KEXTRA", "\n".join(START_LINES))
-    with Kafka() as kafka:
+    with deployment("kafka") as kafka:
         model = Model(kafka, (1,))
         for _ in range(STEPS):
             model.step()

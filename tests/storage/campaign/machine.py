@@ -13,8 +13,9 @@ import subprocess
 import time
 
 from tests.storage.campaign.model import Finding
+from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn, encode
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, ready
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 
 PATIENCE_S = int(os.environ.get("CAMPAIGN_PATIENCE_S", "60"))
 CALLS = ("write", "short write", "sync", "open", "kill", "cut")  # enum call of preload.c
@@ -73,8 +74,9 @@ class Machine:
             "CAMPAIGN_BOOT_ID": self.boot_id,
         }
         self.wrapper = ["env", *(f"{name}={value}" for name, value in environment.items())]
-        self.server = Server(
-            str(folder),
+        self.server = deployment(
+            "embedded",
+            folder,
             data=str(volume.data),
             program=program,
             LISTENERS="PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",

@@ -10,9 +10,9 @@ from confluent_kafka import Producer
 
 from tests.support import clients
 from tests.support.asks import LATEST, commit, offset_at
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batches, fetch, mktopic, perr
 from tests.support.records import FIRST_MS, Record
-from tests.support.server import Kafka, Server
 from tests.support.wait import wait_until
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
@@ -105,14 +105,14 @@ def load_and_compact(bootstrap):
 
 @pytest.fixture(scope="module")
 def embedded():
-    with Server() as server:
+    with deployment("embedded") as server:
         load_and_compact(server.bootstrap)
         yield server.bootstrap
 
 
 @pytest.fixture(scope="module")
 def kafka():
-    with Kafka() as server:
+    with deployment("kafka") as server:
         load_and_compact(server.bootstrap)
         yield server.bootstrap
 

@@ -20,8 +20,9 @@ import pytest
 from tests.storage.durability.load import PATIENCE_S, connect, fetch
 from tests.storage.power.disk import Disk
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.kwire import batch, batches, mktopic, perr, produce
-from tests.support.server import Server, page
+from tests.support.server import page
 from tests.support.wait import wait_until
 
 GO, SKIP = 0, 255  # answers to steps.c
@@ -58,7 +59,7 @@ def leftovers(server, partition):
 
 def server_with(images, settings):
     """A server that is not running. Its topic has a partition for each image."""
-    server = Server(HTTP_ADDR="127.0.0.1:0").start()
+    server = deployment("embedded", HTTP_ADDR="127.0.0.1:0").start()
     with connect(server) as conn:
         assert mktopic(conn, "t", len(images), settings) == 0
     assert server.stop() == 0
@@ -185,7 +186,7 @@ def run_and_take_images(preload, image, skipped=None):
 @pytest.fixture(scope="module")
 def dirty():
     """The image before compaction."""
-    with Server() as server, connect(server) as conn:
+    with deployment("embedded") as server, connect(server) as conn:
         assert mktopic(conn, "t", 1, KEEP | {"segment.ms": "1"}) == 0
         for timestamp, records in SEGMENTS:
             time.sleep(0.003)  # more than segment.ms
@@ -216,7 +217,7 @@ def test_a_backup_at_each_step_keeps_the_state_of_every_key(run, tmp_path):
     with server_with(images, KEEP) as source:
         subprocess.run([binary(), "backup", tmp_path / "copy", f"--data-dir={source.data}"], env={}, check=True)
 
-    with Server(data=str(tmp_path / "copy")) as server, connect(server) as conn:
+    with deployment("embedded", data=str(tmp_path / "copy")) as server, connect(server) as conn:
         for partition in range(len(images)):
             check(conn, partition)
 

@@ -7,8 +7,8 @@ import pytest
 
 from tests.storage.durability.load import PATIENCE_S, create, stored
 from tests.storage.durability.test_disk import flip, produce
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 
@@ -44,7 +44,7 @@ class Watched:
 
 @pytest.fixture
 def watched(preload, tmp_path):
-    with Server(str(tmp_path)).start(preload("storage/durability/watched_writes", WRITES=tmp_path)) as server:
+    with deployment("embedded", tmp_path).start(preload("storage/durability/watched_writes", WRITES=tmp_path)) as server:
         yield Watched(server, tmp_path)
 
 

@@ -12,8 +12,9 @@ from tests import TESTS
 from tests.storage.durability.load import PATIENCE_S, create, stored
 from tests.storage.durability.test_disk import STORAGE_ERROR, ends_badly, produce
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
-from tests.support.server import Server, ready
+from tests.support.server import ready
 
 # Root may write every file, unless it gives up these capabilities.
 AS_A_USER = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
@@ -41,7 +42,7 @@ def test_backup_and_restore_can_be_repeated(tmp_path, is_link):
     if is_link:  # as systemd makes it for DynamicUser
         (tmp_path / "private/state").mkdir(parents=True)
         data.symlink_to("private/state")
-    server = Server(str(tmp_path), data=str(data))
+    server = deployment("embedded", tmp_path, data=str(data))
     with server.start():
         create(server.bootstrap, "t", 1)
 
@@ -64,7 +65,7 @@ def test_backup_and_restore_can_be_repeated(tmp_path, is_link):
 
 @pytest.mark.parametrize("folder", ["young", "young, without records", "young, without an epoch file", "restarted"])
 def test_a_copy_without_the_log_of_the_catalog_is_refused(tmp_path, folder):
-    with Server(str(tmp_path)) as server:
+    with deployment("embedded", tmp_path) as server:
         data = Path(server.data)
         if folder == "restarted":
             server.stop()
@@ -85,7 +86,7 @@ def test_a_copy_without_the_log_of_the_catalog_is_refused(tmp_path, folder):
 
 
 def test_an_operator_can_give_up_the_log_of_the_catalog():
-    with Server() as server:
+    with deployment("embedded") as server:
         create(server.bootstrap, "t", 1)
         server.stop()
         server.start().kill()
@@ -98,7 +99,7 @@ def test_an_operator_can_give_up_the_log_of_the_catalog():
     [("*/*/0/*.log", 0o400, "t"), ("*/*/0/*.log", 0, "t"), ("*/*/0", 0o400, "t"), ("*", 0o500, "empty")],
 )
 def test_a_server_is_not_ready_while_it_may_not_write(pattern, mode, topic):
-    with Server(HTTP_ADDR="127.0.0.1:0") as server:
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0") as server:
         for name in ("t", "empty"):
             create(server.bootstrap, name, 1)
         append(server)

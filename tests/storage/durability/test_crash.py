@@ -11,7 +11,7 @@ from confluent_kafka import Producer
 
 from tests import TESTS
 from tests.support.builds import binary
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 NO_CORE_FILE = ["prlimit", "--core=0", "--stack=8388608"]
 
@@ -19,7 +19,7 @@ NO_CORE_FILE = ["prlimit", "--core=0", "--stack=8388608"]
 def crash_in_a_sync(preload, folder, how):
     """(exit status, log) of a server that crashes while it stores its second record."""
     wrapper = NO_CORE_FILE + preload("storage/durability/crash", CRASH_WHEN=folder / "now", CRASH_HOW=how)
-    with Server(str(folder)).start(wrapper) as server:
+    with deployment("embedded", folder).start(wrapper) as server:
         producer = Producer({"bootstrap.servers": server.bootstrap, "acks": "all", "log_level": 0})
         producer.produce("crash", b"first")
         assert producer.flush(60) == 0

@@ -8,9 +8,10 @@ import subprocess
 import pytest
 
 from tests.storage.durability.load import PATIENCE_S, create, fetch, stored
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
 from tests.support.metrics import metrics
-from tests.support.server import Server, ready
+from tests.support.server import ready
 from tests.support.wait import wait_until
 
 STORAGE_ERROR = 56
@@ -58,9 +59,9 @@ def ends_badly(server):
 
 
 def test_a_second_process_on_the_same_folder_ends_with_a_clear_line(tmp_path):
-    with Server(str(tmp_path)) as first:
+    with deployment("embedded", tmp_path) as first:
         (tmp_path / "other").mkdir()
-        second = Server(str(tmp_path / "other"), data=first.data)
+        second = deployment("embedded", tmp_path / "other", data=first.data)
         log = ends_badly(second)
         assert first.data in log and re.search("another process|in use|locked", log), log
         create(first.bootstrap, "still-works", 1)
@@ -68,20 +69,19 @@ def test_a_second_process_on_the_same_folder_ends_with_a_clear_line(tmp_path):
 
 def test_a_data_folder_that_is_a_file_ends_with_a_clear_line(tmp_path):
     (tmp_path / "data").write_text("not a folder")
-    log = ends_badly(Server(str(tmp_path)))
+    log = ends_badly(deployment("embedded", tmp_path))
     assert str(tmp_path / "data") in log and re.search("(?i)not a (folder|directory)", log), log
 
 
 def test_a_read_only_folder_ends_with_a_clear_line(tmp_path):
     with Mount(tmp_path / "ro", "size=4m") as mount:
         mount.remount("ro")
-        log = ends_badly(Server(str(tmp_path), data=mount.path))
+        log = ends_badly(deployment("embedded", tmp_path, data=mount.path))
         assert mount.path in log and re.search("(?i)read-only|can't be written", log), log
 
 
 def test_a_full_disk_refuses_records_and_keeps_what_it_acknowledged(tmp_path):
-    with Mount(tmp_path / "small", "size=24m") as mount, Server(str(tmp_path), data=mount.path, SEGMENT_BYTES="4MiB",
-                                                                     HTTP_ADDR="127.0.0.1:0") as server:
+    with Mount(tmp_path / "small", "size=24m") as mount, deployment("embedded", tmp_path, data=mount.path, SEGMENT_BYTES="4MiB", HTTP_ADDR="127.0.0.1:0") as server:
         create(server.bootstrap, "keep", 2)
         create(server.bootstrap, "drop", 1)
         conn = Conn(server.bootstrap, timeout=PATIENCE_S)
@@ -120,7 +120,7 @@ def test_a_full_disk_refuses_records_and_keeps_what_it_acknowledged(tmp_path):
 
 def test_a_failed_sync_is_the_reason_why_a_server_is_not_ready(tmp_path, preload):
     faults = tmp_path / "faults"
-    with Server(str(tmp_path), HTTP_ADDR="127.0.0.1:0").start(preload("storage/power/faults", DISK_FAULTS=faults)) as server:
+    with deployment("embedded", tmp_path, HTTP_ADDR="127.0.0.1:0").start(preload("storage/power/faults", DISK_FAULTS=faults)) as server:
         create(server.bootstrap, "keep", 2)
         conn = Conn(server.bootstrap, timeout=PATIENCE_S)
         assert ready(server.http_address) == (200, "ready")
@@ -139,7 +139,7 @@ def test_a_failed_sync_is_the_reason_why_a_server_is_not_ready(tmp_path, preload
 
 def test_appends_after_a_failed_sync_ask_for_a_restart_and_report_no_damage(tmp_path, preload):
     faults = tmp_path / "faults"
-    with Server(str(tmp_path)).start(preload("storage/power/faults", DISK_FAULTS=faults)) as server:
+    with deployment("embedded", tmp_path).start(preload("storage/power/faults", DISK_FAULTS=faults)) as server:
         create(server.bootstrap, "keep", 1)
         conn = Conn(server.bootstrap, timeout=PATIENCE_S)
         faults.write_text(f"sync {errno.EIO} 100\n")
@@ -207,7 +207,7 @@ def readable(conn, sent):
 @pytest.mark.parametrize("which", ["sealed", "last"])
 def test_a_damaged_segment_is_never_served_as_good(tmp_path, which, end):
     """One flipped bit in the middle of a segment: what is whole before it is read, at it there is an error, other partitions work (D2-36)."""
-    with Server(str(tmp_path), SEGMENT_BYTES="1MiB") as server:
+    with deployment("embedded", tmp_path, SEGMENT_BYTES="1MiB") as server:
         sent = filled(server)
         getattr(server, end)()
         files = segments(server, 300_000)
@@ -234,7 +234,7 @@ def test_a_damaged_segment_is_never_served_as_good(tmp_path, which, end):
 @pytest.mark.parametrize("tail", ["cut", "half a batch", "zeros"])
 def test_a_torn_tail_is_cut_and_logged(tmp_path, tail):
     """As a power cut leaves it: only what is incomplete goes, and the log goes on where the whole batches end."""
-    with Server(str(tmp_path), SEGMENT_BYTES="1MiB") as server:
+    with deployment("embedded", tmp_path, SEGMENT_BYTES="1MiB") as server:
         sent = filled(server)
         server.kill()
         path = segments(server, 300_000)[-1]
@@ -270,7 +270,7 @@ def read_equal(data, offset, sent):
 
 def test_a_server_is_not_ready_while_writes_fail(preload, tmp_path):
     faults = tmp_path / "faults"
-    with Server(str(tmp_path), HTTP_ADDR="127.0.0.1:0").start(preload("storage/power/faults", DISK_FAULTS=faults)) as server:
+    with deployment("embedded", tmp_path, HTTP_ADDR="127.0.0.1:0").start(preload("storage/power/faults", DISK_FAULTS=faults)) as server:
         create(server.bootstrap, "t", 1)
         conn = Conn(server.bootstrap, timeout=PATIENCE_S)
         faults.write_text(f"write {errno.EIO} 100\n")

@@ -10,8 +10,8 @@ import pytest
 
 from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, TopicMaker, compare, create
 from tests.support import effort
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 ROUNDS = 10
@@ -23,7 +23,7 @@ PRODUCERS = 4
 @pytest.fixture
 def server():
     # Small segments, so that kills also meet the moment when a partition begins a new one.
-    with Server(SEGMENT_BYTES="2MiB") as running:
+    with deployment("embedded", SEGMENT_BYTES="2MiB") as running:
         for topic in sorted({topic for topic, _ in PARTITIONS}):
             create(running.bootstrap, topic, 4)
         yield running

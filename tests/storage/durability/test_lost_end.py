@@ -10,8 +10,9 @@ from tests.storage.durability.load import PATIENCE_S, create, stored
 from tests.storage.durability.test_disk import produce
 from tests.storage.durability.test_offsets import fetch_all
 from tests.support import wire
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 OUT_OF_RANGE, FENCED, UNKNOWN_EPOCH = 1, 74, 75
 FROM_NEXT = 5
@@ -49,7 +50,7 @@ def restart(server, segment_bytes):
 
 @pytest.fixture
 def server():
-    with Server(iggy=True) as started:
+    with deployment("embedded", iggy=True) as started:
         create(started.bootstrap, "t", 1)
         yield started
 

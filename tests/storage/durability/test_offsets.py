@@ -8,9 +8,9 @@ import pytest
 
 from tests.storage.durability.load import PATIENCE_S, create
 from tests.support import effort
-from tests.support.bridge import GENERATIONS, Bridge
+from tests.support.bridge import GENERATIONS
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 from tests.support.wait import wait_until
 
 SEED = effort.seed()
@@ -91,7 +91,7 @@ def check(bootstrap, committers, metadata):
 
 def test_confirmed_offsets_survive_kill_9():
     print(f"seed {SEED}")
-    with Server() as server:
+    with deployment("embedded") as server:
         create(server.bootstrap, TOPIC, PARTITIONS)
         numbers = [0] * GROUPS
         for number in range(ROUNDS):
@@ -103,7 +103,7 @@ def test_confirmed_offsets_survive_kill_9():
 @pytest.mark.parametrize("generation", GENERATIONS)
 def test_confirmed_offsets_survive_the_gateway_and_its_server(generation):
     print(f"seed {SEED}")
-    with Bridge(generation) as bridge:
+    with deployment(generation) as bridge:
         create(bridge.bootstrap, TOPIC, PARTITIONS)
         numbers = [0] * GROUPS
 
@@ -122,7 +122,7 @@ def test_confirmed_offsets_survive_the_gateway_and_its_server(generation):
 @pytest.mark.parametrize("generation", GENERATIONS)
 def test_offsets_wait_for_a_server_that_is_away(generation):
     """A read while the server is away is an error, never no offset; afterwards all is as it was (D12-13)."""
-    with Bridge(generation) as bridge:
+    with deployment(generation) as bridge:
         create(bridge.bootstrap, TOPIC, PARTITIONS)
         body = {"group": "g", "gen": -1, "member": "", "topics": [{"name": TOPIC, "parts": [{"p": 3, "off": 42, "epoch": 0, "meta": None}]}]}
         conn = Conn(bridge.bootstrap, timeout=PATIENCE_S)

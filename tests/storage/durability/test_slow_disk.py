@@ -4,9 +4,10 @@
 import pytest
 
 from tests.storage.durability.load import PATIENCE_S
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, mktopic, pparts, produce
 from tests.support.preload import compile_library
-from tests.support.server import Server, ready
+from tests.support.server import ready
 from tests.support.wait import wait_until
 
 THREADS = 16  # for records, and as many for syncs, when THREADS=1
@@ -38,7 +39,7 @@ def write_and_read(conn, offset):
 
 
 def test_slow_syncs_and_catalog_changes_delay_no_other_producer_or_consumer(held, tmp_path):
-    with Server(str(tmp_path), THREADS=1) as server:
+    with deployment("embedded", tmp_path, THREADS=1) as server:
         conn = Conn(server.bootstrap, timeout=PATIENCE_S)
         mktopic(conn, "plain", cfg={"max.message.bytes": "2000000"})
         mktopic(conn, "synced", SYNCED)
@@ -64,7 +65,7 @@ def test_slow_syncs_and_catalog_changes_delay_no_other_producer_or_consumer(held
 
 
 def test_a_server_that_shuts_down_is_not_ready(held, tmp_path):
-    with Server(str(tmp_path), HTTP_ADDR="127.0.0.1:0") as server:
+    with deployment("embedded", tmp_path, HTTP_ADDR="127.0.0.1:0") as server:
         address = server.http_address
         conn = Conn(server.bootstrap, timeout=PATIENCE_S)
         mktopic(conn, "synced")

@@ -5,8 +5,8 @@ import re
 import pytest
 
 from tests.storage.durability.load import PATIENCE_S, create, fetch
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
-from tests.support.server import Server
 
 MIB = 1 << 20
 LOG_BYTES = 256 * MIB
@@ -48,7 +48,7 @@ def bytes_read(server):
 
 @pytest.mark.parametrize("partitions", [1, 4])
 def test_a_start_after_kill_9_reads_only_the_end_of_each_partition(partitions):
-    with Server() as server:
+    with deployment("embedded") as server:
         create(server.bootstrap, "big", partitions)
         ends = fill(server.bootstrap, "big", partitions)
         server.kill()

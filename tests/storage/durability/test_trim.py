@@ -7,8 +7,8 @@ import pytest
 
 from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, create, entry, stored
 from tests.storage.durability.test_kill import ROUNDS, SEED
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn
-from tests.support.server import Server
 
 TOPIC = "trim"
 PARTITIONS = [(TOPIC, partition) for partition in range(4)]
@@ -17,7 +17,7 @@ PARTITIONS = [(TOPIC, partition) for partition in range(4)]
 @pytest.fixture
 def server():
     # Small segments, so that starts also lie in sealed ones, and segments go while others are begun.
-    with Server(SEGMENT_BYTES="1MiB") as running:
+    with deployment("embedded", SEGMENT_BYTES="1MiB") as running:
         create(running.bootstrap, TOPIC, len(PARTITIONS))
         yield running
 

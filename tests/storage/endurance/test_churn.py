@@ -12,7 +12,7 @@ from tests.server.hostile.iggy_client import Client
 from tests.server.sanitized.drive import SETTINGS, Trial, end_by_signal
 from tests.storage.endurance.churn import IGGY, KAFKA, STREAM, IggyClient, KafkaClient
 from tests.support import effort
-from tests.support.server import Server
+from tests.support.deployment import deployment
 from tests.support.wire import name
 
 SEED = effort.seed()
@@ -43,7 +43,7 @@ def churn(trial, seed, seconds, succeeded):
 @pytest.mark.parametrize("build", [pytest.param(one, marks=pytest.mark.build(one)) for one in ("asan", "tsan")])
 def test_topics_that_come_and_go_while_everybody_uses_them(build, seconds):
     succeeded = Counter()
-    with Server(iggy=True, **SETTINGS | {"LOG_LEVEL": "info", "GROUP_INITIAL_REBALANCE_DELAY_MS": 50}) as server:
+    with deployment("embedded", iggy=True, **SETTINGS | {"LOG_LEVEL": "info", "GROUP_INITIAL_REBALANCE_DELAY_MS": 50}) as server:
         Client(server).ask("create_stream", name(STREAM))
         for seed in range(SEED, SEED + ROUNDS):
             churn(Trial(server, seed), seed, seconds / ROUNDS, succeeded)

@@ -9,7 +9,7 @@ import pytest
 
 from tests.clients.groups.course import SETTINGS, course
 from tests.storage.endurance.soak import IggyClient, KafkaClient, Usage, growth, members_come_and_go
-from tests.support.server import Server
+from tests.support.deployment import deployment
 
 CLIENT = "confluent-kafka-python"
 LIMITS = {"SEGMENT_BYTES": "4MiB", "RETENTION_BYTES": "16MiB"}  # for each partition; small, so that the size on disk is soon steady
@@ -22,7 +22,7 @@ def test_nothing_is_lost_and_nothing_grows(tmp_path, seconds):
     began, logs = time.monotonic(), str(tmp_path)
     act = members_come_and_go(began + seconds * 2 / 3)
     plans = {assignor: (CLIENT, assignor, act) for assignor in ("default", "cooperative", "consumer")}
-    with Server(logs, iggy=True, **SETTINGS, **LIMITS) as server, course(plans, server.bootstrap, logs) as groups:
+    with deployment("embedded", logs, iggy=True, **SETTINGS, **LIMITS) as server, course(plans, server.bootstrap, logs) as groups:
         workers, usage = [KafkaClient(server), IggyClient(server)], Usage(server)
         for thread in (*workers, usage):
             thread.start()

@@ -12,8 +12,8 @@ from tests.storage.durability.load import connect
 from tests.storage.durability.test_disk import flip
 from tests.storage.errors.steered import COMPACTED, one
 from tests.support.asks import commit, done, setting
+from tests.support.deployment import deployment
 from tests.support.kwire import mktopic
-from tests.support.server import Server
 
 TOPICS = ("orders", "payments", "users")
 YEAR_MINUTES = 365 * 24 * 60
@@ -85,7 +85,7 @@ def test_compaction_goes_on_after_the_clock_was_a_year_ahead(start, restart):
 
 @pytest.mark.parametrize("names", [6, 28])
 def test_a_long_path_of_the_data_folder_works_or_is_named_as_the_cause(tmp_path, names):
-    server = Server(str(tmp_path), data=str(tmp_path.joinpath(*["d" * 100] * names)))
+    server = deployment("embedded", tmp_path, data=str(tmp_path.joinpath(*["d" * 100] * names)))
     if starts(server):
         with server, connect(server) as conn:
             assert mktopic(conn, "t") == 0

@@ -25,8 +25,9 @@ from tests.storage.power.disk import Disk
 from tests.storage.power.readers import HABITS, Groups, Java, Librdkafka
 from tests.support import effort
 from tests.support.builds import binary
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
-from tests.support.server import Server, free_ports
+from tests.support.server import free_ports
 from tests.support.wait import wait_until
 
 SEED = effort.seed()
@@ -40,7 +41,7 @@ class Machine:
 
     def __init__(self, preload, folder, seed, **settings):
         self.preload, self.folder, self.random = preload, str(folder), random.Random(seed)
-        self.server = Server(self.folder, data=os.path.join(self.folder, "data-0"), SEGMENT_BYTES="1MiB", **settings)
+        self.server = deployment("embedded", self.folder, data=os.path.join(self.folder, "data-0"), SEGMENT_BYTES="1MiB", **settings)
         os.mkdir(self.server.data)
         self.acknowledged, self.committers, self.boots = Acknowledged(), [], 0
 

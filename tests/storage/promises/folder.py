@@ -15,10 +15,11 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, offset_at, write
+from tests.support.deployment import deployment
 from tests.support.joins import described, join_classic, join_consumer
 from tests.support.kwire import Conn, batch, batches, fetch, mktopic, perr, produce
 from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root, error, log_in, topics
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import Connection, consumer, ident, name, short_text, tlv, to_partition
 
@@ -72,7 +73,7 @@ def server_on(data, program=None):
     settings |= {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "GROUP_CONSUMER_SESSION_TIMEOUT_MS": 600_000}
     settings |= {"ACCEPT_ANY_REPLICATION": "true"}
     listeners = "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
-    return Server(data=str(data), program=program, iggy=True, LISTENERS=listeners, **settings)
+    return deployment("embedded", data=str(data), program=program, iggy=True, LISTENERS=listeners, **settings)
 
 
 # ---- formats ----

@@ -9,9 +9,10 @@ from pathlib import Path
 from tests.support.asks import commit, write
 from tests.support.authority import Authority, files_of
 from tests.support.bridge import gateway
+from tests.support.deployment import deployment
 from tests.support.kwire import fetch, mktopic
 from tests.support.permissions import log_in
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, page
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wire import Connection, Refusal, name
 
 RELEASES = Path(__file__).parent / "releases"
@@ -196,7 +197,7 @@ def facts(program, folder):
     both = {"program": program, "HTTP_ADDR": ANY_PORT, "LISTENERS": f"SASL_PLAINTEXT://{ANY_PORT},SSL://{ANY_PORT}"}
     both |= files_of(Authority(folder, "server").issue())
 
-    with Server(iggy=True, LOG_LEVEL="debug", **both) as server:
+    with deployment("embedded", iggy=True, LOG_LEVEL="debug", **both) as server:
         found += _kafka_and_http("embedded", server)
         with gateway(server.iggy_address, IGGY_PASSWORD=ROOT_PASSWORD, **both) as bridge:
             found += _kafka_and_http("bridge", bridge)

@@ -10,7 +10,8 @@ from tests.bridge.cluster.faults import blows
 from tests.bridge.cluster.faults.log_audit import Audit
 from tests.bridge.cluster.faults.witness import GROUPS, ONCE, PARTITIONS, TOPIC, Witness
 from tests.support.application import PATIENCE, PROTOCOLS
-from tests.support.gateways import Gateways, slot_of
+from tests.support.deployment import deployment
+from tests.support.gateways import slot_of
 from tests.support.kwire import mktopic
 from tests.support.ledger import AT_LEAST_ONCE, END_BACK, GAP, MOVED, REREAD, RESET, Ledger
 from tests.support.steady import IDEMPOTENT, LIBRARIES, Steady
@@ -225,7 +226,7 @@ def ledger(kind, name):
 def ordeal(kind, folder, seed, ballast=20_000):
     """kind: a key of blows.OF_IGGY. ballast: bytes of commit metadata that one slot gets in a second."""
     say(f"--seed={seed}; logs and data: {folder}")
-    gateways = Gateways(kind, folder=str(folder), links=True, TOPIC_DURABILITY="persisted")
+    gateways = deployment(kind, gateways=3, folder=str(folder), links=True, TOPIC_DURABILITY="persisted")
     if kind == "cluster":
         gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the audit speaks protocol 0.11
     else:
