@@ -1,12 +1,20 @@
 """Fixtures for all tests."""
 
 import contextlib
+import time
 
 import pytest
 
+from tests.support import kwire
 from tests.support.authority import Authority
 from tests.support.deployment import deployment
 from tests.support.preload import compile_library
+
+
+def pytest_runtest_teardown(item, nextitem):
+    """The default timestamp of records is constant within a file, and too recent for retention."""
+    if nextitem and nextitem.path != item.path:
+        kwire.NOW = int(time.time() * 1000)
 
 
 @pytest.fixture(scope="session")

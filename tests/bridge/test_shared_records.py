@@ -85,7 +85,7 @@ class Story:
     def write_by_gateway(self, partition, records):
         values = [self.rng.choices((one.value, None, b""), (18, 1, 1))[0] for one in records]
         fields = [(one.key, value, one.headers) for one, value in zip(records, values, strict=True)]
-        data = batch(fields, deltas=[one.time_ms - NOW for one in records])
+        data = batch(fields, ts=NOW, deltas=[one.time_ms - NOW for one in records])
 
         def is_stored():
             answer = perr(produce(self.admin, [(partition.topic, partition.number, data)], timeout=30_000))

@@ -1,7 +1,7 @@
 """Nodes of Apache's server are killed, stopped and paused while clients work. traffic.py has the clients.
 
 Node 0 is the first leader. The named node is the one in IGGY_ADDR. A sleep is the length of a fault, or the
-time in which its late effects would show. tests.cmake makes a suite of each test.
+time in which its late effects would show.
 """
 
 import contextlib

@@ -526,7 +526,7 @@ for n, mk in (
     ("timestamp -5", lambda: bt(ts=-5)),
     ("timestamp year 9999", lambda: bt(ts=253402300799000, n=2)),
     ("timestamp 2^63-1", lambda: bt(ts=2**63 - 1)),
-    ("timestamp now+50min", lambda: bt(ts=NOW + 3000000)),
+    ("timestamp now+50min", lambda: bt(ts=int(time.time() * 1000) + 3000000)),
     ("maxTimestamp -1", lambda: bt(n=2, maxts=-1)),
     ("append-time bit", lambda: bt(attr=8)),
     ("record delta 5", lambda: bt(recs=one, body=record(5, 0, b"a", b"1"))),

@@ -5,7 +5,6 @@ import itertools
 import os
 import random
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -16,8 +15,7 @@ from tests.storage.campaign.history import FAULTS, History
 from tests.storage.campaign.model import Finding
 from tests.storage.campaign.volumes import new_volume
 from tests.support.builds import binary
-
-HERE = Path(__file__).resolve().parent
+from tests.support.preload import compile_library
 
 
 def parse_seeds(text):
@@ -79,9 +77,7 @@ def run_seed(seed, library, arguments):
 
 
 def main(folder, arguments):
-    library = folder / "preload.so"
-    command = ["cc", "-Wall", "-Werror", "-O2", "-shared", "-fPIC", "-pthread", "-o", library, HERE / "preload.c"]
-    subprocess.run(command, check=True)
+    library = Path(compile_library("storage/campaign/preload", folder))
     if arguments.volume != "simulated":
         arguments.volume = usable_volume(folder, arguments.volume)
 
