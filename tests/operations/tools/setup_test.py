@@ -52,9 +52,9 @@ class Setup(unittest.TestCase):
     def test_a_command_of_an_older_version_does_not(self):
         self.only_missing("rustc-web")
         self.stand_in("rustc", 'echo "rustc 1.84.1 (e71f9a9a9 2025-01-27)"')
-        self.assertIn("installed with apt-get: rustc-web\n", self.run_setup("clients")[1])
+        self.assertIn("installed with apt-get: rustc-web\n", self.run_setup("rust")[1])
         self.stand_in("rustc", 'echo "rustc 1.100.0"')
-        self.assertEqual(self.run_setup("clients"), (0, ""))
+        self.assertEqual(self.run_setup("rust"), (0, ""))
 
     def test_as_root_it_installs_what_is_missing_and_nothing_else(self):
         log = self.only_missing("libuv1-dev")
