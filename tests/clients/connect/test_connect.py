@@ -8,6 +8,8 @@ from tests.clients.matrix.report import RUN
 from tests.support.flat import assert_stays_flat
 from tests.support.places import place, places
 
+pytestmark = pytest.mark.slow
+
 INTERNAL = [f"{kind}.storage" for kind in ("config", "offset", "status")]
 
 

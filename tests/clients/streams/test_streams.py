@@ -15,6 +15,8 @@ from tests.support.permissions import PASSWORD, Root, log_in
 from tests.support.places import RUN_SETTINGS, place, places, scram_login
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
+pytestmark = pytest.mark.slow
+
 SETTINGS = {
     "processing.guarantee": "at_least_once",
     "commit.interval.ms": 200,

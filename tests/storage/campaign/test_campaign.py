@@ -10,6 +10,8 @@ import pytest
 from tests import TESTS
 from tests.support.builds import binary
 
+pytestmark = pytest.mark.slow
+
 SEEDS = "1-24"
 
 

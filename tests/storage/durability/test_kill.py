@@ -14,6 +14,8 @@ from tests.support.deployment import deployment
 from tests.support.kwire import Conn
 from tests.support.wait import wait_until
 
+pytestmark = pytest.mark.main
+
 ROUNDS = 10
 SEED = effort.seed()
 PARTITIONS = [(f"load-{topic}", partition) for topic in range(3) for partition in range(4)]

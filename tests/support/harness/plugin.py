@@ -55,6 +55,8 @@ def pytest_collection_modifyitems(config, items):
     groups = schedule.groups([item for item in items if RUN in item.stash])
     if groups and options.tier == "long":
         groups = share_time(config, groups)
+    else:
+        groups = dict(sorted(groups.items(), key=lambda pair: schedule.position(*pair)))
 
     groups = {item: group for item, group in groups.items() if options.phase in (None, schedule.phase(item))}
     for item, group in groups.items():
@@ -62,7 +64,7 @@ def pytest_collection_modifyitems(config, items):
             item.add_marker(pytest.mark.xdist_group(group))
 
     config.hook.pytest_deselected(items=[item for item in items if item not in groups])
-    items[:] = sorted(groups, key=lambda item: not item.get_closest_marker("slow"))
+    items[:] = groups
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -13,7 +13,7 @@ from tests.bridge.cluster.faults.log_audit import PARTITION_BYTES_MAX
 from tests.bridge.cluster.faults.ordeal import ordeal
 from tests.support import effort
 
-pytestmark = pytest.mark.needs("standin", "steady")
+pytestmark = [pytest.mark.slow, pytest.mark.needs("standin", "steady")]
 
 BALLAST = 150_000  # bytes per second: a slot is trimmed after 8 minutes
 
