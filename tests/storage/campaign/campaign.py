@@ -14,7 +14,7 @@ from pathlib import Path
 from tests.storage.campaign.history import FAULTS, History
 from tests.storage.campaign.model import Finding
 from tests.storage.campaign.volumes import new_volume
-from tests.support.builds import binary
+from tests.support.builds import binary, is_sanitized
 from tests.support.preload import compile_library
 
 
@@ -38,6 +38,8 @@ def parse_arguments():
         parser.error("give --seeds or --seconds")
     if unknown := set(arguments.faults.split(",")) - {*FAULTS, ""}:
         parser.error(f"unknown faults: {unknown}")
+    if Path(arguments.program).is_file() and is_sanitized(arguments.program):
+        parser.error("the preloaded library needs a program without sanitizers")
     return arguments
 
 

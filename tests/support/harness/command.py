@@ -8,6 +8,7 @@ import contextlib
 import io
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -162,6 +163,7 @@ def main():
     items = collect()
     steps = plan(items, options)
     if options.list:
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # the reader may stop early
         for (_, part), (_, tests) in steps.items():
             print("\n".join(f"{part + ': ' if part else ''}{tiers.name(*test)}" for test in tests.items()))
         return 0

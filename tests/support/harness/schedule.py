@@ -19,7 +19,7 @@ def _folder(item):
 
 
 def _scopes(item):
-    """A test with the fixture `request` can ask for any fixture of its file."""
+    """With `request`, which `tmp_path` uses too, a test can ask for any fixture of its file."""
     fixtures = item._fixtureinfo.name2fixturedefs.values()  # pytest has no public way to the scopes
     return {definitions[-1].scope for definitions in fixtures} | ({"module"} if "request" in item.fixturenames else set())
 
