@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests import ROOT
+from tests.support.peers import need_packages
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "iggy-gateway-kafka" / "debian-12"
 
@@ -67,7 +68,7 @@ def beside_a_source(program, commands, *options):
 
 
 def make_cache():
-    subprocess.run([ROOT / "tools/setup", "long"], check=True)
+    need_packages("long")
     CACHE.parent.mkdir(parents=True, exist_ok=True)
     with CACHE.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

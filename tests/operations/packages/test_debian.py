@@ -9,6 +9,7 @@ import pytest
 from tests import ROOT
 from tests.operations.packages.clean_root import beside_a_source, clean_root
 from tests.support import releases
+from tests.support.peers import need_packages
 
 pytestmark = pytest.mark.release("packages")
 
@@ -23,7 +24,7 @@ WRITE = "kcat -b 127.0.0.1:9093 -P -t orders"
 @pytest.fixture(scope="module")
 def package(tmp_path_factory):
     folder = tmp_path_factory.mktemp("package")
-    subprocess.run([ROOT / "tools/setup", "deb-test"], check=True)
+    need_packages("deb-test")
     subprocess.run([ROOT / "tools/make_deb", "-B", folder], check=True)
     (made,) = folder.glob("*.deb")
     return made

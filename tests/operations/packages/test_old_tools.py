@@ -8,12 +8,13 @@ import pytest
 
 from tests import ROOT
 from tests.operations.packages.importing import assert_imports
+from tests.support.peers import need_packages
 
 pytestmark = pytest.mark.release("packages")
 
 
 def test_old_tools_build_a_program_that_opens_the_recorded_folders(tmp_path):
-    subprocess.run([ROOT / "tools/setup", "gcc-11"], check=True)
+    need_packages("gcc-11")
     subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--target", tmp_path, "cmake==3.22.6"], check=True)
     cmake, build = tmp_path / "cmake/data/bin/cmake", tmp_path / "build"
 
