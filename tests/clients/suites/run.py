@@ -41,7 +41,7 @@ def kgo(bootstrap, folder, wanted, left_out):
     return {name: word for word, name in re.findall(r"^--- (PASS|FAIL|SKIP): (\S+)", text, re.MULTILINE)}
 
 
-def test_runner(bootstrap, folder, tests, at_once, **settings):
+def run_test_runner(bootstrap, folder, tests, at_once, **settings):
     """{test: PASSED, FAILED or SKIPPED} and the log. -L -E: none that need no broker; -Q: quick; -p: so many at once, and the more patient each is."""
     tools = os.path.join(folder, "bin")  # its tests call the tools of a Kafka distribution
     os.makedirs(tools, exist_ok=True)
@@ -68,7 +68,7 @@ def test_runner(bootstrap, folder, tests, at_once, **settings):
 
 def librdkafka(bootstrap, folder, wanted, left_out, protocol="classic"):
     skip = ",".join([NOT_HERE, *(name[:4] for name in left_out)])
-    seen, _ = test_runner(bootstrap, folder, wanted, 20, TESTS_SKIP=skip, TEST_CONSUMER_GROUP_PROTOCOL=protocol)
+    seen, _ = run_test_runner(bootstrap, folder, wanted, 20, TESTS_SKIP=skip, TEST_CONSUMER_GROUP_PROTOCOL=protocol)
     words = {"PASSED": "PASS", "FAILED": "FAIL", "SKIPPED": "SKIP"}
     return {name: words[word] for name, word in seen.items()}
 
@@ -84,7 +84,7 @@ def librdkafka_admin(bootstrap, folder, wanted, left_out):
     def run(part):
         own = os.path.join(folder, part)
         os.makedirs(own)
-        seen, text = test_runner(bootstrap, own, ["0081"], 5, SUBTESTS=part + ":")
+        seen, text = run_test_runner(bootstrap, own, ["0081"], 5, SUBTESTS=part + ":")
         passed = seen.get("0081_admin") == "PASSED" and re.search(rf"\[ {part}:.*: PASS ", text)
         return "PASS" if passed else "FAIL"
 

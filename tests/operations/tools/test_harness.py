@@ -1,6 +1,7 @@
 """./test selects, builds and judges as its markers say. It runs on a copy of the harness, with sample tests."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -117,6 +118,16 @@ def test_the_run_fails_for(run, case):
 def test_a_name_without_a_test_is_refused_before_any_test_runs(run):
     done, begun = run(SAMPLES, "plain misspelled")
     assert (done.returncode, begun) == (1, []) and "is named misspelled" in done.stderr
+
+
+def test_no_test_is_in_a_file_that_pytest_ignores(pytestconfig):
+    def is_collected(path):
+        folders = path.relative_to(TESTS).parent.parts
+        is_ignored = any(name in folders for name in pytestconfig.getini("norecursedirs"))
+        return not is_ignored and any(map(path.match, pytestconfig.getini("python_files")))
+
+    files = [path for path in TESTS.rglob("*.py") if re.search(r"^\s*(async )?def test_", path.read_text(), re.M)]
+    assert files and [path for path in files if not is_collected(path)] == []
 
 
 def test_only_the_client_that_a_test_uses_is_installed(run, tmp_path):

@@ -31,8 +31,8 @@ def pytest_configure(config):
 
     if not hasattr(config, "workerinput"):  # a worker inherits the variables
         effort.choose(config.option.tier, config.option.seed, random.randrange(1_000_000))
-    os.environ.setdefault("ASAN_OPTIONS", "quarantine_size_mb=16")
-    os.environ.setdefault("TSAN_OPTIONS", "halt_on_error=1")
+    os.environ["ASAN_OPTIONS"] = "quarantine_size_mb=16"
+    os.environ["TSAN_OPTIONS"] = "halt_on_error=1"
 
 
 def share_time(config, items):
