@@ -221,6 +221,7 @@ struct backend_append {
 struct backend_read_part {
     struct backend_part;
     int32_t bytes_max;
+    bool is_fenced; /* the client gets an error about its leader epoch instead of the result */
     int64_t offset;
     /* Each has one or more batches. Valid until the next backend_read, backend_watch or backend_read_release with the same struct. */
     struct bytes *records;
@@ -236,6 +237,7 @@ struct backend_read {
     int64_t bytes_max, bytes; /* of all parts */
     /* The client waits for any record and then fetches again, so a record that arrives now may be left for the next read. */
     bool comes_back;
+    bool is_immediate;   /* the client does not wait, and takes an empty result for the end */
     uint64_t connection; /* as in backend_append */
     void *backend_state;
 };
@@ -266,6 +268,7 @@ enum backend_offset_kind {
 struct backend_offset_part {
     struct backend_part;
     enum backend_offset_kind kind;
+    bool validates;       /* the client compares its position with the result (KIP-320) */
     int32_t leader_epoch; /* in for EPOCH_END, otherwise 0; out: of the offset */
     int64_t timestamp_ms; /* in for BY_TIME; out: of the record that was found, -1 for EARLIEST and LATEST */
     uint64_t append_us;   /* for BY_APPEND; wall clock */

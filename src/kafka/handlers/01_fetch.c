@@ -197,6 +197,13 @@ static void fetch_read(struct fetch *f) {
         request_no_reply(r);
         return;
     }
+
+    for (const struct fetch_target *t = f->targets; t < f->targets + f->targets_count; t++) {
+        const int32_t asked = t->asked->current_leader_epoch;
+        if (t->part)
+            t->part->is_fenced = asked >= 0 && asked < brokers_epoch(r, asked);
+    }
+
     f->read.user = r->user;
     f->read.deadline_ms = smaller(now_ms + READ_MS, last_ms);
     op_init(&f->read.op, r->loop, fetch_on_read);
@@ -385,7 +392,8 @@ void fetch_handle(struct request *r) {
 
     const struct fetch_req *in = fetch_in(r);
     f->out.error_code = isolation_is_known(in) ? KERR_NONE : KERR_UNKNOWN_SERVER_ERROR;
-    f->answer_now |= in->max_wait_ms <= 0 || in->min_bytes <= 0 || f->read.parts_count == 0;
+    f->read.is_immediate = in->max_wait_ms <= 0 || in->min_bytes <= 0;
+    f->answer_now |= f->read.is_immediate || f->read.parts_count == 0;
     f->read.connection = r->connection;
     f->read.comes_back = in->max_wait_ms > 0 && in->min_bytes == 1;
     bool is_short = budget_free_bytes(r->kafka->settings.budget) < r->kafka->memory_bytes / 2;

@@ -66,6 +66,7 @@ void offset_for_leader_epoch_handle(struct request *r) {
             *part++ = (struct backend_offset_part){.topic = in->topics[t].topic,
                                                    .partition = asked->partition,
                                                    .kind = has_ended ? OFFSET_EPOCH_END : OFFSET_LATEST,
+                                                   .validates = true,
                                                    .leader_epoch = has_ended ? asked->leader_epoch : 0};
         }
     op_init(&o->offsets.op, r->loop, offset_for_leader_epoch_on_found);

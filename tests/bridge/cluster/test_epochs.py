@@ -111,7 +111,7 @@ def test_reads_fit_the_epoch(gateways):  # D4-11
             assert list_offset(conn, topic, 0, LATEST, cle=asked)["err"] == error
         assert [one["ple"] for one in batches(perr(fetch(conn, [(topic, 0, 0)]))["rec"])] == [0]
 
-        for asked, expected in ((0, (0, 2)), (epoch, (epoch, 2)), (epoch + 2, (-1, -1))):
+        for asked, expected in ((0, (0, 2**63 - 1)), (epoch, (epoch, 2)), (epoch + 2, (-1, -1))):
             body = {"topics": [{"name": topic, "parts": [{"p": 0, "cle": epoch, "epoch": asked}]}]}
             answer = perr(conn.rq("OffsetForLeaderEpoch", 3, body))
             assert (answer["err"], (answer["epoch"], answer["end"])) == (0, expected)

@@ -68,7 +68,7 @@ def test_the_partitions_of_a_silent_node_show_no_false_end_and_cause_no_busy_loo
     began, before = time.monotonic(), reads(cluster)
     for _ in range(4):
         part = reader.fetch(250)[0]
-        assert (part["err"], part["hw"]) in ((NOT_LEADER, -1), (0, 1))
+        assert (part["err"], part["hw"]) == (NOT_LEADER, -1)
     seconds = time.monotonic() - began
     assert seconds > 0.9, "each Fetch waits"
     assert reads(cluster) - before < 100 * seconds
@@ -78,7 +78,7 @@ def test_the_partitions_of_a_silent_node_show_no_false_end_and_cause_no_busy_loo
 
 
 def test_a_late_answer_serves_the_next_fetch_although_the_end_has_moved(cluster, rig):
-    """D2-29. The answer is kept for two seconds, so a slow machine gets more attempts."""
+    """D2-29. The answer is kept for four seconds, so a slow machine gets more attempts."""
 
     def fetch_while_node_1_hangs():
         cluster.hang(1, failover=False)

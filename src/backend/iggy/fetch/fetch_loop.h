@@ -7,7 +7,7 @@
 
 struct fetch_loop {
     struct bridge_loop *loop;
-    struct cache positions;        /* read_part.c */
+    struct cache positions;        /* positions.c */
     struct link watches;           /* watch.c: those that wait by metadata */
     _Atomic int32_t watches_count; /* read by other loops */
 

@@ -157,17 +157,24 @@ static void search_on_scan(struct offset_search *s, const struct message_page *p
     }
 }
 
+/*
+ * A client that validates its position seeks back to a lower end, and would skip a new log up to there.
+ * Without an end, its next Fetch decides. All records have epoch 0, so only that one concerns it (D4-11).
+ */
+static bool search_hides_end(const struct offset_search *s, int64_t end) {
+    if (!s->call->validates || s->call->leader_epoch != 0)
+        return false;
+
+    struct ends *ends = s->all->loop->bridge->ends;
+    return s->call->kind == OFFSET_EPOCH_END || end < ends_get(ends, s->metadata, s->call->partition).highest;
+}
+
 /* Without a first message, the start is the end. But Iggy also answers a read that has failed with none. */
 static void search_on_edge(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
     enum status st = ST_OK;
-    if (s->call->kind == OFFSET_EPOCH_END) {
-        /* A client would seek back to an end that is too low. Without an end, its next Fetch decides. */
-        bool is_exact =
-            s->poll.has_all_copies && (end > 1 || topic_is_loaded(s->all->loop->bridge, s->metadata));
-        s->offset = is_exact ? end : INT64_MAX;
-    } else if (s->call->kind == OFFSET_LATEST) {
-        s->offset = end;
+    if (s->call->kind == OFFSET_EPOCH_END || s->call->kind == OFFSET_LATEST) {
+        s->offset = search_hides_end(s, end) ? INT64_MAX : end;
     } else if (page_head(page, &head)) {
         s->offset = head.offset;
     } else {

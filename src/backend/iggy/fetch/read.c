@@ -4,6 +4,8 @@
  * In a cluster, a round waits only briefly for the other parts once one has its answer. Their reads go on, and
  * serve a later round or the client's next Fetch.
  */
+#include <sys/param.h>
+
 #include "backend/coordination.h"
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
@@ -49,7 +51,7 @@ void read_part_move(struct read_part *p, enum part_state to) {
         [PART_IDLE] = {[PART_ASKING] = true, [PART_LISTENING] = true},
         [PART_ASKING] = {[PART_LATE] = true, [PART_ANSWERED] = true},
         [PART_LATE] = {[PART_ANSWERED] = true},
-        [PART_ANSWERED] = {[PART_IDLE] = true},
+        [PART_ANSWERED] = {[PART_IDLE] = true, [PART_ASKING] = true},
         [PART_LISTENING] = {[PART_IDLE] = true},
     };
     ASSERT_ALWAYS(is_legal[p->state][to]);
@@ -69,6 +71,11 @@ void read_part_move(struct read_part *p, enum part_state to) {
 /* ---- a round ---- */
 
 void reading_rest(struct reading *r) {
+    if (r->in_round && r->asking == 0) {
+        reading_fill(r);
+        if (r->asking > 0)
+            round_limit_wait(r, MIN(loop_now_ms(r->loop->loop) + PATIENCE_LONG_MS, r->call->deadline_ms));
+    }
     if (!r->in_round || r->asking > 0)
         return;
 
@@ -77,19 +84,22 @@ void reading_rest(struct reading *r) {
     reading_respond(r);
 }
 
+/* A late part with records gets an error, which costs some clients a rebalance. So it has the longer time. */
 static void round_on_patience(struct timer *timer) {
     struct reading *r = container_of(timer, struct reading, patience);
-    const bool is_overdue = timer->due_ms >= r->call->deadline_ms;
+    const int64_t long_ms = r->round_us / 1000 + PATIENCE_LONG_MS;
+    const bool is_overdue = timer->due_ms >= r->call->deadline_ms, is_early = timer->due_ms < long_ms;
     const bool may_leave = r->loop->pages->reads_count <= LATE_READS_MAX;
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
-        if (p->state != PART_ASKING || !(is_overdue || (may_leave && p->topic->metadata)))
+        const bool is_awaited = is_early && !p->was_late && p->call->offset < p->least_end;
+        if (p->state != PART_ASKING || !(is_overdue || (may_leave && p->topic->metadata && !is_awaited)))
             continue;
         p->is_overdue = is_overdue;
         read_part_move(p, PART_LATE);
     }
 
     if (r->asking > 0)
-        round_limit_wait(r, r->call->deadline_ms);
+        round_limit_wait(r, is_early ? MIN(long_ms, r->call->deadline_ms) : r->call->deadline_ms);
     reading_rest(r);
 }
 
@@ -139,7 +149,7 @@ static void round_begin(struct reading *r) {
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
         if (p->state == PART_IDLE) {
             p->is_due = true;
-            p->tries = 0;
+            p->tries = p->repeats = 0;
             *(struct page_outcome *)p = (struct page_outcome){.end = -1};
             read_part_move(p, PART_ASKING);
         }

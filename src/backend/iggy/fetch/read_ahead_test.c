@@ -159,6 +159,7 @@ TEST(a_recreated_topic_is_not_answered_from_prefetched_pages) {
         fake_add_topic(&rig.server, "kafka", "t", 2);
         write_messages('b');
         rig_run(&rig, forget_topic, NULL);
+        CHECK_EQ(read_page(offset).status, ST_OUT_OF_RANGE); /* D2-28 */
         CHECK_EQ(read_page(offset).letter, 'b');
         rig_close(&rig);
     }

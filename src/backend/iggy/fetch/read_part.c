@@ -1,30 +1,17 @@
 /*
  *   read_part_claim -> [part_on_answer] -> part_answer
  *          ^-------------------+ after a probe, an answer that is too old, or a move of the primary
- *
- * Each loop remembers where its responses have left their connections. That decides how old a page may be for
- * the next Fetch (D2-45), how many messages a poll asks for, and whether the next pages are read ahead.
  */
 #include <sys/param.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
 #include "base/clock.h"
 #include "net/loop.h"
 
-#define TRIES_MAX     6     /* claims of a part in one round */
-#define POSITIONS_MAX 20000 /* of a loop; at the limit, the oldest one is removed */
-
-/* Where a response has left one partition of one connection. */
-struct read_position {
-    int64_t offset;
-    int64_t served_us;       /* when it had records; 0: it had none, because the part was late */
-    struct page_needs needs; /* without answered_after_us */
-    int64_t message_bytes;
-};
+#define TRIES_MAX 6 /* claims of a part in one round */
 
 /* ---- places ---- */
 
@@ -53,53 +40,11 @@ struct page_place read_part_place(const struct read_part *p, int64_t offset, con
                                .now_us = clock_us()};
 }
 
-static struct cache_key position_key(const struct read_part *p) {
-    const uint64_t all[] = {p->key.low, p->key.high, p->topic->reading->call->connection};
-    return key_of(all, sizeof all);
-}
-
-static void part_find_position(struct read_part *p) {
-    const struct reading *r = p->topic->reading;
-    const struct read_position *at = cache_find(&r->loop->fetch->positions, position_key(p));
-    p->has_position = true;
-    p->needs = (struct page_needs){.asked_after_us = r->arrived_us};
-    if (!at || at->offset != p->call->offset)
-        return;
-
-    p->message_bytes = at->message_bytes;
-    p->is_sequential = at->served_us != 0 && r->arrived_us - at->served_us <= PAGE_FRESH_US;
-    p->was_late = at->served_us == 0;
-    p->needs = at->needs;
-    if (!p->was_late)
-        p->needs.asked_after_us = r->arrived_us;
-}
-
 void read_part_served(struct read_part *p, const struct chunk *last) {
     struct read_topic *t = p->topic;
     struct reading *r = t->reading;
-    struct cache *positions = &r->loop->fetch->positions;
-    const bool is_late = p->state == PART_LATE && !p->is_overdue;
-    if (!p->has_position || (!last && !is_late && !p->was_late))
-        return;
-
-    if (!is_late) {
-        p->was_late = false;
-        p->needs.asked_after_us = r->arrived_us;
-    }
-
-    const struct cache_key key = position_key(p);
-    if (!last && !is_late) {
-        cache_remove(positions, cache_find(positions, key));
-        return;
-    }
-
-    const int64_t now_us = clock_us();
-    struct read_position *at = cache_take(positions, key, sizeof *at, POSITIONS_MAX);
-    if (at && last)
-        *at = (struct read_position){
-            last->next, now_us, {.continues = true, .appended_us = last->newest_us}, last->message_bytes};
-    else if (at)
-        *at = (struct read_position){p->call->offset, 0, p->needs, p->message_bytes};
+    if (p->has_position)
+        read_part_keep_position(p, last);
     if (!last)
         return;
 
@@ -123,7 +68,16 @@ static void part_answer(struct read_part *p, const struct page_outcome *outcome)
         *(struct page_outcome *)p = *outcome;
     else
         *(struct page_outcome *)p = (struct page_outcome){.end = p->claim.place.end};
-    read_part_move(p, PART_ANSWERED);
+    if (!read_part_validate(p))
+        read_part_move(p, PART_ANSWERED);
+}
+
+void read_part_ask_again(struct read_part *p) {
+    assert(p->claim.chunks.count == 0 && (p->state == PART_ASKING || p->state == PART_LATE));
+    p->is_due = true;
+    p->claim.needs.continues = p->claim.trusts_waits = false;
+    p->claim.since_us = p->claim.needs.asked_after_us = clock_us();
+    read_topic_ask_soon(p->topic);
 }
 
 void read_part_fail(struct read_part *p, enum status st) {
@@ -191,10 +145,10 @@ static void claim_init(struct read_part *p) {
     const struct read_topic *t = p->topic;
     const struct reading *r = t->reading;
     struct page_claim *claim = &p->claim;
-    if (!p->has_position)
-        part_find_position(p);
 
+    /* With FetchMessages, only a new answer shows what other writers have added (D2-38). */
     claim->needs = p->needs;
+    claim->needs.continues &= p->was_late || !r->call->is_immediate || !metadata_fetches(t->metadata);
     claim->needs.answered_after_us = r->round_us - (p->was_late ? LATE_ANSWER_US : PAGE_FRESH_US);
     claim->since_us = p->was_late ? p->needs.asked_after_us : r->round_us;
     claim->consumer = (uintptr_t)r->loop * 31 + r->call->connection;
@@ -236,17 +190,21 @@ void read_part_claim(struct read_part *p, struct link *led) {
     struct read_topic *t = p->topic;
     struct reading *r = t->reading;
     struct page_claim *claim = &p->claim;
-    const int64_t offset = claim->chunks.count > 0 ? claim->place.offset : p->call->offset;
-    if (offset < 0 || r->loop->stopping) {
-        read_part_fail(p, offset < 0 ? ST_OUT_OF_RANGE : ST_UNAVAILABLE);
+    if (p->call->offset < 0 || r->loop->stopping) {
+        read_part_fail(p, p->call->offset < 0 ? ST_OUT_OF_RANGE : ST_UNAVAILABLE);
         return;
     }
 
+    const struct known_end known = p->known = read_part_end(p);
+    p->least_end = p->has_position ? MIN(p->least_end, known.offset) : known.offset;
+    read_part_find_position(p);
+    const int64_t offset = claim->chunks.count > 0 ? claim->place.offset : p->position.read_from;
+
     /* Without bytes for this partition, the consumer asks again. */
-    const struct known_end known = read_part_end(p);
     const bool is_first = p->tries++ == 0, is_at_end = is_first && part_is_at_end(p, &known);
-    if (is_at_end ||
-        (is_first && t->left_bytes <= 0 && t->left_bytes < t->bytes_max && offset < known.offset)) {
+    if (is_at_end || (is_first && p->repeats == 0 && t->left_bytes <= 0 && t->left_bytes < t->bytes_max &&
+                      offset < known.offset)) {
+        p->tries = 0;
         p->unconfirmed = !is_at_end && (p->unconfirmed || p->woken);
         part_answer(p, &(struct page_outcome){.end = known.offset});
         return;

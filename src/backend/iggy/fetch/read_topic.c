@@ -167,11 +167,13 @@ void read_topic_ask(struct read_topic *t) {
     if (t->is_looking)
         return;
 
+    /* Only newer counters show all that other writers had added when the Fetch arrived (D2-38). */
+    const int64_t newer_than_ms = t->began_ms - (t->reading->call->is_immediate ? 0 : METADATA_FRESH_MS);
     t->any_age = topic_takes_any_age(t);
     if (t->metadata && t->any_age)
         topic_use_metadata(t);
     else
-        topic_read_metadata(t, t->any_age ? 0 : t->began_ms - METADATA_FRESH_MS);
+        topic_read_metadata(t, t->any_age ? 0 : newer_than_ms);
 }
 
 static void topic_on_again(struct op *op) {

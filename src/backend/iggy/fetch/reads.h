@@ -5,6 +5,7 @@
  *   read.c        a round: waits for the parts, but not for a slow node
  *   read_topic.c  the metadata for the parts of one topic, through lookups.c
  *   read_part.c   the claim of one part
+ *   positions.c   where the last response has left the consumer, and whether that is still valid
  *   response.c    the end of a round: chunks to records
  *   watch.c       waits for more messages
  */
@@ -33,10 +34,13 @@ struct read_part {
     enum part_state state;
 
     struct page_claim claim;
-    struct cache_key key; /* of the claim's place, which may not be touched while it waits */
-    bool is_due;          /* it needs a claim, as soon as its topic has metadata */
-    bool is_waiting;      /* the op of its claim will run */
-    int32_t tries;        /* claims in this round */
+    struct cache_key key;   /* of the claim's place, which may not be touched while it waits */
+    bool is_due;            /* it needs a claim, as soon as its topic has metadata */
+    bool is_waiting;        /* the op of its claim will run */
+    int32_t tries;          /* claims in this round */
+    int32_t repeats;        /* of them, after an empty answer below the end */
+    struct known_end known; /* at its last claim */
+    int64_t least_end;      /* the known end at its first claim: no response may show less */
 
     /* The next three pass results between a watch and the rounds, so they outlast the watch. */
     bool ask_anyway;  /* request messages even if the known end shows none: it may be outdated */
@@ -46,8 +50,11 @@ struct read_part {
     bool has_failed; /* in the last round */
     bool is_overdue; /* it was still asking at the deadline of a round */
 
-    /* What the last response to its connection says about this offset, once read_part.c has looked. */
+    /* What the last response to its connection says about this offset, once positions.c has looked. */
     bool has_position;
+    struct cache_key position_key;
+    struct position position;
+    struct partition_identity identity;
     bool is_sequential;    /* it was a moment ago */
     bool was_late;         /* it has left this part without an answer */
     int64_t message_bytes; /* of the messages before; 0: unknown */
@@ -147,6 +154,9 @@ void read_part_claim(struct read_part *p, struct link *led);
 
 void read_part_fail(struct read_part *p, enum status st);
 
+/* A part that is asking or late gets another claim, for an answer that is asked for from now on. */
+void read_part_ask_again(struct read_part *p);
+
 /* Of a part that exists. */
 struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known);
 
@@ -156,7 +166,21 @@ void read_part_served(struct read_part *p, const struct chunk *last);
 /* Ends the wait of its claim, unless the op is under way. */
 void read_part_leave(struct read_part *p);
 
+/* ---- positions.c ---- */
+
+/* Of a part that exists, before each claim. */
+void read_part_find_position(struct read_part *p);
+
+/* Takes the outcome of a part. True: a poll validates its position, and the part is answered after that. */
+bool read_part_validate(struct read_part *p) MUST_USE;
+
+/* For the next Fetch. last: as in read_part_served. */
+void read_part_keep_position(struct read_part *p, const struct chunk *last);
+
 /* ---- response.c ---- */
+
+/* Asks again for each answered part that has no records below its end, although there is room (D2-37). */
+void reading_fill(struct reading *r);
 
 /* Completes the call with the parts that are answered. They are idle afterwards. */
 void reading_respond(struct reading *r);

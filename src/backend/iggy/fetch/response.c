@@ -4,9 +4,12 @@
 #include "backend/iggy/fetch/reads.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "net/loop.h"
 
 /* A response that lacks less than this share of its size is not filled with a copy of some records. */
 #define NEARLY_FULL_DIVISOR 8
+
+#define REPEATS_MAX 2 /* of a part's read in one round */
 
 void reading_drop_records(struct reading *r) {
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
@@ -20,17 +23,52 @@ void reading_drop_records(struct reading *r) {
     r->call->bytes = 0;
 }
 
+/* ---- empty parts (D2-37) ---- */
+
+/* Of the messages that its answered parts have, in Iggy's form, which the limits of its requests count. */
+static int64_t topic_page_bytes(const struct read_topic *t) {
+    int64_t bytes = 0;
+    for (const struct read_part *p = t->parts; p < t->parts + t->parts_count; p++)
+        for (int32_t i = 0; p->state == PART_ANSWERED && !p->status && i < p->claim.chunks.count; i++)
+            bytes += p->claim.chunks.all[i]->page_bytes;
+    return bytes;
+}
+
+/* Sizes are estimates, so half of the topic's share counts as full. The first answer may be older than the end. */
+static bool part_lacks_room(const struct read_part *p, int64_t topic_bytes) {
+    return topic_bytes > 0 && (topic_bytes >= p->topic->bytes_max / 2 || (p->is_left_out && p->repeats > 0));
+}
+
+void reading_fill(struct reading *r) {
+    if (loop_now_ms(r->loop->loop) >= r->call->deadline_ms)
+        return;
+
+    for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        const int64_t bytes = topic_page_bytes(t);
+        for (struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+            if (p->state != PART_ANSWERED || p->status || p->claim.chunks.count > 0 || p->is_ahead ||
+                p->has_expired || p->call->offset >= MAX(p->end, p->least_end) || p->repeats == REPEATS_MAX ||
+                part_lacks_room(p, bytes))
+                continue;
+
+            t->left_bytes = t->bytes_max - bytes;
+            p->repeats++;
+            read_part_move(p, PART_ASKING);
+            read_part_ask_again(p);
+        }
+    }
+}
+
 /* ---- statuses ---- */
 
-/* The high watermark of a part without an answer. -1: it could be taken for the end, and may not be. */
+/* The high watermark of a part without an answer: its offset, if that was the end a moment ago. Otherwise -1. */
 static int64_t part_known_end(const struct read_part *p, int64_t now_us) {
-    if (!read_part_exists(p) || p->is_overdue)
+    if (!read_part_exists(p) || p->is_overdue || p->topic->reading->call->is_immediate)
         return -1;
 
     const struct known_end known = read_part_end(p);
-    const bool is_fresh = now_us - known.checked_us <= END_FRESH_US;
-    const int64_t offset = p->call->offset;
-    return offset < known.offset || (offset == known.offset && is_fresh) ? known.offset : -1;
+    const int64_t end = p->has_position ? p->least_end : known.offset;
+    return p->call->offset == end && now_us - known.checked_us <= END_FRESH_US ? end : -1;
 }
 
 static enum status part_check(struct read_part *p, int64_t now_us) {
@@ -40,9 +78,7 @@ static enum status part_check(struct read_part *p, int64_t now_us) {
     if (!read_part_exists(p))
         return ST_NOT_FOUND; /* in metadata that another part has asked for since its answer */
 
-    const struct end_reader reader = {.loop = (uintptr_t)r->loop,
-                                      .connection = r->call->connection,
-                                      .offset = p->call->offset,
+    const struct end_reader reader = {.position = &p->position,
                                       .is_ahead = p->is_ahead,
                                       .is_exact = p->is_ahead && p->is_exact,
                                       .is_final = p->is_ahead && p->is_exact && b->log &&
@@ -50,7 +86,9 @@ static enum status part_check(struct read_part *p, int64_t now_us) {
                                       .now_us = now_us,
                                       .wait_us = b->settings.beyond_end_ms * 1000};
 
-    p->end = read_part_end(p).offset; /* the answer may have waited */
+    /* The answer may have waited. But one without records says nothing about later writes. */
+    p->end =
+        p->claim.chunks.count > 0 ? read_part_end(p).offset : MAX(MAX(p->end, p->least_end), p->call->offset);
     return ends_check(b->ends, t->metadata, p->call->partition, &reader);
 }
 
@@ -120,7 +158,17 @@ static const struct chunk *part_give_records(struct read_part *p) {
 
 /* ---- the response ---- */
 
-static void part_respond(struct read_part *p, enum status denied, int64_t now_us) {
+/* A client may take an empty partition below its high watermark for a gap, and skip the offset. */
+static void part_refuse_if_behind(struct read_part *p) {
+    struct backend_read_part *call = p->call;
+    assert(call->bytes == 0);
+    if (!call->status && call->offset < call->high_watermark && !p->has_expired) {
+        call->status = ST_UNAVAILABLE;
+        call->high_watermark = -1;
+    }
+}
+
+static void part_respond(struct read_part *p, enum status denied, int64_t topic_bytes, int64_t now_us) {
     struct backend_read_part *call = p->call;
     call->start_offset = -1;
     if (p->state == PART_LATE) {
@@ -136,13 +184,16 @@ static void part_respond(struct read_part *p, enum status denied, int64_t now_us
         p->status = part_check(p, now_us);
     if (p->status)
         chunk_list_release(&p->claim.chunks);
-    read_part_served(p, p->claim.chunks.count > 0 ? part_give_records(p) : NULL);
+    const bool has_chunks = p->claim.chunks.count > 0;
+    read_part_served(p, has_chunks ? part_give_records(p) : NULL);
 
     if (p->status == ST_TIMED_OUT || p->status == ST_CANCELED || p->status == ST_NO_MEMORY)
         p->status = ST_UNAVAILABLE; /* D2-27 */
     call->status = p->status;
     p->has_failed = p->status != ST_OK;
     call->high_watermark = p->status ? -1 : p->end;
+    if (!has_chunks && !part_lacks_room(p, topic_bytes))
+        part_refuse_if_behind(p);
     p->ask_anyway = p->woken = p->is_overdue = false;
     read_part_move(p, PART_IDLE);
 }
@@ -152,9 +203,14 @@ void reading_respond(struct reading *r) {
     const int64_t now_us = clock_us();
     for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
         const enum status denied = t->metadata ? facts_may(use, &t->metadata->facts) : ST_OK;
+        const int64_t bytes = topic_page_bytes(t);
         for (int32_t i = 0; i < t->parts_count; i++)
-            part_respond(&t->parts[i], denied, now_us);
+            part_respond(&t->parts[i], denied, bytes, now_us);
         t->is_appended = false;
     }
+
+    /* The records that took the room may have been dropped. */
+    for (int32_t i = 0; r->call->bytes == 0 && i < r->parts_count; i++)
+        part_refuse_if_behind(&r->parts[i]);
     op_complete(&r->call->op, ST_OK);
 }

@@ -167,8 +167,9 @@ static int64_t part_bytes(struct watch *w, const struct read_part *p, bool *fail
         return 0;
 
     const struct partition_metadata *seen = read_part_exists(p) ? &m->partitions[p->call->partition] : NULL;
-    *fails_out |=
-        w->has_ticked && watched_topic_of(w, p->topic)->by_metadata && (!seen || offset > metadata_end(seen));
+    const bool is_unchanged = seen && p->is_ahead && p->shown_end == metadata_end(seen);
+    *fails_out |= w->has_ticked && watched_topic_of(w, p->topic)->by_metadata && !is_unchanged &&
+                  (!seen || p->is_ahead || offset > metadata_end(seen));
     const struct known_end known = seen ? read_part_end(p) : (struct known_end){0};
     if (offset >= known.offset)
         return 0;

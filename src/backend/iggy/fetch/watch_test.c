@@ -182,9 +182,11 @@ TEST(a_purged_topic_ends_a_watch_by_metadata) {
     reader_add(&reader, "t", 0, 6);
     reader_run(&reader);
     reader_watch_begin(&reader, 1, LONG_MS);
-    fake_lock(&rig.server); /* purged */
-    rig.server.topics[0].next_offset[0] = 3;
+    fake_set_end(&rig.server, "t", 0, 0);
+    fake_lock(&rig.server);
+    rig.server.now_us = (uint64_t)clock_wall_us();
     fake_unlock(&rig.server);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 3, .letter = 'b'});
     CHECK_EQ(reader_watch_end(&reader), ST_OK);
     for (reader_run(&reader); !reader.parts[0].status; reader_run(&reader)) /* until polls confirm it */
         CHECK_EQ(reader_watch(&reader, 1, LONG_MS), ST_OK);
@@ -294,7 +296,7 @@ TEST(messages_that_only_the_metadata_show_end_ten_watches_per_second) { /* D2-25
     reader_init(&reader, &rig, 0);
     reader_add(&reader, "t", 1, 0);
     reader_run(&reader);
-    CHECK_EQ(reader.parts[0].status, ST_OK); /* nothing says that the one message is not the end */
+    CHECK_EQ(reader.parts[0].status, ST_UNAVAILABLE); /* D2-37 */
     int rounds = rounds_within(350);
     CHECK(rounds >= 2 && rounds <= 7);
     close_all();

@@ -1,6 +1,7 @@
 #include "backend/iggy/metadata/ends.h"
 
 #include <pthread.h>
+#include <sys/param.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -11,15 +12,15 @@
 #include "base/metrics.h"
 
 #define READER_GONE_US ((int64_t)120 * 1000000) /* twice the longest wait of a Fetch */
+#define RECONNECT_US   ((int64_t)10 * 1000000)
 #define COUNTERS_US    ((int64_t)1000000)
 #define WARN_US        ((int64_t)60 * 1000000) /* between two warnings for one partition */
 #define METRIC         GATEWAY "fetches_beyond_end_total"
 
 struct partition_end {
     struct cache_key key;
-    struct uuid topic;
-    uint64_t incarnation;
-    int64_t metadata_ms; /* of the newest metadata that have shown these two */
+    struct partition_identity identity;
+    int64_t metadata_ms; /* of the newest metadata that have shown it */
 
     struct known_end known;
     int64_t stored, stored_us;   /* the highest end that a read or a write has shown, and since when */
@@ -28,17 +29,20 @@ struct partition_end {
     int64_t mark;                /* the offset of a message that was read, */
     uint64_t mark_us;            /* and the server's time of it; 0: no message was read */
 
-    uint32_t history;   /* counts the proofs of a new one */
-    int64_t kept, lost; /* the end after the last of them, and the highest end before any */
+    int64_t reached,
+        reached_us; /* the highest end before a loss in this history, and its last confirmation */
+    int64_t false_end, true_end; /* of END_MISSING; 0: none */
+
+    int64_t history_us; /* when the last proof of a new one was asked for */
+    int64_t kept;       /* the end after that proof */
     struct label *label;
     int64_t warned_us;
 };
 
-/* A reader that asks for offsets beyond the end that the server shows. */
-struct reader_ahead {
+/* The readers that ask for one offset beyond the known end. */
+struct readers_ahead {
     int64_t since_us, last_us;
-    int64_t offset, offset_us; /* the last one, and since when */
-    uint32_t history;
+    struct position waiting; /* of the last one, if it has to try again; otherwise zeroed */
 };
 
 struct label {
@@ -84,41 +88,55 @@ void ends_free(struct ends *e) {
 
 /* ---- ends ---- */
 
-static void history_begin(struct partition_end *p, int64_t kept) {
-    int64_t before = p->known.offset > p->stored ? p->known.offset : p->stored;
-    p->history++;
-    p->lost = before > p->lost ? before : p->lost;
-    p->kept = p->stored = kept;
-    p->known = (struct known_end){.offset = kept, .lowered_us = p->known.lowered_us};
-    p->mark = p->lower_us = 0;
+static void end_lower(struct partition_end *p, int64_t end) {
+    if (p->known.offset >= p->reached) {
+        p->reached = p->known.offset;
+        p->reached_us = MAX(p->known.shown_us, p->known.found_us);
+    }
+    p->known.highest = MAX(p->known.highest, p->reached);
+    p->known.offset = p->stored = end;
+    p->lower_us = 0;
+}
+
+static void history_begin(struct partition_end *p, int64_t kept, int64_t asked_us) {
+    end_lower(p, kept);
+    p->known.checked_us = p->known.shown_us = p->known.found_us = 0;
+    p->history_us = asked_us;
+    p->kept = kept;
+    p->mark = p->reached = p->false_end = p->true_end = 0;
     p->mark_us = 0;
+}
+
+static int64_t end_corrected(const struct partition_end *p, int64_t shown) {
+    return shown == p->false_end ? p->true_end : shown;
 }
 
 /* Locks e. Returns spare without memory, and for metadata of a topic that was replaced. */
 static struct partition_end *partition_lock(struct ends *e, const struct topic_metadata *m, int32_t partition,
                                             struct partition_end *spare) {
     assert(partition >= 0 && (uint32_t)partition < m->partitions_count);
-    const struct partition_metadata *seen = &m->partitions[partition];
+    const struct partition_identity identity = partition_identity_of(m, partition);
     struct cache_key key =
         key_of(XXH3_128bits_withSeed(m->name.ptr, (size_t)m->name.len, (uint64_t)partition));
 
     pthread_mutex_lock(&e->lock);
     struct partition_end *p = cache_take(&e->partitions, key, sizeof *p, KNOWN_ENDS_MAX);
-    bool is_same = p && uuid_equal(&p->topic, &m->facts.id) && p->incarnation == seen->context.incarnation;
+    bool is_same = p && !partition_was_replaced(&p->identity, &identity);
     if (!p || (!is_same && m->requested_ms < p->metadata_ms)) {
         *spare = (struct partition_end){0};
         p = spare;
     } else if (!is_same) {
-        p->topic = m->facts.id;
-        p->incarnation = seen->context.incarnation;
-        history_begin(p, 0);
+        history_begin(p, 0, 0);
     }
 
     p->key = key;
+    p->identity = identity;
     if (m->requested_ms > p->metadata_ms)
         p->metadata_ms = m->requested_ms;
-    if (m->requested_ms * 1000 >= p->known.lowered_us && metadata_end(seen) > p->known.offset) {
-        p->known.offset = metadata_end(seen);
+
+    const int64_t counted = end_corrected(p, metadata_end(&m->partitions[partition]));
+    if (m->requested_ms * 1000 >= p->known.lowered_us && counted > p->known.offset) {
+        p->known.offset = counted;
         p->known.found_us = m->requested_ms * 1000;
         p->lower_us = 0;
     }
@@ -132,31 +150,47 @@ struct known_end ends_get(struct ends *e, const struct topic_metadata *m, int32_
     return known;
 }
 
-static bool proves_new_history(const struct partition_end *p, const struct end_report *r) {
-    if (r->asked_us <= p->stored_us)
-        return false; /* a later request has overtaken it */
-
-    /* An end that only counters have shown was known at lower_us. Counters can rise before reads do. */
+/* An end that only counters have shown was known at lower_us. Counters can rise before reads do. */
+static int64_t end_before(const struct partition_end *p, const struct end_report *r) {
     bool counts = p->lower_us != 0 && r->asked_us - p->lower_us > (r->source == END_WRITE ? 0 : COUNTERS_US);
-    int64_t before = counts && p->known.offset > p->stored ? p->known.offset : p->stored;
-    if (r->source == END_WRITE)
-        return r->first < before;
-
-    bool is_younger = p->mark_us != 0 && r->first <= p->mark && r->appended_us > p->mark_us;
-    return r->end < before && (is_younger || (r->source == END_ONLY_NODE && r->end > 1));
+    return counts ? p->known.offset : p->stored;
 }
 
-static bool lower_end_has_lasted(struct partition_end *p, const struct end_report *r) {
+static bool proves_new_history(const struct partition_end *p, const struct end_report *r) {
+    if (r->asked_us <= p->stored_us) /* a later request has overtaken it */
+        return r->source == END_WRITE && r->first < p->reached;
+
+    const int64_t before = MAX(end_before(p, r), p->reached);
+    if (r->source == END_WRITE)
+        return r->first < before;
+    return r->end < before && p->mark_us != 0 && r->first <= p->mark && r->appended_us > p->mark_us;
+}
+
+static bool lower_end_counts(struct partition_end *p, const struct end_report *r) {
     bool is_read = r->source == END_COPY || r->source == END_PRIMARY || r->source == END_ONLY_NODE;
     if (!is_read || r->end >= p->known.offset || p->known.offset <= 1 || r->asked_us <= p->stored_us)
         return false;
 
+    if (r->source == END_ONLY_NODE && r->end > 1 && r->end < end_before(p, r))
+        return true;
     if (p->lower_us == 0)
         p->lower_us = r->now_us;
     return r->asked_us - p->lower_us >= (r->source == END_COPY ? END_COPY_US : END_PRIMARY_US);
 }
 
-/* Returns whether the end has gone back. */
+/* Returns whether the end has gone back, as the next function does. */
+static bool partition_take_missing(struct partition_end *p, const struct end_report *r) {
+    if (end_corrected(p, r->end) != p->known.offset || r->first >= p->known.offset ||
+        r->asked_us - p->stored_us < END_MISSING_US)
+        return false;
+
+    p->false_end = r->end;
+    p->true_end = r->first;
+    end_lower(p, r->first);
+    p->known.lowered_us = r->now_us;
+    return true;
+}
+
 static bool partition_take(struct partition_end *p, const struct end_report *r) {
     if (r->source == END_SILENCE) {
         if (r->end == p->known.offset)
@@ -164,9 +198,11 @@ static bool partition_take(struct partition_end *p, const struct end_report *r) 
         return false;
     }
 
-    bool is_new = proves_new_history(p, r), is_lower = is_new || lower_end_has_lasted(p, r);
+    bool is_new = proves_new_history(p, r), is_lower = is_new || lower_end_counts(p, r);
     if (is_new)
-        history_begin(p, r->source == END_WRITE ? r->first : r->end);
+        history_begin(p, r->source == END_WRITE ? r->first : r->end, r->asked_us);
+    else if (is_lower)
+        end_lower(p, r->end);
     if (is_lower)
         p->known.lowered_us = r->now_us;
 
@@ -174,7 +210,7 @@ static bool partition_take(struct partition_end *p, const struct end_report *r) 
         if (r->end > p->known.offset && r->source != END_WRITE && r->source != END_MAYBE_REPEAT)
             p->known.found_us = r->now_us;
         p->known.offset = r->end;
-        p->known.checked_us = r->now_us;
+        p->known.checked_us = p->known.shown_us = r->now_us;
         p->lower_us = 0;
     }
     if (r->end > p->stored) {
@@ -197,7 +233,17 @@ int64_t ends_report(struct ends *e, const struct topic_metadata *m, int32_t part
     assert(report->end >= 0 && report->asked_us <= report->now_us);
     struct partition_end spare, *p = partition_lock(e, m, partition, &spare);
     int64_t before = p->known.offset;
-    bool is_lower = report->asked_us >= p->known.lowered_us && partition_take(p, report);
+    bool is_lower = false;
+    if (report->asked_us >= p->known.lowered_us && report->source == END_MISSING) {
+        is_lower = partition_take_missing(p, report);
+    } else if (report->asked_us >= p->known.lowered_us) {
+        if (report->first >= p->true_end)
+            p->false_end = p->true_end = 0;
+
+        struct end_report corrected = *report;
+        corrected.end = end_corrected(p, report->end);
+        is_lower = partition_take(p, &corrected);
+    }
     int64_t end = p->known.offset;
     pthread_mutex_unlock(&e->lock);
 
@@ -207,57 +253,78 @@ int64_t ends_report(struct ends *e, const struct topic_metadata *m, int32_t part
     return end;
 }
 
+int64_t ends_reached_us(struct ends *e, const struct topic_metadata *m, int32_t partition, int64_t offset) {
+    struct partition_end spare;
+    const struct partition_end *p = partition_lock(e, m, partition, &spare);
+    int64_t reached_us = offset <= p->reached ? p->reached_us : 0;
+    if (offset <= p->known.offset)
+        reached_us = MAX(p->known.shown_us, p->known.found_us);
+
+    pthread_mutex_unlock(&e->lock);
+    return reached_us;
+}
+
 /* ---- reads beyond an end ---- */
 
-static struct cache_key reader_key(const struct partition_end *p, uint64_t loop, uint64_t number) {
-    const uint64_t all[] = {p->key.low, p->key.high, loop, number};
+static struct cache_key readers_key(const struct partition_end *p, int64_t offset) {
+    const uint64_t all[] = {p->key.low, p->key.high, (uint64_t)offset};
     return key_of(XXH3_128bits(all, sizeof all));
 }
 
-/* Returns for how long the reads with this key have been beyond the end. */
-static int64_t reader_note(struct ends *e, const struct partition_end *p, struct cache_key key,
-                           const struct end_reader *r) {
-    struct reader_ahead *a = cache_take(&e->readers, key, sizeof *a, BEYOND_END_MAX);
-    if (!a)
-        return 0;
-
-    if (a->last_us == 0 || r->now_us - a->last_us > READER_GONE_US)
-        a->since_us = r->now_us;
-    if (a->offset != r->offset)
-        a->offset_us = r->now_us;
-    a->last_us = r->now_us;
-    a->offset = r->offset;
-    a->history = p->history;
-    return r->now_us - a->since_us;
+void ends_resume_position(struct ends *e, const struct topic_metadata *m, int32_t partition,
+                          struct position *position) {
+    struct partition_end spare;
+    const struct partition_end *p = partition_lock(e, m, partition, &spare);
+    const struct readers_ahead *a = cache_find(&e->readers, readers_key(p, position->offset));
+    if (a && a->waiting.offset == position->offset && position->held_us - a->last_us < RECONNECT_US) {
+        *position = a->waiting;
+        position->ahead_us = 0;
+    }
+    pthread_mutex_unlock(&e->lock);
 }
 
-/* Whether the partition has ended below the offset at a time when the reader already had it. */
-static bool reader_was_before(const struct reader_ahead *a, const struct partition_end *p) {
-    return (a->history < p->history && a->offset > p->kept) ||
-           (a->offset_us < p->written_us && a->offset > p->written);
+/* Whether a message was stored below the offset at a time when the consumer already had that offset. */
+static bool position_is_outdated(const struct position *at, const struct partition_end *p) {
+    return (at->held_us < p->history_us && at->offset > p->kept) ||
+           (at->held_us < p->written_us && at->offset > p->written);
+}
+
+/* An offset that the partition is not known to have reached (D2-26). */
+static enum status reader_wait(struct ends *e, const struct partition_end *p, const struct end_reader *r) {
+    const struct position *at = r->position;
+    bool has_waited = r->now_us - at->ahead_us >= r->wait_us;
+
+    /* Some clients connect again after each error, so all reads at one offset have a longer limit together. */
+    struct readers_ahead *a = cache_take(&e->readers, readers_key(p, at->offset), sizeof *a, BEYOND_END_MAX);
+    if (a) {
+        if (a->last_us == 0 || r->now_us - a->last_us > READER_GONE_US)
+            a->since_us = r->now_us;
+        a->last_us = r->now_us;
+        a->waiting = *at;
+        has_waited |= r->now_us - a->since_us >= 2 * r->wait_us;
+    }
+
+    /* Long after a loss, the new history may have reached the offset without a late copy showing it. */
+    bool was_lost =
+        at->offset <= p->known.highest && (r->is_exact || r->now_us - p->known.lowered_us < END_PRIMARY_US);
+    return r->is_final || was_lost || (has_waited && p->known.offset > 1) ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
 }
 
 static enum status reader_check(struct ends *e, const struct partition_end *p, const struct end_reader *r) {
-    struct cache_key key = reader_key(p, r->loop, r->connection);
-    struct reader_ahead *a = cache_find(&e->readers, key);
-    bool is_beyond = r->is_ahead && r->offset > p->known.offset;
+    struct position *at = r->position;
+    at->is_reused |= position_is_outdated(at, p);
+    if (!r->is_ahead || at->ahead_us == 0)
+        at->ahead_us = r->is_ahead ? r->now_us : 0;
 
-    /* The new history may have passed the offset by now. */
-    bool was_before = a && a->offset == r->offset && reader_was_before(a, p);
-    if (was_before || !r->is_ahead) {
-        cache_remove(&e->readers, a);
-        return was_before ? ST_OUT_OF_RANGE : ST_OK;
-    }
+    enum status st = at->is_reused ? ST_OUT_OF_RANGE : ST_OK;
+    if (!st && r->is_ahead && at->offset > MAX(p->known.offset, p->reached))
+        st = reader_wait(e, p, r);
 
-    /* Some clients connect again after each error, so all reads at one offset have a longer limit together. */
-    bool has_waited = reader_note(e, p, key, r) >= r->wait_us;
-    if (!is_beyond)
-        return ST_OK;
-    has_waited |= reader_note(e, p, reader_key(p, 0, (uint64_t)r->offset), r) >= 2 * r->wait_us;
-
-    /* Long after a loss, the new history may have reached the offset without a late copy showing it. */
-    bool was_lost = r->offset <= p->lost && (r->is_exact || r->now_us - p->known.lowered_us < END_PRIMARY_US);
-    return r->is_final || was_lost || (has_waited && p->known.offset > 1) ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
+    struct readers_ahead *a =
+        st == ST_OUT_OF_RANGE ? cache_find(&e->readers, readers_key(p, at->offset)) : NULL;
+    if (a)
+        a->waiting = (struct position){0};
+    return st;
 }
 
 static struct label *label_of(struct ends *e, struct str topic, int32_t partition) {
@@ -276,16 +343,17 @@ enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t p
                        const struct end_reader *reader) {
     struct partition_end spare, *p = partition_lock(e, m, partition, &spare);
     enum status st = reader_check(e, p, reader);
-    bool is_first = st && !p->label;
+    const bool is_beyond = st || (reader->is_ahead && reader->position->offset > p->known.offset);
+    bool is_first = is_beyond && !p->label;
     if (is_first) {
         p->label = label_of(e, m->name, partition);
         p->label->stream = m->facts.stream;
         p->label->topic_id = m->facts.topic_id;
     }
-    if (st)
+    if (is_beyond)
         p->label->count++;
 
-    bool warns = st && (is_first || reader->now_us - p->warned_us >= WARN_US);
+    bool warns = is_first || (st && reader->now_us - p->warned_us >= WARN_US);
     if (warns)
         p->warned_us = reader->now_us;
     int64_t end = p->known.offset;
@@ -293,7 +361,7 @@ enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t p
 
     if (warns)
         log_line(LOG_WARN, "bridge", "a consumer reads beyond the end of a partition", LSTR("topic", m->name),
-                 LINT("partition", partition), LINT("offset", reader->offset), LINT("end", end));
+                 LINT("partition", partition), LINT("offset", reader->position->offset), LINT("end", end));
     return st;
 }
 

@@ -2,19 +2,20 @@
  * What this gateway knows about the ends of partitions, and who reads beyond them. All loops share it.
  *
  * An answer with a lower end than the known one comes from a late copy, or the partition has lost records.
- * The known end stays, unless one of these proves a new history:
+ * The known end goes back when that has lasted, or at once if a single server shows an end above 1 (Iggy shows
+ * 0 or 1 while it loads). That resets nobody. Only these prove a new history, which reuses offsets:
  *
  *   - the topic or the partition was created again
  *   - a write got an offset that was in use before it was sent
  *   - a message is younger than one that was read at the same or a later offset
- *   - a server without other nodes shows the lower end, and it is above 1 (Iggy shows 0 or 1 while it loads)
  *
- * Without a proof, the lower end counts when it has lasted. This file has no I/O and no clock. Any thread.
+ * This file has no I/O and no clock. Any thread.
  * Times are monotonic. Without memory, a partition is only as well known as its metadata tell.
  */
 #ifndef BACKEND_IGGY_METADATA_ENDS_H
 #define BACKEND_IGGY_METADATA_ENDS_H
 
+#include "backend/iggy/metadata/position.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 
 #define KNOWN_ENDS_MAX 100000 /* partitions; at the limit, the oldest entry is removed */
@@ -25,6 +26,25 @@
 #define END_PRIMARY_US ((int64_t)30 * 1000000)
 #define END_COPY_US    ((int64_t)300 * 1000000)
 
+/* How long an end must stand still before END_MISSING counts. */
+#define END_MISSING_US ((int64_t)2 * 1000000)
+
+struct partition_identity {
+    struct uuid topic;
+    uint64_t incarnation; /* 0 with protocol 0.11, also before an upgrade of the server */
+};
+
+static inline struct partition_identity partition_identity_of(const struct topic_metadata *m,
+                                                              int32_t partition) {
+    return (struct partition_identity){m->facts.id, m->partitions[partition].context.incarnation};
+}
+
+static inline bool partition_was_replaced(const struct partition_identity *a,
+                                          const struct partition_identity *b) {
+    return !uuid_equal(&a->topic, &b->topic) ||
+           (a->incarnation != b->incarnation && a->incarnation != 0 && b->incarnation != 0);
+}
+
 struct ends;
 
 enum status ends_new(struct ends **out) MUST_USE;
@@ -33,6 +53,8 @@ void ends_free(struct ends *e); /* takes NULL */
 struct known_end {
     int64_t offset;     /* after the last message */
     int64_t checked_us; /* when a read or a write has last confirmed it; 0: never */
+    int64_t shown_us;   /* the same without END_SILENCE */
+    int64_t highest;    /* the highest end before it has gone back, in any history; 0: it never has */
     int64_t found_us;   /* when it has last risen without a write of this gateway; 0: never */
     int64_t lowered_us; /* when it has last gone back; 0: never. Answers to earlier requests do not count */
 };
@@ -42,6 +64,7 @@ struct known_end ends_get(struct ends *e, const struct topic_metadata *m, int32_
 
 enum end_source {
     END_SILENCE,     /* the primary has no message from `end` on; the true end may be lower */
+    END_MISSING,     /* the primary shows `end`, but has no message from `first` on (D2-25) */
     END_COPY,        /* a read from any node */
     END_PRIMARY,     /* a read from the primary in a cluster */
     END_ONLY_NODE,   /* a read from a single server */
@@ -61,21 +84,26 @@ struct end_report {
 int64_t ends_report(struct ends *e, const struct topic_metadata *m, int32_t partition,
                     const struct end_report *report);
 
+/* The last time at which the partition is known to have had this offset as its end, or a higher one; 0: none. */
+int64_t ends_reached_us(struct ends *e, const struct topic_metadata *m, int32_t partition, int64_t offset);
+
+/* Some clients connect again after each error. A new position takes the place of one that waits at its offset. */
+void ends_resume_position(struct ends *e, const struct topic_metadata *m, int32_t partition,
+                          struct position *position);
+
 /* A read that the server has answered. */
 struct end_reader {
-    uintptr_t loop;
-    uint64_t connection;
-    int64_t offset;
-    bool is_ahead; /* the answer shows an end below the offset */
-    bool is_exact; /* no late copy can have answered */
+    struct position *position; /* borrowed, and changed */
+    bool is_ahead;             /* the answer shows an end below the offset */
+    bool is_exact;             /* no late copy can have answered */
     bool is_final; /* nor a server that still loads, and the gateway is one of a cluster (D2-26) */
     int64_t now_us;
     int64_t wait_us; /* for the log to reach the offset */
 };
 
 /*
- * ST_OK            the offset is not beyond the known end
- * ST_UNAVAILABLE   it is, but for less than wait_us, or the partition looks empty (D2-26)
+ * ST_OK            the partition has reached the offset. If it has lost it since, the next write decides
+ * ST_UNAVAILABLE   it has not, but for less than wait_us, or the partition looks empty (D2-26)
  * ST_OUT_OF_RANGE  after that, with is_final, or if the offset belongs to an earlier history
  */
 enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t partition,

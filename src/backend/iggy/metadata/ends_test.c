@@ -9,6 +9,7 @@
 static struct ends *ends;
 static struct topic_metadata *topic;
 static int64_t now_us;
+static struct position positions[4]; /* by connection */
 
 /* A request and its answer, after all earlier ones. */
 static int64_t report(struct end_report r) {
@@ -19,8 +20,12 @@ static int64_t report(struct end_report r) {
 #define REPORT(...) report((struct end_report){__VA_ARGS__})
 
 static enum status read_at(uint64_t connection, int64_t offset, int64_t shown) {
-    const struct end_reader reader = {
-        1, connection, offset, .is_ahead = offset > shown, .now_us = ++now_us, .wait_us = WAIT_US};
+    struct position *position = &positions[connection];
+    if (position->offset != offset)
+        position_init(position, offset, ++now_us);
+
+    const struct end_reader reader = {position, .is_ahead = offset > shown, .now_us = ++now_us,
+                                      .wait_us = WAIT_US};
     return ends_check(ends, topic, 0, &reader);
 }
 
@@ -29,6 +34,7 @@ static void open_with_end(int64_t end) {
     topic = mem_take_zeroed(1, sizeof *topic + sizeof topic->partitions[0]);
     *topic = (struct topic_metadata){.name = STR("t"), .facts.id = {{1}}, .partitions_count = 1};
     now_us = SECOND_US;
+    memset(positions, 0, sizeof positions);
     CHECK_EQ(REPORT(END_WRITE, .end = end), end);
 }
 
@@ -58,8 +64,7 @@ TEST(answers_that_were_overtaken_or_repeated_prove_nothing) {
 }
 
 TEST(each_proof_of_a_new_history_lowers_the_end_and_resets_who_waited) { /* D2-28 */
-    static const struct end_report proofs[] = {
-        {END_WRITE, .end = 3}, {END_ONLY_NODE, .end = 3}, {END_COPY, .end = 3, .appended_us = 8}};
+    static const struct end_report proofs[] = {{END_WRITE, .end = 3}, {END_COPY, .end = 3, .appended_us = 8}};
     for (size_t i = 0; i < COUNT_OF(proofs); i++) {
         open_with_end(10);
         CHECK_EQ(REPORT(END_COPY, .end = 10, .first = 9, .appended_us = 7), 10);
@@ -96,7 +101,8 @@ TEST(a_lower_end_counts_when_it_has_lasted) {
         CHECK_EQ(REPORT(sources[i], .end = 0), 10);
         now_us += SECOND_US;
         CHECK_EQ(REPORT(sources[i], .end = 0), 0);
-        CHECK_EQ(read_at(1, 10, 0), ST_UNAVAILABLE);
+        CHECK_EQ(read_at(1, 10, 0), ST_OK);
+        CHECK_EQ(read_at(2, 11, 0), ST_UNAVAILABLE);
 
         CHECK_EQ(REPORT(sources[i], .end = 10), 10); /* it was only loading */
         CHECK_EQ(read_at(1, 10, 10), ST_OK);
@@ -135,12 +141,66 @@ TEST(old_metadata_do_not_bring_back_the_end_of_a_deleted_topic) {
     close_all();
 }
 
-TEST(the_oldest_reader_beyond_an_end_is_forgotten_at_the_limit) {
+TEST(the_oldest_offset_beyond_an_end_is_forgotten_at_the_limit) {
     open_with_end(5);
-    for (uint64_t connection = 0; connection <= BEYOND_END_MAX; connection++)
-        CHECK_EQ(read_at(connection, 9, 5), ST_UNAVAILABLE);
-    now_us += WAIT_US;
-    CHECK_EQ(read_at(BEYOND_END_MAX, 9, 5), ST_OUT_OF_RANGE);
-    CHECK_EQ(read_at(0, 9, 5), ST_UNAVAILABLE);
+    for (int64_t offset = 9; offset <= 9 + BEYOND_END_MAX; offset++)
+        CHECK_EQ(read_at(0, offset, 5), ST_UNAVAILABLE);
+    now_us += 2 * WAIT_US;
+    CHECK_EQ(read_at(1, 9 + BEYOND_END_MAX, 5), ST_OUT_OF_RANGE);
+    CHECK_EQ(read_at(2, 9, 5), ST_UNAVAILABLE);
+    close_all();
+}
+
+TEST(after_a_loss_the_next_write_decides_however_late_it_comes) { /* D2-28 */
+    for (int has_gap = 0; has_gap <= 1; has_gap++) {
+        open_with_end(703);
+        for (int i = 0; i < 1000; i++, now_us += SECOND_US) {
+            CHECK_EQ(REPORT(END_ONLY_NODE, .end = 700), 700);
+            CHECK_EQ(read_at(1, 703, 700), ST_OK);
+            CHECK_EQ(read_at(2, 700, 700), ST_OK);
+        }
+
+        const int64_t first = has_gap ? 65537 : 700;
+        CHECK_EQ(REPORT(END_WRITE, .first = first, .end = first + 5), first + 5);
+        CHECK_EQ(REPORT(END_WRITE, .first = first + 5, .end = first + 9), first + 9);
+        CHECK_EQ(read_at(1, 703, first + 9), has_gap ? ST_OK : ST_OUT_OF_RANGE);
+        CHECK_EQ(read_at(2, 700, first + 9), ST_OK);
+        close_all();
+    }
+}
+
+TEST(a_consumer_that_has_read_the_new_log_before_the_proof_arrives_is_not_reset) {
+    open_with_end(10);
+    const int64_t asked_us = ++now_us;
+    CHECK_EQ(read_at(1, 5, 5), ST_OK);
+    CHECK_EQ(REPORT(END_WRITE, asked_us, .end = 5), 5);
+    CHECK_EQ(read_at(1, 5, 5), ST_OK);
+    close_all();
+}
+
+TEST(a_client_that_connects_again_keeps_its_position_until_it_is_reset) {
+    open_with_end(0);
+    CHECK_EQ(read_at(1, 10, 0), ST_UNAVAILABLE);
+    CHECK_EQ(REPORT(END_WRITE, .end = 20), 20);
+
+    for (uint64_t connection = 2; connection <= 3; connection++) {
+        position_init(&positions[connection], 10, ++now_us);
+        ends_resume_position(ends, topic, 0, &positions[connection]);
+        CHECK_EQ(read_at(connection, 10, 20), connection == 2 ? ST_OUT_OF_RANGE : ST_OK);
+    }
+    close_all();
+}
+
+TEST(an_end_without_its_messages_is_lowered_until_one_is_read) { /* D2-25 */
+    open_with_end(105);
+    CHECK_EQ(REPORT(END_MISSING, .first = 100, .end = 105), 105);
+
+    now_us += END_MISSING_US;
+    CHECK_EQ(REPORT(END_MISSING, .first = 103, .end = 105), 103);
+    CHECK_EQ(REPORT(END_MISSING, .first = 100, .end = 105), 100);
+    CHECK_EQ(REPORT(END_ONLY_NODE, .first = 99, .end = 105, .appended_us = 7), 100);
+    CHECK_EQ(read_at(1, 105, 100), ST_OK);
+
+    CHECK_EQ(REPORT(END_ONLY_NODE, .first = 100, .end = 105, .appended_us = 7), 105);
     close_all();
 }

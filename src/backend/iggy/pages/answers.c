@@ -5,7 +5,10 @@
  *   the first message is after the offset     ASK_START  a poll shows whether this is a gap, or the start
  *   no message, though the offset is no end   ASK_START
  *   no first message, though the end is > 1   ASK_COUNT  the metadata show whether all have expired
+ *   a first message, but none at the offset   ASK_LAST, then ASK_COUNT: a read has failed, or the end is false
  */
+#include <sys/param.h>
+
 #include "backend/iggy/pages/page_request.h"
 #include "base/clock.h"
 #include "net/loop.h"
@@ -15,7 +18,8 @@ static int64_t part_take_end(struct request_part *p, const struct message_page *
     p->end = page_report(p->request->loop->bridge, p->request->metadata, p->partition, page);
 
     /* A page without messages looks the same for the ends 0 and 1. */
-    int64_t shown = page_end(page) == 0 && p->end == 1 && p->offset > 0 ? 1 : page_end(page);
+    int64_t shown = page_end(page) == 0 && p->end == 1 && p->offset > 0 ? 1 : MIN(page_end(page), p->end);
+    p->shown_end = shown;
     p->is_ahead = p->offset > shown;
     p->is_exact = p->is_ahead && page_source(p->request->loop->bridge, p->request->metadata) != END_COPY;
     return shown;
@@ -35,6 +39,7 @@ void request_part_answer(struct request_part *p, const struct message_page *page
     p->read->arrived_us = clock_us();
     if (page->count == 0) {
         p->page.messages = BYTES_NULL;
+        p->is_left_out = r->has_messages;
         if (p->is_ahead || (p->offset < shown && !r->has_messages))
             p->question = ASK_START;
         return;
@@ -49,17 +54,20 @@ void request_part_omitted(struct request_part *p) {
     struct page_request *r = p->request;
     struct ends *ends = r->loop->bridge->ends;
     int64_t now_us = clock_us();
+    const struct known_end known = ends_get(ends, r->metadata, p->partition);
     p->settled = true;
+    p->is_left_out = r->has_messages;
 
     /* A wait for one message ends with the first one, so the others had none until then. */
     bool is_empty = !r->has_messages || page_request_waits(r);
     if (p->offset < p->end) {
         p->question = r->has_messages ? ASK_NOTHING : ASK_END;
+    } else if (known.shown_us != 0 && known.shown_us < page_doubt_us(r->loop->bridge, &known)) {
+        p->question = ASK_END; /* silence would hide a lower end */
     } else if (p->offset == p->end && is_empty) {
         const struct end_report silence = {END_SILENCE, r->request.began_us, now_us, .end = p->end};
         p->end = ends_report(ends, r->metadata, p->partition, &silence);
     } else {
-        const struct known_end known = ends_get(ends, r->metadata, p->partition);
         p->end = known.offset;
 
         /* The counters of a single server are not late. */
@@ -90,12 +98,34 @@ static void part_on_start(struct request_part *p, const struct message_page *pag
 
     p->is_ahead = false;
     bool has_start = page_head(page, &head);
+    p->start = has_start ? head.offset : -1;
     if (!has_start && !has_messages)
         p->question = ASK_COUNT;
     else if (has_start && p->offset < head.offset && !p->request->loop->bridge->settings.read_below_start)
         p->status = ST_OUT_OF_RANGE;
+    else if (!has_messages && p->offset > p->start && p->offset < p->shown_end)
+        p->question = ASK_LAST;
     else if (!has_start || !has_messages)
         p->status = ST_UNAVAILABLE;
+}
+
+/* page: from the last offset before the end. */
+static void part_on_last(struct request_part *p, const struct message_page *page) {
+    const struct page_request *r = p->request;
+    if (page->count == 0 && page_source(r->loop->bridge, r->metadata) != END_COPY)
+        p->question = ASK_COUNT;
+    else
+        p->status = ST_UNAVAILABLE;
+}
+
+/* After a crash, Iggy can restore an end without its last messages. Then the counters lack them, too. */
+static void part_on_missing(struct request_part *p, const struct topic_metadata *m) {
+    const struct partition_metadata *seen = &m->partitions[p->partition];
+    const struct end_report missing = {END_MISSING, p->read->place.now_us, clock_us(),
+                                       .end = metadata_end(seen), .first = p->offset};
+    if (seen->messages_count <= (uint64_t)(p->offset - p->start) && p->read->place.end == p->end)
+        p->end = ends_report(p->request->loop->bridge->ends, p->request->metadata, p->partition, &missing);
+    p->status = p->end == p->offset ? ST_OK : ST_UNAVAILABLE;
 }
 
 static void part_on_poll(struct op *op) {
@@ -109,6 +139,8 @@ static void part_on_poll(struct op *op) {
         request_part_fail(p, st);
     else if (question == ASK_END)
         part_on_end(p, &page);
+    else if (question == ASK_LAST)
+        part_on_last(p, &page);
     else
         part_on_start(p, &page);
 
@@ -129,11 +161,15 @@ static void request_on_counts(struct op *op) {
 
         if (op->status)
             p->status = op->status;
+        else if ((uint32_t)p->partition < m->partitions_count && p->start >= 0)
+            part_on_missing(p, m);
         else if ((uint32_t)p->partition >= m->partitions_count ||
                  !metadata_has_expired(&m->partitions[p->partition], p->offset + 1))
             p->status = ST_UNAVAILABLE;
         else if (!r->loop->bridge->settings.read_below_start)
             p->status = ST_OUT_OF_RANGE;
+        else
+            p->has_expired = true;
     }
 
     metadata_unref(r->lookup.metadata);
@@ -147,16 +183,16 @@ void page_request_judge(struct page_request *r) {
         struct request_part *p = &r->parts[i];
         assert(p->settled);
         needs_counts |= p->question == ASK_COUNT;
-        if (p->status || (p->question != ASK_END && p->question != ASK_START))
+        if (p->status || p->question == ASK_NOTHING || p->question == ASK_COUNT)
             continue;
 
-        /* With several gateways, the offset may come from another one, so only all copies can judge it. */
-        p->poll.wants_end =
-            p->question == ASK_START && p->is_ahead && p->offset > p->end && r->loop->bridge->log;
+        /* The offset may come from another gateway, or from before a restart. Only all copies can judge it. */
+        const int64_t from = p->question == ASK_LAST ? p->shown_end - 1 : p->offset;
+        p->poll.wants_end = p->question == ASK_START && p->is_ahead && p->offset > p->end;
         p->poll.body.count = 1;
-        p->poll.body.strategy = p->question == ASK_END
-                                    ? (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset}
-                                    : (struct iggy_polling){IGGY_FROM_FIRST, 0};
+        p->poll.body.strategy = p->question == ASK_START
+                                    ? (struct iggy_polling){IGGY_FROM_FIRST, 0}
+                                    : (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)from};
         p->poll.request.deadline_ms = r->deadline_ms;
         r->polls++;
         poll_start(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_poll);

@@ -104,11 +104,13 @@ static enum status convert_one(struct page_conversion *c, struct message_map *ma
     chunk_trim(chunk);
     chunk->base = map->base_offset;
     chunk->next = map->next_offset;
+    chunk->surely_us = chunk->newest_us;
+    chunk->page_bytes = (int32_t)(left_before - bytes_left(at));
     chunk->has_skipped = map->skipped_count > skipped_before;
     assert(chunk->from <= chunk->base && chunk->base < chunk->next);
 
     /* A poll that expects too large messages only ends early. So the higher average counts (D2-31). */
-    const int64_t here_bytes = (left_before - bytes_left(at)) / MAX(map->batch.records_count, 1);
+    const int64_t here_bytes = chunk->page_bytes / MAX(map->batch.records_count, 1);
     chunk->message_bytes = (int32_t)MAX(here_bytes, c->page.messages.len / (int64_t)c->page.count);
 
     st = chunk_list_add(&c->chunks, chunk) ? st : ST_NO_MEMORY;
@@ -182,7 +184,8 @@ struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max
     cut->base = c->base;
     cut->next = c->next;
     cut->message_bytes = c->message_bytes;
-    cut->oldest_us = cut->newest_us = c->oldest_us; /* its last record may be as old */
+    cut->oldest_us = cut->surely_us = c->oldest_us;
+    cut->newest_us = c->newest_us;
 
     struct batch_builder to;
     struct bytes built;

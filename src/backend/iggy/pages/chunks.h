@@ -22,6 +22,8 @@ struct chunk {
     bool is_backlog;       /* its page is far from the end of the partition */
     int32_t message_bytes; /* to expect of the messages after it, in Iggy's form */
     uint64_t oldest_us, newest_us; /* when Iggy has appended its messages, by the server's clock */
+    uint64_t surely_us; /* its last message is not older; in a cut chunk, newest_us is only an upper limit */
+    int32_t page_bytes; /* of its messages in Iggy's form; 0 in a cut chunk */
 
     /* The page cache's, under its lock. Times are monotonic. */
     struct cached_partition *home; /* NULL: it is not in the cache */

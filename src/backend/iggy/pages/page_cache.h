@@ -22,7 +22,7 @@
 #define PAGE_CACHE_BYTES_MAX ((int64_t)20 << 20) /* at the limit, the oldest chunks are removed */
 #define PAGE_CACHE_US        ((int64_t)5000000)  /* a chunk is removed this long after it was read */
 #define PAGE_FRESH_US        (METADATA_FRESH_MS * 1000)
-#define LATE_ANSWER_US       ((int64_t)2000000) /* a slow node's answer is kept for the next Fetch (D2-29) */
+#define LATE_ANSWER_US       ((int64_t)4000000) /* a slow node's answer is kept for the next Fetch (D2-29) */
 #define PAGES_AHEAD          2                  /* one travels while the other is converted */
 #define CLAIM_CHUNKS_MAX     1024
 
@@ -58,11 +58,14 @@ struct page_size {
 /* What Iggy has answered for an offset, besides messages. */
 struct page_outcome {
     enum status status;
-    int64_t end;      /* with ST_OK: the known end */
-    bool is_ahead;    /* the server has shown an end below the offset */
-    bool is_exact;    /* no copy has a higher end than that */
-    bool has_moved;   /* the partition may have another primary */
-    bool is_outdated; /* it was recreated, or has another owner, since the metadata were read */
+    int64_t end;       /* with ST_OK: the known end */
+    bool has_expired;  /* with read_below_start: no message is left from the offset to the end */
+    bool is_left_out;  /* Iggy's response had messages of other partitions, and none of this one */
+    bool is_ahead;     /* the server has shown an end below the offset, */
+    int64_t shown_end; /* which is this one */
+    bool is_exact;     /* no copy has a higher end than that */
+    bool has_moved;    /* the partition may have another primary */
+    bool is_outdated;  /* it was recreated, or has another owner, since the metadata were read */
 };
 
 /* ---- shared reads ---- */

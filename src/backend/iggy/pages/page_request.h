@@ -46,7 +46,7 @@ void page_requests_read_ahead(const struct request_terms *terms, const struct pa
 /* ---- for the files of a request ---- */
 
 /* What must be known before an answer can be understood. */
-enum read_question { ASK_NOTHING, ASK_END, ASK_START, ASK_COUNT };
+enum read_question { ASK_NOTHING, ASK_END, ASK_START, ASK_LAST, ASK_COUNT };
 
 struct request_part {
     struct page_outcome; /* end: the known one from before the request, until the server shows one */
@@ -57,6 +57,7 @@ struct request_part {
 
     bool settled; /* status is final, or the server has answered */
     enum read_question question;
+    int64_t start; /* from ASK_START on: the offset of the first message; -1: none */
     struct message_page page;
     struct frame *frame; /* owned: of a page that was polled */
     struct poll_request poll;

@@ -1,0 +1,209 @@
+/*
+ * Each loop remembers where its responses have left their connections. That decides how old a page may be for
+ * the next Fetch (D2-45), how many messages a poll asks for, whether the next pages are read ahead, and
+ * whether the consumer must be reset (metadata/position.h).
+ *
+ *   read_part_find_position -> [read_part_validate -> validation_on_poll] -> read_part_keep_position
+ */
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "backend/iggy/fetch/fetch_loop.h"
+#include "backend/iggy/fetch/reads.h"
+#include "backend/iggy/pages/page_loop.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "net/loop.h"
+
+#define POSITIONS_MAX 20000 /* of a loop; at the limit, the oldest one is removed */
+
+/* Of one partition of one connection. */
+struct kept_position {
+    struct position position;
+    struct partition_identity identity;
+
+    int64_t served_us;       /* when a response has last had records; 0: none since a part was late */
+    bool was_late;           /* the last response had no answer for it */
+    struct page_needs needs; /* without answered_after_us */
+    int64_t message_bytes;
+};
+
+struct validation {
+    struct poll_request poll;
+    struct read_part *part;
+    struct topic_metadata *metadata; /* a counted reference */
+    struct position_answer answer;
+};
+
+/* ---- the table ---- */
+
+static struct cache *positions_of(const struct read_part *p) {
+    return &p->topic->reading->loop->fetch->positions;
+}
+
+/* The key has the name of the topic, so that a position is also found after the topic was recreated. */
+static void position_load(struct read_part *p) {
+    const struct reading *r = p->topic->reading;
+    const struct topic_metadata *m = p->topic->metadata;
+    const uint64_t all[] = {XXH3_64bits(m->name.ptr, (size_t)m->name.len), (uint64_t)p->call->partition,
+                            r->call->connection};
+    const XXH128_hash_t hash = XXH3_128bits(all, sizeof all);
+    p->position_key = (struct cache_key){hash.low64, hash.high64};
+    p->needs = (struct page_needs){.asked_after_us = r->arrived_us};
+
+    const struct kept_position *kept = cache_find(positions_of(p), p->position_key);
+    if (!kept || kept->position.offset != p->call->offset) {
+        p->identity = partition_identity_of(m, p->call->partition);
+        position_init(&p->position, p->call->offset, r->arrived_us);
+        if (!kept && p->call->offset > 0)
+            ends_resume_position(r->loop->bridge->ends, m, p->call->partition, &p->position);
+        return;
+    }
+
+    p->position = kept->position;
+    p->identity = kept->identity;
+    p->message_bytes = kept->message_bytes;
+    p->is_sequential = kept->served_us != 0 && r->arrived_us - kept->served_us <= PAGE_FRESH_US;
+    p->was_late = kept->was_late;
+    p->needs = kept->needs;
+    if (!p->was_late)
+        p->needs.asked_after_us = r->arrived_us;
+}
+
+void read_part_find_position(struct read_part *p) {
+    assert(read_part_exists(p));
+    if (!p->has_position)
+        position_load(p);
+    p->has_position = true;
+
+    const struct partition_identity now = partition_identity_of(p->topic->metadata, p->call->partition);
+    p->position.is_reused |= p->position.offset > 0 && partition_was_replaced(&p->identity, &now);
+    p->identity = now;
+}
+
+void read_part_keep_position(struct read_part *p, const struct chunk *last) {
+    assert(p->has_position);
+    const bool is_late = p->state == PART_LATE && !p->is_overdue, was_late = p->was_late;
+    if (!is_late) {
+        p->was_late = false;
+        p->needs.asked_after_us = p->topic->reading->arrived_us;
+    }
+
+    /* A consumer that is reset may come to the same offset of the new log. */
+    const bool is_reset =
+        p->state == PART_ANSWERED && p->status == ST_OUT_OF_RANGE && !p->is_ahead && !p->call->is_fenced;
+    if (is_reset || (p->position.offset == 0 && !last && !is_late)) {
+        cache_remove(positions_of(p), cache_find(positions_of(p), p->position_key));
+        return;
+    }
+
+    struct kept_position *kept = cache_take(positions_of(p), p->position_key, sizeof *kept, POSITIONS_MAX);
+    if (!kept)
+        return;
+
+    if (last || is_late || was_late || kept->position.offset != p->position.offset)
+        *kept = (struct kept_position){.was_late = is_late, .message_bytes = p->message_bytes};
+    kept->position = p->position;
+    kept->identity = p->identity;
+
+    if (is_late) {
+        kept->needs = p->needs;
+    } else if (last && !p->call->is_fenced) {
+        kept->served_us = clock_us();
+        kept->needs = (struct page_needs){.continues = true, .appended_us = last->surely_us};
+        kept->message_bytes = last->message_bytes;
+        position_advance(&kept->position, last->next, last->newest_us, kept->served_us);
+    }
+}
+
+/* ---- validation ---- */
+
+/* ST_UNAVAILABLE: the part has records, and it is still open whether the consumer may have them. */
+static enum status validation_judge(const struct validation *v, struct position *position) {
+    struct bridge *b = v->poll.loop->bridge;
+    const int32_t partition = (int32_t)v->poll.body.partition.id;
+    struct message_page page;
+    if (poll_result(&v->poll, &page))
+        return ST_UNAVAILABLE;
+
+    struct page_head head = {.offset = -1};
+    (void)!page_head(&page, &head);
+    const struct position_poll poll = {
+        .asked_us = page.asked_us,
+        .end = page_end(&page),
+        .offset = head.offset,
+        .appended_us = head.appended_us,
+        .wall_us = clock_wall_us() - clock_us(),
+        .reached_us = ends_reached_us(b->ends, v->metadata, partition, position->offset)};
+    return position_take_poll(position, &v->answer, &poll) || !v->answer.has_records ? ST_OK : ST_UNAVAILABLE;
+}
+
+static void validation_on_poll(struct op *op) {
+    struct validation *v = container_of(op, struct validation, poll.request.op);
+    struct read_part *p = v->part;
+    struct reading *r = p->topic->reading;
+    struct bridge_loop *l = r->loop;
+    const int64_t read_from = p->position.read_from;
+    const enum status st = validation_judge(v, &p->position);
+
+    iggy_request_release(&v->poll.request);
+    metadata_unref(v->metadata);
+    mem_free(v);
+
+    /* The answer of a slow node serves the next Fetch. */
+    struct kept_position *kept = cache_find(positions_of(p), p->position_key);
+    if (kept && kept->position.offset == p->position.offset && !kept->position.is_reused)
+        kept->position = p->position;
+
+    if (reading_resume(r)) {
+        p->status = st ? st : p->status;
+        if (p->position.read_from > read_from)
+            read_part_ask_again(p);
+        else
+            read_part_move(p, PART_ANSWERED);
+        reading_rest(r);
+    }
+    page_loop_request_ended(l);
+}
+
+static struct position_answer answer_of(const struct read_part *p) {
+    const struct read_topic *t = p->topic;
+    struct bridge *b = t->reading->loop->bridge;
+    return (struct position_answer){.asked_us = p->claim.since_us,
+                                    .doubt_us = page_doubt_us(b, &p->known),
+                                    .end = p->is_ahead ? p->shown_end : p->end,
+                                    .has_records = p->claim.chunks.count > 0,
+                                    .is_below_start = p->status == ST_OUT_OF_RANGE,
+                                    .is_ahead = p->is_ahead,
+                                    .is_exact = p->is_exact,
+                                    .is_lost = p->is_ahead && page_source(b, t->metadata) == END_ONLY_NODE &&
+                                               (p->shown_end > 1 || topic_is_loaded(b, t->metadata))};
+}
+
+bool read_part_validate(struct read_part *p) {
+    struct reading *r = p->topic->reading;
+    if (!p->has_position || !read_part_exists(p) || (p->status && p->status != ST_OUT_OF_RANGE))
+        return false;
+
+    const struct position_answer answer = answer_of(p);
+    const int64_t from = position_take_answer(&p->position, &answer);
+    if (from < 0)
+        return false;
+
+    struct validation *v = r->loop->stopping ? NULL : mem_take_zeroed(1, sizeof *v);
+    if (!v) {
+        p->status = ST_UNAVAILABLE;
+        return false;
+    }
+
+    *v = (struct validation){.part = p, .metadata = p->topic->metadata, .answer = answer};
+    metadata_ref(v->metadata);
+    r->pending++;
+    r->loop->pages->requests_count++;
+
+    v->poll.body.count = 1;
+    v->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)from};
+    v->poll.request.deadline_ms = loop_now_ms(r->loop->loop) + CALL_MS;
+    poll_start(&v->poll, r->loop, v->metadata, (uint32_t)p->call->partition, validation_on_poll);
+    return true;
+}
