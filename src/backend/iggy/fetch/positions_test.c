@@ -27,7 +27,7 @@ static struct part_found fetch(uint64_t connection, int64_t offset, bool is_fenc
     reader_run(&reader);
 
     const struct part_found found = {p->status, p->high_watermark, part_base(p), part_records(p)};
-    CHECK(found.status || found.records > 0 || found.end == offset); /* D2-37 */
+    CHECK(found.status || found.records > 0 || found.end == offset); /* D2-47 */
     reader_release(&reader);
     return found;
 }
@@ -142,7 +142,7 @@ TEST(a_consumer_that_has_paused_while_its_topic_was_recreated_and_filled_is_rese
     }
 }
 
-TEST(a_fetch_without_a_wait_shows_each_earlier_write_of_another_client) { /* D2-38 */
+TEST(a_fetch_without_a_wait_shows_each_earlier_write_of_another_client) { /* D2-48 */
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
         open_empty(versions[v]);
         for (int64_t offset = 0; offset < 20; offset++) {

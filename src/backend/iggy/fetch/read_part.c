@@ -146,7 +146,7 @@ static void claim_init(struct read_part *p) {
     const struct reading *r = t->reading;
     struct page_claim *claim = &p->claim;
 
-    /* With FetchMessages, only a new answer shows what other writers have added (D2-38). */
+    /* With FetchMessages, only a new answer shows what other writers have added (D2-48). */
     claim->needs = p->needs;
     claim->needs.continues &= p->was_late || !r->call->is_immediate || !metadata_fetches(t->metadata);
     claim->needs.answered_after_us = r->round_us - (p->was_late ? LATE_ANSWER_US : PAGE_FRESH_US);

@@ -167,7 +167,7 @@ void read_topic_ask(struct read_topic *t) {
     if (t->is_looking)
         return;
 
-    /* Only newer counters show all that other writers had added when the Fetch arrived (D2-38). */
+    /* Only newer counters show all that other writers had added when the Fetch arrived (D2-48). */
     const int64_t newer_than_ms = t->began_ms - (t->reading->call->is_immediate ? 0 : METADATA_FRESH_MS);
     t->any_age = topic_takes_any_age(t);
     if (t->metadata && t->any_age)

@@ -179,7 +179,7 @@ void read_part_keep_position(struct read_part *p, const struct chunk *last);
 
 /* ---- response.c ---- */
 
-/* Asks again for each answered part that has no records below its end, although there is room (D2-37). */
+/* Asks again for each answered part that has no records below its end, although there is room (D2-47). */
 void reading_fill(struct reading *r);
 
 /* Completes the call with the parts that are answered. They are idle afterwards. */

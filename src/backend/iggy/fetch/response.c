@@ -23,7 +23,7 @@ void reading_drop_records(struct reading *r) {
     r->call->bytes = 0;
 }
 
-/* ---- empty parts (D2-37) ---- */
+/* ---- empty parts (D2-47) ---- */
 
 /* Of the messages that its answered parts have, in Iggy's form, which the limits of its requests count. */
 static int64_t topic_page_bytes(const struct read_topic *t) {

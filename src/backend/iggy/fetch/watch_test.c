@@ -296,7 +296,7 @@ TEST(messages_that_only_the_metadata_show_end_ten_watches_per_second) { /* D2-25
     reader_init(&reader, &rig, 0);
     reader_add(&reader, "t", 1, 0);
     reader_run(&reader);
-    CHECK_EQ(reader.parts[0].status, ST_UNAVAILABLE); /* D2-37 */
+    CHECK_EQ(reader.parts[0].status, ST_UNAVAILABLE); /* D2-47 */
     int rounds = rounds_within(350);
     CHECK(rounds >= 2 && rounds <= 7);
     close_all();
