@@ -43,6 +43,7 @@ struct loading {
     const char *home;   /* of the environment; NULL: unset */
     const char *tmpdir; /* likewise */
     const char *file;   /* the value of --config as it was typed */
+    bool is_parsed[CONFIG_COUNT];
     bool may_be_secret; /* the next argument can be a password, or a part of one */
 };
 
@@ -358,6 +359,7 @@ static bool parse_value(struct loading *l, int v) {
     if (!c->texts[v])
         return false;
     assert(!c->literals[v]);
+    l->is_parsed[v] = true;
 
     struct value_type type = variable->type;
     type.unit = variable_unit(variable->name);
@@ -399,16 +401,38 @@ static void take_password_file(struct loading *l, int password, int file) {
     text_free(text);
 }
 
-/* The settings that switch features on come first: BACKEND here, and SASL_ENABLED by its place in config.def. */
-static void parse_values(struct loading *l) {
+/* Replaces the default of v, because of the setting `cause`. A value of the user stays. */
+static void loading_imply(struct loading *l, int v, const char *text, int cause) {
+    if (l->config->sources[v] != FROM_DEFAULT)
+        return;
+
+    loading_set(l, v, FROM_DEFAULT, text);
+    l->config->implied_by[v] = config_variables[cause].name;
+    parse_value(l, v);
+}
+
+static void parse_backend(struct loading *l) {
+    struct config *c = l->config;
     parse_value(l, CONFIG_BACKEND);
-    parse_value(l, CONFIG_BRIDGE_ENABLED);
-    config_settle_backend(l->config, l->report);
+    if (parse_value(l, CONFIG_BRIDGE_ENABLED))
+        loading_imply(l, CONFIG_BACKEND, c->bridge_enabled ? "iggy" : "stub", CONFIG_BRIDGE_ENABLED);
+    config_settle_backend(c, l->report);
+    if (c->backend != BACKEND_EMBEDDED || !parse_value(l, CONFIG_DATA_DIR))
+        return;
+
+    const int cause = config_find_bridge_cause(c);
+    if (cause >= 0)
+        loading_imply(l, CONFIG_BACKEND, "iggy", cause);
+}
+
+/* The settings that switch features on come first: some here, and SASL_ENABLED by its place in config.def. */
+static void parse_values(struct loading *l) {
+    parse_backend(l);
+
     take_password_file(l, CONFIG_ROOT_PASSWORD, CONFIG_ROOT_PASSWORD_FILE);
     take_password_file(l, CONFIG_IGGY_PASSWORD, CONFIG_IGGY_PASSWORD_FILE);
     for (int v = 0; v < CONFIG_COUNT; v++)
-        if (v != CONFIG_BACKEND && v != CONFIG_BRIDGE_ENABLED && v != CONFIG_ROOT_PASSWORD_FILE &&
-            v != CONFIG_IGGY_PASSWORD_FILE)
+        if (!l->is_parsed[v] && v != CONFIG_ROOT_PASSWORD_FILE && v != CONFIG_IGGY_PASSWORD_FILE)
             parse_value(l, v);
 }
 

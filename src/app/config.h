@@ -80,10 +80,11 @@ struct config {
     bool is_for_tests;           /* --for-tests */
     bool has_temporary_data_dir; /* data_dir is a new name, which that option has chosen */
     enum setting_source sources[CONFIG_COUNT];
-    char *texts[CONFIG_COUNT];    /* owned; the clean values */
-    char *literals[CONFIG_COUNT]; /* owned; the values as they were typed; NULL: as in texts */
-    int file_lines[CONFIG_COUNT]; /* line in file, for FROM_FILE */
-    char *file;                   /* owned; path given with --config; NULL: none */
+    char *texts[CONFIG_COUNT];            /* owned; the clean values */
+    char *literals[CONFIG_COUNT];         /* owned; the values as they were typed; NULL: as in texts */
+    const char *implied_by[CONFIG_COUNT]; /* the setting that has changed the default; NULL: none */
+    int file_lines[CONFIG_COUNT];         /* line in file, for FROM_FILE */
+    char *file;                           /* owned; path given with --config; NULL: none */
 };
 
 /* Messages for the operator. Those beyond CONFIG_REPORT_MAX are only counted. */

@@ -52,7 +52,7 @@ TEST(every_default_can_have_quotes_blanks_and_line_ends_unless_it_is_strict) {
         for (size_t i = 0; clean && i < COUNT_OF(around); i++) {
             char entry[200];
             snprintf(entry, sizeof entry, "%s=%s%s%s", each->name, around[i][0], clean, around[i][1]);
-            CHECK_EQ(LOAD(entry), is_strict ? ST_INVALID : ST_OK);
+            CHECK_EQ(LOAD("BACKEND=embedded", entry), is_strict ? ST_INVALID : ST_OK);
             CHECK(is_strict ? mentions(around[i][2]) : strcmp(config.texts[v], clean) == 0);
         }
     }

@@ -62,7 +62,13 @@ bool kafka_setting_advice(struct str name, enum setting_source style, char out[C
 /* config_kafka.c: reports the lines of a file that looks like Kafka's server.properties. False: it does not. */
 bool kafka_properties_report(const char *path, const char *text, struct config_report *report);
 
-/* config_rules.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
+/*
+ * config_backend.c: the setting that chooses the bridge although BACKEND is unset, or -1. c->backend must still
+ * be the embedded log, and c->data_dir must be parsed. Blocks.
+ */
+int config_find_bridge_cause(const struct config *c);
+
+/* config_backend.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
 void config_settle_backend(struct config *c, struct config_report *report);
 
 /* config_listeners.c: fills in c->kafka, and checks it. With LISTENERS, c->sasl_enabled is true if any of them has logins. */

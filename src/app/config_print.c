@@ -95,6 +95,8 @@ void config_print(const struct config *c, FILE *to) {
         if (!c->texts[v])
             continue;
         char origin[CONFIG_NAME_BYTES] = "default";
+        if (c->implied_by[v])
+            variable_spell(c->implied_by[v], FROM_ENVIRONMENT, origin);
         if (c->sources[v] == FROM_FILE)
             snprintf(origin, sizeof origin, "file, line %d", c->file_lines[v]);
         if (c->sources[v] == FROM_ENVIRONMENT)

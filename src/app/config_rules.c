@@ -16,19 +16,6 @@ static bool is_set(const struct config *c, enum config_variable v) {
     return c->sources[v] != FROM_DEFAULT;
 }
 
-/* BRIDGE_ENABLED is an older form of BACKEND. Both may be set if they agree. */
-void config_settle_backend(struct config *c, struct config_report *report) {
-    if (!is_set(c, CONFIG_BRIDGE_ENABLED))
-        return;
-    int meant = c->bridge_enabled ? BACKEND_IGGY : BACKEND_STUB;
-    if (is_set(c, CONFIG_BACKEND) && c->backend != meant)
-        report_add(report,
-                   "IGGY_KAFKA_BACKEND=%s and IGGY_KAFKA_BRIDGE_ENABLED=%s contradict each other: "
-                   "true means the backend iggy, false means stub; set one of them",
-                   c->texts[CONFIG_BACKEND], c->texts[CONFIG_BRIDGE_ENABLED]);
-    c->backend = meant;
-}
-
 static void settle_auto(struct config *c) {
     if (!is_set(c, CONFIG_NODE_ID))
         c->node_id = c->instance_id + 1;
@@ -107,7 +94,11 @@ static void check_security(const struct config *c, struct config_report *report)
         report_add(report, "IGGY_KAFKA_IGGY_TLS_ENABLED=true needs a connection to Iggy: "
                            "IGGY_KAFKA_BACKEND=iggy or IGGY_KAFKA_SASL_ENABLED=true");
     if (c->backend == BACKEND_IGGY && !c->iggy_password) /* */
-        report_add(report, "IGGY_KAFKA_IGGY_PASSWORD must be set when IGGY_KAFKA_BACKEND is iggy");
+        report_add(
+            report, "IGGY_KAFKA_IGGY_PASSWORD must be set when IGGY_KAFKA_BACKEND is iggy%s",
+            is_set(c, CONFIG_BACKEND) || is_set(c, CONFIG_BRIDGE_ENABLED)
+                ? ""
+                : ", which IGGY_KAFKA_IGGY_ADDR chooses; for a local log, add IGGY_KAFKA_BACKEND=embedded");
     if (!c->tls_cert_file != !c->tls_key_file)
         report_add(report, "IGGY_KAFKA_TLS_CERT_FILE and IGGY_KAFKA_TLS_KEY_FILE must be set together");
     if (c->tls_client_ca_file && !c->tls_cert_file)

@@ -265,9 +265,10 @@ TEST(good_values_of_each_kind_are_taken) {
     CHECK_EQ(load_environment("IGGY_KAFKA_SHUTDOWN_DRAIN_TIMEOUT_SECS=0"), ST_OK); /* */
     CHECK_EQ(load_environment("IGGY_KAFKA_MAX_CONNECTIONS=+5"), ST_OK);
     CHECK_EQ(config.max_connections, 5);
-    CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=iggy.example.com:8090"), ST_OK);
-    CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=[::1]:8090"), ST_OK);
-    CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=a:1, [::1]:8090,b:2"), ST_OK);
+    char *bridge[] = {"--backend=iggy", "--iggy-password=x", NULL};
+    CHECK_EQ(load(bridge, (char *[]){"IGGY_KAFKA_IGGY_ADDR=iggy.example.com:8090", NULL}), ST_OK);
+    CHECK_EQ(load(bridge, (char *[]){"IGGY_KAFKA_IGGY_ADDR=[::1]:8090", NULL}), ST_OK);
+    CHECK_EQ(load(bridge, (char *[]){"IGGY_KAFKA_IGGY_ADDR=a:1, [::1]:8090,b:2", NULL}), ST_OK);
     CHECK_EQ(load_environment("IGGY_KAFKA_FSYNC=interval:250"), ST_OK);
     CHECK_EQ(config.fsync.policy, FSYNC_INTERVAL);
     CHECK_EQ(config.fsync.interval_ms, 250);
@@ -731,7 +732,7 @@ TEST(logins_without_tls_are_warned_about) {
 }
 
 TEST(a_setting_that_nothing_uses_is_warned_about) {
-    CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=iggy:8090"), ST_OK);
+    CHECK_EQ(load((char *[]){"--backend=embedded", "--iggy-addr=iggy:8090", NULL}, NULL), ST_OK);
     CHECK(warned("IGGY_KAFKA_IGGY_ADDR has no effect without IGGY_KAFKA_BACKEND=iggy"));
     CHECK_EQ(load_environment("IGGY_KAFKA_AUTHORIZATION=gateway"), ST_OK);
     CHECK(warned("IGGY_KAFKA_AUTHORIZATION has no effect without IGGY_KAFKA_SASL_ENABLED=true"));
@@ -746,7 +747,7 @@ TEST(a_setting_that_nothing_uses_is_warned_about) {
 }
 
 TEST(a_wrong_value_that_nothing_uses_is_only_warned_about) {
-    CHECK_EQ(load_environment("IGGY_KAFKA_IGGY_ADDR=iggy"), ST_OK);
+    CHECK_EQ(load((char *[]){"--backend=embedded", "--iggy-addr=iggy", NULL}, NULL), ST_OK);
     CHECK(warned("IGGY_KAFKA_IGGY_ADDR has no effect without IGGY_KAFKA_BACKEND=iggy"));
     CHECK_EQ(load_environment("IGGY_KAFKA_AUTHORIZATION=nobody"), ST_OK);
     CHECK(warned("IGGY_KAFKA_AUTHORIZATION has no effect without IGGY_KAFKA_SASL_ENABLED=true"));

@@ -24,7 +24,7 @@ def test_version_says_what_it_is():
 
 
 def test_check_config_prints_the_settings_and_writes_nothing(tmp_path):
-    result = run("--check-config", "--threads=2", cwd=tmp_path, FSYNC="always", IGGY_PASSWORD="topsecret")
+    result = run("--check-config", "--threads=2", cwd=tmp_path, BACKEND="embedded", FSYNC="always", IGGY_PASSWORD="topsecret")
     assert result.returncode == 0
     assert "IGGY_KAFKA_THREADS=2 (--threads)\n" in result.stdout
     assert "IGGY_KAFKA_FSYNC=always (environment)\n" in result.stdout
