@@ -230,6 +230,10 @@ struct access_user access_anonymous(struct access *a) {
     return (struct access_user){.access = a, .id = ACCESS_ANONYMOUS, .name = "ANONYMOUS"};
 }
 
+struct access_user access_read_write(struct access *a) {
+    return (struct access_user){.access = a, .id = ACCESS_READ_WRITE, .name = "ANONYMOUS"};
+}
+
 enum status access_find_active(struct access *a, struct str name, struct access_user *out) {
     const struct access_source *source = a->settings.source;
     if (!source->find_active)
@@ -288,15 +292,23 @@ void access_log_in(struct access *a, struct access_login *l) {
 /* ---- permissions ---- */
 
 enum verdict access_verdict(const struct access_user *user, const struct question *q) {
-    struct users *users = user ? user->access->settings.users : NULL;
+    struct users *users = user && user->id != ACCESS_READ_WRITE ? user->access->settings.users : NULL;
     if (users && user->id == ACCESS_NO_USER)
         return users_decide_principal(users, str_of(user->name), user->host, q);
     return users ? users_decide(users, user->id, user->host, q) : VERDICT_NO_RULE;
 }
 
+static bool reads_or_writes(enum user_action action) {
+    return action == ACTION_POLL || action == ACTION_SEND || action == ACTION_DESCRIBE_TOPIC ||
+           action == ACTION_READ_TOPIC || action == ACTION_READ_SERVER;
+}
+
 enum status access_ask(const struct access_user *user, const struct question *q) {
     if (!user)
         return ST_OK;
+    if (user->id == ACCESS_READ_WRITE)
+        return reads_or_writes(action_in_iggy(q->action)) ? ST_OK : ST_DENIED;
+
     enum verdict verdict = access_verdict(user, q);
     if (user->id == ACCESS_ANONYMOUS || verdict == VERDICT_DENIED)
         return ST_DENIED;
@@ -327,7 +339,7 @@ bool access_name_is_taken(const struct access *a, struct str name) {
 }
 
 bool access_is_active(const struct access_user *user) {
-    if (!user || user->id == ACCESS_ANONYMOUS)
+    if (!user || user->id == ACCESS_ANONYMOUS || user->id == ACCESS_READ_WRITE)
         return true;
     const struct access_settings *settings = &user->access->settings;
     if (user->id == ACCESS_NO_USER) /* the next connection gets the new user of that name */

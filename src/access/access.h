@@ -29,12 +29,13 @@
 
 struct access;
 
-#define ACCESS_ANONYMOUS UINT32_MAX
-#define ACCESS_NO_USER   (UINT32_MAX - 1) /* a name from a certificate, which has only the rights of its ACLs */
+#define ACCESS_ANONYMOUS  UINT32_MAX
+#define ACCESS_NO_USER    (UINT32_MAX - 1) /* a name from a certificate, which has only the rights of its ACLs */
+#define ACCESS_READ_WRITE (UINT32_MAX - 2) /* a client without a login that may only produce and consume */
 struct access_user {
     struct access *access; /* that accepted the login */
-    uint32_t id;         /* of an Iggy user; ACCESS_NO_USER; or ACCESS_ANONYMOUS, which has no permissions */
-    uint64_t created_us; /* of a user of an Iggy server, which gives the id of a deleted user to the next */
+    uint32_t id;           /* of an Iggy user, or one of the above; ACCESS_ANONYMOUS has no permissions */
+    uint64_t created_us;   /* of a user of an Iggy server, which gives the id of a deleted user to the next */
     char name[ACCESS_PRINCIPAL_BYTES];
     struct acl_host host; /* of the client */
 };
@@ -121,6 +122,9 @@ void access_log_in_checked(struct access *a, struct access_login *login, uint32_
 
 /* The user of clients that need no login. */
 struct access_user access_anonymous(struct access *a);
+
+/* The same with ANONYMOUS_RIGHTS=read-write. No ACL applies to this user. Any thread. */
+struct access_user access_read_write(struct access *a);
 
 /* The active user with this name. ST_NOT_FOUND; ST_UNSUPPORTED: use access_log_in with by_certificate. */
 enum status access_find_active(struct access *a, struct str name, struct access_user *out) MUST_USE;

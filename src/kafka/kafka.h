@@ -22,6 +22,7 @@ struct kafka_listener_settings {
     int advertised_port;         /* 0: the bound one */
     struct tls *tls;             /* borrowed; NULL: without TLS */
     bool has_logins;             /* clients must log in by SASL */
+    bool only_reads_and_writes;  /* clients are ACCESS_READ_WRITE; not with logins or principals */
     const struct principals
         *principals; /* maps certificates to users; borrowed; NULL, also with has_logins: no mapping */
 };
@@ -86,7 +87,7 @@ struct kafka_listener {
     struct kafka *kafka;
     struct str name, advertised_host; /* terminated; owned */
     int32_t advertised_port;
-    bool has_tls, has_logins;
+    bool has_tls, has_logins, only_reads_and_writes;
     const struct principals *principals;
     struct listener *listener; /* owned */
     struct op drained;

@@ -92,7 +92,7 @@ int16_t request_refusal(const struct request *r, struct str name) {
 }
 
 bool request_has_acls(const struct request *r) {
-    return r->user && access_has_users(r->user->access);
+    return r->user && r->user->id != ACCESS_READ_WRITE && access_has_users(r->user->access);
 }
 
 struct str refusal_text(int16_t code) {

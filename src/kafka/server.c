@@ -43,6 +43,8 @@ static enum status kafka_listener_bind(struct kafka *k, const struct kafka_liste
     l->has_tls = from->tls != NULL;
     l->has_logins = from->has_logins;
     l->principals = from->principals;
+    l->only_reads_and_writes = from->only_reads_and_writes;
+    assert(!l->only_reads_and_writes || (!l->has_logins && !l->principals));
     if (!name || !host)
         return ST_NO_MEMORY;
     if (!from->advertised_host && address_is_wildcard(host))

@@ -114,7 +114,7 @@ static int32_t pattern_user_bytes(struct str pattern) {
 }
 
 struct str group_patterns_of(struct arena *a, const struct access_user *user, struct str text) {
-    if (!user || text.len <= 0)
+    if (!user || user->id == ACCESS_READ_WRITE || text.len <= 0) /* both see all topics */
         return text;
     const int32_t user_bytes = user_bytes_of(user->id);
     char *out = arena_take(a, (size_t)(user_bytes + text.len));

@@ -53,6 +53,8 @@ int32_t login_mechanisms(const struct kafka *k, const struct login_mechanism *ou
 
 void login_open(struct session *s) {
     const struct kafka *k = s->kafka;
+    if (s->listener->only_reads_and_writes)
+        s->login.user = access_read_write(k->access);
     if (s->listener->principals)
         certificate_on_open(s);
     if (!s->listener->has_logins)

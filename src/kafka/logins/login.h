@@ -47,7 +47,7 @@ struct login {
 /* Call this when a connection opens. May close it, because of its certificate. */
 void login_open(struct session *s);
 
-/* Valid as long as the session. NULL: not logged in, or the listener has neither logins nor principals. */
+/* Valid as long as the session. NULL: not logged in, or the clients of the listener may do everything. */
 const struct access_user *login_user(const struct session *s);
 
 /* Whether the request is allowed now. False: it has ended, or runs again later. Call this before the body is decoded. */
