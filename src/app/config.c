@@ -429,6 +429,10 @@ static void parse_backend(struct loading *l) {
 static void parse_values(struct loading *l) {
     parse_backend(l);
 
+    /* Without rules, a client that shows no certificate could do everything. */
+    if (parse_value(l, CONFIG_TLS_CLIENT_AUTH) && l->config->tls_client_auth == CLIENT_AUTH_REQUESTED)
+        loading_imply(l, CONFIG_TLS_PRINCIPAL_MAPPING_RULES, "DEFAULT", CONFIG_TLS_CLIENT_AUTH);
+
     take_password_file(l, CONFIG_ROOT_PASSWORD, CONFIG_ROOT_PASSWORD_FILE);
     take_password_file(l, CONFIG_IGGY_PASSWORD, CONFIG_IGGY_PASSWORD_FILE);
     for (int v = 0; v < CONFIG_COUNT; v++)

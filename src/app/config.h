@@ -26,6 +26,7 @@ enum config_action {
 enum config_backend { BACKEND_EMBEDDED, BACKEND_IGGY, BACKEND_STUB };
 enum config_authorization { BY_PRINCIPAL, BY_GATEWAY };
 enum config_group_owners { OWNERS_NONE, OWNERS_PREFIX };
+enum config_anonymous_rights { ANONYMOUS_ALL, ANONYMOUS_READ_WRITE };
 enum config_http_login { HTTP_LOGIN_REMOTE, HTTP_LOGIN_ALWAYS };
 enum config_client_auth { CLIENT_AUTH_NONE, CLIENT_AUTH_REQUESTED, CLIENT_AUTH_REQUIRED };
 
@@ -59,6 +60,7 @@ struct config_listener {
     const char *advertised_host; /* NULL: the IP of address */
     int advertised_port;         /* 0: the port that is bound */
     bool has_tls, has_logins;
+    bool asks_certificates; /* of clients, as TLS_CLIENT_AUTH says */
 };
 #define CONFIG_LISTENERS_MAX   8
 #define CONFIG_LISTENERS_BYTES 2048
@@ -118,6 +120,12 @@ bool config_has_iggy_listener(const struct config *c);
 
 /* Whether the certificates of clients name their users on this listener. c must be loaded. */
 bool config_certificates_name_users(const struct config *c, const struct config_listener *l);
+
+/* Whether ANONYMOUS_RIGHTS limits the clients of this listener. c must be loaded. */
+bool config_limits_anonymous(const struct config *c, const struct config_listener *l);
+
+/* Whether any Kafka listener asks for a login or a certificate. c must be loaded. */
+bool config_checks_clients(const struct config *c);
 
 /* Whether HTTP_ADDR is meant for other machines, directly or through a proxy. c must be loaded. */
 bool config_http_is_remote(const struct config *c);

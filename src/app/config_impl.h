@@ -74,8 +74,17 @@ void config_settle_backend(struct config *c, struct config_report *report);
 /* config_listeners.c: fills in c->kafka, and checks it. With LISTENERS, c->sasl_enabled is true if any of them has logins. */
 void config_settle_listeners(struct config *c, struct config_report *report);
 
+/* config_listeners.c: the listener of c->kafka with this name, in any case, or NULL. */
+struct config_listener *config_find_listener(struct config *c, struct str name);
+
 /* config_listeners.c: adds a warning for each setting of listeners that has no effect. */
 void config_warn_of_listeners(const struct config *c, struct config_report *report);
+
+/* config_access.c: checks the settings for client certificates, and sets asks_certificates of the listeners. */
+void config_settle_certificates(struct config *c, struct config_report *report);
+
+/* config_access.c: adds the warnings about who can use the Kafka listeners. */
+void config_warn_of_access(const struct config *c, struct config_report *report);
 
 /* config_rules.c: whether the feature that uses this setting is on. The backend must be settled. */
 bool config_has_effect(const struct config *c, int v);

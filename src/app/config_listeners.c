@@ -53,9 +53,9 @@ static bool take_entry(char **rest, const char **text, struct listener_entry *ou
     return true;
 }
 
-static struct config_listener *find_listener(struct config *c, const char *name) {
+struct config_listener *config_find_listener(struct config *c, struct str name) {
     for (int i = 0; i < c->kafka_count; i++)
-        if (strcasecmp(c->kafka[i].name, name) == 0)
+        if (str_equal_ignoring_case(str_of(c->kafka[i].name), name))
             return &c->kafka[i];
     return NULL;
 }
@@ -177,7 +177,7 @@ static void add_listener(struct config *c, const struct listener_entry *e, struc
     if (p < 0)
         return;
     /* Metrics use the names as labels, so each name has one listener. */
-    if (find_listener(c, e->name) || strcasecmp(e->name, "iggy") == 0) {
+    if (config_find_listener(c, str_of(e->name)) || strcasecmp(e->name, "iggy") == 0) {
         report_add(report,
                    "IGGY_KAFKA_LISTENERS has two listeners with the name %.64s; give one another name, as in "
                    "internal:%s://127.0.0.1:9092",
@@ -198,7 +198,7 @@ static void add_listener(struct config *c, const struct listener_entry *e, struc
 }
 
 static void advertise(struct config *c, const struct listener_entry *e, struct config_report *report) {
-    struct config_listener *l = find_listener(c, e->name);
+    struct config_listener *l = config_find_listener(c, str_of(e->name));
     if (!l && c->skips_controller && strcasecmp(e->name, CONTROLLER) == 0)
         return;
     if (!l) {

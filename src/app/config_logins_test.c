@@ -49,10 +49,9 @@ TEST(certificates_of_clients_are_required_requested_or_not_wanted) {
     CHECK_EQ(load_mutual(rules, "--tls-client-auth=none", NULL), ST_OK);
     CHECK(config.tls_client_ca_file == NULL);
     CHECK(!config_certificates_name_users(&config, &config.kafka[0]));
-    CHECK_EQ(load_mutual("--tls-client-auth=requested", NULL, NULL), ST_INVALID);
-    CHECK(
-        reported("IGGY_KAFKA_TLS_CLIENT_AUTH=requested needs IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES: without "
-                 "them, a client without a certificate may do everything"));
+    CHECK_EQ(load_mutual("--tls-client-auth=requested", NULL, NULL), ST_OK);
+    CHECK(config_certificates_name_users(&config, &config.kafka[0]));
+    CHECK_EQ(load_mutual("--tls-client-auth=requested", "--group-owners=prefx", NULL), ST_INVALID);
     CHECK_EQ(load_mutual("--tls-principal-mapping-rules=RULE:(/x/", NULL, NULL), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES: missing closing )"));
     CHECK_EQ(load((char *[]){"--tls-client-auth=required", NULL}), ST_INVALID);
@@ -60,8 +59,9 @@ TEST(certificates_of_clients_are_required_requested_or_not_wanted) {
 }
 
 TEST(certificates_that_give_all_permissions_beside_logins_are_warned_about) {
-    static const char mighty[] = "Kafka clients of the SSL listener may do everything with any certificate: "
-                                 "IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES gives them the permissions of users";
+    static const char mighty[] =
+        "Kafka clients of the SSL listener may do everything with any certificate: "
+        "for the permissions of users, add IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES=DEFAULT";
     static char listeners[] = "--listeners=SSL://127.0.0.1:9093,SASL_SSL://127.0.0.1:9094";
     static char rules[] = "--tls-principal-mapping-rules=DEFAULT";
     CHECK_EQ(load_mutual(listeners, NULL, NULL), ST_OK);
@@ -75,4 +75,23 @@ TEST(certificates_that_give_all_permissions_beside_logins_are_warned_about) {
     CHECK(reported(
         "IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES has no effect: without SASL, no Kafka client is asked for "
         "a certificate"));
+}
+
+TEST(only_listeners_with_tls_can_be_named_for_certificates) { /* H-7 */
+    static char listeners[] = "--listeners=a:SSL://:1,b:SSL://:2,SASL_SSL://:3,PLAINTEXT://:4";
+    CHECK_EQ(load_mutual(listeners, "--tls-client-auth-listeners=B, sasl_ssl", NULL), ST_OK);
+    for (int i = 0; i < config.kafka_count; i++)
+        CHECK_EQ(config.kafka[i].asks_certificates, i == 1 || i == 2);
+
+    CHECK_EQ(load_mutual(listeners, "--tls-client-auth-listeners=a,SSL", NULL), ST_INVALID);
+    CHECK(reported("IGGY_KAFKA_TLS_CLIENT_AUTH_LISTENERS: \"SSL\" is not the name of a listener with TLS"));
+    CHECK_EQ(load_mutual(listeners, "--tls-client-auth-listeners=PLAINTEXT", NULL), ST_INVALID);
+    CHECK_EQ(load_mutual(listeners, "--tls-client-auth-listeners=,", NULL), ST_INVALID);
+    CHECK_EQ(load_mutual(listeners, "--tls-client-auth-listeners= ", NULL), ST_INVALID);
+    CHECK_EQ(load_mutual(listeners, "--tls-client-auth-listeners=a", "--tls-client-auth=none"), ST_INVALID);
+
+    CHECK_EQ(load_mutual(listeners, NULL, NULL), ST_OK);
+    config_warnings(&config, &report);
+    CHECK(reported("Kafka clients of the SASL_SSL listener need a certificate, too: if their password is "
+                   "enough, add IGGY_KAFKA_TLS_CLIENT_AUTH_LISTENERS=a,b"));
 }

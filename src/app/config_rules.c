@@ -8,7 +8,6 @@
 #include "base/address.h"
 #include "base/utf8.h"
 #include "kafka/kafka.h"
-#include "kafka/principals.h"
 
 #define MEMORY_BUDGET_MAX (INT64_C(2) << 30)
 
@@ -30,11 +29,6 @@ static void settle_auto(struct config *c) {
 
 bool config_has_iggy_listener(const struct config *c) {
     return c->backend == BACKEND_EMBEDDED && strcmp(c->iggy_listen_addr, "off") != 0;
-}
-
-bool config_certificates_name_users(const struct config *c, const struct config_listener *l) {
-    return c->backend != BACKEND_STUB && c->tls_principal_mapping_rules && c->tls_client_ca_file &&
-           l->has_tls && !l->has_logins;
 }
 
 bool config_http_is_remote(const struct config *c) {
@@ -121,26 +115,6 @@ static void check_logins(const struct config *c, struct config_report *report) {
                    c->sasl_mechanisms);
 }
 
-/* Settings for the certificates of Kafka clients. */
-static void check_client_certificates(struct config *c, struct config_report *report) {
-    const char *rules = c->tls_principal_mapping_rules, *problem = status_text(ST_NO_MEMORY);
-    struct principals *read = NULL;
-    if (is_set(c, CONFIG_TLS_CLIENT_AUTH) && c->tls_client_auth != CLIENT_AUTH_NONE && !c->tls_client_ca_file)
-        report_add(report, "IGGY_KAFKA_TLS_CLIENT_AUTH=%s needs IGGY_KAFKA_TLS_CLIENT_CA_FILE",
-                   c->texts[CONFIG_TLS_CLIENT_AUTH]);
-    if (c->tls_client_auth == CLIENT_AUTH_NONE)
-        c->tls_client_ca_file = NULL;
-    if (c->tls_client_auth == CLIENT_AUTH_REQUESTED && !rules)
-        report_add(report,
-                   "IGGY_KAFKA_TLS_CLIENT_AUTH=requested needs IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES: "
-                   "without them, a client without a certificate may do everything");
-    if (!rules || c->backend == BACKEND_STUB)
-        return;
-    if (principals_new(rules, &read, &problem))
-        report_add(report, "IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES: %s", problem);
-    principals_free(read);
-}
-
 static void check_groups(const struct config *c, struct config_report *report) {
     if (c->group_min_session_timeout_ms > c->group_max_session_timeout_ms)
         report_add(report,
@@ -182,7 +156,7 @@ void config_apply_rules(struct config *c, struct config_report *report) {
     check_listeners(c, report);
     check_security(c, report);
     check_logins(c, report);
-    check_client_certificates(c, report);
+    config_settle_certificates(c, report);
     check_groups(c, report);
     check_backend(c, report);
     settle_topic_defaults(c, report);
@@ -213,13 +187,6 @@ bool config_has_effect(const struct config *c, int v) {
     default:
         return true;
     }
-}
-
-/* Whether everyone who reaches the listener can use it. A loopback address protects the embedded log, but not an Iggy server. */
-static bool listener_is_open(const struct config *c, const struct config_listener *l) {
-    bool is_mutual = l->has_tls && c->tls_client_ca_file;
-    return c->backend != BACKEND_STUB && !l->has_logins && !is_mutual &&
-           (c->backend == BACKEND_IGGY || !address_is_loopback(l->address));
 }
 
 /* Only in a name, a password or a path could the removed characters be meant. */
@@ -260,36 +227,16 @@ void config_warnings(const struct config *c, struct config_report *report) {
                                         [IGGY] = "IGGY_KAFKA_BACKEND=iggy",
                                         [SASL] = "IGGY_KAFKA_SASL_ENABLED=true"};
     memset(report, 0, sizeof *report);
-    bool is_open = false, has_tls = c->iggy_listen_tls || c->http_tls, has_clear_logins = false;
-    bool has_certificate_users = false, has_mighty_certificates = false;
-    for (int i = 0; i < c->kafka_count; i++) {
-        const struct config_listener *l = &c->kafka[i];
-        is_open |= listener_is_open(c, l);
-        has_tls |= l->has_tls;
-        has_clear_logins |= l->has_logins && !l->has_tls;
-        has_certificate_users |= config_certificates_name_users(c, l);
-        has_mighty_certificates |=
-            l->has_tls && !l->has_logins && c->tls_client_ca_file && !c->tls_principal_mapping_rules;
-    }
+    bool has_tls = c->iggy_listen_tls || c->http_tls;
+    for (int i = 0; i < c->kafka_count; i++)
+        has_tls |= c->kafka[i].has_tls;
     config_warn_of_listeners(c, report);
     warn_of_forms(c, report);
     if (c->tls_cert_file && !has_tls)
         report_add(report,
                    "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with "
                    "the protocol SSL or SASL_SSL");
-    if (is_open)
-        report_add(report, "Kafka clients do not log in: everyone who can connect can read, write and delete "
-                           "all topics");
-    if (has_clear_logins)
-        report_add(report, "Kafka clients log in without TLS: their passwords can be read on the way");
-    if (c->sasl_enabled && has_mighty_certificates)
-        report_add(report, "Kafka clients of the SSL listener may do everything with any certificate: "
-                           "IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES gives them the permissions of users");
-    if (c->tls_principal_mapping_rules && config_has_effect(c, CONFIG_TLS_PRINCIPAL_MAPPING_RULES) &&
-        !has_certificate_users)
-        report_add(report,
-                   "IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES has no effect: without SASL, no Kafka client "
-                   "is asked for a certificate");
+    config_warn_of_access(c, report);
     for (int v = 0; v < CONFIG_COUNT; v++)
         if (is_set(c, (enum config_variable)v) && !config_has_effect(c, v))
             report_add(report, "IGGY_KAFKA_%s has no effect without %s", config_variables[v].name,

@@ -82,8 +82,8 @@ enum status listen_tls_build(struct listen_tls *t, const struct config *c) {
     if (c->tls_cert_file)
         st = tls_server_new(&settings, &t->kafka, reason);
     settings.client_ca_file = NULL;
-    if (!st && c->tls_cert_file && c->iggy_listen_tls)
-        st = tls_server_new(&settings, &t->iggy, reason);
+    if (!st && c->tls_cert_file && (c->iggy_listen_tls || c->tls_client_auth_listeners))
+        st = tls_server_new(&settings, &t->one_way, reason);
     if (st)
         log_failed("can't use the TLS files", c, reason);
     else
@@ -111,10 +111,10 @@ static void reload_bridge(const struct listen_tls *t, const struct config *c) {
 
 static bool reload_listeners(const struct listen_tls *t, const struct config *c, bool by_signal) {
     char reason[TLS_REASON_BYTES] = "";
-    /* The context for Iggy reads a subset of these files, so it does not fail alone. */
+    /* The second context reads a subset of these files, so it does not fail alone. */
     enum status st = tls_reload(t->kafka, reason);
-    if (!st && t->iggy)
-        st = tls_reload(t->iggy, reason);
+    if (!st && t->one_way)
+        st = tls_reload(t->one_way, reason);
     if (st) {
         log_failed("can't use the new TLS files, so the old certificate stays in use", c, reason);
         return false;
@@ -148,14 +148,20 @@ int64_t listen_tls_pause_s(const struct config *c) {
     return interval_s > 0 && interval_s <= PAUSE_S_MAX ? interval_s : PAUSE_S_MAX;
 }
 
-const char *listen_tls_name(const struct config *c, const struct config_listener *l) {
+struct tls *listen_tls_context(const struct listen_tls *t, const struct config_listener *l) {
+    if (!l->has_tls)
+        return NULL;
+    return t->one_way && !l->asks_certificates ? t->one_way : t->kafka;
+}
+
+const char *listen_tls_name(const struct config_listener *l) {
     if (!l->has_tls)
         return "off";
-    return c->tls_client_ca_file ? "mutual" : "on";
+    return l->asks_certificates ? "mutual" : "on";
 }
 
 void listen_tls_release(struct listen_tls *t) {
     tls_free(t->kafka);
-    tls_free(t->iggy);
+    tls_free(t->one_way);
     *t = (struct listen_tls){0};
 }

@@ -16,8 +16,8 @@ struct file_stamp {
 
 /* Zeroed: no TLS. */
 struct listen_tls {
-    struct tls *kafka; /* owned, as the next one; NULL: there is no certificate */
-    struct tls *iggy;  /* without client certificates, because Iggy clients log in with a password */
+    struct tls *kafka;   /* owned, as the next one; NULL: there is no certificate */
+    struct tls *one_way; /* without client certificates: for Iggy clients, and some Kafka listeners */
     struct file_stamp
         stamps[LISTEN_TLS_FILES]; /* certificate, key, root certificates; from before they were read */
 
@@ -44,8 +44,11 @@ int64_t listen_tls_pause_s(const struct config *c);
 /* Makes listen_tls_reload read IGGY_TLS_CA_FILE into bridge, too. Call this after listen_tls_build. */
 void listen_tls_watch_bridge(struct listen_tls *t, const struct config *c, struct tls *bridge);
 
+/* The context of a Kafka listener, borrowed from t. NULL: the listener has no TLS. */
+struct tls *listen_tls_context(const struct listen_tls *t, const struct config_listener *l);
+
 /* "off", "on", or "mutual" with client certificates. */
-const char *listen_tls_name(const struct config *c, const struct config_listener *l);
+const char *listen_tls_name(const struct config_listener *l);
 
 void listen_tls_release(struct listen_tls *t); /* after the last connection has closed */
 #endif

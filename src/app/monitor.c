@@ -173,13 +173,6 @@ void monitor_waits(struct monitor *m, const char *reason) {
     atomic_store(&m->waits_for, reason);
 }
 
-static bool kafka_checks_clients(const struct config *c) {
-    bool checks = false;
-    for (int i = 0; i < c->kafka_count; i++)
-        checks |= c->kafka[i].has_logins || (c->kafka[i].has_tls && c->tls_client_ca_file);
-    return checks;
-}
-
 void monitor_serving(struct monitor *m, const struct parts *parts) {
     if (m->http) {
         surveys_init(&m->surveys, parts->kafka);
@@ -187,7 +180,7 @@ void monitor_serving(struct monitor *m, const struct parts *parts) {
             .kafka = parts->kafka,
             .surveys = &m->surveys,
             .iggy = m->config->backend == BACKEND_IGGY ? parts->iggy_cluster : NULL,
-            .needs_login = kafka_checks_clients(m->config),
+            .needs_login = config_checks_clients(m->config),
             .started_wall_ms = m->started_ms};
         console_start(m->console, &settings);
         log_line(LOG_INFO, "app", "serving the console", LTEXT("url", m->console_url));

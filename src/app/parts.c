@@ -291,7 +291,8 @@ static void listener_settings(const struct parts *p, struct kafka_listener_setti
             .bind_address = l->address,
             .advertised_host = l->advertised_host,
             .advertised_port = l->advertised_port,
-            .tls = l->has_tls ? p->listen_tls.kafka : NULL,
+            .tls = listen_tls_context(&p->listen_tls, l),
+            .only_reads_and_writes = config_limits_anonymous(p->config, l),
             .has_logins = l->has_logins,
             .principals = config_certificates_name_users(p->config, l) ? p->principals : NULL};
     }
@@ -371,7 +372,7 @@ static enum status build_iggy_server(struct parts *p) {
         .data_dir = c->data_dir,
         .store = embedded_store(p->backend),
         .backend = p->backend,
-        .tls = p->listen_tls.iggy,
+        .tls = c->iggy_listen_tls ? p->listen_tls.one_way : NULL,
         .budget = p->budget,
         .loops = p->loops,
         .loops_count = (int)c->threads,

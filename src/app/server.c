@@ -125,7 +125,7 @@ static void prepare_process(struct parts *p) {
 static void print_first_steps(const struct parts *p) {
     const struct config *c = p->config;
     bool commands_work = c->backend != BACKEND_STUB && c->auto_create_topics && !c->kafka[0].has_tls &&
-                         !c->kafka[0].has_logins;
+                         !c->kafka[0].has_logins && !config_limits_anonymous(c, &c->kafka[0]);
     bool logs_text = c->log_format == 0;
     char address[ADDRESS_BYTES];
     int count;
@@ -157,7 +157,7 @@ static void log_ready(const struct parts *p) { /* A-37 */
         address_print(listeners[i].advertised_host, listeners[i].advertised_port, advertised,
                       sizeof advertised);
         log_line(LOG_INFO, "app", "listening for Kafka clients", LTEXT("address", bound),
-                 LTEXT("advertised", advertised), LTEXT("tls", listen_tls_name(c, l)),
+                 LTEXT("advertised", advertised), LTEXT("tls", listen_tls_name(l)),
                  LTEXT("logins", l->has_logins ? "SASL" : "off"), LTEXT("listener", l->name),
                  i > 0 ? (struct log_field){0} : LTEXT("backend", p->backend->ops->name),
                  LTEXT("data_dir", c->backend == BACKEND_EMBEDDED ? c->data_dir : "none"),

@@ -50,6 +50,7 @@ EXAMPLES = {
     "RETENTION_BYTES": ["-1", "1000000", "64KiB", "64MB", "1GiB", "1 gb"],
     "SASL_MECHANISMS": ["PLAIN", "SCRAM-SHA-256,SCRAM-SHA-512"],
     "TLS_PRINCIPAL_MAPPING_RULES": ["DEFAULT", "RULE:^CN=([^,]+).*$/$1/L,DEFAULT"],
+    "TLS_CLIENT_AUTH_LISTENERS": ["kafka"],
     "TOPIC_MAP_PATH": ["topics.toml"],
     "FILE": ["both.pem"],
     "NUMBER": ["1234"],
