@@ -76,6 +76,7 @@ struct config {
     char listener_addresses[CONFIG_LISTENERS_MAX][ADDRESS_TEXT_BYTES]; /* the same, after a lookup */
     char host_name[ADDRESS_TEXT_BYTES];                                /* the same, for an empty host */
     bool skips_controller;        /* LISTENERS has Kafka's listener CONTROLLER */
+    bool has_lone_broker;         /* BROKERS lists only this gateway, and no setting decides about CLUSTER */
     struct setting_list defaults; /* TOPIC_DEFAULTS; in the arena */
     struct arena arena;
     enum config_action action;

@@ -117,6 +117,9 @@ void apache_settle_cluster(struct config *c, char *const *environment, struct co
     } else if (log) {
         cause = has_log ? "COORDINATOR_LOG=true" : "COORDINATOR_LOG=false";
         settle_cluster(c, cause, has_log, report);
+    } else if (brokers && strchr(brokers, '@')) {
+        /* Apache's gateway would start its log. Here that would let the offsets of existing setups expire. */
+        c->has_lone_broker = c->backend == BACKEND_IGGY && c->sources[CONFIG_CLUSTER] == FROM_DEFAULT;
     }
 
     if (c->cluster && c->backend != BACKEND_IGGY && report->count == 0)

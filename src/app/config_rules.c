@@ -237,8 +237,14 @@ void config_warnings(const struct config *c, struct config_report *report) {
                    "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with "
                    "the protocol SSL or SASL_SSL");
     config_warn_of_access(c, report);
+    if (c->has_lone_broker)
+        report_add(report,
+                   "with one node in IGGY_KAFKA_BROKERS, offsets do not expire and members of groups are "
+                   "not stored: for both, add IGGY_KAFKA_CLUSTER=on");
     for (int v = 0; v < CONFIG_COUNT; v++)
         if (is_set(c, (enum config_variable)v) && !config_has_effect(c, v))
             report_add(report, "IGGY_KAFKA_%s has no effect without %s", config_variables[v].name,
-                       needs[config_variables[v].used_by]);
+                       v == CONFIG_OFFSETS_RETENTION_MINUTES && c->backend == BACKEND_IGGY
+                           ? "IGGY_KAFKA_CLUSTER=on"
+                           : needs[config_variables[v].used_by]);
 }

@@ -746,6 +746,22 @@ TEST(a_setting_that_nothing_uses_is_warned_about) {
     CHECK(!warned("IGGY_KAFKA_DATA_DIR has no effect without IGGY_KAFKA_BACKEND=embedded"));
 }
 
+TEST(one_broker_is_warned_about_until_a_setting_decides_about_the_cluster) { /* */
+    static const char line[] =
+        "with one node in IGGY_KAFKA_BROKERS, offsets do not expire and members of groups "
+        "are not stored: for both, add IGGY_KAFKA_CLUSTER=on";
+    CHECK_EQ(cluster_with("IGGY_KAFKA_BROKERS=1@a:1", "IGGY_KAFKA_OFFSETS_RETENTION_MINUTES=5"), 0);
+    CHECK(warned(line));
+    CHECK(warned("IGGY_KAFKA_OFFSETS_RETENTION_MINUTES has no effect without IGGY_KAFKA_CLUSTER=on"));
+
+    char *decisions[] = {"IGGY_KAFKA_CLUSTER=on", "IGGY_KAFKA_CLUSTER=off",
+                         "IGGY_KAFKA_COORDINATOR_LOG=false"};
+    for (size_t i = 0; i < COUNT_OF(decisions); i++) {
+        CHECK_EQ(cluster_with("IGGY_KAFKA_BROKERS=1@a:1", decisions[i]), i == 0);
+        CHECK(!warned(line));
+    }
+}
+
 TEST(a_wrong_value_that_nothing_uses_is_only_warned_about) {
     CHECK_EQ(load((char *[]){"--backend=embedded", "--iggy-addr=iggy", NULL}, NULL), ST_OK);
     CHECK(warned("IGGY_KAFKA_IGGY_ADDR has no effect without IGGY_KAFKA_BACKEND=iggy"));
