@@ -362,7 +362,7 @@ static bool parse_value(struct loading *l, int v) {
     l->is_parsed[v] = true;
 
     struct value_type type = variable->type;
-    type.unit = variable_unit(variable->name);
+    type.unit = v == CONFIG_IGGY_MAX_MESSAGE_SIZE ? QUANTITY_IGGY_BYTES : variable_unit(variable->name);
     enum status st = value_clean(&type, c->texts[v], l->home, &clean, why);
     if (!st && strcmp(clean, c->texts[v]) != 0) {
         c->literals[v] = c->texts[v];

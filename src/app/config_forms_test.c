@@ -240,3 +240,13 @@ TEST(utf16_is_decoded_unless_it_is_cut_inside_a_character) {
     CHECK_TEXT(text, BOM "\xc3\xbc\xf0\x9f\x98\x80");
     text_free(text);
 }
+
+TEST(the_size_that_must_equal_iggys_is_read_as_iggy_reads_it) {
+    CHECK_EQ(LOAD("BACKEND=iggy", "IGGY_PASSWORD=x", "IGGY_MAX_MESSAGE_SIZE=64M"), ST_OK);
+    CHECK_EQ(config.iggy_max_message_size, 64000000);
+    CHECK_EQ(LOAD("BACKEND=iggy", "IGGY_PASSWORD=x", "IGGY_MAX_MESSAGE_SIZE=64 MiB"), ST_OK);
+    CHECK_EQ(config.iggy_max_message_size, 64 << 20);
+
+    CHECK_EQ(LOAD("BACKEND=iggy", "IGGY_PASSWORD=x", "IGGY_MAX_MESSAGE_SIZE=64X"), ST_INVALID);
+    CHECK_EQ(LOAD("MAX_FRAME_SIZE=64M"), ST_INVALID);
+}

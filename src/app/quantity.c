@@ -30,7 +30,11 @@ static const struct quantity_suffix durations[] = {{"ms", 1},      {"s", 1000}, 
 
 /* In bytes or milliseconds. 0: the suffix does not fit the unit. */
 static int64_t suffix_factor(const char *suffix, enum quantity_unit unit) {
-    for (size_t i = 0; unit == QUANTITY_BYTES && i < COUNT_OF(sizes); i++)
+    const char with_b[] = {suffix[0], 'B', '\0'};
+    if (unit == QUANTITY_IGGY_BYTES && strlen(suffix) == 1 && strchr("KMGTkmgt", suffix[0]))
+        suffix = with_b;
+
+    for (size_t i = 0; (unit == QUANTITY_BYTES || unit == QUANTITY_IGGY_BYTES) && i < COUNT_OF(sizes); i++)
         if (strcasecmp(suffix, sizes[i].name) == 0)
             return sizes[i].factor;
 

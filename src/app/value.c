@@ -25,7 +25,8 @@ static bool within(const struct value_type *type, int64_t number) {
 
 static bool parse_number(const struct value_type *type, const char *text, void *field) {
     int64_t number = 0;
-    enum quantity_unit unit = type->kind == VALUE_SIZE ? QUANTITY_BYTES : type->unit;
+    enum quantity_unit unit =
+        type->kind == VALUE_SIZE && type->unit == QUANTITY_COUNT ? QUANTITY_BYTES : type->unit;
     if (!is_auto(type, text) && (!quantity_parse(text, unit, &number) || !within(type, number)))
         return false;
     *(int64_t *)field = number;

@@ -39,7 +39,7 @@ struct value_type {
     enum value_kind kind;
     const char *default_text; /* the default as text; NULL: unset */
     struct value_limits limits;
-    enum quantity_unit unit; /* of VALUE_NUMBER */
+    enum quantity_unit unit; /* of VALUE_NUMBER; of VALUE_SIZE if it is not QUANTITY_BYTES */
 };
 
 #define VALUE_WHY_BYTES 256
