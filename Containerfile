@@ -21,6 +21,8 @@ RUN apt-get update \
     && useradd --system gateway \
     && install -d -o gateway -g gateway /data
 COPY --from=build /source/build/release/iggy-gateway-kafka /source/build/release/iggy-gateway-kafka-import /usr/local/bin/
+# Apache's Helm chart starts the program by this path.
+RUN ln -s /usr/local/bin/iggy-gateway-kafka /iggy-gateway-kafka
 
 USER gateway
 VOLUME /data

@@ -90,11 +90,12 @@ static int check_login(void *user, const struct http_request *r, struct str name
 static int write_metrics(void *monitor, const struct http_request *r, FILE *to) {
     struct monitor *m = monitor;
     struct metrics_reader reader = {.monitor = m};
-    const int status = r->local ? 200 : http_log_in(r, check_login, &reader, to);
+    const bool is_open = r->local || m->config->http_public_metrics;
+    const int status = is_open ? 200 : http_log_in(r, check_login, &reader, to);
     if (status != 200)
         return status;
 
-    const struct access_user *user = r->local ? NULL : &reader.user;
+    const struct access_user *user = is_open ? NULL : &reader.user;
     const char *detail = http_argument(r, "detail");
     bool partitions = detail && strcmp(detail, "partitions") == 0;
     struct backend_check check;

@@ -12,6 +12,7 @@ from tests import ROOT
 from tests.support.command_line import run
 from tests.support.compose import SERVICES, TEXT, environment_of, settings_of
 from tests.support.deployment import deployment
+from tests.support.server import page
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
 
@@ -98,3 +99,17 @@ def test_the_iggy_nodes_of_compose_share_the_cores_and_start_in_order():
 
 def test_the_image_installs_the_roots_that_tls_to_iggy_trusts_by_default():
     assert "ca-certificates" in CONTAINERFILE.rpartition("\nFROM ")[2].split()
+
+
+def test_the_image_has_the_program_where_apaches_chart_starts_it():
+    folder = re.search(r"COPY --from=build .* (\S+)/\n", CONTAINERFILE)[1]
+    assert f"RUN ln -s {folder}/iggy-gateway-kafka /iggy-gateway-kafka\n" in CONTAINERFILE
+
+
+@pytest.mark.parametrize("public, status", [(None, 401), ("true", 200)])
+def test_public_metrics_need_no_login_and_do_not_open_the_console(public, status):
+    with deployment("0.11", HTTP_ADDR="127.0.0.1:0", HTTP_PUBLIC_METRICS=public) as bridge:
+        bridge.gateway.wait_for_line("serving the console")
+        remote = {"Host": "gateway-0.example"}
+        assert page(bridge.gateway.http_address, "/metrics", **remote)[0] == status
+        assert page(bridge.gateway.http_address, "/api/v1/topics", **remote)[0] == 401
