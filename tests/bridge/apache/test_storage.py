@@ -2,6 +2,7 @@
 begins at offset 0 after a purge, deletes only whole segments, and shares a size limit among partitions."""
 
 import contextlib
+import struct
 import time
 from pathlib import Path
 
@@ -13,9 +14,11 @@ from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, of
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch_all, list_offset, mktopic, perr, produce
 from tests.support.metrics import metrics
+from tests.support.permissions import Root
 from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
+from tests.support.wire import ident, name as iggy_name, tlv
 
 pytestmark = pytest.mark.apache
 
@@ -176,6 +179,16 @@ def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
     wait_for_deletion(conn, "expiring")
     assert offset_at(conn, "expiring", LATEST) == 24
     assert write(conn, "expiring", [b"next"]) == 24
+
+
+def test_the_expiry_that_apaches_gateway_stores_for_retention_0_reads_back(bridge):
+    conn = connect(bridge)
+    assert mktopic(conn, "creates-the-stream") == 0
+    microsecond = tlv([((2, b"message_expiry"), (12, struct.pack("<Q", 1)))])
+    with contextlib.closing(Root(bridge.server.iggy_address).client) as iggy:
+        iggy.call(132, ident("kafka") + struct.pack("<I", 1) + iggy_name("brief") + microsecond)  # create_topic
+
+    assert setting(conn, "brief", "retention.ms") == "0"
 
 
 def test_more_partitions_delete_no_record(bridge):

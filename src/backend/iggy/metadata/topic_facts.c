@@ -142,7 +142,7 @@ enum status topic_facts_settings(const struct topic_facts *f, bool accept_compac
         size /= f->partitions_count;
     if (f->max_topic_size != 0)
         st = setting_add(out, f->size_is_set, a, STR("retention.bytes"), size);
-    if (!st && us != IGGY_NEVER && us % US_PER_MS != 0)
+    if (!st && us != IGGY_NEVER && us > US_PER_MS && us % US_PER_MS != 0)
         out->settings[out->settings_count++] = (struct backend_setting){STR("retention.ms"), STR_NULL};
     else if (!st && us != 0)
         st = setting_add(out, f->expiry_is_set, a, STR("retention.ms"),

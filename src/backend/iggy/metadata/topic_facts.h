@@ -58,7 +58,7 @@ bool topic_size_follows(const struct topic_facts *f, const struct topic_rules *r
 
 /*
  * Iggy's values as Kafka's settings (D9-4): retention.ms, retention.bytes, segment.bytes, flush.messages, and with accept_compact cleanup.policy. A retention time that
- * is not a whole number of milliseconds has the value null.
+ * is not a whole number of milliseconds has the value null. Below one millisecond it is 0, which Apache's gateway stores as one microsecond.
  * out  settings and defaults, in the arena, each with room for FACTS_SETTINGS_MAX
  * ST_NO_MEMORY
  */
