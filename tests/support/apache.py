@@ -1,5 +1,7 @@
 """Apache Iggy's own server, as one node or as a cluster on 127.0.0.1. IGGY_SERVER names its program."""
 
+import functools
+import mmap
 import os
 import re
 import signal
@@ -19,9 +21,9 @@ quic.enabled = false
 websocket.enabled = false
 telemetry.enabled = false
 tcp.address = "{address}"
-system.path = "data-{node}"
-system.logging.file_enabled = false
-system.sharding = {{ cpu_allocation = {shards}, pin_cores = false, inbox_capacity = {inbox} }}
+{system}path = "data-{node}"
+{system}logging.file_enabled = false
+{system}sharding = {{ cpu_allocation = {shards}, pin_cores = false, inbox_capacity = {inbox} }}
 data_maintenance.messages.interval = "{cleaner}"
 cluster.enabled = {clustered}
 """
@@ -39,6 +41,14 @@ def program():
     if not (path.is_file() and os.access(path, os.X_OK)):
         raise RuntimeError("IGGY_SERVER must be the absolute path of Apache Iggy's program iggy-server")
     return path.resolve()
+
+
+@functools.cache
+def system_prefix() -> str:
+    """Iggy 0.9.0 has moved the keys of the table `system` to the top, and refuses the old ones. Each program
+    contains its default configuration as text."""
+    with program().open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        return "system." if content.find(b"\n[system.sharding]\n") >= 0 else ""
 
 
 def reserve_port():
@@ -70,6 +80,7 @@ class Apache:
         own = CONFIG.format(
             address=self.addresses[node],
             node=node,
+            system=system_prefix(),
             shards=int(os.environ.get("SHARDS", "1")),
             cleaner=self.cleaner, inbox=self.inbox,
             clustered="true" if len(self.nodes) > 1 else "false",
