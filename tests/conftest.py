@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from tests.support import kwire
+from tests.support import fetch_rules, kwire
 from tests.support.authority import Authority
 from tests.support.deployment import deployment
 from tests.support.preload import compile_library
@@ -15,6 +15,16 @@ def pytest_runtest_teardown(item, nextitem):
     """The default timestamp of records is constant within a file, and too recent for retention."""
     if nextitem and nextitem.path != item.path:
         kwire.NOW = int(time.time() * 1000)
+
+
+@pytest.fixture(autouse=True)
+def fetch_rules_hold():
+    """Also fails a test that has caught the exception, or has lost it in a thread."""
+    violations = fetch_rules.violations
+    yield
+
+    found, violations[:] = violations[:5], []
+    assert not found
 
 
 @pytest.fixture(scope="session")

@@ -17,6 +17,8 @@ import zlib
 import zstandard  # this and the next from tests/requirements.txt
 from crc32c import crc32c
 
+from tests.support import fetch_rules
+
 LAYOUT = """
 0 Produce 9
 > txid:s@3+=null acks:h timeout:i topics:[name:s@0-12 id:u@13+ parts:[p:i rec:B]]
@@ -450,7 +452,9 @@ SILENT = "no answer"
 
 
 class Conn:
-    """One connection. rq() gives a dict, or CLOSED / SILENT / 'bad answer: ...'"""
+    """One connection. rq() gives a dict, or CLOSED / SILENT / 'bad answer: ...'
+
+    A Fetch response that breaks a rule of fetch_rules.py raises Violation, unless the request was given as bytes."""
 
     def __init__(s, boot, cid="probes", timeout=6.0, source=None):
         """source: the IP address to connect from"""
@@ -465,6 +469,7 @@ class Conn:
         s.pend = []
         s.last = b""
         s.got = 0
+        s.fetches = fetch_rules.Checker(s.addr[1])
 
     def close(s):
         try:
@@ -521,7 +526,7 @@ class Conn:
         a = APIS[api]
         b = body if isinstance(body, bytes) else encode(api, v, body or {})
         f = s.header(a.key, v, v >= a.flex if flex is None else flex) + b
-        s.pend.append((a.name, v, s.n))
+        s.pend.append((a.name, v, s.n, b if a.name == "Fetch" and b is not body else None))
         s.raw(struct.pack(">i", len(f)) + f)
 
     def raw(s, b):
@@ -540,7 +545,7 @@ class Conn:
         s.last = f
         if not s.pend:
             return "bad answer: nothing was asked"
-        api, v, n = s.pend.pop(0)
+        api, v, n, fetch_request = s.pend.pop(0)
         try:
             c = struct.unpack(">i", f[:4])[0]
             if c != n:
@@ -555,6 +560,8 @@ class Conn:
             d = decode(api, v, p)
             if "_TRAILING" in d:
                 return "bad answer: %d bytes too many" % (len(d["_TRAILING"]) // 2)
+            if fetch_request:
+                s.fetches.check(decode(api, v, fetch_request, req=True), d)
             return d
         except (ValueError, struct.error) as e:
             return "bad answer: %s" % e

@@ -14,6 +14,7 @@ import urllib.request
 
 from tests import TESTS
 from tests.support.builds import binary
+from tests.support.fetch_rules import kafka_ports
 from tests.support.wait import wait_until
 
 ROOT_USER, ROOT_PASSWORD = "iggy", "iggy-secret"
@@ -209,12 +210,14 @@ class Kafka:
         self.brokers, self.iggy_server = [], None
 
     def __enter__(self):
-        port = self.port or free_ports()
+        port = self.port = self.port or free_ports()
         subprocess.run([os.path.join(TESTS, "peers", "kafka-up.sh"), str(port), self.folder], check=True, stdout=subprocess.DEVNULL)
         self.bootstrap = f"127.0.0.1:{port}"
+        kafka_ports.add(port)
         return self
 
     def __exit__(self, *_):
+        kafka_ports.discard(self.port)
         subprocess.run([os.path.join(TESTS, "peers", "kafka-down.sh"), self.folder, "--wipe"], stdout=subprocess.DEVNULL)
         if self.temporary:
             shutil.rmtree(self.folder, ignore_errors=True)
