@@ -13,6 +13,7 @@ from tests.support import clients
 from tests.support.deployment import deployment
 from tests.support.driver import ClientError
 from tests.support.faults import Faults
+from tests.support.fetchers import checked_fetches
 from tests.support.ledger import AT_LEAST_ONCE, Ledger, Numbered
 from tests.support.records import Record
 
@@ -55,11 +56,12 @@ def test_other_libraries_lose_nothing_acknowledged(generation, tmp_path):
         create(bridge.bootstrap, "t", PARTITIONS)
         ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" else Ledger()
         drivers = dict(zip(LIBRARIES, pool.map(lambda one: clients.start(one, bridge.bootstrap, str(tmp_path)), LIBRARIES)))
-        end = time.monotonic() + SECONDS
-        bridge.proxy.begin(PLANS["everything"])
-        runs = {one: pool.submit(write, one, driver, "t", ledger, end) for one, driver in drivers.items()}
-        time.sleep(SECONDS)
-        bridge.proxy.calm()
+        with checked_fetches(bridge.bootstrap, {"t": PARTITIONS}):
+            end = time.monotonic() + SECONDS
+            bridge.proxy.begin(PLANS["everything"])
+            runs = {one: pool.submit(write, one, driver, "t", ledger, end) for one, driver in drivers.items()}
+            time.sleep(SECONDS)
+            bridge.proxy.calm()
         complaints = []
         for library, run in runs.items():
             found, good, refused = run.result()

@@ -15,6 +15,7 @@ from tests.bridge.load import DEADLINE, GRACE, Asker, Reader, Writer, create, en
 from tests.support import effort
 from tests.support.deployment import deployment
 from tests.support.faults import Faults, Plan
+from tests.support.fetchers import checked_fetches
 from tests.support.ledger import AT_LEAST_ONCE, Ledger
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("asan", "release")]
@@ -95,15 +96,16 @@ def run(generation, plan, during=None, **settings):
     with deployment(generation, folder, between=lambda address: Faults(address, SEED), **settings) as bridge:
         ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" else Ledger()
         load = Load(bridge, "numbered", SEED, ledger)
-        time.sleep(0.3)
-        bridge.proxy.begin(plan)
-        if during:
-            during(bridge)
-        else:
-            time.sleep(SECONDS)
-            assert bridge.proxy.hit.wait(DEADLINE), "no fault happened"
-        bridge.proxy.calm()
-        complaints = load.end() + load.judge()
+        with checked_fetches(bridge.bootstrap, {"numbered": PARTITIONS}):
+            time.sleep(0.3)
+            bridge.proxy.begin(plan)
+            if during:
+                during(bridge)
+            else:
+                time.sleep(SECONDS)
+                assert bridge.proxy.hit.wait(DEADLINE), "no fault happened"
+            bridge.proxy.calm()
+            complaints = load.end() + load.judge()
         slow = {api: round(seconds, 2) for api, seconds in load.asker.slowest.items()}
         codes = {f"{api} {code}": count for (api, code), count in sorted(load.asker.codes.items())}
         print(f"{ledger}; faults {dict(bridge.proxy.counts)}; codes {codes}; slowest {slow}")

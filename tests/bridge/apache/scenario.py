@@ -10,6 +10,7 @@ from tests.bridge.apache import nodes
 from tests.bridge.apache.traffic import PARTITIONS, QUIET, TOPIC, Traffic, say
 from tests.support.apache import Apache
 from tests.support.bridge import gateway
+from tests.support.fetchers import checked_fetches
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.wait import wait_until
 
@@ -47,6 +48,7 @@ class Scenario:
         self.create(TOPIC)
         node = self.iggy.running()[0] if self.named in self.iggy.away else self.named
         self.traffic = Traffic(self.gateway.bootstrap, self.iggy.addresses[node], self.folder)
+        self.stack.enter_context(checked_fetches(self.gateway.bootstrap, {TOPIC: len(PARTITIONS)}))
         self.flows(40)
         time.sleep(5)
 

@@ -10,6 +10,7 @@ import pytest
 from tests.bridge.cluster.test_leaders import PARTITIONS, topic_on_all_nodes
 from tests.support.application import PROTOCOLS, flow
 from tests.support.deployment import deployment
+from tests.support.fetchers import checked_fetches
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
 from tests.support.steady import IDEMPOTENT, LIBRARIES, OLD_LIBRARIES, Steady
 
@@ -40,6 +41,7 @@ def test_clients_follow_a_stop_a_crash_and_the_return_without_a_reset(kind, tmp_
             for node in 1, 2:
                 protocol = PROTOCOLS[node - 1] if library in LIBRARIES else "classic"
                 clients[-1].join(gateways.group_of(node, f"{library}-at-{node}"), protocol)
+        stack.enter_context(checked_fetches(gateways.bootstrap, {clients[0].topic: PARTITIONS}))
         stack.callback(print, *clients, sep="\n")
         flow(clients, "before the faults")
 

@@ -13,6 +13,7 @@ import pytest
 from tests.bridge.standin import mishaps
 from tests.bridge.standin.rig import RETRIED, RETRIED_BY_GROUPS, Requests
 from tests.support import clients, effort
+from tests.support.fetchers import checked_fetches
 from tests.support.records import Record
 from tests.support.wait import wait_until
 
@@ -84,6 +85,7 @@ def run(cluster, rig, tmp_path, monkeypatch):
     def one(client, write, plan):
         readers = Readers()
         with ThreadPoolExecutor(3) as pool, contextlib.ExitStack() as stack:
+            stack.enter_context(checked_fetches(rig.bootstrap, {"t": len(PARTITIONS)}, pause=0.2))
             writer = clients.start(client, rig.bootstrap, str(tmp_path))
             member = clients.start(MEMBERS.get(client, client), rig.bootstrap, str(tmp_path))
             for end in (writer.kill, member.kill, readers.done.set):

@@ -11,6 +11,7 @@ import pytest
 from tests.storage.durability.load import PATIENCE_S, Acknowledged, Producer, TopicMaker, compare, create
 from tests.support import effort
 from tests.support.deployment import deployment
+from tests.support.fetchers import checked_fetches
 from tests.support.kwire import Conn
 from tests.support.wait import wait_until
 
@@ -28,7 +29,8 @@ def server():
     with deployment("embedded", SEGMENT_BYTES="2MiB") as running:
         for topic in sorted({topic for topic, _ in PARTITIONS}):
             create(running.bootstrap, topic, 4)
-        yield running
+        with checked_fetches(running.bootstrap, {"load-0": 4}):
+            yield running
 
 
 def under_load(server, acknowledged, seed, end):

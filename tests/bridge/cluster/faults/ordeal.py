@@ -11,6 +11,7 @@ from tests.bridge.cluster.faults.log_audit import Audit
 from tests.bridge.cluster.faults.witness import GROUPS, ONCE, PARTITIONS, TOPIC, Witness
 from tests.support.application import PATIENCE, PROTOCOLS
 from tests.support.deployment import deployment
+from tests.support.fetchers import checked_fetches
 from tests.support.gateways import slot_of
 from tests.support.kwire import mktopic
 from tests.support.ledger import AT_LEAST_ONCE, END_BACK, GAP, MOVED, REREAD, RESET, Ledger
@@ -247,6 +248,7 @@ def ordeal(kind, folder, seed, ballast=20_000):
             for protocol in PROTOCOLS:
                 client.join(f"{client.topic}-{protocol}", protocol)
 
+        stack.enter_context(checked_fetches(gateways.bootstrap, dict.fromkeys(blows.TOPICS, 3), pause=0.1))
         run = Ordeal(gateways, clients, pool, kind, seed)
         stack.callback(run.report)
         stack.callback(run.witness.closing.set)
