@@ -120,6 +120,9 @@ class Faults:
                 await asyncio.sleep(self.plan.view_long)
                 self.in_view_change = False
 
+    def _link(self, number, client, server):
+        return Link(self, number, client, server)
+
     async def _serve(self, reader, writer):
         number = self.connections
         self.connections += 1
@@ -130,7 +133,7 @@ class Faults:
             self.writers.add(other)
             for one in (writer, other):
                 one.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            link = _Link(self, number, writer, other)
+            link = self._link(number, writer, other)
             up = asyncio.create_task(link.pump(reader, other, link.on_request, "up"))
             down = asyncio.create_task(link.pump(up_reader, writer, link.on_reply, "down"))
             await asyncio.wait((up, down), return_when=asyncio.FIRST_COMPLETED)
@@ -146,7 +149,7 @@ class Faults:
                     self.writers.discard(one)
 
 
-class _Link:
+class Link:
     """One connection with its two directions."""
 
     def __init__(self, faults, number, client, server):
