@@ -39,7 +39,7 @@ class Rig:
         stack.callback(lambda: print(*(one.log()[-3000:] for one in self.bridge.brokers), sep="\n"))
 
         with connect(self.bridge.gateway) as conn:
-            assert kwire.mktopic(conn, TOPIC) == 0
+            assert kwire.mktopic(conn, TOPIC) == kwire.mktopic(conn, "probe") == 0
         assert (self.produce(KEPT), self.produce(LOST)) == (0, len(KEPT))
 
     def _between(self, address):
@@ -69,11 +69,12 @@ class Rig:
         wait_until(lambda: not late(), lambda: f"{what}: {late()}", SECONDS)
 
     def until_served(self):
-        """Each gateway reads from Iggy again."""
+        """Each gateway reaches Iggy again. The probe has its own topic, so it reveals no loss."""
+        parts = [("probe", 0, kwire.batch(n=1))]
         if self.has_cluster:
             self.bridge.settle()
         for gateway in self.bridge.brokers:
-            self._served(gateway, lambda conn: kwire.list_offset(conn, TOPIC, 0, 0))
+            self._served(gateway, lambda conn: kwire.perr(kwire.produce(conn, parts, timeout=30_000)))
 
     def let_fetch(self, count=3):
         """Waits until each consumer has got a response to a Fetch that it sends from now on."""

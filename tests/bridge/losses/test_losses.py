@@ -1,6 +1,6 @@
 """A lower end alone decides nothing; the next write does (D2-26, D2-28).
 
-Each test has raw and librdkafka consumers with both values of auto.offset.reset, and in --release also Java's.
+Each test has raw and librdkafka consumers with both values of auto.offset.reset, and in --release many have Java's.
 Iggy's SDK writes with "send", and a gateway with "produce".
 """
 
@@ -36,8 +36,11 @@ def cases(*choices, usual=(), sites=SITES):
     return [pytest.param(*one, id=name, marks=mark(name)) for name, one in combinations.items()]
 
 
-def clients():
-    return effort.size([Raw, Librdkafka], [Raw, Librdkafka, Java])
+@pytest.fixture
+def clients(request):
+    """A JVM takes most of a test's time, so Java is left out of the variants of a fault."""
+    is_variant = {"send", "few", "node"} & set(request.node.callspec.params.values())
+    return [Raw, Librdkafka, *effort.size([], [] if is_variant else [Java])]
 
 
 @pytest.fixture
@@ -48,8 +51,8 @@ def unread(site, tmp_path):
 
 
 @pytest.fixture
-def rig(unread):
-    unread.start_consumers(clients())
+def rig(unread, clients):
+    unread.start_consumers(clients)
     unread.until_each("the old records", lambda one: one.values == OLD)
     return unread
 
@@ -77,7 +80,7 @@ def assert_all_continue(rig, writer, old=OLD):
 
 @pytest.mark.parametrize(
     ("site", "writer", "gateways"),
-    cases(WRITERS, ["stay", "restart"], usual=["0.11-produce-stay", "0.12-send-stay"]),
+    cases(WRITERS, ["stay", "restart"], usual=["0.11-produce-stay", "0.12+gateways-send-stay"]),
 )
 def test_consumers_continue_behind_a_gap(rig, writer, gateways):
     with rig.gateways_down() if gateways == "restart" else contextlib.nullcontext(), rig.crash(GAP):
@@ -99,12 +102,12 @@ def test_consumers_continue_however_late_the_next_write_comes(rig):
 
 
 @pytest.mark.parametrize(("site", "gateways"), cases(["stay", "restart"], usual=["0.11-restart", "0.12-restart"]))
-def test_consumers_reach_an_end_above_the_last_message(unread, gateways):
+def test_consumers_reach_an_end_above_the_last_message(unread, clients, gateways):
     with unread.gateways_down() if gateways == "restart" else contextlib.nullcontext(), unread.crash(HIGH_END):
         pass
     unread.until_served()
 
-    unread.start_consumers(clients())
+    unread.start_consumers(clients)
     unread.until_each("the end that is shown", lambda one: one.position >= max(unread.end(), len(KEPT)))
     assert_all_continue(unread, "produce", old=KEPT)
 
