@@ -4,6 +4,7 @@ from tests.storage.campaign.machine import log_in
 from tests.storage.campaign.model import COMMIT_LOST, SENT, WRITTEN, Finding
 from tests.storage.campaign.workload import GROUPS, TOPIC_RESOURCE, USERS, one_partition, salted_password
 from tests.support import kwire
+from tests.support.fetch_rules import Violation
 
 OUT_OF_RANGE = 1
 SET_FOR_TOPIC = 1
@@ -20,8 +21,11 @@ class Unreadable(Finding):
 def ask(machine, api, version, body, name="admin"):
     """A jump of the clock can close a connection, so a request may have to be repeated."""
     for _ in range(3):
-        if answer := machine.ask(api, version, body, name):
-            return answer
+        try:
+            if answer := machine.ask(api, version, body, name):
+                return answer
+        except Violation as violation:
+            raise Finding("a Fetch response breaks a rule", str(violation)) from violation
     raise Unreadable(f"{api} gets no answer")
 
 
