@@ -1,13 +1,11 @@
 #include "mapping/message_map.h"
 
-#include <stdlib.h>
-
 #include "base/le.h"
 #include "base/mem.h"
-#include "base/search.h"
 #include "base/utf8.h"
 #include "iggy/tlv.h"
 #include "mapping/envelope.h"
+#include "mapping/header_names.h"
 #include "mapping/markers.h"
 
 #define TIMESTAMP_NONE   (-1)
@@ -102,13 +100,13 @@ static enum status headers_strip(struct message_map *m, int32_t *count) {
     *count = kept;
     if (is_ascending(m->headers, kept))
         return ST_OK;
-    /* Another writer's order stays. Names are compared in a sorted copy behind the headers. */
+
+    /* The order stays (H-19), so the names are compared in a copy behind the headers. */
     if (headers_reserve(m, 2 * (size_t)kept))
         return ST_NO_MEMORY;
-    struct record_header *sorted = m->headers + kept;
-    memcpy(sorted, m->headers, (size_t)kept * sizeof *sorted);
-    qsort(sorted, (size_t)kept, sizeof *sorted, compare_str);
-    return is_ascending(sorted, kept) ? ST_OK : ST_UNMAPPABLE;
+    struct record_header *copy = m->headers + kept;
+    memcpy(copy, m->headers, (size_t)kept * sizeof *copy);
+    return header_names_repeat(copy, kept) ? ST_UNMAPPABLE : ST_OK;
 }
 
 /* ---- a message ---- */

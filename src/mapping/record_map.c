@@ -1,10 +1,14 @@
 #include "mapping/record_map.h"
 
+#include "base/counter.h"
 #include "base/le.h"
+#include "base/mem.h"
 #include "base/utf8.h"
 #include "iggy/tlv.h"
 #include "mapping/envelope.h"
+#include "mapping/header_names.h"
 #include "mapping/markers.h"
+#include "mapping/message_id.h"
 
 #define TIMESTAMP_NONE   (-1)
 #define US_PER_MS        1000
@@ -12,6 +16,11 @@
 #define NAME_BYTES_MAX   (TLV_FIELD_BYTES_MAX - (int32_t)MARKER_BYTES(MARKER_HEADER))
 /* How much larger a message is than its record: its header, and "kafka.v" with its value. */
 #define OVERHEAD_BYTES (IGGY_MESSAGE_HEADER_BYTES + TLV_ENTRY_OVERHEAD + 8)
+/* More headers than these exceed the size of a message's user headers. */
+#define HEADERS_MAX \
+    (IGGY_USER_HEADERS_BYTES_MAX / (TLV_ENTRY_OVERHEAD + (int32_t)MARKER_BYTES(MARKER_HEADER) + 1))
+
+static struct counter envelopes_made;
 
 /* How one record becomes a message. */
 struct message_plan {
@@ -58,23 +67,43 @@ static uint64_t us_of_ms(int64_t ms) {
     return ms <= 0 ? 0 : ms > TIMESTAMP_MS_MAX ? UINT64_MAX : (uint64_t)ms * US_PER_MS;
 }
 
-/* The size of the record's headers as user headers. -1: impossible (E-20), or readers would get them in another order (H-19). */
-static int64_t native_headers_bytes(const struct record *r) {
+/* The size of the record's headers as user headers. -1: impossible (E-20). room: for all its headers. */
+static int64_t native_headers_bytes(const struct record *r, struct record_header *room) {
     struct bytes at = r->headers;
-    struct str before = STR_NULL;
+    bool is_ascending = true; /* then no name repeats */
     int64_t bytes = 0;
+
     for (int32_t i = 0; i < r->headers_count; i++) {
-        struct record_header h;
-        if (record_header_next(&at, &h) || h.value.len < 1 || h.value.len > TLV_FIELD_BYTES_MAX ||
-            h.key.len > NAME_BYTES_MAX || (i > 0 && str_compare(before, h.key) >= 0) ||
-            !utf8_is_valid(h.key.ptr, (size_t)h.key.len))
+        struct record_header *h = &room[i];
+        if (record_header_next(&at, h) || h->value.len < 1 || h->value.len > TLV_FIELD_BYTES_MAX ||
+            h->key.len > NAME_BYTES_MAX || !utf8_is_valid(h->key.ptr, (size_t)h->key.len))
             return -1;
-        before = h.key;
-        bytes += (int64_t)tlv_bytes(MARKER_BYTES(MARKER_HEADER) + (size_t)h.key.len, (size_t)h.value.len);
+
+        is_ascending = is_ascending && (i == 0 || str_compare(room[i - 1].key, h->key) < 0);
+        bytes += (int64_t)tlv_bytes(MARKER_BYTES(MARKER_HEADER) + (size_t)h->key.len, (size_t)h->value.len);
         if (bytes > IGGY_USER_HEADERS_BYTES_MAX)
             return -1;
     }
-    return bytes;
+    return !is_ascending && header_names_repeat(room, r->headers_count) ? -1 : bytes;
+}
+
+/* Calls native_headers_bytes with enough room. ST_NO_MEMORY. */
+static enum status plan_headers(const struct record *r, int64_t *bytes_out) {
+    if (r->headers_count > HEADERS_MAX) {
+        *bytes_out = -1;
+        return ST_OK;
+    }
+
+    struct record_header few[HEADER_NAMES_FEW];
+    struct record_header *room =
+        r->headers_count <= HEADER_NAMES_FEW ? few : mem_take((size_t)r->headers_count * sizeof *room);
+    if (!room)
+        return ST_NO_MEMORY;
+
+    *bytes_out = native_headers_bytes(r, room);
+    if (room != few)
+        mem_free(room);
+    return ST_OK;
 }
 
 /* The text of MARKER_VALUE for a value that is null or empty; otherwise "". */
@@ -82,6 +111,7 @@ static struct str value_marker(const struct record *r) {
     return r->value.len < 0 ? STR("null") : r->value.len == 0 ? STR("empty") : STR("");
 }
 
+/* ST_TOO_BIG: the payload; ST_NO_MEMORY. */
 static enum status plan_record(const struct records_map *m, const struct record *r,
                                struct message_plan *out) {
     int64_t ms = record_timestamp(m->b, r);
@@ -100,7 +130,11 @@ static enum status plan_record(const struct records_map *m, const struct record 
         markers += tlv_bytes(MARKER_BYTES(MARKER_KEY), (size_t)r->key.len);
     if (r->value.len <= 0)
         markers += tlv_bytes(MARKER_BYTES(MARKER_VALUE), (size_t)value_marker(r).len);
-    int64_t native = native_headers_bytes(r), payload = r->value.len > 0 ? r->value.len : 1;
+
+    int64_t native = 0, payload = r->value.len > 0 ? r->value.len : 1;
+    if (r->headers_count > 0 && plan_headers(r, &native))
+        return ST_NO_MEMORY;
+
     int64_t headers = native + (int64_t)(common + markers);
     out->enveloped = native < 0 || r->key.len == 0 || r->key.len > TLV_FIELD_BYTES_MAX ||
                      headers > IGGY_USER_HEADERS_BYTES_MAX;
@@ -146,7 +180,7 @@ static uint8_t *header_write(uint8_t *at, const struct record_header *h) {
     return marker_write(at, key, TLV_RAW, h->value.ptr, h->value.len);
 }
 
-/* User headers are sorted by key, as writers with a sorted map send them. */
+/* The record's headers keep their order (H-19). The markers follow, sorted by key. */
 static uint8_t *native_write(uint8_t *at, const struct record *r, const struct message_plan *p) {
     struct bytes left = r->headers;
     if (r->value.len > 0)
@@ -175,15 +209,29 @@ static uint8_t *enveloped_write(uint8_t *at, const struct record *r, const struc
 }
 
 /* ST_TOO_BIG, ST_NO_MEMORY, as iggy_batch_builder_add. */
-static enum status record_write(const struct record *r, const struct message_plan *p,
-                                struct iggy_batch_builder *out) {
+static enum status record_write(struct records_map *m, const struct record *r, const struct message_plan *p,
+                                struct iggy_u128 id, struct iggy_batch_builder *out) {
     uint8_t *at;
-    enum status st = iggy_batch_builder_add(out, NULL, p->origin_us, p->payload_bytes, p->headers_bytes, &at);
+    enum status st = iggy_batch_builder_add(out, &id, p->origin_us, p->payload_bytes, p->headers_bytes, &at);
     if (st)
         return st;
     uint8_t *end = p->enveloped ? enveloped_write(at, r, p) : native_write(at, r, p);
     ASSERT_ALWAYS(end - at == (ptrdiff_t)p->payload_bytes + p->headers_bytes);
+    m->envelopes_count += p->enveloped;
     return ST_OK;
+}
+
+/* All threads share the counter, so it is changed at most once for a batch. */
+static void messages_finish(struct records_map *m, struct iggy_batch_builder *out, struct bytes *batch_out) {
+    if (m->envelopes_count > 0)
+        counter_add_shared(&envelopes_made, m->envelopes_count);
+    m->envelopes_count = 0;
+
+    iggy_batch_builder_finish(out, batch_out);
+}
+
+int64_t records_enveloped_count(void) {
+    return counter_get(&envelopes_made);
 }
 
 /* The estimated size of the remaining records as messages. */
@@ -218,17 +266,23 @@ records_to_messages_at(const struct batch *b, struct bytes body, bool with_produ
                                                .id = (uint64_t)b->producer_id,
                                                .epoch = (uint16_t)b->producer_epoch,
                                                .base_sequence = (uint32_t)b->base_sequence};
+
+    const struct message_ids ids = message_ids_take((uint32_t)b->records_count);
     while (records_next(&m.it, &r) == ST_OK) {
         struct message_plan p;
-        if (plan_record(&m, &r, &p))
-            return refuse(ST_TOO_BIG, "A record is larger than an Iggy message may be.", reason_out);
-        st = record_write(&r, &p, out);
+        st = plan_record(&m, &r, &p);
+        if (st == ST_TOO_BIG)
+            return refuse(st, "A record is larger than an Iggy message may be.", reason_out);
+        if (!st)
+            st = record_write(&m, &r, &p, message_id_at(ids, out->messages_count, 0), out);
         if (st == ST_TOO_BIG)
             return refuse(st, "The records are larger than an Iggy batch may be.", reason_out);
         if (st)
             return refuse(st, status_text(st), reason_out);
     }
-    iggy_batch_builder_finish(out, batch_out);
+
+    assert(out->messages_count == (uint32_t)b->records_count);
+    messages_finish(&m, out, batch_out);
     return ST_OK;
 }
 
@@ -242,8 +296,8 @@ enum status records_map_init(struct records_map *m, const struct batch *b, struc
 }
 
 /* ST_OVER_BUDGET: the batch would exceed bytes_max, and the record is not its first. */
-static enum status stored_add(const struct records_map *m, const struct record *r, int64_t offset,
-                              int64_t bytes_max, struct iggy_batch_builder *out) {
+static enum status stored_add(struct records_map *m, struct message_ids ids, const struct record *r,
+                              int64_t offset, int64_t bytes_max, struct iggy_batch_builder *out) {
     struct message_plan p;
     enum status st = plan_record(m, r, &p);
     if (st)
@@ -254,17 +308,18 @@ static enum status stored_add(const struct records_map *m, const struct record *
     if (out->messages_count == 0)
         out->base_offset = (uint64_t)offset;
     out->next_delta = (uint32_t)((uint64_t)offset - out->base_offset);
-    return record_write(r, &p, out);
+    return record_write(m, r, &p, message_id_at(ids, (uint64_t)offset, p.timestamp_ms), out);
 }
 
 /* Adds records until the batch is full. The iterator then stands before the first record that was not added. */
 static enum status stored_add_all(struct records_map *m, int64_t bytes_max, struct iggy_batch_builder *out) {
+    const struct message_ids ids = message_ids_derive(&m->topic_id, m->partition, m->b->leader_epoch);
     struct records_iter it = m->it;
     struct record r;
     while (records_next(&it, &r) == ST_OK) {
         int64_t offset = m->b->base_offset + (m->by_number ? m->number : r.offset_delta);
         if (offset >= m->from_offset) {
-            enum status st = stored_add(m, &r, offset, bytes_max, out);
+            enum status st = stored_add(m, ids, &r, offset, bytes_max, out);
             if (st)
                 return st == ST_OVER_BUDGET ? ST_OK : st;
         }
@@ -293,6 +348,6 @@ enum status records_map_next(struct records_map *m, int64_t bytes_max, struct ig
     }
     if (out->messages_count == 0)
         return ST_NOT_FOUND;
-    iggy_batch_builder_finish(out, batch_out);
+    messages_finish(m, out, batch_out);
     return ST_OK;
 }

@@ -10,7 +10,7 @@
 #include "wire/records.h"
 
 /*
- * Makes one Iggy batch of a client's Kafka batch.
+ * Makes one Iggy batch of a client's Kafka batch. Each call gives the messages new ids (E-2).
  * b, body        a batch that batch_check has accepted, and its records from batch_records
  * with_producer  includes the batch's producer id, epoch and sequence, if it has them (0.12)
  * batch_out      borrowed from out, until out is used again
@@ -30,7 +30,7 @@ enum status records_to_messages_at(const struct batch *b, struct bytes body, boo
 /*
  * Makes Iggy batches of a batch in the embedded log, as an Iggy server would store them. It accepts each batch that batch_check accepts:
  * times that messages cannot have are stored in kafka.ts, and offset deltas that do not ascend are replaced by the number of the record.
- * Fields are private, except partition.
+ * A record gets the same id each time (E-2). Fields are private, except topic_id and partition.
  */
 struct records_map {
     const struct batch *b;     /* borrowed, as its body */
@@ -38,9 +38,11 @@ struct records_map {
     bool by_number;            /* the offset deltas cannot be used */
     uint64_t start_us, end_us; /* the time window for messages of one batch (E-3) */
     struct records_iter it;
-    int32_t number;      /* of the next record */
-    int64_t from_offset; /* earlier records are left out */
-    uint32_t partition;  /* for the batch header; 0 after init */
+    int32_t number;          /* of the next record */
+    int64_t from_offset;     /* earlier records are left out */
+    int32_t envelopes_count; /* in the unfinished Iggy batch */
+    struct uuid topic_id;    /* for the ids; 0 after init */
+    uint32_t partition;      /* for the ids and the batch header; 0 after init */
 };
 
 /* b, body: as above, with its offset in the log. ST_BAD_RECORD: malformed. */
@@ -54,4 +56,7 @@ enum status records_map_init(struct records_map *m, const struct batch *b, struc
  */
 enum status records_map_next(struct records_map *m, int64_t bytes_max, struct iggy_batch_builder *out,
                              struct bytes *batch_out) MUST_USE;
+
+/* How many envelopes the functions above have made in this process (E-20). */
+int64_t records_enveloped_count(void);
 #endif

@@ -7,6 +7,7 @@
 #include "base/le.h"
 #include "base/mem.h"
 #include "mapping/any_batch_test.h"
+#include "mapping/header_names.h"
 #include "mapping/message_map.h"
 #include "testing/test.h"
 
@@ -114,7 +115,7 @@ static void is_message(struct bytes key, struct bytes value, const struct record
     struct iggy_batch b = one_message(T0, key, value, headers, count, &m);
     CHECK_EQ(b.origin_timestamp_us, (uint64_t)T0 * 1000);
     CHECK_EQ(m.timestamp_delta_us, 0);
-    CHECK(iggy_u128_is_zero(&m.id)); /* E-2 */
+    CHECK(!iggy_u128_is_zero(&m.id)); /* E-2 */
     CHECK_EQ(m.payload.len, payload.len);
     CHECK_MEM(m.payload.ptr, payload.ptr, (size_t)payload.len);
     CHECK_EQ(m.headers.len, user_headers.len);
@@ -186,19 +187,63 @@ TEST(null_and_empty_header_values_go_into_the_envelope) {
 }
 
 /* H-19: not 87, and nothing is reordered */
-TEST(repeated_names_and_another_order_go_into_the_envelope) {
+TEST(repeated_names_go_into_the_envelope) {
     const struct record_header twice[] = {{STR("a"), VIEW("1")}, {STR("a"), VIEW("2")}};
     is_message(BYTES_NULL, VIEW("v"), twice, 2,
                VIEW("\x02\0\0\0\0\x01\0\0\0v\x02\0\0\0"
                     "\x01\0\0\0\x61\x01\x01\0\0\0\x31"
                     "\x01\0\0\0\x61\x01\x01\0\0\0\x32"),
                VIEW(ENVELOPE V));
+}
+
+TEST(unsorted_headers_are_user_headers_in_the_order_of_the_record) {
     const struct record_header order[] = {{STR("b"), VIEW("1")}, {STR("a"), VIEW("2")}};
-    is_message(BYTES_NULL, VIEW("v"), order, 2,
-               VIEW("\x02\0\0\0\0\x01\0\0\0v\x02\0\0\0"
-                    "\x01\0\0\0\x62\x01\x01\0\0\0\x31"
-                    "\x01\0\0\0\x61\x01\x01\0\0\0\x32"),
-               VIEW(ENVELOPE V));
+    is_message(BYTES_NULL, VIEW("v"), order, 2, VIEW("v"),
+               VIEW("\x02\x09\0\0\0kafka.h.b\x01\x01\0\0\0\x31"
+                    "\x02\x09\0\0\0kafka.h.a\x01\x01\0\0\0\x32" V));
+}
+
+/* Headers with different names in descending order. */
+static struct record_header *descending_headers(void) {
+    enum { COUNT = 6000 };
+    static char names[COUNT][2];
+    static struct record_header headers[COUNT];
+
+    for (int i = 0; i < COUNT; i++) {
+        names[i][0] = (char)('z' - i / 100);
+        names[i][1] = (char)('z' - i % 100);
+        headers[i] = (struct record_header){{names[i], 2}, {(const uint8_t *)names[i], 1}};
+    }
+    return headers;
+}
+
+/* The record must come back unchanged, and the counter must agree with the result. */
+static bool headers_need_envelope(const struct record_header *headers, int32_t count) {
+    const int64_t before = records_enveloped_count();
+    struct iggy_message m;
+    struct iggy_batch b = one_message(T0, BYTES_NULL, VIEW("v"), headers, count, &m);
+    CHECK_EQ(records_enveloped_count() - before, m.payload.len > 1);
+
+    stored(&b, 0);
+    struct batch k = to_kafka(&b);
+    check_record(&k, T0, BYTES_NULL, VIEW("v"), headers, count);
+    return m.payload.len > 1;
+}
+
+TEST(a_repeated_name_is_found_among_any_number_of_unsorted_headers) {
+    static const int32_t counts[] = {3, HEADER_NAMES_FEW, HEADER_NAMES_FEW + 1, 4761};
+    for (size_t i = 0; i < COUNT_OF(counts); i++) {
+        struct record_header *headers = descending_headers();
+        CHECK(!headers_need_envelope(headers, counts[i]));
+
+        headers[counts[i] - 1].key = headers[0].key;
+        CHECK(headers_need_envelope(headers, counts[i]));
+    }
+}
+
+TEST(more_headers_than_a_message_can_have_go_into_the_envelope) {
+    CHECK(headers_need_envelope(descending_headers(), 4762));
+    CHECK(headers_need_envelope(descending_headers(), 6000));
 }
 
 TEST(a_header_name_that_is_not_utf_8_goes_into_the_envelope) {
@@ -542,6 +587,8 @@ TEST_OOM(a_batch_without_memory_is_refused_with_a_reason) {
     enum status st = batch_builder_init(&k, &kept, T0);
     for (int i = 0; i < 50 && !st; i++)
         st = batch_builder_add(&k, T0, -1, VIEW(""), VIEW("v"), headers, 2);
+    if (!st)
+        st = batch_builder_add(&k, T0, -1, BYTES_NULL, VIEW("v"), descending_headers(), HEADER_NAMES_FEW + 1);
     if (!st)
         st = batch_builder_finish(&k, 0, CODEC_NONE, NULL, &bytes);
     struct batch b;

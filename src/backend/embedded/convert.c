@@ -203,6 +203,7 @@ static enum status batch_to_iggy(struct convert *c, const struct batch *b, struc
     struct records_map map;
     struct bytes batch;
     enum status st = records_map_init(&map, b, body, c->offset);
+    map.topic_id = c->topic_id;
     map.partition = (uint32_t)c->partition;
     while (!st) {
         int64_t bytes_max = piece_bytes(c, out);

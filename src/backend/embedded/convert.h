@@ -43,6 +43,7 @@ bool read_is_of(const struct store_read *data, enum backend_format format) MUST_
 
 struct convert {
     enum backend_format format; /* to convert to */
+    struct uuid topic_id;       /* for the ids of new Iggy messages */
     int32_t partition;
     const struct partition *log; /* has the leader epochs for new Kafka batches; NULL: epoch 0 */
     int64_t offset;              /* records before it may be left out. Moves on */

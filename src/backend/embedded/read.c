@@ -79,6 +79,7 @@ static enum status part_convert(struct read_state *state, struct backend_read_pa
                                 struct read_source *s, int64_t bytes_max) {
     struct embedded *b = state->backend;
     struct convert c = {.format = state->call->format,
+                        .topic_id = topic_info(s->topic)->id,
                         .partition = part->partition,
                         .log = s->partition,
                         .offset = part->offset,

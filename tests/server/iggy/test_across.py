@@ -54,7 +54,7 @@ def fits(record):
     names = [name.encode() for name, _ in record.headers]
     if record.key is not None and not 1 <= len(record.key) <= 255:
         return False
-    if names != sorted(set(names)) or any(len(name) > 247 for name in names):
+    if len(set(names)) < len(names) or any(len(name) > 247 for name in names):
         return False
     return all(value is not None and 1 <= len(value) <= 255 for _, value in record.headers)
 
