@@ -1,6 +1,7 @@
 #include "backend/iggy/core/sends.h"
 
 #include "base/clock.h"
+#include "mapping/message_id.h"
 
 void topic_send_init(struct topic_send *send, const struct iggy_place *place, uint32_t partition) {
     *send = (struct topic_send){
@@ -12,12 +13,13 @@ void topic_send_init(struct topic_send *send, const struct iggy_place *place, ui
 
 enum status topic_send_add(struct topic_send *send, struct bytes payload, struct bytes headers) {
     assert(payload.len > 0 && headers.len >= 0);
+    const struct iggy_u128 id = message_id_at(message_ids_take(1), 0, 0);
     uint8_t *body = NULL;
     enum status st = ST_OK;
     if (send->body.target.messages_count == 0)
         st = iggy_batch_builder_init(&send->batch, send->wall_us, 0);
     if (!st)
-        st = iggy_batch_builder_add(&send->batch, NULL, send->wall_us, payload.len, headers.len, &body);
+        st = iggy_batch_builder_add(&send->batch, &id, send->wall_us, payload.len, headers.len, &body);
     if (st)
         return st;
 
