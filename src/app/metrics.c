@@ -12,6 +12,7 @@
 #include "base/metrics.h"
 #include "iggy_server/iggy_server.h"
 #include "kafka/kafka.h"
+#include "mapping/record_map.h"
 #include "net/budget.h"
 #include "net/listener.h"
 #include "net/tls.h"
@@ -78,6 +79,10 @@ void metrics_write_process(int64_t started_ms, FILE *to) {
     metric_begin(to, "process_start_time_seconds", METRIC_GAUGE, "Start, in seconds since 1970.");
     metric_write_us(to, "process_start_time_seconds", started_ms * 1000, {0});
     write_log_lines(to);
+    metric_single(to, GATEWAY "envelopes_total", METRIC_COUNTER,
+                  "Kafka records that were converted to an Iggy message whose payload is an envelope instead "
+                  "of the value.",
+                  records_enveloped_count());
 }
 
 /* ---- the server ---- */
