@@ -18,7 +18,7 @@ from tests.support.kwire import Conn, batch, fetch_all, mktopic, perr, produce, 
 from tests.support.permissions import error
 
 RELEASE = "9b780aa"
-CLUSTER_RELEASE = "2d23a3d"  # the first with a cluster log and a settings log
+CLUSTER_RELEASES = ("2d23a3d", "8c11f9c")  # with a cluster log and a settings log
 RECORDING = ROOT / "tests" / "golden" / "released-bridge"
 NO_EXPIRY = {"OFFSETS_RETENTION_MINUTES": 2**31 - 1}  # a recording gets old
 
@@ -33,6 +33,7 @@ RECORDS = [  # each form of MAPPING.md
     (b"k" * 256, b"a long key", []),
     (b"key", b"headers", [(b"b", None), (b"a", b""), (b"a", b"again")]),
 ]
+UNSORTED = (b"key", b"unsorted", [(b"c", b"1"), (b"a", b"2"), (b"b", b"3")])  # an envelope up to 8c11f9c
 COMMITS = {
     "readers": {("orders", 0): 4, ("orders", 1): 0, ("recreated", 0): 1},
     "Größe / 1": {("orders", 0): 6},
@@ -97,9 +98,14 @@ def observe(bootstrap):
     return {what: str(value) for what, value in seen.items()}
 
 
+def store_unsorted(conn):
+    assert perr(produce(conn, [("limited.topic", 0, batch([UNSORTED], ts=FIRST_MS))], timeout=30_000))["err"] == 0
+
+
 def store_more(gateway):
-    """What only the later release stores: settings, of which some are replaced or removed, and commit metadata."""
+    """What only later recordings have: unsorted headers, commit metadata, and settings, some replaced or removed."""
     admin = Admin(gateway)
+    store_unsorted(admin.conn)
     admin.create("tuned", {"max.message.bytes": "1000", "cleanup.policy": "compact"})
     assert admin.alter("tuned", {"max.message.bytes": "2000", "message.timestamp.type": "LogAppendTime"}) == 0
     assert admin.alter("orders", {"max.message.bytes": "3000", "min.compaction.lag.ms": "5"}) == 0

@@ -1,5 +1,6 @@
 """What earlier releases stored in Iggy is read unchanged, and the first one works in front of our listener."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -9,16 +10,16 @@ import tarfile
 import pytest
 
 from tests.bridge import released
-from tests.bridge.kinds import APACHE
-from tests.bridge.released import CLUSTER_RELEASE, COMMITS, METADATA, NO_EXPIRY, RECORDING, RECORDS, observe, observe_more, store
+from tests.bridge.kinds import APACHE, protocol_of
+from tests.bridge.released import CLUSTER_RELEASES, COMMITS, METADATA, NO_EXPIRY, RECORDING, RECORDS, observe, observe_more, store
 from tests.bridge.stored_settings import Admin
 from tests.support import releases
 from tests.support.asks import commit, commits, write
 from tests.support.bridge import GENERATIONS, PINNED, gateway
 from tests.support.deployment import deployment
 from tests.support.gateways import PROBES
-from tests.support.kwire import Conn, fetch_all
-from tests.support.sdk import Client
+from tests.support.kwire import Conn, fetch_all, mktopic
+from tests.support.sdk import Client, payloads
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
@@ -60,9 +61,10 @@ def test_the_recording_is_read_as_the_release_read_it(generation, kind, tmp_path
 
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize(("generation", "kind"), [("0.11", "0.11"), ("0.12", "0.12"), ("0.12", "cluster")])
-def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(generation, kind, cluster, tmp_path):
+@pytest.mark.parametrize("release", CLUSTER_RELEASES)
+def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(release, generation, kind, cluster, tmp_path):
     """Without CLUSTER, the commits come from the mirror."""
-    name = f"{CLUSTER_RELEASE}-{generation}"
+    name = f"{release}-{generation}"
     with tarfile.open(RECORDING / f"{name}.tar.gz") as archive:
         archive.extractall(tmp_path)
     expected = json.loads((RECORDING / f"{name}.json").read_bytes())
@@ -79,6 +81,43 @@ def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(generation, k
         wait_until(lambda: not any(one["err"] for one in conn.rq("OffsetFetch", 8, asked)["groups"]))
         assert observe_more(bridge.gateway) == expected
         go_on(bridge.bootstrap)
+
+
+def assert_both_forms_are_read(bridge, sdk):
+    """An earlier release has stored the record UNSORTED, and then the current program."""
+    with contextlib.closing(Client(sdk, bridge.server.iggy_address)) as iggy:
+        iggy.login(user=ROOT_USER, password=ROOT_PASSWORD)
+        old, new = iggy.poll(stream="kafka", topic="limited.topic", partition=0, consumer="c", how="first", count=3)
+    assert old["id"] == "0" and ["string", "kafka.envelope", "raw", "01"] in old["headers"]
+    assert new["id"] != "0" and payloads([new]) == [released.UNSORTED[1]]
+
+    records = fetch_all(Conn(bridge.bootstrap, timeout=60), "limited.topic", t=60)
+    assert [(one.key, one.val, one.hdrs) for one in records] == [released.UNSORTED] * 2
+
+
+def test_a_recorded_envelope_of_unsorted_headers_is_read_beside_the_new_form(tmp_path):
+    with tarfile.open(RECORDING / "8c11f9c-0.11.tar.gz") as archive:
+        archive.extractall(tmp_path)
+
+    with deployment("0.11", tmp_path) as bridge:
+        released.store_unsorted(Conn(bridge.bootstrap, timeout=60))
+        assert_both_forms_are_read(bridge, "python-0.11")
+
+
+@pytest.mark.parametrize("kind", [*LISTENERS[:2], APACHE[0]])
+def test_8c11f9c_and_this_program_read_each_others_unsorted_headers_in_order(kind, tmp_path):
+    old, sdk = releases.program("8c11f9c"), f"python-{protocol_of(kind)}"
+    with deployment(kind, tmp_path, program=old) as bridge:
+        conn = Conn(bridge.bootstrap, timeout=60)
+        assert mktopic(conn, "limited.topic", 1, released.LIMITS) == 0
+        released.store_unsorted(conn)
+
+        replace(bridge.gateway, None)
+        released.store_unsorted(Conn(bridge.bootstrap, timeout=60))
+        assert_both_forms_are_read(bridge, sdk)
+
+        replace(bridge.gateway, old)
+        assert_both_forms_are_read(bridge, sdk)
 
 
 @pytest.mark.parametrize("kind", [*LISTENERS, *APACHE])

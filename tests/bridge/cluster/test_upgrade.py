@@ -1,11 +1,12 @@
-"""A rolling upgrade from the last release under load, and the way back: old and new gateways run side by side.
+"""A rolling upgrade from an earlier release under load, and the way back: old and new gateways run side by side.
 
 Kafka's VerifiableProducer and VerifiableConsumer, and librdkafka, work all the time. After each step, every
 gateway takes many commits and changes of settings, and all gateways must show them.
 
-The release creates the topics of offsets and settings with Iggy's large segments. If the current program has
+Release 2d23a3d creates the topics of offsets and settings with Iggy's large segments. If the current program has
 created them, the new gateways get work until they have deleted the oldest segments. They do that only while no
 old gateway writes to the topic: so first beside idle old gateways, and again before the way back.
+Release 8c11f9c creates small segments itself, and its writes do not prevent their deletion.
 """
 
 import contextlib
@@ -28,7 +29,7 @@ from tests.support.steady import Steady
 from tests.support.verifiable import Verifiable
 from tests.support.wait import wait_until
 
-RELEASE = "2d23a3d"
+RELEASE, UNTRIMMED_RELEASE = "8c11f9c", "2d23a3d"
 COMMITS = 40  # for each gateway, after each step
 CHANGES = 40  # for each gateway, after each step
 KINDS = [
@@ -159,11 +160,12 @@ def start_clients(stack, gateways, name, bootstrap, tolerated):
     return clients
 
 
-@pytest.mark.parametrize("tables", ["old", "new"])
+@pytest.mark.parametrize(("release", "tables"), [(RELEASE, "old"), (UNTRIMMED_RELEASE, "old"), (UNTRIMMED_RELEASE, "new")])
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, tables, tmp_path):
-    old, is_cluster = releases.program(RELEASE), cluster == "on"
+def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, release, tables, tmp_path):
+    old, is_cluster = releases.program(release), cluster == "on"
+    has_small_segments = tables == "new" or release != UNTRIMMED_RELEASE
     gateways = deployment(kind, tmp_path, gateways=0, program=old, CLUSTER=cluster, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
     if kind == "cluster":
         gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the test reads with protocol 0.11
@@ -210,9 +212,9 @@ def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kin
             gateways.restart(node)
             work(f"after the {step} of gateway {node}")
 
-            if tables == "new" and program is None and node in (1, len(gateways.nodes)):
+            if has_small_segments and program is None and node in (1, len(gateways.nodes)):
                 # The stock clients of old gateways write to __kafka_offsets, or their mirror does.
-                has_old_writer = node == 1 and (is_cluster or kind != "cluster")
+                has_old_writer = release == UNTRIMMED_RELEASE and node == 1 and (is_cluster or kind != "cluster")
                 for table in [SETTINGS] if has_old_writer else [SETTINGS, OFFSETS]:
                     books.fill(table)
                 work("after the deletion of segments")
