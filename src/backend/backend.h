@@ -209,7 +209,7 @@ struct backend_append {
     bool durable; /* acks -1: done when the records are as safe as the backend's settings say */
     bool zstd_allowed;
     bool overlaps; /* the client may send later batches before it reads the result of these */
-    /* A number for the client's connection that is never used again; 0: none. A producer on a new connection knows what failed on the old one. */
+    /* A number for the client's connection, higher for a newer one; 0: none. A producer on a new connection knows what failed on the old one. */
     uint64_t connection;
     void *backend_state;
 };

@@ -28,14 +28,14 @@ struct kafka {
     int64_t memory_bytes;                /* of settings.budget */
     _Atomic int64_t fetch_sessions_bytes; /* of all sessions (kafka/fetch_session.h) */
     struct budget *fetches; /* owned; records that were read for Fetches and not yet sent to the clients */
-    _Atomic uint64_t warned[256]; /* for session_warn: hashes of client id and reason */
+    _Atomic uint64_t sessions_opened; /* since the start */
+    _Atomic uint64_t warned[256];     /* for session_warn: hashes of client id and reason */
 };
 
 struct kafka_loop {
     struct kafka *kafka;
     struct loop_metrics *metrics; /* owned; kafka/metrics.h */
     struct link sessions;
-    uint64_t sessions_opened; /* since the start */
     struct op stop;
 };
 #endif

@@ -158,7 +158,7 @@ static void session_on_open(struct conn *c) {
     s->listener = listener;
     s->metrics = here->metrics;
     s->conn = c;
-    s->number = ++here->sessions_opened * (uint64_t)k->settings.loops_count + (uint64_t)(here - k->per_loop);
+    s->number = atomic_fetch_add(&k->sessions_opened, 1) + 1;
     list_init(&s->requests);
     list_push_tail(&here->sessions, &s->link);
     conn_set_user(c, s);
