@@ -1,7 +1,6 @@
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/produce/lanes.h"
 #include "backend/iggy/produce/produce.h"
-#include "backend/iggy/produce/seen_producers.h"
 #include "base/clock.h"
 #include "net/loop.h"
 #include "wire/records.h"
@@ -36,10 +35,9 @@ static void call_advance(struct producer_call *c) {
 void part_end(struct producer_part *part, enum status st) {
     struct producer_call *c = part->call;
     struct producers *ps = c->producer->loop->producers;
+    assert(!part->conversion || !part->conversion->seen.row);
     sequence_gaps_note(&ps->sequence_gaps, c->append->connection, part->part, st == ST_OK, now_of(c));
     record_gaps_note(&ps->record_gaps, &c->source, part->part, &part->marks, st, now_of(c));
-    if (!st)
-        seen_producers_note(ps->loop->bridge->seen_producers, &part->metadata->facts.id, part->part);
 
     /* Without a start offset, Java repeats the batch unchanged instead of beginning a new epoch (D1-21). */
     part->part->status = st;

@@ -267,9 +267,14 @@ TEST(a_waiting_batch_ends_at_its_own_deadline) { /* D1-34 */
     rig_close(&rig);
 }
 
+/* A batch that is no retry. */
+static struct bytes new_batch_of(int64_t id) {
+    static int32_t sequence;
+    return rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = id, .sequence = sequence++});
+}
+
 static int conn_of(int64_t id) {
-    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = id})),
-             ST_OK);
+    CHECK_EQ(append_run(&rig, "t", new_batch_of(id)), ST_OK);
     return rig.server.sends[rig.server.sends_count - 1].conn;
 }
 
@@ -279,8 +284,7 @@ static int conn_in_a_queue(int64_t id) {
     const int seen = fake_seen(&rig.server, IGGY_CMD_send_messages);
     fake_hold(&rig.server, IGGY_CMD_send_messages);
     for (int i = 0; i < 2; i++) {
-        append_of(&rig, &turns[i], "t",
-                  rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = i * id}));
+        append_of(&rig, &turns[i], "t", new_batch_of(i * id));
         turn_begin(&rig, 0, &turns[i], start_append);
         fake_expect(&rig.server, IGGY_CMD_send_messages, seen + 1);
     }
@@ -325,9 +329,10 @@ TEST(a_producer_whose_connection_is_lost_goes_on_in_the_shared_session) {
     own_conn_of(7);
 
     fake_refuse(&rig.server, IGGY_CMD_send_messages, 0, 1);
-    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = 7})),
-             ST_TIMED_OUT);
-    CHECK_EQ(conn_of(7), shared);
+    const struct bytes batch = new_batch_of(7);
+    CHECK_EQ(append_run(&rig, "t", batch), ST_TIMED_OUT);
+    CHECK_EQ(append_run(&rig, "t", batch), ST_OK);
+    CHECK_EQ(rig.server.sends[rig.server.sends_count - 1].conn, shared);
     rig_close(&rig);
 }
 

@@ -34,7 +34,8 @@ static void listing_on_metadata(struct op *op) {
     else if ((uint32_t)one->part->partition >= m->partitions_count)
         one->part->status = ST_NOT_FOUND;
     else
-        one->part->status = seen_producers_list(listing->seen, &m->facts.id, listing->call->arena, one->part);
+        one->part->status =
+            seen_producers_list(listing->seen, m->name, &m->facts.id, listing->call->arena, one->part);
 
     metadata_unref(m);
     listing_advance(listing);

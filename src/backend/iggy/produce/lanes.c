@@ -107,7 +107,8 @@ static bool lane_step(struct lane *lane, struct producer_part *part) {
     if (st) {
         part_end(part, st);
     } else if (c) {
-        lane_send(lane);
+        if (retries_may_send(lane))
+            lane_send(lane);
     } else if (!lane->is_located && !lane_has_primary(lane)) {
         lane_locate(lane);
     } else {

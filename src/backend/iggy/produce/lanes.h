@@ -5,6 +5,7 @@
  *   append.c    finds the topic of each part of a call, and puts the part into its lane
  *   lanes.c     decides which batches are converted ahead, which leave, and which are refused
  *   convert.c   reserves memory for a batch, checks it, and turns it into Iggy's messages
+ *   retries.c   keeps a batch out of the write if it is stored already, or another lane may be writing it
  *   send.c      joins batches into one write, and gives each its result
  *
  * Everything runs on the loop, except conversions of large and compressed batches.
@@ -13,6 +14,7 @@
 #define BACKEND_IGGY_LANES_H
 
 #include "backend/iggy/produce/producers.h"
+#include "backend/iggy/produce/seen_producers.h"
 #include "backend/iggy/settings/settings_log.h"
 #include "iggy/batch.h"
 #include "net/op_join.h"
@@ -56,7 +58,7 @@ enum conversion_phase {
     CONVERSION_WAITING, /* for memory */
     CONVERSION_RUNNING,
     CONVERSION_DONE,
-    CONVERSION_SENT,
+    CONVERSION_SENT, /* in a write, or its first attempt is being read */
 };
 
 /* A batch as Iggy's messages. */
@@ -67,6 +69,9 @@ struct conversion {
     struct bytes bytes;      /* in builder */
     struct iggy_batch batch; /* of bytes */
     bool goes_alone;
+
+    bool has_sequence; /* seen is set; both belong to retries.c */
+    struct seen_batch seen;
 
     struct budget *budget;
     int64_t reserved; /* bytes, from budget */
@@ -86,10 +91,11 @@ struct lane {
     int32_t partition;
     struct link parts; /* in the order of the calls. Those with a conversion come first */
 
-    bool is_busy;    /* with request or lookup */
+    bool is_busy;    /* with request, lookup, other_write, or a read of retries.c */
     bool is_located; /* the primary was looked for on behalf of the first part */
     struct iggy_get_partition_route_req place;
     struct iggy_request request;
+    struct op other_write; /* waits for another lane that writes for the same producer and partition */
 
     int32_t sent_count; /* the first parts, which are in the write */
     bool is_repeated;   /* the write, with a new context */
@@ -135,6 +141,17 @@ void lane_run(struct lane *lane);
  */
 bool conversion_start(struct producer_part *part, bool is_ahead) MUST_USE;
 void conversion_free(struct conversion *c); /* from CONVERSION_DONE on; takes NULL */
+
+/* ---- retries.c ---- */
+
+/* Whether the first part, which is converted, must be written now. False: it has ended, or the lane is busy. */
+bool retries_may_send(struct lane *lane) MUST_USE;
+
+/* Whether the next converted part may be in the same write. False changes nothing. */
+bool retries_may_join(struct producer_part *part) MUST_USE;
+
+/* Call this for each part that got true above, also if it was not sent. is_stored: it has its base offset. */
+void retries_end_write(const struct producer_part *part, bool is_stored);
 
 /* ---- send.c ---- */
 

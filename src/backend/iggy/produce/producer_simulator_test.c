@@ -1,7 +1,8 @@
 /*
  * Idempotent producers, as librdkafka and the Java client are, whose connections break, before a server that does everything a server may: answers
  * late, out of order (0.11) or not at all, refuses, hangs up, forgets its sessions. What is acknowledged must be stored. With 0.12 each batch is
- * stored once, in order; with 0.11 the first copies are in order (G-5, G-6).
+ * stored once, in order; with 0.11 the first copies are in order (G-5, G-6). If every write has a known outcome, 0.11 also stores
+ * each batch once, and every acknowledgement has its offset (G-22).
  *
  * No batch may be answered with OUT_OF_ORDER_SEQUENCE_NUMBER or UNKNOWN_PRODUCER_ID. librdkafka ends when it gets that for the batch that it takes
  * for the next one. For a later batch, it begins a new epoch and numbers anew all batches that are not acknowledged. Those that are stored without
@@ -50,6 +51,7 @@ struct simulation {
     struct turn *left[LEFT_MAX]; /* whose connection has gone, so that nobody hears of them */
     int left_count;
     int faults_left;
+    bool has_outcomes; /* the server answers every write in time */
     int64_t end_ms;
 };
 
@@ -85,6 +87,8 @@ static void line_send(struct line *line) {
     append_of(&sim.rig, turn, "t", line->batch[line->sent]);
     turn->append.parts[0].partition = line->partition;
     turn->append.deadline_ms = clock_ms() + (below(8) == 0 ? 5 + below(60) : 500 + below(500));
+    if (sim.has_outcomes)
+        turn->append.deadline_ms = clock_ms() + ROUND_MS;
     turn->append.connection = line->connection;
     turn_begin(&sim.rig, line->loop, turn, start_append);
     line->turn[line->sent++] = turn;
@@ -106,6 +110,8 @@ static uint32_t stored_count(const struct line *line) {
         while (iggy_messages_next(&it, &m) == ST_OK) {
             if (le_get32(m.payload.ptr) > next)
                 fail_msg("seed %u: partition %d: record %u is overtaken", sim.seed, line->partition, next);
+            if (sim.has_outcomes && le_get32(m.payload.ptr) < next)
+                fail_msg("seed %u: partition %d: a record is stored twice", sim.seed, line->partition);
             next += le_get32(m.payload.ptr) == next;
         }
     }
@@ -119,6 +125,8 @@ static void line_acked(struct line *line, int batch) {
         fail_msg("seed %u: partition %d: batch %d is acknowledged and not stored", sim.seed, line->partition,
                  batch);
     fake_unlock(&sim.rig.server);
+    if (sim.has_outcomes)
+        CHECK_EQ(line->turn[batch]->append.parts[0].base_offset, line->first[batch]);
     line->acked = batch + 1;
 }
 
@@ -151,7 +159,7 @@ static void line_reconnect(struct line *line) {
 }
 
 static void line_step(struct line *line) {
-    if (sim.faults_left > 0 && below(40) == 0) {
+    if (sim.faults_left > 0 && below(sim.has_outcomes ? 10 : 40) == 0) {
         sim.faults_left--;
         line_reconnect(line);
     }
@@ -187,7 +195,7 @@ static void server_restart(struct fake_server *f) {
 static void server_fault(struct fake_server *f) {
     static const uint32_t refusals[] = {IGGY_ERR_TRANSIENT_NOT_ACCEPTED, IGGY_ERR_NOT_PRIMARY,
                                         IGGY_ERR_HISTORY_UNAVAILABLE};
-    switch (below(is_0_12() ? 6 : 5)) {
+    switch (sim.has_outcomes ? 4 : below(is_0_12() ? 6 : 5)) {
     case 0:
         server_hang_up(f);
         break;
@@ -245,8 +253,12 @@ static void check_stored_once(const struct line *line) {
     CHECK_EQ(next, line->first[BATCHES]);
 }
 
-static void round_run(uint32_t version, uint32_t seed) {
-    sim = (struct simulation){.version = version, .seed = seed, .random = seed, .faults_left = FAULTS};
+static void round_run(uint32_t version, uint32_t seed, bool has_outcomes) {
+    sim = (struct simulation){.version = version,
+                              .seed = seed,
+                              .random = seed,
+                              .faults_left = FAULTS,
+                              .has_outcomes = has_outcomes};
     struct fake_server *f = &sim.rig.server;
     rig_open(&sim.rig,
              (struct rig_options){.version = version, .loops_count = 2, .sessions = (int32_t)below(3)});
@@ -266,22 +278,32 @@ static void round_run(uint32_t version, uint32_t seed) {
     }
     for (int i = 0; i < sim.left_count; i++)
         turn_end(sim.left[i]);
+    for (int i = 0; has_outcomes && i < LINES; i++) {
+        fake_lock(f);
+        CHECK_EQ(f->held_count, 0);
+        CHECK_EQ(stored_count(&sim.lines[i]), sim.lines[i].first[BATCHES]);
+        fake_unlock(f);
+    }
     if (is_0_12())
         for (int i = 0; i < LINES; i++)
             check_stored_once(&sim.lines[i]);
     rig_close(&sim.rig);
 }
 
-static void rounds_run(uint32_t version) {
+static void rounds_run(uint32_t version, bool has_outcomes) {
     uint64_t first = test_number("PRODUCER_SEED", 1), count = test_number("PRODUCER_ROUNDS", ROUNDS);
     for (uint64_t i = 0; i < count; i++)
-        round_run(version, (uint32_t)(first + i));
+        round_run(version, (uint32_t)(first + i), has_outcomes);
 }
 
 TEST(acknowledged_batches_are_stored_by_0_11_whatever_the_server_does) {
-    rounds_run(IGGY_0_11);
+    rounds_run(IGGY_0_11, false);
+}
+
+TEST(retries_are_stored_once_by_0_11_if_every_outcome_is_known) {
+    rounds_run(IGGY_0_11, true);
 }
 
 TEST(acknowledged_batches_are_stored_by_0_12_whatever_the_server_does) {
-    rounds_run(IGGY_0_12_2);
+    rounds_run(IGGY_0_12_2, false);
 }

@@ -18,7 +18,9 @@ static void note(struct seen_producers *s, int32_t partition, int64_t id, int32_
     b.base_sequence = sequence;
     CHECK_EQ(batch_builder_finish(&b, 0, CODEC_NONE, NULL, &part.records), ST_OK);
 
-    seen_producers_note(s, &topic, &part);
+    struct seen_batch seen;
+    CHECK(seen_batch_of(STR("t"), STR(""), &part, &seen));
+    seen_producers_note(s, &seen, &topic, &part);
     scratch_release(&memory);
 }
 
@@ -34,12 +36,44 @@ TEST(the_longest_inactive_producer_is_removed_at_the_limit) {
     struct arena a;
     struct backend_producers_part part = {.partition = 1};
     arena_init(&a, NULL, 0, (size_t)1 << 20);
-    CHECK_EQ(seen_producers_list(s, &topic, &a, &part), ST_OK);
+    CHECK_EQ(seen_producers_list(s, STR("t"), &topic, &a, &part), ST_OK);
     CHECK_EQ(part.producers_count, 1);
     CHECK_EQ(part.producers->id, 0);
     CHECK_EQ(part.producers->last_sequence, 0); /* the sequence after INT32_MAX */
 
     arena_release(&a);
+    seen_producers_free(s);
+}
+
+static enum attempt_verdict begin(struct seen_producers *s, struct seen_batch *b, int64_t id,
+                                  uint64_t principal) {
+    struct written_batch first;
+    *b = (struct seen_batch){.key = {.id = id, .principal = principal},
+                             .attempt = {.range.count = 1, .writer = b}};
+    return seen_producers_begin(s, b, NULL, &first);
+}
+
+TEST(a_producer_with_a_write_in_flight_stays_at_the_limit) {
+    struct seen_producers *s;
+    struct seen_batch first, retry;
+    CHECK_EQ(seen_producers_new(&s), ST_OK);
+    for (int64_t id = 0; id <= SEEN_PRODUCERS_MAX; id++)
+        CHECK_EQ(begin(s, &first, id, 0), ATTEMPT_WRITE);
+
+    CHECK_EQ(begin(s, &retry, 0, 0), ATTEMPT_WAIT);
+    CHECK_EQ(begin(s, &retry, SEEN_PRODUCERS_MAX, 0), ATTEMPT_WRITE);
+    seen_producers_free(s);
+}
+
+TEST(a_batch_of_another_principal_is_no_retry) {
+    struct seen_producers *s;
+    struct seen_batch b;
+    CHECK_EQ(seen_producers_new(&s), ST_OK);
+    CHECK_EQ(begin(s, &b, 7, 1), ATTEMPT_WRITE);
+    seen_producers_note(s, &b, &topic, &(struct backend_append_part){0});
+
+    CHECK_EQ(begin(s, &b, 7, 2), ATTEMPT_WRITE);
+    CHECK_EQ(begin(s, &b, 7, 1), ATTEMPT_REPEATED);
     seen_producers_free(s);
 }
 

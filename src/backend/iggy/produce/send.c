@@ -72,8 +72,11 @@ static struct join join_plan(const struct lane *lane) {
     for (; part && part_may_join(first, part); part = lane_after(lane, &part->link)) {
         if (j.count == 0 && !join_add(&j, &first->conversion->batch, bytes_max))
             break;
-        if (!join_add(&j, &part->conversion->batch, bytes_max))
+
+        struct join longer = j;
+        if (!join_add(&longer, &part->conversion->batch, bytes_max) || !retries_may_join(part))
             break;
+        j = longer;
     }
     return j;
 }
@@ -97,13 +100,20 @@ static enum status messages_copy(const struct iggy_batch *batch, struct iggy_bat
 /* Adds further parts to the write. Without memory for that, the first one goes alone. */
 static void send_join(struct lane *lane) {
     const struct join j = join_plan(lane);
-    if (j.count < 2 || iggy_batch_builder_init(&lane->joined, j.earliest_us, (size_t)j.bytes))
+    if (j.count < 2)
         return;
 
     const struct producer_part *part = lane_first(lane);
-    for (int32_t i = 0; i < j.count; i++, part = lane_after(lane, &part->link))
-        if (messages_copy(&part->conversion->batch, &lane->joined))
-            return;
+    enum status st = iggy_batch_builder_init(&lane->joined, j.earliest_us, (size_t)j.bytes);
+    for (int32_t i = 0; !st && i < j.count; i++, part = lane_after(lane, &part->link))
+        st = messages_copy(&part->conversion->batch, &lane->joined);
+
+    if (st) {
+        part = lane_after(lane, &lane_first(lane)->link);
+        for (int32_t i = 1; i < j.count; i++, part = lane_after(lane, &part->link))
+            retries_end_write(part, false);
+        return;
+    }
 
     iggy_batch_builder_finish(&lane->joined, &lane->body.batch);
     ASSERT_ALWAYS(lane->body.batch.len == j.bytes);
@@ -156,6 +166,7 @@ static void send_split(struct lane *lane) {
     for (int32_t i = 0; i < lane->sent_count; i++, part = lane_after(lane, &part->link)) {
         part->conversion->phase = CONVERSION_DONE;
         part->conversion->goes_alone = true;
+        retries_end_write(part, false);
     }
     send_release(lane);
 }
@@ -172,6 +183,7 @@ static void send_end(struct lane *lane, enum status st) {
         part->part->base_offset = offset;
         if (offset >= 0)
             offset += part->conversion->batch.messages_count;
+        retries_end_write(part, st == ST_OK);
         part_end(part, st);
     }
     send_release(lane);
