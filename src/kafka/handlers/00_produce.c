@@ -16,6 +16,7 @@
 #include "wire/records.h"
 
 #define PRODUCE_WAIT_MS_MAX 20000 /* D1-3 */
+#define STORAGE_ERROR_FROM  4
 #define ZSTD_FROM           7
 #define IDS_FROM            13
 /* Refused records are named in batches of up to this size and number for a whole request. Other batches are refused without naming their records. */
@@ -127,6 +128,8 @@ static void produce_on_stored(struct op *op) {
             struct produce_res_partition *out = &topic->partition_responses[i];
             has_failed |= part->status != ST_OK;
             out->error_code = kerr_of_append(part->status);
+            if (out->error_code == KERR_KAFKA_STORAGE_ERROR && p->request->version < STORAGE_ERROR_FROM)
+                out->error_code = KERR_NOT_LEADER_OR_FOLLOWER; /* D1-35 */
             out->base_offset = part->status ? -1 : part->base_offset;
             out->log_append_time_ms = part->status ? -1 : part->append_ms;
             out->log_start_offset = part->start_offset;
