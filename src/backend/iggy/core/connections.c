@@ -65,7 +65,11 @@ void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t 
 
 static enum status status_of_answer(const struct iggy_request *r, enum iggy_call_kind call) {
     enum status st = iggy_status_of(r->code, call);
-    if (st == ST_REFUSED || st == ST_IO)
+    if (st == ST_IO && call != IGGY_CALL_READ)
+        log_line_limited(LOG_WARN, "iggy", "the Iggy server can't store data: its disk may be full",
+                         LTEXT("command", r->command ? r->command->name : "?"), LINT("code", r->code),
+                         LTEXT("error", iggy_error_name(r->code)));
+    else if (st == ST_REFUSED || st == ST_IO)
         log_line_limited(LOG_WARN, "iggy", "the Iggy server refused a request",
                          LTEXT("command", r->command ? r->command->name : "?"), LINT("code", r->code),
                          LTEXT("error", iggy_error_name(r->code)));
