@@ -24,6 +24,10 @@ static const struct error *error_find(uint32_t code) {
     return bsearch(&code, errors, COUNT_OF(errors), sizeof errors[0], compare_code);
 }
 
+bool iggy_error_is_known(uint32_t code) {
+    return error_find(code) != NULL;
+}
+
 const char *iggy_error_name(uint32_t code) {
     const struct error *e = error_find(code);
     return e ? e->name : "?";

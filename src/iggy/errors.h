@@ -23,6 +23,9 @@ enum iggy_retry {
     IGGY_RETRY_DONE,       /* executed; only the response is lost */
 };
 
+/* Whether errors.def has the code. */
+bool iggy_error_is_known(uint32_t code);
+
 /* Iggy's name, for example "TopicIdNotFound"; "?": unknown. Static text. */
 const char *iggy_error_name(uint32_t code);
 

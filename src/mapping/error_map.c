@@ -18,6 +18,8 @@ static const struct error_row {
     {IGGY_ERR_UNAUTHORIZED, .status = ST_DENIED},
     {IGGY_ERR_SHADOW_STREAM_READ_ONLY, .status = ST_DENIED},
     {IGGY_ERR_TIERED_READ_FAILED, .status = ST_IO},
+    {IGGY_ERR_CANNOT_APPEND_MESSAGE, .status = ST_IO},
+    {IGGY_ERR_IO_ERROR, .status = ST_IO},
     {IGGY_ERR_INVALID_CREDENTIALS, .status = ST_LOGIN_REFUSED},
     {IGGY_ERR_INVALID_USERNAME, .status = ST_LOGIN_REFUSED},
     {IGGY_ERR_INVALID_PASSWORD, .status = ST_LOGIN_REFUSED},
@@ -75,6 +77,15 @@ static const struct error_row {
     {IGGY_ERR_PRODUCER_UNKNOWN, .status = ST_UNKNOWN_PRODUCER},
 };
 
+/*
+ * errors.def has neither Iggy's many codes for files, nor DiskUsageLimitReached of its edge builds. A final
+ * error would make a producer drop its records, so clients retry a code that is not listed there (F-2).
+ */
+static enum status status_without_row(uint32_t code, enum iggy_call_kind call) {
+    const bool stores = call == IGGY_CALL_SEND || call == IGGY_CALL_OFFSETS;
+    return stores && !iggy_error_is_known(code) ? ST_IO : ST_REFUSED;
+}
+
 enum status iggy_status_of(uint32_t code, enum iggy_call_kind call) {
     if (code == IGGY_OK)
         return ST_OK;
@@ -84,7 +95,7 @@ enum status iggy_status_of(uint32_t code, enum iggy_call_kind call) {
     while (r < rows + COUNT_OF(rows) && r->code != code)
         r++;
     if (r == rows + COUNT_OF(rows))
-        return ST_REFUSED;
+        return status_without_row(code, call);
     enum status special = call == IGGY_CALL_SEND      ? r->send
                           : call == IGGY_CALL_READ    ? r->read
                           : call == IGGY_CALL_OFFSETS ? r->offsets

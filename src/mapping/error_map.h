@@ -17,7 +17,8 @@ enum iggy_call_kind {
  * ST_UNAVAILABLE  the server did nothing; for reads, also if that is unknown. The client can retry
  * ST_TIMED_OUT    the server may have handled a send or a change
  * ST_NO_GROUP     the group or its stored offset does not exist
- * ST_REFUSED      unknown codes, among others
+ * ST_IO           the server's disk is full or fails; also an unknown code for a send or for offsets. The client can retry
+ * ST_REFUSED      unknown codes for other calls, among others
  */
 enum status iggy_status_of(uint32_t code, enum iggy_call_kind call);
 

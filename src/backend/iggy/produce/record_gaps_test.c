@@ -71,6 +71,13 @@ TEST(failed_records_are_taken_in_their_first_order_however_they_are_batched) {
     check_no_gap();
 }
 
+TEST(records_that_met_a_full_disk_are_not_overtaken) {
+    end(arrive("a"), ST_IO);
+    CHECK(!passes("b"));
+    CHECK(passes("ab"));
+    check_no_gap();
+}
+
 TEST(equal_records_leave_no_gap) {
     end(arrive("abab"), ST_UNAVAILABLE);
     CHECK(!passes("bca"));
