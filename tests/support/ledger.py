@@ -24,7 +24,7 @@ RESET = "reset"  # a reader was given an offset below its acknowledged commit
 COMMIT_BACK = "commit went back"
 END_BACK = "end went back"
 
-AT_LEAST_ONCE = (DOUBLED, REORDERED)  # what retries cause without idempotence, or with protocol 0.11
+AT_LEAST_ONCE = (DOUBLED, REORDERED)  # what retries cause without idempotence, or with 0.11 after an unknown outcome
 EXAMPLES = 3  # of each kind of fault in a verdict
 
 
