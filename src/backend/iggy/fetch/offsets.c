@@ -165,8 +165,9 @@ static bool search_hides_end(const struct offset_search *s, int64_t end) {
     if (!s->call->validates || s->call->leader_epoch != 0)
         return false;
 
-    struct ends *ends = s->all->loop->bridge->ends;
-    return s->call->kind == OFFSET_EPOCH_END || end < ends_get(ends, s->metadata, s->call->partition).highest;
+    struct bridge *b = s->all->loop->bridge;
+    return s->call->kind == OFFSET_EPOCH_END || !topic_is_loaded(b, s->metadata) ||
+           end < ends_get(b->ends, s->metadata, s->call->partition).highest;
 }
 
 /* Without a first message, the start is the end. But Iggy also answers a read that has failed with none. */

@@ -92,6 +92,16 @@ TEST(only_a_consumer_beyond_the_kept_messages_is_reset_when_offsets_are_reused) 
     }
 }
 
+TEST(retention_after_a_lost_connection_is_no_gap) { /* D2-23 */
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_and_crash(versions[v], 10);
+        write_now(20);
+        fake_trim(&rig.server, "t", 0, 29);
+        CHECK_EQ(fetch_at(2, 10).status, ST_OUT_OF_RANGE);
+        rig_close(&rig);
+    }
+}
+
 TEST(a_reset_is_told_once_but_not_to_a_fenced_fetch) {
     open_and_crash(IGGY_0_11, 7);
     write_now(20);

@@ -202,11 +202,11 @@ void read_part_claim(struct read_part *p, struct link *led) {
 
     /* Without bytes for this partition, the consumer asks again. */
     const bool is_first = p->tries++ == 0, is_at_end = is_first && part_is_at_end(p, &known);
-    if (is_at_end || (is_first && p->repeats == 0 && t->left_bytes <= 0 && t->left_bytes < t->bytes_max &&
-                      offset < known.offset)) {
+    if (is_at_end ||
+        (is_first && t->left_bytes <= 0 && t->left_bytes < t->bytes_max && offset < known.offset)) {
         p->tries = 0;
         p->unconfirmed = !is_at_end && (p->unconfirmed || p->woken);
-        part_answer(p, &(struct page_outcome){.end = known.offset});
+        part_answer(p, &(struct page_outcome){.end = known.offset, .is_left_out = !is_at_end});
         return;
     }
 

@@ -422,6 +422,27 @@ TEST(records_respect_the_limit_of_bytes_but_the_first_always_comes) { /* D2-33, 
     }
 }
 
+TEST(room_that_a_small_page_leaves_is_filled_within_the_limit) { /* D2-47 */
+    enum { PARTITIONS = 20 };
+    open_with(IGGY_0_11, "t", PARTITIONS);
+    rig.server.message_bytes = 10000;
+    reader_init(&reader, &rig, 0);
+    reader.read.bytes_max = 10000;
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        fake_write(&rig.server, "t", i, (struct fake_messages){.len = i ? 9000 : 1, .letter = 'a'});
+        reader_add(&reader, "t", (int32_t)i, 0);
+    }
+
+    reader_run(&reader);
+    for (int i = 0; i < PARTITIONS; i++) {
+        CHECK_EQ(reader.parts[i].status, ST_OK);
+        CHECK_EQ(part_records(&reader.parts[i]), i < 2);
+    }
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), 2);
+    reader_release(&reader);
+    rig_close(&rig);
+}
+
 /* The first three pages need two slices on the loop. The fourth is too large for a slice. */
 TEST(pages_are_converted_in_slices_and_in_the_work_pool) {
     static const uint32_t counts[] = {600, 600, 600, 2000, 10};

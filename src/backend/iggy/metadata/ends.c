@@ -42,7 +42,8 @@ struct partition_end {
 /* The readers that ask for one offset beyond the known end. */
 struct readers_ahead {
     int64_t since_us, last_us;
-    struct position waiting; /* of the last one, if it has to try again; otherwise zeroed */
+    struct position waiting; /* of the last one that was told to try again, or zeroed */
+    int64_t waiting_us;
 };
 
 struct label {
@@ -276,7 +277,7 @@ void ends_resume_position(struct ends *e, const struct topic_metadata *m, int32_
     struct partition_end spare;
     const struct partition_end *p = partition_lock(e, m, partition, &spare);
     const struct readers_ahead *a = cache_find(&e->readers, readers_key(p, position->offset));
-    if (a && a->waiting.offset == position->offset && position->held_us - a->last_us < RECONNECT_US) {
+    if (a && a->waiting.offset == position->offset && position->held_us - a->waiting_us < RECONNECT_US) {
         *position = a->waiting;
         position->ahead_us = 0;
     }
@@ -300,14 +301,18 @@ static enum status reader_wait(struct ends *e, const struct partition_end *p, co
         if (a->last_us == 0 || r->now_us - a->last_us > READER_GONE_US)
             a->since_us = r->now_us;
         a->last_us = r->now_us;
-        a->waiting = *at;
         has_waited |= r->now_us - a->since_us >= 2 * r->wait_us;
     }
 
     /* Long after a loss, the new history may have reached the offset without a late copy showing it. */
     bool was_lost =
         at->offset <= p->known.highest && (r->is_exact || r->now_us - p->known.lowered_us < END_PRIMARY_US);
-    return r->is_final || was_lost || (has_waited && p->known.offset > 1) ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
+    const bool is_over = r->is_final || was_lost || (has_waited && p->known.offset > 1);
+    if (a && !is_over) {
+        a->waiting = *at;
+        a->waiting_us = r->now_us;
+    }
+    return is_over ? ST_OUT_OF_RANGE : ST_UNAVAILABLE;
 }
 
 static enum status reader_check(struct ends *e, const struct partition_end *p, const struct end_reader *r) {
@@ -320,8 +325,9 @@ static enum status reader_check(struct ends *e, const struct partition_end *p, c
     if (!st && r->is_ahead && at->offset > MAX(p->known.offset, p->reached))
         st = reader_wait(e, p, r);
 
-    struct readers_ahead *a =
-        st == ST_OUT_OF_RANGE ? cache_find(&e->readers, readers_key(p, at->offset)) : NULL;
+    /* A client that is reset to the latest offset must not find the old position there. */
+    const bool is_at_end = at->is_reused && at->offset == p->known.offset;
+    struct readers_ahead *a = is_at_end ? cache_find(&e->readers, readers_key(p, at->offset)) : NULL;
     if (a)
         a->waiting = (struct position){0};
     return st;

@@ -178,17 +178,19 @@ TEST(a_consumer_that_has_read_the_new_log_before_the_proof_arrives_is_not_reset)
     close_all();
 }
 
-TEST(a_client_that_connects_again_keeps_its_position_until_it_is_reset) {
-    open_with_end(0);
-    CHECK_EQ(read_at(1, 10, 0), ST_UNAVAILABLE);
-    CHECK_EQ(REPORT(END_WRITE, .end = 20), 20);
+TEST(clients_that_connect_again_are_reset_but_can_come_back_to_the_end) {
+    for (int64_t end = 10; end <= 20; end += 10) {
+        open_with_end(0);
+        CHECK_EQ(read_at(1, 10, 0), ST_UNAVAILABLE);
+        CHECK_EQ(REPORT(END_WRITE, .end = end), end);
 
-    for (uint64_t connection = 2; connection <= 3; connection++) {
-        position_init(&positions[connection], 10, ++now_us);
-        ends_resume_position(ends, topic, 0, &positions[connection]);
-        CHECK_EQ(read_at(connection, 10, 20), connection == 2 ? ST_OUT_OF_RANGE : ST_OK);
+        for (uint64_t connection = 2; connection <= 3; connection++) {
+            position_init(&positions[connection], 10, ++now_us);
+            ends_resume_position(ends, topic, 0, &positions[connection]);
+            CHECK_EQ(read_at(connection, 10, end), connection == 2 || end > 10 ? ST_OUT_OF_RANGE : ST_OK);
+        }
+        close_all();
     }
-    close_all();
 }
 
 TEST(an_end_without_its_messages_is_lowered_until_one_is_read) { /* D2-25 */

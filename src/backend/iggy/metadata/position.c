@@ -2,6 +2,10 @@
 
 #include <sys/param.h>
 
+/* A log start that jumps this far beyond the known end, this soon after a failure, is behind a crash's gap. */
+#define GAP_OFFSETS_MIN 1024
+#define GAP_WITHIN_US   ((int64_t)30 * 1000000)
+
 void position_init(struct position *p, int64_t offset, int64_t now_us) {
     *p = (struct position){.offset = offset,
                            .read_from = offset,
@@ -68,8 +72,10 @@ bool position_take_poll(struct position *p, const struct position_answer *answer
         return false;
     }
 
-    /* Retention removes offsets that were known. A crash that leaves no message skips unknown ones, too. */
-    if (answer->is_below_start && (p->lowest < p->offset || poll->offset > p->valid_end))
+    /* A crash can leave no message. Any other offset below the start was removed by retention (D2-23). */
+    const bool has_jumped =
+        poll->offset - p->valid_end >= GAP_OFFSETS_MIN && poll->asked_us - answer->doubt_us < GAP_WITHIN_US;
+    if (answer->is_below_start && (p->lowest < p->offset || has_jumped))
         p->read_from = MAX(poll->offset, p->offset);
 
     p->valid_us = poll->asked_us;

@@ -62,7 +62,8 @@ void request_part_omitted(struct request_part *p) {
     bool is_empty = !r->has_messages || page_request_waits(r);
     if (p->offset < p->end) {
         p->question = r->has_messages ? ASK_NOTHING : ASK_END;
-    } else if (known.shown_us != 0 && known.shown_us < page_doubt_us(r->loop->bridge, &known)) {
+    } else if (known.offset > 1 && known.shown_us != 0 &&
+               known.shown_us < page_doubt_us(r->loop->bridge, &known)) {
         p->question = ASK_END; /* silence would hide a lower end */
     } else if (p->offset == p->end && is_empty) {
         const struct end_report silence = {END_SILENCE, r->request.began_us, now_us, .end = p->end};

@@ -60,7 +60,7 @@ struct page_outcome {
     enum status status;
     int64_t end;       /* with ST_OK: the known end */
     bool has_expired;  /* with read_below_start: no message is left from the offset to the end */
-    bool is_left_out;  /* Iggy's response had messages of other partitions, and none of this one */
+    bool is_left_out;  /* other partitions may have taken its room in the response */
     bool is_ahead;     /* the server has shown an end below the offset, */
     int64_t shown_end; /* which is this one */
     bool is_exact;     /* no copy has a higher end than that */
