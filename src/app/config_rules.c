@@ -175,6 +175,8 @@ bool config_has_effect(const struct config *c, int v) {
         return has_logins(c); /* the Iggy server checks them */
     if (v == CONFIG_OFFSETS_RETENTION_MINUTES && c->cluster)
         return true;
+    if (v == CONFIG_GROUP_OWNERS && c->backend != BACKEND_STUB && c->anonymous_rights == ANONYMOUS_READ_WRITE)
+        return true;
     switch (config_variables[v].used_by) {
     case LOG:
         return c->backend != BACKEND_STUB;

@@ -112,8 +112,8 @@ def frames(source):
 
 
 class Cutter:
-    """A relay for one producer. It cuts `count` connections that carry batches, at any byte of a request or
-    response."""
+    """A relay for one producer. It cuts `count` connections that carry batches, at any byte of a request or,
+    in turn, of a response."""
 
     def __init__(self, gateway, count):
         self.gateway, self.left, self.random = gateway, count, random.Random(SEED)
@@ -124,8 +124,9 @@ class Cutter:
     def _pass(self, pieces, is_produce, direction):
         numbers, last = itertools.count(), self.random.randrange(1, 16)
         for frame in pieces:
-            if is_produce(frame) and next(numbers) == last and self.left > 0:
-                yield frame[: self.random.randrange(len(frame) + 1)]
+            is_its_turn = self.left > 0 and direction == ("request", "response")[self.left % 2]
+            if is_produce(frame) and is_its_turn and next(numbers) == last:
+                yield frame[: self.random.randrange(len(frame) + (direction == "request"))]
                 self.left -= 1
                 self.cuts[direction] += 1
                 return

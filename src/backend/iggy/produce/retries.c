@@ -9,10 +9,16 @@
  * gateway. So a retry is acknowledged only if Iggy still has the first message of that write at its offset.
  * Every message has its own id, and Iggy keeps or loses a write as a whole.
  */
+#include <sys/param.h>
+
 #include "backend/iggy/core/polls.h"
 #include "backend/iggy/produce/lanes.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "net/loop.h"
+
+/* A poll without an answer closes its connection, which is shared. So a client's timeout cannot shorten this. */
+#define CHECK_MS_MIN 5000
 
 /* Reads the batch that the first part of a lane repeats. */
 struct retry_check {
@@ -107,6 +113,12 @@ static void check_on_page(struct op *op) {
 
     struct message_page page;
     enum status st = poll_result(&c->poll, &page);
+    if (!st && page.count == 0 && !c->poll.wants_end && poll_copies_count(c->poll.loop) > 1) {
+        c->poll.wants_end = true; /* this replica may lag, so ask all */
+        check_poll(c, (int32_t)c->poll.body.count);
+        return;
+    }
+
     if (!st && !check_take(c, &page))
         st = ST_NOT_FOUND;
 
@@ -128,9 +140,9 @@ static void check_start(struct producer_part *part, const struct written_batch *
     c->is_changed = first->crc != part->conversion->seen.crc;
     iggy_messages_init(&c->own, &part->conversion->batch);
 
-    c->poll.wants_end = true;           /* a late copy lacks the batch */
     c->poll.request.for_offsets = true; /* other reads wait for memory, which this request holds */
-    c->poll.request.deadline_ms = part->call->append->deadline_ms;
+    c->poll.request.deadline_ms =
+        MAX(part->call->append->deadline_ms, loop_now_ms(c->lane->producer->loop->loop) + CHECK_MS_MIN);
 
     part->conversion->phase = CONVERSION_SENT;
     part->lane->is_busy = true;
