@@ -170,4 +170,5 @@ def test_consumers_are_reset_if_a_recreated_topic_has_records_when_the_gateway_r
 
     rig.produce(NEW["many"])
     assert_all_are_reset(rig, first, NEW["many"])
-    assert all(first[0] in one.values for one in rig.consumers if one.reset == "earliest"), rig.consumers
+    skipping = [one for one in rig.consumers if one.reset == "earliest" and first[0] not in one.values]
+    assert not skipping, str(skipping)
