@@ -58,6 +58,8 @@ class Partition:
         self.stops = set()  # where responses have ended since settle()
         self.ahead_from = math.inf  # a consumer has continued here since settle(), so later pages may be read
         self.beyond = set()  # consumers that have read while records were missing (D2-28)
+        self.held = {}  # by consumer: where it would continue, also after a response without records
+        self.outdated = {}  # the same, if the records before it were replaced, or it was just reset (D2-28)
 
     def __str__(self):
         return f"{self.topic}/{self.number} with offsets {self.start} to {self.end}"
@@ -73,6 +75,7 @@ class Partition:
     def replace(self, log):
         self.older.append(self.log)
         self.log, self.is_shaken, self.end_shown = log, True, 0
+        self.outdated |= {consumer: offset for consumer, offset in self.held.items() if offset > self.end}
 
     def settle(self):
         self.older, self.end_settled, self.is_shaken = [], self.end, not self.log
@@ -90,6 +93,9 @@ class Partition:
             else:
                 self._check_records(read)
                 self._check_offsets(read)
+                if read.records:
+                    self.outdated.pop(read.consumer, None)
+            self.held[read.consumer] = read.records[-1].offset + 1 if read.records else read.offset
 
             if self.is_shaken:
                 self.beyond.add(read.consumer)
@@ -112,12 +118,13 @@ class Partition:
             allowed.add(OUT_OF_RANGE)
         if read.offset > self._end_min(read) or (read.offset == read.end_shown and not read.is_decisive):
             allowed.add(NOT_LEADER)  # D2-26, D2-29
-        if read.consumer in self.beyond:
+        if read.consumer in self.beyond or self.outdated.get(read.consumer) == read.offset:
             allowed.add(OUT_OF_RANGE)
 
         assert read.answer["err"] in allowed and not read.records, f"wrong error: {self}: {read}"
         if read.answer["err"] == OUT_OF_RANGE:
             self.beyond.discard(read.consumer)
+            self.outdated[read.consumer] = read.offset
 
     def _check_records(self, read):
         if read.records:

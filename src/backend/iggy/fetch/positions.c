@@ -15,12 +15,15 @@
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define POSITIONS_MAX 20000 /* of a loop; at the limit, the oldest one is removed */
+#define POSITIONS_MAX 20000                   /* of a loop; at the limit, the oldest one is removed */
+#define RESET_US_MAX  ((int64_t)60 * 1000000) /* for which a reset is repeated */
 
 /* Of one partition of one connection. */
 struct kept_position {
     struct position position;
     struct partition_identity identity;
+    int64_t reset_us;    /* when it has first got OFFSET_OUT_OF_RANGE within the new log; 0: never */
+    uint64_t reset_with; /* a hash of the partitions with errors in the last such response */
 
     int64_t served_us;       /* when a response has last had records; 0: none since a part was late */
     bool was_late;           /* the last response had no answer for it */
@@ -89,10 +92,7 @@ void read_part_keep_position(struct read_part *p, const struct chunk *last) {
         p->needs.asked_after_us = p->topic->reading->arrived_us;
     }
 
-    /* A consumer that is reset may come to the same offset of the new log. */
-    const bool is_reset =
-        p->state == PART_ANSWERED && p->status == ST_OUT_OF_RANGE && !p->is_ahead && !p->call->is_fenced;
-    if (is_reset || (p->position.offset == 0 && !last && !is_late)) {
+    if (p->position.offset == 0 && !last && !is_late) {
         cache_remove(positions_of(p), cache_find(positions_of(p), p->position_key));
         return;
     }
@@ -113,6 +113,33 @@ void read_part_keep_position(struct read_part *p, const struct chunk *last) {
         kept->needs = (struct page_needs){.continues = true, .appended_us = last->surely_us};
         kept->message_bytes = last->message_bytes;
         position_advance(&kept->position, last->next, last->newest_us, kept->served_us);
+    }
+}
+
+/*
+ * KafkaJS acts on one error of a response, so a reset is repeated while the set of errors changes. It cannot
+ * stay: a client may come to the same offset of the new log, and some never leave an offset that exists.
+ */
+void reading_end_resets(struct reading *r, int64_t now_us) {
+    uint64_t errors = 0;
+    for (const struct read_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        errors += p->call->status ? p->position_key.low + 1 : 0;
+
+    for (const struct read_part *p = r->parts; errors != 0 && p < r->parts + r->parts_count; p++) {
+        if (p->call->status != ST_OUT_OF_RANGE || !p->position.is_reused || p->is_ahead || p->call->is_fenced)
+            continue;
+        struct kept_position *kept = cache_find(positions_of(p), p->position_key);
+        if (!kept)
+            continue;
+
+        kept->reset_us = kept->reset_us != 0 ? kept->reset_us : now_us;
+        if (errors == p->position_key.low + 1 || errors == kept->reset_with ||
+            now_us - kept->reset_us > RESET_US_MAX) {
+            *kept = (struct kept_position){.identity = p->identity};
+            position_init(&kept->position, p->call->offset, now_us);
+        } else {
+            kept->reset_with = errors;
+        }
     }
 }
 

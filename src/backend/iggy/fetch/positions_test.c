@@ -111,6 +111,37 @@ TEST(a_reset_is_told_once_but_not_to_a_fenced_fetch) {
     rig_close(&rig);
 }
 
+/* A Fetch of four partitions: the first ones from 0, the others from 10. Returns the number of resets. */
+static int count_resets(int32_t moved_count) {
+    int count = 0;
+    reader_init(&reader, &rig, 0);
+    reader.read.is_immediate = true;
+    for (int32_t i = 0; i < 4; i++)
+        reader_add(&reader, "t", i, i < moved_count ? 0 : 10);
+
+    reader_run(&reader);
+    for (int32_t i = 0; i < 4; i++)
+        count += reader.parts[i].status == ST_OUT_OF_RANGE;
+    reader_release(&reader);
+    return count;
+}
+
+TEST(resets_are_repeated_while_the_client_follows_one_in_each_response) { /* D2-28 */
+    open_empty(IGGY_0_11);
+    fake_grow(&rig.server, "t", 4);
+    CHECK_EQ(count_resets(0), 0);
+
+    write_now(20);
+    for (uint32_t i = 1; i < 4; i++)
+        fake_write(&rig.server, "t", i, (struct fake_messages){.count = 20, .letter = 'a'});
+    for (int32_t moved_count = 0; moved_count <= 2; moved_count++)
+        CHECK_EQ(count_resets(moved_count), 4 - moved_count);
+
+    CHECK_EQ(count_resets(2), 2);
+    CHECK_EQ(count_resets(2), 0);
+    rig_close(&rig);
+}
+
 TEST(a_consumer_of_a_topic_that_was_recreated_before_the_start_is_reset) { /* D2-28 */
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
         open_empty(versions[v]);

@@ -177,6 +177,9 @@ bool read_part_validate(struct read_part *p) MUST_USE;
 /* For the next Fetch. last: as in read_part_served. */
 void read_part_keep_position(struct read_part *p, const struct chunk *last);
 
+/* All parts have their status. A position that the client has been told to leave counts as a new one. */
+void reading_end_resets(struct reading *r, int64_t now_us);
+
 /* ---- response.c ---- */
 
 /* Asks again for each answered part that has no records below its end, although there is room (D2-47). */

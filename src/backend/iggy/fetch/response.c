@@ -212,5 +212,7 @@ void reading_respond(struct reading *r) {
     /* The records that took the room may have been dropped. */
     for (int32_t i = 0; r->call->bytes == 0 && i < r->parts_count; i++)
         part_refuse_if_behind(&r->parts[i]);
+
+    reading_end_resets(r, now_us);
     op_complete(&r->call->op, ST_OK);
 }

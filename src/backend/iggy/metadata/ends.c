@@ -367,7 +367,8 @@ enum status ends_check(struct ends *e, const struct topic_metadata *m, int32_t p
 
     if (warns)
         log_line(LOG_WARN, "bridge", "a consumer reads beyond the end of a partition", LSTR("topic", m->name),
-                 LINT("partition", partition), LINT("offset", reader->position->offset), LINT("end", end));
+                 LINT("partition", partition), LINT("offset", reader->position->offset), LINT("end", end),
+                 LTEXT("offsets_reused", reader->position->is_reused ? "yes" : "unknown"));
     return st;
 }
 
