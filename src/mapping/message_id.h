@@ -28,7 +28,7 @@ struct message_ids message_ids_derive(const struct uuid *topic_id, uint32_t part
 
 /* An id of a range; never 0. time_ms, of any value, separates records that have had the same offset. */
 static inline struct iggy_u128 message_id_at(struct message_ids ids, uint64_t number, int64_t time_ms) {
-    struct iggy_u128 id;
+    struct iggy_u128 id = {0};
     le_set64(id.b, ids.low + number);
     le_set64(id.b + sizeof ids.low, (ids.high + (uint64_t)time_ms) | UINT64_C(1) << 63);
     return id;

@@ -84,7 +84,7 @@ def test_the_copy_of_an_older_folder_has_all_that_clients_saw_there(sample, end,
     expected = {what: one for what, one in recorded["seen"].items() if not what.startswith("members of")}
     with folder.server_on(tmp_path / "copy") as server:
         seen = folder.observe(server, recorded["token"])
-        assert {what: seen.get(what) for what in expected} == expected
+        assert {what: seen.get(what) for what in expected} == folder.with_ids(expected)
 
 
 @pytest.mark.parametrize("wrapper", [(), ("prlimit", "--nofile=33")], ids=["all segments open", "one segment open"])

@@ -1,5 +1,6 @@
 """Sample data folders: what a program stores in one, what clients then see, and which formats the files have."""
 
+import ast
 import contextlib
 import hashlib
 import os
@@ -11,6 +12,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import xxhash
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
@@ -395,6 +397,21 @@ def _read_users(address):
         yield f"{user} asks for commits", conn.rq("OffsetFetch", 7, {"group": GROUP, "topics": None})["err"]
         answers = {one: perr(produce(conn, [(one, 0, batch([(None, b"new")]))], acks=1)) for one in CODECS}
         yield f"{user} writes at", {one: answer["base"] for one, answer in answers.items() if not answer["err"]}
+
+
+def with_ids(seen):
+    """Programs up to 8c11f9c showed Kafka records with the id 0. The right ids are those of MAPPING.md."""
+    corrected = dict(seen)
+    topic_id = bytes.fromhex(ast.literal_eval(seen["topic none"])[0])
+
+    for what, text in seen.items():
+        if what.startswith("Iggy message ") and text.startswith("(0, "):
+            offset = int(what.split()[-1])
+            epoch, (_, time_ms), *_ = ast.literal_eval(seen[f"record {offset} of none-0"])
+            high, low = divmod(xxhash.xxh3_128_intdigest(topic_id + struct.pack("<Ii", 0, epoch)), 2**64)
+            right = 2**127 | (high + time_ms) % 2**64 << 64 | (low + offset) % 2**64
+            corrected[what] = text.replace("0", str(right), 1)
+    return corrected
 
 
 def observe(server, token):

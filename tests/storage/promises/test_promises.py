@@ -1,12 +1,9 @@
 """What an earlier program stored opens whole, and what a release accepted and served still works."""
 
-import ast
 import json
-import struct
 import tarfile
 
 import pytest
-import xxhash
 
 from tests.storage.promises import folder, surface
 from tests.support.builds import binary
@@ -27,21 +24,6 @@ def formats(parent):
     return {one for end in folder.ENDS for one in folder.formats(parent / end)}
 
 
-def with_ids(seen):
-    """Programs up to 8c11f9c showed Kafka records with the id 0. The right ids are those of MAPPING.md."""
-    corrected = dict(seen)
-    topic_id = bytes.fromhex(ast.literal_eval(seen["topic none"])[0])
-
-    for what, text in seen.items():
-        if what.startswith("Iggy message ") and text.startswith("(0, "):
-            offset = int(what.split()[-1])
-            epoch, (_, time_ms), *_ = ast.literal_eval(seen[f"record {offset} of none-0"])
-            high, low = divmod(xxhash.xxh3_128_intdigest(topic_id + struct.pack("<Ii", 0, epoch)), 2**64)
-            right = 2**127 | (high + time_ms) % 2**64 << 64 | (low + offset) % 2**64
-            corrected[what] = text.replace("0", str(right), 1)
-    return corrected
-
-
 @pytest.mark.parametrize("end", folder.ENDS)
 @pytest.mark.parametrize("sample", SAMPLES)
 def test_clients_see_in_a_sample_what_they_saw_when_it_was_made(sample, end, tmp_path):
@@ -54,7 +36,7 @@ def test_clients_see_in_a_sample_what_they_saw_when_it_was_made(sample, end, tmp
             recorded["seen"] = {what: one for what, one in recorded["seen"].items() if not what.startswith("members of")}
 
         seen = folder.observe(server, recorded["token"])
-        assert {what: seen.get(what) for what in recorded["seen"]} == with_ids(recorded["seen"])
+        assert {what: seen.get(what) for what in recorded["seen"]} == folder.with_ids(recorded["seen"])
         assert " error " not in server.log()
 
 
