@@ -55,7 +55,8 @@ static void position_load(struct read_part *p) {
     p->needs = (struct page_needs){.asked_after_us = r->arrived_us};
 
     const struct kept_position *kept = cache_find(positions_of(p), p->position_key);
-    if (!kept || kept->position.offset != p->call->offset) {
+    p->is_kept = (kept ? kept->position.offset : 0) == p->call->offset;
+    if (!kept || !p->is_kept) {
         p->identity = partition_identity_of(m, p->call->partition);
         position_init(&p->position, p->call->offset, r->arrived_us);
         if (!kept && p->call->offset > 0)
@@ -92,6 +93,12 @@ void read_part_keep_position(struct read_part *p, const struct chunk *last) {
         p->needs.asked_after_us = p->topic->reading->arrived_us;
     }
 
+    /* Most partitions of a wide consumer are idle, and were not read. */
+    const bool is_idle = p->tries == 0 && !p->status && !is_late && !was_late && !last;
+    if (is_idle && p->is_kept && p->position.valid_us != 0 && !p->position.is_reused)
+        return;
+
+    p->is_kept = false;
     if (p->position.offset == 0 && !last && !is_late) {
         cache_remove(positions_of(p), cache_find(positions_of(p), p->position_key));
         return;
@@ -211,6 +218,9 @@ bool read_part_validate(struct read_part *p) {
     struct reading *r = p->topic->reading;
     if (!p->has_position || !read_part_exists(p) || (p->status && p->status != ST_OUT_OF_RANGE))
         return false;
+
+    if (p->tries == 0 && p->is_kept && p->position.valid_us != 0)
+        return false; /* nothing was read */
 
     const struct position_answer answer = answer_of(p);
     const int64_t from = position_take_answer(&p->position, &answer);

@@ -52,6 +52,7 @@ struct read_part {
 
     /* What the last response to its connection says about this offset, once positions.c has looked. */
     bool has_position;
+    bool is_kept; /* the table has this position, or it needs none */
     struct cache_key position_key;
     struct position position;
     struct partition_identity identity;
