@@ -219,6 +219,7 @@ bool read_part_validate(struct read_part *p) {
     if (!p->has_position || !read_part_exists(p) || (p->status && p->status != ST_OUT_OF_RANGE))
         return false;
 
+    p->is_kept &= p->end == p->position.valid_end || p->position.offset == 0;
     if (p->tries == 0 && p->is_kept && p->position.valid_us != 0)
         return false; /* nothing was read */
 
