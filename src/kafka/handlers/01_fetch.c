@@ -130,13 +130,16 @@ static void fetch_wait(struct fetch *f) {
 
 /* ---- read ---- */
 
+static bool epoch_is_old(int32_t asked, int32_t epoch) {
+    return asked >= 0 && asked < epoch;
+}
+
 /*
  * The error of a partition that was read with this status (KIP-320, KIP-595). An old leader epoch comes before
  * OFFSET_OUT_OF_RANGE: the consumer must look for the end of its epoch, and not apply auto.offset.reset.
  */
 static int16_t read_error(const struct fetch_req_partition *asked, enum status st, int32_t epoch) {
-    bool is_old = asked->current_leader_epoch >= 0 && asked->current_leader_epoch < epoch;
-    if (is_old && (!st || st == ST_OUT_OF_RANGE))
+    if (epoch_is_old(asked->current_leader_epoch, epoch) && (!st || st == ST_OUT_OF_RANGE))
         return KERR_FENCED_LEADER_EPOCH;
     if (st)
         return kerr_of_read(st);
@@ -201,7 +204,7 @@ static void fetch_read(struct fetch *f) {
     for (const struct fetch_target *t = f->targets; t < f->targets + f->targets_count; t++) {
         const int32_t asked = t->asked->current_leader_epoch;
         if (t->part)
-            t->part->is_fenced = asked >= 0 && asked < brokers_epoch(r, asked);
+            t->part->is_fenced = epoch_is_old(asked, brokers_epoch(r, asked));
     }
 
     f->read.user = r->user;

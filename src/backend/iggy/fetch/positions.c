@@ -1,6 +1,6 @@
 /*
- * Each loop remembers where its responses have left their connections. That decides how old a page may be for
- * the next Fetch (D2-45), how many messages a poll asks for, whether the next pages are read ahead, and
+ * Each loop remembers the position of each connection in each partition. That decides how old a page may be
+ * for the next Fetch (D2-45), the size of a poll, whether the next pages are prefetched, and
  * whether the consumer must be reset (metadata/position.h).
  *
  *   read_part_find_position -> [read_part_validate -> validation_on_poll] -> read_part_keep_position

@@ -43,7 +43,7 @@ static void open_empty(uint32_t version) {
     fake_add_topic(&rig.server, "kafka", "t", 1);
 }
 
-/* Connection 1 has read 7 messages, and connection 2 all 10. Then the server keeps only so many. */
+/* Connection 1 has read 7 messages, and connection 2 all 10. Then the server keeps the first `kept`. */
 static void open_and_crash(uint32_t version, uint64_t kept) {
     open_empty(version);
     write_now(7);

@@ -56,7 +56,7 @@ struct read_part {
     struct cache_key position_key;
     struct position position;
     struct partition_identity identity;
-    bool is_sequential;    /* it was a moment ago */
+    bool is_sequential;    /* that response is at most PAGE_FRESH_US old */
     bool was_late;         /* it has left this part without an answer */
     int64_t message_bytes; /* of the messages before; 0: unknown */
     struct page_needs needs;
@@ -178,7 +178,7 @@ bool read_part_validate(struct read_part *p) MUST_USE;
 /* For the next Fetch. last: as in read_part_served. */
 void read_part_keep_position(struct read_part *p, const struct chunk *last);
 
-/* All parts have their status. A position that the client has been told to leave counts as a new one. */
+/* Clears the positions whose OFFSET_OUT_OF_RANGE need not be repeated. All parts must have their status. */
 void reading_end_resets(struct reading *r, int64_t now_us);
 
 /* ---- response.c ---- */

@@ -29,8 +29,8 @@ struct partition_end {
     int64_t mark;                /* the offset of a message that was read, */
     uint64_t mark_us;            /* and the server's time of it; 0: no message was read */
 
-    int64_t reached,
-        reached_us; /* the highest end before a loss in this history, and its last confirmation */
+    int64_t reached;             /* the highest end before a loss in this history */
+    int64_t reached_us;          /* when that end was last confirmed */
     int64_t false_end, true_end; /* of END_MISSING; 0: none */
 
     int64_t history_us; /* when the last proof of a new one was asked for */
@@ -42,7 +42,7 @@ struct partition_end {
 /* The readers that ask for one offset beyond the known end. */
 struct readers_ahead {
     int64_t since_us, last_us;
-    struct position waiting; /* of the last one that was told to try again, or zeroed */
+    struct position waiting; /* of the last consumer that got ST_UNAVAILABLE, or zeroed */
     int64_t waiting_us;
 };
 
@@ -179,7 +179,7 @@ static bool lower_end_counts(struct partition_end *p, const struct end_report *r
     return r->asked_us - p->lower_us >= (r->source == END_COPY ? END_COPY_US : END_PRIMARY_US);
 }
 
-/* Returns whether the end has gone back, as the next function does. */
+/* Returns whether the known end was lowered. */
 static bool partition_take_missing(struct partition_end *p, const struct end_report *r) {
     if (end_corrected(p, r->end) != p->known.offset || r->first >= p->known.offset ||
         r->asked_us - p->stored_us < END_MISSING_US)
@@ -192,7 +192,8 @@ static bool partition_take_missing(struct partition_end *p, const struct end_rep
     return true;
 }
 
-static bool partition_take(struct partition_end *p, const struct end_report *r) {
+/* Returns whether the known end was lowered. */
+static bool partition_take_end(struct partition_end *p, const struct end_report *r) {
     if (r->source == END_SILENCE) {
         if (r->end == p->known.offset)
             p->known.checked_us = r->now_us;
@@ -229,22 +230,23 @@ static bool partition_take(struct partition_end *p, const struct end_report *r) 
     return is_lower;
 }
 
+/* Corrects an end that Iggy shows above its last message. Returns whether the known end was lowered. */
+static bool partition_take(struct partition_end *p, struct end_report r) {
+    if (r.source == END_MISSING)
+        return partition_take_missing(p, &r);
+
+    if (r.first >= p->true_end)
+        p->false_end = p->true_end = 0;
+    r.end = end_corrected(p, r.end);
+    return partition_take_end(p, &r);
+}
+
 int64_t ends_report(struct ends *e, const struct topic_metadata *m, int32_t partition,
                     const struct end_report *report) {
     assert(report->end >= 0 && report->asked_us <= report->now_us);
     struct partition_end spare, *p = partition_lock(e, m, partition, &spare);
     int64_t before = p->known.offset;
-    bool is_lower = false;
-    if (report->asked_us >= p->known.lowered_us && report->source == END_MISSING) {
-        is_lower = partition_take_missing(p, report);
-    } else if (report->asked_us >= p->known.lowered_us) {
-        if (report->first >= p->true_end)
-            p->false_end = p->true_end = 0;
-
-        struct end_report corrected = *report;
-        corrected.end = end_corrected(p, report->end);
-        is_lower = partition_take(p, &corrected);
-    }
+    bool is_lower = report->asked_us >= p->known.lowered_us && partition_take(p, *report);
     int64_t end = p->known.offset;
     pthread_mutex_unlock(&e->lock);
 

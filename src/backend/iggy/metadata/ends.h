@@ -3,7 +3,7 @@
  *
  * An answer with a lower end than the known one comes from a late copy, or the partition has lost records.
  * The known end goes back when that has lasted, or at once if a single server shows an end above 1 (Iggy shows
- * 0 or 1 while it loads). That resets nobody. Only these prove a new history, which reuses offsets:
+ * 0 or 1 while it loads). No consumer is reset for that. Only these prove reused offsets (a new history):
  *
  *   - the topic or the partition was created again
  *   - a write got an offset that was in use before it was sent
@@ -54,7 +54,7 @@ struct known_end {
     int64_t offset;     /* after the last message */
     int64_t checked_us; /* when a read or a write has last confirmed it; 0: never */
     int64_t shown_us;   /* the same without END_SILENCE */
-    int64_t highest;    /* the highest end before it has gone back, in any history; 0: it never has */
+    int64_t highest;    /* the highest end before any loss, purge or recreation; 0: there was none */
     int64_t found_us;   /* when it has last risen without a write of this gateway; 0: never */
     int64_t lowered_us; /* when it has last gone back; 0: never. Answers to earlier requests do not count */
 };

@@ -10,7 +10,7 @@
 
 #include "iggy/iggy.h"
 
-#define LAST_BATCHES_MAX 5 /* an idempotent producer has at most so many batches of a partition in flight */
+#define LAST_BATCHES_MAX 5 /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
 
 /* The sequence numbers of a batch. After INT32_MAX comes 0. */
 struct sequence_range {
