@@ -119,12 +119,22 @@ struct conn_write {
     /* After op_init. ST_OK: the kernel has all of it. ST_IO, ST_TIMED_OUT, ST_CANCELED: the response is lost. */
     struct op op;
     struct wbuf out;
-    int32_t piece; /* progress; private to conn, as the next one */
+    int32_t piece; /* progress; private to conn, as the next two */
     size_t piece_done;
+    int64_t end_bytes; /* of the stream, once the kernel has all of it */
 };
 
 /* Queue a response. All responses of one loop iteration are sent with as few system calls as possible. */
 void conn_write(struct conn *c, struct conn_write *w);
+
+/* Whether the peer's kernel has acknowledged this write; NULL: all writes. One system call. */
+bool conn_has_delivered(const struct conn *c, const struct conn_write *w);
+
+/*
+ * Whether a close, or the end of the process, resets the connection. Otherwise the kernel keeps sending the
+ * unacknowledged bytes for minutes.
+ */
+void conn_set_resets(const struct conn *c, bool resets);
 
 /* Close at once. Queued responses complete with ST_CANCELED. on_closed is called later. May be repeated. */
 void conn_close(struct conn *c);

@@ -47,6 +47,7 @@ static void conn_advance(struct conn *c, size_t n) {
             n -= left;
             w->piece_done = 0;
         }
+        w->end_bytes = c->sent_bytes - (int64_t)n;
         list_remove(&w->op.link);
         wbuf_release(&w->out);
         op_complete(&w->op, ST_OK);
@@ -109,6 +110,19 @@ static bool conn_send(struct conn *c) {
 static int64_t conn_arrived_bytes(const struct conn *c) {
     int unsent = 0;
     return ioctl(c->fd, SIOCOUTQ, &unsent) == 0 ? c->sent_bytes - unsent : c->sent_bytes;
+}
+
+/* With TLS the kernel counts more bytes than were written, so the result can be late, but never early. */
+bool conn_has_delivered(const struct conn *c, const struct conn_write *w) {
+    if (c->closing || (!w && !list_empty(&c->writes)))
+        return false;
+    return conn_arrived_bytes(c) >= (w ? w->end_bytes : c->sent_bytes);
+}
+
+void conn_set_resets(const struct conn *c, bool resets) {
+    const struct linger linger = {.l_onoff = resets, .l_linger = 0};
+    if (!c->closing)
+        (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &linger, sizeof linger);
 }
 
 static void conn_on_write_timer(struct timer *t) {
@@ -185,6 +199,7 @@ static void conn_on_flush(struct op *op) {
 void conn_write(struct conn *c, struct conn_write *w) {
     w->piece = 0;
     w->piece_done = 0;
+    w->end_bytes = INT64_MAX;
     op_start(&w->op, NULL);
     if (c->closing || c->gentle) {
         c->written_late |= c->closing;
