@@ -68,7 +68,8 @@ struct gateway {
 };
 
 struct gateways {
-    const struct gateway *all; /* the live ones, by node id; at least one */
+    const struct gateway
+        *all; /* those that lead partitions, by node id; at least one, perhaps not this one */
     int32_t count;
 
     /*
@@ -77,6 +78,12 @@ struct gateways {
      */
     int32_t epoch;
     bool has_epochs;
+
+    /*
+     * A gateway that is cut off cannot know which of the others still serve. So it moves each leader on by this
+     * many places, which grows with time. 0 otherwise.
+     */
+    int32_t rotation;
 };
 
 /* ---- calls ---- */

@@ -69,14 +69,14 @@ bool agreement_next(const struct view_agreement *a, const struct cluster_roster 
     return true;
 }
 
-bool agreement_settle(struct view_agreement *a, const struct cluster_roster *roster) {
+bool agreement_settle(struct view_agreement *a, const struct cluster_roster *roster, bool is_standby) {
     const struct roster_row *live[CLUSTER_GATEWAYS_MAX];
     int32_t known = 0;
     for (int32_t i = 0, count = roster_live(roster, live); i < count; i++)
         known += view_has(&a->read, live[i]->gateway.node_id);
 
     if (a->read.epoch == a->used.epoch || a->read.epoch < a->epoch_min || known < a->read.count ||
-        !view_has(&a->read, roster->self.gateway.node_id))
+        !(is_standby ? known > 0 : view_has(&a->read, roster->self.gateway.node_id)))
         return false;
 
     ASSERT_ALWAYS(a->read.epoch > a->used.epoch);

@@ -7,7 +7,7 @@
 
 struct view_agreement {
     struct cluster_view read; /* the one that counts, as far as the list was read */
-    struct cluster_view used; /* the last one that had this gateway, and only live others */
+    struct cluster_view used; /* the last one with only live gateways, and this one unless it stands by */
     int32_t epoch_min;        /* a view with a lower epoch must be replaced */
 };
 
@@ -20,12 +20,12 @@ void agreement_note(struct view_agreement *a, struct cluster_roster *roster, con
 void agreement_raise(struct view_agreement *a, int32_t epoch_min);
 
 /*
- * The view for this gateway's next HELLO, or with is_leaving for its BYE. True: it is a proposal, because the
+ * The view for this gateway's next HELLO, or with is_leaving for its BYE or standby. True: it is a proposal, because the
  * view that counts no longer fits the roster.
  */
 bool agreement_next(const struct view_agreement *a, const struct cluster_roster *roster, bool is_leaving,
                     struct cluster_view *out);
 
 /* Updates `used`. Returns whether it has changed. */
-bool agreement_settle(struct view_agreement *a, const struct cluster_roster *roster);
+bool agreement_settle(struct view_agreement *a, const struct cluster_roster *roster, bool is_standby);
 #endif

@@ -31,6 +31,7 @@ struct cluster_settings cluster_defaults(void) {
         .flush_ms = 1000,
         .last_flush_ms = 20000,
         .stuck_ms = 20000,
+        .standby_ms = 2000,
         .table_bytes_max = 8 << 20,
         .write_bytes_max = 4 << 20,
         .batch_bytes = 128 << 10,
@@ -159,7 +160,7 @@ bool cluster_next(struct cluster_state *c, int64_t now_ms, struct cluster_reques
     c->context.now_ms = now_ms;
     c->context.wake_ms = INT64_MAX;
 
-    if (c->is_plan_due && p->phase == CLUSTER_SERVING && now_ms < p->lease_until_ms) {
+    if (c->is_plan_due && p->phase == CLUSTER_SERVING && !p->is_standby && now_ms < p->lease_until_ms) {
         announce(c);
         follow_plan(c);
     }
@@ -167,6 +168,8 @@ bool cluster_next(struct cluster_state *c, int64_t now_ms, struct cluster_reques
 
     if (p->phase == CLUSTER_STOPPING)
         leave_all(c);
+    for (int32_t slot = 0; p->is_standby && slot < CLUSTER_SLOTS; slot++)
+        holder_leave(&c->holders[slot]);
     for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++)
         holder_tick(&c->holders[slot]);
     announce(c);
@@ -293,6 +296,19 @@ int32_t cluster_gateways(const struct cluster_state *c, struct cluster_gateway o
     if (count == 0)
         out[count++] = c->presence.roster.self.gateway;
     return count;
+}
+
+void cluster_set_reach(struct cluster_state *c, int32_t nodes_min, int32_t nodes_max) {
+    struct cluster_presence *p = &c->presence;
+    assert(nodes_min >= 0 && nodes_min <= nodes_max);
+
+    p->is_urgent |= nodes_min < p->roster.self.reach;
+    p->roster.self.reach = MIN(nodes_min, FORMAT_REACH_MAX);
+    p->reach_max = nodes_max;
+}
+
+bool cluster_is_standby(const struct cluster_state *c) {
+    return c->presence.is_standby;
 }
 
 struct cluster_epoch cluster_epoch(const struct cluster_state *c) {

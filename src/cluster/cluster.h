@@ -51,6 +51,7 @@ struct cluster_settings {
     int32_t flush_ms;      /* at most, from the event `leaving` to the release */
     int32_t last_flush_ms; /* instead, at a stop that leaves no gateway to take over */
     int32_t stuck_ms;      /* a slot whose partition fails for this long is left to other gateways */
+    int32_t standby_ms; /* for this long another gateway must reach more of Iggy, before this one stands by */
 
     int32_t table_bytes_max; /* of one slot */
     int32_t write_bytes_max; /* of one write, as stored */
@@ -190,10 +191,17 @@ void cluster_flushed(struct cluster_state *c, int32_t slot);
 /* ---- gateways ---- */
 
 /*
- * The gateways of the agreed view (view.h) by node id, always with this one; returns their number. Borrowed as
- * a table's content.
+ * The gateways of the agreed view (view.h) by node id; returns their number, at least 1. This one is missing
+ * only during and just after a standby. Borrowed as a table's content.
  */
 int32_t cluster_gateways(const struct cluster_state *c, struct cluster_gateway out[CLUSTER_GATEWAYS_MAX]);
+
+/*
+ * This gateway surely reaches nodes_min of Iggy's nodes, and at most nodes_max. While another one surely reaches
+ * more, it stands by: it releases its slots and leaves the view, but keeps its node id and follows the list.
+ */
+void cluster_set_reach(struct cluster_state *c, int32_t nodes_min, int32_t nodes_max);
+bool cluster_is_standby(const struct cluster_state *c);
 
 /* The leader epoch of those gateways, from CLUSTER_SERVING on. */
 struct cluster_epoch {

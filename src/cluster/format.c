@@ -70,6 +70,7 @@ static bool decode_list_fields(struct bytes in, struct cluster_record *r) {
         if (str_equal(listener.name, FORMAT_VIEW)) {
             r->view = (struct bytes){(const uint8_t *)listener.host.ptr, listener.host.len};
             r->sent_ms = (uint16_t)listener.port;
+            r->reach = r->view.len > 0 ? r->view.ptr[0] >> FORMAT_REACH_SHIFT : 0;
         }
     }
     return in.len == 0 && r->type >= FORMAT_JOIN && r->type <= FORMAT_BYE && r->joined >= -1;

@@ -12,6 +12,10 @@
 #define FORMAT_RACK STR("\1rack")
 #define FORMAT_VIEW STR("\1view")
 
+/* The first byte of a view has its flags, and above them the number of Iggy's nodes that its writer reaches. */
+#define FORMAT_REACH_SHIFT 3
+#define FORMAT_REACH_MAX   31
+
 enum format_type { FORMAT_JOIN = 1, FORMAT_HELLO, FORMAT_BYE, FORMAT_CLAIM, FORMAT_WRITE };
 
 /* Names one stored record. The offset separates duplicates; the id shows that an offset was used again. */
@@ -38,6 +42,7 @@ struct cluster_record {
     uint16_t held, refused;
     struct bytes view; /* set by format_decode, in the body; empty: none */
     uint16_t sent_ms;  /* with a view: the low bits of the writer's monotonic clock */
+    int32_t reach;     /* with a view; 0 also from a release that does not say it */
 
     /* In a slot. */
     struct log_mark previous;

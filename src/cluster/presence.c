@@ -41,7 +41,7 @@ static void end_round(struct cluster_presence *p, const struct cluster_record *r
 
     if (r->type == FORMAT_BYE) {
         end(p, CLUSTER_STOPPED);
-    } else if (r->type == FORMAT_HELLO) {
+    } else if (r->type == FORMAT_HELLO || p->is_standby) {
         if (x->now_ms >= p->lease_until_ms) {
             p->news.has_lapsed = true;
             p->lease_from_ms = x->now_ms;
@@ -152,7 +152,7 @@ bool presence_is_changing(const struct cluster_presence *p) {
 static void take_view(struct cluster_presence *p) {
     const struct cluster_context *x = p->reader.context;
     const int32_t count_before = p->agreement.used.count;
-    if (!agreement_settle(&p->agreement, &p->roster))
+    if (!agreement_settle(&p->agreement, &p->roster, p->is_standby))
         return;
 
     p->roster.has_changed = true;
@@ -161,13 +161,42 @@ static void take_view(struct cluster_presence *p) {
         p->view_spread_ms = x->now_ms + x->settings.poll_ms * 3 / 2;
 }
 
+/* When a live gateway that reaches more of Iggy than this one has last been read; 0: there is none. */
+static int64_t better_read_ms(const struct cluster_presence *p) {
+    int64_t read_ms = 0;
+    for (const struct roster_row *row = p->roster.rows; row < p->roster.rows + p->roster.rows_count; row++)
+        if (row->state == ROSTER_LIVE && row->reach > p->reach_max &&
+            view_has(&p->agreement.read, row->gateway.node_id))
+            read_ms = MAX(read_ms, row->read_ms);
+    return read_ms;
+}
+
+/*
+ * The other gateway must repeat its claim, because it may notice the same failure a little later. One that stands
+ * by is not live, so some gateway always serves.
+ */
+static void judge_standby(struct cluster_presence *p) {
+    const struct cluster_context *x = p->reader.context;
+    const int64_t read_ms = p->phase == CLUSTER_SERVING ? better_read_ms(p) : 0;
+    if (read_ms == 0)
+        p->surpassed_ms = 0;
+    else if (p->surpassed_ms == 0 || x->now_ms >= p->lease_until_ms)
+        p->surpassed_ms = x->now_ms;
+
+    const bool is_standby =
+        read_ms > 0 && (p->is_standby || read_ms >= p->surpassed_ms + x->settings.standby_ms);
+    p->is_urgent |= is_standby != p->is_standby;
+    p->is_standby = is_standby;
+}
+
 /* An open round may have the proposal already. */
 static void follow_view(struct cluster_presence *p, bool is_round_open) {
     struct cluster_view next;
     if (!is_admitted(p) || !p->is_current || p->phase > CLUSTER_SERVING)
         return;
 
-    p->is_urgent |= !is_round_open && agreement_next(&p->agreement, &p->roster, false, &next);
+    judge_standby(p);
+    p->is_urgent |= !is_round_open && agreement_next(&p->agreement, &p->roster, p->is_standby, &next);
     take_view(p);
     if (p->agreement.used.epoch >= 0 && p->lease_until_ms > 0)
         p->phase = CLUSTER_SERVING;
@@ -207,7 +236,7 @@ static void on_outcome(struct log_reader *reader, enum log_outcome outcome) {
 static bool append(struct cluster_presence *p, struct cluster_request *out) {
     const struct roster_row *self = &p->roster.self;
     struct cluster_record r = {
-        .type = is_admitted(p) ? FORMAT_HELLO : FORMAT_JOIN,
+        .type = is_admitted(p) && !p->is_standby ? FORMAT_HELLO : FORMAT_JOIN,
         .body = {p->listeners, p->listeners_bytes},
         .joined = self->joined,
         .twin = p->twin,
@@ -221,11 +250,12 @@ static bool append(struct cluster_presence *p, struct cluster_request *out) {
     uint8_t view_bytes[VIEW_BYTES_MAX];
     struct cluster_view view = p->agreement.read;
     const bool is_proposal = is_admitted(p) && p->is_current &&
-                             agreement_next(&p->agreement, &p->roster, r.type == FORMAT_BYE, &view);
+                             agreement_next(&p->agreement, &p->roster, r.type != FORMAT_HELLO, &view);
     const struct cluster_listener carrier = {
         FORMAT_VIEW,
         {(const char *)view_bytes, view_encode(&view, is_proposal, view_bytes)},
         (uint16_t)p->reader.context->now_ms};
+    view_bytes[0] |= (uint8_t)(self->reach << FORMAT_REACH_SHIFT);
 
     uint8_t *at = log_reader_compose(&p->reader, r, format_listener_bytes(&carrier));
     if (!at)

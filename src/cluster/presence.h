@@ -1,6 +1,7 @@
 /*
  * This gateway in the list: it reads the tail, appends JOIN until the node id is known to be free, then
  * HELLO, and at last BYE. A round is one own record, from its append until the list is read up to it.
+ * During a standby it appends JOIN again, so gateways of all releases leave it out of the view.
  */
 #ifndef CLUSTER_PRESENCE_H
 #define CLUSTER_PRESENCE_H
@@ -33,6 +34,10 @@ struct cluster_presence {
     bool is_era_shared; /* the era is from a HELLO in the list */
     bool is_urgent;     /* a record is due at once */
     bool is_read_due;   /* a read comes before the next append */
+
+    int32_t reach_max;    /* as in cluster_set_reach */
+    int64_t surpassed_ms; /* since then a live gateway reaches more; 0: none does */
+    bool is_standby;
 
     int64_t sent_ms[PRESENCE_ROUNDS_MAX]; /* by serial */
     uint64_t round;                       /* serial of the last round that ended */

@@ -95,6 +95,7 @@ void roster_note(struct cluster_roster *roster, struct roster_row *row, const st
     row->sent_ms = r->sent_ms;
     row->held = r->held;
     row->refused = r->refused;
+    row->reach = r->reach;
     row->has_views = r->view.len > 0;
     row->has_left = r->type == FORMAT_BYE;
     row->is_after_view = true;

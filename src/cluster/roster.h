@@ -8,7 +8,7 @@
 #define ROSTER_ROWS_MAX 256
 
 enum roster_state {
-    ROSTER_JOINING, /* has sent only JOIN */
+    ROSTER_JOINING, /* sends JOIN: it starts, or stands by */
     ROSTER_UNSURE,  /* known from records of unknown age */
     ROSTER_LIVE,
     ROSTER_GONE, /* stopped, silent, or replaced by a twin */
@@ -24,6 +24,7 @@ struct roster_row {
     int64_t read_ms;  /* when its last record was read */
     uint16_t sent_ms; /* of that record */
     uint16_t held, refused;
+    int32_t reach;      /* the nodes of Iggy that it surely reaches */
     bool has_left;      /* with BYE */
     bool has_views;     /* its release takes part in the agreement */
     bool is_after_view; /* its last record follows the one that began the present view */

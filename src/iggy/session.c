@@ -1,6 +1,8 @@
 /* session.h explains the phases. A call moves from queued to sent, and then to the caller. */
 #include "iggy/session.h"
 
+#include <sys/param.h>
+
 #include "base/le.h"
 #include "iggy/codec.h"
 #include "iggy/errors.h"
@@ -70,7 +72,7 @@ enum status iggy_session_connected(struct iggy_session *s, const uint8_t random[
     const struct iggy_session_config *config = s->config;
     const struct iggy_client_version client = {
         .protocol = s->version, .sdk_name = config->sdk_name, .sdk_version = config->sdk_version};
-    s->last_sent_ms = now_ms;
+    s->last_sent_ms = s->heard_ms = now_ms;
     if (speaks_p12(s) && s->identity.session != 0) {
         s->phase = IGGY_BINDING;
         const struct iggy_bind_session_req bind = {.client = client,
@@ -130,6 +132,19 @@ void iggy_session_cancel(struct iggy_session *s, struct iggy_call *call) {
         if (deferred && s->phase == IGGY_READY && s->cancels_count < IGGY_SESSION_CANCELS_MAX)
             s->cancels[s->cancels_count++] = call->number;
     }
+    list_remove(&call->link);
+    call->state = IGGY_CALL_IDLE;
+}
+
+void iggy_session_hand_over(struct iggy_call *call, struct iggy_call *heir) {
+    assert(call->state == IGGY_CALL_SENT && heir->state == IGGY_CALL_IDLE);
+    *heir = (struct iggy_call){.command = call->command,
+                               .number = call->number,
+                               .state = IGGY_CALL_SENT,
+                               .sent_ms = call->sent_ms,
+                               .was_sent = true};
+
+    list_push_tail(&call->link, &heir->link);
     list_remove(&call->link);
     call->state = IGGY_CALL_IDLE;
 }
@@ -326,6 +341,7 @@ static bool on_answer(struct iggy_session *s, const struct iggy_reply_header *r,
 static bool on_frame(struct iggy_session *s, const struct iggy_header *h, struct bytes body,
                      struct iggy_event *out) {
     struct iggy_outcome o;
+    s->has_heard = true;
     if (h->frame.kind == IGGY_EVICTION)
         on_eviction(s, &h->eviction);
     if (h->frame.kind != IGGY_REPLY)
@@ -377,51 +393,31 @@ bool iggy_session_next(struct iggy_session *s, struct rbuf *in, struct iggy_even
 
 /* ---- time ---- */
 
-static int64_t sooner(int64_t a, int64_t b) {
-    return a < b ? a : b;
-}
-
-/* Ends queued calls at their deadline. Returns when to check again, as the next functions do. */
-static int64_t tick_queued(struct iggy_session *s, int64_t now_ms) {
-    int64_t next_ms = INT64_MAX;
-    for (struct link *l = s->queued.next, *next; l != &s->queued; l = next) {
-        next = l->next;
-        struct iggy_call *c = call_of(l);
-        if (c->deadline_ms <= now_ms) {
-            call_fail(s, c);
-            continue;
-        }
-        next_ms = sooner(next_ms, c->deadline_ms);
-    }
-    return next_ms;
-}
-
-/* A late response ends the connection, because the frame of the call cannot be taken back. */
-static int64_t tick_sent(struct iggy_session *s, int64_t now_ms) {
-    int64_t next_ms = INT64_MAX;
-    for (struct link *l = s->sent.next; l != &s->sent; l = l->next)
-        next_ms = sooner(next_ms, call_of(l)->deadline_ms);
-    if (s->own.state == IGGY_CALL_SENT)
-        next_ms = sooner(next_ms, s->own.sent_ms + s->config->reply_ms);
-    if (next_ms <= now_ms)
+/* A server that answers other calls is slow, not silent. Returns when to check again, as the next function. */
+static int64_t tick_silence(struct iggy_session *s, int64_t now_ms) {
+    const int64_t due_ms = MAX(s->own.sent_ms, s->heard_ms) + s->config->reply_ms;
+    if (due_ms <= now_ms)
         session_end(s, IGGY_END_SILENT, 0);
-    return next_ms;
+    return due_ms;
 }
 
 static int64_t tick_idle(struct iggy_session *s, int64_t now_ms) {
-    if (s->phase != IGGY_READY || s->own.state != IGGY_CALL_IDLE)
-        return INT64_MAX;
-    if (now_ms - s->last_sent_ms >= s->config->heartbeat_ms) {
-        (void)own_start(s, IGGY_CMD_ping, NULL);
-        return INT64_MAX;
-    }
-    return s->last_sent_ms + s->config->heartbeat_ms;
+    const int64_t due_ms = MIN(s->last_sent_ms, s->heard_ms) + s->config->heartbeat_ms;
+    if (due_ms > now_ms)
+        return due_ms;
+
+    (void)own_start(s, IGGY_CMD_ping, NULL);
+    return INT64_MAX;
 }
 
 int64_t iggy_session_tick(struct iggy_session *s, int64_t now_ms) {
-    int64_t next_ms = tick_queued(s, now_ms);
+    if (s->has_heard)
+        s->heard_ms = now_ms;
+    s->has_heard = false;
+
     if (s->phase == IGGY_OFFLINE || s->phase >= IGGY_ENDING)
-        return next_ms;
-    next_ms = sooner(next_ms, tick_sent(s, now_ms));
-    return sooner(next_ms, tick_idle(s, now_ms));
+        return INT64_MAX;
+    if (s->own.state == IGGY_CALL_SENT)
+        return tick_silence(s, now_ms);
+    return s->phase == IGGY_READY && s->own.state == IGGY_CALL_IDLE ? tick_idle(s, now_ms) : INT64_MAX;
 }

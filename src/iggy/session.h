@@ -30,8 +30,8 @@ struct iggy_session_config {
     struct str token; /* if not empty: instead of those two */
     struct str sdk_name, sdk_version;
     int32_t in_flight_max; /* sent calls without a response */
-    int64_t reply_ms;      /* timeout of a login, bind or ping; official clients: 30,000 */
-    int64_t heartbeat_ms;  /* a ping after this time without a request; 5,000 */
+    int64_t reply_ms;      /* of silence after a login, bind or ping; official clients: 30,000 */
+    int64_t heartbeat_ms;  /* a ping after this time without a request, or without a response; 5,000 */
 };
 
 enum iggy_call_state {
@@ -46,7 +46,6 @@ struct iggy_call {
     const struct iggy_command *command;
     struct wbuf body;                      /* as encoded for the session's version */
     struct iggy_partition_context context; /* 0.12: for sends, polls and offsets */
-    int64_t deadline_ms;                   /* of the response; a late one ends the connection */
     uint64_t number; /* 0: the session sets a new one. Otherwise that of an earlier try in this session */
 
     uint8_t head[IGGY_HEADER_BYTES]; /* what to write in front of body */
@@ -69,7 +68,7 @@ enum iggy_phase {
 /* Why a connection ends. */
 enum iggy_end {
     IGGY_END_BROKEN,  /* by the socket, or by bytes that are no response */
-    IGGY_END_SILENT,  /* a response is late */
+    IGGY_END_SILENT,  /* the server has sent nothing for too long */
     IGGY_END_VERSION, /* the server needs another version */
     IGGY_END_SESSION, /* the session has ended, so BindSession is impossible */
     IGGY_END_BUSY,    /* the login or BindSession got end_code; a later one may succeed */
@@ -119,7 +118,9 @@ struct iggy_session {
     uint64_t cancels[IGGY_SESSION_CANCELS_MAX]; /* numbers of calls to cancel at the server */
     int32_t cancels_count;
     int64_t last_sent_ms;
-    bool end_due; /* the event is still to come */
+    int64_t heard_ms; /* of the first tick after the last frame from the server */
+    bool has_heard;   /* since the last tick */
+    bool end_due;     /* the event is still to come */
     enum iggy_end end;
     uint32_t end_code;
 };
@@ -147,7 +148,7 @@ void iggy_session_disconnected(struct iggy_session *s);
 /* Ends the session at the server, for all its connections. END follows. The phase must be READY. */
 void iggy_session_log_out(struct iggy_session *s);
 
-/* Queues a call. It always ends with an ANSWER or a FAILED event. */
+/* Queues a call. It has no deadline: it ends with an ANSWER or a FAILED event, or is cancelled. */
 void iggy_session_call(struct iggy_session *s, struct iggy_call *call);
 
 /*
@@ -155,6 +156,9 @@ void iggy_session_call(struct iggy_session *s, struct iggy_call *call);
  * rounds of output.
  */
 void iggy_session_cancel(struct iggy_session *s, struct iggy_call *call);
+
+/* A sent call ends without an event, and `heir`, which is zeroed, gets its response. */
+void iggy_session_hand_over(struct iggy_call *call, struct iggy_call *heir);
 
 /*
  * The next frame to write, in this order; NULL: none now. Copy the frames of &s->own and &s->cancel, which are valid until the next call of one of these
@@ -165,6 +169,6 @@ struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) MU
 /* The next event, from the frames in `in`, which moves on. False: none, read more. */
 bool iggy_session_next(struct iggy_session *s, struct rbuf *in, struct iggy_event *out) MUST_USE;
 
-/* Handles deadlines, timeouts and heartbeats. Returns when to call it again at the latest; INT64_MAX: no need. */
+/* Handles silence and heartbeats. Returns when to call it again at the latest; INT64_MAX: no need. */
 int64_t iggy_session_tick(struct iggy_session *s, int64_t now_ms);
 #endif

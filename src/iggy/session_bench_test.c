@@ -110,8 +110,8 @@ void ready(struct bench *b, uint32_t version) {
     log_in(b);
 }
 
-void call(struct bench *b, struct iggy_call *c, uint32_t code, int64_t deadline_ms) {
-    *c = (struct iggy_call){.command = iggy_command_by_code(code, b->s.version), .deadline_ms = deadline_ms};
+void call(struct bench *b, struct iggy_call *c, uint32_t code) {
+    *c = (struct iggy_call){.command = iggy_command_by_code(code, b->s.version)};
     CHECK(c->command);
     wbuf_init(&c->body, 64);
     iggy_session_call(&b->s, c);

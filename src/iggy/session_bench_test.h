@@ -4,8 +4,6 @@
 
 #include "iggy/session.h"
 
-#define FAR INT64_C(1000000)
-
 /* A session, and what the last frame out and the last event were. */
 struct bench {
     struct iggy_session s;
@@ -30,6 +28,6 @@ bool evicts(struct bench *b, uint8_t reason, uint32_t least, uint32_t most);
 void login_answered(struct bench *b);
 void log_in(struct bench *b);
 void ready(struct bench *b, uint32_t version);
-void call(struct bench *b, struct iggy_call *c, uint32_t code, int64_t deadline_ms);
+void call(struct bench *b, struct iggy_call *c, uint32_t code);
 void drop(struct bench *b);
 #endif

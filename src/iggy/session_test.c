@@ -116,8 +116,8 @@ TEST(answers_are_matched_by_number_in_any_order) {
     struct bench b;
     struct iggy_call first, second;
     ready(&b, IGGY_0_11);
-    call(&b, &first, IGGY_CMD_send_messages, FAR);
-    call(&b, &second, IGGY_CMD_get_streams, FAR);
+    call(&b, &first, IGGY_CMD_send_messages);
+    call(&b, &second, IGGY_CMD_get_streams);
     CHECK(sends(&b));
     struct iggy_header send = b.out;
     CHECK(sends(&b));
@@ -138,7 +138,7 @@ TEST(no_more_calls_are_out_than_the_limit) {
     struct iggy_call calls[5];
     ready(&b, IGGY_0_11);
     for (size_t i = 0; i < COUNT_OF(calls); i++)
-        call(&b, &calls[i], IGGY_CMD_send_messages, FAR);
+        call(&b, &calls[i], IGGY_CMD_send_messages);
     for (int i = 0; i < 4; i++)
         CHECK(sends(&b));
     CHECK(!sends(&b));
@@ -151,18 +151,18 @@ TEST(partition_calls_of_0_12_carry_the_context_of_their_route) {
     struct bench b;
     struct iggy_call c, read;
     ready(&b, IGGY_0_12_2);
-    call(&b, &c, IGGY_CMD_create_topic, FAR);
+    call(&b, &c, IGGY_CMD_create_topic);
     CHECK(sends(&b));
     CHECK(!iggy_u128_is_zero(&b.out.request.request_checksum));
     CHECK(answer_to(&b, &b.out, IGGY_ERR_TOPIC_NAME_ALREADY_EXISTS, NULL));
-    call(&b, &c, IGGY_CMD_send_messages, FAR);
+    call(&b, &c, IGGY_CMD_send_messages);
     c.context = (struct iggy_partition_context){11, 12, 130};
     CHECK(sends(&b));
     CHECK_EQ(b.out.request.partition_incarnation, 11);
     CHECK_EQ(b.out.request.owner_generation, 12);
     CHECK_EQ(b.out.request.metadata_op_min, 130);
     CHECK(iggy_u128_is_zero(&b.out.request.request_checksum));
-    call(&b, &read, IGGY_CMD_get_topic, FAR);
+    call(&b, &read, IGGY_CMD_get_topic);
     CHECK(sends(&b));
     CHECK_EQ(b.out.request.metadata_op_min, 77); /* the commit of the answer to create_topic */
     CHECK_EQ(b.out.request.partition_incarnation, 0);
@@ -171,19 +171,24 @@ TEST(partition_calls_of_0_12_carry_the_context_of_their_route) {
 
 /* ---- time ---- */
 
-TEST(a_call_that_was_not_sent_by_its_deadline_fails_as_not_done) {
+/* G-23 */
+TEST(a_server_that_answers_other_calls_is_not_silent) {
     struct bench b;
     struct iggy_call c;
-    bench_init(&b, IGGY_0_11);
-    call(&b, &c, IGGY_CMD_send_messages, b.now_ms + 10);
-    CHECK_EQ(iggy_session_tick(&b.s, b.now_ms), b.now_ms + 10);
-    CHECK(!event_due(&b));
-    b.now_ms += 10;
-    CHECK_EQ(iggy_session_tick(&b.s, b.now_ms), INT64_MAX);
-    CHECK(event_due(&b));
-    CHECK_EQ(b.event.kind, IGGY_EVENT_FAILED);
-    CHECK(b.event.call == &c);
-    CHECK(!b.event.call->was_sent);
+    ready(&b, IGGY_0_11);
+    b.now_ms = iggy_session_tick(&b.s, b.now_ms);
+    iggy_session_tick(&b.s, b.now_ms);
+    CHECK(sends(&b));
+    CHECK_EQ(b.out.request.code, IGGY_CMD_ping);
+
+    for (int i = 0; i < 5; i++) {
+        call(&b, &c, IGGY_CMD_get_streams);
+        CHECK(sends(&b));
+        b.now_ms += 20000;
+        CHECK(answer_to(&b, &b.out, 0, NULL));
+        iggy_session_tick(&b.s, b.now_ms);
+        CHECK(!event_due(&b));
+    }
     bench_release(&b);
 }
 
@@ -191,10 +196,14 @@ TEST(silence_ends_the_connection_and_then_the_write_that_waited) {
     struct bench b;
     struct iggy_call c;
     ready(&b, IGGY_0_11);
-    call(&b, &c, IGGY_CMD_send_messages, b.now_ms + 3000);
+    b.now_ms = iggy_session_tick(&b.s, b.now_ms) - 1;
+    call(&b, &c, IGGY_CMD_send_messages);
     CHECK(sends(&b));
-    CHECK_EQ(iggy_session_tick(&b.s, b.now_ms), b.now_ms + 3000);
-    b.now_ms += 3000;
+
+    iggy_session_tick(&b.s, ++b.now_ms); /* a request does not postpone the ping */
+    CHECK(sends(&b));
+    CHECK_EQ(iggy_session_tick(&b.s, b.now_ms), b.now_ms + 30000);
+    b.now_ms += 30000;
     iggy_session_tick(&b.s, b.now_ms);
     CHECK(event_due(&b));
     CHECK_EQ(b.event.kind, IGGY_EVENT_END);
@@ -236,7 +245,7 @@ TEST(a_login_that_is_not_taken_is_not_repeated) {
 
     CHECK(answer_to(&b, &b.out, IGGY_ERR_TRANSIENT_NOT_ACCEPTED, NULL));
     CHECK_EQ(b.s.end, IGGY_END_BUSY);
-    b.now_ms += FAR;
+    b.now_ms += 1000000;
     CHECK(!sends(&b));
     bench_release(&b);
 }
@@ -245,7 +254,7 @@ TEST(a_call_with_its_old_number_has_the_same_header_after_a_bind) {
     struct bench b;
     struct iggy_call write;
     ready(&b, IGGY_0_12_2);
-    call(&b, &write, IGGY_CMD_create_topic, FAR);
+    call(&b, &write, IGGY_CMD_create_topic);
     CHECK(sends(&b));
     const struct iggy_header first = b.out;
     drop(&b);
@@ -267,7 +276,7 @@ TEST(an_eviction_ends_the_session_and_calls_end_after_the_connection) {
     struct bench b;
     struct iggy_call write;
     ready(&b, IGGY_0_12_2);
-    call(&b, &write, IGGY_CMD_send_messages, FAR);
+    call(&b, &write, IGGY_CMD_send_messages);
     CHECK(sends(&b));
     CHECK(evicts(&b, IGGY_EVICTED_STALE_CLIENT, 0, 0));
     CHECK_EQ(b.event.kind, IGGY_EVENT_END);
@@ -283,14 +292,14 @@ TEST(a_new_session_knows_nothing_of_the_commits_of_the_one_before) {
     struct bench b;
     struct iggy_call c;
     ready(&b, IGGY_0_12_2);
-    call(&b, &c, IGGY_CMD_create_topic, FAR);
+    call(&b, &c, IGGY_CMD_create_topic);
     CHECK(sends(&b));
     CHECK(answer_to(&b, &b.out, IGGY_ERR_UNAUTHORIZED, NULL));
     CHECK(evicts(&b, IGGY_EVICTED_NO_SESSION, 0, 0));
     drop(&b);
     b.s.identity.session = 0;
     log_in(&b);
-    call(&b, &c, IGGY_CMD_get_topic, FAR);
+    call(&b, &c, IGGY_CMD_get_topic);
     CHECK(sends(&b));
     CHECK_EQ(b.out.request.metadata_op_min, 5); /* the commit of its login */
     bench_release(&b);
@@ -300,8 +309,8 @@ TEST(each_metadata_request_of_0_12_has_an_id_of_its_own) {
     struct bench b;
     struct iggy_call first, second;
     ready(&b, IGGY_0_12_2);
-    call(&b, &first, IGGY_CMD_create_topic, FAR);
-    call(&b, &second, IGGY_CMD_create_topic, FAR);
+    call(&b, &first, IGGY_CMD_create_topic);
+    call(&b, &second, IGGY_CMD_create_topic);
     CHECK(sends(&b));
     struct iggy_u128 id = b.out.request.request_checksum;
     CHECK(answer_to(&b, &b.out, IGGY_ERR_TOPIC_NAME_ALREADY_EXISTS, NULL));
@@ -324,12 +333,12 @@ TEST(a_call_that_is_taken_back_has_no_event_and_its_answer_is_dropped) {
     struct bench b;
     struct iggy_call queued, sent, other;
     ready(&b, IGGY_0_11);
-    call(&b, &sent, IGGY_CMD_send_messages, FAR);
+    call(&b, &sent, IGGY_CMD_send_messages);
     CHECK(sends(&b));
     struct iggy_header first = b.out;
-    call(&b, &other, IGGY_CMD_get_streams, FAR);
+    call(&b, &other, IGGY_CMD_get_streams);
     CHECK(sends(&b));
-    call(&b, &queued, IGGY_CMD_get_streams, FAR);
+    call(&b, &queued, IGGY_CMD_get_streams);
     iggy_session_cancel(&b.s, &queued);
     iggy_session_cancel(&b.s, &sent);
     CHECK_EQ(queued.state, IGGY_CALL_IDLE);
@@ -347,8 +356,8 @@ TEST(a_failed_call_that_is_taken_back_has_no_event) {
     struct bench b;
     struct iggy_call c;
     bench_init(&b, IGGY_0_11);
-    call(&b, &c, IGGY_CMD_get_streams, b.now_ms);
-    (void)iggy_session_tick(&b.s, b.now_ms);
+    call(&b, &c, IGGY_CMD_get_streams);
+    drop(&b);
     CHECK_EQ(c.state, IGGY_CALL_FAILED);
     iggy_session_cancel(&b.s, &c);
     CHECK(!event_due(&b));
@@ -359,9 +368,9 @@ TEST(deferred_calls_that_are_taken_back_are_cancelled_at_the_server) {
     struct bench b;
     struct iggy_call fetch, poll, read;
     ready(&b, IGGY_0_12_2);
-    call(&b, &fetch, IGGY_CMD_fetch_messages, FAR);
-    call(&b, &poll, IGGY_CMD_poll_messages_deferred, FAR);
-    call(&b, &read, IGGY_CMD_get_streams, FAR);
+    call(&b, &fetch, IGGY_CMD_fetch_messages);
+    call(&b, &poll, IGGY_CMD_poll_messages_deferred);
+    call(&b, &read, IGGY_CMD_get_streams);
     CHECK(sends(&b) && sends(&b) && sends(&b));
     uint64_t next = b.numbers.last_request;
     iggy_session_cancel(&b.s, &read);

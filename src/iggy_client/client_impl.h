@@ -2,9 +2,10 @@
  * What the files of this folder share. From top to bottom:
  *
  *   router.c blocking.c   the sessions of a loop; one session for a thread that may block
- *   watcher.c             checks each node of a cluster
+ *   watcher.c             checks each node
  *   iggy_client.c         a session
  *   request.c targets.c   carry out the steps of routing/; the partition that a request is for
+ *   overdue.c             a request that was sent, and has no response in time
  *   connection.c          one socket of a session
  *   cluster.c routing/    the decisions, shared by all threads
  */
@@ -39,6 +40,7 @@ struct iggy_connection {
     struct iggy_session session;
     struct link waiting; /* iggy_request.waiting_link: they continue when it is ready or closed */
     bool was_ready;
+    bool is_outdated;   /* its node has a new epoch */
     bool leaving;       /* it is being closed */
     int64_t close_ms;   /* the deadline of its logout */
     struct op pump;     /* hook at the end of the loop's iteration */
@@ -110,8 +112,9 @@ bool connection_is_ready(const struct iggy_connection *k);
 /* Lets the connection handle what is due, at the end of this iteration. */
 void connection_wake(struct iggy_connection *k);
 
-/* Both end with the connection freed, never inside the call. A logout needs one that is ready. */
+/* All three end with the connection freed, never inside the call. A logout needs one that is ready. */
 void connection_drop(struct iggy_connection *k);
+void connection_give_up(struct iggy_connection *k); /* a drop because of silence */
 void connection_log_out(struct iggy_connection *k);
 
 /* ---- request.c ---- */
@@ -119,10 +122,19 @@ void connection_log_out(struct iggy_connection *k);
 /* Takes the next step of a request that no connection has. */
 void request_continue(struct iggy_request *r);
 
+/* Starts the op, and enters the request in its client. False: no memory, and it has ended. */
+bool request_start(struct iggy_client *c, struct iggy_request *r) MUST_USE;
+void request_set_timer(struct iggy_request *r, int64_t due_ms);
+
 /* The session's events. f: goes to the request if its response is in it; then it is NULL. */
 void request_on_answer(const struct iggy_event *e, struct frame **f);
 void request_on_failed(const struct iggy_event *e);
 void request_on_written(struct op *op); /* of iggy_request.write */
+
+/* ---- overdue.c ---- */
+
+/* The timer of a request that a connection has. */
+void request_on_overdue(struct iggy_request *r);
 
 /* ---- targets.c ---- */
 

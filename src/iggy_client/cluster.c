@@ -71,6 +71,14 @@ int32_t iggy_cluster_nodes_count(struct iggy_cluster *c) {
     return count > 0 ? count : 1;
 }
 
+static const char *node_state(const struct routing_node *n, bool is_last) {
+    if (n->is_down)
+        return "down";
+    if (n->is_member)
+        return n->is_outvoted ? "outvoted" : "up";
+    return is_last ? "up" : "unknown";
+}
+
 int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGGY_NODES_MAX]) {
     const struct routing *r = cluster_lock(c);
     int32_t count = 0;
@@ -80,7 +88,7 @@ int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGG
         if (r->members_count > 0 ? !n->is_member : !n->is_seed)
             continue;
         address_print(str_of(n->address.host), n->address.port, out[count].address, sizeof out->address);
-        out[count++].state = n->is_down ? "down" : n->is_member || i == r->last_node ? "up" : "unknown";
+        out[count++].state = node_state(n, i == r->last_node);
     }
     cluster_unlock(c);
     return count;
@@ -95,15 +103,25 @@ bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_b
 
     if (!has_quorum)
         snprintf(why_out, why_bytes, "the Iggy cluster has no quorum: %d of %d nodes answer%s", answering,
-                 count, answering * 2 > count ? ", but they have no common leader" : "");
+                 count, answering * 2 > count ? ", but they have no common leader that answers" : "");
     return has_quorum;
 }
 
-bool iggy_cluster_majority_answers(struct iggy_cluster *c) {
-    const struct routing *r = cluster_lock(c);
-    bool answers = routing_members_answering(r, clock_ms()) * 2 > r->members_count;
+bool iggy_cluster_may_be_electing(struct iggy_cluster *c) {
+    const bool may = routing_may_be_electing(cluster_lock(c), clock_ms());
     cluster_unlock(c);
-    return answers;
+    return may;
+}
+
+struct iggy_reach iggy_cluster_reach(struct iggy_cluster *c) {
+    const struct iggy_reach reach = routing_reach(cluster_lock(c), clock_ms());
+    cluster_unlock(c);
+    return reach;
+}
+
+void iggy_cluster_set_contact(struct iggy_cluster *c, enum iggy_contact contact) {
+    routing_on_contact(cluster_lock(c), contact, clock_ms());
+    cluster_unlock(c);
 }
 
 int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c) {

@@ -34,7 +34,7 @@ int32_t iggy_cluster_nodes_count(struct iggy_cluster *c);
 
 struct iggy_node_view {
     char address[ADDRESS_TEXT_BYTES];
-    const char *state; /* "up", "down", or "unknown" for an address of the settings that is not in use */
+    const char *state; /* "up", "down", "outvoted", or "unknown" for an address that is not in use */
 };
 
 /* The members of a cluster, or else the addresses of the settings. Returns their number. */
@@ -43,8 +43,26 @@ int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGG
 /* False: the nodes have had no common leader for longer than an election takes; why_out says so in English. */
 bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) MUST_USE;
 
-/* Whether most nodes have answered lately, with or without a leader. False for a single server. */
-bool iggy_cluster_majority_answers(struct iggy_cluster *c);
+/* Whether an election could explain why writes fail, for all gateways alike. False for a single server. */
+bool iggy_cluster_may_be_electing(struct iggy_cluster *c);
+
+/*
+ * How many members this process can use; none without a quorum, and of a single server. A node that has just
+ * failed or returned counts only in nodes_max, because other gateways notice that a little earlier or later.
+ */
+struct iggy_reach {
+    int32_t nodes_min, nodes_max;
+};
+struct iggy_reach iggy_cluster_reach(struct iggy_cluster *c);
+
+enum iggy_contact {
+    IGGY_ALONE,      /* no other gateway is known */
+    IGGY_IN_CONTACT, /* with the cluster log */
+    IGGY_CUT_OFF,    /* the others may have taken over */
+};
+
+/* Decides how long requests wait for a silent node (G-26). With CLUSTER=on, call it at least once a second. */
+void iggy_cluster_set_contact(struct iggy_cluster *c, enum iggy_contact contact);
 
 /* When a connection has last failed or was lost, or else when c was made; monotonic. */
 int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c);

@@ -47,10 +47,21 @@ void connection_drop(struct iggy_connection *k) {
 
     k->leaving = true;
     k->client->ready &= ~bit_of(k);
-    if (k->conn)
-        conn_close(k->conn);
-    else
+    if (!k->conn) {
         op_cancel(&k->connect.op);
+        return;
+    }
+
+    /* Unlike a reset, a FIN is repeated until the server has it, and so frees the session there. */
+    if (k->session.in_flight == 0 && conn_has_delivered(k->conn, NULL))
+        conn_set_resets(k->conn, false);
+    conn_close(k->conn);
+}
+
+void connection_give_up(struct iggy_connection *k) {
+    if (!k->leaving)
+        k->session.end = IGGY_END_SILENT;
+    connection_drop(k);
 }
 
 void connection_log_out(struct iggy_connection *k) {
@@ -67,7 +78,8 @@ static void connection_report(const struct iggy_connection *k, enum routing_resu
     struct iggy_cluster *cluster = c->settings.cluster;
     if (why)
         snprintf(c->failure, sizeof c->failure, "%s", why);
-    if (k->was_ready || result == ROUTING_UNREACHABLE)
+    if (k->was_ready || result == ROUTING_UNREACHABLE || result == ROUTING_TIMED_OUT ||
+        result == ROUTING_UNANSWERED)
         cluster->troubled_ms = loop_now_ms(loop_of(k));
 
     struct routing *routing = cluster_lock(cluster);
@@ -124,7 +136,7 @@ static void connection_report_end(const struct iggy_connection *k) {
     if (k->was_ready) {
         if (!c->closed)
             connection_report(k, ROUTING_UNDECIDED, is_silent ? "no answer" : "the connection was lost");
-    } else if (c->closed || is_first_change || (session_ended && !k->attempt.logs_in)) {
+    } else if (c->closed || k->is_outdated || is_first_change || (session_ended && !k->attempt.logs_in)) {
         connection_report(k, ROUTING_UNDECIDED, NULL);
     } else if (s->end == IGGY_END_REFUSED) {
         connection_report_refusal(k, s->end_code);
@@ -138,10 +150,10 @@ static void connection_report_end(const struct iggy_connection *k) {
         c->paused_ms = is_alone ? loop_now_ms(loop_of(k)) + CHECK_PAUSE_MS : 0;
         snprintf(why, sizeof why, "the node takes no login now: %s", iggy_error_name(s->end_code));
         connection_report(k, is_alone ? ROUTING_UNDECIDED : ROUTING_BUSY, why);
+    } else if (is_silent) {
+        connection_report(k, ROUTING_UNANSWERED, "the login has timed out");
     } else {
-        connection_report(k, ROUTING_UNREACHABLE,
-                          is_silent ? "the login has timed out"
-                                    : "the connection was lost before the login was answered");
+        connection_report(k, ROUTING_UNREACHABLE, "the connection was lost before the login was answered");
     }
 }
 
@@ -269,13 +281,10 @@ static void connection_on_pump(struct op *op) {
     int64_t now_ms = loop_now_ms(loop_of(k));
 
     const struct routing *routing = cluster_lock(k->client->settings.cluster);
-    bool is_given_up = routing->nodes[k->attempt.node].epoch != k->attempt.epoch;
-    bool is_member = routing->nodes[k->attempt.node].is_member;
+    k->is_outdated = !k->attempt.watches && routing->nodes[k->attempt.node].epoch != k->attempt.epoch;
     cluster_unlock(k->client->settings.cluster);
-    if (!k->leaving && (is_given_up || now_ms >= k->close_ms)) {
-        s->end = IGGY_END_SILENT;
-        connection_drop(k);
-    }
+    if (k->is_outdated || now_ms >= k->close_ms)
+        connection_give_up(k);
     if (k->leaving)
         return;
 
@@ -286,7 +295,7 @@ static void connection_on_pump(struct op *op) {
             connection_drop(k);
 
     int64_t due_ms = iggy_session_tick(s, now_ms); /* again, for the next due time */
-    if (is_member && (s->in_flight > 0 || !k->was_ready) && now_ms + EPOCH_MS < due_ms)
+    if ((s->in_flight > 0 || !k->was_ready) && now_ms + EPOCH_MS < due_ms)
         due_ms = now_ms + EPOCH_MS;
     connection_set_timer(k, due_ms < k->close_ms ? due_ms : k->close_ms);
     if (s->end_due || !list_empty(&s->failed) || s->own.state == IGGY_CALL_QUEUED)
@@ -336,7 +345,8 @@ static void connection_on_reading_end(struct conn *conn) {
 static void connection_on_open(struct conn *conn) {
     struct iggy_connection *k = connector_user(conn);
     uint8_t random[IGGY_SESSION_RANDOM_BYTES];
-    conn_set_busy(conn, true); /* the session has its own timeouts */
+    conn_set_busy(conn, true);   /* the session has its own timeouts */
+    conn_set_resets(conn, true); /* G-24 */
     if (k->leaving)
         return;
 
@@ -362,7 +372,8 @@ static void connection_on_connected(struct op *op) {
     if (k->leaving)
         connection_report(k, ROUTING_UNDECIDED, NULL);
     else
-        connection_report(k, ROUTING_UNREACHABLE, k->connect.failed);
+        connection_report(k, op->status == ST_TIMED_OUT ? ROUTING_TIMED_OUT : ROUTING_UNREACHABLE,
+                          k->connect.failed);
     k->leaving = true;
     loop_post(&k->gone);
 }

@@ -29,8 +29,10 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
     if (login && now_ms - login->attempt.began_ms < ROUTING_MOVE_MS) /* later: its node may hang */
         return login;
 
-    struct routing_attempt attempt = {
-        .node = node, .rank = c->settings.rank, .logs_in = version < IGGY_0_12_0 || c->identity.session == 0};
+    struct routing_attempt attempt = {.node = node,
+                                      .rank = c->settings.rank,
+                                      .watches = c->settings.watches,
+                                      .logs_in = version < IGGY_0_12_0 || c->identity.session == 0};
     bool may_connect = routing_may_connect(cluster_lock(cluster), &attempt, now_ms);
     cluster_unlock(cluster);
 

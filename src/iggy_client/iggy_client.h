@@ -17,6 +17,7 @@ struct iggy_client_settings {
     struct budget *budget;               /* memory for responses */
     struct iggy_client_metrics *metrics; /* may be NULL */
     bool quiet;                          /* do not log failures: the caller does */
+    bool watches;                        /* it is a session of the watcher */
     enum login_rank rank; /* with LOGIN_CHECK, a close during the login is a refusal, not an outage */
 
     /* With LOGIN_SPARE: the client that takes the requests for which this one has no connection. */

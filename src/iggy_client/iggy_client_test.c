@@ -1,6 +1,8 @@
 #include "iggy_client/iggy_client.h"
 
+#include <errno.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -229,21 +231,60 @@ TEST(a_call_that_was_not_sent_by_its_deadline_was_not_done) {
 }
 
 /* F-1 */
-TEST(a_write_without_an_answer_by_its_deadline_may_be_done_and_ends_the_connection) {
-    struct rig_call write, read;
-    start_ready(IGGY_0_11, (struct rig_options){0});
+TEST(a_call_behind_the_limit_ends_at_its_deadline_as_not_done) {
+    struct rig_call read, write;
+    start_ready(IGGY_0_11, (struct rig_options){.in_flight_max = 1});
     rig_call(&rig, &read, IGGY_CMD_get_streams, NULL, LONG_MS);
-    rig_call(&rig, &write, IGGY_CMD_send_messages, NULL, 50);
     peer_expect(&peer, IGGY_CMD_get_streams);
-    peer_expect(&peer, IGGY_CMD_send_messages);
+
+    rig_call(&rig, &write, IGGY_CMD_send_messages, NULL, 30);
     CHECK_EQ(rig_wait(&write), ST_TIMED_OUT);
-    CHECK(write.r.may_have_landed);
-    peer_expect_end(&peer);
-    peer_log_in(&peer, IGGY_0_11);
+    CHECK(!write.r.may_have_landed);
+    stop();
+}
+
+/* G-23 */
+TEST(a_write_that_is_abandoned_keeps_the_connection_and_its_place_in_the_order) {
+    struct rig_call abandoned, next, read;
+    start_ready(IGGY_0_11, (struct rig_options){0});
+    rig_call(&rig, &abandoned, IGGY_CMD_send_messages, NULL, 300);
+    rig_call(&rig, &next, IGGY_CMD_send_messages, NULL, LONG_MS);
+    peer_expect(&peer, IGGY_CMD_send_messages);
+    const struct iggy_request_header held = peer.h;
+    CHECK_EQ(rig_wait(&abandoned), ST_TIMED_OUT);
+    CHECK(abandoned.r.may_have_landed);
+
+    rig_call(&rig, &read, IGGY_CMD_get_streams, NULL, LONG_MS);
     peer_expect(&peer, IGGY_CMD_get_streams);
     peer_answer(&peer, 0, NULL);
     CHECK_EQ(rig_wait(&read), ST_OK);
     rig_release(&read);
+    CHECK(peer_is_quiet(&peer));
+
+    peer_answer_to(&peer, &held, IGGY_ERR_TRANSIENT_NOT_ACCEPTED, NULL); /* it is not repeated */
+    peer_expect(&peer, IGGY_CMD_send_messages);
+    peer_answer(&peer, 0, NULL);
+    CHECK_EQ(rig_wait(&next), ST_OK);
+    rig_release(&next);
+    stop();
+}
+
+/* G-24 */
+TEST(a_write_that_is_not_delivered_ends_with_a_reset) {
+    static uint8_t bytes[32 << 20];
+    const struct iggy_send_messages_req send = {
+        .target = {.stream = iggy_by_id(1), .topic = iggy_by_id(1), .partitioning.kind = IGGY_PARTITION_ID},
+        .batch = {bytes, sizeof bytes}};
+    struct rig_call write;
+    start_ready(IGGY_0_11, (struct rig_options){0});
+
+    rig_call(&rig, &write, IGGY_CMD_send_messages, &send, 300);
+    CHECK_EQ(rig_wait(&write), ST_TIMED_OUT);
+
+    ssize_t count;
+    while ((count = recv(peer.fd, bytes, sizeof bytes, 0)) > 0)
+        continue;
+    CHECK(count < 0 && errno == ECONNRESET);
     stop();
 }
 

@@ -26,7 +26,7 @@ static struct iggy_cluster *cluster_of(const struct iggy_request *r) {
     return r->client->settings.cluster;
 }
 
-static void request_set_timer(struct iggy_request *r, int64_t due_ms) {
+void request_set_timer(struct iggy_request *r, int64_t due_ms) {
     enum status st = timer_set(loop_timers(r->op.loop), &r->timer, request_on_timer, due_ms);
     assert(!st); /* only a timer that is not set needs memory */
     (void)st;
@@ -162,7 +162,7 @@ static enum status request_encode(struct iggy_request *r) {
         r->command = command;
 
     wbuf_release(&r->call.body);
-    r->call = (struct iggy_call){.command = command, .context = r->context, .deadline_ms = r->deadline_ms};
+    r->call = (struct iggy_call){.command = command, .context = r->context};
     wbuf_init(&r->call.body, BODY_BYTES_MAX);
     return in ? iggy_encode(command->request(), r->version, in, &r->call.body) : ST_OK;
 }
@@ -191,7 +191,7 @@ static void request_send(struct iggy_request *r, struct iggy_connection *k, cons
 
     r->call.number = repeats ? r->sent_number : 0;
     r->connection = k;
-    request_set_timer(r, INT64_MAX); /* the session has the deadline now */
+    request_wait(r, now_of(r) + ROUTING_ELECTION_MS);
     iggy_session_call(&k->session, &r->call);
     connection_wake(k);
 }
@@ -282,22 +282,33 @@ void request_continue(struct iggy_request *r) {
 static void request_on_timer(struct timer *t) {
     struct iggy_request *r = container_of(t, struct iggy_request, timer);
     request_set_timer(r, INT64_MAX);
-    request_continue(r);
+    if (r->connection)
+        request_on_overdue(r);
+    else
+        request_continue(r);
 }
 
-void iggy_client_call(struct iggy_client *c, struct iggy_request *r, uint32_t code, const void *in) {
+bool request_start(struct iggy_client *c, struct iggy_request *r) {
     assert(!r->over && r->op.loop == c->settings.loop);
     op_start(&r->op, request_on_cancel);
     r->client = c;
     r->began_us = clock_us();
-    r->wanted = code;
-    r->in = in;
     c->requests_count++;
     list_push_tail(&c->requests, &r->link);
 
-    enum status st = c->closed ? ST_CANCELED : target_describe(r);
-    if (!st)
-        st = timer_set(loop_timers(r->op.loop), &r->timer, request_on_timer, INT64_MAX);
+    const enum status st = timer_set(loop_timers(r->op.loop), &r->timer, request_on_timer, INT64_MAX);
+    if (st)
+        request_end(r, st);
+    return !st;
+}
+
+void iggy_client_call(struct iggy_client *c, struct iggy_request *r, uint32_t code, const void *in) {
+    r->wanted = code;
+    r->in = in;
+    if (!request_start(c, r))
+        return;
+
+    const enum status st = c->closed ? ST_CANCELED : target_describe(r);
     if (st) {
         request_end(r, st);
         return;

@@ -16,7 +16,7 @@
 
 enum {
     SESSION_CONTROL, /* lookups and changes of topics */
-    SESSION_HEALTH,  /* pings. One without an answer closes its connection */
+    SESSION_HEALTH,  /* pings */
     SESSION_SENDS,
     SESSION_OFFSET_CHANGES, /* D12-21 */
     SESSION_OFFSET_READS,
@@ -217,6 +217,13 @@ bool iggy_router_refused(struct iggy_router *router, const struct iggy_request *
     routing_on_refusal(routing, key, r->routing.node, loop_now_ms(router->settings.loop));
     cluster_unlock(router->settings.cluster);
     return is_member;
+}
+
+void iggy_router_late_copy(struct iggy_router *router, const struct iggy_request *r) {
+    struct routing *routing = cluster_lock(router->settings.cluster);
+    if (routing_primary(routing, r->routing.key) == r->routing.node)
+        routing_on_refusal(routing, r->routing.key, r->routing.node, loop_now_ms(router->settings.loop));
+    cluster_unlock(router->settings.cluster);
 }
 
 bool iggy_router_may_wait(const struct iggy_router *router) {

@@ -23,7 +23,7 @@ struct iggy_router_settings {
 /* Connects to nothing. May be called before the loop runs, as the next function. ST_NO_MEMORY. */
 enum status iggy_router_new(const struct iggy_router_settings *settings, struct iggy_router **out) MUST_USE;
 
-/* This router also checks the nodes of the cluster (watcher.h). For one router only. ST_NO_MEMORY. */
+/* This router also checks the nodes (watcher.h). For one router only. ST_NO_MEMORY. */
 enum status iggy_router_watch(struct iggy_router *router) MUST_USE;
 
 /*
@@ -77,6 +77,9 @@ int32_t iggy_router_primary(struct iggy_router *router, const struct iggy_get_pa
  */
 bool iggy_router_refused(struct iggy_router *router, const struct iggy_request *r,
                          const struct iggy_get_partition_route_req *partition, uint32_t code);
+
+/* The poll r has shown less than its partition is known to have. So its node may no longer be the primary. */
+void iggy_router_late_copy(struct iggy_router *router, const struct iggy_request *r);
 
 /* Whether another FetchMessages with a wait would be sent at once. Iggy limits their number. */
 bool iggy_router_may_wait(const struct iggy_router *router);

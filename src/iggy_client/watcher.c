@@ -1,4 +1,4 @@
-/* watcher_on_timer, for each member: IGGY_LOG_IN -> node_on_login -> GetClusterMetadata -> node_on_answer */
+/* watcher_on_timer, for each node: IGGY_LOG_IN -> node_on_login -> GetClusterMetadata -> node_on_answer */
 #include "iggy_client/watcher.h"
 
 #include "base/logging.h"
@@ -6,11 +6,12 @@
 #include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
-#define LOGIN_MS 30000 /* then the next round begins again, if the node is still a member */
+#define LOGIN_MS 30000 /* then the next round begins again */
 
 /*
  * A node that is silent for this long loses its connections. With 0.11 the writes on them may then be stored
- * twice, so it gets as long as the other nodes give it before they begin an election.
+ * twice, so it gets as long as the other nodes give it before they begin an election. A single server
+ * gets as long, which is also the time after which other gateways take over.
  */
 #define SILENT_MS      3000
 #define SILENT_0_11_MS 5000
@@ -21,7 +22,7 @@ struct watched_node {
     struct iggy_client *client;
     struct iggy_request request;
     struct op closed;
-    bool was_down; /* as the log has said last */
+    bool was_down, was_outvoted; /* as the log has said last */
 };
 
 struct iggy_watcher {
@@ -41,6 +42,27 @@ static void node_call(struct watched_node *n, uint32_t code, int64_t within_ms, 
     iggy_client_call(n->client, &n->request, code, NULL);
 }
 
+static void node_disconnect(const struct watched_node *n) {
+    if (n->client->connections[n->number])
+        connection_give_up(n->client->connections[n->number]);
+}
+
+/*
+ * The connection has outlasted the deadline only if the server's kernel has the request. Such a server may just
+ * be slow, and without another node or gateway it is best to wait for it.
+ */
+static void node_on_timeout(const struct watched_node *n, int64_t now_ms) {
+    struct iggy_cluster *cluster = n->watcher->settings.cluster;
+    struct routing *routing = cluster_lock(cluster);
+    const bool is_silent = routing->members_count > 0 || routing->has_failover || n->client->ready == 0;
+    if (is_silent)
+        routing_on_silence(routing, n->number, now_ms);
+    cluster_unlock(cluster);
+
+    if (is_silent)
+        node_disconnect(n);
+}
+
 static void node_on_answer(struct op *op) {
     struct watched_node *n = container_of(op, struct watched_node, request.op);
     struct iggy_cluster *cluster = n->watcher->settings.cluster;
@@ -50,17 +72,18 @@ static void node_on_answer(struct op *op) {
     if (op->status == ST_OK) {
         cluster_take_nodes(cluster, n->number, n->request.version, n->request.payload, now_ms);
     } else if (late_ms >= 0 && late_ms < ROUTING_WATCH_MS) { /* later: this process itself has stood still */
-        routing_on_silence(cluster_lock(cluster), n->number, now_ms);
-        cluster_unlock(cluster);
+        node_on_timeout(n, now_ms);
     }
     iggy_request_release(&n->request);
 }
 
 static void node_on_login(struct op *op) {
     struct watched_node *n = container_of(op, struct watched_node, request.op);
+    const bool is_cluster = iggy_cluster_nodes_count(n->watcher->settings.cluster) > 1;
     if (op->status == ST_OK && !n->watcher->stopped)
         node_call(n, IGGY_CMD_get_cluster_metadata,
-                  n->request.version >= IGGY_0_12_0 ? SILENT_MS : SILENT_0_11_MS, node_on_answer);
+                  is_cluster && n->request.version >= IGGY_0_12_0 ? SILENT_MS : SILENT_0_11_MS,
+                  node_on_answer);
 }
 
 /* NULL: no memory. */
@@ -81,22 +104,42 @@ static struct watched_node *watcher_node(struct iggy_watcher *w, int32_t number)
     return n;
 }
 
+static void node_log(struct watched_node *n, const struct routing_node *node) {
+    const struct log_field host = LTEXT("host", node->address.host), port = LINT("port", node->address.port);
+    const struct log_field reason =
+        LTEXT("reason", n->client->failure[0] ? n->client->failure : "no connection");
+
+    if (node->is_down && !n->was_down && node->is_member)
+        log_line(LOG_WARN, "iggy", "a node of the Iggy cluster is down", host, port, reason);
+    else if (node->is_down && !n->was_down)
+        log_line(LOG_WARN, "iggy", "no connection", host, port, reason);
+    else if (!node->is_down && n->was_down && node->is_member)
+        log_line(LOG_INFO, "iggy", "a node of the Iggy cluster answers again", host, port);
+
+    if (node->is_outvoted && !n->was_outvoted)
+        log_line(LOG_WARN, "iggy",
+                 "a node of the Iggy cluster names another leader than the majority, and is not used", host,
+                 port);
+    else if (!node->is_outvoted && n->was_outvoted)
+        log_line(LOG_INFO, "iggy", "a node of the Iggy cluster follows the leader again", host, port);
+
+    n->was_down = node->is_down;
+    n->was_outvoted = node->is_outvoted;
+}
+
 static void watcher_check(struct iggy_watcher *w, int32_t number) {
-    const struct routing_node node = cluster_lock(w->settings.cluster)->nodes[number];
+    const struct routing *routing = cluster_lock(w->settings.cluster);
+    const struct routing_node node = routing->nodes[number];
+    const bool is_watched = routing_watches(routing, number);
     cluster_unlock(w->settings.cluster);
-    struct watched_node *n = node.is_member ? watcher_node(w, number) : NULL;
+
+    if (!is_watched && w->nodes[number])
+        node_disconnect(w->nodes[number]);
+    struct watched_node *n = is_watched ? watcher_node(w, number) : NULL;
     if (!n)
         return;
 
-    if (node.is_down && !n->was_down)
-        log_line(LOG_WARN, "iggy", "a node of the Iggy cluster is down", LTEXT("host", node.address.host),
-                 LINT("port", node.address.port),
-                 LTEXT("reason", n->client->failure[0] ? n->client->failure : "no connection"));
-    else if (!node.is_down && n->was_down)
-        log_line(LOG_INFO, "iggy", "a node of the Iggy cluster answers again",
-                 LTEXT("host", node.address.host), LINT("port", node.address.port));
-    n->was_down = node.is_down;
-
+    node_log(n, &node);
     if (!n->request.op.pending)
         node_call(n, IGGY_LOG_IN, LOGIN_MS, node_on_login);
 }
@@ -130,7 +173,7 @@ enum status iggy_watcher_new(const struct iggy_client_settings *settings, struct
         return ST_NO_MEMORY;
 
     w->settings = *settings;
-    w->settings.quiet = true;
+    w->settings.quiet = w->settings.watches = true;
     w->open_count = 1;
     op_init(&w->start, settings->loop, watcher_on_start);
     loop_post(&w->start);

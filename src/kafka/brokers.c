@@ -43,9 +43,16 @@ static bool broker_at(const struct request *r, const struct gateway *gateway, st
     return false;
 }
 
+static bool is_live(const struct brokers *b, int32_t node_id) {
+    for (int32_t i = 0; i < b->count; i++)
+        if (b->all[i].node_id == node_id)
+            return true;
+    return false;
+}
+
 bool brokers_list(struct request *r, struct brokers *out) {
     const struct gateways live = gateways_of(r);
-    struct brokers b = {.all = request_array(r, struct broker, live.count + 1)};
+    struct brokers b = {.all = request_array(r, struct broker, live.count + 1), .rotation = live.rotation};
     b.ring = request_array(r, int32_t, live.count + BACKEND_REPLICAS_MAX);
     if (!b.all || !b.ring)
         return false;
@@ -56,17 +63,15 @@ bool brokers_list(struct request *r, struct brokers *out) {
     if (b.count == 0)
         b.all[b.count++] = broker_here(r);
 
+    /* The others may all be dead, and a client keeps only the brokers of the last response. */
+    b.listed_count = b.count;
+    if (!is_live(&b, r->kafka->node_id))
+        b.all[b.listed_count++] = broker_here(r);
+
     for (int32_t i = 0; i < b.count - 1 + BACKEND_REPLICAS_MAX; i++)
         b.ring[i] = b.all[i % b.count].node_id;
     *out = b;
     return true;
-}
-
-static bool is_live(const struct brokers *b, int32_t node_id) {
-    for (int32_t i = 0; i < b->count; i++)
-        if (b->all[i].node_id == node_id)
-            return true;
-    return false;
 }
 
 /* False: the request has been closed. */
@@ -109,7 +114,7 @@ bool topic_leaders_of(struct request *r, const struct brokers *b, const struct b
 struct int32s topic_leaders_replicas(const struct topic_leaders *t, int32_t partition) {
     const struct brokers *b = t->brokers;
     assert(b->count > 0 && partition >= 0 && t->replicas_count <= BACKEND_REPLICAS_MAX);
-    if (partition < t->chosen.count && t->chosen.choices[partition].count > 0)
+    if (b->rotation == 0 && partition < t->chosen.count && t->chosen.choices[partition].count > 0)
         return t->chosen.choices[partition];
 
     int32_t leader = 0;
@@ -123,7 +128,7 @@ struct int32s topic_leaders_replicas(const struct topic_leaders *t, int32_t part
             leader = i;
         }
     }
-    return (struct int32s){&b->ring[leader], t->replicas_count};
+    return (struct int32s){&b->ring[(leader + b->rotation) % b->count], t->replicas_count};
 }
 
 bool broker_find(const struct request *r, int32_t node_id, struct broker *out) {

@@ -95,7 +95,7 @@ static void fuzz_batch(struct bytes in) {
 
 /*
  * A server that answers anything: each frame of the input, or what is left of it, after whatever the session has sent.
- * Whatever it says, the call ends once, at the latest when the connection is gone and its deadline has come.
+ * Whatever it says, the call ends once, at the latest when the connection is gone.
  */
 static void fuzz_session(uint32_t version, const uint8_t *data, size_t size) {
     static const struct iggy_session_config config = {.username = {"user", 4},
@@ -106,8 +106,7 @@ static void fuzz_session(uint32_t version, const uint8_t *data, size_t size) {
                                                       .reply_ms = 100,
                                                       .heartbeat_ms = 10};
     struct iggy_session s = {0};
-    struct iggy_call call = {.command = iggy_command_by_code(IGGY_CMD_get_streams, IGGY_NEWEST),
-                             .deadline_ms = 1000};
+    struct iggy_call call = {.command = iggy_command_by_code(IGGY_CMD_get_streams, IGGY_NEWEST)};
     struct iggy_event e;
     uint8_t random[IGGY_SESSION_RANDOM_BYTES] = {1};
     struct rbuf in = {data, data + size};

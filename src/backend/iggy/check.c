@@ -12,6 +12,19 @@ struct server_check {
     struct iggy_request request;
 };
 
+/* Appends the members of a cluster that this gateway cannot use. */
+static void name_nodes(struct iggy_cluster *cluster, char problem[BACKEND_PROBLEM_BYTES]) {
+    struct iggy_node_view nodes[IGGY_NODES_MAX];
+    const int32_t count = iggy_cluster_nodes_count(cluster) > 1 ? iggy_cluster_nodes(cluster, nodes) : 0;
+
+    for (const struct iggy_node_view *n = nodes; n < nodes + count; n++) {
+        const size_t len = strlen(problem);
+        if (strcmp(n->state, "up") != 0)
+            snprintf(problem + len, BACKEND_PROBLEM_BYTES - len, "; %s %s", n->address,
+                     strcmp(n->state, "down") == 0 ? "is not reachable" : "has lost its peers");
+    }
+}
+
 static void check_on_pong(struct op *op) {
     struct server_check *k = container_of(op, struct server_check, request.op);
     struct backend_check *call = k->call;
@@ -27,11 +40,20 @@ static void check_on_pong(struct op *op) {
     } else if (op->status) {
         call->summary = "the Iggy server is not reachable";
         snprintf(call->problem, sizeof call->problem, "the Iggy server at %s is not reachable: %s",
-                 iggy_cluster_addresses(cluster), why[0] ? why : status_text(op->status));
+                 iggy_cluster_addresses(cluster),
+                 why[0]                         ? why
+                 : op->status == ST_UNAVAILABLE ? "no answer"
+                                                : status_text(op->status));
     } else if (k->loop->bridge->log && !cluster_log_has_lease(k->loop->bridge->log)) {
         call->summary = "no contact with the cluster log";
         snprintf(call->problem, sizeof call->problem, "%s", call->summary);
+    } else if (k->loop->bridge->log && cluster_log_is_standby(k->loop->bridge->log)) {
+        call->summary = "other gateways reach more nodes of Iggy, and serve all clients";
+        snprintf(call->problem, sizeof call->problem, "%s", call->summary);
     }
+
+    if (call->summary)
+        name_nodes(cluster, call->problem);
     iggy_request_release(&k->request);
     mem_free(k);
     op_complete(&call->op, ST_OK);

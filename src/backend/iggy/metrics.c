@@ -17,6 +17,18 @@ static void write_durations(const struct bridge *b, FILE *to) {
     }
 }
 
+static void write_nodes(const struct bridge *b, FILE *to) {
+    struct iggy_node_view nodes[IGGY_NODES_MAX];
+    const int32_t count = iggy_cluster_nodes(b->settings.cluster, nodes);
+
+    metric_begin(to, GATEWAY "iggy_node_up", METRIC_GAUGE,
+                 "Whether a node of Iggy answers this gateway, and names the same leader as the majority.");
+    for (const struct iggy_node_view *n = nodes; n < nodes + count; n++)
+        if (strcmp(n->state, "unknown") != 0)
+            metric_write(to, GATEWAY "iggy_node_up", strcmp(n->state, "up") == 0,
+                         {"address", str_of(n->address)});
+}
+
 void iggy_write_metrics(const struct backend *backend, const struct access_user *user, FILE *to) {
     const struct bridge *b = container_of(backend, const struct bridge, base);
     int64_t reconnects = 0, sessions = 0, in_doubt = 0;
@@ -28,6 +40,7 @@ void iggy_write_metrics(const struct backend *backend, const struct access_user 
     }
 
     write_durations(b, to);
+    write_nodes(b, to);
     ends_write_metrics(b->ends, user, to);
     if (b->commits)
         commits_write_metrics(b->commits, to);

@@ -79,7 +79,7 @@ function serversCard({ gateways, iggy_nodes }) {
                 line(`Gateway ${node_id}`, address, is_this && gateways.length > 1 && muted("this one")),
             ),
             iggy_nodes?.map(({ address, state }) =>
-                line("Iggy node", address, badge(state, { up: "good", down: "bad" }[state] ?? "")),
+                line("Iggy node", address, badge(state, { up: "good", down: "bad", outvoted: "bad" }[state] ?? "")),
             ),
         ),
     );

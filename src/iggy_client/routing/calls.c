@@ -3,12 +3,16 @@
  * is why requests wait only briefly for a primary. After that they fail at once, and the Kafka client repeats
  * them. Those that arrive after a pause of the route look for the primary again.
  */
+#include <sys/param.h>
+
 #include "iggy/errors.h"
 #include "iggy_client/routing/routing_impl.h"
 
 #define PAUSE_MS_FIRST 20
 #define PAUSE_MS_MAX   1000
-#define MISSES_MAX     3 /* tries at a follower that does not have a new topic yet */
+#define UNDELIVERED_MS \
+    2000             /* of silence, after which an overdue call that is not delivered ends its connection */
+#define MISSES_MAX 3 /* tries at a follower that does not have a new topic yet */
 
 void routing_begin(const struct routing *r, struct routing_call *c, int64_t now_ms) {
     assert((c->target == ROUTING_TO_PRIMARY) == (c->key != 0));
@@ -38,7 +42,8 @@ static bool call_pause(struct routing *r, struct routing_call *c, int64_t now_ms
 /* A step at this node, unless the call would have to wait there until the node takes connections again. */
 static struct routing_step step_at(struct routing *r, struct routing_call *c, enum routing_action action,
                                    int32_t node, uint64_t connected, int64_t now_ms) {
-    if (node == ROUTING_NO_NODE && c->in_doubt && r->members_count == 0) {
+    const bool is_cut_off = r->has_failover && r->nodes[c->node].is_silent;
+    if (node == ROUTING_NO_NODE && c->in_doubt && r->members_count == 0 && !is_cut_off) {
         c->attempts = r->attempts; /* the server may come back with the session, and end the doubt */
         call_pause(r, c, now_ms);
         return step_wait(c->pause.until_ms);
@@ -141,7 +146,9 @@ struct routing_step routing_next(struct routing *r, struct routing_call *c, uint
         return step_wait(c->pause.until_ms);
 
     if (c->target == ROUTING_TO_NODE)
-        return (struct routing_step){.action = ROUTING_SEND};
+        return routing_watches(r, c->node) ? (struct routing_step){.action = ROUTING_SEND} : step_fail;
+    if (r->is_isolated && !c->is_urgent)
+        return step_fail;
     if (c->asks_nodes) {
         c->asks_nodes = false;
         const uint32_t turn = r->is_watched ? 0 : (uint32_t)c->pause.count; /* a watcher asks the others */
@@ -215,6 +222,7 @@ static void on_written(struct routing *r, const struct routing_call *c) {
         return;
 
     route->primary = c->node;
+    route->epoch = r->nodes[c->node].epoch;
     route->is_stale = false;
     route->failures = 0;
     route->pause = (struct routing_pause){0};
@@ -277,4 +285,43 @@ bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t c
     if (!route_is_good(r, route) || route->context.incarnation == 0)
         route_fail(r, route, now_ms);
     return true;
+}
+
+/* ---- no result ---- */
+
+static enum routing_verdict verdict_of(const struct routing *r, const struct routing_call *c,
+                                       const struct routing_wait *w, int64_t now_ms) {
+    const int64_t silent_ms = now_ms - MAX(w->sent_ms, w->heard_ms);
+    const bool is_old = now_ms - w->sent_ms >= ROUTING_ELECTION_MS;
+
+    /* A node that steps down never answers the writes that it had accepted. */
+    const bool has_met_election = r->elected_ms > 0 && r->elected_ms > w->sent_ms - ROUTING_ELECTION_MS;
+    if (now_ms < w->deadline_ms && !(c->writes && is_old && has_met_election))
+        return ROUTING_KEEP;
+
+    if (silent_ms >= (w->is_delivered ? ROUTING_ELECTION_MS : UNDELIVERED_MS))
+        return ROUTING_RESET;
+    if (!c->writes)
+        return ROUTING_LOSE;
+
+    /* A write that the kernel may still deliver must not be reported as failed: it could undo a later one. */
+    if (!w->is_delivered)
+        return ROUTING_KEEP;
+    if (!is_old)
+        return ROUTING_ABANDON;
+
+    /* At a node, all later requests of a connection wait for a change of metadata. */
+    return c->target == ROUTING_TO_LEADER ? ROUTING_RESET : ROUTING_LOSE;
+}
+
+enum routing_verdict routing_on_overdue(struct routing *r, const struct routing_call *c,
+                                        const struct routing_wait *w, int64_t now_ms) {
+    assert(w->sent_ms <= now_ms);
+    const enum routing_verdict verdict = verdict_of(r, c, w, now_ms);
+
+    const bool is_lost = c->writes && (verdict == ROUTING_LOSE || verdict == ROUTING_RESET);
+    struct route *route = is_lost && r->members_count > 0 ? call_route(r, c) : NULL;
+    if (route && (!route_is_good(r, route) || route->primary == c->node))
+        route_fail(r, route, now_ms);
+    return verdict;
 }

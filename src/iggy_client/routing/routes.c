@@ -27,7 +27,15 @@ struct route *routing_route(struct routing *r, uint64_t key) {
 bool route_is_good(const struct routing *r, const struct route *route) {
     if (route->is_stale || route->primary == ROUTING_NO_NODE)
         return false;
-    return r->nodes[route->primary].is_member && routing_may_use(r, route->primary);
+
+    const struct routing_node *n = &r->nodes[route->primary];
+    if (!n->is_member || n->epoch != route->epoch)
+        return false;
+
+    /* Each partition has its own election. One whose replicas keep an outvoted primary still works there. */
+    const bool is_kept =
+        n->is_outvoted && !n->is_down && route->named_ms > n->dissent_ms + ROUTING_ELECTION_MS;
+    return routing_may_use(r, route->primary) || is_kept;
 }
 
 static bool route_is_failing(const struct route *route, int64_t now_ms) {
@@ -64,6 +72,8 @@ void route_fail(struct routing *r, struct route *route, int64_t now_ms) {
 
 void route_take(struct routing *r, struct route *route, int32_t primary, int64_t now_ms) {
     route->primary = primary;
+    route->epoch = primary == ROUTING_NO_NODE ? 0 : r->nodes[primary].epoch;
+    route->named_ms = now_ms;
     route->is_stale = false;
     if (r->members_count > 0 && !route_is_good(r, route))
         route_fail(r, route, now_ms);

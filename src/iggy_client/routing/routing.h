@@ -2,7 +2,9 @@
  * Where each request to an Iggy server or cluster goes, and when. This is a state machine without I/O, locks
  * or a clock: the caller reports what has happened, and asks for the next step. Times are monotonic, in ms.
  *
- *   nodes.c   which nodes exist and answer, and when a connection or a login may be tried
+ *   nodes.c   which nodes exist, and which of them a request may use
+ *   votes.c   the leader that each node names: quorum, elections, and nodes that have lost their peers
+ *   logins.c  when a connection or a login may be tried, and what its result says about the node
  *   routes.c  the primary of each partition, and the leader of the metadata
  *   calls.c   the steps of one request: routing_begin -> routing_next -> routing_on_answer or routing_on_loss
  *
@@ -28,6 +30,8 @@
 
 #define ROUTING_WATCH_MS 1000 /* between two checks of a node by the watcher */
 
+#define ROUTING_ELECTION_MS 8000 /* at most, from the loss of a leader or primary to the next one */
+
 #define ROUTING_LOGINS_MAX 4 /* under way at the same time (G-16) */
 
 /* Where a node serves clients. */
@@ -49,18 +53,28 @@ struct routing_node {
     uint8_t replica;
 
     bool is_down;
+    bool is_silent;             /* it is down, and connections to it hang instead of being refused */
     int64_t down_ms;            /* since when */
+    int64_t returned_ms;        /* when it last became usable again; 0: it always was */
     struct routing_pause pause; /* before the next connection */
     uint64_t failed_attempt;    /* the last one */
-    uint32_t epoch;             /* connections that were made in an earlier one must be closed */
+    uint32_t epoch;             /* connections and routes of an earlier one have ended */
 
-    int32_t vote; /* the leader that this node has named at vote_ms */
-    int64_t vote_ms;
+    struct routing_pause login_pause; /* after logins without a response */
+    uint64_t judged_attempt;          /* logins up to this one no longer lengthen that pause */
+
+    int32_t vote; /* the leader that this node has named at vote_ms, and since first_vote_ms */
+    int64_t vote_ms, first_vote_ms;
+    int64_t dissent_ms; /* since then it has named another leader than the majority; 0: it does not */
+    bool is_outvoted;   /* that has lasted, so it has lost its peers (G-25) */
+    bool is_searching;  /* while outvoted, it has gone from one wrong leader to another */
 };
 
 /* The way to a partition, or to the metadata. */
 struct route {
-    int32_t primary; /* a node. With 0.11 it has accepted a write */
+    int32_t primary;  /* a node. With 0.11 it has accepted a write */
+    uint32_t epoch;   /* of that node */
+    int64_t named_ms; /* when a node has named it; 0: none has */
     bool is_stale;
     uint32_t turn; /* selects the next node to ask or to try */
     uint32_t view;
@@ -85,8 +99,10 @@ struct routing {
     int32_t last_node;     /* of the last new connection */
     uint32_t version;      /* of the protocol; 0: no node was reached yet */
     bool is_watched;       /* a watcher reconnects to members that are down, so requests need not */
+    bool has_failover;     /* other gateways can take over, so an early error is better than a long wait */
+    bool is_isolated;      /* see routing_on_contact */
     int64_t agreed_ms;     /* when a majority of the members has last named one leader */
-    int64_t settled_ms;    /* before it, the last change of the leader may not be complete */
+    int64_t elected_ms;    /* when a node has last named another leader than before; 0: never */
 
     uint64_t attempts; /* connections that were begun */
     bool logins_work;  /* false: one login at a time */
@@ -120,6 +136,7 @@ struct routing_attempt {
     int32_t node;
     enum login_rank rank;
     bool logs_in;     /* false: it continues a session, which costs the server no password hash */
+    bool watches;     /* it is the watcher's, which outlasts the epochs of its node */
     uint64_t number;  /* out */
     uint32_t epoch;   /* out */
     int64_t began_ms; /* out */
@@ -127,9 +144,11 @@ struct routing_attempt {
 
 enum routing_result {
     ROUTING_CONNECTED,
-    ROUTING_UNREACHABLE,
-    ROUTING_BUSY,      /* the node takes no login now, for example during an election */
-    ROUTING_UNDECIDED, /* no fault of the node: a wrong password, another version, or a close by us */
+    ROUTING_UNREACHABLE, /* the connection was refused or closed */
+    ROUTING_TIMED_OUT,   /* the node has neither accepted nor refused the connection */
+    ROUTING_UNANSWERED,  /* it has accepted the connection, but not answered the login */
+    ROUTING_BUSY,        /* the node takes no login now, for example during an election */
+    ROUTING_UNDECIDED,   /* no fault of the node: a wrong password, another version, or a close by us */
 };
 
 /* False: not now, ask again soon. After true, report the result with routing_on_attempt. */
@@ -139,6 +158,11 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
 
 /* A connection that has worked was lost. An election may follow, so logins go one at a time. */
 void routing_on_disconnect(struct routing *r);
+
+/* ---- the watcher ---- */
+
+/* Whether the watcher checks this node: a member, a single server, or an address that is silent. */
+bool routing_watches(const struct routing *r, int32_t node);
 
 /* The node has not answered the watcher. It is down, and has a new epoch. */
 void routing_on_silence(struct routing *r, int32_t node, int64_t now_ms);
@@ -153,6 +177,18 @@ bool routing_has_quorum(const struct routing *r, int64_t now_ms);
 int64_t routing_watch_ms(const struct routing *r, int64_t now_ms);
 /* The members that have answered the watcher lately. */
 int32_t routing_members_answering(const struct routing *r, int64_t now_ms);
+
+/* ---- several gateways ---- */
+
+/* As iggy_cluster_may_be_electing and iggy_cluster_reach. */
+bool routing_may_be_electing(const struct routing *r, int64_t now_ms);
+struct iggy_reach routing_reach(const struct routing *r, int64_t now_ms);
+
+/*
+ * As iggy_cluster_set_contact. A gateway that is cut off and lacks most nodes is isolated: its connections
+ * end, and only urgent calls are tried.
+ */
+void routing_on_contact(struct routing *r, enum iggy_contact contact, int64_t now_ms);
 
 /* ---- requests ---- */
 
@@ -174,6 +210,7 @@ struct routing_call {
     bool has_context; /* the caller has chosen the incarnation of the partition */
     bool is_fetch;    /* of several partitions, which the caller groups again after a refusal */
     bool is_patient;  /* it waits for a primary until its deadline */
+    bool is_urgent;   /* a lease depends on it */
 
     bool in_doubt; /* a try may have been executed. Repeat it only with its number, in its session */
     bool asks_nodes;
@@ -214,6 +251,24 @@ bool routing_on_loss(struct routing *r, struct routing_call *c, int64_t now_ms) 
 /* code 0: no usable response. */
 bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t code, int64_t now_ms) MUST_USE;
 
+/* A call that was sent, and has no response. */
+struct routing_wait {
+    int64_t sent_ms, deadline_ms;
+    int64_t heard_ms;  /* the last frame on its connection */
+    bool is_delivered; /* the node's kernel has acknowledged it */
+};
+
+enum routing_verdict {
+    ROUTING_KEEP,    /* ask again later */
+    ROUTING_ABANDON, /* the caller stops waiting, but later writes of its session stay behind this one */
+    ROUTING_LOSE,    /* expect no response, and call routing_on_loss; the connection stays */
+    ROUTING_RESET,   /* the connection, so that nothing on it is delivered later */
+};
+
+/* Ask from the call's deadline on, or from ROUTING_ELECTION_MS after it was sent (G-23). */
+enum routing_verdict routing_on_overdue(struct routing *r, const struct routing_call *c,
+                                        const struct routing_wait *w, int64_t now_ms) MUST_USE;
+
 /* Whether the code refuses only this change of metadata, so that later changes need not wait for it. */
 bool routing_is_blocked(const struct routing *r, const struct routing_call *c, uint32_t code);
 
@@ -221,7 +276,7 @@ bool routing_is_blocked(const struct routing *r, const struct routing_call *c, u
 void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_partition_route_res *res,
                       int64_t now_ms);
 
-/* The node has refused this partition of a FetchMessages. */
+/* The node has refused this partition of a FetchMessages, or shown a late copy of it. */
 void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t now_ms);
 
 /* Equal for partitions whose reads go to one node now. ROUTING_NO_NODE: the primary is unknown or down. */

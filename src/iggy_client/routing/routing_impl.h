@@ -4,6 +4,8 @@
 
 #include "iggy_client/routing/routing.h"
 
+#define VOTE_MS (3 * (int64_t)ROUTING_WATCH_MS) /* a node's answer to the watcher counts for this long */
+
 /* ---- nodes.c ---- */
 
 /* Starts the next pause: between half and all of first_ms, doubled for each earlier one, up to max_ms. */
@@ -13,8 +15,8 @@ void routing_pause_grow(struct routing *r, struct routing_pause *p, int64_t firs
 /* Whether a request may try to reach the node. */
 bool routing_may_use(const struct routing *r, int32_t node);
 
-/* Whether a new connection to the node would probably wait or fail. */
-bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms);
+/* The node answers. */
+void node_up(struct routing_node *n, int64_t now_ms);
 
 /*
  * A node for a request that any node can answer. Turn 0 prefers the leader, and each further turn gives the
@@ -22,6 +24,22 @@ bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms);
  */
 int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attempts, uint64_t connected,
                          int64_t now_ms);
+
+/* ---- votes.c ---- */
+
+/* Whether the node is a member that has answered lately. */
+bool node_votes(const struct routing_node *n, int64_t now_ms);
+
+/* The node has named this leader, or ROUTING_NO_NODE. */
+void votes_take(struct routing *r, int32_t node, int32_t leader, int64_t now_ms);
+
+/* The leader that a node names, if that leader has gone down lately. Otherwise ROUTING_NO_NODE. */
+int32_t votes_lost_leader(const struct routing *r, int32_t node, int64_t now_ms);
+
+/* ---- logins.c ---- */
+
+/* Whether a new connection to the node would probably wait or fail. */
+bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms);
 
 /* ---- routes.c ---- */
 

@@ -127,6 +127,14 @@ static bool parts_add(struct metadata *m) {
     return places != NULL;
 }
 
+/* Clients keep asking a broker to which they are connected, although another one would know the topic (D4-13). */
+static bool client_must_move(const struct metadata *m) {
+    for (int32_t i = 0; m->brokers.listed_count > m->brokers.count && i < m->topics.parts_count; i++)
+        if (m->topics.parts[i].status == ST_UNAVAILABLE || m->topics.parts[i].status == ST_TIMED_OUT)
+            return true;
+    return false;
+}
+
 static void metadata_answer(struct metadata *m) {
     struct request *r = m->request;
     const struct backend_topics *found = &m->topics;
@@ -138,7 +146,7 @@ static void metadata_answer(struct metadata *m) {
     if (!brokers_list(r, &m->brokers))
         return;
     m->out = (struct metadata_res){
-        .brokers = request_array(r, struct metadata_res_broker, m->brokers.count),
+        .brokers = request_array(r, struct metadata_res_broker, m->brokers.listed_count),
         .cluster_id = r->kafka->cluster_id,
         .controller_id = m->brokers.all[0].node_id,
         .topics = request_array(r, struct metadata_res_topic, found->parts_count + found->topics_count),
@@ -147,13 +155,17 @@ static void metadata_answer(struct metadata *m) {
                                              : OPERATIONS_NOT_ASKED};
     if (!m->out.brokers || !m->out.topics || !parts_add(m))
         return;
-    for (const struct broker *b = m->brokers.all; b < m->brokers.all + m->brokers.count; b++)
+    for (const struct broker *b = m->brokers.all; b < m->brokers.all + m->brokers.listed_count; b++)
         m->out.brokers[m->out.brokers_count++] =
             (struct metadata_res_broker){b->node_id, b->host, b->port, b->rack};
     for (int32_t i = 0; i < found->topics_count; i++)
         if (!topic_add(m, &found->topics[i]))
             return;
-    metadata_reply(r, &m->out);
+
+    if (client_must_move(m))
+        request_reply_last(r, &m->out);
+    else
+        metadata_reply(r, &m->out);
 }
 
 /* A client that gets a leader which is about to be replaced would try it, and then pause (D4-12). */

@@ -19,13 +19,13 @@ void describe_cluster_handle(struct request *r) {
     if (in->endpoint_type == ENDPOINT_BROKER) {
         if (!brokers_list(r, &brokers))
             return;
-        out.brokers = request_array(r, struct describe_cluster_res_broker, brokers.count);
+        out.brokers = request_array(r, struct describe_cluster_res_broker, brokers.listed_count);
         if (!out.brokers)
             return;
 
         out.cluster_id = k->cluster_id;
         out.controller_id = brokers.all[0].node_id;
-        for (const struct broker *b = brokers.all; b < brokers.all + brokers.count; b++)
+        for (const struct broker *b = brokers.all; b < brokers.all + brokers.listed_count; b++)
             out.brokers[out.brokers_count++] = (struct describe_cluster_res_broker){
                 .broker_id = b->node_id, .host = b->host, .port = b->port, .rack = b->rack};
         if (in->include_cluster_authorized_operations)

@@ -197,6 +197,21 @@ static int64_t check_lease(struct cluster_log *log, int64_t now_ms) {
     return now_ms < until_ms ? until_ms : INT64_MAX;
 }
 
+static void check_reach(struct cluster_log *log) {
+    const struct iggy_reach reach = iggy_cluster_reach(log->loop->bridge->settings.cluster);
+    cluster_set_reach(log->state, reach.nodes_min, reach.nodes_max);
+
+    const bool is_standby = cluster_is_standby(log->state);
+    if (is_standby == atomic_exchange(&log->is_standby, is_standby))
+        return;
+    if (is_standby)
+        log_line(
+            LOG_WARN, "cluster",
+            "other gateways reach more nodes of Iggy; this gateway leads no partitions and serves no groups");
+    else
+        log_line(LOG_INFO, "cluster", "this gateway leads partitions and serves groups again");
+}
+
 static bool stands_still(const struct cluster_log *log, int64_t now_ms) {
     const int64_t due_ms = atomic_load(&log->step_due_ms);
     return due_ms > 0 && now_ms > due_ms;
@@ -237,6 +252,7 @@ static void log_on_step(struct op *op) {
         return;
 
     check_pause(log, now_ms);
+    check_reach(log);
     cluster_raise_epoch(log->state, atomic_load(&log->epoch_min));
     while (cluster_next(log->state, now_ms, &request))
         log_request_start(log, &request);

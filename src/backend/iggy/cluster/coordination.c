@@ -3,7 +3,7 @@
  * Each loop gets its own copy of the list of gateways, so that no request takes a lock.
  *
  * Clients keep asking the same gateway for brokers and coordinators. So a gateway that is cut off from Iggy
- * sends them away once the other gateways may have taken over: it leaves itself out of the list, drops its
+ * sends them away once the other gateways may have taken over: it leads no partition, drops its
  * groups, and names one of the others as their owner. A slot that no other gateway took is restored later.
  * That list gets the odd epoch after the last agreed one: clients follow it, and any later view outranks it.
  */
@@ -18,7 +18,9 @@
 
 /* Both count from the end of the lease. An election in Iggy stops all gateways, so clients should stay. */
 #define CUT_OFF_MS  2000
-#define ELECTION_MS 16000 /* while most nodes of Iggy answer */
+#define ELECTION_MS 16000 /* while Iggy's nodes may be electing */
+
+#define ROTATION_MS 4000 /* for each step of gateways.rotation */
 
 static const uint8_t members_kind = CLUSTER_LOG_MEMBERS;
 static const struct bytes members_key = {&members_kind, 1};
@@ -34,6 +36,7 @@ struct gateway_list {
     struct gateway_list **place; /* in cluster_log.lists */
     struct arena memory;
     struct cluster_epoch epoch;
+    int64_t cut_off_ms; /* since when; 0: this gateway is not cut off */
     int32_t count;
     struct gateway all[];
 };
@@ -109,6 +112,7 @@ static void publish_gateways(struct cluster_log *log) {
         if (!list)
             return;
         list->epoch = epoch;
+        list->cut_off_ms = log->is_cut_off ? clock_ms() : 0;
         list->place = &log->lists[i];
         op_init(&list->delivery, b->per_loop[i].loop, gateway_list_on_delivery);
         loop_post(&list->delivery);
@@ -127,7 +131,10 @@ static struct gateways coordination_gateways(struct coordination *c) {
     struct bridge *b = log_of(c)->loop->bridge;
     const struct gateway_list *list = log_of(c)->lists[bridge_here(b) - b->per_loop];
     assert(list); /* posted before the listeners open */
-    return (struct gateways){list->all, list->count, list->epoch.number, list->epoch.is_agreed};
+
+    const int64_t steps = list->cut_off_ms > 0 ? (clock_ms() - list->cut_off_ms) / ROTATION_MS : 0;
+    return (struct gateways){list->all, list->count, list->epoch.number, list->epoch.is_agreed,
+                             (int32_t)(steps % list->count)};
 }
 
 static bool coordination_is_changing(struct coordination *c) {
@@ -182,14 +189,18 @@ void log_report_places(struct cluster_log *log) {
 
 /* Returns when the next check is due. */
 static int64_t check_contact(struct cluster_log *log, int64_t now_ms) {
+    struct iggy_cluster *iggy = log->loop->bridge->settings.cluster;
     struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
+    const bool has_others =
+        cluster_gateways(log->state, all) > 1 || all[0].node_id != log->membership.self.node_id;
     log->contact_ms = MAX(log->contact_ms, cluster_lease_until_ms(log->state));
     const int64_t due_ms = log->contact_ms + CUT_OFF_MS;
 
-    bool is_cut_off = log->contact_ms > 0 && now_ms >= due_ms && cluster_gateways(log->state, all) > 1;
+    bool is_cut_off = log->contact_ms > 0 && now_ms >= due_ms && has_others;
     if (is_cut_off && !log->is_cut_off && now_ms < log->contact_ms + ELECTION_MS)
-        is_cut_off = !iggy_cluster_majority_answers(log->loop->bridge->settings.cluster);
+        is_cut_off = !iggy_cluster_may_be_electing(iggy);
 
+    iggy_cluster_set_contact(iggy, is_cut_off ? IGGY_CUT_OFF : has_others ? IGGY_IN_CONTACT : IGGY_ALONE);
     log->lists_are_old |= is_cut_off != log->is_cut_off;
     log->is_cut_off = is_cut_off;
     return now_ms < due_ms ? due_ms : now_ms + ROUTING_WATCH_MS;

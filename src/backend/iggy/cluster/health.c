@@ -7,6 +7,10 @@ bool cluster_log_has_lease(const struct cluster_log *log) {
     return clock_ms() < atomic_load(&log->lease_until_ms);
 }
 
+bool cluster_log_is_standby(const struct cluster_log *log) {
+    return atomic_load(&log->is_standby);
+}
+
 static void write_slots(const struct cluster_log *log, FILE *to) {
     const int64_t now_ms = clock_ms();
     int64_t counts[PLACE_ELSEWHERE + 1] = {0}, unowned = 0;
@@ -34,10 +38,13 @@ static void write_durations(FILE *to, const char *name, const char *help, const 
 
 void cluster_log_write_metrics(const struct cluster_log *log, FILE *to) {
     const struct log_metrics *m = &log->metrics;
-    metric_single(to, GATEWAY "cluster_gateways", METRIC_GAUGE, "Gateways that this one lists as brokers.",
-                  counter_get(&m->gateways));
+    metric_single(to, GATEWAY "cluster_gateways", METRIC_GAUGE,
+                  "Gateways that lead partitions, as this one sees them.", counter_get(&m->gateways));
     metric_single(to, GATEWAY "cluster_lease", METRIC_GAUGE,
                   "Whether this gateway is in contact with the cluster log.", cluster_log_has_lease(log));
+    metric_single(to, GATEWAY "cluster_serving", METRIC_GAUGE,
+                  "Whether this gateway takes its share of the partitions and groups.",
+                  cluster_log_has_lease(log) && !cluster_log_is_standby(log));
     metric_single(to, GATEWAY "cluster_lease_expirations_total", METRIC_COUNTER,
                   "Losses of contact with the cluster log.", counter_get(&m->lapses));
 

@@ -54,6 +54,7 @@ struct cluster_log {
     struct op step;
     struct timer timer;
     _Atomic int64_t lease_until_ms; /* cluster_lease_until_ms, for any thread */
+    _Atomic bool is_standby;        /* cluster_is_standby, for any thread */
     bool has_lapsed;                /* the server's log says that the lease has run out */
     _Atomic int64_t step_due_ms;    /* without a step until then, the process stands still; 0: no steps */
     _Atomic int64_t awake_ms;       /* shortly after the end of the last such pause */

@@ -25,6 +25,8 @@ static void part_on_page(struct op *op) {
     if (st) {
         request_part_fail(p, st);
     } else {
+        if (p->end > 1 && page_end(&page) < p->end) /* an empty page does not tell the ends 0 and 1 apart */
+            iggy_router_late_copy(p->request->loop->router, &p->poll.request);
         request_part_answer(p, &page);
         p->frame = iggy_request_take_frame(&p->poll.request);
     }

@@ -9,16 +9,10 @@
  * gateway. So a retry is acknowledged only if Iggy still has the first message of that write at its offset.
  * Every message has its own id, and Iggy keeps or loses a write as a whole.
  */
-#include <sys/param.h>
-
 #include "backend/iggy/core/polls.h"
 #include "backend/iggy/produce/lanes.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "net/loop.h"
-
-/* A poll without an answer closes its connection, which is shared. So a client's timeout cannot shorten this. */
-#define CHECK_MS_MIN 5000
 
 /* Reads the batch that the first part of a lane repeats. */
 struct retry_check {
@@ -141,8 +135,7 @@ static void check_start(struct producer_part *part, const struct written_batch *
     iggy_messages_init(&c->own, &part->conversion->batch);
 
     c->poll.request.for_offsets = true; /* other reads wait for memory, which this request holds */
-    c->poll.request.deadline_ms =
-        MAX(part->call->append->deadline_ms, loop_now_ms(c->lane->producer->loop->loop) + CHECK_MS_MIN);
+    c->poll.request.deadline_ms = part->call->append->deadline_ms;
 
     part->conversion->phase = CONVERSION_SENT;
     part->lane->is_busy = true;
