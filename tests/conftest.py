@@ -8,6 +8,7 @@ import pytest
 from tests.support import fetch_rules, kwire
 from tests.support.authority import Authority
 from tests.support.deployment import deployment
+from tests.support.network import Network
 from tests.support.preload import compile_library
 
 
@@ -38,6 +39,14 @@ def preload(tmp_path_factory):
         return ["env", f"LD_PRELOAD={built[name]}", *(f"{key}={value}" for key, value in environment.items())]
 
     return command
+
+
+@pytest.fixture
+def network(request):
+    """The test runs on the host `clients` of this Network. Name it before `deploy`, so that it ends later."""
+    assert request.node.get_closest_marker("root"), "a test with test hosts needs the marker root"
+    with Network() as made:
+        yield made
 
 
 @pytest.fixture

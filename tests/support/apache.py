@@ -1,4 +1,4 @@
-"""Apache Iggy's own server, as one node or as a cluster on 127.0.0.1. IGGY_SERVER names its program."""
+"""Apache Iggy's own server, as one node or as a cluster. IGGY_SERVER names its program."""
 
 import functools
 import mmap
@@ -10,6 +10,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from tests.support.network import ip_of, on
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 APACHE_NODES = {"apache": 1, "apache-cluster": 3}  # the kinds of Bridge that have this server
@@ -27,10 +28,11 @@ tcp.address = "{address}"
 data_maintenance.messages.interval = "{cleaner}"
 cluster.enabled = {clustered}
 """
+TLS = 'tcp.tls = {{ enabled = true, self_signed = false, cert_file = "{0.cert}", key_file = "{0.key}" }}\n'
 MEMBER = """
 [[cluster.nodes]]
 name = "node-{node}"
-ip = "127.0.0.1"
+ip = "{ip}"
 replica_id = {node}
 ports = {{ tcp = {port}, tcp_replica = {replica_port} }}
 """
@@ -51,29 +53,33 @@ def system_prefix() -> str:
         return "system." if content.find(b"\n[system.sharding]\n") >= 0 else ""
 
 
-def reserve_port():
+def reserve_port(host=None):
     """A socket that is bound and does not listen. A node can listen on its port, but the system gives the
     port to nobody else, also while the node is down."""
-    holder = socket.socket()
+    with on(host):
+        holder = socket.socket()
     holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
+    holder.bind((ip_of(host), 0))
     return holder
 
 
 class Apache:
     """Nodes are numbered from 0, and node 0 is the first leader. Without a number, a method acts on all
-    nodes, so this class can take the place of a Server. cleaner: how often retention is applied."""
+    nodes, so this class can take the place of a Server. cleaner: how often retention is applied.
+    hosts: a Host of network.py for each node. tls: an Authority; clients then need TLS, and trust `ca`."""
 
-    def __init__(self, folder, nodes=1, cleaner="1 m"):
+    def __init__(self, folder, nodes=1, cleaner="1 m", hosts=(), tls=None):
+        self.hosts = hosts or [None] * nodes
+        self.ca, self.certificate = (tls.ca, tls.issue()) if tls else (None, None)
         self.inbox = 1024  # messages that can wait in a node; the server's default
         self.program, self.folder, self.nodes, self.cleaner = program(), Path(folder), range(nodes), cleaner
         self.processes = {}
         self.away = set(self.nodes)  # not started, or ended or paused by the test
 
-        self.holders = [reserve_port() for _ in range(2 * nodes)]
+        self.holders = [reserve_port(host) for host in 2 * self.hosts]
         ports = [holder.getsockname()[1] for holder in self.holders]
         self.ports, self.replica_ports = ports[:nodes], ports[nodes:]
-        self.addresses = [f"127.0.0.1:{port}" for port in self.ports]
+        self.addresses = [f"{ip_of(host)}:{port}" for host, port in zip(self.hosts, self.ports, strict=True)]
         self.iggy_address = self.addresses[0]
 
     def _config(self, node):
@@ -85,9 +91,11 @@ class Apache:
             cleaner=self.cleaner, inbox=self.inbox,
             clustered="true" if len(self.nodes) > 1 else "false",
         )
+        if self.certificate:
+            own += TLS.format(self.certificate)
         return own + "".join(
-            MEMBER.format(node=other, port=self.ports[other], replica_port=self.replica_ports[other])
-            for other in self.nodes
+            MEMBER.format(node=other, ip=ip_of(host), port=self.ports[other], replica_port=self.replica_ports[other])
+            for other, host in enumerate(self.hosts)
         )
 
     def _spawn(self, node):
@@ -101,13 +109,13 @@ class Apache:
             "IGGY_ROOT_PASSWORD": ROOT_PASSWORD,
             "NO_COLOR": "1",
         }
-        with (self.folder / f"node-{node}.log").open("ab") as log:
+        with (self.folder / f"node-{node}.log").open("ab") as log, on(self.hosts[node]):
             command = [self.program, f"--replica-id={node}"]
             return subprocess.Popen(command, stdout=log, stderr=log, cwd=self.folder, env=environment)
 
     def _listens(self, node):
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", self.ports[node])) == 0
+        with on(self.hosts[node]), socket.socket() as probe:
+            return probe.connect_ex((ip_of(self.hosts[node]), self.ports[node])) == 0
 
     def log(self, node=0):
         return (self.folder / f"node-{node}.log").read_text(encoding="utf-8", errors="replace")

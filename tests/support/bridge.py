@@ -6,7 +6,9 @@ import shutil
 import tempfile
 
 from tests.support.apache import APACHE_NODES, Apache
+from tests.support.authority import files_of
 from tests.support.faults import Faults
+from tests.support.network import Host
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 from tests.support.standin import Standin
 
@@ -18,21 +20,38 @@ STANDINS = {"cluster": 3, "node": 1}  # the stand-in for Iggy 0.10, with so many
 class Bridge:
     """`server` holds the records and lets in Iggy clients of one generation, or of one of PINNED, only; `gateway` serves Kafka clients from it.
     between is made with the server's address and has an `address` of its own (faults.py), or is None. Settings are the gateway's.
-    With one of STANDINS, `cluster` is the stand-in between the two, and an invalid request fails the test."""
+    With one of STANDINS, `cluster` is the stand-in between the two, and an invalid request fails the test.
+    network: each gateway has a `host` of this Network, and Iggy's nodes have `iggy_hosts`. iggy_tls: an Authority, for TLS to Iggy."""
 
-    def __init__(self, generation, folder=None, between=None, server_settings=None, **settings):
+    def __init__(self, generation, folder=None, between=None, server_settings=None, network=None, iggy_tls=None, **settings):
+        assert not ((network or iggy_tls) and (between or generation in PINNED)), "a proxy has no host and no TLS"
+        nodes = (STANDINS | APACHE_NODES).get(generation, 1)
+        self.network = network
+        self.iggy_hosts = [network.host(f"iggy-{node}") for node in range(nodes)] if network else []
+        access = {"hosts": self.iggy_hosts, "tls": iggy_tls}
+
         self.temporary = folder is None
         self.folder = folder or tempfile.mkdtemp(prefix="bridge-")
         if generation in PINNED:
             between = functools.partial(Faults, version=PINNED[generation])
             generation = "0.12"
         elif generation in STANDINS:
-            between = functools.partial(Standin, nodes=STANDINS[generation])
-            generation = "0.12"
-        self.server = iggy_server(generation, self._folder("server"), **(server_settings or {}))
+            between = functools.partial(Standin, nodes=nodes, **access)
+            generation, access = "0.12", {}
+        self.server = iggy_server(generation, self._folder("server"), **access, **(server_settings or {}))
         self.between, self.proxy = between, None
         self.settings = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD} | settings
+        if iggy_tls:
+            self.settings |= {"IGGY_TLS_ENABLED": "true", "IGGY_TLS_CA_FILE": iggy_tls.ca, "IGGY_TLS_DOMAIN": "localhost"}
         self.gateway = None
+
+    def _host(self, name: str) -> Host | None:
+        return self.network.host(name) if self.network else None
+
+    def _start_proxy(self) -> None:
+        self.proxy = self.between(self.server.iggy_address)
+        if self.network:
+            self.network.watchers.append(functools.partial(self.proxy.follow, self.network))
 
     def _folder(self, name):
         path = os.path.join(self.folder, name)
@@ -58,8 +77,10 @@ class Bridge:
     def start(self):
         self.server.start()
         try:
-            self.proxy = self.between(self.server.iggy_address) if self.between else None
-            self.gateway = gateway(self.proxy.address if self.proxy else self.server.iggy_address, self._folder("gateway"), **self.settings).start()
+            if self.between:
+                self._start_proxy()
+            address = self.proxy.address if self.proxy else self.server.iggy_address
+            self.gateway = gateway(address, self._folder("gateway"), host=self._host("gateway"), **self.settings).start()
         except BaseException:
             self.server.kill()
             if self.proxy:
@@ -84,11 +105,14 @@ class Bridge:
             shutil.rmtree(self.folder, ignore_errors=True)
 
 
-def iggy_server(kind, folder, **settings):
+def iggy_server(kind, folder, hosts=(), tls=None, **settings):
     """Our listener for one generation, or Apache's server for one of APACHE_NODES."""
     if kind in APACHE_NODES:
-        return Apache(folder, APACHE_NODES[kind], **settings)
-    return Server(str(folder), iggy=True, IGGY_LISTEN_VERSIONS=kind, **settings)
+        return Apache(folder, APACHE_NODES[kind], hosts=hosts, tls=tls, **settings)
+
+    if tls:
+        settings |= files_of(tls.issue()) | {"IGGY_LISTEN_TLS": "true"}
+    return Server(str(folder), iggy=True, host=hosts[0] if hosts else None, IGGY_LISTEN_VERSIONS=kind, **settings)
 
 
 def gateway(address, folder=None, **settings):

@@ -11,6 +11,7 @@ def deployment(kind, folder=None, *, gateways=None, iggy=False, **settings):
     kind      "embedded", "kafka" for Apache Kafka, or a kind of Iggy server that Bridge knows
     gateways  so many gateways with CLUSTER=on in front of that Iggy server; None: one without CLUSTER
     iggy      the embedded log also serves Iggy clients, as an Iggy server always does
+    network   a setting of a bridge: each gateway and each Iggy node gets a host of this Network
 
     Each started deployment has these attributes:
 

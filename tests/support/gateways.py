@@ -28,11 +28,12 @@ PROBES = [group_in(slot, "probe") for slot in range(SLOTS)]
 
 class Gateways(Bridge):
     """A node is a gateway's node id, from 1, and gateways[node] is its Server, which keeps its port.
-    links: each gateway reaches Iggy through relays, which cut() needs. Other arguments, `server` and
+    links: each gateway reaches Iggy through relays, which cut() needs without a network. Other arguments, `server` and
     `cluster` are those of Bridge. `with` starts all gateways and waits until they are settled."""
 
     def __init__(self, generation, count=3, folder=None, links=False, **settings):
         super().__init__(generation, folder, **({"CLUSTER": "on", "HTTP_ADDR": "127.0.0.1:0"} | settings))
+        assert not (links and self.network), "a relay would hide the faults of the network"
         self.count, self.has_links = count, links
         self.nodes, self.links = {}, {}
         self.paused, self.cut_off = set(), set()
@@ -61,7 +62,7 @@ class Gateways(Bridge):
                 self.cleanup.callback(shutil.rmtree, self.folder, ignore_errors=True)
             self.cleanup.enter_context(self.server)
             if self.between:
-                self.proxy = self.between(self.server.iggy_address)
+                self._start_proxy()
                 self.cleanup.callback(self.proxy.close)
 
             for node in range(1, self.count + 1):
@@ -79,9 +80,9 @@ class Gateways(Bridge):
             self.links[node] = self.cleanup.enter_context(contextlib.closing(Link(addresses)))
             addresses = self.links[node].addresses
 
-        settings = self.settings | {"NODE_ID": node} | settings
+        settings = self.settings | {"NODE_ID": node, "host": self._host(f"gateway-{node}")} | settings
         one = self.nodes[node] = gateway(",".join(addresses), self._folder(f"gateway-{node}"), **settings)
-        one.port = self.cleanup.enter_context(reserve_port()).getsockname()[1]
+        one.port = one.port or self.cleanup.enter_context(reserve_port()).getsockname()[1]
         return self.cleanup.push(one)
 
     def balancer(self):
@@ -117,11 +118,17 @@ class Gateways(Bridge):
 
     def cut(self, node, silent=True):
         """The link to Iggy, as Relay.cut. Clients still reach the gateway."""
-        self.links[node].cut(silent)
+        if self.network:
+            (self.network.cut if silent else self.network.refuse)(self[node].host, self.iggy_hosts)
+        else:
+            self.links[node].cut(silent)
         self.cut_off.add(node)
 
     def mend(self, node):
-        self.links[node].mend()
+        if self.network:
+            self.network.mend(self[node].host, self.iggy_hosts)
+        else:
+            self.links[node].mend()
         self.cut_off.discard(node)
 
     # ---- what clients see, on a listener without logins ----

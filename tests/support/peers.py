@@ -6,6 +6,7 @@ import re
 import subprocess
 
 from tests import ROOT
+from tests.support.namespaces import outside
 
 HOME = os.environ.get("PEERS_HOME", os.path.expanduser("~/.cache/iggy-gateway-kafka/peers"))
 ENVIRONMENT = dict(os.environ)  # before a test changes it
@@ -36,7 +37,8 @@ PARTS = {
 
 @functools.cache
 def _install(script, name):
-    done = subprocess.run([ROOT / script, name], env=ENVIRONMENT, capture_output=True, text=True, check=False)
+    with outside():
+        done = subprocess.run([ROOT / script, name], env=ENVIRONMENT, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise RuntimeError(f"{script} {name} failed:\n{done.stdout}{done.stderr}")
 

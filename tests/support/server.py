@@ -15,9 +15,11 @@ import urllib.request
 from tests import TESTS
 from tests.support.builds import binary
 from tests.support.fetch_rules import kafka_ports
+from tests.support.network import ip_of, on
 from tests.support.wait import wait_until
 
 ROOT_USER, ROOT_PASSWORD = "iggy", "iggy-secret"
+KAFKA_PORT, IGGY_PORT = 9092, 8090  # on a test host
 
 
 def environment(variables):
@@ -28,9 +30,10 @@ def environment(variables):
 
 class Server:
     """Our binary. Settings are given without their prefix: Server(IDLE_TIMEOUT_SECS=1). iggy: it serves Iggy clients as well, and its first
-    start makes the root user above. A setting of None is not set at all. options: its command line. Restart keeps ports and data."""
+    start makes the root user above. A setting of None is not set at all. options: its command line. Restart keeps ports and data.
+    host: the Host of network.py on which it runs. Its address then replaces 127.0.0.1 in HTTP_ADDR."""
 
-    def __init__(self, folder=None, data=None, iggy=False, program=None, options=(), **settings):
+    def __init__(self, folder=None, data=None, iggy=False, program=None, options=(), host=None, **settings):
         self.program = program  # None: that of the test
         self.folder = folder or tempfile.mkdtemp(prefix="gateway-")
         self.temporary = folder is None
@@ -38,12 +41,13 @@ class Server:
         self.log_path = os.path.join(self.folder, "log")
         self.options = options
         self.settings = {"AUTO_CREATE_TOPICS": "true"} | {key: None if value is None else str(value) for key, value in settings.items()}
-        self.process, self.port, self.iggy_port = None, 0, 0
+        self.process, self.host, self.ip = None, host, ip_of(host)
+        self.port, self.iggy_port = (KAFKA_PORT, IGGY_PORT) if host else (0, 0)
         self.iggy = iggy
 
     @property
     def bootstrap(self):
-        return f"127.0.0.1:{self.port}"
+        return f"{self.ip}:{self.port}"
 
     @property
     def brokers(self):
@@ -55,12 +59,12 @@ class Server:
 
     @property
     def iggy_address(self):
-        return f"127.0.0.1:{self.iggy_port}"
+        return f"{self.ip}:{self.iggy_port}"
 
     @property
     def http_address(self):
         """With HTTP_ADDR="127.0.0.1:0" or "0.0.0.0:0": where this start answers health checks, which it does before it serves clients."""
-        return f"127.0.0.1:{self._listening('health checks', time.monotonic() + 60)}"
+        return f"{self.ip}:{self._listening('health checks', time.monotonic() + 60)}"
 
     @property
     def pid(self):
@@ -70,11 +74,12 @@ class Server:
         """Starts it without waiting for it to listen; wrapper is a command that runs it."""
         variables = dict(self.settings)
         if "LISTENERS" not in self.settings:
-            variables["BIND_ADDR"] = f"127.0.0.1:{self.port}"
+            variables["BIND_ADDR"] = f"{self.ip}:{self.port}"
         if self.settings.get("BACKEND") != "iggy":
             variables["DATA_DIR"] = self.data
         # Two servers on one machine must not meet on a default port.
-        variables.setdefault("HTTP_ADDR", "off")
+        if http := variables.setdefault("HTTP_ADDR", "off"):
+            variables["HTTP_ADDR"] = http.replace("127.0.0.1", self.ip)
         if self.settings.get("BACKEND", "embedded") == "embedded" and "BRIDGE_ENABLED" not in self.settings:
             variables.setdefault("IGGY_LISTEN_ADDR", "off")
         if self.iggy:
@@ -84,7 +89,7 @@ class Server:
 
         command = [*wrapper, self.program or binary(), *self.options]
         self.log_start = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
-        with open(self.log_path, "ab") as log:
+        with open(self.log_path, "ab") as log, on(self.host):
             self.process = subprocess.Popen(command, env=environment(variables), stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         return self
 
@@ -98,7 +103,7 @@ class Server:
         return self
 
     def _listening(self, side, deadline):
-        while not (found := re.search(rf"listening for {side}.*?address\"?[=:]\"?(?:127\.0\.0\.1|0\.0\.0\.0):(\d+)", self.log())):
+        while not (found := re.search(rf"listening for {side}.*?address\"?[=:]\"?(?:{re.escape(self.ip)}|0\.0\.0\.0):(\d+)", self.log())):
             if self.process.poll() is not None:
                 raise RuntimeError(f"ended with {self.process.returncode} before it listened: {self.log()[-2000:]}")
             if time.monotonic() > deadline:

@@ -7,6 +7,7 @@ import os
 import subprocess
 import threading
 
+from tests.support.network import Network, ip_of
 from tests.support.peers import HOME, installed
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
@@ -31,14 +32,19 @@ class Counters:
 
 class Standin:
     """Listens on `addresses` at once. A node is its place in that list. At first node 0 is the leader, and
-    node (p + 1) % nodes is the primary of partition p. Any thread may call the methods."""
+    node (p + 1) % nodes is the primary of partition p. Any thread may call the methods.
+    hosts: a Host of network.py for each node. tls: an Authority; clients then need TLS."""
 
-    def __init__(self, upstream, nodes=3, commit_us=1000, user=ROOT_USER, password=ROOT_PASSWORD):
-        command = [PROGRAM, upstream, user, password, str(nodes), str(commit_us)]
+    def __init__(self, upstream, nodes=3, commit_us=1000, user=ROOT_USER, password=ROOT_PASSWORD, hosts=(), tls=None):
+        self.hosts = hosts or [None] * nodes
+        command = [PROGRAM, upstream, user, password, str(commit_us)]
+        command += [f"{host.ip}@{host.path}" if host else ip_of(host) for host in self.hosts]
         self.process = subprocess.Popen(installed(command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.lock = threading.Lock()
-        self.addresses = [f"127.0.0.1:{port}" for port in self._do("ports")]
+        self.addresses = [f"{ip_of(host)}:{port}" for host, port in zip(self.hosts, self._do("ports"), strict=True)]
         self.address = self.addresses[0]
+        if tls:
+            self._do("tls", **dataclasses.asdict(tls.issue()))
 
     def _do(self, command, **arguments):
         with self.lock:
@@ -80,6 +86,17 @@ class Standin:
 
     def start(self, node):
         self._do("start", node=node)
+
+    def isolate(self, node: int, on: bool = True) -> None:
+        """The node has lost its peers, which take over its roles after 3 s. It keeps naming the old leader and
+        primaries, answers pings and reads of metadata, and leaves logins and writes unanswered."""
+        self._do("isolate", node=node, on=on)
+
+    def follow(self, network: Network) -> None:
+        """Isolates exactly the nodes that the network does not connect with a majority."""
+        if self.process.poll() is None:
+            for node, host in enumerate(self.hosts):
+                self.isolate(node, 2 * sum(network.connects(host, peer) for peer in self.hosts) <= len(self.hosts))
 
     def election(self, on=True):
         """There is no leader. Logins, changes and requests to partitions get 58."""

@@ -2,6 +2,7 @@
 
 import os
 import socket
+import ssl
 import struct
 
 import xxhash
@@ -174,11 +175,13 @@ FRAMED = set(range(64, 138)) | set(range(139, 151)) | {161, 162}  # operations w
 
 
 class Connection:
-    def __init__(self, address, seconds=5.0, source=None):
-        """source: the IP address to connect from."""
+    def __init__(self, address, seconds=5.0, source=None, ca=None):
+        """source: the IP address to connect from. ca: TLS with these roots, as localhost."""
         host, port = address.rsplit(":", 1)
         self.socket = socket.create_connection((host, int(port)), timeout=seconds, source_address=(source, 0) if source else None)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if ca:
+            self.socket = ssl.create_default_context(cafile=ca).wrap_socket(self.socket, server_hostname="localhost")
         self.client = int.from_bytes(os.urandom(16), "little") | 1
         self.session, self.next, self.seconds = 0, 1, seconds
 

@@ -70,6 +70,11 @@ def pytest_collection_modifyitems(config, items):
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
     peers.python_only = tiers.runs(item)[0].tier in tiers.PYTHON_ONLY
+    if item.get_closest_marker("root"):
+        assert not peers.python_only, "a test with the marker main or quick needs root"
+        if os.geteuid() != 0:
+            pytest.fail("this test needs root; tests/pytest -m 'not root' leaves it out", pytrace=False)
+
     for marker in item.iter_markers("needs"):
         peers.need(*marker.args)
 

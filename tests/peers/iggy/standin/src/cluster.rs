@@ -12,6 +12,8 @@ use tokio::task::JoinHandle;
 
 use crate::frontier::Frontier;
 use crate::gaps::Gaps;
+use crate::host::Host;
+use crate::isolation::Isolation;
 
 /// A healthy follower learns of a commit after this time.
 const FOLLOWER_DELAY: Duration = Duration::from_millis(100);
@@ -29,17 +31,33 @@ pub enum Health {
 
 #[derive(Default)]
 pub struct Node {
+    pub host: Host,
     pub port: u16,
     pub health: Health,
     /// The other nodes have taken over its roles.
     pub replaced: bool,
     /// The node knows no views and no commits of partitions after this time, except as their primary.
     pub late_since: Option<Instant>,
+    pub isolation: Option<Isolation>,
     pub frontier: Frontier,
     /// Counts how often all its connections were closed.
     pub cuts: u64,
     pub deferred: usize,
     pub acceptor: Option<JoinHandle<()>>,
+}
+
+impl Node {
+    fn votes(&self) -> bool {
+        self.health == Health::Up && self.isolation.is_none()
+    }
+
+    fn is_replaced(&self) -> bool {
+        self.replaced || self.isolation.is_some_and(|isolation| isolation.deposed)
+    }
+
+    fn uninformed_since(&self) -> Option<Instant> {
+        self.late_since.or(self.isolation.map(|isolation| isolation.since))
+    }
 }
 
 /// The consensus group of a partition.
@@ -66,8 +84,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(ports: impl Iterator<Item = u16>) -> Self {
-        Self { nodes: ports.map(|port| Node { port, ..Node::default() }).collect(), ..Self::default() }
+    pub fn new(ports: impl Iterator<Item = (Host, u16)>) -> Self {
+        let nodes = ports.map(|(host, port)| Node { host, port, ..Node::default() }).collect();
+        Self { nodes, ..Self::default() }
     }
 
     pub fn replica_of(&self, view: u32) -> u8 {
@@ -80,7 +99,8 @@ impl Cluster {
 
     /// The first view from `view` on whose primary has not been replaced.
     fn working_view(&self, view: u32) -> u32 {
-        (view..).take(self.nodes.len()).find(|v| !self.nodes[self.place_of(*v)].replaced).unwrap_or(view)
+        let works = |view: &u32| !self.nodes[self.place_of(*view)].is_replaced();
+        (view..).take(self.nodes.len()).find(works).unwrap_or(view)
     }
 
     pub fn group(&mut self, key: Key) -> &mut Group {
@@ -118,7 +138,7 @@ impl Cluster {
     pub fn fail_over(&mut self) {
         if self.check_quorum().is_ok() {
             self.move_all(0);
-            while self.nodes[self.leader].replaced {
+            while self.nodes[self.leader].is_replaced() {
                 self.leader = (self.leader + 1) % self.nodes.len();
             }
         }
@@ -126,7 +146,7 @@ impl Cluster {
 
     /// core/server/src/dispatch/partition.rs, `partition_requests_allowed`.
     pub fn check_quorum(&self) -> Result<(), IggyError> {
-        let up = self.nodes.iter().filter(|node| node.health == Health::Up).count();
+        let up = self.nodes.iter().filter(|node| node.votes()).count();
         if self.electing || up * 2 <= self.nodes.len() {
             Err(IggyError::TransientNotAccepted)
         } else {
@@ -136,7 +156,7 @@ impl Cluster {
 
     /// Any node passes logins and logouts on to the leader (`submit_register_local_or_forward`).
     pub fn commits_sessions(&self) -> bool {
-        self.check_quorum().is_ok() && self.nodes[self.leader].health == Health::Up
+        self.check_quorum().is_ok() && self.nodes[self.leader].votes()
     }
 
     /// Iggy's test `given_backup_when_mutation_is_submitted_should_refuse_by_role`.
@@ -160,7 +180,7 @@ impl Cluster {
 
     /// A route comes from the node's own copy of the group (`PartitionRouteResponse`).
     pub fn known_view(&mut self, place: usize, key: Key) -> u32 {
-        let since = self.nodes[place].late_since.filter(|_| self.primary(key) != place);
+        let since = self.nodes[place].uninformed_since().filter(|_| self.primary(key) != place);
         let group = self.group(key);
         let old = since.and_then(|since| group.old_views.iter().find(|(end, _)| *end > since));
         old.map_or(group.view, |(_, view)| *view)
@@ -176,7 +196,7 @@ impl Cluster {
     }
 
     fn informed_until(&self, place: usize) -> Instant {
-        self.nodes[place].late_since.unwrap_or_else(|| Instant::now() - FOLLOWER_DELAY)
+        self.nodes[place].uninformed_since().unwrap_or_else(|| Instant::now() - FOLLOWER_DELAY)
     }
 
     pub fn record_send(&mut self, key: Key, base_offset: u64) {
@@ -193,16 +213,17 @@ impl Cluster {
     }
 
     /// The list comes from the configuration, so every node is healthy in it (cluster_meta.rs).
-    pub fn roster(&self) -> ClusterMetadataResponse {
+    pub fn roster(&self, asked: usize) -> ClusterMetadataResponse {
+        let leader = self.nodes[asked].isolation.map_or(self.leader, |isolation| isolation.leader);
         let describe = |(place, node): (usize, &Node)| ClusterNodeResponse {
             replica_id: self.replica_of((place + self.nodes.len() - 1) as u32),
             name: format!("node-{place}"),
-            ip: "127.0.0.1".to_owned(),
+            ip: node.host.ip.to_string(),
             tcp_port: node.port,
             quic_port: 0,
             http_port: 0,
             websocket_port: 0,
-            role: u8::from(self.electing || place != self.leader),
+            role: u8::from(self.electing || place != leader),
             status: 0,
         };
         let nodes = self.nodes.iter().enumerate().map(describe).collect();

@@ -12,7 +12,7 @@ use crate::cluster::Health;
 use crate::frontier::Frontier;
 use crate::partition::{end_of, key_of};
 use crate::world::{Fault, World};
-use crate::{node, sessions};
+use crate::{isolation, node, sessions, tls};
 
 struct Command(Value);
 
@@ -123,6 +123,8 @@ async fn execute(world: &'static World, command: &Command) -> Value {
         "start" => set_health(world, command.place(), Health::Up, false).await,
         "stop" => set_health(world, command.place(), Health::Stopped, command.flag("failover")).await,
         "hang" => set_health(world, command.place(), Health::Hung, command.flag("failover")).await,
+        "isolate" => isolation::set(world, command.place(), command.flag("on")),
+        "tls" => *world.tls.borrow_mut() = Some(tls::acceptor(command.text("cert"), command.text("key"))),
         "hold_commits" => world.commits.held.set(command.flag("on")),
         "hold_changes" => world.commits.changes_held.set(command.flag("on")),
         "hold_deletions" => world.deletions.held.set(command.flag("on")),

@@ -15,7 +15,7 @@ use crate::node::Connection;
 use crate::sessions::{self, Session};
 use crate::upstream::METADATA_OP;
 use crate::world::{Fault, World};
-use crate::{fetch, metadata, polls, waits, writes};
+use crate::{fetch, isolation, metadata, polls, waits, writes};
 
 /// A valid request on a connection with a session.
 pub struct Call<'a> {
@@ -82,7 +82,9 @@ async fn with_session(call: &Call<'_>, code: u32, body: Body) -> Outcome {
         (Body::Fetch(request), _) => fetch::fetch(call, &request).await,
         (Body::Route(request), _) => metadata::route(call, &request).await,
         (_, CANCEL_DEFERRED_REQUEST_CODE) => waits::cancel(call),
-        (_, GET_CLUSTER_METADATA_CODE) => call.reply(call.world.cluster.borrow().roster().to_bytes()),
+        (_, GET_CLUSTER_METADATA_CODE) => {
+            call.reply(call.world.cluster.borrow().roster(call.connection.place).to_bytes())
+        }
         (_, GET_TOPIC_CODE) => metadata::topic(call).await,
         (_, GET_TOPICS_CODE) => metadata::topics(call).await,
         (_, LOGOUT_USER_CODE) => sessions::log_out(call).await,
@@ -110,6 +112,10 @@ async fn execute(world: &World, connection: &Connection, header: &RequestHeader,
     };
     let is_change = header.operation != Operation::NonReplicated && !body.is_for_a_partition();
     let lane = lane.filter(|_| is_change);
+
+    if header.operation != Operation::NonReplicated {
+        isolation::reach_peers(world, connection.place).await?;
+    }
 
     let fault = world.take_fault(command.name);
     if let Some(Fault::Refuse(status)) = fault {

@@ -9,8 +9,7 @@ use iggy_binary_protocol::{
     Command, EvictionHeader, EvictionReason, HEADER_SIZE, ReplyHeader, RequestHeader, SIZE_FIELD_OFFSET,
     WireDecode, result_code,
 };
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 const SIZE_FIELD: std::ops::Range<usize> = SIZE_FIELD_OFFSET..SIZE_FIELD_OFFSET + 4;
 
@@ -28,7 +27,7 @@ impl Frame {
     }
 
     /// `InvalidData`: the size is out of range.
-    pub async fn read(socket: &mut OwnedReadHalf, bytes_max: usize) -> io::Result<Self> {
+    pub async fn read(socket: &mut (impl AsyncRead + Unpin), bytes_max: usize) -> io::Result<Self> {
         let mut head = [0; HEADER_SIZE];
         socket.read_exact(&mut head).await?;
         let size = (&head[SIZE_FIELD]).get_u32_le() as usize;
@@ -45,7 +44,7 @@ impl Frame {
         Ok(Self { head, body: body.into_inner().into() })
     }
 
-    pub async fn write(self, socket: &mut OwnedWriteHalf) -> io::Result<()> {
+    pub async fn write(self, socket: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
         socket.write_all_buf(&mut Buf::chain(&self.head[..], self.body)).await
     }
 }

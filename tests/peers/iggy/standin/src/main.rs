@@ -15,6 +15,8 @@ mod fetch;
 mod frame;
 mod frontier;
 mod gaps;
+mod host;
+mod isolation;
 mod lane;
 mod metadata;
 mod node;
@@ -22,6 +24,7 @@ mod partition;
 mod polls;
 mod reads;
 mod sessions;
+mod tls;
 mod upstream;
 mod waits;
 mod world;
@@ -32,16 +35,17 @@ use std::{env, panic, process};
 
 use tokio::task::{LocalSet, spawn_local};
 
+use crate::host::Host;
 use crate::upstream::Root;
 use crate::world::World;
 
-async fn run(root: Root, nodes_count: usize, commit: Duration) {
-    let reserved: Vec<_> = (0..nodes_count).map(|_| node::bind(0)).collect();
+async fn run(root: Root, hosts: Vec<Host>, commit: Duration) {
+    let reserved: Vec<_> = hosts.iter().map(|host| host.bind(0)).collect();
     let ports = reserved.iter().map(|socket| socket.local_addr().expect("a bound socket").port());
-    let world: &World = Box::leak(Box::new(World::new(root, ports, commit)));
+    let world: &World = Box::leak(Box::new(World::new(root, hosts.into_iter().zip(ports), commit)));
 
     world.root.link().await.expect("the listener accepts the login");
-    for place in 0..nodes_count {
+    for place in 0..reserved.len() {
         node::listen(world, place);
     }
     spawn_local(sessions::expire(world));
@@ -57,13 +61,14 @@ async fn main() {
     }));
 
     let arguments: Vec<String> = env::args().skip(1).collect();
-    if let [address, user, password, nodes, commit_us] = arguments.as_slice()
-        && let (Ok(nodes @ 1..=32), Ok(commit_us)) = (nodes.parse(), commit_us.parse())
+    if let [address, user, password, commit_us, hosts @ ..] = arguments.as_slice()
+        && let (1..=32, Ok(commit_us)) = (hosts.len(), commit_us.parse())
     {
         let root = Root::new(address, user, password);
-        LocalSet::new().run_until(run(root, nodes, Duration::from_micros(commit_us))).await;
+        let hosts = hosts.iter().map(|host| Host::parse(host)).collect();
+        LocalSet::new().run_until(run(root, hosts, Duration::from_micros(commit_us))).await;
         return;
     }
-    eprintln!("usage: iggy-standin LISTENER ROOT_USER ROOT_PASSWORD NODES COMMIT_US");
+    eprintln!("usage: iggy-standin LISTENER ROOT_USER ROOT_PASSWORD COMMIT_US IP[@NAMESPACE]...");
     process::exit(2);
 }

@@ -6,8 +6,8 @@ use std::io;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard, mpsc};
 use tokio::task::spawn_local;
 
@@ -43,24 +43,16 @@ impl Connection {
     }
 }
 
-/// A socket that is bound but does not listen reserves the port of a stopped node.
-pub fn bind(port: u16) -> TcpSocket {
-    let socket = TcpSocket::new_v4().expect("a socket");
-    socket.set_reuseaddr(true).expect("SO_REUSEADDR");
-    socket.bind(([127, 0, 0, 1], port).into()).expect("a free port");
-    socket
-}
-
 /// Does nothing if the node already listens.
 pub fn listen(world: &'static World, place: usize) {
     let node = &mut world.cluster.borrow_mut().nodes[place];
     node.acceptor.get_or_insert_with(|| {
-        let listener = bind(node.port).listen(1024).expect("a reserved port");
+        let listener = node.host.bind(node.port).listen(1024).expect("a reserved port");
         spawn_local(async move {
             loop {
                 let (socket, _) = listener.accept().await.expect("a connection");
                 let cuts = world.cluster.borrow().nodes[place].cuts;
-                spawn_local(serve(world, place, cuts, socket));
+                spawn_local(accept(world, place, cuts, socket));
             }
         })
     });
@@ -78,7 +70,7 @@ async fn running(world: &World, place: usize) {
     world.until(|| world.cluster.borrow().nodes[place].health == Health::Up).await;
 }
 
-async fn read(world: &'static World, connection: &Rc<Connection>, mut socket: OwnedReadHalf) {
+async fn read(world: &'static World, connection: &Rc<Connection>, mut socket: impl AsyncRead + Unpin) {
     loop {
         match Frame::read(&mut socket, FRAME_BYTES_MAX).await {
             Ok(frame) => {
@@ -97,19 +89,28 @@ async fn write(
     world: &World,
     place: usize,
     mut frames: mpsc::UnboundedReceiver<Option<Frame>>,
-    mut socket: OwnedWriteHalf,
+    mut socket: impl AsyncWrite + Unpin,
 ) {
     while let Some(Some(frame)) = frames.recv().await {
         running(world, place).await;
-        if frame.write(&mut socket).await.is_err() {
+        if frame.write(&mut socket).await.is_err() || socket.flush().await.is_err() {
             return;
         }
     }
 }
 
-async fn serve(world: &'static World, place: usize, cuts: u64, socket: TcpStream) {
+async fn accept(world: &'static World, place: usize, cuts: u64, socket: TcpStream) {
     let _ = socket.set_nodelay(true);
-    let (reader, writer) = socket.into_split();
+    let Some(tls) = world.tls.borrow().clone() else { return serve(world, place, cuts, socket).await };
+
+    running(world, place).await;
+    if let Ok(socket) = tls.accept(socket).await {
+        serve(world, place, cuts, socket).await;
+    }
+}
+
+async fn serve(world: &'static World, place: usize, cuts: u64, socket: impl AsyncRead + AsyncWrite) {
+    let (reader, writer) = tokio::io::split(socket);
     let (out, frames) = mpsc::unbounded_channel();
     let connection = Rc::new(Connection {
         place,

@@ -6,10 +6,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
+use tokio_rustls::TlsAcceptor;
 
 use crate::cluster::Cluster;
 use crate::commits::Commits;
 use crate::deletions::Deletions;
+use crate::host::Host;
 use crate::reads::Reads;
 use crate::sessions::{LEASE, Session};
 use crate::upstream::Root;
@@ -48,15 +50,16 @@ pub struct World {
     /// By client id. `None`: the login is running.
     pub sessions: RefCell<HashMap<u128, Option<Rc<Session>>>>,
     pub lease: Cell<Duration>,
+    pub tls: RefCell<Option<TlsAcceptor>>,
     pub counters: RefCell<Counters>,
     /// By the name of a command: a fault, and how many more requests it hits.
     pub faults: RefCell<HashMap<String, (Fault, u64)>>,
-    /// Notified after each control command.
+    /// Notified after each control command, and after an election.
     pub changed: Notify,
 }
 
 impl World {
-    pub fn new(root: Root, ports: impl Iterator<Item = u16>, commit: Duration) -> Self {
+    pub fn new(root: Root, ports: impl Iterator<Item = (Host, u16)>, commit: Duration) -> Self {
         Self {
             root,
             commits: Commits::new(commit),
@@ -65,13 +68,14 @@ impl World {
             cluster: RefCell::new(Cluster::new(ports)),
             sessions: RefCell::default(),
             lease: Cell::new(LEASE),
+            tls: RefCell::default(),
             counters: RefCell::default(),
             faults: RefCell::default(),
             changed: Notify::new(),
         }
     }
 
-    /// Waits for a condition that only control commands change.
+    /// Waits for a condition that only control commands and elections change.
     pub async fn until(&self, condition: impl Fn() -> bool) {
         while !condition() {
             self.changed.notified().await;
