@@ -194,6 +194,48 @@ TEST(a_gateway_that_cannot_reach_one_partition_leaves_that_slot) {
     end_calm();
 }
 
+/* ---- standby (G-27) ---- */
+
+TEST(a_gateway_that_lacks_a_node_stands_by_with_the_agreed_view_and_keeps_its_node_id) {
+    begin_cluster(1, 3);
+    sim_cut_node(&gateways[1], 2, 30000);
+    sim_run(4500);
+    const int32_t epoch = gateways[0].epoch;
+    for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++)
+        CHECK(sim_owner(slot) && sim_owner(slot) != &gateways[1]);
+
+    const struct sim_gateway *twin = sim_start(3, 1);
+    sim_run(25000);
+    CHECK_EQ(twin->problems[CLUSTER_ID_IN_USE], 1);
+    CHECK(cluster_is_standby(gateways[1].state) && sim.now_ms < cluster_lease_until_ms(gateways[1].state));
+    for (int32_t i = 0; i < 3; i++)
+        CHECK(gateways[i].listed == 2 && gateways[i].epoch == epoch);
+    end_calm();
+}
+
+TEST(no_gateway_stands_by_for_a_node_that_all_lose_at_slightly_different_times) {
+    begin_cluster(1, 3);
+    const int32_t epoch = gateways[0].epoch;
+    for (int32_t i = 0; i < 3; i++) {
+        gateways[i].lacks_until_ms[2] = INT64_MAX;
+        sim_run(800);
+    }
+
+    end_calm();
+    CHECK_EQ(gateways[0].epoch, epoch);
+}
+
+TEST(a_gateway_that_stands_by_serves_again_when_the_better_one_dies) {
+    begin_cluster(1, 2);
+    gateways[0].lacks_until_ms[2] = INT64_MAX;
+    sim_run(5000);
+    CHECK(cluster_is_standby(gateways[0].state));
+
+    sim_kill(&gateways[1]);
+    sim_await_owners(6000);
+    end_calm();
+}
+
 /* ---- node ids ---- */
 
 TEST(a_node_id_in_use_ends_the_start_and_changes_nothing) {

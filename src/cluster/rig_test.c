@@ -217,6 +217,11 @@ static void serve(const struct sim_gateway *g, struct sim_flight *f) {
 /* ---- gateways ---- */
 
 static void drive(struct sim_gateway *g) {
+    int32_t reach = 0;
+    for (int32_t node = 0; node < SIM_NODES; node++)
+        reach += sim.now_ms >= g->lacks_until_ms[node];
+    cluster_set_reach(g->state, reach, reach);
+
     struct cluster_request request;
     while (cluster_next(g->state, clock_of(g), &request)) {
         struct sim_flight *f = &g->flights[request.partition];
@@ -389,6 +394,12 @@ void sim_kill(struct sim_gateway *g) {
 
 void sim_cut(struct sim_gateway *g, int64_t for_ms) {
     for (int32_t i = 0; i < CLUSTER_PARTITIONS; i++)
+        g->cut_until_ms[i] = sim.now_ms + for_ms;
+}
+
+void sim_cut_node(struct sim_gateway *g, int32_t node, int64_t for_ms) {
+    g->lacks_until_ms[node] = sim.now_ms + for_ms;
+    for (int32_t i = node; i < CLUSTER_PARTITIONS; i += SIM_NODES)
         g->cut_until_ms[i] = sim.now_ms + for_ms;
 }
 

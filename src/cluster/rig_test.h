@@ -10,6 +10,7 @@
 
 enum { SIM_GATEWAYS = 6, SIM_GROUPS = 6, SIM_KEYS = 4, SIM_LATE_MAX = 64, SIM_WRITES_MAX = 1 << 16 };
 enum { SIM_EPOCHS_MAX = 2000 };
+enum { SIM_NODES = 3 }; /* of Iggy; node n is the primary of each partition p with p % SIM_NODES == n */
 
 struct sim_row {
     int64_t offset, stored_ms;
@@ -44,6 +45,7 @@ struct sim_gateway {
     uint64_t incarnation;
     int32_t node_id, clock_percent;
     int64_t wake_ms, paused_until_ms, cut_until_ms[CLUSTER_PARTITIONS];
+    int64_t lacks_until_ms[SIM_NODES]; /* as far as the gateway knows */
     struct sim_flight flights[CLUSTER_PARTITIONS];
     uint64_t digests[CLUSTER_SLOTS]; /* of the true table after the gateway's last record that counted */
     uint64_t tenures[CLUSTER_SLOTS];
@@ -86,6 +88,7 @@ struct sim_gateway *sim_start(int32_t index, int32_t node_id);
 void sim_stop(struct sim_gateway *g);
 void sim_kill(struct sim_gateway *g);
 void sim_cut(struct sim_gateway *g, int64_t for_ms);
+void sim_cut_node(struct sim_gateway *g, int32_t node, int64_t for_ms);
 void sim_run(int64_t for_ms);
 
 /* Store a record; returns its offset. */

@@ -22,7 +22,7 @@ static void lose_records(void) {
 }
 
 static void cause_fault(int32_t nodes, bool may_lose) {
-    int32_t node = sim_below(nodes), kind = sim_below(16);
+    int32_t node = sim_below(nodes), kind = sim_below(20);
     struct sim_gateway *g = &sim.gateways[node];
 
     if (!g->state) {
@@ -46,6 +46,8 @@ static void cause_fault(int32_t nodes, bool may_lose) {
     } else if (kind == 14 && sim_below(2)) {
         sim_store(any_partition(), (struct bytes){(const uint8_t *)"foreign", 7});
         cluster_raise_epoch(g->state, g->epoch + 2);
+    } else if (kind >= 16) {
+        sim_cut_node(g, sim_below(SIM_NODES), sim_below(15000));
     } else if (may_lose) {
         lose_records();
     }
@@ -63,6 +65,25 @@ static void calm_down(void) {
     sim_await_owners(sim.has_wrong_clocks ? 20000 : 10000);
 
     sim_run(4 * (int64_t)sim.settings.stuck_ms); /* until no slot is refused */
+    sim_check_calm();
+}
+
+/* Gateway 0 reaches all nodes, so all slots and partitions must be at gateways that do. */
+static void cut_others(int32_t nodes) {
+    int32_t whole = 1;
+    for (struct sim_gateway *g = sim.gateways + 1; g < sim.gateways + nodes; g++) {
+        if (sim_below(3))
+            sim_cut_node(g, sim_below(SIM_NODES), 20000);
+        else
+            whole += g->state != NULL;
+    }
+
+    sim_run(sim.has_wrong_clocks ? 19000 : 9000);
+    SIM_CHECK(sim.gateways[0].listed == whole);
+    for (int32_t slot = 0; slot < CLUSTER_SLOTS; slot++)
+        SIM_CHECK(sim_owner(slot) && sim.now_ms >= sim_owner(slot)->cut_until_ms[slot + 1]);
+
+    sim_run(20000 + 8 * (int64_t)sim.settings.stuck_ms);
     sim_check_calm();
 }
 
@@ -94,6 +115,7 @@ static void run_history(uint64_t seed) {
     }
 
     calm_down();
+    cut_others(nodes);
     sim_end();
 }
 

@@ -296,3 +296,173 @@ TEST(a_route_keeps_the_first_metadata_operation_of_its_incarnation) {
         CHECK_EQ(routing_next(&r, &c, ALL, now).context.metadata_op, steps[i].sent);
     }
 }
+
+/* ---- network partitions ---- */
+
+enum { SILENT = -2 };
+
+/* For that time, each node names a leader, or is SILENT. */
+static void watch(int64_t for_ms, int32_t first, int32_t second, int32_t third) {
+    const int32_t leaders[] = {first, second, third};
+    for (const int64_t end_ms = now + for_ms; now < end_ms; now += 200)
+        for (int32_t node = 0; node < 3; node++)
+            if (leaders[node] != SILENT)
+                list_nodes(node, leaders[node]);
+}
+
+/* G-25 */
+TEST(reads_do_not_return_to_a_former_primary_that_was_outvoted) {
+    start(IGGY_0_11);
+    struct routing_call write = begin(true), read = begin(false);
+    CHECK_EQ(sends_to(&write), 0);
+    CHECK(!routing_on_answer(&r, &write, 0, false, now));
+
+    watch(800, 0, 1, 1);
+    CHECK_EQ(sends_to(&read), 0);
+    watch(800, 0, 1, 1);
+    CHECK_EQ(sends_to(&read), 1);
+
+    watch(200, 1, 1, 1);
+    CHECK(!r.nodes[0].is_outvoted);
+    CHECK_EQ(sends_to(&read), 1);
+}
+
+TEST(old_votes_do_not_outvote_the_first_node_that_knows_a_new_leader) {
+    start(IGGY_0_11);
+    watch(1000, 0, 0, 0);
+    watch(2500, SILENT, 1, SILENT);
+    CHECK(!r.nodes[1].is_outvoted);
+}
+
+TEST(an_outvoted_node_serves_a_partition_whose_replicas_keep_it) {
+    start(IGGY_NEWEST);
+    watch(2000, 0, 1, 1);
+    name_primary(0, 1);
+    CHECK_EQ(routing_primary(&r, KEY), ROUTING_NO_NODE);
+
+    watch(ROUTING_ELECTION_MS, 0, 1, 1);
+    name_primary(0, 1);
+    CHECK_EQ(routing_primary(&r, KEY), 0);
+}
+
+/* G-23 */
+TEST(only_silence_resets_the_connection_of_an_overdue_call) {
+    static const struct {
+        int64_t age_ms, silent_ms;
+        bool writes, is_delivered;
+        enum routing_verdict verdict;
+    } cases[] = {
+        {100, 100, false, false, ROUTING_LOSE},   {100, 100, true, false, ROUTING_KEEP},
+        {100, 100, true, true, ROUTING_ABANDON},  {3000, 100, true, false, ROUTING_KEEP},
+        {3000, 3000, true, false, ROUTING_RESET}, {3000, 3000, true, true, ROUTING_ABANDON},
+        {9000, 100, true, true, ROUTING_LOSE},    {9000, 9000, false, true, ROUTING_RESET},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        start(IGGY_NEWEST);
+        name_primary(1, 1);
+        struct routing_call c = begin(cases[i].writes);
+        CHECK_EQ(sends_to(&c), 1);
+
+        now += cases[i].age_ms;
+        const struct routing_wait w = {c.began_ms, now, now - cases[i].silent_ms, cases[i].is_delivered};
+        const enum routing_verdict verdict = routing_on_overdue(&r, &c, &w, now);
+        CHECK_EQ(verdict, cases[i].verdict);
+        CHECK_EQ(routing_primary(&r, KEY) == 1,
+                 !c.writes || verdict == ROUTING_KEEP || verdict == ROUTING_ABANDON);
+    }
+}
+
+TEST(a_write_is_lost_before_its_deadline_only_after_an_election) {
+    start(IGGY_0_11);
+    const struct routing_call c = begin(true);
+    watch(20000, 0, 0, 0);
+    const struct routing_wait w = {c.began_ms, INT64_MAX, now, true};
+    CHECK_EQ(routing_on_overdue(&r, &c, &w, now), ROUTING_KEEP);
+
+    watch(200, 1, 1, 1);
+    CHECK_EQ(routing_on_overdue(&r, &c, &w, now), ROUTING_LOSE);
+}
+
+/* G-14 */
+TEST(logins_without_an_answer_go_one_at_a_time_with_growing_pauses) {
+    struct routing_attempt login = {.node = 1, .logs_in = true}, elsewhere = {.node = 2, .logs_in = true};
+    int64_t pause_ms = 0;
+    start(IGGY_NEWEST);
+    CHECK(routing_may_connect(&r, &login, now));
+
+    for (int i = 0; i < 6; i++) {
+        routing_on_attempt(&r, &login, ROUTING_UNANSWERED, now);
+        for (pause_ms = 0; !routing_may_connect(&r, &login, now); now += 10)
+            pause_ms += 10;
+        CHECK(i > 0 || pause_ms <= 1000);
+
+        now += 10000;
+        CHECK_EQ(logins_begin(LOGIN_URGENT, &login), 0);
+    }
+    CHECK(pause_ms >= 4000 && pause_ms <= 8000);
+    CHECK(routing_may_connect(&r, &elsewhere, now));
+
+    routing_on_attempt(&r, &login, ROUTING_CONNECTED, now);
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &login), 2);
+}
+
+/* G-26 */
+TEST(a_silent_single_server_fails_requests_at_once_until_the_watcher_reaches_it) {
+    routing_release(&r);
+    routing_init(&r, &(struct iggy_address){"h", 1}, 1, 1);
+    r.is_watched = true;
+    routing_on_silence(&r, 0, now);
+
+    struct routing_call c = begin(true);
+    CHECK_EQ(routing_next(&r, &c, 0, now).action, ROUTING_FAIL);
+
+    struct routing_attempt login = {.logs_in = true, .watches = true};
+    now += 1000;
+    CHECK(routing_watches(&r, 0) && routing_may_connect(&r, &login, now));
+    routing_on_attempt(&r, &login, ROUTING_CONNECTED, now);
+    CHECK_EQ(sends_to(&c), 0);
+}
+
+TEST(a_gateway_that_is_cut_off_with_a_minority_tries_only_urgent_calls) {
+    start(IGGY_0_11);
+    struct routing_call c = begin(true);
+    const uint32_t epoch = r.nodes[0].epoch;
+    watch(1000, 0, 0, SILENT);
+    routing_on_contact(&r, IGGY_CUT_OFF, now);
+    CHECK_EQ(sends_to(&c), 0);
+
+    watch(4000, 0, SILENT, SILENT);
+    routing_on_contact(&r, IGGY_CUT_OFF, now);
+    CHECK(r.nodes[0].epoch != epoch);
+    CHECK_EQ(routing_next(&r, &c, ALL, now).action, ROUTING_FAIL);
+    c.is_urgent = true;
+    CHECK_EQ(sends_to(&c), 0);
+}
+
+TEST(a_silent_leader_that_the_others_keep_is_no_election) {
+    for (int32_t leader = 0; leader < 2; leader++) {
+        start(IGGY_0_11);
+        watch(5000, SILENT, 0, 0);
+        routing_on_silence(&r, 0, now);
+        CHECK(routing_may_be_electing(&r, now));
+
+        watch(4000, SILENT, leader, leader);
+        CHECK_EQ(routing_may_be_electing(&r, now), leader != 0);
+    }
+}
+
+/* G-27 */
+TEST(a_node_that_has_just_failed_or_returned_is_not_surely_reached) {
+    start(IGGY_0_11);
+    watch(1000, 0, 0, 0);
+    CHECK_EQ(routing_reach(&r, now).nodes_min, 3);
+
+    watch(4000, 0, 0, SILENT);
+    CHECK(routing_reach(&r, now).nodes_min == 2 && routing_reach(&r, now).nodes_max == 3);
+    routing_on_silence(&r, 2, now);
+    CHECK_EQ(routing_reach(&r, now).nodes_max, 2);
+
+    watch(4000, 0, 0, 0);
+    CHECK(routing_reach(&r, now).nodes_min == 2 && routing_reach(&r, now).nodes_max == 3);
+}

@@ -7,6 +7,11 @@
  *   - a request that is not patient ends soon, and does not repeat itself without a pause (G-12);
  *   - a cluster without a leader gets few logins (G-14);
  *   - after the last fault, every request succeeds.
+ *
+ * Then one node loses its peers, and in half of the histories the gateway too. It closes no connection. Checked:
+ *
+ *   - soon no request waits at that node or reads its copy, and every request succeeds (G-25);
+ *   - no node with peers is outvoted, and after the partition all nodes are used again.
  */
 #include "iggy/errors.h"
 #include "iggy_client/routing/routing_impl.h"
@@ -20,7 +25,12 @@ enum {
     TICK_MS = 10,
     FAULTS_MS = 60000,
     CALM_MS = 75000, /* from then on nothing may fail */
-    END_MS = 80000,
+    SPLIT_MS = 80000,
+    HEALED_MS = 120000,
+    RECOVERY_MS = 15000, /* after each of these two */
+    END_MS = 150000,
+    SILENT_MS = 5000, /* for the watcher, a connect, and a node that misses its leader */
+    LOGIN_MS = 10000,
     DEADLINE_MS = 15000,
     INCARNATION = 77,
 };
@@ -37,6 +47,8 @@ struct simulated_session {
     bool is_logged_in, has_call;
     struct routing_call call;
     int64_t wake_ms;
+    int64_t hangs_ms;       /* since then the call has no response; 0: it does not wait for one */
+    uint32_t epochs[NODES]; /* of the connections */
     int32_t executions, requests;
     struct routing_attempt attempt; /* number 0: none is under way */
 };
@@ -46,6 +58,9 @@ static struct {
     int64_t now;
     struct routing routing;
     bool is_down[NODES];
+    int32_t split_node;
+    bool split_is_total;
+    struct simulated_group before_split[GROUPS];
     struct simulated_group groups[GROUPS];
     struct simulated_session sessions[SESSIONS];
     int64_t leaderless_ms;
@@ -73,8 +88,26 @@ static bool speaks_0_12(void) {
 
 /* ---- the cluster ---- */
 
+static bool lacks_peers(int32_t node) {
+    return node == world.split_node && world.now >= SPLIT_MS && world.now < HEALED_MS;
+}
+
+static bool is_calm(int64_t from_ms) {
+    const int64_t change_ms = world.now < HEALED_MS ? SPLIT_MS : HEALED_MS;
+    return from_ms >= (world.now < SPLIT_MS ? CALM_MS : change_ms + RECOVERY_MS);
+}
+
+/* Without peers, a primary stays in its view, and a follower tries one view after the other. */
+static struct simulated_group group_at(uint64_t key, int32_t node) {
+    struct simulated_group g = lacks_peers(node) ? world.before_split[key] : world.groups[key];
+    if (lacks_peers(node) && key == 0 && g.primary != node)
+        g.primary = (int32_t)(g.primary + (world.now - SPLIT_MS) / SILENT_MS) % NODES;
+    return g;
+}
+
 static bool group_works(const struct simulated_group *g) {
-    return !world.is_down[g->primary] && world.is_down[0] + world.is_down[1] + world.is_down[2] < 2;
+    return !lacks_peers(g->primary) && !world.is_down[g->primary] &&
+           world.is_down[0] + world.is_down[1] + world.is_down[2] < 2;
 }
 
 static void group_tick(struct simulated_group *g) {
@@ -87,6 +120,9 @@ static void group_tick(struct simulated_group *g) {
 }
 
 static void cluster_tick(void) {
+    if (world.now == SPLIT_MS)
+        memcpy(world.before_split, world.groups, sizeof world.groups);
+
     for (int32_t n = 0; n < NODES; n++) {
         world.is_down[n] = world.is_down[n] ? world.now < FAULTS_MS && !fault(800) : fault(3000);
         for (int32_t i = 0; world.is_down[n] && i < SESSIONS; i++) {
@@ -109,7 +145,7 @@ static bool is_late(const struct simulated_group *g, int32_t node) {
 }
 
 static void answer_nodes(int32_t node) {
-    const struct simulated_group *g = &world.groups[0];
+    const struct simulated_group seen = group_at(0, node), *g = &seen;
     struct iggy_node nodes[NODES];
     for (int32_t n = 0; n < NODES; n++)
         nodes[n] = (struct iggy_node){.replica_id = (uint8_t)(NODES - n),
@@ -119,10 +155,11 @@ static void answer_nodes(int32_t node) {
 
     const struct iggy_get_cluster_metadata_res res = {.nodes = nodes, .nodes_count = NODES};
     REQUIRE(routing_on_nodes(&world.routing, node, &res, world.now) == 0);
+    REQUIRE(!world.routing.nodes[node].is_outvoted || world.now < CALM_MS || node == world.split_node);
 }
 
 static void answer_route(const struct routing_call *c) {
-    const struct simulated_group *g = &world.groups[c->key];
+    const struct simulated_group seen = group_at(c->key, c->node), *g = &seen;
     bool late = is_late(g, c->node);
     const struct iggy_get_partition_route_res res = {
         .incarnation = INCARNATION,
@@ -151,9 +188,26 @@ static uint32_t execute(struct simulated_session *s) {
 
 /* ---- the sessions ---- */
 
+static bool is_outdated(const struct simulated_session *s, int32_t node) {
+    return s >= world.sessions + NODES && s->epochs[node] != world.routing.nodes[node].epoch;
+}
+
+static void disconnect(struct simulated_session *s, int32_t node) {
+    s->connected &= ~(UINT64_C(1) << node);
+    routing_on_disconnect(&world.routing);
+}
+
+/* Ends the attempt, unless it hangs. */
 static void attempt_end(struct simulated_session *s) {
     enum routing_result result = ROUTING_CONNECTED;
-    if (world.is_down[s->attempt.node]) {
+    s->epochs[s->attempt.node] = s->attempt.epoch;
+    if (is_outdated(s, s->attempt.node)) {
+        result = ROUTING_UNDECIDED;
+    } else if (lacks_peers(s->attempt.node) && (world.split_is_total || s->attempt.logs_in)) {
+        if (world.now - s->attempt.began_ms < (world.split_is_total ? SILENT_MS : LOGIN_MS))
+            return;
+        result = world.split_is_total ? ROUTING_TIMED_OUT : ROUTING_UNANSWERED;
+    } else if (world.is_down[s->attempt.node]) {
         result = ROUTING_UNREACHABLE;
     } else if (s->attempt.logs_in && !group_works(&world.groups[0])) {
         result = ROUTING_BUSY;
@@ -192,11 +246,12 @@ static void call_end(struct simulated_session *s, bool succeeded) {
     const struct routing_call *c = &s->call;
     REQUIRE(s->executions <= 1);
     REQUIRE(succeeded ? !c->in_doubt : c->in_doubt || s->executions == 0);
-    REQUIRE(succeeded || c->began_ms < CALM_MS);
+    REQUIRE(succeeded || !is_calm(c->began_ms) || (c->target == ROUTING_TO_NODE && lacks_peers(c->node)));
 
-    world.calm_successes += c->began_ms >= CALM_MS;
+    world.calm_successes += c->began_ms >= CALM_MS && world.now < SPLIT_MS;
     s->has_call = false;
-    s->wake_ms = world.now + (c->target == ROUTING_TO_NODE ? ROUTING_WATCH_MS : draw(300));
+    s->wake_ms =
+        world.now + (c->target == ROUTING_TO_NODE ? routing_watch_ms(&world.routing, world.now) : draw(300));
 }
 
 static void call_send(struct simulated_session *s, const struct routing_step *step) {
@@ -207,8 +262,7 @@ static void call_send(struct simulated_session *s, const struct routing_step *st
 
     uint32_t code = execute(s);
     if (fault(60)) {
-        s->connected &= ~(UINT64_C(1) << c->node);
-        routing_on_disconnect(&world.routing);
+        disconnect(s, c->node);
         if (!routing_on_loss(&world.routing, c, world.now))
             call_end(s, false);
     } else if (!routing_on_answer(&world.routing, c, code, code == 0, world.now)) {
@@ -216,10 +270,39 @@ static void call_send(struct simulated_session *s, const struct routing_step *st
     }
 }
 
+static bool call_hangs(const struct routing_call *c, enum routing_action action) {
+    return lacks_peers(c->node) && (world.split_is_total || (action == ROUTING_SEND && c->writes &&
+                                                             group_at(c->key, c->node).primary == c->node));
+}
+
+static void call_wait(struct simulated_session *s) {
+    struct routing_call *c = &s->call;
+    const bool watches = c->target == ROUTING_TO_NODE;
+    const struct routing_wait wait = {.sent_ms = s->hangs_ms,
+                                      .deadline_ms = watches ? s->hangs_ms + SILENT_MS : INT64_MAX,
+                                      .heard_ms = world.split_is_total ? 0 : world.now,
+                                      .is_delivered = !world.split_is_total};
+    REQUIRE(!is_calm(world.now));
+
+    const enum routing_verdict verdict =
+        is_outdated(s, c->node) ? ROUTING_RESET : routing_on_overdue(&world.routing, c, &wait, world.now);
+    if (verdict == ROUTING_KEEP)
+        return;
+
+    if (watches)
+        routing_on_silence(&world.routing, c->node, world.now);
+    if (verdict == ROUTING_RESET)
+        disconnect(s, c->node);
+    s->hangs_ms = 0;
+    if (!routing_on_loss(&world.routing, c, world.now))
+        call_end(s, false);
+}
+
 static void call_step(struct simulated_session *s) {
     struct routing_call *c = &s->call;
     int64_t age_ms = world.now - c->began_ms;
-    REQUIRE(c->is_patient || age_ms < ROUTING_MOVE_MS + 1500);
+    REQUIRE(c->is_patient || age_ms < ROUTING_MOVE_MS + 1500 ||
+            (world.now > SPLIT_MS && !is_calm(c->began_ms)));
     REQUIRE(s->requests < 40 + age_ms / 100);
 
     const struct routing_step step = routing_next(&world.routing, c, s->connected, world.now);
@@ -229,10 +312,17 @@ static void call_step(struct simulated_session *s) {
         REQUIRE(step.until_ms > world.now);
         s->wake_ms = step.until_ms;
     } else if (!(s->connected >> c->node & 1)) {
-        s->attempt = (struct routing_attempt){.node = c->node, .logs_in = !s->is_logged_in || !speaks_0_12()};
+        s->attempt = (struct routing_attempt){.node = c->node,
+                                              .logs_in = !s->is_logged_in || !speaks_0_12(),
+                                              .watches = c->target == ROUTING_TO_NODE};
         if (routing_may_connect(&world.routing, &s->attempt, world.now))
             s->wake_ms = world.now + draw(60);
+    } else if (is_outdated(s, c->node)) {
+        disconnect(s, c->node);
+    } else if (call_hangs(c, step.action)) {
+        s->hangs_ms = world.now;
     } else {
+        REQUIRE(!lacks_peers(c->node) || c->target == ROUTING_TO_NODE || !is_calm(world.now));
         s->requests++;
         if (step.action == ROUTING_SEND)
             call_send(s, &step);
@@ -253,7 +343,11 @@ static void history_run(uint64_t seed, uint32_t version) {
     answer_nodes(0);
     world.routing.is_watched = seed % 4 != 0; /* the start has no watcher */
 
-    for (world.now = TICK_MS; world.now < END_MS; world.now += TICK_MS) {
+    world.split_node = draw(NODES);
+    world.split_is_total = draw(2);
+    const int64_t end_ms = world.routing.is_watched ? END_MS : SPLIT_MS;
+
+    for (world.now = TICK_MS; world.now < end_ms; world.now += TICK_MS) {
         cluster_tick();
         for (int32_t i = world.routing.is_watched ? 0 : NODES; i < SESSIONS; i++) {
             struct simulated_session *s = &world.sessions[i];
@@ -263,11 +357,15 @@ static void history_run(uint64_t seed, uint32_t version) {
                 attempt_end(s);
             if (!s->has_call)
                 call_begin(s, i);
-            call_step(s);
+            if (s->hangs_ms)
+                call_wait(s);
+            else if (!s->attempt.number)
+                call_step(s);
         }
     }
 
     REQUIRE(world.calm_successes > 200 && routing_has_quorum(&world.routing, world.now));
+    REQUIRE(!world.routing.is_watched || routing_reach(&world.routing, world.now).nodes_min == NODES);
     routing_release(&world.routing);
 }
 
