@@ -82,6 +82,20 @@ groups:
         annotations:
           summary: The Iggy server does not answer.
 
+      - alert: IggyKafkaIggyNodeUnusable
+        expr: iggy_kafka_gateway_iggy_node_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A gateway cannot reach the Iggy node at this address, or that node has lost its peers.
+
+      - alert: IggyKafkaGatewayServesNothing
+        expr: iggy_kafka_gateway_cluster_serving == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A gateway has left its partitions and groups to the others. Check its network to Iggy.
+
       - alert: IggyKafkaGroupsWithoutCoordinator
         expr: sum by (job, namespace) (iggy_kafka_gateway_cluster_slots{state="here"}) < 16
         for: 1m

@@ -30,6 +30,8 @@ CASES = {
     "DamagedRecords": {"damaged_reads_total": ("0x30", "0+1x30")},
     "CompactionFails": {"compaction_failures_total": ("0x25 1x4", "0+1x30")},
     "IggyUnreachable": {"iggy_reachable": ("1x29 0", "1x25 0x4")},
+    "IggyNodeUnusable": {'iggy_node_up{address="a:1"}': ("1x28 0 0", "1x25 0x4")},
+    "GatewayServesNothing": {"cluster_serving": ("1x29 0", "1x25 0x4")},
     "GroupsWithoutCoordinator": {
         'cluster_slots{state="here",instance="a"}': ("8x30", "8x30"),
         'cluster_slots{state="here",instance="b"}': ("8x30", "7x30"),
