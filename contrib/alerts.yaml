@@ -94,7 +94,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A gateway has left its partitions and groups to the others. Check its network to Iggy.
+          summary: A gateway serves no partitions or groups. Check Iggy, and the network to its nodes.
 
       - alert: IggyKafkaGroupsWithoutCoordinator
         expr: sum by (job, namespace) (iggy_kafka_gateway_cluster_slots{state="here"}) < 16

@@ -74,16 +74,17 @@ struct gateways {
 
     /*
      * Their leader epoch (D4-11). Even: all gateways show the same list with it. Odd: this gateway is cut off,
-     * and has left itself out. Without has_epochs it is 0 or -1, because a gateway of an older release is live.
+     * and has given up its partitions. Without has_epochs it is 0 or -1, because a gateway of an older release is live.
      */
     int32_t epoch;
     bool has_epochs;
 
     /*
-     * A gateway that is cut off cannot know which of the others still serve. So it moves each leader on by this
-     * many places, which grows with time. 0 otherwise.
+     * A gateway that is cut off cannot know which of the others still serve. So it moves each leader and
+     * coordinator on by this many places, which grows with time. 0 otherwise.
      */
     int32_t rotation;
+    int32_t standby_count; /* other gateways that run but lead nothing; they follow in `all` */
 };
 
 /* ---- calls ---- */

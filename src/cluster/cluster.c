@@ -86,7 +86,7 @@ static void announce(struct cluster_state *c) {
         if (h->step != HOLDER_IDLE)
             held |= slot_bit(slot);
         if (h->is_unreadable || c->context.now_ms < h->refused_until_ms ||
-            c->presence.phase == CLUSTER_STOPPING)
+            c->presence.phase == CLUSTER_STOPPING || c->presence.is_standby)
             refused |= slot_bit(slot);
     }
     presence_announce(&c->presence, held, refused);
@@ -295,6 +295,17 @@ int32_t cluster_gateways(const struct cluster_state *c, struct cluster_gateway o
 
     if (count == 0)
         out[count++] = c->presence.roster.self.gateway;
+    return count;
+}
+
+int32_t cluster_standbys(const struct cluster_state *c, struct cluster_gateway out[CLUSTER_GATEWAYS_MAX]) {
+    const struct cluster_roster *roster = &c->presence.roster;
+    int32_t count = 0;
+    for (int32_t i = 0; i < roster->rows_count && count < CLUSTER_GATEWAYS_MAX; i++) {
+        const struct roster_row *row = &roster->rows[i];
+        if (row->state == ROSTER_STANDBY && !view_has(&c->presence.agreement.used, row->gateway.node_id))
+            out[count++] = row->gateway;
+    }
     return count;
 }
 

@@ -83,7 +83,7 @@ struct cluster_events {
     /* Once for each `won`. The gateway no longer owns the slot: all writes have ended, the table is freed. */
     void (*lost)(struct cluster_events *events, int32_t slot);
 
-    /* The result of cluster_gateways or cluster_epoch may have changed. */
+    /* The result of cluster_gateways, cluster_standbys or cluster_epoch may have changed. */
     void (*listed)(struct cluster_events *events);
 
     /* text: a whole line for the server's log, borrowed for the call. */
@@ -203,7 +203,10 @@ int32_t cluster_gateways(const struct cluster_state *c, struct cluster_gateway o
 void cluster_set_reach(struct cluster_state *c, int32_t nodes_min, int32_t nodes_max);
 bool cluster_is_standby(const struct cluster_state *c);
 
-/* The leader epoch of those gateways, from CLUSTER_SERVING on. */
+/* The other gateways that stand by outside that view, as cluster_gateways; perhaps none. */
+int32_t cluster_standbys(const struct cluster_state *c, struct cluster_gateway out[CLUSTER_GATEWAYS_MAX]);
+
+/* The leader epoch of the view, from CLUSTER_SERVING on. */
 struct cluster_epoch {
     int32_t number; /* even, and higher with each view; the same number always has the same gateways */
 

@@ -236,6 +236,45 @@ TEST(a_gateway_that_stands_by_serves_again_when_the_better_one_dies) {
     end_calm();
 }
 
+TEST(a_standby_outlasts_a_short_dip_of_the_better_gateway_but_not_a_lasting_tie) {
+    begin_cluster(1, 2);
+    gateways[0].lacks_until_ms[2] = INT64_MAX;
+    sim_run(5000);
+
+    gateways[1].lacks_until_ms[1] = INT64_MAX;
+    sim_run(12000);
+    CHECK(cluster_is_standby(gateways[0].state));
+    sim_run(10000);
+    end_calm();
+}
+
+TEST(a_gateway_that_restarts_beside_a_standby_knows_it_and_keeps_the_era) {
+    struct cluster_gateway standbys[CLUSTER_GATEWAYS_MAX];
+    begin_cluster(1, 2);
+    const uint64_t era = cluster_era(gateways[0].state);
+    gateways[0].lacks_until_ms[2] = sim.now_ms + 20000;
+    sim_run(5000);
+
+    sim_kill(&gateways[1]);
+    sim_start(1, 1);
+    sim_run(3500);
+    CHECK(cluster_era(gateways[1].state) == era);
+    sim_run(11000);
+    CHECK(cluster_standbys(gateways[1].state, standbys) == 1 && standbys[0].listeners[0].port == 9000);
+    end_calm();
+}
+
+TEST(a_standby_ends_as_soon_as_the_better_gateway_begins_to_stop) {
+    begin_cluster(1, 2);
+    gateways[0].lacks_until_ms[2] = INT64_MAX;
+    sim_run(5000);
+
+    gateways[1].never_flushes = true;
+    sim_stop(&gateways[1]);
+    sim_await_owners(3000);
+    end_calm();
+}
+
 /* ---- node ids ---- */
 
 TEST(a_node_id_in_use_ends_the_start_and_changes_nothing) {

@@ -104,7 +104,7 @@ static void on_record(struct log_reader *reader, const struct cluster_record *r)
     p->is_urgent |= r->joined < 0;
     if (r->node_id == p->roster.self.gateway.node_id)
         judge_twin(p, row, r);
-    else if (r->type == FORMAT_HELLO)
+    else if (r->type == FORMAT_HELLO || row->state == ROSTER_STANDBY)
         share_era(p, r->era, was_live);
 }
 
@@ -116,7 +116,7 @@ static void try_admission(struct cluster_presence *p) {
         const struct roster_row *row = &p->roster.rows[i];
         if (row->state != ROSTER_GONE && row->gateway.node_id == x->settings.self.node_id)
             return;
-        live += row->state == ROSTER_LIVE;
+        live += row->state == ROSTER_LIVE || row->state == ROSTER_STANDBY;
         unsure += row->state == ROSTER_UNSURE;
     }
 
@@ -161,31 +161,46 @@ static void take_view(struct cluster_presence *p) {
         p->view_spread_ms = x->now_ms + x->settings.poll_ms * 3 / 2;
 }
 
-/* When a live gateway that reaches more of Iggy than this one has last been read; 0: there is none. */
-static int64_t better_read_ms(const struct cluster_presence *p) {
+/* When a serving gateway with at least this reach has last been read; 0: there is none. */
+static int64_t peer_read_ms(const struct cluster_presence *p, int32_t reach) {
     int64_t read_ms = 0;
     for (const struct roster_row *row = p->roster.rows; row < p->roster.rows + p->roster.rows_count; row++)
-        if (row->state == ROSTER_LIVE && row->reach > p->reach_max &&
+        if (row->state == ROSTER_LIVE && row->reach >= reach && row->refused != UINT16_MAX &&
             view_has(&p->agreement.read, row->gateway.node_id))
             read_ms = MAX(read_ms, row->read_ms);
     return read_ms;
 }
 
-/*
- * The other gateway must repeat its claim, because it may notice the same failure a little later. One that stands
- * by is not live, so some gateway always serves.
- */
-static void judge_standby(struct cluster_presence *p) {
+/* The other gateway must repeat its reach, because it may notice the same failure a little later. */
+static bool standby_begins(struct cluster_presence *p) {
     const struct cluster_context *x = p->reader.context;
-    const int64_t read_ms = p->phase == CLUSTER_SERVING ? better_read_ms(p) : 0;
+    const int64_t read_ms = peer_read_ms(p, p->reach_max + 1);
     if (read_ms == 0)
         p->surpassed_ms = 0;
     else if (p->surpassed_ms == 0 || x->now_ms >= p->lease_until_ms)
         p->surpassed_ms = x->now_ms;
 
+    p->standby_reach = p->reach_max;
+    return read_ms > 0 && read_ms >= p->surpassed_ms + x->settings.standby_ms;
+}
+
+/* The other gateway reports one node less for a while after any node's restart, which heals nothing here. */
+static bool standby_continues(struct cluster_presence *p) {
+    const struct cluster_context *x = p->reader.context;
+    if (peer_read_ms(p, p->reach_max + 1) > 0) {
+        p->surpassed_ms = x->now_ms;
+        return true;
+    }
+    return p->reach_max <= p->standby_reach && peer_read_ms(p, p->reach_max) > 0 &&
+           x->now_ms < p->surpassed_ms + x->settings.stuck_ms;
+}
+
+/* A gateway that stands by is not live, so some gateway always serves. */
+static void judge_standby(struct cluster_presence *p) {
     const bool is_standby =
-        read_ms > 0 && (p->is_standby || read_ms >= p->surpassed_ms + x->settings.standby_ms);
-    p->is_urgent |= is_standby != p->is_standby;
+        p->phase == CLUSTER_SERVING && (p->is_standby ? standby_continues(p) : standby_begins(p));
+    if (p->is_standby && !is_standby)
+        p->surpassed_ms = 0;
     p->is_standby = is_standby;
 }
 

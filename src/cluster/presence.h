@@ -35,8 +35,9 @@ struct cluster_presence {
     bool is_urgent;     /* a record is due at once */
     bool is_read_due;   /* a read comes before the next append */
 
-    int32_t reach_max;    /* as in cluster_set_reach */
-    int64_t surpassed_ms; /* since then a live gateway reaches more; 0: none does */
+    int32_t reach_max;     /* as in cluster_set_reach */
+    int64_t surpassed_ms;  /* when another gateway first reached more, and in a standby last; 0: none does */
+    int32_t standby_reach; /* reach_max when the standby began */
     bool is_standby;
 
     int64_t sent_ms[PRESENCE_ROUNDS_MAX]; /* by serial */

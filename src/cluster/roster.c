@@ -33,6 +33,7 @@ bool roster_row_outranks(const struct roster_row *a, const struct roster_row *b)
 
 static void set_state(struct cluster_roster *roster, struct roster_row *row, enum roster_state state) {
     roster->has_changed |= (row->state == ROSTER_LIVE) != (state == ROSTER_LIVE);
+    roster->has_changed |= (row->state == ROSTER_STANDBY) != (state == ROSTER_STANDBY);
     row->state = state;
 }
 
@@ -56,7 +57,7 @@ struct roster_row *roster_row_of(struct cluster_roster *roster, uint64_t incarna
     return spare;
 }
 
-/* After a HELLO of `row`: ends the twins that lose against it. False: a twin wins. */
+/* After a HELLO or standby of `row`: ends the twins that lose against it. False: a twin wins. */
 static bool displace_twins(struct cluster_roster *roster, const struct roster_row *row) {
     bool wins = row->gateway.node_id != roster->self.gateway.node_id || roster->self.state != ROSTER_LIVE;
 
@@ -100,12 +101,12 @@ void roster_note(struct cluster_roster *roster, struct roster_row *row, const st
     row->has_left = r->type == FORMAT_BYE;
     row->is_after_view = true;
 
-    if (r->type == FORMAT_JOIN)
+    if (r->type == FORMAT_JOIN && r->refused != UINT16_MAX)
         set_state(roster, row, ROSTER_JOINING);
     else if (r->type == FORMAT_BYE || !displace_twins(roster, row))
         set_state(roster, row, ROSTER_GONE);
     else if (is_fresh && (row->memory || roster_row_describe(row, r->body) == ST_OK))
-        set_state(roster, row, ROSTER_LIVE);
+        set_state(roster, row, r->type == FORMAT_JOIN ? ROSTER_STANDBY : ROSTER_LIVE);
     else if (row->state != ROSTER_LIVE)
         set_state(roster, row, ROSTER_UNSURE);
 }

@@ -8,10 +8,11 @@
 #define ROSTER_ROWS_MAX 256
 
 enum roster_state {
-    ROSTER_JOINING, /* sends JOIN: it starts, or stands by */
+    ROSTER_JOINING, /* has sent only JOIN */
     ROSTER_UNSURE,  /* known from records of unknown age */
     ROSTER_LIVE,
-    ROSTER_GONE, /* stopped, silent, or replaced by a twin */
+    ROSTER_STANDBY, /* sends JOIN again, and refuses all slots */
+    ROSTER_GONE,    /* stopped, silent, or replaced by a twin */
 };
 
 struct roster_row {
@@ -34,7 +35,7 @@ struct cluster_roster {
     struct cluster_context *context;
     struct roster_row self, rows[ROSTER_ROWS_MAX];
     int32_t rows_count;
-    bool has_changed; /* the set of live gateways; the caller resets this */
+    bool has_changed; /* the set of live or standby gateways; the caller resets this */
 };
 
 void roster_release(struct cluster_roster *roster);

@@ -71,12 +71,15 @@ int32_t iggy_cluster_nodes_count(struct iggy_cluster *c) {
     return count > 0 ? count : 1;
 }
 
-static const char *node_state(const struct routing_node *n, bool is_last) {
+static const char *node_state(const struct routing *r, int32_t node) {
+    const struct routing_node *n = &r->nodes[node];
+    if (!routing_watches(r, node) && !r->nodes[r->last_node].is_down)
+        return "unknown"; /* no request tries it while another address works */
     if (n->is_down)
         return "down";
     if (n->is_member)
         return n->is_outvoted ? "outvoted" : "up";
-    return is_last ? "up" : "unknown";
+    return node == r->last_node ? "up" : "unknown";
 }
 
 int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGGY_NODES_MAX]) {
@@ -88,7 +91,7 @@ int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGG
         if (r->members_count > 0 ? !n->is_member : !n->is_seed)
             continue;
         address_print(str_of(n->address.host), n->address.port, out[count].address, sizeof out->address);
-        out[count++].state = node_state(n, i == r->last_node);
+        out[count++].state = node_state(r, i);
     }
     cluster_unlock(c);
     return count;
@@ -107,8 +110,8 @@ bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_b
     return has_quorum;
 }
 
-bool iggy_cluster_may_be_electing(struct iggy_cluster *c) {
-    const bool may = routing_may_be_electing(cluster_lock(c), clock_ms());
+bool iggy_cluster_may_be_electing(struct iggy_cluster *c, int64_t since_ms) {
+    const bool may = routing_may_be_electing(cluster_lock(c), since_ms, clock_ms());
     cluster_unlock(c);
     return may;
 }

@@ -43,8 +43,8 @@ int32_t iggy_cluster_nodes(struct iggy_cluster *c, struct iggy_node_view out[IGG
 /* False: the nodes have had no common leader for longer than an election takes; why_out says so in English. */
 bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_bytes) MUST_USE;
 
-/* Whether an election could explain why writes fail, for all gateways alike. False for a single server. */
-bool iggy_cluster_may_be_electing(struct iggy_cluster *c);
+/* Whether an election could explain why writes have failed since that time. False for a single server. */
+bool iggy_cluster_may_be_electing(struct iggy_cluster *c, int64_t since_ms);
 
 /*
  * How many members this process can use; none without a quorum, and of a single server. A node that has just

@@ -52,7 +52,8 @@ static bool is_live(const struct brokers *b, int32_t node_id) {
 
 bool brokers_list(struct request *r, struct brokers *out) {
     const struct gateways live = gateways_of(r);
-    struct brokers b = {.all = request_array(r, struct broker, live.count + 1), .rotation = live.rotation};
+    struct brokers b = {.all = request_array(r, struct broker, live.count + live.standby_count + 1),
+                        .rotation = live.rotation};
     b.ring = request_array(r, int32_t, live.count + BACKEND_REPLICAS_MAX);
     if (!b.all || !b.ring)
         return false;
@@ -63,9 +64,12 @@ bool brokers_list(struct request *r, struct brokers *out) {
     if (b.count == 0)
         b.all[b.count++] = broker_here(r);
 
-    /* The others may all be dead, and a client keeps only the brokers of the last response. */
+    /* The leaders may all die, and a client keeps only the brokers of the last response. */
     b.listed_count = b.count;
-    if (!is_live(&b, r->kafka->node_id))
+    for (int32_t i = 0; i < live.standby_count; i++)
+        b.listed_count += broker_at(r, &live.all[live.count + i], &b.all[b.listed_count]);
+    b.leads_here = is_live(&b, r->kafka->node_id);
+    if (!b.leads_here)
         b.all[b.listed_count++] = broker_here(r);
 
     for (int32_t i = 0; i < b.count - 1 + BACKEND_REPLICAS_MAX; i++)

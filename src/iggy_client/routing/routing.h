@@ -181,7 +181,7 @@ int32_t routing_members_answering(const struct routing *r, int64_t now_ms);
 /* ---- several gateways ---- */
 
 /* As iggy_cluster_may_be_electing and iggy_cluster_reach. */
-bool routing_may_be_electing(const struct routing *r, int64_t now_ms);
+bool routing_may_be_electing(const struct routing *r, int64_t since_ms, int64_t now_ms);
 struct iggy_reach routing_reach(const struct routing *r, int64_t now_ms);
 
 /*

@@ -445,11 +445,20 @@ TEST(a_silent_leader_that_the_others_keep_is_no_election) {
         start(IGGY_0_11);
         watch(5000, SILENT, 0, 0);
         routing_on_silence(&r, 0, now);
-        CHECK(routing_may_be_electing(&r, now));
+        CHECK(routing_may_be_electing(&r, 1000, now));
 
         watch(4000, SILENT, leader, leader);
-        CHECK_EQ(routing_may_be_electing(&r, now), leader != 0);
+        CHECK_EQ(routing_may_be_electing(&r, 1000, now), leader != 0);
     }
+}
+
+TEST(a_follower_that_has_been_down_for_long_does_not_explain_a_new_failure) {
+    start(IGGY_0_11);
+    watch(200, 0, 0, 0);
+    routing_on_silence(&r, 2, now);
+    watch(60000, 0, 0, SILENT);
+    CHECK(!routing_may_be_electing(&r, 1000, now));
+    CHECK(routing_may_be_electing(&r, now - 15000, now));
 }
 
 /* G-27 */

@@ -3,6 +3,8 @@
  * keeps naming itself, and a follower begins one election after the other. Both serve outdated copies, and leave
  * writes and logins without a response. So only the comparison with the majority shows such a node (G-25).
  */
+#include <sys/param.h>
+
 #include "iggy_client/routing/routing_impl.h"
 
 #define ELECTION_WATCH_MS 200
@@ -122,12 +124,20 @@ static bool majority_answers(const struct routing *r, int64_t now_ms) {
     return routing_members_answering(r, now_ms) * 2 > r->members_count;
 }
 
-/* If the others have not missed a node that is down, only the way to it has failed. */
-bool routing_may_be_electing(const struct routing *r, int64_t now_ms) {
-    for (const struct routing_node *n = r->nodes; n < r->nodes + r->nodes_count; n++)
-        if (n->is_member && n->is_down && now_ms - n->vote_ms >= ROUTING_ELECTION_MS &&
-            (r->elected_ms == 0 || r->elected_ms < n->vote_ms))
+/*
+ * If a node went silent at that time and the others have not missed it, only the way to it has failed. Votes do not
+ * show the election of a partition, so a follower also gets the time for a login at the new primary.
+ */
+bool routing_may_be_electing(const struct routing *r, int64_t since_ms, int64_t now_ms) {
+    const int32_t leader = majority_leader(r, INT64_MIN, now_ms);
+    for (int32_t i = 0; i < r->nodes_count; i++) {
+        const struct routing_node *n = &r->nodes[i];
+        const bool is_cause = n->is_member && n->is_down && (i == leader || n->vote_ms > since_ms - VOTE_MS);
+        const bool was_missed = i != leader && r->elected_ms >= n->vote_ms;
+        if (is_cause && !was_missed &&
+            now_ms - MAX(n->vote_ms, since_ms) >= ROUTING_ELECTION_MS + (i == leader ? 0 : VOTE_MS))
             return false;
+    }
     return majority_answers(r, now_ms);
 }
 

@@ -129,7 +129,7 @@ static bool parts_add(struct metadata *m) {
 
 /* Clients keep asking a broker to which they are connected, although another one would know the topic (D4-13). */
 static bool client_must_move(const struct metadata *m) {
-    for (int32_t i = 0; m->brokers.listed_count > m->brokers.count && i < m->topics.parts_count; i++)
+    for (int32_t i = 0; !m->brokers.leads_here && i < m->topics.parts_count; i++)
         if (m->topics.parts[i].status == ST_UNAVAILABLE || m->topics.parts[i].status == ST_TIMED_OUT)
             return true;
     return false;

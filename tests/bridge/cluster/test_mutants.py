@@ -49,7 +49,7 @@ MUTANTS = {
     "no epochs beside older gateways": ("agreement.c", "!is_self && !live[i]->has_views", "false"),
     "a new epoch with each start": ("presence.c", "p->agreement.read.epoch + 1", "0"),
     "age of a late HELLO": ("roster.c", "if (!row->has_views ||", "if (true ||"),
-    "standby": ("presence.c", "row->reach > p->reach_max", "false"),
+    "standby": ("presence.c", "row->reach >= reach", "false"),
     "no standby for a common failure": ("presence.c", "p->surpassed_ms + x->settings.standby_ms", "0"),
     "one era": ("presence.c", "p->era = era;", ""),
 }

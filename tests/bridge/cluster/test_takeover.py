@@ -69,10 +69,11 @@ def test_members_continue_after_each_kind_of_failure(kind):
 
         with gateways.connect(4) as conn:
             wait_until(
-                lambda: 4 not in brokers(conn),
-                "the gateway that is cut off leaves itself out",
+                lambda: metrics(gateways[4])["cluster_gateways"][()] < len(brokers(conn)),
+                "the gateway that is cut off leaves its partitions to the others",
                 SECONDS,
             )
+            assert 4 in brokers(conn)
             assert members[4][0].commit(conn, 100) == NOT_COORDINATOR
             assert conn.rq("FindCoordinator", 3, {"key": members[4][0].group})["node"] in {1, 2, 3}
         assert ready(gateways[4].http_address)[0] == 503
@@ -117,7 +118,7 @@ def test_an_election_in_iggy_moves_no_client():
         members = join_everywhere(gateways)
         gateways.cluster.election()
         wait_until(lambda: "no contact" in gateways[1].log(), "the end of the lease", SECONDS)
-        time.sleep(3)  # a gateway that is cut off leaves itself out after 2 s
+        time.sleep(3)  # a gateway that is cut off gives up its partitions after 2 s
         assert brokers(conn) == {1, 2}
         assert ready(gateways[1].http_address)[0] == 503
 

@@ -37,7 +37,7 @@ struct gateway_list {
     struct arena memory;
     struct cluster_epoch epoch;
     int64_t cut_off_ms; /* since when; 0: this gateway is not cut off */
-    int32_t count;
+    int32_t count, leaders_count;
     struct gateway all[];
 };
 
@@ -100,17 +100,22 @@ static void publish_gateways(struct cluster_log *log) {
     }
 
     const struct bridge *b = log->loop->bridge;
-    struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
+    struct cluster_gateway all[2 * CLUSTER_GATEWAYS_MAX];
     int32_t count = 0;
     for (int32_t i = 0, live = cluster_gateways(log->state, all); i < live; i++)
         if (!log->is_cut_off || all[i].node_id != log->membership.self.node_id)
             all[count++] = all[i];
+
+    /* Those that stand by take over when no other one is left. */
+    const int32_t listed_count = count + cluster_standbys(log->state, all + count);
+    count = count > 0 ? count : listed_count;
     assert(count > 0);
 
     for (int i = 0; i < b->settings.loops_count; i++) {
-        struct gateway_list *list = gateway_list_new(all, count);
+        struct gateway_list *list = gateway_list_new(all, listed_count);
         if (!list)
             return;
+        list->leaders_count = count;
         list->epoch = epoch;
         list->cut_off_ms = log->is_cut_off ? clock_ms() : 0;
         list->place = &log->lists[i];
@@ -133,8 +138,12 @@ static struct gateways coordination_gateways(struct coordination *c) {
     assert(list); /* posted before the listeners open */
 
     const int64_t steps = list->cut_off_ms > 0 ? (clock_ms() - list->cut_off_ms) / ROTATION_MS : 0;
-    return (struct gateways){list->all, list->count, list->epoch.number, list->epoch.is_agreed,
-                             (int32_t)(steps % list->count)};
+    return (struct gateways){.all = list->all,
+                             .count = list->leaders_count,
+                             .epoch = list->epoch.number,
+                             .has_epochs = list->epoch.is_agreed,
+                             .rotation = (int32_t)(steps % list->leaders_count),
+                             .standby_count = list->count - list->leaders_count};
 }
 
 static bool coordination_is_changing(struct coordination *c) {
@@ -154,7 +163,7 @@ static int32_t coordination_owner(struct coordination *c, struct str group) {
     const struct gateways live = coordination_gateways(c);
     for (int32_t i = 0; i < live.count; i++)
         if (live.all[i].node_id == owner)
-            return owner;
+            return live.all[(i + live.rotation) % live.count].node_id;
     return log_of(c)->is_cut_off ? live.all[clock_us() % live.count].node_id : -1;
 }
 
@@ -191,14 +200,15 @@ void log_report_places(struct cluster_log *log) {
 static int64_t check_contact(struct cluster_log *log, int64_t now_ms) {
     struct iggy_cluster *iggy = log->loop->bridge->settings.cluster;
     struct cluster_gateway all[CLUSTER_GATEWAYS_MAX];
-    const bool has_others =
-        cluster_gateways(log->state, all) > 1 || all[0].node_id != log->membership.self.node_id;
+    const bool has_others = cluster_gateways(log->state, all) > 1 ||
+                            all[0].node_id != log->membership.self.node_id ||
+                            cluster_standbys(log->state, all) > 0;
     log->contact_ms = MAX(log->contact_ms, cluster_lease_until_ms(log->state));
     const int64_t due_ms = log->contact_ms + CUT_OFF_MS;
 
     bool is_cut_off = log->contact_ms > 0 && now_ms >= due_ms && has_others;
     if (is_cut_off && !log->is_cut_off && now_ms < log->contact_ms + ELECTION_MS)
-        is_cut_off = !iggy_cluster_may_be_electing(iggy);
+        is_cut_off = !iggy_cluster_may_be_electing(iggy, log->contact_ms - cluster_defaults().lease_ms);
 
     iggy_cluster_set_contact(iggy, is_cut_off ? IGGY_CUT_OFF : has_others ? IGGY_IN_CONTACT : IGGY_ALONE);
     log->lists_are_old |= is_cut_off != log->is_cut_off;
