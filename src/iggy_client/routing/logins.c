@@ -15,6 +15,10 @@
 #define SPARE_PAUSE_TIMES      9 /* the duration of the last login, so spare ones take a tenth of Iggy's time */
 #define SPARE_PAUSE_MS_MAX     5000
 
+#define USUAL_LOGINS_MAX 3
+#define SLOW_LOGIN_MS    750
+#define NODE_PROBE_MS    5000 /* as PROBE_MS, for the next login at the same node */
+
 /* A node that leaves logins unanswered gets one at a time, with these pauses between them. */
 #define UNANSWERED_PAUSE_MS_FIRST 1000
 #define UNANSWERED_PAUSE_MS_MAX   8000
@@ -42,8 +46,10 @@ bool routing_is_closed(const struct routing *r, int32_t node, int64_t now_ms) {
 
 /* The entry for another login of this rank. NULL: it must wait. */
 static struct routing_login *login_room(struct routing *r, enum login_rank rank, int64_t now_ms) {
-    static const int32_t counts_max[] = {
-        [LOGIN_URGENT] = ROUTING_LOGINS_MAX, [LOGIN_USUAL] = 3, [LOGIN_CHECK] = 2, [LOGIN_SPARE] = 1};
+    static const int32_t counts_max[] = {[LOGIN_URGENT] = ROUTING_LOGINS_MAX,
+                                         [LOGIN_USUAL] = USUAL_LOGINS_MAX,
+                                         [LOGIN_CHECK] = 2,
+                                         [LOGIN_SPARE] = 1};
     struct routing_login *room = NULL;
     int32_t count = 0;
 
@@ -56,7 +62,20 @@ static struct routing_login *login_room(struct routing *r, enum login_rank rank,
     return count < counts_max[rank] && (rank != LOGIN_SPARE || now_ms >= r->spare_ms) ? room : NULL;
 }
 
+/* A node hashes one password after the other, and sends no heartbeat meanwhile. A long row causes an election. */
+static bool node_has_room(const struct routing_node *n, enum login_rank rank, int64_t now_ms) {
+    return rank == LOGIN_URGENT || n->logins_count < (n->is_slow ? 1 : USUAL_LOGINS_MAX) ||
+           now_ms - n->login_ms >= NODE_PROBE_MS;
+}
+
 static void login_end(struct routing *r, const struct routing_attempt *a, int64_t now_ms) {
+    struct routing_node *n = &r->nodes[a->node];
+    if (a->rank != LOGIN_CHECK &&
+        n->logins_count > 0) { /* 0: another node has taken its place in the table */
+        n->logins_count--;
+        n->is_slow = now_ms - a->began_ms > SLOW_LOGIN_MS;
+    }
+
     for (struct routing_login *l = r->logins; l < r->logins + ROUTING_LOGINS_MAX; l++)
         if (l->attempt == a->number)
             l->until_ms = 0;
@@ -79,7 +98,7 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
     }
 
     struct routing_login *login = a->logs_in ? login_room(r, a->rank, now_ms) : NULL;
-    if (a->logs_in && !login)
+    if (a->logs_in && (!login || !node_has_room(n, a->rank, now_ms)))
         return false;
 
     a->number = ++r->attempts;
@@ -89,6 +108,10 @@ bool routing_may_connect(struct routing *r, struct routing_attempt *a, int64_t n
         n->pause.until_ms = now_ms + PROBE_MS;
     if (a->logs_in && n->login_pause.count > 0)
         n->login_pause.until_ms = INT64_MAX; /* until a result */
+    if (a->logs_in && a->rank != LOGIN_CHECK) {
+        n->logins_count++;
+        n->login_ms = now_ms;
+    }
 
     /* The watcher tries a silent node all the time, which must not hold back logins at the others. */
     if (a->watches && n->is_silent)

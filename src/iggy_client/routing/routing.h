@@ -60,6 +60,9 @@ struct routing_node {
     uint64_t failed_attempt;    /* the last one */
     uint32_t epoch;             /* connections and routes of an earlier one have ended */
 
+    int32_t logins_count;             /* under way, without checks of passwords */
+    int64_t login_ms;                 /* when the last of them began */
+    bool is_slow;                     /* its last login took long */
     struct routing_pause login_pause; /* after logins without a response */
     uint64_t judged_attempt;          /* logins up to this one no longer lengthen that pause */
 

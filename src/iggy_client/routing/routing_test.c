@@ -167,6 +167,21 @@ TEST(few_logins_are_under_way_and_each_rank_leaves_room_for_the_next) {
     CHECK_EQ(logins_begin(LOGIN_URGENT, &last), 1);
 
     now += 2000; /* without an answer */
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 0);
+    CHECK(routing_may_connect(&r, &(struct routing_attempt){.node = 2, .logs_in = true}, now));
+    now += 3000;
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 1);
+}
+
+TEST(a_node_gets_one_login_at_a_time_while_they_are_slow) {
+    struct routing_attempt last = {.node = 1, .logs_in = true};
+    start(IGGY_NEWEST);
+    CHECK(routing_may_connect(&r, &last, now));
+    now += 1000;
+    routing_on_attempt(&r, &last, ROUTING_CONNECTED, now);
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 1);
+
+    routing_on_attempt(&r, &last, ROUTING_CONNECTED, now);
     CHECK_EQ(logins_begin(LOGIN_USUAL, &last), 3);
 }
 
@@ -404,7 +419,7 @@ TEST(logins_without_an_answer_go_one_at_a_time_with_growing_pauses) {
     CHECK(routing_may_connect(&r, &elsewhere, now));
 
     routing_on_attempt(&r, &login, ROUTING_CONNECTED, now);
-    CHECK_EQ(logins_begin(LOGIN_USUAL, &login), 2);
+    CHECK_EQ(logins_begin(LOGIN_USUAL, &login), 1);
 }
 
 /* G-26 */
