@@ -280,6 +280,7 @@ static void on_login(struct iggy_session *s, const struct iggy_header *h, const 
 static bool on_own(struct iggy_session *s, const struct iggy_header *h, const struct iggy_outcome *o,
                    struct iggy_event *out) {
     s->own.state = IGGY_CALL_IDLE;
+    s->has_heard = true;
 
     if (s->phase == IGGY_LOGGING_IN) {
         on_login(s, h, o);
@@ -325,8 +326,9 @@ static struct iggy_call *call_by_number(struct iggy_session *s, uint64_t number)
 static bool on_answer(struct iggy_session *s, const struct iggy_reply_header *r, const struct iggy_outcome *o,
                       struct iggy_event *out) {
     struct iggy_call *c = call_by_number(s, r->request);
-    if (!c) /* the call has ended */
+    if (!c) /* the call has ended. A connection with only such responses would never catch up */
         return false;
+    s->has_heard = true;
     s->in_flight--;
     list_remove(&c->link);
     if (iggy_command_plane(c->command) == IGGY_PLANE_METADATA && r->commit > s->numbers->watermark)
@@ -341,7 +343,6 @@ static bool on_answer(struct iggy_session *s, const struct iggy_reply_header *r,
 static bool on_frame(struct iggy_session *s, const struct iggy_header *h, struct bytes body,
                      struct iggy_event *out) {
     struct iggy_outcome o;
-    s->has_heard = true;
     if (h->frame.kind == IGGY_EVICTION)
         on_eviction(s, &h->eviction);
     if (h->frame.kind != IGGY_REPLY)

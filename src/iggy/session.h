@@ -118,7 +118,7 @@ struct iggy_session {
     uint64_t cancels[IGGY_SESSION_CANCELS_MAX]; /* numbers of calls to cancel at the server */
     int32_t cancels_count;
     int64_t last_sent_ms;
-    int64_t heard_ms; /* of the first tick after the last frame from the server */
+    int64_t heard_ms; /* of the first tick after the last response to an open call */
     bool has_heard;   /* since the last tick */
     bool end_due;     /* the event is still to come */
     enum iggy_end end;

@@ -192,6 +192,24 @@ TEST(a_server_that_answers_other_calls_is_not_silent) {
     bench_release(&b);
 }
 
+TEST(responses_that_nobody_waits_for_do_not_keep_a_connection) {
+    struct bench b;
+    struct iggy_call c;
+    ready(&b, IGGY_0_11);
+    call(&b, &c, IGGY_CMD_get_streams);
+    CHECK(sends(&b));
+    const struct iggy_header late = b.out;
+    iggy_session_cancel(&b.s, &c);
+
+    b.now_ms = iggy_session_tick(&b.s, b.now_ms);
+    iggy_session_tick(&b.s, b.now_ms);
+    CHECK(sends(&b));
+    CHECK(!answer_to(&b, &late, 0, NULL));
+    iggy_session_tick(&b.s, b.now_ms + 30000);
+    CHECK(event_due(&b) && b.event.kind == IGGY_EVENT_END);
+    bench_release(&b);
+}
+
 TEST(silence_ends_the_connection_and_then_the_write_that_waited) {
     struct bench b;
     struct iggy_call c;

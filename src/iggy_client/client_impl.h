@@ -40,11 +40,13 @@ struct iggy_connection {
     struct iggy_session session;
     struct link waiting; /* iggy_request.waiting_link: they continue when it is ready or closed */
     bool was_ready;
-    bool is_outdated;   /* its node has a new epoch */
-    bool leaving;       /* it is being closed */
-    int64_t close_ms;   /* the deadline of its logout */
-    struct op pump;     /* hook at the end of the loop's iteration */
-    struct timer timer; /* always set, so that setting it cannot fail */
+    bool is_outdated;                  /* its node has a new epoch */
+    bool leaving;                      /* it is being closed */
+    int64_t close_ms;                  /* the deadline of its logout */
+    int64_t arrived_bytes, sampled_ms; /* conn_arrived_bytes, and when it was read */
+    int64_t progress_ms;               /* when it had last grown */
+    struct op pump;                    /* hook at the end of the loop's iteration */
+    struct timer timer;                /* always set, so that setting it cannot fail */
     struct op gone;
 };
 
@@ -135,6 +137,9 @@ void request_on_written(struct op *op); /* of iggy_request.write */
 
 /* The timer of a request that a connection has. */
 void request_on_overdue(struct iggy_request *r);
+
+/* Whether it only holds the place of a write whose caller has stopped waiting. */
+bool request_is_abandoned(const struct iggy_request *r);
 
 /* ---- targets.c ---- */
 

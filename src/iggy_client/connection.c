@@ -275,6 +275,18 @@ static void connection_on_timer(struct timer *t) {
     connection_wake(k);
 }
 
+/* A slow link that still carries bytes is not silent. */
+static void connection_note_progress(struct iggy_connection *k, int64_t now_ms) {
+    if (k->session.in_flight == 0 || now_ms - k->sampled_ms < EPOCH_MS)
+        return;
+
+    const int64_t arrived_bytes = conn_arrived_bytes(k->conn);
+    if (arrived_bytes > k->arrived_bytes)
+        k->progress_ms = now_ms;
+    k->arrived_bytes = arrived_bytes;
+    k->sampled_ms = now_ms;
+}
+
 static void connection_on_pump(struct op *op) {
     struct iggy_connection *k = container_of(op, struct iggy_connection, pump);
     struct iggy_session *s = &k->session;
@@ -288,6 +300,7 @@ static void connection_on_pump(struct op *op) {
     if (k->leaving)
         return;
 
+    connection_note_progress(k, now_ms);
     (void)iggy_session_tick(s, now_ms);
     connection_take(k, NULL);
     for (struct iggy_call *call; !k->leaving && (call = iggy_session_output(s, now_ms));)

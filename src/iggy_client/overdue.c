@@ -16,6 +16,10 @@ static void abandoned_on_done(struct op *op) {
     mem_free(r);
 }
 
+bool request_is_abandoned(const struct iggy_request *r) {
+    return r->op.done == abandoned_on_done;
+}
+
 /* Takes the request from its connection, as if that had ended. */
 static void request_lose(struct iggy_request *r) {
     iggy_session_cancel(&r->connection->session, &r->call);
@@ -57,11 +61,12 @@ static enum routing_verdict request_verdict(const struct iggy_request *r, int64_
 
     struct routing_call call = r->routing;
     call.writes &= r->action == ROUTING_SEND;
+    const bool is_delivered = request_is_abandoned(r) || conn_has_delivered(k->conn, &r->write);
+    const int64_t heard_ms = k->session.has_heard ? now_ms : k->session.heard_ms;
     const struct routing_wait wait = {.sent_ms = r->call.sent_ms,
                                       .deadline_ms = r->deadline_ms,
-                                      .heard_ms = k->session.has_heard ? now_ms : k->session.heard_ms,
-                                      .is_delivered = r->op.done == abandoned_on_done ||
-                                                      conn_has_delivered(k->conn, &r->write)};
+                                      .heard_ms = is_delivered ? heard_ms : MAX(heard_ms, k->progress_ms),
+                                      .is_delivered = is_delivered};
 
     struct iggy_cluster *cluster = r->client->settings.cluster;
     const enum routing_verdict verdict = routing_on_overdue(cluster_lock(cluster), &call, &wait, now_ms);

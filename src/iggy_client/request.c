@@ -38,13 +38,13 @@ static void request_wait(struct iggy_request *r, int64_t until_ms) {
 
 /* --- the order of writes --- */
 
-static struct link *writes_of(const struct iggy_request *r) {
-    return &r->client->writes[r->routing.key % CLIENT_WRITE_BUCKETS];
+static struct link *writes_of(struct iggy_client *c, const struct iggy_request *r) {
+    return &c->writes[r->routing.key % CLIENT_WRITE_BUCKETS];
 }
 
-/* The oldest write of the session to the same partition, or to the metadata; NULL: none. */
-static struct iggy_request *first_write(const struct iggy_request *r) {
-    const struct link *writes = writes_of(r);
+/* The oldest write of the session c to the same partition, or to the metadata; NULL: none. */
+static struct iggy_request *first_write(struct iggy_client *c, const struct iggy_request *r) {
+    const struct link *writes = writes_of(c, r);
     for (struct link *l = writes->next; l != writes; l = l->next) {
         struct iggy_request *other = container_of(l, struct iggy_request, order_link);
         if (other->routing.key == r->routing.key)
@@ -56,8 +56,8 @@ static struct iggy_request *first_write(const struct iggy_request *r) {
 static void order_enter(struct iggy_request *r) {
     if (!r->routing.writes)
         return;
-    r->is_behind = first_write(r) != NULL;
-    list_push_tail(writes_of(r), &r->order_link);
+    r->is_behind = first_write(r->client, r) != NULL;
+    list_push_tail(writes_of(r->client, r), &r->order_link);
 }
 
 /* The next write begins from its timer, so that a long row of failures does not grow the stack. */
@@ -66,7 +66,7 @@ static void order_leave(struct iggy_request *r) {
         return;
     list_remove(&r->order_link);
 
-    struct iggy_request *next = r->is_behind ? NULL : first_write(r);
+    struct iggy_request *next = r->is_behind ? NULL : first_write(r->client, r);
     if (next) {
         assert(next->is_behind && !next->over);
         next->is_behind = false;
@@ -215,9 +215,16 @@ static void request_share(struct iggy_request *r) {
     request_wait(r, now_of(r));
 }
 
+/* A producer's write that was abandoned in the shared session must not be overtaken in its own. */
+static bool request_may_overtake(const struct iggy_request *r) {
+    const struct iggy_request *first =
+        r->routing.writes && !r->routing.in_doubt ? first_write(r->client->settings.shared, r) : NULL;
+    return first && request_is_abandoned(first);
+}
+
 static void request_go(struct iggy_request *r, const struct routing_step *step) {
     const struct iggy_client *c = r->client;
-    if (c->settings.shared && (c->ready >> r->routing.node & 1) == 0) {
+    if (c->settings.shared && ((c->ready >> r->routing.node & 1) == 0 || request_may_overtake(r))) {
         if (!r->routing.in_doubt) {
             request_share(r);
             return;

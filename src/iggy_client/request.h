@@ -36,7 +36,7 @@ enum {
  * they pass a change of metadata that Iggy blocks (G-18).
  *
  * The deadline ends the caller's wait, not the connection. A write that is under way outlasts its deadline
- * until the node's kernel has it or the connection is reset, so it is never delivered after its end (G-23).
+ * until the node's kernel has it or the connection is reset, so it is never delivered after a timeout (G-23).
  *
  * op.status  ST_OK             there is a response: see code. It can be the last of many refusals
  *            ST_UNAVAILABLE    no connection or no primary, or the protocol version has changed; not executed

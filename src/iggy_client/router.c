@@ -219,10 +219,9 @@ bool iggy_router_refused(struct iggy_router *router, const struct iggy_request *
     return is_member;
 }
 
-void iggy_router_late_copy(struct iggy_router *router, const struct iggy_request *r) {
-    struct routing *routing = cluster_lock(router->settings.cluster);
-    if (routing_primary(routing, r->routing.key) == r->routing.node)
-        routing_on_refusal(routing, r->routing.key, r->routing.node, loop_now_ms(router->settings.loop));
+void iggy_router_late_copy(struct iggy_router *router, const struct iggy_request *r, int64_t end) {
+    routing_on_late_copy(cluster_lock(router->settings.cluster), r->routing.key, end,
+                         loop_now_ms(router->settings.loop));
     cluster_unlock(router->settings.cluster);
 }
 

@@ -78,8 +78,8 @@ int32_t iggy_router_primary(struct iggy_router *router, const struct iggy_get_pa
 bool iggy_router_refused(struct iggy_router *router, const struct iggy_request *r,
                          const struct iggy_get_partition_route_req *partition, uint32_t code);
 
-/* The poll r has shown less than its partition is known to have. So its node may no longer be the primary. */
-void iggy_router_late_copy(struct iggy_router *router, const struct iggy_request *r);
+/* The poll r has shown this end, which is below the known one. If that lasts, reads go to another node. */
+void iggy_router_late_copy(struct iggy_router *router, const struct iggy_request *r, int64_t end);
 
 /* Whether another FetchMessages with a wait would be sent at once. Iggy limits their number. */
 bool iggy_router_may_wait(const struct iggy_router *router);

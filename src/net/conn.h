@@ -127,6 +127,9 @@ struct conn_write {
 /* Queue a response. All responses of one loop iteration are sent with as few system calls as possible. */
 void conn_write(struct conn *c, struct conn_write *w);
 
+/* Grows while the peer's kernel acknowledges bytes. One system call. */
+int64_t conn_arrived_bytes(const struct conn *c);
+
 /* Whether the peer's kernel has acknowledged this write; NULL: all writes. One system call. */
 bool conn_has_delivered(const struct conn *c, const struct conn_write *w);
 

@@ -107,9 +107,9 @@ static bool conn_send(struct conn *c) {
 }
 
 /* Bytes that the client has received. sent_bytes alone is not smooth: for a slow client the kernel accepts megabytes at once, then nothing. */
-static int64_t conn_arrived_bytes(const struct conn *c) {
+int64_t conn_arrived_bytes(const struct conn *c) {
     int unsent = 0;
-    return ioctl(c->fd, SIOCOUTQ, &unsent) == 0 ? c->sent_bytes - unsent : c->sent_bytes;
+    return !c->closing && ioctl(c->fd, SIOCOUTQ, &unsent) == 0 ? c->sent_bytes - unsent : c->sent_bytes;
 }
 
 /* With TLS the kernel counts more bytes than were written, so the result can be late, but never early. */

@@ -95,7 +95,8 @@ static int32_t node_of_copy(const struct routing *r, const struct routing_call *
 static struct routing_step step_search(struct routing *r, struct routing_call *c, const struct route *route,
                                        uint64_t connected, int64_t now_ms) {
     if (call_reads_a_copy(r, c))
-        return step_anywhere(r, c, ROUTING_SEND, (uint32_t)c->pause.count, connected, now_ms);
+        return step_anywhere(r, c, ROUTING_SEND, route->read_turn + (uint32_t)c->pause.count, connected,
+                             now_ms);
 
     bool gives_up = !call_may_wait(c, now_ms) || (!c->is_patient && route_is_given_up(route, now_ms));
     if (now_ms < route->pause.until_ms)

@@ -184,6 +184,9 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
     if (has_answered && result != ROUTING_CONNECTED && result != ROUTING_UNDECIDED)
         result = ROUTING_BUSY;
 
+    if (a->watches && result != ROUTING_TIMED_OUT && result != ROUTING_UNANSWERED)
+        n->is_silent = false;
+
     switch (result) {
     case ROUTING_CONNECTED:
         node_up(n, now_ms);
@@ -194,15 +197,17 @@ void routing_on_attempt(struct routing *r, const struct routing_attempt *a, enum
             r->login_pause = (struct routing_pause){0};
         }
         break;
-    case ROUTING_TIMED_OUT:
-        n->failed_attempt = a->number;
-        routing_on_silence(r, a->node, now_ms);
-        break;
     case ROUTING_UNREACHABLE:
+    case ROUTING_TIMED_OUT:
     case ROUTING_UNANSWERED:
         n->failed_attempt = a->number;
-        n->is_silent &= result == ROUTING_UNANSWERED;
-        node_down(r, n, now_ms);
+        n->is_refusing = result == ROUTING_UNREACHABLE && (a->watches || n->is_refusing);
+
+        /* Other connections may work although one has failed, so only the watcher ends them. */
+        if (result == ROUTING_TIMED_OUT && a->watches)
+            routing_on_silence(r, a->node, now_ms);
+        else
+            node_down(r, n, now_ms);
         break;
     case ROUTING_BUSY:
         n->failed_attempt = a->number;
@@ -221,5 +226,6 @@ void routing_on_disconnect(struct routing *r) {
 void routing_on_silence(struct routing *r, int32_t node, int64_t now_ms) {
     r->nodes[node].epoch++;
     r->nodes[node].is_silent = true;
+    r->nodes[node].is_refusing = false;
     node_down(r, &r->nodes[node], now_ms);
 }

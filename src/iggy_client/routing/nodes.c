@@ -74,7 +74,7 @@ static int32_t members_take(struct routing *r, const struct iggy_get_cluster_met
 void node_up(struct routing_node *n, int64_t now_ms) {
     if (n->is_down)
         n->returned_ms = now_ms;
-    n->is_down = n->is_silent = false;
+    n->is_down = n->is_silent = n->is_refusing = false;
 }
 
 int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_cluster_metadata_res *res,
@@ -91,8 +91,8 @@ int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_
 /* A refused connection costs a request no time, so requests find the return of such a server themselves. */
 bool routing_watches(const struct routing *r, int32_t node) {
     const struct routing_node *n = &r->nodes[node];
-    const bool is_in_use = r->members_count == 0 && node == r->last_node && !n->is_down;
-    return n->is_member || (n->is_seed && (n->is_silent || is_in_use));
+    const bool is_in_use = r->members_count == 0 && node == r->last_node;
+    return n->is_member || (n->is_seed && !n->is_refusing && (n->is_down || is_in_use));
 }
 
 bool routing_may_use(const struct routing *r, int32_t node) {

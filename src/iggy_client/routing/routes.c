@@ -4,6 +4,7 @@
 #define PAUSE_MS_FIRST 10
 #define PAUSE_MS_MAX   500
 #define CALM_MS        2000 /* without a failure; the next one begins a new row */
+#define LATE_MS        1000 /* a follower that works has a committed message sooner */
 
 /* A view that no node has named for this long is of a cluster that was set up again. */
 #define VIEW_MS 30000
@@ -118,6 +119,21 @@ void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t n
     struct route *route = r->members_count > 0 ? routing_route(r, key) : NULL;
     if (route && route->primary == node)
         route_fail(r, route, now_ms);
+}
+
+void routing_on_late_copy(struct routing *r, uint64_t key, int64_t end, int64_t now_ms) {
+    struct route *route = r->members_count > 0 ? routing_route(r, key) : NULL;
+    if (!route)
+        return;
+
+    if (route->late_ms == 0 || route->late_end != end) {
+        route->late_end = end;
+        route->late_ms = now_ms;
+    } else if (now_ms - route->late_ms >= LATE_MS) {
+        route->read_turn = route_is_good(r, route) ? 0 : route->read_turn + 1;
+        route->is_stale = true;
+        route->late_ms = 0;
+    }
 }
 
 int32_t routing_primary(struct routing *r, uint64_t key) {

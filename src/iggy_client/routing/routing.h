@@ -54,6 +54,7 @@ struct routing_node {
 
     bool is_down;
     bool is_silent;             /* it is down, and connections to it hang instead of being refused */
+    bool is_refusing;           /* it is down, and has refused the watcher */
     int64_t down_ms;            /* since when */
     int64_t returned_ms;        /* when it last became usable again; 0: it always was */
     struct routing_pause pause; /* before the next connection */
@@ -83,6 +84,9 @@ struct route {
     uint32_t view;
     int64_t doubted_ms; /* since then, nodes have named only lower views; 0: they have not */
     struct iggy_partition_context context;
+
+    uint32_t read_turn;        /* 0.11: selects the copy to read while the primary is unknown */
+    int64_t late_end, late_ms; /* a copy has stood at this end since then; 0: none has */
 
     int32_t failures; /* in a row; the next three fields are about them */
     int64_t failed_ms, give_up_ms;
@@ -164,7 +168,7 @@ void routing_on_disconnect(struct routing *r);
 
 /* ---- the watcher ---- */
 
-/* Whether the watcher checks this node: a member, a single server, or an address that is silent. */
+/* Whether the watcher checks this node: a member, a single server, or an address that may be silent. */
 bool routing_watches(const struct routing *r, int32_t node);
 
 /* The node has not answered the watcher. It is down, and has a new epoch. */
@@ -257,7 +261,7 @@ bool routing_on_ask_failed(struct routing *r, struct routing_call *c, uint32_t c
 /* A call that was sent, and has no response. */
 struct routing_wait {
     int64_t sent_ms, deadline_ms;
-    int64_t heard_ms;  /* the last frame on its connection */
+    int64_t heard_ms;  /* the last response on its connection, or else progress towards its delivery */
     bool is_delivered; /* the node's kernel has acknowledged it */
 };
 
@@ -279,8 +283,11 @@ bool routing_is_blocked(const struct routing *r, const struct routing_call *c, u
 void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_partition_route_res *res,
                       int64_t now_ms);
 
-/* The node has refused this partition of a FetchMessages, or shown a late copy of it. */
+/* The node has refused this partition of a FetchMessages. */
 void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t now_ms);
+
+/* A read has shown this end, which is below the known one. */
+void routing_on_late_copy(struct routing *r, uint64_t key, int64_t end, int64_t now_ms);
 
 /* Equal for partitions whose reads go to one node now. ROUTING_NO_NODE: the primary is unknown or down. */
 int32_t routing_primary(struct routing *r, uint64_t key);

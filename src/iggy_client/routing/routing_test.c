@@ -342,6 +342,17 @@ TEST(reads_do_not_return_to_a_former_primary_that_was_outvoted) {
     CHECK_EQ(sends_to(&read), 1);
 }
 
+TEST(reads_leave_a_copy_that_stands_below_the_known_end_but_not_one_that_follows) {
+    start(IGGY_0_11);
+    struct routing_call read = begin(false);
+    for (int64_t end = 1; end <= 5; end++, now += 1000)
+        routing_on_late_copy(&r, KEY, end, now);
+    CHECK_EQ(sends_to(&read), 0);
+
+    routing_on_late_copy(&r, KEY, 5, now);
+    CHECK_EQ(sends_to(&read), 1);
+}
+
 TEST(old_votes_do_not_outvote_the_first_node_that_knows_a_new_leader) {
     start(IGGY_0_11);
     watch(1000, 0, 0, 0);
@@ -437,6 +448,19 @@ TEST(a_silent_single_server_fails_requests_at_once_until_the_watcher_reaches_it)
     CHECK(routing_watches(&r, 0) && routing_may_connect(&r, &login, now));
     routing_on_attempt(&r, &login, ROUTING_CONNECTED, now);
     CHECK_EQ(sends_to(&c), 0);
+}
+
+TEST(a_failed_connect_of_a_request_ends_neither_other_connections_nor_the_checks) {
+    for (int result = ROUTING_UNREACHABLE; result <= ROUTING_UNANSWERED; result++) {
+        struct routing_attempt login = {.logs_in = true};
+        routing_release(&r);
+        routing_init(&r, &(struct iggy_address){"h", 1}, 1, 1);
+        r.is_watched = true;
+        CHECK(routing_may_connect(&r, &login, now));
+
+        routing_on_attempt(&r, &login, (enum routing_result)result, now);
+        CHECK(routing_watches(&r, 0) && r.nodes[0].epoch == login.epoch);
+    }
 }
 
 TEST(a_gateway_that_is_cut_off_with_a_minority_tries_only_urgent_calls) {

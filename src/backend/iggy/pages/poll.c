@@ -26,7 +26,7 @@ static void part_on_page(struct op *op) {
         request_part_fail(p, st);
     } else {
         if (p->end > 1 && page_end(&page) < p->end) /* an empty page does not tell the ends 0 and 1 apart */
-            iggy_router_late_copy(p->request->loop->router, &p->poll.request);
+            iggy_router_late_copy(p->request->loop->router, &p->poll.request, page_end(&page));
         request_part_answer(p, &page);
         p->frame = iggy_request_take_frame(&p->poll.request);
     }
