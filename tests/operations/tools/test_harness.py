@@ -115,6 +115,25 @@ def test_the_run_fails_for(run, case):
     assert done.returncode == 1 and words in done.stdout + done.stderr
 
 
+INCONCLUSIVE = """
+from tests.support.harness.inconclusive import Inconclusive
+def test_blocked(): raise Inconclusive("Iggy stands")
+"""
+BESIDE = {
+    "a pass": ("def test_it(): pass", 75, "INCONCLUSIVE"),
+    "a failure": ("def test_it(): assert False", 1, "FAILED"),
+    "its failed fixture": ("@pytest.fixture(autouse=True)\ndef check(): yield; assert False", 1, "FAILED"),
+}
+
+
+@pytest.mark.parametrize("case", BESIDE)
+def test_an_inconclusive_test_does_not_pass_and_hides_no_failure(run, case):
+    source, status, verdict = BESIDE[case]
+    done, _ = run(INCONCLUSIVE + source, "--all")
+    assert done.returncode == status and f"./test: {verdict} (all) after" in done.stdout
+    assert all(words in done.stdout for words in ("1 inconclusive", "Iggy stands", "--seed="))
+
+
 def test_a_name_without_a_test_is_refused_before_any_test_runs(run):
     done, begun = run(SAMPLES, "plain misspelled")
     assert (done.returncode, begun) == (1, []) and "is named misspelled" in done.stderr

@@ -19,7 +19,7 @@ import pytest
 
 from tests import ROOT, TESTS
 from tests.support import builds, effort
-from tests.support.harness import schedule, tiers
+from tests.support.harness import inconclusive, schedule, tiers
 
 WORKERS = len(os.sched_getaffinity(0)) + 1  # many tests wait most of the time
 PACKAGES_OF_ALL = ("browser", "cppcheck", "format", "fuzz", "groff", "lint-c", "lint-shell", "prometheus")
@@ -128,7 +128,7 @@ def pytest_command(tier, part, patterns, tests, phase, options):
 
 
 def run_phases(commands):
-    """Returns whether all have passed. The idle phase gets the CPU time that the other two leave."""
+    """Returns their exit statuses. The idle phase gets the CPU time that the other two leave."""
     with tempfile.TemporaryFile("w+") as output:
         idle = commands.get("idle") and subprocess.Popen(["nice", "-n19", *commands["idle"]], stdout=output)
         statuses = [subprocess.call(commands[phase]) for phase in ("parallel", "alone") if phase in commands]
@@ -138,7 +138,7 @@ def run_phases(commands):
             statuses.append(idle.wait())
             output.seek(0)
             print(output.read(), end="", flush=True)
-    return not any(statuses)
+    return set(statuses)
 
 
 def left_to_all(items, tests):
@@ -171,21 +171,25 @@ def main():
     if ("apache", None) in steps:
         find_iggy_server()
 
-    failed = []
+    failed, undecided = [], []
     for (tier, part), (patterns, tests) in steps.items():
         title = f"{tier} {part}" if part else tier
         prepare(tier, tests, "" in patterns)
         print(f"== {title}: {len(tests)} tests", flush=True)
 
         phases = {schedule.phase(item) for item in tests}
-        if not run_phases({one: pytest_command(tier, part, patterns, tests, one, options) for one in phases}):
+        statuses = run_phases({one: pytest_command(tier, part, patterns, tests, one, options) for one in phases})
+        if statuses - {0, inconclusive.STATUS}:
             failed.append(title)
+        elif any(statuses):
+            undecided.append(title)
         if tier in tiers.PYTHON_ONLY:
             print(left_to_all(items, tests))
 
-    verdict = f"FAILED ({', '.join(failed)})" if failed else "passed"
+    results = {"FAILED": failed, "INCONCLUSIVE": undecided}
+    verdict = ", ".join(f"{word} ({', '.join(titles)})" for word, titles in results.items() if titles) or "passed"
     print(f"./test: {verdict} after {(time.monotonic() - began) / 60:.1f} minutes")
-    return 1 if failed else 0
+    return 1 if failed else inconclusive.STATUS if undecided else 0
 
 
 if __name__ == "__main__":
