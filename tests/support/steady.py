@@ -21,6 +21,8 @@ OLD_LIBRARIES = {  # only with the classic protocol
     f"librdkafka-{version}": [f"{HOME}/confluent-py-{version}/bin/python", PYTHON_CLIENT]
     for version in ("2.3.0", "2.6.1")
 }
+OLD_JAVA_CLASSES = f"{HOME}/steady:{HOME}/kafka39/libs/*:{HOME}/kafka/libs/*"  # the last folder adds log4j
+COMMANDS = LIBRARIES | OLD_LIBRARIES | {"java-3.9": ["java", *OPTIONS, *LOG4J, "-cp", OLD_JAVA_CLASSES, "Steady"]}
 IDEMPOTENT = ("java", "franz-go")  # by default
 
 
@@ -34,7 +36,7 @@ class Steady(Application):
 
         with Path(folder, f"{self.topic}.log").open("wb") as log:
             pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}
-            command = (LIBRARIES | OLD_LIBRARIES)[library]
+            command = COMMANDS[library]
             self.process = subprocess.Popen([*installed(command), bootstrap, self.topic], **pipes)
         self._listen(self.process, Path(folder, f"{self.topic}.events"), self._note)
         self.sender = threading.Thread(target=self._send, args=[pause])
