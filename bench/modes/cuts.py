@@ -16,7 +16,7 @@ lost or skipped. Otherwise the run fails, or is inconclusive if Iggy's SDK canno
 
 --repeats N   the runs of each cut; use 10
 --only TEXT   the cuts with this text in their name or title; commas separate several texts
---jobs N      so many runs go side by side
+--jobs N      so many runs go side by side; at most two for each idle core. Clients have a lower priority than servers
 
 The logs of slow, failed and inconclusive runs are kept, and their folder is printed.
 """
@@ -105,6 +105,13 @@ class Result:
 # ---- one run ----
 
 
+def lower_priority(pid: int) -> None:
+    """A JVM that starts must not starve the nodes of another run into an election. New threads inherit this."""
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(ProcessLookupError):
+            os.setpriority(os.PRIO_PROCESS, int(thread), os.getpriority(os.PRIO_PROCESS, 0) + 5)
+
+
 class Run:
     def __init__(self, network: Network, gateways: Gateways) -> None:
         self.network, self.gateways = network, gateways
@@ -154,6 +161,7 @@ class Run:
                 ledger = TimedLedger(PARTITIONS)
                 client = Steady(name, gateways.bootstrap, gateways.folder, PARTITIONS, RECORD_SECONDS, ledger)
                 self.clients.append(stack.enter_context(client))
+                lower_priority(client.process.pid)
                 client.join(gateways.group_of(node, name), "classic")
             self.until("the first writes", lambda: all(client.ack_times for client in self.clients))
 
