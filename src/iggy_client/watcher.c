@@ -1,4 +1,4 @@
-/* watcher_on_timer, for each node: IGGY_LOG_IN -> node_on_login -> GetClusterMetadata -> node_on_answer */
+/* watcher_on_timer, for each node: IGGY_LOG_IN -> node_on_login -> GetClusterMetadata or Ping -> node_on_answer */
 #include "iggy_client/watcher.h"
 
 #include "base/logging.h"
@@ -69,7 +69,10 @@ static void node_on_answer(struct op *op) {
     int64_t now_ms = loop_now_ms(op->loop);
     int64_t late_ms = now_ms - n->request.deadline_ms;
 
-    if (op->status == ST_OK) {
+    if (op->status == ST_OK && n->request.wanted == IGGY_CMD_ping) {
+        routing_on_ping(cluster_lock(cluster), n->number, now_ms);
+        cluster_unlock(cluster);
+    } else if (op->status == ST_OK) {
         cluster_take_nodes(cluster, n->number, n->request.version, n->request.payload, now_ms);
     } else if (late_ms >= 0 && late_ms < ROUTING_WATCH_MS) { /* later: this process itself has stood still */
         node_on_timeout(n, now_ms);
@@ -81,7 +84,7 @@ static void node_on_login(struct op *op) {
     struct watched_node *n = container_of(op, struct watched_node, request.op);
     const bool is_cluster = iggy_cluster_nodes_count(n->watcher->settings.cluster) > 1;
     if (op->status == ST_OK && !n->watcher->stopped)
-        node_call(n, IGGY_CMD_get_cluster_metadata,
+        node_call(n, is_cluster ? IGGY_CMD_get_cluster_metadata : IGGY_CMD_ping,
                   is_cluster && n->request.version >= IGGY_0_12_0 ? SILENT_MS : SILENT_0_11_MS,
                   node_on_answer);
 }

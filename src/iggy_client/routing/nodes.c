@@ -77,6 +77,11 @@ void node_up(struct routing_node *n, int64_t now_ms) {
     n->is_down = n->is_silent = n->is_refusing = false;
 }
 
+void routing_on_ping(struct routing *r, int32_t node, int64_t now_ms) {
+    node_up(&r->nodes[node], now_ms);
+    r->nodes[node].vote_ms = now_ms;
+}
+
 int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_cluster_metadata_res *res,
                          int64_t now_ms) {
     if (!r->is_watched || r->members_count == 0)

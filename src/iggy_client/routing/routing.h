@@ -174,6 +174,9 @@ bool routing_watches(const struct routing *r, int32_t node);
 /* The node has not answered the watcher. It is down, and has a new epoch. */
 void routing_on_silence(struct routing *r, int32_t node, int64_t now_ms);
 
+/* A single server has answered the watcher. */
+void routing_on_ping(struct routing *r, int32_t node, int64_t now_ms);
+
 /* The node has answered GetClusterMetadata. Returns how many nodes of the list have no usable address. */
 int32_t routing_on_nodes(struct routing *r, int32_t node, const struct iggy_get_cluster_metadata_res *res,
                          int64_t now_ms);
