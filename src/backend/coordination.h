@@ -84,6 +84,7 @@ struct gateways {
      * coordinator on by this many places, which grows with time. 0 otherwise.
      */
     int32_t rotation;
+    bool is_cut_off;
     int32_t standby_count; /* other gateways that run but lead nothing; they follow in `all` */
 };
 

@@ -53,6 +53,7 @@ static bool is_live(const struct brokers *b, int32_t node_id) {
 bool brokers_list(struct request *r, struct brokers *out) {
     const struct gateways live = gateways_of(r);
     struct brokers b = {.all = request_array(r, struct broker, live.count + live.standby_count + 1),
+                        .is_cut_off = live.is_cut_off,
                         .rotation = live.rotation};
     b.ring = request_array(r, int32_t, live.count + BACKEND_REPLICAS_MAX);
     if (!b.all || !b.ring)
@@ -68,8 +69,7 @@ bool brokers_list(struct request *r, struct brokers *out) {
     b.listed_count = b.count;
     for (int32_t i = 0; i < live.standby_count; i++)
         b.listed_count += broker_at(r, &live.all[live.count + i], &b.all[b.listed_count]);
-    b.leads_here = is_live(&b, r->kafka->node_id);
-    if (!b.leads_here)
+    if (!is_live(&b, r->kafka->node_id))
         b.all[b.listed_count++] = broker_here(r);
 
     for (int32_t i = 0; i < b.count - 1 + BACKEND_REPLICAS_MAX; i++)

@@ -20,7 +20,7 @@ struct brokers {
     struct broker *all;   /* by node id; the first one is the controller */
     int32_t count;        /* of those that lead partitions; at least 1 */
     int32_t listed_count; /* with those that lead none, which follow in `all` */
-    bool leads_here;      /* this server, which is always listed, is among the first `count` */
+    bool is_cut_off;      /* as in struct gateways */
     int32_t rotation;     /* as in struct gateways */
     int32_t *ring;        /* the leaders' node ids, repeated: each list of replicas is a part of this array */
 };

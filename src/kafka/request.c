@@ -345,6 +345,10 @@ int64_t request_rtt_us(const struct request *r) {
     return r->session->conn ? conn_rtt_us(r->session->conn) : 0;
 }
 
+int32_t request_count_stale(const struct request *r) {
+    return ++r->session->stale_count;
+}
+
 struct fetch_turn *request_fetch_turn(const struct request *r) {
     return &r->session->fetch_turn;
 }

@@ -98,6 +98,9 @@ struct loop_metrics *request_metrics(const struct request *r);
 
 int64_t request_rtt_us(const struct request *r); /* conn_rtt_us; 0 if the connection has closed */
 
+/* Counts a response with metadata that may be outdated. Returns their number on the request's connection. */
+int32_t request_count_stale(const struct request *r);
+
 /* Of the request's connection; borrowed until the request is freed. */
 struct fetch_turn *request_fetch_turn(const struct request *r);
 

@@ -25,7 +25,8 @@ struct session {
     struct link requests;
     struct link link; /* in kafka_loop.sessions */
     int32_t in_flight;
-    int64_t in_flight_bytes; /* of the frames of these requests */
+    int64_t in_flight_bytes;     /* of the frames of these requests */
+    _Atomic int32_t stale_count; /* request_count_stale */
     struct login login;
     struct fetch_session fetch_session;
     struct fetch_turn fetch_turn;

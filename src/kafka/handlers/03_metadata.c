@@ -22,6 +22,8 @@
 #define HINT_PERIOD_MS   60000
 #define METADATA_WAIT_MS 20000 /* D4-3 */
 #define VIEW_POLL_MS     20
+#define STALE_MAX        4 /* responses of a gateway that is cut off, on one connection (D4-13) */
+#define EPOCH_FROM       7
 #define ASK_BY_ID_FROM   12
 #define CREATED_MAX      1000 /* topics that one request creates (D4-5) */
 
@@ -127,12 +129,19 @@ static bool parts_add(struct metadata *m) {
     return places != NULL;
 }
 
-/* Clients keep asking a broker to which they are connected, although another one would know the topic (D4-13). */
+/*
+ * Clients keep asking a broker to which they are connected. One that is cut off cannot help a client that needs a
+ * later leader epoch, or a topic that is not cached (D4-13).
+ */
 static bool client_must_move(const struct metadata *m) {
-    for (int32_t i = 0; !m->brokers.leads_here && i < m->topics.parts_count; i++)
-        if (m->topics.parts[i].status == ST_UNAVAILABLE || m->topics.parts[i].status == ST_TIMED_OUT)
-            return true;
-    return false;
+    if (!m->brokers.is_cut_off)
+        return false;
+
+    bool may_be_stuck = m->request->version >= EPOCH_FROM;
+    for (int32_t i = 0; i < m->topics.parts_count; i++)
+        may_be_stuck |=
+            m->topics.parts[i].status == ST_UNAVAILABLE || m->topics.parts[i].status == ST_TIMED_OUT;
+    return may_be_stuck && request_count_stale(m->request) >= STALE_MAX;
 }
 
 static void metadata_answer(struct metadata *m) {

@@ -137,6 +137,12 @@ def test_a_gateway_that_is_cut_off_names_others_with_an_epoch_between_the_agreed
     without, others = agreed(gateways, topic)
     assert before < alone < without and leaders == others
 
+    with gateways.connect(3) as conn:  # D4-13: a client that keeps asking is sent away
+        for _ in range(4):
+            assert {one["id"] for one in conn.rq("Metadata", 12, {"topics": []})["brokers"]} == {1, 2, 3}
+        assert conn.s.recv(1) == b""
+    wait_until(lambda: shown(gateways, 3, topic)[1] == [[3 - node] for (node,) in others], "the next leaders")
+
     gateways.mend(3)
     assert agreed(gateways, topic)[0] > without
 

@@ -143,6 +143,7 @@ static struct gateways coordination_gateways(struct coordination *c) {
                              .epoch = list->epoch.number,
                              .has_epochs = list->epoch.is_agreed,
                              .rotation = (int32_t)(steps % list->leaders_count),
+                             .is_cut_off = list->cut_off_ms > 0,
                              .standby_count = list->count - list->leaders_count};
 }
 
