@@ -43,6 +43,7 @@ def judge(gateways, standing, acknowledged=1, **more):
     for number in range(acknowledged):
         application.ledger.acknowledge(0, number, Numbered("t", number))
 
+    standing = [("kafka", *one) for one in standing]
     with pytest.raises((AssertionError, Inconclusive)) as raised:
         verdict.judge(TimedOut("no commits"), gateways, [application], standing, **more)
     return f"{raised.typename}: {raised.value}"

@@ -94,7 +94,7 @@ def judge(stall, gateways, applications, standing, missing_commits=tuple):
     """Kills the gateways, and raises Inconclusive or AssertionError. All faults must have healed.
 
     stall            the exception of the wait that has failed
-    standing         (topic, number) of the partitions without progress; the cluster log is always tried
+    standing         (stream, topic, number) of the partitions without progress; the cluster log is always tried
     missing_commits  returns the acknowledged commits that it has not yet found in the cluster log
     """
     server = gateways.server
@@ -104,7 +104,7 @@ def judge(stall, gateways, applications, standing, missing_commits=tuple):
         if one.process:
             gateways.kill(node)
 
-    blocked = first_blocked(server, [*CLUSTER_LOG, *(("kafka", *one) for one in sorted(set(standing)))])
+    blocked = first_blocked(server, [*CLUSTER_LOG, *sorted(set(standing))])
     print("the first partition that Iggy blocks:", blocked, flush=True)
 
     check_records(server, applications)
