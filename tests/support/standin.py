@@ -89,7 +89,8 @@ class Standin:
 
     def isolate(self, node: int, on: bool = True) -> None:
         """The node has lost its peers, which take over its roles after 3 s. It keeps naming the old leader and
-        primaries, answers pings and reads of metadata, and leaves logins and writes unanswered."""
+        primaries, answers pings and reads of metadata, and leaves logins and writes unanswered. After the
+        election, it answers no read of a partition either."""
         self._do("isolate", node=node, on=on)
 
     def follow(self, network: Network) -> None:

@@ -373,3 +373,17 @@ def test_a_topic_has_at_most_one_copy_on_each_node(leader):
     assert refusal(leader.create, 1, [(b"replication_factor", 11, struct.pack("<I", 4))]) == 2018
     leader.create(1, [(b"replication_factor", 11, struct.pack("<I", 3))])
     assert leader.topic()[0]["replication_factor"] == struct.pack("<I", 3)
+
+
+def test_a_leader_without_its_peers_names_itself_and_leaves_partitions_unanswered(cluster, nodes):
+    old, listed, route = nodes[0], nodes[0].nodes(), nodes[0].route(2)
+    cluster.isolate(0)
+    old.begin_send(2)
+    wait_until(lambda: nodes[1].nodes() != listed, "an election")
+    old.begin(raw.BY_CODE, raw.poll_body(2), raw.POLL, context=route)
+
+    assert nodes[cluster.primary("t", 2)].send(2) == 0
+    assert (old.nodes(), old.route(2).replica, old.replies) == (listed, route.replica, {})
+
+    cluster.isolate(0, False)
+    assert old.nodes() == nodes[1].nodes()

@@ -110,7 +110,8 @@ async fn execute(world: &World, connection: &Connection, header: &RequestHeader,
     } else {
         Some(connection.metadata_lane.clone().lock_owned().await)
     };
-    let is_change = header.operation != Operation::NonReplicated && !body.is_for_a_partition();
+    let is_for_a_partition = body.is_for_a_partition();
+    let is_change = header.operation != Operation::NonReplicated && !is_for_a_partition;
     let lane = lane.filter(|_| is_change);
 
     if header.operation != Operation::NonReplicated {
@@ -139,6 +140,7 @@ async fn execute(world: &World, connection: &Connection, header: &RequestHeader,
         _ => Err(Failure::eviction(header, EvictionReason::NoSession)),
     };
     match fault {
+        _ if is_for_a_partition && isolation::is_deposed(world, connection.place) => Err(Failure::Silence),
         Some(Fault::Unknown) => Err(IggyError::TransientNotCommitted.into()),
         Some(Fault::Lost) => Err(Failure::Disconnect),
         _ => outcome,

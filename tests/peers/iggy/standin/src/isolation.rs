@@ -36,11 +36,17 @@ pub fn set(world: &'static World, place: usize, on: bool) {
     }
 
     let since = Instant::now();
-    cluster.nodes[place].isolation = on.then_some(Isolation { since, leader: cluster.leader, deposed: false });
+    cluster.nodes[place].isolation =
+        on.then_some(Isolation { since, leader: cluster.leader, deposed: false });
     cluster.fail_over();
     if on {
         spawn_local(depose(world, place, since));
     }
+}
+
+/// Such a node gives neither records nor an error, from which a client could learn of the election.
+pub fn is_deposed(world: &World, place: usize) -> bool {
+    world.cluster.borrow().nodes[place].isolation.is_some_and(|one| one.deposed)
 }
 
 /// A request that needs a quorum waits for the peers. After an election it is neither executed nor answered.
