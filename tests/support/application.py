@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import itertools
+import os
 import threading
 import time
 
@@ -10,7 +11,7 @@ from tests.support.kwire import CLOSED, Conn, batches, fetch, perr
 from tests.support.ledger import Numbered
 
 PROTOCOLS = ("classic", "consumer")
-PATIENCE = 240  # seconds for anything that must happen
+PATIENCE = int(os.environ.get("TEST_PATIENCE", "240"))  # seconds for anything that must happen
 RETRIED = (5, 6, 7)  # no leader, not the leader, timed out
 
 

@@ -5,8 +5,10 @@ The receiver's firewall drops a packet, so the sender sees no error and its kern
 
 import contextlib
 import itertools
+import re
 import threading
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Self
 
 from tests.support.namespaces import Namespace
@@ -14,6 +16,7 @@ from tests.support.peers import need_packages
 
 IP = ["ip", "-batch", "-"]
 DROP, RESET = "-j DROP", "-p tcp -j REJECT --reject-with tcp-reset"
+PORT_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")  # each namespace has its own
 
 
 class Host(Namespace):
@@ -24,9 +27,15 @@ class Host(Namespace):
     def __repr__(self) -> str:
         return self.name
 
+    def retransmits(self, receivers: Iterable["Host"]) -> bool:
+        """Whether a connection to one of them waits to repeat a packet, also one that its process has closed."""
+        lines = self.run(["ss", "--tcp", "--numeric", "--options", "--no-header"]).splitlines()
+        waiting = [line for line in lines if re.search(r"timer:\(on,[^,]*,[1-9]", line)]
+        return any(f" {host.ip}:" in line for host in receivers for line in waiting)
+
 
 Hosts = Host | Iterable[Host]
-Path = tuple[Host, Host]  # sender and receiver
+Direction = tuple[Host, Host]  # sender and receiver
 
 
 def on(host: Host | None) -> contextlib.AbstractContextManager[None]:
@@ -38,12 +47,12 @@ def ip_of(host: Host | None) -> str:
     return host.ip if host else "127.0.0.1"
 
 
-def _one_way(senders: Hosts, receivers: Hosts) -> list[Path]:
+def _one_way(senders: Hosts, receivers: Hosts) -> list[Direction]:
     sides = [[side] if isinstance(side, Host) else side for side in (senders, receivers)]
     return [(sender, receiver) for sender, receiver in itertools.product(*sides) if sender is not receiver]
 
 
-def _both_ways(some: Hosts, others: Hosts) -> list[Path]:
+def _both_ways(some: Hosts, others: Hosts) -> list[Direction]:
     paths = _one_way(some, others)
     return paths + [(receiver, sender) for sender, receiver in paths]
 
@@ -54,7 +63,7 @@ class Network:
 
     def __init__(self) -> None:
         self.hosts: dict[str, Host] = {}
-        self.rules: dict[Path, str] = {}
+        self.rules: dict[Direction, str] = {}
         self.watchers: list[Callable[[], None]] = []  # called after each change
         self.lock, self.cleanup = threading.RLock(), contextlib.ExitStack()
 
@@ -86,7 +95,7 @@ class Network:
         host.run(IP, "link set lo up", f"address add {host.ip}/24 dev eth0", "link set eth0 up")
         return host
 
-    def _set(self, paths: list[Path], rule: str) -> None:
+    def _set(self, paths: list[Direction], rule: str) -> None:
         with self.lock:
             changed = {path[1] for path in paths if self.rules.get(path, "") != rule}
             self.rules.update(dict.fromkeys(paths, rule))
@@ -100,6 +109,13 @@ class Network:
     def drop(self, senders: Hosts, receivers: Hosts, match: str = "") -> None:
         """A silent partition in one direction. match: only the packets that these options of iptables select."""
         self._set(_one_way(senders, receivers), f"{match} {DROP}".lstrip())
+
+    def drop_connections(self, sender: Host, receivers: Hosts) -> None:
+        """As drop(), but only the connections that the sender has opened so far. New ones get lower ports."""
+        with on(sender):
+            lowest = int(PORT_RANGE.read_text(encoding="ascii").split()[0])
+            PORT_RANGE.write_text(f"{lowest - 2000} {lowest - 1}", encoding="ascii")
+        self.drop(sender, receivers, f"-p tcp --sport {lowest}:65535")
 
     def cut(self, some: Hosts, others: Hosts) -> None:
         """A silent partition in both directions."""

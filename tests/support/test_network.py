@@ -41,11 +41,20 @@ def test_a_partition_in_one_direction_is_silent_and_the_bytes_arrive_afterwards(
     far.sendall(b"passes")
 
     assert near.recv(9) == b"passes"
-    wait_until(lambda: network.dropped(server) >= 3, "a retransmission")
+    wait_until(lambda: network.clients.retransmits([server]), "a retransmission")
     assert not select.select(ends, [], [], 0)[0]
 
     network.heal()
     assert far.recv(9) == b"late"
+
+
+def test_a_new_connection_passes_while_the_old_ones_are_dropped(network, ends):
+    near, server = ends[0], network.host("server")
+    network.drop_connections(network.clients, server)
+    near.sendall(b"late")
+
+    wait_until(lambda: network.clients.retransmits([server]), "a retransmission")
+    socket.create_connection(near.getpeername(), 60).close()
 
 
 def test_a_connection_survives_packet_loss(network, ends):

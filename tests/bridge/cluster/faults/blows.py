@@ -10,8 +10,10 @@ from tests.support import wire
 from tests.support.gateways import SLOTS
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.steady import LIBRARIES
+from tests.support.wait import TimedOut
 
 TOPICS = [*LIBRARIES, "verifiable"]  # one for each client
+MIRROR = "__kafka_offsets"
 
 # ---- gateways ----
 
@@ -153,7 +155,7 @@ CATCH_UP_SECONDS, CATCH_UP_ATTEMPTS = 12, 8
 PARTITIONS = [
     *((log_audit.STREAM, log_audit.TOPIC, number) for number in range(SLOTS + 1)),
     *(("kafka", topic, number) for topic in TOPICS for number in range(3)),
-    ("kafka", "__kafka_offsets", 0),
+    ("kafka", MIRROR, 0),
 ]
 
 
@@ -211,7 +213,8 @@ def let_nodes_catch_up(run):
         if not late:
             return
         run.wait(CATCH_UP_SECONDS)
-    raise AssertionError(f"the nodes {late} of Iggy do not catch up")
+    run.standing = PARTITIONS
+    raise TimedOut(f"the nodes {late} of Iggy do not catch up")
 
 
 @contextmanager
@@ -242,4 +245,5 @@ OF_IGGY = {
         node_stops, node_hangs, follower_is_late, outcomes_are_unknown, replies_are_lost, sessions_end, election
     ],
     "apache-cluster": [node_is_killed, node_is_stopped, node_is_paused],
+    "0.11": [],
 }

@@ -6,6 +6,7 @@ import itertools
 import re
 import struct
 
+from tests.bridge.apache.nodes import PROBE
 from tests.support import wire
 from tests.support.apache import Apache
 from tests.support.gateways import SLOTS, slot_of
@@ -68,7 +69,8 @@ class Slot:
 class Audit:
     """server: Apache's, or the listener behind the stand-in. Commits are the witness's, named by their offset."""
 
-    def __init__(self, server):
+    def __init__(self, server, ca=None):
+        self.ca = ca
         self.addresses = itertools.cycle(server.addresses if isinstance(server, Apache) else [server.iggy_address])
         self.slots = [Slot(number) for number in range(SLOTS)]
         self.counted = {}  # for each commit, the writer of its first record that counted
@@ -80,6 +82,10 @@ class Audit:
             for message in messages:
                 if message["offset"] != slot.next:
                     return  # this node's copy is in the wrong order; the next read asks another node
+
+                if message["payload"] == PROBE:
+                    slot.next += 1
+                    continue
 
                 node = slot.take(message["offset"], message["payload"])
                 for commit in map(int, MARK.findall(message["payload"])):
@@ -103,7 +109,7 @@ class Audit:
     def missing(self, acknowledged, reported):
         """Reads on. Returns those of the commits that have not counted so far, or the error of a node."""
         try:
-            with contextlib.closing(wire.Connection(next(self.addresses), seconds=30)) as iggy:
+            with contextlib.closing(wire.Connection(next(self.addresses), seconds=30, ca=self.ca)) as iggy:
                 iggy.login(ROOT_USER, ROOT_PASSWORD)
                 for slot in self.slots:
                     self._read(iggy, slot)

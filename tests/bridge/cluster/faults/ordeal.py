@@ -6,6 +6,7 @@ import random
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from tests.bridge.apache import verdict
 from tests.bridge.cluster.faults import blows
 from tests.bridge.cluster.faults.log_audit import Audit
 from tests.bridge.cluster.faults.witness import GROUPS, ONCE, PARTITIONS, TOPIC, Witness
@@ -15,9 +16,9 @@ from tests.support.fetchers import checked_fetches
 from tests.support.gateways import slot_of
 from tests.support.kwire import mktopic
 from tests.support.ledger import AT_LEAST_ONCE, END_BACK, GAP, MOVED, REREAD, RESET, Ledger
-from tests.support.steady import IDEMPOTENT, LIBRARIES, Steady
+from tests.support.steady import IDEMPOTENT, Steady
 from tests.support.verifiable import Verifiable
-from tests.support.wait import wait_until
+from tests.support.wait import TimedOut, wait_until
 
 NODES = (1, 2, 3)
 SURVIVOR = 1  # is only paused and cut off, so that a leak adds up
@@ -37,10 +38,11 @@ def deck(chance, cards):
 
 
 class Ordeal:
-    def __init__(self, gateways, clients, pool, kind, seed):
-        self.gateways, self.clients, self.pool = gateways, clients, pool
-        self.witness = Witness(gateways, clients)
-        self.audit = Audit(gateways.server)
+    def __init__(self, gateways, pool, kind, seed):
+        self.gateways, self.clients, self.pool, self.kind = gateways, [], pool, kind
+        self.witness = Witness(gateways, self.clients)
+        self.audit = Audit(gateways.server, None if gateways.cluster else gateways.settings.get("IGGY_TLS_CA_FILE"))
+        self.standing = []  # (stream, topic, number) of the partitions for which the run waits
         self.started, self.tasks = set(NODES), []
         self.sizes = {measure: [] for measure in GROWTH_MAX}
         self.counts = collections.Counter()
@@ -55,12 +57,15 @@ class Ordeal:
         self.tasks.append(self.pool.submit(work, *arguments))
         return self.tasks[-1]
 
+    def ledgers(self):
+        return [self.witness.ledger, *self.clients]
+
     def check(self):
         for node in self.started:
             one = self.gateways[node]
             assert one.process.poll() is None, f"gateway {node} has ended: {one.log()[-3000:]}"
             assert one.rss() < MEMORY_BYTES_MAX, f"gateway {node} has {one.rss()} bytes"
-        for judge in self.witness.ledger, *self.clients:
+        for judge in self.ledgers():
             assert not judge.verdict(), judge.verdict()
         for task in [task for task in self.tasks if task.done()]:
             self.tasks.remove(task)
@@ -86,10 +91,16 @@ class Ordeal:
         finally:
             self.check()
 
-    def flow(self):
+    def flow(self, what="new commits"):
         """Every group reads and commits a new record of each partition, and so all earlier ones."""
-        for client, ends in [(client, client.ledger.question().ends) for client in self.clients]:
-            self.until_none("new commits", lambda client=client, ends=ends: client.behind(ends))
+        marks = [(client, client.ledger.question().ends) for client in self.clients]
+
+        def behind():
+            found = [(client.topic, *pair) for client, ends in marks for pair in client.behind(ends)]
+            self.standing = [("kafka", topic, partition) for topic, _, partition in found]
+            return [one[1:] for one in found]
+
+        self.until_none(what, behind)
 
     def recover(self):
         self.settle()
@@ -105,7 +116,34 @@ class Ordeal:
             growth = min(sizes[-5:]) - max(sizes[:FIRST_ROUNDS])
             assert growth <= GROWTH_MAX[measure], f"gateway {SURVIVOR} grows, {measure}: {sizes}"
 
+    def end_faults(self):
+        server = self.gateways.server
+        for node in sorted(server.away):
+            (server.resume if server.processes[node].poll() is None else server.start)(node)
+
+    def judge(self, stall):
+        """On Apache's nodes, after a wait has failed. Raises Inconclusive if Iggy is the cause and nothing is lost."""
+        say("stalled:", stall)
+        self.check()
+        self.witness.closing.set()
+        self.end_faults()
+
+        seen = self.witness.acknowledged.copy(), self.witness.reported.copy()
+        verdict.judge(stall, self.gateways, self.clients, self.standing, lambda: self.audit.missing(*seen))
+
     # ---- steps ----
+
+    def protocols(self, _name):
+        """The client has a group of each."""
+        return PROTOCOLS
+
+    def start_clients(self, stack, folder, names):
+        for name in names:
+            start = Verifiable if name == "verifiable" else Steady
+            client = stack.enter_context(start(name, self.gateways.bootstrap, folder, 3, 0.3, ledger(self.kind, name)))
+            self.clients.append(client)
+            for protocol in self.protocols(name):
+                client.join(f"{name}-{protocol}", protocol)
 
     def start(self, node):
         self.gateways.restart(node)
@@ -139,9 +177,9 @@ class Ordeal:
 
     def _strike(self, stack, fault, node):
         self.note(fault.__name__, node)
-        stack.enter_context(fault(self, node))
+        return stack.enter_context(fault(self, node))
 
-    def _change_a_group(self):
+    def change_a_group(self):
         client = self.chance.choice([one for one in self.clients if isinstance(one, Steady)])
         group = self.chance.choice(list(client.groups.values()))
         if len(group.members) > 1:
@@ -156,7 +194,7 @@ class Ordeal:
         chance, spared = self.chance, set(NODES)
         faults = dict.fromkeys(next(self.gateway_faults) for _ in range(chance.choice((1, 2))))
         if chance.random() < 0.5:
-            self._change_a_group()
+            self.change_a_group()
 
         with contextlib.ExitStack() as stack:
             for fault in faults:
@@ -216,44 +254,48 @@ class Ordeal:
 def ledger(kind, name):
     """What is only counted: README.md gives the reasons."""
     tolerated = {REREAD}
-    if name in LIBRARIES:
-        tolerated |= {RESET, *(() if name in IDEMPOTENT else AT_LEAST_ONCE)}
+    if name != "verifiable":
+        tolerated |= {RESET, *(() if name.startswith(IDEMPOTENT) else AT_LEAST_ONCE)}
     if kind != "cluster":
-        tolerated |= {*AT_LEAST_ONCE, END_BACK, GAP, MOVED, RESET}
+        tolerated |= {*AT_LEAST_ONCE}
+    if kind == "apache-cluster":
+        tolerated |= {END_BACK, GAP, MOVED, RESET}
     return Ledger(*tolerated)
 
 
 @contextlib.contextmanager
-def ordeal(kind, folder, seed, ballast=20_000):
-    """kind: a key of blows.OF_IGGY. ballast: bytes of commit metadata that one slot gets in a second."""
+def ordeal(kind, folder, seed, ballast=20_000, names=blows.TOPICS, make=Ordeal, **settings):
+    """kind: a key of blows.OF_IGGY. ballast: bytes of commit metadata that one slot gets in a second.
+    names: the clients. make: the class of the run. Settings are those of the deployment."""
     say(f"--seed={seed}; logs and data: {folder}")
-    gateways = deployment(kind, gateways=3, folder=str(folder), links=True, TOPIC_DURABILITY="persisted")
+    settings |= {"links": "network" not in settings, "TOPIC_DURABILITY": "persisted"}
+    gateways = deployment(kind, folder, gateways=3, **settings)
     if kind == "cluster":
         gateways.server.settings["IGGY_LISTEN_VERSIONS"] = "any"  # the audit speaks protocol 0.11
-    else:
+    elif kind == "apache-cluster":
         gateways.server.inbox = 65_536  # a node never gets back the writes that a full inbox drops
 
     # The pool ends last, because its threads may wait for a paused gateway.
-    with ThreadPoolExecutor(9) as pool, gateways, contextlib.ExitStack() as stack:
+    with ThreadPoolExecutor(12) as pool, gateways, contextlib.ExitStack() as stack:
         with gateways.connect(SURVIVOR) as conn:
-            for topic, partitions in ({TOPIC: PARTITIONS} | dict.fromkeys(blows.TOPICS, 3)).items():
+            for topic, partitions in ({TOPIC: PARTITIONS} | dict.fromkeys(names, 3)).items():
                 assert mktopic(conn, topic, partitions) == 0
 
-        clients = []
-        for name in blows.TOPICS:
-            start = Steady if name in LIBRARIES else Verifiable
-            client = start(name, gateways.bootstrap, folder, 3, 0.3, ledger(kind, name))
-            clients.append(stack.enter_context(client))
-        for client in clients:
-            for protocol in PROTOCOLS:
-                client.join(f"{client.topic}-{protocol}", protocol)
+        run = make(gateways, pool, kind, seed)
+        try:
+            run.start_clients(stack, folder, names)
+            stack.enter_context(checked_fetches(gateways.bootstrap, dict.fromkeys(names, 3), pause=0.1))
+            stack.callback(run.report)
+            run.begin(ballast)
+            yield run
 
-        stack.enter_context(checked_fetches(gateways.bootstrap, dict.fromkeys(blows.TOPICS, 3), pause=0.1))
-        run = Ordeal(gateways, clients, pool, kind, seed)
-        stack.callback(run.report)
-        stack.callback(run.witness.closing.set)
-        run.begin(ballast)
-        yield run
-        for client in clients:
-            client.check_logs(gateways[SURVIVOR].bootstrap)
-        run.check()
+            for client in run.clients:
+                client.check_logs(gateways[SURVIVOR].bootstrap)
+            run.check()
+        except TimedOut as stall:
+            if kind == "apache-cluster":
+                run.judge(stall)
+            raise
+        finally:
+            run.witness.closing.set()
+            say(f"the end of --seed={seed}")

@@ -32,6 +32,12 @@ def endure(kind, folder, seconds):
         run.restart_all()
 
 
+def test_a_late_commit_does_not_count(tmp_path):
+    with ordeal("cluster", tmp_path, effort.seed(1), names=["franz-go"]) as run:
+        run.depose()
+
+
+@pytest.mark.release
 def test_each_fault_of_a_gateway_once(tmp_path):
     with ordeal("cluster", tmp_path, effort.seed(1)) as run:
         run.depose()
@@ -45,6 +51,7 @@ def test_many_faults(tmp_path, seconds):
 
 
 @pytest.mark.apache
+@pytest.mark.needs("iggy_python")
 def test_twenty_minutes_on_apaches_nodes(tmp_path, pytestconfig):
     endure("apache-cluster", tmp_path, 60 * (pytestconfig.option.minutes or 20))
 

@@ -26,6 +26,17 @@ def mark(offset):
     return f"<mark {offset}>"
 
 
+def ask(gateway, *request):
+    """One request on a new connection. None: the gateway is down."""
+    with contextlib.suppress(ConnectionError):
+        with contextlib.closing(Conn(gateway.bootstrap, timeout=2 * PATIENCE)) as conn:
+            answer = conn.rq(*request)
+        if answer != CLOSED:
+            assert isinstance(answer, dict), f"{gateway.log_path}, {request[0]}: {answer}"
+            return answer
+    return None
+
+
 class Witness:
     def __init__(self, gateways, clients):
         self.gateways, self.clients = gateways, clients
@@ -39,14 +50,7 @@ class Witness:
         self.closing = threading.Event()
 
     def _ask(self, node, *request):
-        """None: the gateway is down."""
-        with contextlib.suppress(ConnectionError):
-            with contextlib.closing(Conn(self.gateways[node].bootstrap, timeout=2 * PATIENCE)) as conn:
-                answer = conn.rq(*request)
-            if answer != CLOSED:
-                assert isinstance(answer, dict), f"gateway {node}, {request[0]}: {answer}"
-                return answer
-        return None
+        return ask(self.gateways[node], *request)
 
     def commit(self, node, group, partitions, offset=None, size=0):
         """Whether the commit was acknowledged."""
