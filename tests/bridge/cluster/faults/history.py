@@ -23,6 +23,7 @@ class History(Ordeal):
         self.applications = self.network.host("applications")
         self.has_tls = "IGGY_TLS_CA_FILE" in gateways.settings
         self.lone, self.recreated = None, []
+        self.rounds = 0
 
     def protocols(self, name):
         return ["classic" if name == OLD_JAVA else self.chance.choice(PROTOCOLS)]
@@ -97,9 +98,19 @@ class History(Ordeal):
 
     # ---- steps ----
 
+    def refresh_metadata(self):
+        """A client learns that a gateway has returned only after an error, or five minutes. Until then a kill
+        could take all the brokers that Java 3.9 knows, and no gateway could help it."""
+        self.applications.reset_connections()
+        self.flow()
+
     def network_round(self, fault, of_gateway=None, of_iggy=None, seconds=0):
         """A fault of the network, with faults of blows.py beside it. They last `seconds`, and then until the
         clients have gone on, if they must."""
+        if self.rounds and {fault, of_gateway}.intersection(network_faults.ENDING):
+            self.refresh_metadata()
+        self.rounds += 1
+
         node, other = self.chance.sample(NODES, 2)
         with contextlib.ExitStack() as stack:
             if of_gateway:
