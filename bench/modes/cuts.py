@@ -187,8 +187,8 @@ class Run:
         if interrupted.is_set():
             raise KeyboardInterrupt
 
-    def standing(self, since: float) -> list[tuple[str, int]]:
-        return [(client.topic, number) for client in self.clients for number in client.ledger.standing(since)]
+    def standing(self, since: float) -> list[tuple[str, str, int]]:
+        return [("kafka", client.topic, number) for client in self.clients for number in client.ledger.standing(since)]
 
     def flow(self, seconds: float) -> None:
         """Waits so long, and then until no partition pauses."""
