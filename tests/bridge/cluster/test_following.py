@@ -9,10 +9,13 @@ import pytest
 
 from tests.bridge.cluster.test_leaders import PARTITIONS, topic_on_all_nodes
 from tests.support.application import PROTOCOLS, flow
+from tests.support.asks import write
+from tests.support.clients import start as start_driver
 from tests.support.deployment import deployment
 from tests.support.fetchers import checked_fetches
 from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
 from tests.support.steady import IDEMPOTENT, LIBRARIES, OLD_LIBRARIES, Steady
+from tests.support.wait import wait_until
 
 KINDS = [
     "cluster",
@@ -57,3 +60,28 @@ def test_clients_follow_a_stop_a_crash_and_the_return_without_a_reset(kind, tmp_
         for client in clients:
             client.check_logs(gateways[1].bootstrap)
             assert not client.verdict()
+
+
+@pytest.mark.release
+def test_a_kafkajs_consumer_reads_on_after_its_join_has_met_a_loading_coordinator(deploy, tmp_path, monkeypatch):
+    """kafkajs does not repeat that JoinGroup. Its next heartbeat succeeds, so it fetches without the event GROUP_JOIN."""
+    monkeypatch.setenv("SESSION_MS", "300000")
+    gateways = deploy("cluster", tmp_path, gateways=1, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
+
+    with gateways.connect(1) as conn, contextlib.closing(start_driver("kafkajs", gateways.bootstrap, tmp_path)) as driver:
+
+        def write_and_read(value):
+            write(conn, "t", [value])
+            assert [one.value for one in wait_until(lambda: driver.poll(1, 200)[1], f"the record {value}")] == [value]
+            assert driver.commit()
+
+        driver.create("t", 1)
+        driver.join("shop", "t")
+        write_and_read(b"before")
+
+        gateways.cluster.hold_commits()  # the lease runs out, while fetches go on
+        wait_until(lambda: "The coordinator is loading" in (tmp_path / "kafkajs.err").read_text(), "a refused JoinGroup")
+        gateways.cluster.hold_commits(False)
+        gateways.settle()
+
+        write_and_read(b"after")

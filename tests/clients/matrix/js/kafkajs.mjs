@@ -79,9 +79,14 @@ await serve({
     member = kafka.consumer({ groupId, retry, sessionTimeout: Number(process.env.SESSION_MS ?? 6000), heartbeatInterval: 500, maxWaitTimeInMs: 200, metadataMaxAge: 5000 })
     // What was pushed and not asked for comes again after the next assignment.
     const begin = partitions => { [assigned, waiting, given] = [partitions, [], new Map()] }
-    member.on(member.events.REBALANCING, () => begin([]))
+    let isJoining = false
+    member.on(member.events.REBALANCING, () => {
+      begin([])
+      isJoining = true
+    })
     member.on(member.events.GROUP_JOIN, ({ payload }) => {
       begin(payload.memberAssignment[topic] ?? [])
+      isJoining = false
       rebalances++
     })
     await member.connect()
@@ -90,6 +95,8 @@ await serve({
       autoCommit: false,
       partitionsConsumedConcurrently: 6,
       eachMessage: async ({ partition, message }) => {
+        // kafkajs gives a join up when the coordinator is loading, and fetches again. This error makes it join.
+        if (isJoining) throw Object.assign(new Error('the join was given up'), { type: 'REBALANCE_IN_PROGRESS' })
         if (!assigned.includes(partition)) return
         const headers = Object.entries(message.headers ?? {})
         waiting.push({ partition, offset: message.offset, timestamp: message.timestamp, key: message.key, value: message.value, headers })
