@@ -28,7 +28,7 @@ def groups(items):
     """{test: the name of its group, or None}. A folder or a file whose tests share a fixture runs on one
     worker, so that its servers start once."""
     shared = {_folder(item) for item in items if "package" in _scopes(item)}
-    shared |= {_file(item) for item in items if "module" in _scopes(item)}
+    shared |= {_file(item) for item in items if "module" in _scopes(item) and not item.get_closest_marker("spread")}
     return {item: next((path for path in (_folder(item), _file(item)) if path in shared), None) for item in items}
 
 

@@ -6,7 +6,7 @@ from tests.bridge.cluster.faults import blows, network_faults
 from tests.bridge.cluster.faults.history import history
 from tests.support import effort
 
-pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.needs("standin", "steady")]
+pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("standin", "steady")]
 
 
 def seeds(count):
