@@ -27,9 +27,6 @@ class Host(Namespace):
     def __repr__(self) -> str:
         return self.name
 
-    def reset_connections(self) -> None:
-        self.run(["ss", "--tcp", "--numeric", "--kill", "state", "established"])
-
     def retransmits(self, receivers: Iterable["Host"]) -> bool:
         """Whether a connection to one of them waits to repeat a packet, also one that its process has closed."""
         lines = self.run(["ss", "--tcp", "--numeric", "--options", "--no-header"]).splitlines()

@@ -72,13 +72,6 @@ def test_a_refused_connection_is_reset(network, ends):
         ends[0].recv(1)
 
 
-def test_a_host_resets_its_connections(network, ends):
-    network.clients.reset_connections()
-
-    with pytest.raises(ConnectionResetError):
-        ends[1].recv(1)
-
-
 def test_a_host_has_no_route_out_and_the_test_returns_from_it():
     before = os.readlink(CURRENT)
     with Network():

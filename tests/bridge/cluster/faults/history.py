@@ -1,6 +1,8 @@
 """An Ordeal on test hosts: rounds of network faults, and a further gateway without CLUSTER."""
 
 import contextlib
+import re
+from pathlib import Path
 
 from tests.bridge.apache import nodes
 from tests.bridge.cluster.faults import abandoned, blows, network_faults
@@ -23,7 +25,7 @@ class History(Ordeal):
         self.applications = self.network.host("applications")
         self.has_tls = "IGGY_TLS_CA_FILE" in gateways.settings
         self.lone, self.recreated = None, []
-        self.rounds = 0
+        self.log_starts = {node: Path(gateways[node].log_path).stat().st_size for node in NODES}
 
     def protocols(self, name):
         return ["classic" if name == OLD_JAVA else self.chance.choice(PROTOCOLS)]
@@ -69,6 +71,12 @@ class History(Ordeal):
     def ledgers(self):
         return [*super().ledgers(), self.lone.ledger]
 
+    def broker_lists(self):
+        """The sets of gateways that clients may have been told so far."""
+        for node, start in self.log_starts.items():
+            for ids in re.findall(rb"node_ids=([\d,]+)", Path(self.gateways[node].log_path).read_bytes()[start:]):
+                yield {node, *map(int, ids.split(b","))}
+
     def lone_commits(self):
         """The first of two may have begun before the call."""
         goal = self.lone.acknowledged + 2
@@ -98,20 +106,11 @@ class History(Ordeal):
 
     # ---- steps ----
 
-    def refresh_metadata(self):
-        """A client learns that a gateway has returned only after an error, or five minutes. Until then a kill
-        could take all the brokers that Java 3.9 knows, and no gateway could help it."""
-        self.applications.reset_connections()
-        self.flow()
-
     def network_round(self, fault, of_gateway=None, of_iggy=None, seconds=0):
         """A fault of the network, with faults of blows.py beside it. They last `seconds`, and then until the
         clients have gone on, if they must."""
-        if self.rounds and {fault, of_gateway}.intersection(network_faults.ENDING):
-            self.refresh_metadata()
-        self.rounds += 1
-
         node, other = self.chance.sample(NODES, 2)
+        earlier_lists = list(self.broker_lists())
         with contextlib.ExitStack() as stack:
             if of_gateway:
                 self._strike(stack, of_gateway, other)
@@ -120,7 +119,9 @@ class History(Ordeal):
             must_flow = self._strike(stack, fault, node)
 
             self.wait(seconds)
-            if must_flow and not self.gateways.paused:
+            if must_flow and not all(known & self.started for known in earlier_lists):
+                say("  a client may know only gateways that have ended")  # it asks again after an error, or 5 minutes
+            elif must_flow and not self.gateways.paused:
                 self.flow(f"new commits during {fault.__name__}")
             say("mending")
 

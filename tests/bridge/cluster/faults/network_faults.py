@@ -230,5 +230,4 @@ OF_IGGY = {
     "apache-cluster": OF_ONE_NODE,  # the loss of a quorum blocks its partitions (tests/bridge/apache/README.md)
     "0.11": [machine_dies, quorum_and_gateways_die],
 }
-ENDING = [*blows.ENDING, last_gateway_loses_iggy, machine_dies, quorum_and_gateways_die]
 NEED_ALL_GATEWAYS = [last_gateway_loses_iggy, requests_are_overtaken, quorum_and_gateways_die]
