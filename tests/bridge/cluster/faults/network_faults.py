@@ -192,7 +192,9 @@ def network_splits(run, node):
 
 @contextmanager
 def machine_dies(run, node):
-    """A gateway and a node end together, and no connection is closed."""
+    """A gateway and a node end together, and no connection is closed. If a second gateway is away, producers of
+    Java and franz-go can keep dialing these two for minutes, and never ask the third."""
+    is_first_loss = set(NODES) <= set(run.gateways.running())
     place = run.chance.randrange(len(run.iggy_hosts))
     machine = [run.gateways[node].host, run.iggy_hosts[place]]
     others = [*run.gateway_hosts(), *run.iggy_hosts, run.applications]
@@ -200,7 +202,9 @@ def machine_dies(run, node):
     say("  the machine has", machine)
     run.network.cut(machine, others)
     with blows.kill(run, node), run.dead_nodes([place]):
-        yield len(run.iggy_hosts) > 1
+        if len(run.iggy_hosts) > 1:
+            run.settle()
+        yield len(run.iggy_hosts) > 1 and is_first_loss
         run.network.mend(machine, others)
 
 
