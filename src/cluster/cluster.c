@@ -1,8 +1,11 @@
 /* Connects the list with the slots: passes the list's news on, and takes and releases slots by the plan. */
 #include "cluster/cluster.h"
 
+#include <stdlib.h>
+
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/search.h"
 #include "cluster/holder.h"
 #include "cluster/shares.h"
 
@@ -306,6 +309,8 @@ int32_t cluster_standbys(const struct cluster_state *c, struct cluster_gateway o
         if (row->state == ROSTER_STANDBY && !view_has(&c->presence.agreement.used, row->gateway.node_id))
             out[count++] = row->gateway;
     }
+
+    qsort(out, (size_t)count, sizeof *out, compare_i32); /* the node id is the first field */
     return count;
 }
 
