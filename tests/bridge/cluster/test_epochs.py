@@ -133,9 +133,10 @@ def test_a_gateway_that_is_cut_off_names_others_with_an_epoch_between_the_agreed
     shown(gateways, 3, topic)
 
     gateways.cut(3, silent=False)
-    alone, leaders = wait_until(lambda: [3] not in (now := shown(gateways, 3, topic))[1] and now, "other leaders")
+    alone, _ = wait_until(lambda: [3] not in (now := shown(gateways, 3, topic))[1] and now, "other leaders")
     without, others = agreed(gateways, topic)
-    assert before < alone < without and leaders == others
+    assert before < alone < without
+    wait_until(lambda: shown(gateways, 3, topic)[1] == others, "the leaders that the others name")
 
     with gateways.connect(3) as conn:  # D4-13: a client that keeps asking is sent away
         for _ in range(4):

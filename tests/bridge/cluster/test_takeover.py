@@ -105,8 +105,7 @@ def test_members_outlive_a_crash_of_iggy_and_a_stop_does_not_wait_for_it(kind):
         gateways.server.kill()
         gateways.stop(2)
         assert "Iggy has not confirmed the stop" in gateways[2].log()
-        with gateways.connect(1) as conn:
-            wait_until(lambda: brokers(conn) == {2}, "the gateway drops its groups", SECONDS)
+        wait_until(lambda: gateways.owner(members[1][0].group) == 2, "the gateway drops its groups", SECONDS)
 
         gateways.server.start()
         go_on(gateways, members, 2)
@@ -119,7 +118,7 @@ def test_an_election_in_iggy_moves_no_client():
         gateways.cluster.election()
         wait_until(lambda: "no contact" in gateways[1].log(), "the end of the lease", SECONDS)
         time.sleep(3)  # a gateway that is cut off gives up its partitions after 2 s
-        assert brokers(conn) == {1, 2}
+        assert brokers(conn) == {1, 2} and metrics(gateways[1])["cluster_gateways"][()] == 2
         assert ready(gateways[1].http_address)[0] == 503
 
         gateways.cluster.election(on=False)

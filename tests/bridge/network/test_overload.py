@@ -31,9 +31,10 @@ def overload():
         yield
 
 
-def checked_leaders(conn):
+def checked_leaders(gateways, node):
     """The node ids of all leaders. Each partition must have one among the listed brokers."""
-    answer = conn.rq("Metadata", 12, {"topics": [{"name": name} for name in LIBRARIES]})
+    with gateways.connect(node) as conn:
+        answer = conn.rq("Metadata", 12, {"topics": [{"name": name} for name in LIBRARIES]})
     assert isinstance(answer, dict), answer
     brokers = {one["id"] for one in answer["brokers"]}
     parts = [part for topic in answer["topics"] if topic["err"] == 0 for part in topic["parts"]]
@@ -45,10 +46,10 @@ def checked_leaders(conn):
 
 def endure(kind, folder, seconds):
     with deployment(kind, folder, gateways=3) as gateways, contextlib.ExitStack() as stack:
-        conns = {node: stack.enter_context(gateways.connect(node)) for node in gateways.nodes}
+        conn = stack.enter_context(gateways.connect(1))
         clients, seen = [], collections.Counter()
         for library in LIBRARIES:
-            assert mktopic(conns[1], library, PARTITIONS) == 0
+            assert mktopic(conn, library, PARTITIONS) == 0
             ledger = Ledger(REREAD, *AT_LEAST_ONCE)
             clients.append(stack.enter_context(Steady(library, gateways.bootstrap, folder, PARTITIONS, 0.02, ledger)))
             clients[-1].join(library, "classic")
@@ -58,7 +59,7 @@ def endure(kind, folder, seconds):
         with overload():
             end = time.monotonic() + seconds
             while time.monotonic() < end:
-                named = {node: checked_leaders(conn) for node, conn in conns.items()}
+                named = {node: checked_leaders(gateways, node) for node in gateways.nodes}
                 seen.update(named.values())
                 assert any(node in named[node] for node in named), f"each gateway names only others: {named}"
                 time.sleep(0.1)

@@ -120,7 +120,7 @@ class History(Ordeal):
 
             self.wait(seconds)
             if must_flow and not all(known & self.started for known in earlier_lists):
-                say("  a client may know only gateways that have ended")  # it asks again after an error, or 5 minutes
+                self.note("a_client_may_know_no_running_gateway", self.started)
             elif must_flow and not self.gateways.paused:
                 self.flow(f"new commits during {fault.__name__}")
             say("mending")

@@ -23,11 +23,10 @@ def test_partitions_and_each_fault_of_a_gateway(tmp_path):
     with history("cluster", tmp_path, effort.seed(1)) as run:
         run.network_round(network_faults.last_gateway_loses_iggy)  # with kills and a silent link
         run.change_a_group()
-        run.network_round(network_faults.leader_loses_its_peers, blows.join)
+        run.network_round(network_faults.leader_loses_its_peers, blows.sigterm)
         run.network_round(network_faults.gateway_loses_a_node, blows.closed_link)
-        run.network_round(network_faults.gateway_loses_iggy, blows.sigterm)
         run.network_round(network_faults.gateway_loses_packets, blows.pause, blows.replies_are_lost, seconds=6)
-        run.network_round(network_faults.requests_are_overtaken)
+        run.network_round(network_faults.requests_are_overtaken, blows.join)
 
 
 @pytest.mark.release("network")
