@@ -17,6 +17,7 @@ from tests.support.kwire import mktopic, perr
 from tests.support.relay import Relay
 
 PRODUCERS, ROUNDS = 4, 3
+NOT_LEADER = 6
 LONG_PAUSE = 3  # seconds; the pause after a closed or refused connection stays below it
 
 
@@ -106,3 +107,13 @@ def test_the_pauses_between_unanswered_logins_grow(kind, deploy, tmp_path):
         eventually(has_long_pauses, lambda: f"two long pauses in a row: {server.pauses}")
 
     write_with_retries(bridge.gateway, b"x")
+
+
+@pytest.mark.release
+def test_a_lookup_that_times_out_makes_clients_ask_for_metadata_again(deploy, tmp_path):  # D4-3
+    bridge = deploy("0.11", tmp_path, between=SlowServer, THREADS=1)
+    probes.create(bridge.gateway)
+
+    with connect(bridge) as conn, bridge.proxy.holding():
+        answer = conn.rq("Metadata", 12, {"topics": [{"name": "not-cached"}]}, t=60)
+    assert answer["topics"][0]["err"] == NOT_LEADER
