@@ -6,6 +6,7 @@ from pathlib import Path
 
 from tests.bridge.apache import nodes
 from tests.bridge.cluster.faults import abandoned, blows, network_faults
+from tests.bridge.cluster.faults.log_audit import CopyAudits
 from tests.bridge.cluster.faults.ordeal import NODES, Ordeal, ordeal, say
 from tests.support.application import PROTOCOLS
 from tests.support.asks import connect
@@ -26,6 +27,8 @@ class History(Ordeal):
         self.has_tls = "IGGY_TLS_CA_FILE" in gateways.settings
         self.lone, self.recreated = None, []
         self.log_starts = {node: Path(gateways[node].log_path).stat().st_size for node in NODES}
+        if kind == "apache-cluster":
+            self.audit = CopyAudits(gateways.server, gateways.server.ca)
 
     def protocols(self, name):
         return ["classic" if name == OLD_JAVA else self.chance.choice(PROTOCOLS)]

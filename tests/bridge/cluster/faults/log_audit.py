@@ -69,9 +69,10 @@ class Slot:
 class Audit:
     """server: Apache's, or the listener behind the stand-in. Commits are the witness's, named by their offset."""
 
-    def __init__(self, server, ca=None):
+    def __init__(self, server, ca=None, only=None):
         self.ca = ca
-        self.addresses = itertools.cycle(server.addresses if isinstance(server, Apache) else [server.iggy_address])
+        addresses = server.addresses if isinstance(server, Apache) else [server.iggy_address]
+        self.addresses = itertools.cycle([only] if only else addresses)
         self.slots = [Slot(number) for number in range(SLOTS)]
         self.counted = {}  # for each commit, the writer of its first record that counted
         self.fenced = set()  # commits in records that did not count
@@ -129,3 +130,19 @@ class Audit:
             f"the busiest slot got {busiest.bytes >> 20} MiB, held at most {self.peak_bytes >> 20} MiB, "
             f"and begins at offset {busiest.first}"
         )
+
+
+class CopyAudits:
+    """One Audit for each of Apache's nodes. A former primary can keep a record that the others have replaced, and no
+    later record counts in its copy."""
+
+    def __init__(self, server, ca=None):
+        self.audits = [Audit(server, ca, address) for address in server.addresses]
+        self.turns = itertools.cycle(self.audits)
+
+    def missing(self, acknowledged, reported):
+        found = next(self.turns).missing(acknowledged, reported)
+        return found if isinstance(found, str) else found.difference(*(one.counted for one in self.audits))
+
+    def __str__(self):
+        return str(max(self.audits, key=lambda one: len(one.counted)))
