@@ -105,8 +105,10 @@ bool iggy_cluster_has_quorum(struct iggy_cluster *c, char *why_out, size_t why_b
     cluster_unlock(c);
 
     if (!has_quorum)
-        snprintf(why_out, why_bytes, "the Iggy cluster has no quorum: %d of %d nodes answer%s", answering,
-                 count, answering * 2 > count ? ", but they have no common leader that answers" : "");
+        snprintf(why_out, why_bytes,
+                 "the Iggy cluster has no quorum that this gateway can reach: %d of %d nodes answer%s",
+                 answering, count,
+                 answering * 2 > count ? ", but they have no common leader that answers" : "");
     return has_quorum;
 }
 

@@ -36,7 +36,7 @@ static void check_on_pong(struct op *op) {
     const bool has_quorum = iggy_cluster_has_quorum(cluster, call->problem, sizeof call->problem);
     call->has_reached_iggy = has_quorum && !op->status;
     if (!has_quorum) {
-        call->summary = "the Iggy cluster has no quorum";
+        call->summary = "the Iggy cluster has no quorum that this gateway can reach";
     } else if (op->status) {
         call->summary = "the Iggy server is not reachable";
         snprintf(call->problem, sizeof call->problem, "the Iggy server at %s is not reachable: %s",
