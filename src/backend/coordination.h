@@ -68,13 +68,14 @@ struct gateway {
 };
 
 struct gateways {
-    const struct gateway
-        *all; /* those that lead partitions, by node id; at least one, perhaps not this one */
+    /* The gateways that lead partitions, by node id: at least one, perhaps not this one. */
+    const struct gateway *all;
     int32_t count;
 
     /*
      * Their leader epoch (D4-11). Even: all gateways show the same list with it. Odd: this gateway is cut off,
-     * and has given up its partitions. Without has_epochs it is 0 or -1, because a gateway of an older release is live.
+     * and has given up its partitions. Without has_epochs it is 0 or -1, because a gateway of an older
+     * release is live.
      */
     int32_t epoch;
     bool has_epochs;

@@ -20,8 +20,8 @@ void agreement_note(struct view_agreement *a, struct cluster_roster *roster, con
 void agreement_raise(struct view_agreement *a, int32_t epoch_min);
 
 /*
- * The view for this gateway's next HELLO, or with is_leaving for its BYE or standby. True: it is a proposal, because the
- * view that counts no longer fits the roster.
+ * The view for this gateway's next HELLO, or with is_leaving for its BYE or standby. True: it is a
+ * proposal, because the view that counts no longer fits the roster.
  */
 bool agreement_next(const struct view_agreement *a, const struct cluster_roster *roster, bool is_leaving,
                     struct cluster_view *out);

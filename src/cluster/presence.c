@@ -161,7 +161,7 @@ static void take_view(struct cluster_presence *p) {
         p->view_spread_ms = x->now_ms + x->settings.poll_ms * 3 / 2;
 }
 
-/* When a serving gateway with at least this reach has last been read; 0: there is none. */
+/* The time of the last HELLO from a serving gateway that reaches at least `reach` nodes; 0: none does. */
 static int64_t peer_read_ms(const struct cluster_presence *p, int32_t reach) {
     int64_t read_ms = 0;
     for (const struct roster_row *row = p->roster.rows; row < p->roster.rows + p->roster.rows_count; row++)

@@ -16,7 +16,7 @@
 #include "net/loop.h"
 
 #define CONNECT_MS        5000 /* DNS, connect and TLS */
-#define REFUSAL_MS        2000 /* a host that refuses a connection does so sooner */
+#define HUNG_CONNECT_MS   2000 /* a host that refuses a connection does so sooner */
 #define CHECK_PAUSE_MS    1000
 #define REFUSED_MS        1000  /* between a refused login and the next one */
 #define LOGOUT_MS         2000  /* */
@@ -385,7 +385,7 @@ static void connection_on_connected(struct op *op) {
 
     /* For a dead host of the same network, the kernel reports "no route" after seconds. That is silence too. */
     const bool has_hung =
-        op->status != ST_INVALID && loop_now_ms(op->loop) - k->attempt.began_ms >= REFUSAL_MS;
+        op->status != ST_INVALID && loop_now_ms(op->loop) - k->attempt.began_ms >= HUNG_CONNECT_MS;
     if (k->leaving)
         connection_report(k, ROUTING_UNDECIDED, NULL);
     else

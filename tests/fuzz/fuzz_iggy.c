@@ -95,7 +95,7 @@ static void fuzz_batch(struct bytes in) {
 
 /*
  * A server that answers anything: each frame of the input, or what is left of it, after whatever the session has sent.
- * Whatever it says, the call ends once, at the latest when the connection is gone.
+ * For any input, the call must get exactly one result, at the latest when the connection closes.
  */
 static void fuzz_session(uint32_t version, const uint8_t *data, size_t size) {
     static const struct iggy_session_config config = {.username = {"user", 4},

@@ -38,12 +38,10 @@ static void check_on_pong(struct op *op) {
     if (!has_quorum) {
         call->summary = "the Iggy cluster has no quorum that this gateway can reach";
     } else if (op->status) {
+        const char *fallback = op->status == ST_UNAVAILABLE ? "no answer" : status_text(op->status);
         call->summary = "the Iggy server is not reachable";
         snprintf(call->problem, sizeof call->problem, "the Iggy server at %s is not reachable: %s",
-                 iggy_cluster_addresses(cluster),
-                 why[0]                         ? why
-                 : op->status == ST_UNAVAILABLE ? "no answer"
-                                                : status_text(op->status));
+                 iggy_cluster_addresses(cluster), why[0] ? why : fallback);
     } else if (k->loop->bridge->log && !cluster_log_has_lease(k->loop->bridge->log)) {
         call->summary = "no contact with the cluster log";
         snprintf(call->problem, sizeof call->problem, "%s", call->summary);

@@ -10,9 +10,10 @@
 
 #define PAUSE_MS_FIRST 20
 #define PAUSE_MS_MAX   1000
-#define UNDELIVERED_MS \
-    2000             /* of silence, after which an overdue call that is not delivered ends its connection */
-#define MISSES_MAX 3 /* tries at a follower that does not have a new topic yet */
+#define MISSES_MAX     3 /* tries at a follower that does not have a new topic yet */
+
+/* After this much silence, an overdue call that is not delivered ends its connection. */
+#define UNDELIVERED_MS 2000
 
 void routing_begin(const struct routing *r, struct routing_call *c, int64_t now_ms) {
     assert((c->target == ROUTING_TO_PRIMARY) == (c->key != 0));

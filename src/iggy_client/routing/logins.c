@@ -70,8 +70,9 @@ static bool node_has_room(const struct routing_node *n, enum login_rank rank, in
 
 static void login_end(struct routing *r, const struct routing_attempt *a, int64_t now_ms) {
     struct routing_node *n = &r->nodes[a->node];
-    if (a->rank != LOGIN_CHECK &&
-        n->logins_count > 0) { /* 0: another node has taken its place in the table */
+
+    /* The count is 0 if another node has taken this place in the table. */
+    if (a->rank != LOGIN_CHECK && n->logins_count > 0) {
         n->logins_count--;
         n->is_slow = now_ms - a->began_ms > SLOW_LOGIN_MS;
     }

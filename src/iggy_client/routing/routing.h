@@ -71,7 +71,7 @@ struct routing_node {
     int64_t vote_ms, first_vote_ms;
     int64_t dissent_ms; /* since then it has named another leader than the majority; 0: it does not */
     bool is_outvoted;   /* that has lasted, so it has lost its peers (G-25) */
-    bool is_searching;  /* while outvoted, it has gone from one wrong leader to another */
+    bool is_searching;  /* it is outvoted, and keeps starting elections */
 };
 
 /* The way to a partition, or to the metadata. */

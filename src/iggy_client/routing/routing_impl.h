@@ -27,13 +27,10 @@ int32_t routing_any_node(const struct routing *r, uint32_t turn, uint64_t attemp
 
 /* ---- votes.c ---- */
 
-/* Whether the node is a member that has answered lately. */
-bool node_votes(const struct routing_node *n, int64_t now_ms);
-
 /* The node has named this leader, or ROUTING_NO_NODE. */
 void votes_take(struct routing *r, int32_t node, int32_t leader, int64_t now_ms);
 
-/* The leader that a node names, if that leader has gone down lately. Otherwise ROUTING_NO_NODE. */
+/* The leader that `node` reports, if it went down within ROUTING_ELECTION_MS; else ROUTING_NO_NODE. */
 int32_t votes_lost_leader(const struct routing *r, int32_t node, int64_t now_ms);
 
 /* ---- logins.c ---- */

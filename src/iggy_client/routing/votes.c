@@ -12,7 +12,8 @@
 #define SEARCH_MS         7000  /* above the time for which a follower without peers names one leader */
 #define RETURN_MS         10000 /* by then, all gateways that can reach a returned node have found it */
 
-bool node_votes(const struct routing_node *n, int64_t now_ms) {
+/* Whether the node is a member that has answered within VOTE_MS. */
+static bool node_votes(const struct routing_node *n, int64_t now_ms) {
     return n->is_member && !n->is_down && now_ms - n->vote_ms < VOTE_MS;
 }
 
