@@ -181,8 +181,10 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
         if (st)
             return st;
     }
+
+    /* The store also returns batches that were appended after `end` was read. */
+    part->high_watermark = part->bytes > 0 ? partition_end(s->partition) : end;
     part->start_offset = start;
-    part->high_watermark = end;
     r->bytes += part->bytes;
     return ST_OK;
 }
