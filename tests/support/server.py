@@ -28,6 +28,10 @@ def environment(variables):
     return clean | {k if k == "NOTIFY_SOCKET" else "IGGY_KAFKA_" + k: v for k, v in variables.items() if v is not None}
 
 
+class StartFailed(RuntimeError):
+    """The server has ended before it listened, or does not listen in time."""
+
+
 class Server:
     """Our binary. Settings are given without their prefix: Server(IDLE_TIMEOUT_SECS=1). iggy: it serves Iggy clients as well, and its first
     start makes the root user above. A setting of None is not set at all. options: its command line. Restart keeps ports and data.
@@ -105,10 +109,10 @@ class Server:
     def _listening(self, side, deadline):
         while not (found := re.search(rf"listening for {side}.*?address\"?[=:]\"?(?:{re.escape(self.ip)}|0\.0\.0\.0):(\d+)", self.log())):
             if self.process.poll() is not None:
-                raise RuntimeError(f"ended with {self.process.returncode} before it listened: {self.log()[-2000:]}")
+                raise StartFailed(f"ended with {self.process.returncode} before it listened: {self.log()[-2000:]}")
             if time.monotonic() > deadline:
                 self.kill()
-                raise RuntimeError(f"does not listen in time: {self.log()[-2000:]}")
+                raise StartFailed(f"does not listen in time: {self.log()[-2000:]}")
             time.sleep(0.005)
         return int(found[1])
 

@@ -16,6 +16,7 @@ from tests.support.fetchers import checked_fetches
 from tests.support.gateways import slot_of
 from tests.support.kwire import mktopic
 from tests.support.ledger import AT_LEAST_ONCE, END_BACK, GAP, MOVED, REREAD, RESET, Ledger
+from tests.support.server import StartFailed
 from tests.support.steady import IDEMPOTENT, Steady
 from tests.support.verifiable import Verifiable
 from tests.support.wait import TimedOut, wait_until
@@ -122,7 +123,7 @@ class Ordeal:
             (server.resume if server.processes[node].poll() is None else server.start)(node)
 
     def judge(self, stall):
-        """On Apache's nodes, after a wait has failed. Raises Inconclusive if Iggy is the cause and nothing is lost."""
+        """On Apache's nodes, after a failed wait or start. Raises Inconclusive if Iggy is the cause and nothing is lost."""
         say("stalled:", stall)
         self.check()
         self.witness.closing.set()
@@ -292,7 +293,7 @@ def ordeal(kind, folder, seed, ballast=20_000, names=blows.TOPICS, make=Ordeal, 
             for client in run.clients:
                 client.check_logs(gateways[SURVIVOR].bootstrap)
             run.check()
-        except TimedOut as stall:
+        except (TimedOut, StartFailed) as stall:
             if kind == "apache-cluster":
                 run.judge(stall)
             raise
