@@ -108,7 +108,7 @@ target_link_libraries(iggy-gateway-kafka PRIVATE igk_app)
 # The command import is a second program, so that the server does not link librdkafka.
 pkg_check_modules(rdkafka IMPORTED_TARGET rdkafka>=2.0)
 if(rdkafka_FOUND)
-  module(import igk_backend PkgConfig::rdkafka PkgConfig::sqlite3 PkgConfig::libxxhash)
+  module(import igk_backend PkgConfig::rdkafka PkgConfig::jansson PkgConfig::sqlite3 PkgConfig::libxxhash)
   add_executable(iggy-gateway-kafka-import src/import/main.c)
   target_link_libraries(iggy-gateway-kafka-import PRIVATE igk_import)
   add_dependencies(iggy-gateway-kafka iggy-gateway-kafka-import)

@@ -478,6 +478,7 @@ struct backend_ops {
     enum status (*producer_id)(struct backend *b, int64_t *out);
     void (*write_metrics)(const struct backend *b, const struct access_user *user, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
+    const char *(*iggy_protocol)(struct backend *b);
 };
 struct backend {
     const struct backend_ops *ops;
@@ -541,5 +542,10 @@ static inline void backend_write_metrics(const struct backend *b, const struct a
 #define BACKEND_NO_STREAM UINT32_MAX /* it does not exist yet: only global permissions apply */
 static inline uint32_t backend_stream_id(struct backend *b) {
     return b->ops->stream_id ? b->ops->stream_id(b) : BACKEND_NO_STREAM;
+}
+
+/* The protocol of the Iggy server, such as "0.11": a static text, which is empty for the other backends. */
+static inline const char *backend_iggy_protocol(struct backend *b) {
+    return b->ops->iggy_protocol ? b->ops->iggy_protocol(b) : "";
 }
 #endif

@@ -20,6 +20,7 @@ struct compare_window {
     struct record_pair *pairs; /* of this round */
     struct offset_range range; /* the last one that was looked up */
     int64_t stray_offset;      /* the first record of the source that the map lacks */
+    int64_t replaced_below;    /* on the source: times that Iggy cannot store were replaced */
     bool has_open_keys;
 };
 
@@ -77,6 +78,8 @@ static void on_source_record(const struct read_event *record) {
         const int64_t offset = offset_range_position(w->range, message->offset);
         ASSERT_ALWAYS(offset >= w->from && offset < w->to);
         w->pairs[offset - w->from].source = digest_of(record);
+        if (message->offset < w->replaced_below && !record_time_fits_iggy(record->shape.time_ms))
+            w->pairs[offset - w->from].source.time_ms = 0;
     } else if (w->stray_offset == OFFSET_NONE) {
         w->stray_offset = message->offset;
     }
@@ -103,14 +106,8 @@ static void report_difference(struct compare_window *w, int64_t offset, const ch
 }
 
 static struct absence_rules absence_rules_of(const struct import_topic *t) {
-    const struct topic_rules *target = &t->target_rules;
-    struct absence_rules rules = {t->source_rules.compacts || target->compacts, INT64_MIN};
-
-    if (target->deletes && target->retention_bytes >= 0)
-        rules.expires_before_ms = INT64_MAX;
-    else if (target->deletes && target->retention_ms >= 0)
-        rules.expires_before_ms = clock_wall_ms() - target->retention_ms;
-    return rules;
+    return (struct absence_rules){t->source_rules.compacts || t->own_rules.compacts,
+                                  settings_expiry_ms(&t->own_rules, clock_wall_ms())};
 }
 
 static void track_key(struct compare_window *w, const struct record_pair *pair, enum record_verdict verdict,
@@ -143,6 +140,9 @@ static void judge(struct compare_window *w) {
         pair->is_below_source_start = origin < p->source.start;
         pair->is_below_target_start = offset < p->target.start;
 
+        if (origin < p->accepted_below && pair->is_below_target_start)
+            continue;
+
         const enum record_verdict verdict = decide_record(pair, rules);
         w->work->expired_count += verdict == RECORD_EXPIRED;
         track_key(w, pair, verdict, offset);
@@ -161,13 +161,28 @@ static void judge(struct compare_window *w) {
 
 /* ---- rounds ---- */
 
-static int64_t larger(int64_t a, int64_t b) {
-    return a > b ? a : b;
+/*
+ * Records how far a partition is equal. Also a plain --verify takes that back after a difference, so that
+ * --verify-new does not skip it.
+ */
+static void save_verified(const struct compare_window *w, int64_t end) {
+    struct import_job *job = w->work->run->job;
+    const struct import_part *p = w->part;
+    if (w->work->purpose != COMPARE_ALL)
+        return;
+
+    const int64_t before = state_verified(job->state, p->saved.id);
+    if (p->row.state == ROW_STOPPED && before > 0) {
+        state_save_verified(job->state, p->saved.id, 0);
+    } else if (job->verifies_new && !p->is_stopped && !w->has_open_keys && end > before) {
+        state_save_verified(job->state, p->saved.id, end);
+        job->verified_count += end - before;
+    }
 }
 
 /* Where the source is read for the records from target_offset on. Records before the map's first are strays. */
 static int64_t source_from(struct compare_window *w, int64_t target_offset) {
-    return larger(target_offset > 0 ? source_offset(w, target_offset) : 0, w->part->source.start);
+    return offset_max(target_offset > 0 ? source_offset(w, target_offset) : 0, w->part->source.start);
 }
 
 static bool compare_round(struct compare_work *c, struct compare_window *first, int32_t count) {
@@ -176,9 +191,7 @@ static bool compare_round(struct compare_work *c, struct compare_window *first, 
 
     /* Retention goes on during a long comparison. */
     const int32_t parts_count = (int32_t)(first[count - 1].part - first->part) + 1;
-    if (c->purpose != COMPARE_DOUBTFUL &&
-        (!survey_offsets(r, &job->source, ASK_START, first->part, parts_count) ||
-         !survey_offsets(r, &job->target, ASK_START, first->part, parts_count)))
+    if (c->purpose != COMPARE_DOUBTFUL && !survey_starts(r, first->part, parts_count))
         return false;
 
     for (int32_t i = 0; i < count; i++) {
@@ -190,16 +203,21 @@ static bool compare_round(struct compare_work *c, struct compare_window *first, 
 
     for (int32_t i = 0; i < count; i++) {
         struct compare_window *w = &first[i];
-        c->spans[i] = (struct read_span){w->part, larger(w->from, w->part->target.start), w->to, w};
+        c->spans[i] = (struct read_span){w->part, offset_max(w->from, w->part->target.start), w->to, w};
     }
     if (!spans_read(r, &job->target, c->spans, count, on_target_record))
         return false;
 
     for (struct compare_window *w = first; w < first + count; w++) {
         judge(w);
+        save_verified(w, w->to);
         report_progress(w->to - w->from);
+        job->compared_count += c->purpose == COMPARE_ALL ? w->to - w->from : 0;
         w->from = w->part->is_stopped ? w->end : w->to;
     }
+
+    if (job->verifies_new)
+        state_commit(job->state);
     return true;
 }
 
@@ -228,39 +246,39 @@ static bool compare_windows(struct compare_work *c) {
 
 /* ---- after the map's end ---- */
 
-static void report_behind(const struct compare_window *w, int64_t offset) {
-    run_stop_part(w->work->run, w->part, "the target is behind: it lacks offset %" PRId64 " of the source",
-                  offset);
-}
-
 static void on_later_record(const struct read_event *record) {
     const rd_kafka_message_t *message = record->message;
     struct compare_window *w = record->span->context;
-    if (w->work->purpose == COMPARE_ALL)
-        report_behind(w, message->offset);
+    if (w->part->first_missing == OFFSET_NONE)
+        w->part->first_missing = message->offset;
+
+    if (!w->has_open_keys)
+        w->work->spans[record->span - w->work->spans].to = message->offset + 1;
     else if (message->key)
         state_close_key(state_of(w), w->part->saved.id, digest_of(record).key);
 }
 
-/* Records that are not copied yet can have replaced some that are. */
+/* Records that are not copied yet can have replaced some that are. They can have come during the comparison. */
 static bool read_later_records(struct compare_work *c) {
     struct import_run *r = c->run;
-    int32_t count = 0;
+    struct import_side *source = &r->job->source;
+    if (c->purpose == COMPARE_DOUBTFUL)
+        return true;
+    if (!survey_offsets(r, source, ASK_START, r->parts, r->parts_count) ||
+        !survey_offsets(r, source, ASK_OPEN_END, r->parts, r->parts_count) ||
+        !survey_offsets(r, source, ASK_LATER_END, r->parts, r->parts_count))
+        return false;
 
+    int32_t count = 0;
     for (struct compare_window *w = c->windows; w < c->windows + c->windows_count; w++) {
         if (c->purpose != COMPARE_ALL && !w->has_open_keys)
             continue;
 
-        /* The run's own end must stay, because its positions of groups were read before that one. */
-        struct import_part now = *w->part;
-        if (w->has_open_keys && !survey_offsets(r, &r->job->source, ASK_END, &now, 1))
-            return false;
-
         if (w->end < w->part->saved.progress.planned)
-            report_behind(w, source_offset(w, w->end));
-        c->spans[count++] = (struct read_span){w->part, source_from(w, w->end), now.source.end, w};
+            w->part->first_missing = source_offset(w, w->end);
+        c->spans[count++] = (struct read_span){w->part, source_from(w, w->end), w->part->later_end, w};
     }
-    return spans_read(r, &r->job->source, c->spans, count, on_later_record);
+    return spans_read(r, source, c->spans, count, on_later_record);
 }
 
 static void judge_open_keys(struct compare_work *c) {
@@ -273,6 +291,9 @@ static void judge_open_keys(struct compare_work *c) {
             report_difference(w, offset,
                               "is the last of its key on one side, and missing on the other. The source may "
                               "have removed a tombstone before it was copied");
+
+        w->has_open_keys = false;
+        save_verified(w, w->end);
         if (c->purpose == COMPARE_TOMBSTONES && !p->is_stopped) {
             p->saved.progress.needs_check = false;
             part_save(c->run, p);
@@ -293,6 +314,16 @@ static bool is_wanted(const struct compare_work *c, const struct import_part *p)
     return p->target.end > p->target.start && !(c->run->job->is_in_step && is_idle);
 }
 
+static int64_t first_to_compare(const struct compare_work *c, const struct import_part *p) {
+    const struct import_job *job = c->run->job;
+    if (c->purpose == COMPARE_DOUBTFUL)
+        return decide_doubt_start(&p->saved.progress, p->target);
+    if (c->purpose == COMPARE_TOMBSTONES || !job->verifies_new)
+        return 0;
+    return decide_verify_start(&p->saved.progress, p->target, state_verified(job->state, p->saved.id),
+                               p->deleted_from);
+}
+
 bool compare_records(struct import_run *r, enum compare_purpose purpose) {
     struct compare_work c = {.run = r,
                              .purpose = purpose,
@@ -305,10 +336,14 @@ bool compare_records(struct import_run *r, enum compare_purpose purpose) {
             continue;
 
         ASSERT_ALWAYS(p->target.end <= p->saved.progress.planned);
-        const int64_t from =
-            purpose == COMPARE_DOUBTFUL ? decide_doubt_start(&p->saved.progress, p->target) : 0;
+        const int64_t from = first_to_compare(&c, p);
         c.windows[c.windows_count++] = (struct compare_window){
-            .work = &c, .part = p, .from = from, .end = p->target.end, .stray_offset = OFFSET_NONE};
+            .work = &c,
+            .part = p,
+            .from = from,
+            .end = p->target.end,
+            .stray_offset = OFFSET_NONE,
+            .replaced_below = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_TIMES).end};
         records_count += p->target.end - from;
     }
     if (c.windows_count == 0)
@@ -324,7 +359,8 @@ bool compare_records(struct import_run *r, enum compare_purpose purpose) {
     if (is_read)
         judge_open_keys(&c);
     if (c.expired_count > 0)
-        report_note("the target's retention has deleted %" PRId64 " records that the source still has",
+        report_note("the target's retention has deleted %" PRId64
+                    " records that the source still has. They are older than its retention.ms",
                     c.expired_count);
     return is_read;
 }

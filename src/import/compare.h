@@ -7,7 +7,7 @@
 enum compare_purpose {
     COMPARE_DOUBTFUL,   /* from decide_doubt_start on, before a run goes on */
     COMPARE_TOMBSTONES, /* all records of the partitions with needs_check, after the copy */
-    COMPARE_ALL,        /* for --verify: also reports records that are not copied yet */
+    COMPARE_ALL,        /* for --verify: also sets first_missing. --verify-new skips verified records */
 };
 
 /* Stops each partition at its first difference, and reports that. No target may be longer than its map. */

@@ -1,7 +1,7 @@
 /*
  * Records move in chunks. The library reads ahead and writes behind in its own threads.
  *
- *   read a chunk -> open the topics that would refuse it -> commit its map -> send it
+ *   read a chunk -> change the settings that would refuse or delete it -> commit its map -> send it
  *                                                    each acknowledgement must have the map's offset
  *
  * At the first surprise the producer is destroyed. The next run finds out what has landed.
@@ -11,8 +11,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/mem.h"
 #include "import/reader.h"
+#include "import/refusals.h"
+#include "import/retention.h"
 #include "import/topics.h"
 
 #define CHUNK_EVENTS_MAX    20000
@@ -20,14 +21,19 @@
 #define UNCONFIRMED_BYTES   ((int64_t)12 << 20)
 #define MESSAGE_BYTES       200 /* that the library needs beside a record */
 #define ACKNOWLEDGE_WAIT_MS 100
-#define FAREWELL_MS         3000 /* for acknowledgements after Ctrl-C */
+#define FAREWELL_MS         3000 /* for acknowledgements after Ctrl-C or a refusal */
+#define REPORT_DELAY_MS     500  /* from the end of a request to its report, at the most */
 
 /* A partition that is being copied. */
 struct copy_lane {
     struct import_part *part;
     rd_kafka_topic_t *topic;  /* owned; NULL unless the producer has it */
     struct offset_range last; /* of the map */
+    int64_t first_confirmed;  /* at the beginning of the step */
     bool is_in_chunk;
+
+    /* A record of the source whose time the target cannot store. INT64_MAX: none */
+    int64_t refused_offset, refused_time_ms;
 };
 
 struct copy_work {
@@ -44,29 +50,38 @@ struct copy_work {
     struct read_event chunk[CHUNK_EVENTS_MAX];
     int32_t chunk_count;
     int64_t unconfirmed_bytes;
-    bool has_failed; /* the producer must not go on */
+    bool has_failed;        /* the producer must not go on */
+    bool has_sent_odd_time; /* for which record_time_fits_iggy is false */
+    bool has_stopped;       /* by itself; it reports all records that it still has */
 };
 
 /* ---- acknowledgements ---- */
 
-static void refuse_topic(struct import_job *job, const char *name, rd_kafka_resp_err_t error) {
-    struct refused_topic *refused = needed(mem_take(sizeof *refused + strlen(name) + 1));
-    refused->next = job->refused;
-    refused->error = error;
-    memcpy(refused->name, name, strlen(name) + 1);
-    job->refused = refused;
-}
-
+/* After a refusal, the library fails the records of all other partitions with errors of its own. */
 static void on_failure(struct copy_work *w, const struct import_part *p, rd_kafka_resp_err_t error) {
-    const struct refused_topic *last = w->job->refused;
-    if (error == RD_KAFKA_RESP_ERR__FATAL)
-        error = rd_kafka_fatal_error(w->producer, NULL, 0);
-    if (side_error_is_final(error) && !(last && strcmp(last->name, p->topic->name) == 0))
-        refuse_topic(w->job, p->topic->name, error);
+    w->has_failed = w->has_stopped = true;
+    if (!side_error_is_of_server(error) && !side_error_is_final(error))
+        return;
 
-    w->has_failed = true;
+    refusals_add(w->job, p, error);
     run_repeat(w->run, "the target does not take the records of the topic %s, partition %d: %s",
                p->topic->name, (int)p->index, rd_kafka_err2str(error));
+}
+
+/* Defers the partitions that have got nowhere, so that the next run copies the others. */
+static void on_stall(struct copy_work *w, bool is_out_of_time) {
+    for (const struct copy_lane *lane = w->lanes; lane < w->lanes + w->lanes_count; lane++) {
+        const struct copy_progress *progress = &lane->part->saved.progress;
+        if (progress->confirmed < progress->planned &&
+            (is_out_of_time || progress->confirmed == lane->first_confirmed))
+            refusals_add(w->job, lane->part, RD_KAFKA_RESP_ERR__TIMED_OUT);
+    }
+
+    w->has_failed = true;
+    w->run->is_out_of_time = is_out_of_time && (w->job->has_stalled || w->job->target.last_reason[0]);
+    w->job->has_stalled |= is_out_of_time;
+    run_repeat(w->run, "the target takes no records. It may be down, or its disk full; see its log. %s",
+               w->job->target.last_reason);
 }
 
 static void on_report(struct copy_work *w, const rd_kafka_message_t *message) {
@@ -76,8 +91,14 @@ static void on_report(struct copy_work *w, const rd_kafka_message_t *message) {
     rd_kafka_message_headers(message, &headers);
     w->unconfirmed_bytes -= message_shape(message, headers).size_bytes + MESSAGE_BYTES;
 
-    if (message->err)
+    /* Only now does a target of unknown storage show that it is Iggy. The next run finds the record. */
+    struct import_side *target = &w->job->target;
+    if (message->err == RD_KAFKA_RESP_ERR_INVALID_RECORD && w->has_sent_odd_time && !target->may_resend) {
+        target->storage = STORAGE_IGGY;
+        w->has_failed = true;
+    } else if (message->err) {
         on_failure(w, p, message->err);
+    }
     if (w->has_failed)
         return;
 
@@ -107,31 +128,61 @@ static void take_reports(struct copy_work *w, int wait_ms) {
                                                 (message = rd_kafka_event_message_next(event));)
             on_report(w, message);
 
+        w->job->target.reported_count += rd_kafka_event_type(event) == RD_KAFKA_EVENT_DR;
         if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_ERROR)
             side_take_error(&w->job->target, rd_kafka_event_error(event), rd_kafka_event_error_string(event));
         rd_kafka_event_destroy(event);
     }
 }
 
-/* False: the producer has failed. */
+/* How long to wait for the next report. */
+static int64_t patience_ms(const struct import_side *target) {
+    if (import_is_interrupted)
+        return FAREWELL_MS;
+    return target->may_resend || target->timeout_ms < SIDE_RETRY_PAUSE_MS / 2 ? target->timeout_ms
+                                                                              : SIDE_RETRY_PAUSE_MS / 2;
+}
+
+/*
+ * False: the producer has failed. A request that has ended without a report waits for its retry. The others
+ * may then still end, so that few are left with an unknown outcome.
+ */
 static bool await_reports(struct copy_work *w, int64_t unconfirmed_bytes_max) {
-    int64_t progress_ms = clock_ms();
+    const struct import_side *target = &w->job->target;
+    int64_t progress_ms = clock_ms(), idle_ms = progress_ms;
     take_reports(w, 0);
 
-    while (!w->has_failed && w->unconfirmed_bytes > unconfirmed_bytes_max) {
+    while (!w->has_failed && w->unconfirmed_bytes >
+                                 (target->ended_count > target->reported_count ? 0 : unconfirmed_bytes_max)) {
         const int64_t before_bytes = w->unconfirmed_bytes;
         take_reports(w, ACKNOWLEDGE_WAIT_MS);
-        if (w->unconfirmed_bytes < before_bytes)
-            progress_ms = clock_ms();
 
-        if (clock_ms() - progress_ms >= (import_is_interrupted ? FAREWELL_MS : w->job->target.timeout_ms)) {
-            w->has_failed = w->run->is_out_of_time = true;
-            run_repeat(w->run,
-                       "the target takes no records. It may be down, or its disk full; see its log. %s",
-                       w->job->target.last_reason);
-        }
+        const int64_t now_ms = clock_ms();
+        if (w->unconfirmed_bytes < before_bytes)
+            progress_ms = idle_ms = now_ms;
+        if (target->ended_count <= target->reported_count || target->ended_count < target->sent_count)
+            idle_ms = now_ms;
+
+        const bool is_out_of_time = now_ms - progress_ms >= patience_ms(target);
+        if (is_out_of_time || now_ms - idle_ms >= REPORT_DELAY_MS)
+            on_stall(w, is_out_of_time);
     }
     return !w->has_failed;
+}
+
+/* One of the last reports has the reason why the producer has stopped. */
+static void await_reason(struct copy_work *w) {
+    const int64_t deadline_ms = clock_ms() + FAREWELL_MS;
+    while (w->has_stopped && !w->run->trouble && w->unconfirmed_bytes > 0 && clock_ms() < deadline_ms)
+        take_reports(w, ACKNOWLEDGE_WAIT_MS);
+
+    char reason[SIDE_REASON_BYTES] = "";
+    const rd_kafka_resp_err_t error = rd_kafka_fatal_error(w->producer, reason, sizeof reason);
+
+    /* The user may not get a producer id. */
+    for (int32_t i = 0; error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED && i < w->lanes_count; i++)
+        refusals_add(w->job, w->lanes[i].part, error);
+    run_repeat(w->run, "the producer for the target has stopped. %s", reason);
 }
 
 /* ---- waves ---- */
@@ -139,7 +190,8 @@ static bool await_reports(struct copy_work *w, int64_t unconfirmed_bytes_max) {
 static void end_wave(struct copy_work *w) {
     if (w->wave == 0)
         return;
-    await_reports(w, 0);
+    if (!await_reports(w, 0))
+        await_reason(w);
 
     for (struct copy_lane *lane = w->lanes; lane < w->lanes + w->lanes_count; lane++) {
         if (lane->topic)
@@ -185,15 +237,63 @@ static enum read_outcome read_chunk(struct copy_work *w, struct span_reader *rea
     return result;
 }
 
-static bool open_topics_for_chunk(struct copy_work *w) {
+static bool is_taken(const struct read_event *e) {
+    const struct copy_lane *lane = e->span->context;
+    return !lane->part->is_stopped && (e->message ? e->message->offset : e->span->to) < lane->refused_offset;
+}
+
+/* Replaces a time that the target cannot store, or ends the partition's copy before its record. */
+static void check_time(struct copy_work *w, struct read_event *e) {
+    struct copy_lane *lane = e->span->context;
+    struct import_part *p = lane->part;
+    if (record_time_fits_iggy(e->shape.time_ms))
+        return;
+
+    if (w->job->target.storage != STORAGE_IGGY) {
+        w->has_sent_odd_time = true;
+    } else if (name_pattern_matches(w->job->replaced_times, p->topic->name)) {
+        if (p->saved.id == 0)
+            part_save(w->run, p);
+
+        const struct accepted_span known = state_last_accepted(w->job->state, p->saved.id, ACCEPTED_TIMES);
+        const int64_t offset = e->message->offset,
+                      first = known.end > 0 && known.first < offset ? known.first : offset;
+        state_save_accepted(w->job->state, p->saved.id,
+                            (struct accepted_span){ACCEPTED_TIMES, first, offset + 1});
+        e->shape.time_ms = clock_wall_ms();
+    } else {
+        lane->refused_offset = e->message->offset;
+        lane->refused_time_ms = e->shape.time_ms;
+    }
+}
+
+static void stop_if_refused(struct copy_work *w, const struct copy_lane *lane) {
+    if (lane->refused_offset < INT64_MAX && !lane->part->is_stopped)
+        run_stop_part(w->run, lane->part,
+                      "the record at offset %" PRId64 " has the time %" PRId64
+                      ", which Iggy cannot store as milliseconds. "
+                      "To give such records the time of the copy, copy with --replace-times=%s",
+                      lane->refused_offset, lane->refused_time_ms, lane->part->topic->name);
+}
+
+static bool prepare_topics_for_chunk(struct copy_work *w) {
     const int64_t now_wall_ms = clock_wall_ms();
-    for (const struct read_event *e = w->chunk; e < w->chunk + w->chunk_count; e++) {
+    for (struct read_event *e = w->chunk; e < w->chunk + w->chunk_count; e++) {
         struct import_part *p = e->span->part;
-        if (e->message && !p->is_stopped &&
-            settings_disturb(&p->topic->target_rules, e->shape, now_wall_ms) &&
+        if (e->message && is_taken(e))
+            check_time(w, e);
+        if (!is_taken(e))
+            continue;
+
+        retention_count(w->run, e);
+        if (e->message && settings_disturb(&p->topic->target_rules, e->shape, now_wall_ms) &&
             !topics_open(w->run, &p->topic, 1))
             return false;
     }
+
+    for (const struct read_event *e = w->chunk; e < w->chunk + w->chunk_count; e++)
+        if (e->span->part->size.is_changed && !retention_make_room(w->run, e->span->part))
+            return false;
     return true;
 }
 
@@ -230,7 +330,7 @@ static void save_plan(struct copy_work *w) {
     int64_t offsets_count = 0;
     for (const struct read_event *e = w->chunk; e < w->chunk + w->chunk_count && !w->has_failed; e++) {
         const int64_t before = part_next(e->span->part);
-        if (!e->span->part->is_stopped)
+        if (is_taken(e))
             plan(w, e);
         offsets_count += part_next(e->span->part) - before;
     }
@@ -270,10 +370,10 @@ static void send_record(struct copy_work *w, const struct read_event *e) {
 
     if (headers)
         rd_kafka_headers_destroy(headers);
-
-    /* A report has the reason why the producer has stopped. */
-    take_reports(w, error == RD_KAFKA_RESP_ERR__FATAL ? ACKNOWLEDGE_WAIT_MS : 0);
     on_failure(w, lane->part, error);
+
+    /* If the library has refused only this record, it would go on with the earlier ones. */
+    w->has_stopped = error == RD_KAFKA_RESP_ERR__FATAL;
 }
 
 /* False: no further chunk may follow. */
@@ -282,7 +382,7 @@ static bool copy_chunk(struct copy_work *w) {
         return w->wave == 0 || await_reports(w, UNCONFIRMED_BYTES);
 
     const bool may_send = !w->run->trouble && enter_wave(w, w->chunk[0].span->part->topic->wave) &&
-                          open_topics_for_chunk(w) && await_reports(w, UNCONFIRMED_BYTES);
+                          prepare_topics_for_chunk(w) && await_reports(w, UNCONFIRMED_BYTES);
     if (may_send)
         save_plan(w);
 
@@ -290,8 +390,10 @@ static bool copy_chunk(struct copy_work *w) {
         if (!e->message)
             continue;
 
-        if (may_send && !w->has_failed && !e->span->part->is_stopped)
+        if (may_send && !w->has_failed && is_taken(e))
             send_record(w, e);
+        else if (may_send && !w->has_failed)
+            stop_if_refused(w, e->span->context);
         rd_kafka_message_destroy(e->message);
     }
 
@@ -325,6 +427,8 @@ static int64_t make_lanes(struct copy_work *w) {
 
         struct copy_lane *lane = &w->lanes[w->lanes_count];
         *lane = (struct copy_lane){.part = p,
+                                   .first_confirmed = p->saved.progress.confirmed,
+                                   .refused_offset = INT64_MAX,
                                    .last = state_range_at_target(w->job->state, p->saved.id, INT64_MAX)};
         ASSERT_ALWAYS(p->saved.progress.confirmed == p->saved.progress.planned);
         ASSERT_ALWAYS(lane->last.target + lane->last.count == p->saved.progress.planned);
@@ -362,6 +466,10 @@ static bool has_work(const struct import_run *r) {
 }
 
 bool copy_records(struct import_run *r) {
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (!retention_make_room(r, p))
+            return false;
+
     if (!has_work(r))
         return true;
     if (!open_topics_for_all(r))

@@ -22,8 +22,23 @@ int64_t decide_doubt_start(const struct copy_progress *p, struct log_bounds targ
     return from > target.start ? from : target.start;
 }
 
+int64_t decide_verify_start(const struct copy_progress *p, struct log_bounds target, int64_t verified,
+                            int64_t deleted_from) {
+    if (p->needs_check || verified <= 0 || verified > target.end)
+        return 0;
+
+    /* The last verified record shows a topic that was made again. */
+    return verified - 1 < deleted_from ? verified - 1 : deleted_from;
+}
+
 bool decide_tombstone_risk(const struct copy_progress *p, int64_t delete_retention_ms, int64_t now_wall_ms) {
     return p->planned > 0 && now_wall_ms - p->whole_ms >= delete_retention_ms;
+}
+
+int64_t decide_size_limit(int64_t limit_bytes, int64_t kept_bytes) {
+    assert(limit_bytes >= 0 && kept_bytes >= 0);
+    const int64_t mib = (int64_t)1 << 20;
+    return kept_bytes <= limit_bytes ? limit_bytes : ((kept_bytes + kept_bytes / 4) / mib + 1) * mib;
 }
 
 enum position_verdict decide_position(struct position_memory memory, int64_t current, int64_t wanted) {

@@ -6,6 +6,10 @@
 
 #define OFFSET_NONE (-1)
 
+static inline int64_t offset_max(int64_t a, int64_t b) {
+    return a > b ? a : b;
+}
+
 /* A partition's first offset, and the one after its last. On the source, end is the last stable offset. */
 struct log_bounds {
     int64_t start, end;
@@ -39,8 +43,19 @@ enum resume_verdict decide_start(const struct copy_progress *p, struct log_bound
 /* From this offset to the target's end, records must be compared before a run goes on. */
 int64_t decide_doubt_start(const struct copy_progress *p, struct log_bounds target);
 
+/*
+ * The same for --verify-new. Both offsets are the target's.
+ * verified      earlier comparisons have found no difference below it
+ * deleted_from  the target has deleted records from here on that may be needed, or INT64_MAX
+ */
+int64_t decide_verify_start(const struct copy_progress *p, struct log_bounds target, int64_t verified,
+                            int64_t deleted_from);
+
 /* Whether offsets that a compacted source skips can have held a tombstone for a record that was copied. */
 bool decide_tombstone_risk(const struct copy_progress *p, int64_t delete_retention_ms, int64_t now_wall_ms);
+
+/* The retention.bytes that holds a partition of this size: the limit itself, or a larger one with room to grow. */
+int64_t decide_size_limit(int64_t limit_bytes, int64_t kept_bytes);
 
 /* ---- groups ---- */
 
@@ -93,5 +108,10 @@ enum record_verdict decide_record(const struct record_pair *pair, struct absence
 /* librdkafka replaces the time 0, and an Iggy server the time -1. */
 static inline bool record_time_is_kept(int64_t time_ms) {
     return time_ms > 0;
+}
+
+/* Iggy has times in microseconds, without a sign. */
+static inline bool record_time_fits_iggy(int64_t time_ms) {
+    return time_ms >= -1 && time_ms <= (int64_t)(UINT64_MAX / 1000);
 }
 #endif

@@ -1,9 +1,21 @@
 #include "import/group_calls.h"
 
 #include <stdlib.h>
+#include <unistd.h>
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "import/survey.h"
+
+#define CALLS_MAX      200 /* in flight */
+#define POLL_MS        100
+#define ROUND_PAUSE_US 200000
+
+/*
+ * librdkafka 2.0 uses freed memory if it finds a coordinator after the call has timed out. So its own time
+ * limit is never reached: a client with late calls is destroyed.
+ */
+#define LIBRARY_TIMEOUT_MS 3600000
 
 /* ---- names ---- */
 
@@ -61,6 +73,7 @@ static void take_names(struct import_run *r, const rd_kafka_event_t *result,
 static rd_kafka_resp_err_t list_once(struct import_run *r, struct import_side *side,
                                      struct group_names *out) {
     struct admin_call call = admin_call_begin(side);
+    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(side), NULL, 0);
     rd_kafka_ListConsumerGroups(call.client, call.options, call.queue);
     rd_kafka_resp_err_t error = admin_call_wait(&call);
 
@@ -74,7 +87,7 @@ static rd_kafka_resp_err_t list_once(struct import_run *r, struct import_side *s
     /* That list lacks the groups of Streams' own protocol. The older call has them, but loses some errors. */
     const struct rd_kafka_group_list *others = NULL;
     if (!error && side == &r->job->source)
-        error = rd_kafka_list_groups(call.client, NULL, &others, side_call_ms(side));
+        error = rd_kafka_list_groups(call.client, NULL, &others, side_attempt_ms(side));
 
     if (!error)
         take_names(r, call.result, others, out);
@@ -84,29 +97,83 @@ static rd_kafka_resp_err_t list_once(struct import_run *r, struct import_side *s
     return error;
 }
 
+/* A hash of the brokers, and of the leaders of __consumer_offsets. *is_whole_out: each partition has one. */
+static uint64_t coordinators_of(const rd_kafka_metadata_t *m, bool *is_whole_out) {
+    uint64_t hash = 1;
+    *is_whole_out = true;
+    for (int i = 0; i < m->broker_cnt; i++)
+        hash += XXH3_64bits(&m->brokers[i].id, sizeof m->brokers[i].id);
+
+    for (const rd_kafka_metadata_topic_t *t = m->topics; t < m->topics + m->topic_cnt; t++) {
+        if (strcmp(t->topic, "__consumer_offsets") != 0)
+            continue;
+
+        *is_whole_out = !t->err;
+        for (const rd_kafka_metadata_partition_t *p = t->partitions; p < t->partitions + t->partition_cnt;
+             p++) {
+            hash += XXH3_64bits_withSeed(&p->leader, sizeof p->leader, (uint64_t)p->id + 1);
+            *is_whole_out &= p->leader >= 0;
+        }
+    }
+    return hash;
+}
+
+/* True: they have changed. A client keeps old coordinators, and asks every broker that it has ever seen. */
+static bool take_coordinators(struct import_side *side, const rd_kafka_metadata_t *metadata,
+                              bool *is_whole_out) {
+    const uint64_t before = side->coordinators;
+    side->coordinators = coordinators_of(metadata, is_whole_out);
+    if (before == 0 || before == side->coordinators)
+        return false;
+
+    side_drop(side, SIDE_READER);
+    side_drop(side, SIDE_GROUPS);
+    return true;
+}
+
+/* Fetches the metadata, which a new client also needs to know the brokers. */
+static rd_kafka_resp_err_t check_coordinators(struct import_side *side, bool *is_whole_out) {
+    const rd_kafka_metadata_t *metadata = side_metadata(side, SIDE_READER, side_attempt_ms(side));
+    if (!metadata)
+        return RD_KAFKA_RESP_ERR__TIMED_OUT;
+
+    const bool has_changed = take_coordinators(side, metadata, is_whole_out);
+    rd_kafka_metadata_destroy(metadata);
+    return has_changed ? RD_KAFKA_RESP_ERR_NOT_COORDINATOR : RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
 rd_kafka_resp_err_t group_calls_list(struct import_run *r, struct import_side *side,
                                      struct group_names *out) {
-    const int64_t deadline_ms = clock_ms() + side_call_ms(side);
+    const int64_t deadline_ms = clock_ms() + side_attempt_ms(side);
+    *out = (struct group_names){NEEDED_ARRAY(&r->arena, struct moved_group, 0), 0};
+    bool is_whole = false;
     rd_kafka_resp_err_t error;
-    do
-        error = list_once(r, side, out);
-    while (error && side_may_repeat(error, deadline_ms));
-    return error;
+
+    do {
+        error = check_coordinators(side, &is_whole);
+        if (!error)
+            error = list_once(r, side, out);
+        if (!error)
+            error = check_coordinators(side, &is_whole);
+    } while (error && side_may_repeat(error, deadline_ms));
+
+    if (error)
+        side_drop(side, SIDE_READER);
+    return error || is_whole ? error : RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE;
 }
 
 /* ---- positions ---- */
 
-typedef const rd_kafka_group_result_t **group_results_fn(const rd_kafka_event_t *result, size_t *count_out);
-
-/* Waits for a call about one group. It succeeds as a whole also if single partitions fail. */
-static rd_kafka_resp_err_t await_positions(struct admin_call *call, group_results_fn *results_of,
-                                           const rd_kafka_topic_partition_list_t **out) {
-    const rd_kafka_resp_err_t error = admin_call_wait(call);
-    if (error)
-        return error;
+/* A call about one group succeeds as a whole also if single partitions fail. */
+static rd_kafka_resp_err_t positions_of(rd_kafka_event_t *result, bool writes,
+                                        const rd_kafka_topic_partition_list_t **out) {
+    if (rd_kafka_event_error(result))
+        return rd_kafka_event_error(result);
 
     size_t count = 0;
-    const rd_kafka_group_result_t **results = results_of(call->result, &count);
+    const rd_kafka_group_result_t **results =
+        writes ? rd_kafka_AlterConsumerGroupOffsets_result_groups(result, &count)
+               : rd_kafka_ListConsumerGroupOffsets_result_groups(result, &count);
     if (count != 1)
         return RD_KAFKA_RESP_ERR__PARTIAL;
     if (rd_kafka_group_result_error(results[0]))
@@ -147,29 +214,6 @@ static void take_positions(struct import_run *r, const rd_kafka_topic_partition_
     qsort(g->positions, (size_t)g->positions_count, sizeof *g->positions, compare_positions);
 }
 
-rd_kafka_resp_err_t group_calls_read(struct import_run *r, struct import_side *side, struct moved_group *g) {
-    const int64_t deadline_ms = clock_ms() + side_call_ms(side);
-    rd_kafka_ListConsumerGroupOffsets_t *request = rd_kafka_ListConsumerGroupOffsets_new(g->name, NULL);
-    rd_kafka_resp_err_t error;
-
-    do {
-        const rd_kafka_topic_partition_list_t *list = NULL;
-        struct admin_call call = admin_call_begin(side);
-        rd_kafka_ListConsumerGroupOffsets(call.client, &request, 1, call.options, call.queue);
-        error = await_positions(&call, rd_kafka_ListConsumerGroupOffsets_result_groups, &list);
-
-        /* A group of a kind without offsets, or one that was deleted meanwhile. */
-        if (error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND)
-            error = RD_KAFKA_RESP_ERR_NO_ERROR;
-        if (!error)
-            take_positions(r, list, g);
-        admin_call_release(&call);
-    } while (error && side_may_repeat(error, deadline_ms));
-
-    rd_kafka_ListConsumerGroupOffsets_destroy(request);
-    return error;
-}
-
 /* The list has no leader epochs: those of the source mean nothing on the target. */
 static rd_kafka_AlterConsumerGroupOffsets_t *commit_request(const struct moved_group *g) {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(g->positions_count);
@@ -190,20 +234,105 @@ static rd_kafka_AlterConsumerGroupOffsets_t *commit_request(const struct moved_g
     return request;
 }
 
-rd_kafka_resp_err_t group_calls_write(struct import_run *r, const struct moved_group *g) {
-    assert(g->positions_count > 0);
-    const int64_t deadline_ms = clock_ms() + side_call_ms(&r->job->target);
-    rd_kafka_AlterConsumerGroupOffsets_t *request = commit_request(g);
-    rd_kafka_resp_err_t error;
+/* ---- many calls at once ---- */
 
-    do {
-        const rd_kafka_topic_partition_list_t *list = NULL;
-        struct admin_call call = admin_call_begin(&r->job->target);
-        rd_kafka_AlterConsumerGroupOffsets(call.client, &request, 1, call.options, call.queue);
-        error = await_positions(&call, rd_kafka_AlterConsumerGroupOffsets_result_groups, &list);
-        admin_call_release(&call);
-    } while (error && side_may_repeat(error, deadline_ms));
+struct group_batch {
+    struct import_run *run;
+    struct import_side *side;
+    struct moved_group *groups, *end;
+    bool writes;
+    int64_t deadline_ms; /* moves with each success */
+};
 
-    rd_kafka_AlterConsumerGroupOffsets_destroy(request);
-    return error;
+static bool is_pending(const struct moved_group *g) {
+    return g->error && !side_error_is_final(g->error);
+}
+
+static void send_call(const struct group_batch *b, struct moved_group *g, rd_kafka_queue_t *queue) {
+    rd_kafka_t *client = side_client(b->side, SIDE_GROUPS);
+    rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_ANY);
+    rd_kafka_AdminOptions_set_request_timeout(options, LIBRARY_TIMEOUT_MS, NULL, 0);
+    rd_kafka_AdminOptions_set_opaque(options, g);
+
+    if (b->writes) {
+        assert(g->positions_count > 0);
+        rd_kafka_AlterConsumerGroupOffsets_t *request = commit_request(g);
+        rd_kafka_AlterConsumerGroupOffsets(client, &request, 1, options, queue);
+        rd_kafka_AlterConsumerGroupOffsets_destroy(request);
+    } else {
+        rd_kafka_ListConsumerGroupOffsets_t *request = rd_kafka_ListConsumerGroupOffsets_new(g->name, NULL);
+        rd_kafka_ListConsumerGroupOffsets(client, &request, 1, options, queue);
+        rd_kafka_ListConsumerGroupOffsets_destroy(request);
+    }
+    rd_kafka_AdminOptions_destroy(options);
+}
+
+static void take_result(struct group_batch *b, rd_kafka_event_t *result) {
+    struct moved_group *g = rd_kafka_event_opaque(result);
+    const rd_kafka_topic_partition_list_t *list = NULL;
+    assert(g >= b->groups && g < b->end);
+    g->error = positions_of(result, b->writes, &list);
+
+    /* A group of a kind without offsets, or one that was deleted meanwhile. */
+    if (!b->writes && g->error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND)
+        g->error = RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (!b->writes && !g->error)
+        take_positions(b->run, list, g);
+    if (!is_pending(g))
+        b->deadline_ms = clock_ms() + side_attempt_ms(b->side);
+    rd_kafka_event_destroy(result);
+}
+
+/* One call for each pending group, until the deadline. */
+static void call_round(struct group_batch *b) {
+    rd_kafka_t *client = side_client(b->side, SIDE_GROUPS);
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(client);
+    struct moved_group *next = b->groups;
+    int32_t open_count = 0;
+
+    while ((next < b->end || open_count > 0) && clock_ms() < b->deadline_ms && !import_is_interrupted) {
+        for (; next < b->end && open_count < CALLS_MAX; next++) {
+            if (is_pending(next)) {
+                send_call(b, next, queue);
+                open_count++;
+            }
+        }
+
+        rd_kafka_event_t *result = open_count > 0 ? rd_kafka_queue_poll(queue, POLL_MS) : NULL;
+        if (result) {
+            take_result(b, result);
+            open_count--;
+        }
+    }
+
+    rd_kafka_queue_destroy(queue);
+    rd_kafka_poll(client, 0);
+}
+
+static void call_all(struct group_batch b) {
+    b.deadline_ms = clock_ms() + side_attempt_ms(b.side);
+    for (struct moved_group *g = b.groups; g < b.end; g++)
+        g->error = RD_KAFKA_RESP_ERR__TIMED_OUT;
+
+    while (b.groups < b.end && clock_ms() < b.deadline_ms && !import_is_interrupted) {
+        call_round(&b);
+        while (b.groups < b.end && !is_pending(b.groups))
+            b.groups++;
+
+        /* The library would keep the old coordinator. */
+        if (b.groups < b.end) {
+            side_drop(b.side, SIDE_GROUPS);
+            usleep(ROUND_PAUSE_US);
+        }
+    }
+}
+
+void group_calls_read(struct import_run *r, struct import_side *side, struct moved_group *groups,
+                      int32_t count) {
+    call_all((struct group_batch){.run = r, .side = side, .groups = groups, .end = groups + count});
+}
+
+void group_calls_write(struct import_run *r, struct moved_group *groups, int32_t count) {
+    call_all((struct group_batch){
+        .run = r, .side = &r->job->target, .groups = groups, .end = groups + count, .writes = true});
 }

@@ -4,20 +4,19 @@
 
 #include "import/groups.h"
 
-/* Sorted by name, each once, without positions. */
-struct group_names {
-    struct moved_group *items;
-    int32_t count;
-};
-
+/*
+ * All groups, without positions. A broker lists only the groups that it coordinates. So the list is whole only
+ * if each coordinator was there, and none has moved meanwhile. After an error, *out has what is known.
+ */
 rd_kafka_resp_err_t group_calls_list(struct import_run *r, struct import_side *side, struct group_names *out);
 
 /* NULL: it is not listed. */
 const struct moved_group *group_names_find(struct group_names names, const char *name);
 
-/* Sets the group's positions in the run's partitions, in the order of the run's `parts`. */
-rd_kafka_resp_err_t group_calls_read(struct import_run *r, struct import_side *side, struct moved_group *g);
+/* Sets each group's error, and its positions in the run's partitions, in the order of the run's `parts`. */
+void group_calls_read(struct import_run *r, struct import_side *side, struct moved_group *groups,
+                      int32_t count);
 
-/* Commits the positions on the target. After an error, some of them may be stored. */
-rd_kafka_resp_err_t group_calls_write(struct import_run *r, const struct moved_group *g);
+/* Commits positions on the target, and sets each group's error. After an error, some of them may be stored. */
+void group_calls_write(struct import_run *r, struct moved_group *groups, int32_t count);
 #endif

@@ -1,26 +1,29 @@
 #include "import/job.h"
 
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "import/summary.h"
+#include "import/table.h"
+#include "import/table_json.h"
 #include "import/topics.h"
 
-#define FOLLOW_PAUSE_US 900000
-#define REPEAT_PAUSE_US 200000
+#define FOLLOW_PAUSE_US    900000
+#define REPEAT_PAUSE_US    200000
+#define DEFERRED_PAUSE_US  500000
+#define DEFERRED_LINES_MAX 20
 
-/* Progress: more records on the target, or one more topic that is left out. */
+/* Ends when a measure of progress has stayed the same for --timeout. */
 struct job_patience {
-    int64_t copied_count;
-    const struct refused_topic *refused;
-    int64_t deadline_ms; /* 0: the last run had no trouble */
+    uint64_t progress;
+    int64_t deadline_ms; /* 0: not begun */
 };
 
-static bool may_repeat(struct job_patience *p, const struct import_run *r) {
-    const struct import_job *job = r->job;
-    if (p->deadline_ms == 0 || p->copied_count != job->copied_count || p->refused != job->refused)
-        *p = (struct job_patience){job->copied_count, job->refused, clock_ms() + job->source.timeout_ms};
-    return !r->is_out_of_time && clock_ms() < p->deadline_ms;
+static bool patience_lasts(struct job_patience *p, const struct import_job *job, uint64_t progress) {
+    if (p->deadline_ms == 0 || p->progress != progress)
+        *p = (struct job_patience){progress, clock_ms() + job->source.timeout_ms};
+    return clock_ms() < p->deadline_ms;
 }
 
 static void drop_clients(struct import_job *job) {
@@ -30,80 +33,115 @@ static void drop_clients(struct import_job *job) {
     }
 }
 
-/* Repeats a run that had trouble. False: no further run may follow. */
+/* Repeats a run until it is complete. False: no further run may follow. */
 static bool run_patiently(struct import_job *job, struct import_run *r) {
-    struct job_patience patience = {0};
-    for (;;) {
+    for (struct job_patience patience = {0};;) {
         run_release(r);
         run_once(job, r);
-        r->is_repetition = patience.deadline_ms != 0;
         if (r->is_complete || import_is_interrupted)
             return r->is_complete;
+        drop_clients(job);
 
         /* --follow outlasts an outage of any length, but not a refused login or another cluster. */
-        const bool is_temporary = r->trouble || r->is_out_of_time;
-        if (!r->trouble || !may_repeat(&patience, r)) {
-            if (r->trouble)
-                run_fail(r, "%s", r->trouble);
-            drop_clients(job);
-            return is_temporary;
+        if (!r->trouble)
+            return r->is_out_of_time;
+
+        const int64_t progress = job->copied_count + job->verified_count + job->refusals_count;
+        if (r->is_out_of_time || !patience_lasts(&patience, job, (uint64_t)progress)) {
+            run_fail(r, "%s", r->trouble);
+            return true;
         }
 
         report_note("%s; trying again", r->trouble);
-        drop_clients(job);
         usleep(REPEAT_PAUSE_US);
     }
 }
 
-/* Leaves the last complete run in *last. False: an error has ended it. */
-static bool follow(struct import_job *job, struct import_run *last) {
-    struct import_run r = {0};
-    bool is_healthy = true;
+/* Changes when another partition is deferred, or when a deferred one has got further. */
+static uint64_t deferred_progress(const struct import_run *r) {
+    uint64_t hash = 0;
+    for (const struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (p->row.is_deferred)
+            hash = XXH3_64bits_withSeed(p->topic->name, strlen(p->topic->name),
+                                        hash + (uint64_t)(p->index + p->saved.progress.confirmed));
+    return hash;
+}
 
-    while (!import_is_interrupted) {
-        const bool goes_on = run_patiently(job, &r);
+/* The same, until nothing is deferred. */
+static void run_to_the_end(struct import_job *job, struct import_run *r) {
+    job->has_stalled = false;
+    for (struct job_patience patience = {0};;) {
+        run_patiently(job, r);
+        if (!r->is_complete || r->deferred_count == 0 || job->has_stalled ||
+            !patience_lasts(&patience, job, deferred_progress(r)))
+            return;
 
-        /* Ctrl-C cuts a run short, which is no failure unless something else has failed. */
-        if (r.is_complete || !import_is_interrupted || r.errors_count > 0 || r.is_repetition)
-            is_healthy = r.is_complete;
-        if (!goes_on)
-            break;
+        drop_clients(job);
+        usleep(DEFERRED_PAUSE_US);
+        if (import_is_interrupted)
+            return;
+    }
+}
 
-        if (r.is_complete) {
-            report_status("following: lag %" PRId64 ", %" PRId64 " records copied", r.behind_count,
-                          job->copied_count);
-            run_release(last);
-            *last = r;
-            r = (struct import_run){0};
+static void follow(struct import_job *job, struct import_run *r) {
+    while (!import_is_ending) {
+        if (!run_patiently(job, r) || import_is_interrupted || (import_is_ending && !r->is_complete))
+            return;
+
+        if (r->is_complete) {
+            /* Only now, because the first run can take hours. */
+            import_ends_in_order = 1;
+
+            const struct verdict_table table = table_of(r);
+            report_following(verdict_of(&table).status);
         }
-        if (!import_is_interrupted)
+        if (!import_is_ending)
             usleep(FOLLOW_PAUSE_US);
     }
 
-    run_release(&r);
-    return is_healthy;
+    /* This run begins after the signal, so it has all that the applications wrote before. */
+    run_to_the_end(job, r);
+}
+
+static void report_deferred(const struct verdict_table *table) {
+    int32_t count = 0;
+    for (const struct verdict_row *row = table->rows; row < table->rows + table->rows_count; row++)
+        if (row->is_deferred && count++ < DEFERRED_LINES_MAX)
+            report_error("%s", row->reason);
+
+    if (count > DEFERRED_LINES_MAX)
+        report_note("further partitions or groups are unknown; --json lists all");
+    if (count > 0)
+        report_note("run this command again when all brokers are available. --exclude-topics and "
+                    "--exclude-groups leave out what will not come back");
 }
 
 int job_run(struct import_job *job) {
-    const int64_t begin_ms = clock_ms();
-    struct import_run last = {0};
-    bool is_done = job->mode == IMPORT_FOLLOW ? follow(job, &last) : run_patiently(job, &last);
+    struct import_run r = {0};
+    job->begin_ms = clock_ms();
+    (job->mode == IMPORT_FOLLOW ? follow : run_to_the_end)(job, &r);
+    report_following(NULL);
     report_end_progress();
 
-    /* Without an answer of both sides, the target may be another cluster than that of the state file. */
-    if (job_writes(job) && job->has_answered && !topics_restore(job))
-        is_done = false;
+    if (import_is_interrupted && (!r.is_complete || job->mode == IMPORT_FOLLOW))
+        run_fail(&r, "interrupted%s", job_writes(job) ? "; the same command goes on from here" : "");
 
+    /* Without an answer of both sides, the target may be another cluster than that of the state file. */
+    if (job_writes(job) && job->has_answered)
+        topics_restore(&r);
     if (job->timeless_count > 0)
         report_note("%" PRId64
                     " records have the time 0 or none. On the target they may have the time of the copy",
                     job->timeless_count);
-    if (!last.is_complete && import_is_interrupted)
-        report_error("interrupted%s", job_writes(job) ? "; the same command goes on from here" : "");
-    if (last.is_complete && job->mode != IMPORT_DRY_RUN)
-        summary_print(&last, clock_ms() - begin_ms);
 
-    is_done &= last.is_complete && last.errors_count == 0;
-    run_release(&last);
-    return is_done ? 0 : 1;
+    const struct verdict_table table = table_of(&r);
+    const struct import_verdict verdict = verdict_of(&table);
+    report_deferred(&table);
+    if (job->is_json)
+        table_json_print(&table, &verdict);
+    else if (job->has_answered)
+        summary_print(&r, &table, &verdict);
+
+    run_release(&r);
+    return verdict.exit_code;
 }

@@ -5,8 +5,8 @@
 #include "import/run.h"
 
 /*
- * Runs until a run is complete, or with --follow until Ctrl-C, and prints the results. A run with trouble is
- * repeated until --timeout has passed without progress. Returns the exit code.
+ * Runs until a run is complete, or with --follow until a signal and once more, and prints the results. A run
+ * with trouble is repeated until --timeout has passed without progress. Returns the exit code.
  */
 int job_run(struct import_job *job);
 #endif

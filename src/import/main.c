@@ -47,8 +47,9 @@ static bool take_options(char **argv) {
     }
 
     const int modes_count = !!options[OPTION_FOLLOW] + !!options[OPTION_VERIFY] + !!options[OPTION_DRY_RUN] +
-                            !!options[OPTION_TRANSLATE];
-    return modes_count <= 1 || REFUSE("--follow, --verify, --dry-run and --translate exclude each other");
+                            !!options[OPTION_VERIFY_NEW] + !!options[OPTION_TRANSLATE];
+    return modes_count <= 1 ||
+           REFUSE("--follow, --verify, --verify-new, --dry-run and --translate exclude each other");
 }
 
 /* False: the text is not a whole number from 0 to max. */
@@ -59,7 +60,7 @@ static bool parse_number(const char *text, int64_t max, int64_t *out) {
     return text[0] >= '0' && text[0] <= '9' && !*end && !errno && *out <= max;
 }
 
-static bool compile_pattern(enum import_option option, const regex_t **out) {
+static bool compile_pattern(enum import_option option, const struct name_pattern **out) {
     if (!options[option])
         return true;
 
@@ -68,14 +69,21 @@ static bool compile_pattern(enum import_option option, const regex_t **out) {
         return REFUSE("%s is an extended regular expression of POSIX: write [0-9] for a digit",
                       option_names[option]);
 
-    regex_t *pattern = NEEDED_ARRAY(&arena, regex_t, 1);
+    /* No topic has a comma in its name. */
+    const bool names_topics =
+        option == OPTION_EXCLUDE_TOPICS || option == OPTION_ACCEPT_GAPS || option == OPTION_REPLACE_TIMES;
+    if (names_topics && strchr(options[option], ',') && !strpbrk(options[option], "{["))
+        return REFUSE("%s is a regular expression: separate names with |", option_names[option]);
+
+    struct name_pattern *pattern = NEEDED_ARRAY(&arena, struct name_pattern, 1);
+    pattern->text = options[option];
     const char *whole = needed((char *)arena_printf(&arena, "^(%s)$", options[option]).ptr);
-    const int error = regcomp(pattern, whole, REG_EXTENDED | REG_NOSUB);
+    const int error = regcomp(&pattern->compiled, whole, REG_EXTENDED | REG_NOSUB);
     *out = pattern;
 
     char reason[200];
     if (error)
-        regerror(error, pattern, reason, sizeof reason);
+        regerror(error, &pattern->compiled, reason, sizeof reason);
     return !error ||
            REFUSE("%s is no extended regular expression of POSIX: %s", option_names[option], reason);
 }
@@ -163,25 +171,45 @@ static int translate(struct import_job *job) {
     return EXIT_SUCCESS;
 }
 
+/* A signal ends the work in order, and the next one at once. Before those, --follow takes one for its last run. */
 static void on_signal(int number) {
-    (void)number;
+    static const char note[] = "\nnote: ending after one more run; a second signal does not wait for it\n";
+    if (import_ends_in_order && !import_is_ending) {
+        const int error = errno;
+        import_is_ending = 1;
+        (void)!write(STDERR_FILENO, note, sizeof note - 1);
+        errno = error;
+        return;
+    }
+
     import_is_interrupted = 1;
+    signal(number, SIG_DFL);
+}
+
+static bool compile_patterns(struct import_job *job) {
+    return compile_pattern(OPTION_TOPICS, &job->topics) && compile_pattern(OPTION_GROUPS, &job->groups) &&
+           compile_pattern(OPTION_EXCLUDE_TOPICS, &job->excluded_topics) &&
+           compile_pattern(OPTION_EXCLUDE_GROUPS, &job->excluded_groups) &&
+           compile_pattern(OPTION_ACCEPT_GAPS, &job->accepted_gaps) &&
+           compile_pattern(OPTION_REPLACE_TIMES, &job->replaced_times);
 }
 
 static int import(struct import_job *job) {
-    job->mode = options[OPTION_FOLLOW]    ? IMPORT_FOLLOW
-                : options[OPTION_VERIFY]  ? IMPORT_VERIFY
-                : options[OPTION_DRY_RUN] ? IMPORT_DRY_RUN
-                                          : IMPORT_COPY;
+    job->verifies_new = options[OPTION_VERIFY_NEW] != NULL;
+    job->copies_acls = options[OPTION_ACLS] != NULL;
+    job->is_json = options[OPTION_JSON] != NULL;
+    job->mode = options[OPTION_FOLLOW]                        ? IMPORT_FOLLOW
+                : options[OPTION_VERIFY] || job->verifies_new ? IMPORT_VERIFY
+                : options[OPTION_DRY_RUN]                     ? IMPORT_DRY_RUN
+                                                              : IMPORT_COPY;
+
     if (!make_side("source", OPTION_FROM, OPTION_FROM_CONFIG, &job->source) ||
-        !make_side("target", OPTION_TO, OPTION_TO_CONFIG, &job->target) ||
-        !compile_pattern(OPTION_TOPICS, &job->topics) || !compile_pattern(OPTION_GROUPS, &job->groups))
+        !make_side("target", OPTION_TO, OPTION_TO_CONFIG, &job->target) || !compile_patterns(job))
         return WRONG_USE;
-    if (!open_state(job, job_writes(job) ? STATE_WRITE : STATE_COMPARE))
+    if (!open_state(job, job_writes(job) ? STATE_WRITE : job->verifies_new ? STATE_UPDATE : STATE_COMPARE))
         return EXIT_FAILURE;
 
-    /* The first signal ends the work in order, and a second one at once. */
-    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
+    const struct sigaction action = {.sa_handler = on_signal};
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
     signal(SIGPIPE, SIG_IGN);

@@ -1,10 +1,6 @@
 #include "import/preview.h"
 
-#include <stdio.h>
-
-#include "import/groups.h"
 #include "import/reader.h"
-#include "import/summary.h"
 #include "import/survey.h"
 
 #define SAMPLE_OFFSETS    1000 /* the last ones of a partition */
@@ -14,6 +10,9 @@
 struct topic_sample {
     int64_t behind_count;                             /* offsets that a run would read */
     int64_t offsets_count, records_count, size_bytes; /* of the sample */
+    int64_t stored_bytes, stored_bytes_max;           /* of the sample, on the target */
+    int64_t longest_count;                            /* offsets of the longest partition */
+    enum target_storage storage;
     bool has_open_transaction;
 };
 
@@ -21,6 +20,8 @@ static void on_record(const struct read_event *record) {
     struct topic_sample *sample = record->span->context;
     sample->records_count++;
     sample->size_bytes += (int64_t)(record->message->key_len + record->message->len);
+    sample->stored_bytes += record_stored_bytes(record->shape, sample->storage);
+    sample->stored_bytes_max += record_stored_bytes_max(record->shape, sample->storage);
 }
 
 static bool take_samples(struct import_run *r, struct topic_sample *samples) {
@@ -29,10 +30,12 @@ static bool take_samples(struct import_run *r, struct topic_sample *samples) {
 
     for (int32_t i = 0; i < r->topics_count; i++) {
         const int32_t count_max = count + SAMPLE_PARTITIONS;
+        samples[i].storage = r->job->target.storage;
         for (struct import_part *p = r->topics[i].parts; p < r->topics[i].parts + r->topics[i].parts_count;
              p++) {
             const int64_t stored = p->source.end - p->source.start;
             samples[i].behind_count += part_is_behind(p) ? p->source.end - part_next(p) : 0;
+            samples[i].longest_count = offset_max(samples[i].longest_count, stored);
             samples[i].has_open_transaction |= p->open_end > p->source.end;
             if (p->is_stopped || stored <= 0 || count == count_max)
                 continue;
@@ -45,27 +48,25 @@ static bool take_samples(struct import_run *r, struct topic_sample *samples) {
     return spans_read(r, &r->job->source, spans, count, on_record);
 }
 
-static void print_topics(const struct import_run *r, const struct topic_sample *samples) {
-    const int width = summary_name_width(r);
-    double all_bytes = 0;
-    printf("%-*s  %10s  %15s  %10s  %s\n", width, "TOPIC", "PARTITIONS", "OFFSETS TO COPY", "ABOUT MB",
-           "TARGET");
+static int64_t scaled(const struct topic_sample *s, int64_t sample_bytes, int64_t offsets_count) {
+    return s->offsets_count
+               ? (int64_t)((double)sample_bytes * (double)offsets_count / (double)s->offsets_count)
+               : 0;
+}
 
-    for (int32_t i = 0; i < r->topics_count; i++) {
-        const struct import_topic *t = &r->topics[i];
-        const struct topic_sample *s = &samples[i];
-        const double bytes =
-            s->offsets_count ? (double)s->size_bytes * (double)s->behind_count / (double)s->offsets_count : 0;
-        const char *plan = t->is_stopped                            ? "stopped"
-                           : t->target_parts_count == 0             ? "to create"
-                           : t->target_parts_count < t->parts_count ? "to grow"
-                                                                    : "exists";
-        printf("%-*s  %10d  %15" PRId64 "  %10.1f  %s\n", width, t->name, (int)t->parts_count,
-               s->behind_count, bytes / 1e6, plan);
-        all_bytes += bytes;
-    }
-    printf("\nA run would copy up to %" PRId64 " records, about %.1f MB without compression.\n",
-           r->behind_count, all_bytes / 1e6);
+static void estimate_topic(struct import_topic *t, const struct topic_sample *s) {
+    t->estimate = (struct topic_estimate){s->behind_count, scaled(s, s->size_bytes, s->behind_count)};
+    t->row.target_bytes = scaled(s, s->stored_bytes, s->behind_count);
+    if (t->target_parts_count < t->parts_count)
+        row_worsen(&t->row, ROW_BEHIND, "a run would create partitions");
+
+    const struct topic_rules wanted = settings_rules(t->wanted);
+    const int64_t limit = settings_size_limit(t->saved.carried ? &t->own_rules : &wanted);
+    const int64_t largest_bytes = scaled(s, s->stored_bytes_max, s->longest_count);
+    if (!t->is_stopped && largest_bytes > limit)
+        report_note("topic %s may not fit retention.bytes=%" PRId64
+                    " on the target, where a partition takes up to %.1f MB. A run raises the limit",
+                    t->name, limit, (double)largest_bytes / 1e6);
 }
 
 static void note_transactions(const struct import_run *r, const struct topic_sample *samples) {
@@ -128,7 +129,7 @@ static void note_access(struct import_run *r) {
     admin_call_release(&call);
 }
 
-bool preview_print(struct import_run *r) {
+bool preview_estimate(struct import_run *r) {
     struct topic_sample *samples = NEEDED_ARRAY(&r->arena, struct topic_sample, r->topics_count);
     if (!take_samples(r, samples))
         return false;
@@ -136,8 +137,8 @@ bool preview_print(struct import_run *r) {
     note_transactions(r, samples);
     note_replicas(r);
     note_access(r);
-    print_topics(r, samples);
-    summary_print_groups(r);
-    puts("Nothing was changed.");
+
+    for (int32_t i = 0; i < r->topics_count; i++)
+        estimate_topic(&r->topics[i], &samples[i]);
     return true;
 }

@@ -4,6 +4,6 @@
 
 #include "import/run.h"
 
-/* Prints the topics and groups that a run would copy, and what it would not. Sizes come from samples. */
-bool preview_print(struct import_run *r) MUST_USE;
+/* Sets each topic's estimate from samples, and notes what a run would not copy. */
+bool preview_estimate(struct import_run *r) MUST_USE;
 #endif

@@ -2,11 +2,11 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "import/survey.h"
 
-#define WAIT_MS               2
-#define VERSION_WITH_BACKOFF  0x02020000
-#define RECORD_OVERHEAD_BYTES 40
-#define HEADER_OVERHEAD_BYTES 10
+#define WAIT_MS              2
+#define VERSION_WITH_BACKOFF 0x02020000
+#define LEADER_CHECK_MS      2000 /* of silence */
 
 struct open_span {
     const struct read_span *span;
@@ -27,6 +27,7 @@ struct span_reader {
     int32_t latest; /* of open: where the last message belonged */
 
     int64_t progress_ms; /* 0: a message has come since the last wait */
+    int64_t checked_ms;  /* when the leaders were last looked up, or the silence began */
     bool may_have_paused;
 };
 
@@ -122,20 +123,36 @@ static void wake_fetchers(struct span_reader *reader) {
     rd_kafka_topic_partition_list_destroy(list);
 }
 
+/* The library waits without an error for a partition that has no leader, or whose topic was deleted. */
 static enum read_outcome on_silence(struct span_reader *reader) {
-    const struct import_part *p = reader->open[0].span->part;
+    struct import_run *r = reader->run;
+    struct import_side *side = reader->side;
     rd_kafka_poll(reader->client, 0);
     wake_fetchers(reader);
 
     if (reader->progress_ms == 0)
-        reader->progress_ms = clock_ms();
-    if (clock_ms() - reader->progress_ms < reader->side->timeout_ms)
+        reader->progress_ms = reader->checked_ms = clock_ms();
+    const bool is_late = clock_ms() - reader->progress_ms >= side->timeout_ms;
+    if (!is_late && clock_ms() - reader->checked_ms < LEADER_CHECK_MS)
         return READ_LATER;
 
-    reader->run->is_out_of_time = true;
-    run_repeat(reader->run, "the %s sends no records of the topic %s, partition %d. %s", reader->side->name,
-               p->topic->name, (int)p->index, reader->side->last_reason);
-    return READ_FAILED;
+    const rd_kafka_metadata_t *metadata = side_metadata(side, SIDE_READER, is_late ? LEADER_CHECK_MS : 0);
+    reader->checked_ms = clock_ms();
+    if (metadata) {
+        survey_defer_leaderless(r, side, metadata);
+        rd_kafka_metadata_destroy(metadata);
+    } else if (is_late) {
+        r->is_out_of_time = true;
+        run_repeat(r, "the %s sends no records. %s", side->name, side->last_reason);
+        return READ_FAILED;
+    }
+
+    for (int32_t i = 0; is_late && i < reader->open_count; i++) {
+        run_defer_part(r, reader->open[i].span->part, "the %s sends no records of it", side->name);
+        r->job->has_stalled = true;
+        reader->progress_ms = 0;
+    }
+    return READ_LATER;
 }
 
 static void on_error(struct span_reader *reader, struct import_part *p, rd_kafka_resp_err_t error,
@@ -144,7 +161,9 @@ static void on_error(struct span_reader *reader, struct import_part *p, rd_kafka
         run_stop_topic(reader->run, p->topic, "the %s does not let this user read it", reader->side->name);
     else if (side_error_is_final(error))
         run_stop_part(reader->run, p, "its records on the %s cannot be read: %s", reader->side->name, reason);
-    else
+    else if (error != RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET)
+        run_defer_part(reader->run, p, "the %s does not send it: %s", reader->side->name, reason);
+    else /* retention is ahead of the reader, and would delete more while the partition waits */
         run_repeat(reader->run, "the %s does not send the topic %s, partition %d: %s", reader->side->name,
                    p->topic->name, (int)p->index, reason);
 }
@@ -246,5 +265,5 @@ struct record_shape message_shape(const rd_kafka_message_t *message, const rd_ka
     for (size_t i = 0; headers && !rd_kafka_header_get_all(headers, i, &name, &value, &value_bytes); i++)
         bytes += strlen(name) + value_bytes + HEADER_OVERHEAD_BYTES;
     return (struct record_shape){(int64_t)bytes, rd_kafka_message_timestamp(message, NULL),
-                                 message->key != NULL};
+                                 message->key != NULL, headers ? (int32_t)rd_kafka_header_cnt(headers) : 0};
 }

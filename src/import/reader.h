@@ -7,7 +7,7 @@
 
 #define READER_OPEN_MAX 256 /* spans that are read at the same time */
 
-/* The offsets from `from` to below `to`, which is at most the partition's end. One for each partition. */
+/* The offsets from `from` to below `to`, which is at most the partition's end. One for each partition. `to` may be lowered behind a record that was read. */
 struct read_span {
     struct import_part *part;
     int64_t from, to;

@@ -1,8 +1,10 @@
 #include "import/report.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 #include <xxhash.h>
 
@@ -12,11 +14,19 @@
 #define PRINTED_SLOTS    65536 /* a text that loses its slot to another is printed again */
 #define TERMINAL_STEP_MS 100
 #define LOG_STEP_MS      5000
+#define STALE_MS         5000
 #define BAR_COLUMNS      20
 
 static uint64_t printed[PRINTED_SLOTS];
+
+/* Under the lock of stderr. */
 static bool shows_status;
-static int64_t status_due_ms;
+static int64_t status_due_ms, progress_shown_ms;
+static struct {
+    bool is_on;
+    int64_t since_ms; /* 0: the thread is not started */
+} following;
+
 static struct {
     const char *label;
     int64_t total, done, begin_ms, due_ms;
@@ -41,8 +51,10 @@ __attribute__((format(printf, 2, 0))) static void print_once(const char *kind, c
         return;
     printed[hash % PRINTED_SLOTS] = hash;
 
+    flockfile(stderr);
     erase_status();
     fprintf(stderr, "%s: %s\n", kind, line);
+    funlockfile(stderr);
 }
 
 void report_note(const char *format, ...) {
@@ -84,21 +96,54 @@ struct str needed_text(struct arena *a, const char *text) {
 
 /* ---- progress ---- */
 
-void report_status(const char *format, ...) {
+/* A line that the next one replaces on a terminal. Elsewhere at most one in 5 s is printed. With the lock. */
+REPORT_FORMAT static void show_status(const char *format, ...) {
     const bool is_terminal = isatty(STDERR_FILENO);
     if (!is_terminal && clock_ms() < status_due_ms)
         return;
     status_due_ms = clock_ms() + LOG_STEP_MS;
 
+    char line[LINE_BYTES];
     va_list args;
     va_start(args, format);
-    erase_status();
-    vfprintf(stderr, format, args);
+    vsnprintf(line, sizeof line, format, args);
     va_end(args);
+
+    /* A line that wraps could not be erased. */
+    struct winsize window = {0};
+    const bool has_width = is_terminal && ioctl(STDERR_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 0;
+    erase_status();
+    fprintf(stderr, "%.*s", has_width ? window.ws_col - 1 : LINE_BYTES, line);
 
     shows_status = is_terminal;
     if (!is_terminal)
         fputc('\n', stderr);
+}
+
+static void *watch_status(void *unused) {
+    for (;;) {
+        sleep(1);
+        flockfile(stderr);
+
+        const int64_t now_ms = clock_ms(), age_ms = now_ms - following.since_ms;
+        if (following.is_on && age_ms >= STALE_MS && now_ms - progress_shown_ms >= STALE_MS)
+            show_status("following: lag unknown, last measured %" PRId64 " s ago", age_ms / 1000);
+        funlockfile(stderr);
+    }
+    return unused;
+}
+
+void report_following(const char *status) {
+    pthread_t thread;
+    flockfile(stderr);
+    if (status && following.since_ms == 0 && pthread_create(&thread, NULL, watch_status, NULL) != 0)
+        report_fatal("out of memory");
+
+    following.is_on = status != NULL;
+    following.since_ms = clock_ms();
+    if (status)
+        show_status("following: %s", status);
+    funlockfile(stderr);
 }
 
 void report_begin_progress(const char *label, int64_t total) {
@@ -113,7 +158,7 @@ void report_begin_progress(const char *label, int64_t total) {
 void report_progress(int64_t more) {
     const int64_t now_ms = clock_ms();
     step.done += more;
-    if (now_ms < step.due_ms || step.done <= 0 || step.done > step.total)
+    if (more == 0 || now_ms < step.due_ms || step.done <= 0 || step.done > step.total)
         return;
     step.due_ms = now_ms + TERMINAL_STEP_MS;
 
@@ -125,11 +170,17 @@ void report_progress(int64_t more) {
     if (isatty(STDERR_FILENO))
         snprintf(bar, sizeof bar, "[%-*.*s] ", BAR_COLUMNS, (int)(share * BAR_COLUMNS),
                  "####################");
-    report_status("%s %s%3.0f%%, %.0f records/s, %" PRId64 ":%02d left", step.label, bar, share * 100, rate,
-                  left_s / 60, (int)(left_s % 60));
+
+    flockfile(stderr);
+    progress_shown_ms = now_ms;
+    show_status("%s %s%3.0f%%, %.0f records/s, %" PRId64 ":%02d left", step.label, bar, share * 100, rate,
+                left_s / 60, (int)(left_s % 60));
+    funlockfile(stderr);
 }
 
 void report_end_progress(void) {
+    flockfile(stderr);
     erase_status();
+    funlockfile(stderr);
     step.total = 0;
 }

@@ -33,6 +33,9 @@ void report_progress(int64_t more);
 
 void report_end_progress(void);
 
-/* A line that the next one replaces on a terminal. Elsewhere at most one in 5 s is printed. */
-void report_status(const char *format, ...) REPORT_FORMAT;
+/*
+ * Shows the status of --follow. A thread marks it as unknown while it is not renewed, because
+ * the main thread can wait for a server for long. NULL ends that.
+ */
+void report_following(const char *status);
 #endif

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "import/compare.h"
+#include "import/gaps.h"
 #include "import/survey.h"
 
 /* Requests of a killed run can still be on their way. An end counts if it stays for this time. */
@@ -24,10 +25,8 @@ static bool has_all_landed(const struct import_run *r, int64_t *ends_out) {
 
 static bool read_offsets(struct import_run *r) {
     struct import_side *source = &r->job->source, *target = &r->job->target;
-    if (!survey_offsets(r, source, ASK_START, r->parts, r->parts_count) ||
-        !survey_offsets(r, source, ASK_OPEN_END, r->parts, r->parts_count) ||
-        !survey_offsets(r, source, ASK_END, r->parts, r->parts_count) ||
-        !survey_offsets(r, target, ASK_START, r->parts, r->parts_count))
+    if (!survey_offsets(r, source, ASK_OPEN_END, r->parts, r->parts_count) ||
+        !survey_offsets(r, source, ASK_END, r->parts, r->parts_count))
         return false;
 
     for (int64_t before = -1, now = 0;; before = now) {
@@ -61,12 +60,18 @@ static void forget_if_emptied(struct import_run *r, struct import_topic *t) {
     }
 }
 
-/* The further partitions can have records of others, which the source's retention would delete. */
+/*
+ * The further partitions can have records of others, which the source's retention would delete. If they were
+ * added after the first run, the copy goes on, but the sides are not equal.
+ */
 static void check_width(struct import_run *r, struct import_topic *t) {
-    if (t->is_stopped || t->saved.carried || t->target_parts_count <= t->parts_count)
+    if (t->is_stopped || t->target_parts_count <= t->parts_count ||
+        (t->saved.carried && r->job->mode != IMPORT_VERIFY))
         return;
 
-    run_stop_topic(r, t, "it has more partitions on the target (%d) than on the source (%d)",
+    run_stop_topic(r, t,
+                   "it has more partitions on the target (%d) than on the source (%d). If they are empty, "
+                   "add as many on the source",
                    (int)t->target_parts_count, (int)t->parts_count);
     run_advise_new_copy();
 }
@@ -98,30 +103,6 @@ static void check_ends(struct import_run *r, struct import_part *p) {
     run_advise_new_copy();
 }
 
-/* Streams deletes the records of such a topic as soon as it has processed them. */
-static bool is_repartition_topic(const char *name) {
-    const char *suffix = strrchr(name, '-');
-    return suffix && strcmp(suffix, "-repartition") == 0;
-}
-
-static void check_start(struct import_run *r, struct import_part *p) {
-    const struct copy_progress *progress = &p->saved.progress;
-    if (decide_start(progress, p->source) == RESUME_GO_ON)
-        return;
-    if (is_repartition_topic(p->topic->name)) {
-        report_note(
-            "topic %s: the source has deleted records before they were copied, as Streams does when it "
-            "has processed them",
-            p->topic->name);
-        return;
-    }
-
-    run_stop_part(r, p,
-                  "the source has deleted the offsets %" PRId64 " to %" PRId64 " before they were copied",
-                  progress->source_next, p->source.start - 1);
-    run_advise_new_copy();
-}
-
 static void cut_map(struct import_run *r, struct import_part *p) {
     const struct copy_progress *progress = &p->saved.progress;
     if (p->target.end == progress->confirmed && p->target.end == progress->planned)
@@ -135,15 +116,9 @@ static void cut_map(struct import_run *r, struct import_part *p) {
     part_save(r, p);
 }
 
-static void check_transactions(struct import_run *r, struct import_part *p) {
-    if (p->open_end <= p->source.end || r->job->mode == IMPORT_FOLLOW)
-        return;
-
-    const char *text = "a transaction is open on the source. The records behind its first one are not copied";
-    if (r->job->mode == IMPORT_VERIFY)
-        run_fail(r, "topic %s, partition %d: %s", p->topic->name, (int)p->index, text);
-    else
-        report_note("topic %s, partition %d: %s", p->topic->name, (int)p->index, text);
+static void note_transactions(const struct import_run *r, const struct import_part *p) {
+    if (p->open_end > p->source.end && r->job->mode != IMPORT_FOLLOW && r->job->mode != IMPORT_VERIFY)
+        report_note("topic %s, partition %d: " OPEN_TRANSACTION_TEXT, p->topic->name, (int)p->index);
 }
 
 bool resume_partitions(struct import_run *r) {
@@ -153,10 +128,14 @@ bool resume_partitions(struct import_run *r) {
         forget_if_emptied(r, t);
         check_width(r, t);
     }
-    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        p->has_ends = !p->is_stopped;
         if (!p->is_stopped)
             check_ends(r, p);
+    }
 
+    if (!gaps_check_target(r))
+        return false;
     if (r->job->mode != IMPORT_VERIFY && !compare_records(r, COMPARE_DOUBTFUL))
         return false;
 
@@ -170,14 +149,7 @@ bool resume_partitions(struct import_run *r) {
             progress->source_next = p->source.start;
 
         if (!p->is_stopped)
-            check_start(r, p);
-        if (!p->is_stopped)
-            check_transactions(r, p);
-
-        if (part_is_behind(p))
-            r->behind_count += p->source.end - part_next(p);
-        if (!p->is_stopped && p->open_end > p->source.end)
-            r->behind_count += p->open_end - p->source.end;
+            note_transactions(r, p);
     }
     return true;
 }

@@ -1,76 +1,79 @@
 /*
  * The steps of a run:
  *
- *   topics, settings -> positions of groups -> ends -> cut the maps back to the target's ends
- *     copy:      -> create topics -> copy records -> look for lost tombstones -> set groups
- *     --verify:  -> compare records -> compare groups
- *     --dry-run: -> ask whether topics and groups would be accepted -> sample the source
+ *   all:        topics, settings -> starts
+ *   copy:       -> groups -> ends -> cut the maps back -> gaps, sizes -> create topics -> copy records
+ *               -> look for lost tombstones -> set groups -> ends, for the lag
+ *   --dry-run:  the same up to the sizes -> ask whether topics and groups would be accepted -> take samples
+ *   --verify:   -> ends -> sizes -> compare records -> ends -> groups -> gaps -> compare groups
  *
- * Positions are read before the ends, so a group that reads committed records is within those of the run.
+ * A copy reads positions before the ends, so a group that reads committed records is within those of the run.
+ * It reads them after the starts, so a group that deletes what it has read is not below them.
  */
 #include "import/run.h"
 
 #include "base/clock.h"
 #include "import/compare.h"
 #include "import/copy.h"
+#include "import/gaps.h"
 #include "import/groups.h"
 #include "import/preview.h"
+#include "import/refusals.h"
 #include "import/resume.h"
+#include "import/retention.h"
 #include "import/survey.h"
 #include "import/topics.h"
+#include "import/verify.h"
 
-static const char *advice_for(rd_kafka_resp_err_t error) {
-    if (error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE)
-        return ". In front of Iggy, IGGY_MAX_MESSAGE_SIZE limits a record";
-    if (error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE)
-        return ". Raise its segment.bytes on the target, and run this command again";
-    if (error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
-        error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED)
-        return ". The user needs the permission Write";
-    return "";
-}
+static bool prepare(struct import_run *r) {
+    if (!groups_read(r) || !resume_partitions(r) || !retention_measure(r))
+        return false;
 
-static void stop_refused_topics(struct import_run *r) {
-    for (const struct refused_topic *refused = r->job->refused; refused; refused = refused->next) {
-        const struct import_part *p = survey_find_part(r, refused->name, 0);
-        if (p && !p->topic->is_stopped)
-            run_stop_topic(r, p->topic, "the target refuses its records: %s%s",
-                           rd_kafka_err2str(refused->error), advice_for(refused->error));
-    }
+    gaps_check_source(r);
+    refusals_apply(r);
+    return topics_prepare(r);
 }
 
 static bool copy(struct import_run *r) {
-    stop_refused_topics(r);
-    return topics_prepare(r) && copy_records(r) && compare_records(r, COMPARE_TOMBSTONES) &&
-           groups_carry_over(r);
+    const bool is_copied = prepare(r) && copy_records(r);
+    retention_note_raised(r);
+
+    return is_copied && compare_records(r, COMPARE_TOMBSTONES) && groups_carry_over(r) &&
+           survey_offsets(r, &r->job->source, ASK_OPEN_END, r->parts, r->parts_count);
+}
+
+static bool preview(struct import_run *r) {
+    return prepare(r) && groups_carry_over(r) && preview_estimate(r);
 }
 
 static bool verify(struct import_run *r) {
-    for (struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
-        if (!t->is_stopped && t->target_parts_count < t->parts_count)
-            run_stop_topic(r, t, "the target is behind: it has %d of the %d partitions",
-                           (int)t->target_parts_count, (int)t->parts_count);
-        if (t->saved.aside)
-            run_fail(r,
-                     "the topic %s still has the settings for the copy on the target. Run the import again",
-                     t->name);
-    }
-    return compare_records(r, COMPARE_ALL) && groups_carry_over(r);
+    if (!resume_partitions(r) || !retention_measure(r))
+        return false;
+
+    verify_topics(r);
+    if (!compare_records(r, COMPARE_ALL) || !groups_read(r))
+        return false;
+
+    gaps_check_source(r);
+    verify_ends(r);
+    return groups_carry_over(r);
 }
 
 void run_once(struct import_job *job, struct import_run *r) {
-    *r = (struct import_run){.job = job, .begin_wall_ms = clock_wall_ms()};
+    *r = (struct import_run){
+        .job = job, .begin_wall_ms = clock_wall_ms(), .row = {.kind = ROW_RUN, .name = "import"}};
     arena_init(&r->arena, NULL, 0, SIZE_MAX);
 
-    if (survey_topics(r) && topics_describe(r) && groups_read(r) && resume_partitions(r)) {
-        if (job->mode == IMPORT_VERIFY)
-            r->is_complete = verify(r);
-        else if (job->mode == IMPORT_DRY_RUN)
-            r->is_complete = topics_prepare(r) && groups_carry_over(r) && preview_print(r);
-        else
-            r->is_complete = copy(r);
-    }
+    if (survey_topics(r) && topics_describe(r) && survey_starts(r, r->parts, r->parts_count))
+        r->is_complete = job->mode == IMPORT_VERIFY ? verify(r) : job_writes(job) ? copy(r) : preview(r);
     assert(!(r->is_complete && r->trouble));
+
+    if (r->is_complete) {
+        gaps_list_accepted(r);
+        refusals_expire(job);
+    }
+    side_end_run(&job->source, r->is_complete && r->deferred_count == 0);
+    side_end_run(&job->target, r->is_complete && r->deferred_count == 0);
 
     job->has_caught_up = job->is_in_step = r->is_complete;
     for (int32_t i = 0; job->is_in_step && i < r->parts_count; i++)

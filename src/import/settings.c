@@ -1,5 +1,6 @@
 #include "import/settings.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,6 +11,15 @@
 #define CLOCK_MARGIN_MS      ((int64_t)10 * 60 * 1000) /* for the target's clock, and the time in a queue */
 #define LARGEST_BATCH        "2147483647"
 #define NO_TIME_LIMIT        "9223372036854775807"
+#define CLOCK_SKEW_MS        60000
+
+/* What a record takes beside its key, value and headers (docs/internals/MAPPING.md). */
+#define LOG_RECORD_BYTES  10
+#define LOG_HEADER_BYTES  2
+#define IGGY_RECORD_BYTES 66
+#define IGGY_KEY_BYTES    19
+#define IGGY_HEADER_BYTES 18
+#define IGGY_RARE_BYTES   64 /* an envelope or kafka.value, and kafka.ts */
 
 bool settings_is_carried(struct str key, enum setting_origin origin) {
     /* The two sides can have different defaults for these. */
@@ -48,6 +58,12 @@ struct setting_list settings_with_all(struct arena *a, struct setting_list list,
 
 struct setting_list settings_with(struct arena *a, struct setting_list list, struct backend_setting setting) {
     return settings_with_all(a, list, (struct setting_list){&setting, 1});
+}
+
+struct setting_list settings_with_number(struct arena *a, struct setting_list list, struct str key,
+                                         int64_t value) {
+    const char *text = needed((char *)arena_printf(a, "%" PRId64, value).ptr);
+    return settings_with(a, list, (struct backend_setting){key, str_of(text)});
 }
 
 const char *settings_text(struct arena *a, struct setting_list list) {
@@ -97,6 +113,46 @@ struct topic_rules settings_rules(struct setting_list effective) {
 
     topic_rules_set_all(&rules, effective);
     return rules;
+}
+
+int64_t settings_size_limit(const struct topic_rules *rules) {
+    return rules->deletes && rules->retention_bytes >= 0 ? rules->retention_bytes : INT64_MAX;
+}
+
+int64_t settings_age_limit(const struct topic_rules *rules) {
+    return rules->deletes && rules->retention_ms >= 0 ? rules->retention_ms : INT64_MAX;
+}
+
+int64_t settings_expiry_ms(const struct topic_rules *rules, int64_t now_wall_ms) {
+    const int64_t age_ms = settings_age_limit(rules);
+    if (age_ms == INT64_MAX)
+        return INT64_MIN;
+    return now_wall_ms - age_ms + (age_ms / 100 < CLOCK_SKEW_MS ? age_ms / 100 : CLOCK_SKEW_MS);
+}
+
+struct setting_list settings_with_time_limit(struct arena *a, struct setting_list carried,
+                                             const struct topic_rules *source) {
+    if (source->after_ms_max <= topic_rules_standard().after_ms_max)
+        return carried;
+    return settings_with_number(a, carried, STR("message.timestamp.after.max.ms"), source->after_ms_max);
+}
+
+int64_t record_stored_bytes(struct record_shape record, enum target_storage storage) {
+    const int64_t headers_count = record.headers_count;
+    const int64_t own_bytes =
+        record.size_bytes - RECORD_OVERHEAD_BYTES - headers_count * HEADER_OVERHEAD_BYTES;
+    assert(own_bytes >= 0);
+
+    if (storage == STORAGE_LOG)
+        return own_bytes + LOG_RECORD_BYTES + headers_count * LOG_HEADER_BYTES;
+    return own_bytes + IGGY_RECORD_BYTES + (record.has_key ? IGGY_KEY_BYTES : 0) +
+           headers_count * IGGY_HEADER_BYTES;
+}
+
+int64_t record_stored_bytes_max(struct record_shape record, enum target_storage storage) {
+    /* lz4 enlarges random bytes by less than 1 in 255. */
+    return storage == STORAGE_LOG ? record.size_bytes + record.size_bytes / 255
+                                  : record_stored_bytes(record, storage) + IGGY_RARE_BYTES;
 }
 
 bool settings_disturb_all(const struct topic_rules *rules) {

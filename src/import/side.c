@@ -9,13 +9,15 @@
 #include "import/settings.h"
 
 #define CALL_MS_MAX        30000
+#define ATTEMPT_MS         4000
+#define API_PRODUCE        0
 #define FIRST_ASK_MS       250
 #define REPEAT_PAUSE_US    50000
 #define VERSION_WITH_SCRAM 0x02060100
 #define TEXT_OF(number)    TEXT_OF_DIGITS(number)
 #define TEXT_OF_DIGITS(n)  #n
 
-volatile sig_atomic_t import_is_interrupted;
+volatile sig_atomic_t import_is_interrupted, import_ends_in_order, import_is_ending;
 
 /* A key that an older library lacks is left out. */
 static const char *const all_clients[][2] = {
@@ -53,6 +55,16 @@ static const char *const producers[][2] = {
     {"message.max.bytes", "1000000000"},
     {"queue.buffering.max.messages", "10000000"},
     {"queue.buffering.max.kbytes", "2097151"},
+};
+
+/*
+ * An idempotent producer cannot be without retries. So its retries wait for minutes, and copy.c destroys it
+ * when a request has ended without a report.
+ */
+static const char *const without_retries[][2] = {
+    {"retry.backoff.ms", TEXT_OF(SIDE_RETRY_PAUSE_MS)},
+    {"retry.backoff.max.ms", TEXT_OF(SIDE_RETRY_PAUSE_MS)},
+    {"topic.metadata.refresh.fast.interval.ms", "250"},
 };
 
 static void set_all(rd_kafka_conf_t *conf, const char *const (*pairs)[2], size_t count) {
@@ -99,6 +111,31 @@ static void on_error(rd_kafka_t *client, int error, const char *reason, void *op
     side_take_error(opaque, (rd_kafka_resp_err_t)error, reason);
 }
 
+static rd_kafka_resp_err_t on_request(rd_kafka_t *client, int fd, const char *broker, int32_t broker_id,
+                                      int16_t api, int16_t version, int32_t id, size_t bytes, void *opaque) {
+    (void)client, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)bytes;
+    ((struct import_side *)opaque)->sent_count += api == API_PRODUCE;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* Also for a request that has failed or timed out. */
+static rd_kafka_resp_err_t on_response(rd_kafka_t *client, int fd, const char *broker, int32_t broker_id,
+                                       int16_t api, int16_t version, int32_t id, size_t bytes,
+                                       int64_t round_trip_us, rd_kafka_resp_err_t error, void *opaque) {
+    (void)client, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)bytes;
+    (void)round_trip_us, (void)error;
+    ((struct import_side *)opaque)->ended_count += api == API_PRODUCE;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): the library's type */
+static rd_kafka_resp_err_t on_writer(rd_kafka_t *client, const rd_kafka_conf_t *conf, void *s, char *reason,
+                                     size_t reason_bytes) {
+    (void)conf, (void)reason, (void)reason_bytes;
+    rd_kafka_interceptor_add_on_request_sent(client, "import", on_request, s);
+    return rd_kafka_interceptor_add_on_response_received(client, "import", on_response, s);
+}
+
 rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     if (s->clients[role])
         return s->clients[role];
@@ -116,6 +153,16 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     rd_kafka_conf_set(conf, "bootstrap.servers", s->address, NULL, 0);
     set_properties(conf, s->properties);
 
+    if (role == SIDE_WRITER && !s->may_resend) {
+        set_all(conf, without_retries, COUNT_OF(without_retries));
+        rd_kafka_conf_interceptor_add_on_new(conf, "import", on_writer, s);
+        s->sent_count = s->ended_count = s->reported_count = 0;
+    }
+
+    /* Without a group, the library crashes on NOT_COORDINATOR (its issue 5040). The client never joins. */
+    if (role == SIDE_GROUPS)
+        rd_kafka_conf_set(conf, "group.id", "iggy-gateway-kafka-import", NULL, 0);
+
     rd_kafka_conf_set_opaque(conf, s);
     rd_kafka_conf_set_error_cb(conf, on_error);
     rd_kafka_conf_set_log_cb(conf, NULL);
@@ -130,7 +177,7 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
 
 void side_drop(struct import_side *s, enum side_role role) {
     if (s->clients[role])
-        rd_kafka_destroy(s->clients[role]);
+        rd_kafka_destroy_flags(s->clients[role], RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
     s->clients[role] = NULL;
     s->waves[role] = 0;
 
@@ -206,6 +253,15 @@ int side_call_ms(const struct import_side *s) {
     return s->timeout_ms < CALL_MS_MAX ? (int)s->timeout_ms : CALL_MS_MAX;
 }
 
+int side_attempt_ms(const struct import_side *s) {
+    const int attempt_ms = ATTEMPT_MS << s->failed_runs_count;
+    return attempt_ms < side_call_ms(s) ? attempt_ms : side_call_ms(s);
+}
+
+void side_end_run(struct import_side *s, bool has_succeeded) {
+    s->failed_runs_count = has_succeeded ? 0 : s->failed_runs_count + (side_attempt_ms(s) < side_call_ms(s));
+}
+
 bool side_error_is_final(rd_kafka_resp_err_t error) {
     switch (error) {
     case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
@@ -267,4 +323,41 @@ void admin_call_release(struct admin_call *call) {
     rd_kafka_event_destroy(call->result);
     rd_kafka_queue_destroy(call->queue);
     rd_kafka_AdminOptions_destroy(call->options);
+}
+
+static const char *config_value(const rd_kafka_ConfigResource_t *resource, const char *name) {
+    size_t count = 0;
+    const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(resource, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(rd_kafka_ConfigEntry_name(entries[i]), name) == 0)
+            return rd_kafka_ConfigEntry_value(entries[i]);
+    return NULL;
+}
+
+rd_kafka_resp_err_t side_find_storage(struct import_side *s, int32_t broker_id) {
+    assert(!s->clients[SIDE_WRITER]);
+    char name[16];
+    snprintf(name, sizeof name, "%d", (int)broker_id);
+
+    struct admin_call call = admin_call_begin(s);
+    rd_kafka_ConfigResource_t *broker = needed(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, name));
+    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(s), NULL, 0);
+    rd_kafka_DescribeConfigs(call.client, &broker, 1, call.options, call.queue);
+    rd_kafka_ConfigResource_destroy(broker);
+
+    size_t count = 0;
+    const rd_kafka_resp_err_t error = admin_call_wait(&call);
+    const rd_kafka_ConfigResource_t **results =
+        error ? NULL : rd_kafka_DescribeConfigs_result_resources(call.result, &count);
+    if (results && count == 1 && results[0]) {
+        /* Gateways up to version 0.3 show neither setting. */
+        const char *protocol = config_value(results[0], "iggy.protocol.version");
+        const bool has_log = config_value(results[0], "log.segment.bytes") != NULL;
+        s->storage = protocol ? STORAGE_IGGY : has_log ? STORAGE_LOG : STORAGE_UNKNOWN;
+        s->may_resend = protocol ? strcmp(protocol, "0.11") != 0 : has_log;
+    }
+
+    admin_call_release(&call);
+    return side_error_is_final(error) ? RD_KAFKA_RESP_ERR_NO_ERROR : error;
 }

@@ -4,14 +4,17 @@
 
 #include <librdkafka/rdkafka.h>
 #include <signal.h>
+#include <stdatomic.h>
 
-#include "backend/topic_settings.h"
+#include "import/settings.h"
 
-#define SIDE_REASON_BYTES 600
+#define SIDE_REASON_BYTES   600
+#define SIDE_RETRY_PAUSE_MS 300000 /* of a writer without may_resend; the most that the library allows */
 
 enum side_role {
     SIDE_READER, /* metadata, admin calls, and committed records */
     SIDE_PEEKER, /* ends that include open transactions */
+    SIDE_GROUPS, /* the positions of groups */
     SIDE_WRITER,
     SIDE_ROLES
 };
@@ -28,10 +31,23 @@ struct import_side {
     int32_t waves[SIDE_ROLES];           /* for which each client is used; 0: none yet */
     char last_reason[SIDE_REASON_BYTES]; /* the last error of a connection, in the library's words */
     bool refuses_login;
+    int32_t failed_runs_count; /* in a row, up to a few */
+    uint64_t coordinators;     /* a hash of the brokers that served groups at the last listing */
+
+    /* Of the target, from side_find_storage. */
+    enum target_storage storage;
+    bool may_resend; /* it recognizes a batch that it has stored already */
+
+    /* Produce requests of the writer, unless may_resend. The library's threads count the first two. */
+    _Atomic int64_t sent_count, ended_count;
+    int64_t reported_count; /* the rest of those that have ended wait for a retry, which never comes */
 };
 
 /* Set by SIGINT and SIGTERM. Loops that wait or repeat end when it is set. */
 extern volatile sig_atomic_t import_is_interrupted;
+
+/* While the first is set, the first signal sets only the second. */
+extern volatile sig_atomic_t import_ends_in_order, import_is_ending;
 
 /* Checks the properties without connecting. Returns NULL, or the first key that librdkafka refuses. */
 const char *side_refused_key(const struct import_side *s);
@@ -63,6 +79,18 @@ void side_report_failure(const struct import_side *s);
 
 /* The time limit of one request. */
 int side_call_ms(const struct import_side *s);
+
+/* A shorter limit, for a request that can be repeated at another broker. It doubles with each failed run. */
+int side_attempt_ms(const struct import_side *s);
+void side_end_run(struct import_side *s, bool has_succeeded);
+
+/* Sets storage and may_resend from the settings of a broker, before the writer exists. A refusal is no error. */
+rd_kafka_resp_err_t side_find_storage(struct import_side *s, int32_t broker_id);
+
+/* Whether a server has sent this error. The library's own ones concern a whole connection. */
+static inline bool side_error_is_of_server(rd_kafka_resp_err_t error) {
+    return error && error > RD_KAFKA_RESP_ERR__END;
+}
 
 /* Whether a repetition cannot help: a missing permission, or a request that the server does not accept. */
 bool side_error_is_final(rd_kafka_resp_err_t error);

@@ -15,7 +15,7 @@
 #define APPLICATION_ID 0x69676b69 /* "igki" */
 #define FORMAT         1
 #define BUSY_MS        10000
-#define STATEMENTS_MAX 32
+#define STATEMENTS_MAX 48
 #define DAMAGED                                                                                             \
     "it is damaged. To copy anew, remove it, delete the copied topics on the target, and run this command " \
     "again. Those topics may have the only copy of some records"
@@ -31,6 +31,19 @@ static const char schema[] =
     "CREATE TABLE positions (name TEXT, id INT, before INT, wanted INT, PRIMARY KEY (name, id)) WITHOUT "
     "ROWID;"
     "COMMIT";
+
+/* Version 0.3 does not know these tables, and can still use the file: the trigger also runs there. */
+#define LATER_TABLES(schema_name)                                                           \
+    "CREATE TABLE " schema_name ".verified (id INTEGER PRIMARY KEY, target_end INT);"       \
+    "CREATE TABLE " schema_name ".sizes (id INT, source_end INT, bytes INT,"                \
+    "  PRIMARY KEY (id, source_end)) WITHOUT ROWID;"                                        \
+    "CREATE TABLE " schema_name ".accepted (id INT, kind INT CHECK (kind BETWEEN 0 AND 2)," \
+    "  source_first INT, source_end INT, PRIMARY KEY (id, kind, source_first)) WITHOUT ROWID;"
+
+static const char later_schema[] =
+    "BEGIN; CREATE TRIGGER unverify AFTER INSERT ON partitions BEGIN"
+    "  UPDATE verified SET target_end = new.confirmed WHERE id = new.id AND target_end > new.confirmed;"
+    "END;" LATER_TABLES("main") "COMMIT";
 
 struct import_state {
     const char *path;
@@ -152,9 +165,9 @@ static const char *open_database(struct import_state *s, const char *path, bool 
 }
 
 static const char *open_file(struct import_state *s, enum state_access access) {
-    const bool writes = access == STATE_WRITE;
-    s->lock_fd = open(s->path, O_CLOEXEC | (writes ? O_RDWR | O_CREAT : O_RDONLY), 0666);
-    if (s->lock_fd < 0 && (writes || errno != ENOENT))
+    const bool creates = access == STATE_WRITE, writes = creates || access == STATE_UPDATE;
+    s->lock_fd = open(s->path, O_CLOEXEC | (writes ? O_RDWR : O_RDONLY) | (creates ? O_CREAT : 0), 0666);
+    if (s->lock_fd < 0 && (creates || errno != ENOENT))
         return strerror(errno);
     if (s->lock_fd >= 0 && access != STATE_READ &&
         flock(s->lock_fd, (writes ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0)
@@ -166,7 +179,7 @@ static const char *open_file(struct import_state *s, enum state_access access) {
 
     bool is_empty = s->lock_fd < 0;
     const char *problem = is_empty ? NULL : open_database(s, path, &is_empty);
-    if (!problem && is_empty && !writes) {
+    if (!problem && is_empty && !creates) {
         sqlite3_close(s->db);
         problem = open_database(s, ":memory:", &is_empty);
     }
@@ -179,6 +192,8 @@ static const char *open_file(struct import_state *s, enum state_access access) {
             sqlite3_exec(s->db, "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL", NULL, NULL, NULL);
     if (!result && is_empty)
         result = sqlite3_exec(s->db, schema, NULL, NULL, NULL);
+    if (!result && sqlite3_exec(s->db, "SELECT 1 FROM verified LIMIT 0", NULL, NULL, NULL) == SQLITE_ERROR)
+        result = sqlite3_exec(s->db, writes ? later_schema : LATER_TABLES("temp"), NULL, NULL, NULL);
     if (!result)
         result = sqlite3_exec(
             s->db, "CREATE TEMP TABLE open_keys (id INT, key INT, target INT, PRIMARY KEY (id, key))", NULL,
@@ -248,6 +263,7 @@ struct state_topic state_next_aside(struct import_state *s, struct arena *a, con
 
 void state_forget_partitions(struct import_state *s, const char *topic) {
     query(s, "DELETE FROM ranges WHERE id IN (SELECT id FROM partitions WHERE topic = ?)", "t", topic);
+    query(s, "DELETE FROM sizes WHERE id IN (SELECT id FROM partitions WHERE topic = ?)", "t", topic);
     query(s, "DELETE FROM partitions WHERE topic = ?", "t", topic);
 }
 
@@ -308,6 +324,62 @@ void state_cut(struct import_state *s, struct state_partition *p, int64_t target
     query(s, "DELETE FROM ranges WHERE id = ? AND target >= ?", "nn", p->id, target_end);
     if (range.target < target_end)
         state_save_range(s, p->id, offset_range_cut(range, target_end));
+}
+
+int64_t state_verified(struct import_state *s, int64_t id) {
+    return query(s, "SELECT target_end FROM verified WHERE id = ?", "n", id) ? number(s, 0) : 0;
+}
+
+void state_save_verified(struct import_state *s, int64_t id, int64_t end) {
+    assert(id > 0 && end >= 0);
+    query(s, "REPLACE INTO verified VALUES (?, ?)", "nn", id, end);
+}
+
+/* ---- sizes ---- */
+
+int64_t state_size(struct import_state *s, int64_t id, int64_t start, int64_t *end_out) {
+    query(s, "SELECT sum(bytes), max(source_end) FROM sizes WHERE id = ? AND source_end > ?", "nn", id,
+          start);
+    *end_out = number(s, 1);
+    return number(s, 0);
+}
+
+void state_add_size(struct import_state *s, int64_t id, int64_t end, int64_t bytes, int64_t step_bytes) {
+    assert(id > 0 && bytes >= 0);
+
+    /* A partition whose map is empty again is counted anew. */
+    query(s, "DELETE FROM sizes WHERE id = ? AND source_end >= ?", "nn", id, end);
+    if (query(s, "SELECT source_end, bytes FROM sizes WHERE id = ? ORDER BY source_end DESC", "n", id) &&
+        number(s, 1) < step_bytes) {
+        bytes += number(s, 1);
+        query(s, "DELETE FROM sizes WHERE id = ? AND source_end = ?", "nn", id, number(s, 0));
+    }
+    query(s, "INSERT INTO sizes VALUES (?, ?, ?)", "nnn", id, end, bytes);
+}
+
+/* ---- accepted gaps and changes ---- */
+
+void state_save_accepted(struct import_state *s, int64_t id, struct accepted_span span) {
+    assert(id > 0 && span.first < span.end);
+    query(s,
+          "INSERT INTO accepted VALUES (?, ?, ?, ?) ON CONFLICT (id, kind, source_first)"
+          "  DO UPDATE SET source_end = max(source_end, excluded.source_end)",
+          "nnnn", id, (int64_t)span.kind, span.first, span.end);
+}
+
+bool state_accepted(struct import_state *s, int64_t id, int64_t place, struct accepted_span *out) {
+    if (!query(s, "SELECT * FROM accepted WHERE id = ? ORDER BY kind DESC, source_first LIMIT 1 OFFSET ?",
+               "nn", id, place))
+        return false;
+
+    *out = (struct accepted_span){(enum accepted_kind)number(s, 1), number(s, 2), number(s, 3)};
+    return true;
+}
+
+struct accepted_span state_last_accepted(struct import_state *s, int64_t id, enum accepted_kind kind) {
+    query(s, "SELECT source_first, max(source_end) FROM accepted WHERE id = ? AND kind = ?", "nn", id,
+          (int64_t)kind);
+    return (struct accepted_span){kind, number(s, 0), number(s, 1)};
 }
 
 /* ---- groups ---- */

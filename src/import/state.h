@@ -19,6 +19,7 @@ enum state_access {
 
     /* The same, but not beside a writer, whose new records would look like those of another client. */
     STATE_COMPARE,
+    STATE_UPDATE, /* as STATE_WRITE, but a missing file is an empty state */
 };
 
 /* Returns NULL, or why the file cannot be used: a static text. The state borrows path. */
@@ -74,6 +75,38 @@ struct offset_range state_range_at_target(struct import_state *s, int64_t id, in
 
 /* Cuts the map back to target_end, at most progress.planned, and counts the rest as confirmed. */
 void state_cut(struct import_state *s, struct state_partition *p, int64_t target_end);
+
+/* The target's offset below which --verify-new has found no difference. Saving a partition limits it to `confirmed`. */
+int64_t state_verified(struct import_state *s, int64_t id);
+void state_save_verified(struct import_state *s, int64_t id, int64_t end);
+
+/* ---- sizes on the target, by offsets of the source ---- */
+
+/* At least the bytes from `start` to *end_out, where the counted records end; both 0 if there are none. */
+int64_t state_size(struct import_state *s, int64_t id, int64_t start, int64_t *end_out);
+
+/* Adds the records from the last end to this one. Rows are merged until they have step_bytes. */
+void state_add_size(struct import_state *s, int64_t id, int64_t end, int64_t bytes, int64_t step_bytes);
+
+/* ---- what the operator has accepted ---- */
+
+/* The file has these numbers. */
+enum accepted_kind { ACCEPTED_SOURCE_GAP, ACCEPTED_TARGET_GAP, ACCEPTED_TIMES };
+
+/* The source's offsets from `first` to below `end`. */
+struct accepted_span {
+    enum accepted_kind kind;
+    int64_t first, end;
+};
+
+/* Adds a span, or extends the one of its kind with the same beginning. */
+void state_save_accepted(struct import_state *s, int64_t id, struct accepted_span span);
+
+/* A partition's spans by their place, from 0. False: it has no more. */
+bool state_accepted(struct import_state *s, int64_t id, int64_t place, struct accepted_span *out);
+
+/* The span of this kind with the highest end, or an empty one. */
+struct accepted_span state_last_accepted(struct import_state *s, int64_t id, enum accepted_kind kind);
 
 /* ---- groups ---- */
 

@@ -7,14 +7,14 @@
 #define NAME_COLUMNS_MIN 5
 #define NAME_COLUMNS_MAX 60 /* a longer name moves its own line */
 
-enum offsets_fate { OFFSETS_KEPT, OFFSETS_CHANGED, OFFSETS_STOPPED, OFFSETS_FATES };
+enum offsets_fate { OFFSETS_KEPT, OFFSETS_CHANGED, OFFSETS_STOPPED, OFFSETS_UNKNOWN, OFFSETS_FATES };
 
 static int widened(int width, const char *name) {
     const size_t len = strlen(name);
     return len > (size_t)width && len <= NAME_COLUMNS_MAX ? (int)len : width;
 }
 
-int summary_name_width(const struct import_run *r) {
+static int name_width(const struct import_run *r) {
     int width = NAME_COLUMNS_MIN;
     for (int32_t i = 0; i < r->topics_count; i++)
         width = widened(width, r->topics[i].name);
@@ -24,13 +24,13 @@ int summary_name_width(const struct import_run *r) {
 /* The distance between the sides only grows, so equal ends mean equal offsets of all records. */
 static enum offsets_fate fate_of(const struct import_part *p) {
     if (p->is_stopped)
-        return OFFSETS_STOPPED;
+        return p->row.state == ROW_STOPPED ? OFFSETS_STOPPED : OFFSETS_UNKNOWN;
     return p->saved.progress.source_next == p->saved.progress.planned ? OFFSETS_KEPT : OFFSETS_CHANGED;
 }
 
 /* "kept", or "kept in 0-3,5; changed in 4". */
 static void print_fates(const struct import_topic *t) {
-    static const char *const words[] = {"kept", "changed", "stopped"};
+    static const char *const words[] = {"kept", "changed", "stopped", "unknown"};
     const char *before_word = "";
 
     for (enum offsets_fate fate = 0; fate < OFFSETS_FATES; fate++) {
@@ -55,7 +55,7 @@ static void print_fates(const struct import_topic *t) {
 }
 
 static void print_topics(const struct import_run *r) {
-    const int width = summary_name_width(r);
+    const int width = name_width(r);
     printf("%-*s  %10s  %12s  %s\n", width, "TOPIC", "PARTITIONS", "RECORDS", "OFFSETS");
 
     for (const struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
@@ -68,7 +68,40 @@ static void print_topics(const struct import_run *r) {
     }
 }
 
-void summary_print_groups(const struct import_run *r) {
+static void print_estimates(const struct import_run *r) {
+    const int width = name_width(r);
+    int64_t offsets_count = 0, size_bytes = 0, target_bytes = 0;
+    printf("%-*s  %10s  %15s  %10s  %s\n", width, "TOPIC", "PARTITIONS", "OFFSETS TO COPY", "ABOUT MB",
+           "TARGET");
+
+    for (const struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        const char *plan = t->is_stopped                            ? verdict_state_word(t->row.state)
+                           : t->target_parts_count == 0             ? "to create"
+                           : t->target_parts_count < t->parts_count ? "to grow"
+                                                                    : "exists";
+        printf("%-*s  %10d  %15" PRId64 "  %10.1f  %s\n", width, t->name, (int)t->parts_count,
+               t->estimate.offsets_count, (double)t->estimate.size_bytes / 1e6, plan);
+
+        offsets_count += t->estimate.offsets_count;
+        size_bytes += t->estimate.size_bytes;
+        target_bytes += t->row.target_bytes;
+    }
+
+    printf("\nA run would copy up to %" PRId64 " records, about %.1f MB without compression.\n",
+           offsets_count, (double)size_bytes / 1e6);
+    printf("The target needs %s %.1f MB for each replica of them.\n",
+           r->job->target.storage == STORAGE_IGGY ? "about" : "up to", (double)target_bytes / 1e6);
+}
+
+/* Returns its length. Group ids come from other people's clients. */
+static int print_name(const char *name) {
+    int len = 0;
+    for (; name[len]; len++)
+        putchar((uint8_t)name[len] < ' ' || name[len] == 0x7f ? '?' : name[len]);
+    return len;
+}
+
+static void print_groups(const struct import_run *r) {
     int width = NAME_COLUMNS_MIN;
     for (int32_t i = 0; i < r->groups_count; i++)
         width = widened(width, r->groups[i].name);
@@ -76,9 +109,7 @@ void summary_print_groups(const struct import_run *r) {
         printf("\n%-*s  %10s  %s\n", width, "GROUP", "PARTITIONS", "ON THE SOURCE");
 
     for (const struct moved_group *g = r->groups; g < r->groups + r->groups_count; g++) {
-        int len = 0;
-        for (; g->name[len]; len++)
-            putchar((uint8_t)g->name[len] < ' ' || g->name[len] == 0x7f ? '?' : g->name[len]);
+        const int len = print_name(g->name);
         printf("%*s  %10d  %s\n", len < width ? width - len : 0, "", (int)g->positions_count,
                g->is_active ? "active: stop it before the last run"
                : g->is_idle ? "stopped"
@@ -87,28 +118,26 @@ void summary_print_groups(const struct import_run *r) {
     putchar('\n');
 }
 
-static const char *plural(int64_t count) {
-    return count == 1 ? "" : "s";
+static void print_accepted(const struct verdict_row *row) {
+    printf("accepted: %s ", row->kind == ROW_GROUP ? "group" : "topic");
+    print_name(row->name);
+    if (row->kind == ROW_PARTITION)
+        printf(", partition %d", (int)row->partition);
+    printf(": %s\n", row->accepted);
 }
 
-void summary_print(const struct import_run *r, int64_t elapsed_ms) {
-    const struct import_job *job = r->job;
-    assert(r->is_complete && job->mode != IMPORT_DRY_RUN);
-
-    if (job->mode == IMPORT_VERIFY && r->errors_count > 0) {
-        printf("Not equal: %d difference%s.\n", (int)r->errors_count, plural(r->errors_count));
-    } else if (job->mode == IMPORT_VERIFY) {
-        printf("Equal: the records of %d topic%s, and the positions of %d group%s.\n", (int)r->topics_count,
-               plural(r->topics_count), (int)r->groups_count, plural(r->groups_count));
-    } else {
-        print_topics(r);
-        summary_print_groups(r);
-        printf("Copied %" PRId64 " record%s and set %" PRId64 " position%s in %.1f s", job->copied_count,
-               plural(job->copied_count), job->positions_set_count, plural(job->positions_set_count),
-               (double)elapsed_ms / 1000);
-
-        if (r->errors_count > 0)
-            printf(", with %d error%s", (int)r->errors_count, plural(r->errors_count));
-        puts(".");
+void summary_print(const struct import_run *r, const struct verdict_table *table,
+                   const struct import_verdict *verdict) {
+    if (r->is_complete && table->mode != IMPORT_VERIFY) {
+        (table->mode == IMPORT_DRY_RUN ? print_estimates : print_topics)(r);
+        print_groups(r);
     }
+    if (r->job->verifies_new)
+        printf("Verified %" PRId64 " more record%s.\n", r->job->verified_count,
+               r->job->verified_count == 1 ? "" : "s");
+
+    for (const struct verdict_row *row = table->rows; row < table->rows + table->rows_count; row++)
+        if (row->accepted)
+            print_accepted(row);
+    puts(verdict->last_line);
 }

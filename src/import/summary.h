@@ -1,15 +1,10 @@
-/* The results of a complete run, on stdout. */
+/* The results of the last run, on stdout. */
 #ifndef IMPORT_SUMMARY_H
 #define IMPORT_SUMMARY_H
 
 #include "import/run.h"
 
-/* The table after a copy, or the verdict of --verify. elapsed_ms: of the whole command. */
-void summary_print(const struct import_run *r, int64_t elapsed_ms);
-
-/* A table of the groups, if there are any. */
-void summary_print_groups(const struct import_run *r);
-
-/* Of a column with the names of the topics. */
-int summary_name_width(const struct import_run *r);
+/* The tables of a complete copy or dry run, the accepted gaps and changes, and the last line. */
+void summary_print(const struct import_run *r, const struct verdict_table *table,
+                   const struct import_verdict *verdict);
 #endif

@@ -2,14 +2,12 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "import/group_calls.h"
 #include "import/topic_calls.h"
 
 #define FIRST_CONTACT_MS 10000
 #define UNUSED_NAME      "iggy-gateway-kafka-import-probe"
 #define WAVE_PARTITIONS  1000
-#define OFFSETS_MAX      500 /* in one call; the library's work grows with the square of it */
 
 /* ---- the clusters ---- */
 
@@ -20,6 +18,10 @@ static bool connect_side(struct import_run *r, struct import_side *side, const r
         return *out != NULL;
 
     side_report_failure(side);
+    row_worsen(
+        &r->row, ROW_UNKNOWN,
+        needed((char *)arena_printf(&r->arena, "no connection to the %s: %s", side->name, side->last_reason)
+                   .ptr));
     r->errors_count++;
     r->is_out_of_time = !side->refuses_login && r->job->has_answered;
     return false;
@@ -83,12 +85,6 @@ static bool check_clusters(struct import_run *r) {
 
 /* ---- topics ---- */
 
-static bool is_selected(const struct import_job *job, const char *name) {
-    const struct str internal = STR("__consumer_offsets, __transaction_state, __share_group_state,"
-                                    "__cluster_metadata, __remote_log_metadata, __kafka_offsets");
-    return !str_list_has(internal, str_of(name)) && job_selects(job->topics, name);
-}
-
 static int compare_topics(const void *a, const void *b) {
     return strcmp(((const struct import_topic *)a)->name, ((const struct import_topic *)b)->name);
 }
@@ -103,37 +99,51 @@ struct import_part *survey_find_part(const struct import_run *r, const char *top
     return t && index >= 0 && index < t->parts_count ? &t->parts[index] : NULL;
 }
 
-static bool is_listed_whole(struct import_run *r, const char *side, const rd_kafka_metadata_topic_t *listed) {
-    if (!listed->err && listed->partition_cnt > 0)
-        return true;
-    return run_repeat(r, "the %s does not list the partitions of the topic %s: %s", side, listed->topic,
-                      rd_kafka_err2str(listed->err));
+static void exclude_topic(struct import_run *r, const char *name) {
+    const bool is_default = job_excludes_by_default(r->job, name);
+    row_worsen(run_new_row(r, ROW_TOPIC, name), ROW_EXCLUDED,
+               is_default ? "it belongs to the platform" : "by --topics or --exclude-topics");
+
+    if (is_default)
+        report_note("topic %s belongs to the platform, and is left out. --topics can select it", name);
 }
 
-static bool list_topics(struct import_run *r) {
+static void list_topics(struct import_run *r) {
     const rd_kafka_metadata_t *source = r->source_metadata, *target = r->target_metadata;
     r->topics = NEEDED_ARRAY(&r->arena, struct import_topic, source->topic_cnt);
 
     for (const rd_kafka_metadata_topic_t *t = source->topics; t < source->topics + source->topic_cnt; t++) {
-        if (!is_selected(r->job, t->topic))
-            continue;
-        if (!is_listed_whole(r, "source", t))
-            return false;
-
-        r->topics[r->topics_count++] =
-            (struct import_topic){.name = t->topic, .parts_count = t->partition_cnt};
-        r->parts_count += t->partition_cnt;
+        if (job_selects_topic(r->job, t->topic)) {
+            r->topics[r->topics_count++] =
+                (struct import_topic){.name = t->topic,
+                                      .parts_count = t->partition_cnt,
+                                      .row = {.kind = ROW_TOPIC, .name = t->topic}};
+            r->parts_count += t->partition_cnt;
+        } else if (!topic_is_internal(t->topic)) {
+            exclude_topic(r, t->topic);
+        }
     }
     qsort(r->topics, (size_t)r->topics_count, sizeof *r->topics, compare_topics);
 
     for (const rd_kafka_metadata_topic_t *t = target->topics; t < target->topics + target->topic_cnt; t++) {
         struct import_topic *topic = find_topic(r, t->topic);
-        if (topic && !is_listed_whole(r, "target", t))
-            return false;
         if (topic)
             topic->target_parts_count = t->partition_cnt;
     }
-    return true;
+}
+
+static void defer_unavailable(struct import_run *r, const struct import_side *side,
+                              const rd_kafka_metadata_t *metadata) {
+    for (const rd_kafka_metadata_topic_t *t = metadata->topics; t < metadata->topics + metadata->topic_cnt;
+         t++) {
+        struct import_topic *topic = find_topic(r, t->topic);
+        if (topic && (t->err || t->partition_cnt == 0)) {
+            run_defer(r, &topic->row, "the %s does not list the partitions of the topic %s: %s", side->name,
+                      t->topic, rd_kafka_err2str(t->err));
+            topic_skip(topic);
+        }
+    }
+    survey_defer_leaderless(r, side, metadata);
 }
 
 static void load_parts(struct import_run *r) {
@@ -150,7 +160,12 @@ static void load_parts(struct import_run *r) {
 
         /* The state of a topic that was deleted on the target is removed when the topic is created again. */
         for (int32_t i = 0; i < t->parts_count; i++, p++) {
-            *p = (struct import_part){.topic = t, .index = i, .saved.progress = COPY_PROGRESS_NEW};
+            *p = (struct import_part){.topic = t,
+                                      .index = i,
+                                      .row = {.kind = ROW_PARTITION, .name = t->name, .partition = i},
+                                      .first_missing = OFFSET_NONE,
+                                      .deleted_from = INT64_MAX,
+                                      .saved.progress = COPY_PROGRESS_NEW};
             if (is_on_target)
                 p->saved = state_partition(r->job->state, t->name, i);
         }
@@ -169,7 +184,8 @@ static void note_hidden_names(struct import_run *r) {
     if (topic.error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
         report_note("the user of --from-config has no permission for all topics. Those that it may not "
                     "describe are left out");
-    if (group_calls_read(r, source, &group) == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
+    group_calls_read(r, source, &group, 1);
+    if (group.error == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
         report_note("the user of --from-config has no permission for all groups. Those that it may not "
                     "describe are left out");
 }
@@ -177,13 +193,22 @@ static void note_hidden_names(struct import_run *r) {
 static void check_missing_topics(struct import_run *r) {
     const rd_kafka_metadata_t *target = r->target_metadata;
     for (const rd_kafka_metadata_topic_t *t = target->topics; t < target->topics + target->topic_cnt; t++)
-        if (is_selected(r->job, t->topic) && !find_topic(r, t->topic) &&
+        if (job_selects_topic(r->job, t->topic) && !find_topic(r, t->topic) &&
             state_topic(r->job->state, &r->arena, t->topic).carried)
-            run_fail(
-                r,
+            run_add_row(
+                r, ROW_TOPIC, t->topic, ROW_STOPPED,
                 "topic %s: the source no longer shows it, and its last records may not have been copied. "
-                "Leave it out with --topics, or delete it on the target, which may have the only copy",
+                "Keep it with --exclude-topics, or delete it on the target, which may have the only copy",
                 t->topic);
+}
+
+static bool find_storage(struct import_run *r) {
+    const rd_kafka_metadata_t *target = r->target_metadata;
+    rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR_BROKER_NOT_AVAILABLE;
+    for (int i = 0; error && i < target->broker_cnt && !import_is_interrupted; i++)
+        error = side_find_storage(&r->job->target, target->brokers[i].id);
+
+    return !error || run_repeat(r, "the target does not describe its brokers: %s", rd_kafka_err2str(error));
 }
 
 bool survey_topics(struct import_run *r) {
@@ -198,23 +223,27 @@ bool survey_topics(struct import_run *r) {
     side_client(&job->source, SIDE_PEEKER);
     if (!connect_side(r, &job->target, &r->target_metadata))
         return false;
-    if (job_writes(job))
-        side_client(&job->target, SIDE_WRITER);
 
-    if (!list_topics(r))
-        return false;
+    list_topics(r);
+    load_parts(r);
     if (!check_clusters(r)) {
         job->has_answered = false;
         return false;
     }
-    load_parts(r);
+
+    if (!job->has_answered && !find_storage(r))
+        return false;
+    if (job_writes(job))
+        side_client(&job->target, SIDE_WRITER);
 
     if (!job->has_answered && job->source.properties.count > 0)
         note_hidden_names(r);
     job->has_answered = true;
 
     /* A wrong pattern or a missing permission must not pass for a finished copy. --follow waits for topics. */
-    const char *which = job->topics ? "that matches --topics " : "";
+    const char *which = job->topics            ? "that matches --topics "
+                        : job->excluded_topics ? "outside --exclude-topics "
+                                               : "";
     if (r->topics_count == 0 && job->mode == IMPORT_FOLLOW)
         report_note("the source shows no topic %sto this user", which);
     else if (r->topics_count == 0)
@@ -223,85 +252,7 @@ bool survey_topics(struct import_run *r) {
         return false;
 
     check_missing_topics(r);
-    return true;
-}
-
-/* ---- offsets ---- */
-
-static int64_t *answer_place(const struct import_run *r, const struct import_side *side,
-                             enum survey_question question, struct import_part *p) {
-    struct log_bounds *bounds = side == &r->job->source ? &p->source : &p->target;
-    return question == ASK_START ? &bounds->start : question == ASK_END ? &bounds->end : &p->open_end;
-}
-
-/* Returns the first error, and its partition in *failed_out. */
-static rd_kafka_resp_err_t ask_offsets(struct import_run *r, struct import_side *side,
-                                       enum survey_question question, struct import_part *parts,
-                                       int32_t count, struct import_part **failed_out) {
-    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(count);
-    for (struct import_part *p = parts; p < parts + count; p++) {
-        if (p->is_stopped || (side == &r->job->target && p->index >= p->topic->target_parts_count))
-            continue;
-
-        rd_kafka_topic_partition_t *asked = rd_kafka_topic_partition_list_add(list, p->topic->name, p->index);
-        asked->offset = question == ASK_START ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_END;
-        asked->opaque = p;
-    }
-
-    rd_kafka_t *client = side_client(side, question == ASK_OPEN_END ? SIDE_PEEKER : SIDE_READER);
-    rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR_NO_ERROR;
-    if (list->cnt > 0)
-        error = rd_kafka_offsets_for_times(client, list, side_call_ms(side));
-
-    *failed_out = NULL;
-    for (int i = 0; i < list->cnt && !*failed_out; i++) {
-        const rd_kafka_topic_partition_t *answer = &list->elems[i];
-        if (answer->err || (!error && answer->offset < 0)) {
-            error = answer->err ? answer->err : RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE;
-            *failed_out = answer->opaque;
-        } else if (!error) {
-            *answer_place(r, side, question, answer->opaque) = answer->offset;
-        }
-    }
-
-    rd_kafka_topic_partition_list_destroy(list);
-    return error;
-}
-
-static bool await_offsets(struct import_run *r, struct import_side *side, enum survey_question question,
-                          struct import_part *parts, int32_t count) {
-    const int64_t deadline_ms = clock_ms() + side->timeout_ms;
-    for (;;) {
-        struct import_part *failed = NULL;
-        const rd_kafka_resp_err_t error = ask_offsets(r, side, question, parts, count, &failed);
-        if (!error)
-            return true;
-
-        if (failed && side_error_is_final(error)) {
-            run_stop_topic(r, failed->topic, "the %s refuses to give its offsets: %s", side->name,
-                           rd_kafka_err2str(error));
-            failed->is_stopped = true; /* it can be a copy of the topic's partition */
-            continue;
-        }
-        if (!side_may_repeat(error, deadline_ms))
-            return run_repeat(r, "the %s does not give the offsets of %s%s: %s", side->name,
-                              failed ? "the topic " : "its partitions", failed ? failed->topic->name : "",
-                              rd_kafka_err2str(error));
-
-        /* The client's metadata lacks new partitions and new leaders. */
-        const rd_kafka_metadata_t *metadata =
-            side_metadata(side, question == ASK_OPEN_END ? SIDE_PEEKER : SIDE_READER, 0);
-        if (!metadata)
-            return run_repeat(r, "the %s does not answer", side->name);
-        rd_kafka_metadata_destroy(metadata);
-    }
-}
-
-bool survey_offsets(struct import_run *r, struct import_side *side, enum survey_question question,
-                    struct import_part *parts, int32_t count) {
-    assert(question != ASK_OPEN_END || side == &r->job->source);
-    for (int32_t i = 0; i < count; i += OFFSETS_MAX)
-        if (!await_offsets(r, side, question, parts + i, count - i < OFFSETS_MAX ? count - i : OFFSETS_MAX))
-            return false;
+    defer_unavailable(r, &job->source, r->source_metadata);
+    defer_unavailable(r, &job->target, r->target_metadata);
     return true;
 }

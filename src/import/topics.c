@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "import/setting_changes.h"
 #include "import/settings.h"
 #include "import/survey.h"
 #include "import/topic_calls.h"
@@ -23,7 +24,7 @@ static void errands_add(struct topic_errands *e, struct import_topic *t, struct 
                                                  .settings = settings};
 }
 
-/* Stops the topics with a final error, and leaves those without an error in the list. */
+/* Stops or defers the topics with an error, and leaves those without an error in the list. */
 static bool sort_out(struct import_run *r, const struct import_side *side, struct topic_errands *e) {
     static const char *const verbs[] = {[TOPIC_DESCRIBE] = "describe",
                                         [TOPIC_CREATE] = "create",
@@ -32,14 +33,19 @@ static bool sort_out(struct import_run *r, const struct import_side *side, struc
     int32_t kept = 0;
 
     for (const struct topic_errand *item = e->items; item < e->items + e->count; item++) {
-        if (!item->error)
+        if (!item->error) {
             e->items[kept++] = *item;
-        else if (side_error_is_final(item->error))
+        } else if (side_error_is_final(item->error)) {
             run_stop_topic(r, item->topic, "the %s refuses to %s it: %s", side->name, verbs[e->action],
                            item->reason);
-        else
+        } else if (side_error_is_of_server(item->error)) {
+            run_defer(r, &item->topic->row, "the %s does not %s the topic %s: %s", side->name,
+                      verbs[e->action], item->name, item->reason);
+            topic_skip(item->topic);
+        } else {
             run_repeat(r, "the %s does not %s the topic %s: %s", side->name, verbs[e->action], item->name,
                        item->reason);
+        }
     }
 
     e->count = kept;
@@ -54,11 +60,16 @@ static bool ask(struct import_run *r, struct import_side *side, struct topic_err
 static void set_effective(struct import_run *r, struct import_topic *t, struct setting_list changes) {
     t->effective = settings_with_all(&r->arena, t->effective, changes);
     t->target_rules = settings_rules(t->effective);
+    t->own_rules = t->target_rules;
+    topic_rules_set_all(&t->own_rules, t->own);
 }
 
 bool topics_describe(struct import_run *r) {
     struct topic_errands source = errands_new(r, TOPIC_DESCRIBE), target = errands_new(r, TOPIC_DESCRIBE);
     for (struct import_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        if (t->is_stopped)
+            continue;
+
         errands_add(&source, t, (struct setting_list){0});
         if (t->target_parts_count > 0)
             errands_add(&target, t, (struct setting_list){0});
@@ -67,8 +78,9 @@ bool topics_describe(struct import_run *r) {
         return false;
 
     for (const struct topic_errand *e = source.items; e < source.items + source.count; e++) {
-        e->topic->carried = e->carried;
-        e->topic->source_rules = settings_rules(e->effective);
+        struct import_topic *t = e->topic;
+        t->source_rules = settings_rules(e->effective);
+        t->carried = t->wanted = settings_with_time_limit(&r->arena, e->carried, &t->source_rules);
     }
     for (const struct topic_errand *e = target.items; e < target.items + target.count; e++) {
         struct import_topic *t = e->topic;
@@ -116,8 +128,8 @@ static void leave_out_refused(struct import_run *r, enum topic_action action, st
     struct setting_list accepted = e->settings = settings_of_target(r, t);
     topic_errands_run(&r->job->target, &r->arena, &one);
 
-    for (int32_t i = 0; i < t->carried.count && !e->error; i++) {
-        const struct backend_setting s = t->carried.items[i];
+    for (int32_t i = 0; i < t->wanted.count && !e->error; i++) {
+        const struct backend_setting s = t->wanted.items[i];
         e->settings = settings_with(&r->arena, accepted, s);
         topic_errands_run(&r->job->target, &r->arena, &one);
 
@@ -167,6 +179,7 @@ static bool apply_settings(struct import_run *r, struct topic_errands *e) {
     for (const struct topic_errand *item = e->items; item < e->items + e->count; item++) {
         set_effective(r, item->topic, item->effective);
         set_effective(r, item->topic, item->topic->own);
+        setting_changes_note_stricter(item->topic);
     }
     return true;
 }
@@ -210,8 +223,13 @@ bool topics_prepare(struct import_run *r) {
         /* A shorter retention could delete the records that have stopped a partition. */
         const bool is_new =
             !t->saved.carried || strcmp(t->saved.carried, settings_text(&r->arena, t->carried)) != 0;
-        if (is_new && !has_stopped_part(t))
-            errands_add(&alter, t, settings_with_all(&r->arena, settings_of_target(r, t), t->carried));
+        if (is_new && !has_stopped_part(t)) {
+            setting_changes_plan(r, t);
+            errands_add(&alter, t, settings_with_all(&r->arena, settings_of_target(r, t), t->wanted));
+        } else if (!t->saved.carried) {
+            row_worsen(&t->row, ROW_BEHIND, "the topic's first copy needs all its partitions");
+            topic_skip(t);
+        }
     }
 
     grow.only_validates = !job_writes(r->job);
@@ -273,8 +291,21 @@ bool topics_open(struct import_run *r, struct import_topic **topics, int32_t cou
     return true;
 }
 
+bool topics_raise_limit(struct import_run *r, struct import_topic *t, int64_t limit_bytes) {
+    assert(limit_bytes > t->own_rules.retention_bytes);
+    t->own = settings_with_number(&r->arena, t->own, STR("retention.bytes"), limit_bytes);
+    t->own_rules.retention_bytes = limit_bytes;
+
+    struct topic_errand item = {.topic = t, .name = t->name, .settings = t->own};
+    struct topic_errands one = {.action = TOPIC_ALTER, .items = &item, .count = 1};
+    t->is_raised = t->saved.aside ? topics_open(r, &t, 1) : ask(r, &r->job->target, &one);
+    return t->is_raised;
+}
+
 /* Returns the error, after it has been reported. */
-static rd_kafka_resp_err_t restore(struct import_job *job, struct arena *a, struct state_topic t) {
+static rd_kafka_resp_err_t restore(struct import_run *r, struct state_topic t) {
+    struct import_job *job = r->job;
+    struct arena *a = &r->arena;
     struct topic_errand item = {.name = t.name, .settings = settings_parse(a, t.aside)};
     const struct topic_errands one = {.action = TOPIC_ALTER, .items = &item, .count = 1};
     const int64_t deadline_ms = clock_ms() + side_call_ms(&job->target);
@@ -285,10 +316,10 @@ static rd_kafka_resp_err_t restore(struct import_job *job, struct arena *a, stru
            side_may_repeat(item.error, deadline_ms));
 
     if (item.error && item.error != RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) {
-        report_error(
-            "the topic %s still has the settings for the copy on the target, and others may: %s. Run "
-            "this command again before applications use them",
-            t.name, item.reason);
+        run_fail(r,
+                 "the topic %s still has the settings for the copy on the target, and others may: %s. Run "
+                 "this command again before applications use them",
+                 t.name, item.reason);
         return item.error;
     }
 
@@ -297,20 +328,14 @@ static rd_kafka_resp_err_t restore(struct import_job *job, struct arena *a, stru
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
-bool topics_restore(struct import_job *job) {
-    struct arena arena;
-    arena_init(&arena, NULL, 0, SIZE_MAX);
-
-    bool is_done = true;
-    for (struct state_topic t = state_next_aside(job->state, &arena, ""); t.name;
-         t = state_next_aside(job->state, &arena, t.name)) {
-        const rd_kafka_resp_err_t error = restore(job, &arena, t);
-        is_done &= !error;
+void topics_restore(struct import_run *r) {
+    struct import_state *state = r->job->state;
+    for (struct state_topic t = state_next_aside(state, &r->arena, ""); t.name;
+         t = state_next_aside(state, &r->arena, t.name)) {
+        const rd_kafka_resp_err_t error = restore(r, t);
         if (error && !side_error_is_final(error))
             break;
     }
 
-    state_commit(job->state);
-    arena_release(&arena);
-    return is_done;
+    state_commit(state);
 }

@@ -19,6 +19,9 @@ bool topics_prepare(struct import_run *r) MUST_USE;
  */
 bool topics_open(struct import_run *r, struct import_topic **topics, int32_t count) MUST_USE;
 
-/* Gives every opened topic its own settings again, also those of earlier processes. False after an error. */
-bool topics_restore(struct import_job *job) MUST_USE;
+/* Sets a topic's retention.bytes on the target. A topic that the target does not let this user change is stopped. */
+bool topics_raise_limit(struct import_run *r, struct import_topic *t, int64_t limit_bytes) MUST_USE;
+
+/* After the last run: gives every opened topic its own settings again, also those of earlier processes. */
+void topics_restore(struct import_run *r);
 #endif

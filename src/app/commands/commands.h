@@ -5,7 +5,7 @@
 #include "app/config.h"
 
 #define EXIT_USAGE          2 /* the command line is wrong; EXIT_FAILURE: the work failed */
-#define COMMAND_OPTIONS_MAX 12
+#define COMMAND_OPTIONS_MAX 20
 
 struct invocation;
 

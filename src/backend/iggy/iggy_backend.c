@@ -5,6 +5,7 @@
 #include "backend/iggy/check.h"
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/commits.h"
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/core/iggy_impl.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/fetch_loop.h"
@@ -44,6 +45,10 @@ static uint32_t iggy_stream_id(struct backend *b) {
     return 0;
 }
 
+static const char *iggy_protocol(struct backend *b) {
+    return protocol_has_producers(iggy_cluster_version(bridge_of(b)->settings.cluster)) ? "0.12" : "0.11";
+}
+
 static const struct backend_ops iggy_ops = {
     .name = "iggy",
     .controller = true,
@@ -70,6 +75,7 @@ static const struct backend_ops iggy_ops = {
     .usage = iggy_usage_op,
     .write_metrics = iggy_write_metrics,
     .stream_id = iggy_stream_id,
+    .iggy_protocol = iggy_protocol,
 };
 
 /* ---- loops ---- */

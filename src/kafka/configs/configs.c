@@ -502,6 +502,7 @@ enum status server_configs_show(const struct kafka *k, const struct kafka_listen
         {"connections.max.idle.ms", CONFIG_LONG, set, s->idle_ms, {0}},
         {"default.replication.factor", CONFIG_INT, fixed, 1, {0}},
         {"delete.topic.enable", CONFIG_BOOLEAN, fixed, s->backend->ops->controller, {0}},
+        {"iggy.protocol.version", CONFIG_STRING, set, 0, str_of(backend_iggy_protocol(s->backend))},
         {"max.connections", CONFIG_INT, set, s->connections_max, {0}},
         {"node.id", CONFIG_INT, set, k->node_id, {0}},
         {"num.partitions", CONFIG_INT, set, s->partitions_default, {0}},

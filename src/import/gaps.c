@@ -1,0 +1,134 @@
+#include "import/gaps.h"
+
+#include "import/groups.h"
+#include "import/survey.h"
+
+#define LISTED_MAX 20 /* for one partition */
+
+/* False: the operator has not accepted it. A comparison accepts only what a copy has recorded. */
+static bool accept_gap(struct import_run *r, const struct import_part *p, struct accepted_span gap) {
+    assert(gap.first < gap.end);
+    if (r->job->mode == IMPORT_VERIFY || !name_pattern_matches(r->job->accepted_gaps, p->topic->name))
+        return false;
+
+    if (job_writes(r->job))
+        state_save_accepted(r->job->state, p->saved.id, gap);
+    return true;
+}
+
+static int64_t source_offset_of(struct import_run *r, const struct import_part *p, int64_t target_offset) {
+    return offset_range_source(state_range_at_target(r->job->state, p->saved.id, target_offset),
+                               target_offset);
+}
+
+/* ---- on the target ---- */
+
+bool gaps_accept_on_target(struct import_run *r, struct import_part *p, int64_t first) {
+    if (p->target.start > p->saved.progress.planned)
+        return false;
+
+    const struct accepted_span gap = {ACCEPTED_TARGET_GAP, source_offset_of(r, p, first),
+                                      source_offset_of(r, p, p->target.start - 1) + 1};
+    if (!accept_gap(r, p, gap))
+        return false;
+
+    p->accepted_below = gap.end;
+    return true;
+}
+
+static void check_deleted(struct import_run *r, struct import_part *p) {
+    const struct import_topic *t = p->topic;
+    const int64_t first = part_position(r, p, offset_max(p->unexpired, part_needed_from(p)));
+    if (first >= p->target.start || gaps_accept_on_target(r, p, first))
+        return;
+
+    if (t->source_rules.compacts || t->own_rules.compacts) {
+        p->deleted_from = first;
+    } else {
+        run_stop_part(r, p,
+                      "the record at offset %" PRId64 " of the target (%" PRId64
+                      " on the source) is missing there: the target has deleted %" PRId64
+                      " records that the source keeps. To go on without them, copy with --accept-gaps=%s",
+                      first, source_offset_of(r, p, first), p->target.start - first, t->name);
+        run_advise_new_copy();
+    }
+}
+
+bool gaps_check_target(struct import_run *r) {
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        if (p->is_stopped || p->target.start == 0 || p->target.start > p->target.end)
+            continue;
+
+        p->accepted_below = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_TARGET_GAP).end;
+        p->is_trimmed = part_position(r, p, part_needed_from(p)) < p->target.start;
+    }
+    if (!survey_offsets(r, &r->job->source, ASK_UNEXPIRED, r->parts, r->parts_count))
+        return false;
+
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (p->is_trimmed && !p->is_stopped)
+            check_deleted(r, p);
+    return true;
+}
+
+/* ---- on the source ---- */
+
+/* reader: a group whose next record is deleted, or NULL. */
+static void check_start(struct import_run *r, struct import_part *p, const char *reader) {
+    const struct accepted_span gap = {ACCEPTED_SOURCE_GAP, p->saved.progress.source_next, p->source.start};
+    if (!reader && r->has_all_groups) {
+        report_note("topic %s: the source has deleted records before they were copied. No group had yet to "
+                    "read them",
+                    p->topic->name);
+        return;
+    }
+
+    const struct accepted_span known = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_SOURCE_GAP);
+    if ((known.first <= gap.first && known.end >= gap.end) || accept_gap(r, p, gap))
+        return;
+
+    if (reader)
+        run_stop_part(r, p,
+                      "the source has deleted the offsets %" PRId64 " to %" PRId64
+                      " before they were copied, and before the group %s had read them. To go on without "
+                      "them, copy with --accept-gaps=%s",
+                      gap.first, gap.end - 1, reader, p->topic->name);
+    else
+        run_defer_part(r, p,
+                       "the source has deleted records before they were copied, and a group that cannot be "
+                       "read may need them. To go on without them, copy with --accept-gaps=%s",
+                       p->topic->name);
+}
+
+void gaps_check_source(struct import_run *r) {
+    const char **readers = NEEDED_ARRAY(&r->arena, const char *, r->parts_count);
+    for (const struct moved_group *g = r->groups; g < r->groups + r->groups_count; g++)
+        for (int32_t i = 0; i < g->positions_count; i++)
+            if (g->positions[i].offset < g->positions[i].part->source.start)
+                readers[g->positions[i].part - r->parts] = g->name;
+
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (!p->is_stopped && decide_start(&p->saved.progress, p->source) != RESUME_GO_ON)
+            check_start(r, p, readers[p - r->parts]);
+}
+
+/* ---- the list ---- */
+
+void gaps_list_accepted(struct import_run *r) {
+    static const char *const phrases[] = {
+        [ACCEPTED_SOURCE_GAP] = "the source has deleted the offsets",
+        [ACCEPTED_TARGET_GAP] = "the target has deleted the source's offsets",
+        [ACCEPTED_TIMES] = "times were replaced within the source's offsets",
+    };
+
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        struct accepted_span span;
+        for (int64_t i = 0; i <= LISTED_MAX && state_accepted(r->job->state, p->saved.id, i, &span); i++) {
+            if (i < LISTED_MAX)
+                run_accept(r, &p->row, "%s %" PRId64 " to %" PRId64, phrases[span.kind], span.first,
+                           span.end - 1);
+            else
+                run_accept(r, &p->row, "the table \"accepted\" of the state file has more");
+        }
+    }
+}

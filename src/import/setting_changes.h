@@ -1,0 +1,15 @@
+/* What the source's settings change for a topic on the target. No change stays without a note. */
+#ifndef IMPORT_SETTING_CHANGES_H
+#define IMPORT_SETTING_CHANGES_H
+
+#include "import/run.h"
+
+/*
+ * Sets `wanted` of a topic that the target has. A longer retention that was set there stays, and
+ * retention.bytes stays above the size of the copied records.
+ */
+void setting_changes_plan(struct import_run *r, struct import_topic *t);
+
+/* Names the limits by which the target would refuse records that the source takes. */
+void setting_changes_note_stricter(const struct import_topic *t);
+#endif
