@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "import/reader.h"
-#include "import/refusals.h"
+#include "import/refused_parts.h"
 #include "import/retention.h"
 #include "import/topics.h"
 
@@ -63,7 +63,7 @@ static void on_failure(struct copy_work *w, const struct import_part *p, rd_kafk
     if (!side_error_is_of_server(error) && !side_error_is_final(error))
         return;
 
-    refusals_add(w->job, p, error);
+    refused_parts_add(w->job, p, error);
     run_repeat(w->run, "the target does not take the records of the topic %s, partition %d: %s",
                p->topic->name, (int)p->index, rd_kafka_err2str(error));
 }
@@ -74,7 +74,7 @@ static void on_stall(struct copy_work *w, bool is_out_of_time) {
         const struct copy_progress *progress = &lane->part->saved.progress;
         if (progress->confirmed < progress->planned &&
             (is_out_of_time || progress->confirmed == lane->first_confirmed))
-            refusals_add(w->job, lane->part, RD_KAFKA_RESP_ERR__TIMED_OUT);
+            refused_parts_add(w->job, lane->part, RD_KAFKA_RESP_ERR__TIMED_OUT);
     }
 
     w->has_failed = true;
@@ -181,7 +181,7 @@ static void await_reason(struct copy_work *w) {
 
     /* The user may not get a producer id. */
     for (int32_t i = 0; error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED && i < w->lanes_count; i++)
-        refusals_add(w->job, w->lanes[i].part, error);
+        refused_parts_add(w->job, w->lanes[i].part, error);
     run_repeat(w->run, "the producer for the target has stopped. %s", reason);
 }
 
@@ -364,6 +364,7 @@ static void send_record(struct copy_work *w, const struct read_event *e) {
         RD_KAFKA_V_TIMESTAMP(shape.time_ms), RD_KAFKA_V_OPAQUE(lane->part), RD_KAFKA_V_END);
     if (!error) {
         w->unconfirmed_bytes += shape.size_bytes + MESSAGE_BYTES;
+        w->job->has_sent = true;
         w->job->timeless_count += !record_time_is_kept(shape.time_ms);
         return;
     }

@@ -188,3 +188,26 @@ TEST(the_target_may_lack_only_records_that_its_retention_can_have_deleted) {
     kept.is_below_source_start = true;
     CHECK_EQ(decide_record(&kept, (struct absence_rules){0}), RECORD_EQUAL);
 }
+
+TEST(a_size_limit_is_raised_only_if_it_is_too_small_and_then_leaves_room) {
+    CHECK_EQ(decide_size_limit(1000, 1000), 1000);
+    CHECK_EQ(decide_size_limit(INT64_MAX, 1000), INT64_MAX);
+    CHECK_EQ(decide_size_limit(0, 1), 1 << 20);
+    CHECK_EQ(decide_size_limit(1000, 80 << 20), 101 << 20);
+}
+
+TEST(verified_records_are_skipped_unless_something_puts_them_in_doubt) {
+    const struct copy_progress sound = {0}, doubtful = {.needs_check = true};
+    const struct log_bounds target = {20, 100};
+
+    CHECK_EQ(decide_verify_start(&sound, target, 90, INT64_MAX), 89);
+    CHECK_EQ(decide_verify_start(&sound, target, 0, INT64_MAX), 0);
+    CHECK_EQ(decide_verify_start(&sound, target, 90, 15), 15);
+    CHECK_EQ(decide_verify_start(&sound, target, 101, INT64_MAX), 0);
+    CHECK_EQ(decide_verify_start(&doubtful, target, 90, INT64_MAX), 0);
+}
+
+TEST(iggy_stores_times_that_fit_into_microseconds) {
+    CHECK(record_time_fits_iggy(-1) && record_time_fits_iggy(18446744073709551));
+    CHECK(!record_time_fits_iggy(-2) && !record_time_fits_iggy(18446744073709552));
+}

@@ -51,7 +51,7 @@ static void check_pattern(struct import_run *r) {
         if (g->positions_count > 0) {
             run_add_row(r, ROW_LIST, "groups", ROW_UNKNOWN,
                         "--groups matches no group, but groups such as %s have positions in these topics. "
-                        "Separate names with |, or copy no group with --exclude-groups='.*'",
+                        "Separate names with a vertical bar, or copy no group with --exclude-groups='.*'",
                         g->name);
             r->has_all_groups = false;
             return;

@@ -112,13 +112,19 @@ static void cut_map(struct import_run *r, struct import_part *p) {
         report_note("topic %s, partition %d: the target has lost the records from offset %" PRId64
                     " on, so they are copied again",
                     p->topic->name, (int)p->index, p->target.end);
+
+    /* An earlier run of this process has sent them, and got no acknowledgement. */
+    if (r->job->has_sent)
+        r->job->copied_count += offset_max(p->target.end - progress->confirmed, 0);
     state_cut(r->job->state, &p->saved, p->target.end);
     part_save(r, p);
 }
 
 static void note_transactions(const struct import_run *r, const struct import_part *p) {
     if (p->open_end > p->source.end && r->job->mode != IMPORT_FOLLOW && r->job->mode != IMPORT_VERIFY)
-        report_note("topic %s, partition %d: " OPEN_TRANSACTION_TEXT, p->topic->name, (int)p->index);
+        report_note("topic %s, partition %d: a transaction is open on the source. The records behind its "
+                    "first one are not copied",
+                    p->topic->name, (int)p->index);
 }
 
 bool resume_partitions(struct import_run *r) {

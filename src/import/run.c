@@ -18,7 +18,7 @@
 #include "import/gaps.h"
 #include "import/groups.h"
 #include "import/preview.h"
-#include "import/refusals.h"
+#include "import/refused_parts.h"
 #include "import/resume.h"
 #include "import/retention.h"
 #include "import/survey.h"
@@ -30,7 +30,7 @@ static bool prepare(struct import_run *r) {
         return false;
 
     gaps_check_source(r);
-    refusals_apply(r);
+    refused_parts_apply(r);
     return topics_prepare(r);
 }
 
@@ -70,7 +70,7 @@ void run_once(struct import_job *job, struct import_run *r) {
 
     if (r->is_complete) {
         gaps_list_accepted(r);
-        refusals_expire(job);
+        refused_parts_expire(job);
     }
     side_end_run(&job->source, r->is_complete && r->deferred_count == 0);
     side_end_run(&job->target, r->is_complete && r->deferred_count == 0);

@@ -20,9 +20,6 @@
 #include "import/state.h"
 #include "import/verdict.h"
 
-#define OPEN_TRANSACTION_TEXT \
-    "a transaction is open on the source. The records behind its first one are not copied"
-
 /* The value of an option such as --topics. */
 struct name_pattern {
     const char *text;
@@ -43,13 +40,14 @@ struct import_job {
     const char *state_path;
     struct import_state *state;
 
-    struct refused_part *refused; /* owned; refusals.h */
+    struct refused_part *refused; /* owned; refused_parts.h */
     bool has_answered;            /* both sides, at least once */
+    bool has_sent;                /* any record */
     bool has_caught_up;           /* the last run was complete */
     bool is_in_step;              /* and has stopped no partition */
     bool has_stalled;             /* a deferred partition has already used up --timeout */
     int64_t begin_ms;
-    int64_t copied_count;   /* acknowledged records */
+    int64_t copied_count;   /* records that the target has stored */
     int64_t timeless_count; /* records that were sent, and for which record_time_is_kept is false */
     int64_t verified_count; /* records that --verify-new has added to the state file */
     int64_t compared_count, positions_set_count, refusals_count;

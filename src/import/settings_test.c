@@ -72,18 +72,18 @@ TEST(append_time_and_small_batches_disturb_every_record) {
 
 TEST(other_rules_disturb_only_the_records_that_they_could_refuse) {
     CHECK(!disturbs("cleanup.policy=compact", usual));
-    CHECK(disturbs("cleanup.policy=compact,delete", (struct record_shape){100, NOW_MS, false}));
-    CHECK(!disturbs("max.message.bytes=1000000", (struct record_shape){990000, NOW_MS, true}));
-    CHECK(disturbs("max.message.bytes=1000000", (struct record_shape){999990, NOW_MS, true}));
+    CHECK(disturbs("cleanup.policy=compact,delete", (struct record_shape){100, NOW_MS, false, 0}));
+    CHECK(!disturbs("max.message.bytes=1000000", (struct record_shape){990000, NOW_MS, true, 0}));
+    CHECK(disturbs("max.message.bytes=1000000", (struct record_shape){999990, NOW_MS, true, 0}));
 
     /* A record near a bound can be beyond it when it arrives. */
     const char *bounds = "message.timestamp.before.max.ms=3600000\nmessage.timestamp.after.max.ms=3600000";
     for (int64_t sign = -1; sign <= 1; sign += 2) {
-        CHECK(!disturbs(bounds, (struct record_shape){100, NOW_MS + sign * HOUR_MS / 2, true}));
-        CHECK(disturbs(bounds, (struct record_shape){100, NOW_MS + sign * (HOUR_MS - 1000), true}));
+        CHECK(!disturbs(bounds, (struct record_shape){100, NOW_MS + sign * HOUR_MS / 2, true, 0}));
+        CHECK(disturbs(bounds, (struct record_shape){100, NOW_MS + sign * (HOUR_MS - 1000), true, 0}));
     }
-    CHECK(disturbs(bounds, (struct record_shape){100, INT64_MIN, true}));
-    CHECK(disturbs(bounds, (struct record_shape){100, INT64_MAX, true}));
+    CHECK(disturbs(bounds, (struct record_shape){100, INT64_MIN, true, 0}));
+    CHECK(disturbs(bounds, (struct record_shape){100, INT64_MAX, true, 0}));
 }
 
 TEST(an_opened_topic_takes_every_record_and_expires_none_that_compaction_kept) {
@@ -91,7 +91,7 @@ TEST(an_opened_topic_takes_every_record_and_expires_none_that_compaction_kept) {
                                         "max.message.bytes=0\n", "message.timestamp.before.max.ms=0\n",
                                         "message.timestamp.after.max.ms=0\n"};
     const struct record_shape records[] = {
-        {0, -1, false}, {1000000000, 1, true}, {100, INT64_MAX, false}, {100, INT64_MIN, true}};
+        {0, -1, false, 0}, {1000000000, 1, true, 0}, {100, INT64_MAX, false, 0}, {100, INT64_MIN, true, 0}};
 
     for (unsigned chosen = 0; chosen < 1U << COUNT_OF(lines); chosen++) {
         struct arena a = new_arena();

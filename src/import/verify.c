@@ -28,8 +28,10 @@ void verify_ends(struct import_run *r) {
             continue;
 
         if (p->open_end > p->later_end)
-            run_mark(r, &p->row, ROW_BEHIND, "topic %s, partition %d: %s", p->topic->name, (int)p->index,
-                     OPEN_TRANSACTION_TEXT);
+            run_mark(r, &p->row, ROW_BEHIND,
+                     "topic %s, partition %d: a transaction is open on the source. The records behind its "
+                     "first one are not copied",
+                     p->topic->name, (int)p->index);
         if (p->first_missing != OFFSET_NONE) {
             run_mark(r, &p->row, ROW_BEHIND,
                      "topic %s, partition %d: the target is behind: it lacks offset %" PRId64

@@ -1,4 +1,4 @@
-#include "import/refusals.h"
+#include "import/refused_parts.h"
 
 #include "base/mem.h"
 #include "import/survey.h"
@@ -10,7 +10,7 @@ struct refused_part {
     char topic[];
 };
 
-void refusals_add(struct import_job *job, const struct import_part *p, rd_kafka_resp_err_t error) {
+void refused_parts_add(struct import_job *job, const struct import_part *p, rd_kafka_resp_err_t error) {
     assert(error);
     for (const struct refused_part *known = job->refused; known; known = known->next)
         if (known->index == p->index && strcmp(known->topic, p->topic->name) == 0)
@@ -33,7 +33,7 @@ static const char *advice_for(rd_kafka_resp_err_t error) {
     return "Remove the cause, or name the topic in --exclude-topics";
 }
 
-void refusals_apply(struct import_run *r) {
+void refused_parts_apply(struct import_run *r) {
     for (const struct refused_part *refused = r->job->refused; refused; refused = refused->next) {
         struct import_part *p = survey_find_part(r, refused->topic, refused->index);
         const rd_kafka_resp_err_t error = refused->error;
@@ -56,7 +56,7 @@ void refusals_apply(struct import_run *r) {
     }
 }
 
-void refusals_expire(struct import_job *job) {
+void refused_parts_expire(struct import_job *job) {
     for (struct refused_part **link = &job->refused; *link;) {
         struct refused_part *refused = *link;
         if (side_error_is_final(refused->error)) {
