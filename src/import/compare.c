@@ -264,7 +264,7 @@ static bool read_later_records(struct compare_work *c) {
     struct import_side *source = &r->job->source;
     if (c->purpose == COMPARE_DOUBTFUL)
         return true;
-    if (!survey_offsets(r, source, ASK_START, r->parts, r->parts_count) ||
+    if (!survey_starts(r, r->parts, r->parts_count) ||
         !survey_offsets(r, source, ASK_OPEN_END, r->parts, r->parts_count) ||
         !survey_offsets(r, source, ASK_LATER_END, r->parts, r->parts_count))
         return false;
@@ -288,9 +288,13 @@ static void judge_open_keys(struct compare_work *c) {
         const int64_t offset = w->has_open_keys ? state_first_open_key(state, p->saved.id) : OFFSET_NONE;
 
         if (offset != OFFSET_NONE && !p->is_stopped)
-            report_difference(w, offset,
-                              "is the last of its key on one side, and missing on the other. The source may "
-                              "have removed a tombstone before it was copied");
+            report_difference(
+                w, offset,
+                offset >= p->deleted_from && offset < p->target.start
+                    ? "is the last of its key, and the target has deleted it. To go on without it, name the "
+                      "topic in --accept-gaps for a copy"
+                    : "is the last of its key on one side, and missing on the other. The source may "
+                      "have removed a tombstone before it was copied");
 
         w->has_open_keys = false;
         save_verified(w, w->end);

@@ -80,8 +80,8 @@ static void on_stall(struct copy_work *w, bool is_out_of_time) {
     w->has_failed = true;
     w->run->is_out_of_time = is_out_of_time && (w->job->has_stalled || w->job->target.last_reason[0]);
     w->job->has_stalled |= is_out_of_time;
-    run_repeat(w->run, "the target takes no records. It may be down, or its disk full; see its log. %s",
-               w->job->target.last_reason);
+    run_repeat(w->run, "the target takes no records. It may be down, or its disk full; see its log%s%s",
+               w->job->target.last_reason[0] ? ". " : "", w->job->target.last_reason);
 }
 
 static void on_report(struct copy_work *w, const rd_kafka_message_t *message) {

@@ -16,19 +16,14 @@ static bool accept_gap(struct import_run *r, const struct import_part *p, struct
     return true;
 }
 
-static int64_t source_offset_of(struct import_run *r, const struct import_part *p, int64_t target_offset) {
-    return offset_range_source(state_range_at_target(r->job->state, p->saved.id, target_offset),
-                               target_offset);
-}
-
 /* ---- on the target ---- */
 
 bool gaps_accept_on_target(struct import_run *r, struct import_part *p, int64_t first) {
     if (p->target.start > p->saved.progress.planned)
         return false;
 
-    const struct accepted_span gap = {ACCEPTED_TARGET_GAP, source_offset_of(r, p, first),
-                                      source_offset_of(r, p, p->target.start - 1) + 1};
+    const struct accepted_span gap = {ACCEPTED_TARGET_GAP, part_origin(r, p, first),
+                                      part_origin(r, p, p->target.start - 1) + 1};
     if (!accept_gap(r, p, gap))
         return false;
 
@@ -49,7 +44,7 @@ static void check_deleted(struct import_run *r, struct import_part *p) {
                       "the record at offset %" PRId64 " of the target (%" PRId64
                       " on the source) is missing there: the target has deleted %" PRId64
                       " records that the source keeps. To go on without them, copy with --accept-gaps=%s",
-                      first, source_offset_of(r, p, first), p->target.start - first, t->name);
+                      first, part_origin(r, p, first), p->target.start - first, t->name);
         run_advise_new_copy();
     }
 }
@@ -60,15 +55,26 @@ bool gaps_check_target(struct import_run *r) {
             continue;
 
         p->accepted_below = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_TARGET_GAP).end;
-        p->is_trimmed = part_position(r, p, part_needed_from(p)) < p->target.start;
+        p->asks_expiry = part_position(r, p, part_needed_from(p)) < p->target.start;
     }
     if (!survey_offsets(r, &r->job->source, ASK_UNEXPIRED, r->parts, r->parts_count))
         return false;
 
     for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
-        if (p->is_trimmed && !p->is_stopped)
+        if (p->asks_expiry && !p->is_stopped)
             check_deleted(r, p);
     return true;
+}
+
+bool gaps_find_expired(struct import_run *r) {
+    for (const struct moved_group *g = r->groups; g < r->groups + r->groups_count; g++) {
+        for (int32_t i = 0; i < g->positions_count; i++) {
+            struct import_part *p = g->positions[i].part;
+            p->asks_expiry |= g->positions[i].offset < p->source.end &&
+                              settings_age_limit(&p->topic->own_rules) < INT64_MAX;
+        }
+    }
+    return survey_offsets(r, &r->job->source, ASK_UNEXPIRED, r->parts, r->parts_count);
 }
 
 /* ---- on the source ---- */
@@ -76,10 +82,11 @@ bool gaps_check_target(struct import_run *r) {
 /* reader: a group whose next record is deleted, or NULL. */
 static void check_start(struct import_run *r, struct import_part *p, const char *reader) {
     const struct accepted_span gap = {ACCEPTED_SOURCE_GAP, p->saved.progress.source_next, p->source.start};
-    if (!reader && r->has_all_groups) {
-        report_note("topic %s: the source has deleted records before they were copied. No group had yet to "
-                    "read them",
-                    p->topic->name);
+    const bool may_have_old_keys = p->topic->source_rules.compacts && p->target.end > p->target.start;
+    if (!reader && r->has_all_groups && !may_have_old_keys) {
+        report_note(
+            "topic %s: the source has deleted records before they were copied. No selected group needs them",
+            p->topic->name);
         return;
     }
 
@@ -90,9 +97,15 @@ static void check_start(struct import_run *r, struct import_part *p, const char 
     if (reader)
         run_stop_part(r, p,
                       "the source has deleted the offsets %" PRId64 " to %" PRId64
-                      " before they were copied, and before the group %s had read them. To go on without "
-                      "them, copy with --accept-gaps=%s",
+                      " before they were copied, and before the group %s had read them. Name an unused group "
+                      "in --exclude-groups. To go on without them, copy with --accept-gaps=%s",
                       gap.first, gap.end - 1, reader, p->topic->name);
+    else if (may_have_old_keys)
+        run_stop_part(r, p,
+                      "the source has deleted the offsets %" PRId64 " to %" PRId64
+                      " before they were copied, and they may have replaced or deleted keys that the target "
+                      "has. To go on without them, copy with --accept-gaps=%s",
+                      gap.first, gap.end - 1, p->topic->name);
     else
         run_defer_part(r, p,
                        "the source has deleted records before they were copied, and a group that cannot be "

@@ -15,9 +15,12 @@ bool gaps_accept_on_target(struct import_run *r, struct import_part *p, int64_t 
 
 /*
  * Stops the partitions in which the source has deleted records before they were copied, if a group had yet to
- * read them and --accept-gaps does not name the topic. The groups must have been read after the source's starts.
+ * read them or the topic is compacted, and --accept-gaps does not name the topic. The groups must have been read after the source's starts.
  */
 void gaps_check_source(struct import_run *r);
+
+/* Sets `unexpired` of the partitions in which a group has unread records that can expire by their own times. */
+bool gaps_find_expired(struct import_run *r) MUST_USE;
 
 /* Gives the rows all that this run and earlier ones have accepted. */
 void gaps_list_accepted(struct import_run *r);

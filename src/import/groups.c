@@ -64,7 +64,9 @@ static void check_pattern(struct import_run *r) {
 bool groups_read(struct import_run *r) {
     struct import_side *source = &r->job->source;
     r->has_all_groups = list_groups(r, source, &r->listed_groups);
-    if (r->has_all_groups && r->job->groups)
+
+    /* The pattern ^$ selects no group on purpose. */
+    if (r->has_all_groups && r->job->groups && strcmp(r->job->groups->text, "^$") != 0)
         check_pattern(r);
 
     r->groups = NEEDED_ARRAY(&r->arena, struct moved_group, r->listed_groups.count);
@@ -139,21 +141,32 @@ static void report_difference(struct import_run *r, struct verdict_row *row, con
     else
         run_mark(r, row, verdict == POSITION_MOVED ? ROW_STOPPED : ROW_BEHIND,
                  "group %s is at offset %" PRId64 " of the topic %s, partition %d, on the target. Its "
-                 "position on the source is offset %" PRId64 " there",
-                 row->name, c->current.offset, p->topic->name, (int)p->index, c->wanted.offset);
+                 "position on the source corresponds to offset %" PRId64 "%s",
+                 row->name, c->current.offset, p->topic->name, (int)p->index, c->wanted.offset,
+                 verdict == POSITION_MOVED
+                     ? ". Delete the group on the target and copy again, or name it in --exclude-groups"
+                     : "");
 }
 
 /* The target's segments differ from the source's in size and in age, so its retention can be ahead. */
 static void check_unread(struct import_run *r, struct verdict_row *row, const struct position_change *c) {
     struct import_part *p = c->wanted.part;
-    if (c->wanted.offset >= p->target.start)
+    if (c->wanted.offset >= p->target.start && c->source_offset >= p->unexpired)
         return;
 
+    /* Iggy counts the age from the time of the copy. */
     const int64_t next = part_position(r, p, offset_max(c->source_offset, part_needed_from(p)));
-    if (next < p->target.start && !gaps_accept_on_target(r, p, next))
+    if (next >= p->target.start && next < part_position(r, p, p->unexpired) &&
+        r->job->target.storage != STORAGE_IGGY)
         report_lasting(r, row, p,
-                       "the target has deleted records that the group has not read. Let it read them on the "
-                       "source, or name the topic in --accept-gaps for a copy");
+                       "the group's next record is older than retention.ms, so the target can delete it. Let "
+                       "the group read on, raise retention.ms, or name an unused group in --exclude-groups");
+    else if (next < p->target.start && !gaps_accept_on_target(r, p, next))
+        report_lasting(
+            r, row, p,
+            "the target has deleted records that the group has not read. Let the group read them on the "
+            "source, name an unused group in --exclude-groups, or name the topic in --accept-gaps for a "
+            "copy");
 }
 
 /* Collects the positions to commit in `out`, and their present ones in `before`. False: the group has moved. */

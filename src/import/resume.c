@@ -49,7 +49,7 @@ static void forget_if_emptied(struct import_run *r, struct import_topic *t) {
     if (!had_records)
         return;
 
-    report_note("topic %s has no records on the target any more, so it is copied anew", t->name);
+    report_note("topic %s has no records on the target any more, so a copy begins anew", t->name);
     t->saved.carried = NULL;
     for (struct import_part *p = t->parts; p < t->parts + t->parts_count; p++)
         p->saved = (struct state_partition){0, COPY_PROGRESS_NEW};
@@ -70,8 +70,8 @@ static void check_width(struct import_run *r, struct import_topic *t) {
         return;
 
     run_stop_topic(r, t,
-                   "it has more partitions on the target (%d) than on the source (%d). If they are empty, "
-                   "add as many on the source",
+                   "it has more partitions on the target (%d) than on the source (%d). Keys would go to "
+                   "other partitions after the switch",
                    (int)t->target_parts_count, (int)t->parts_count);
     run_advise_new_copy();
 }

@@ -56,7 +56,7 @@ static bool verify(struct import_run *r) {
 
     gaps_check_source(r);
     verify_ends(r);
-    return groups_carry_over(r);
+    return gaps_find_expired(r) && groups_carry_over(r);
 }
 
 void run_once(struct import_job *job, struct import_run *r) {

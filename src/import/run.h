@@ -50,7 +50,8 @@ struct import_job {
     int64_t copied_count;   /* records that the target has stored */
     int64_t timeless_count; /* records that were sent, and for which record_time_is_kept is false */
     int64_t verified_count; /* records that --verify-new has added to the state file */
-    int64_t compared_count, positions_set_count, refusals_count;
+    int64_t compared_count, positions_set_count;
+    int64_t other_progress; /* rises with all else that brings the next run further */
 };
 
 /* What a partition's records take on the target at the most (retention.h). */
@@ -75,10 +76,10 @@ struct import_part {
     int64_t open_end;       /* with open transactions */
     int64_t later_end;      /* without them, after a comparison */
     int64_t first_missing;  /* the first record that a comparison has found not copied, or OFFSET_NONE */
-    int64_t unexpired;      /* if is_trimmed: the first record that the target's retention.ms keeps */
+    int64_t unexpired;      /* if asks_expiry: the first record that the target's retention.ms keeps */
     int64_t accepted_below; /* the operator has accepted that the target has deleted these records */
 
-    bool is_trimmed;      /* the target begins at a later record than the source */
+    bool asks_expiry;     /* the target has deleted records of the source, or a group has unread ones */
     int64_t deleted_from; /* on the target: the first deleted record that had not expired, or INT64_MAX */
 };
 
@@ -242,6 +243,12 @@ static inline int64_t part_position(struct import_run *r, const struct import_pa
                                     int64_t source_offset) {
     return offset_range_position(state_range_at_source(r->job->state, p->saved.id, source_offset),
                                  source_offset);
+}
+
+/* The source's offset of a record that the map has. */
+static inline int64_t part_origin(struct import_run *r, const struct import_part *p, int64_t target_offset) {
+    return offset_range_source(state_range_at_target(r->job->state, p->saved.id, target_offset),
+                               target_offset);
 }
 
 static inline void part_save(struct import_run *r, struct import_part *p) {

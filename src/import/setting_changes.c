@@ -19,9 +19,10 @@ void setting_changes_plan(struct import_run *r, struct import_topic *t) {
         if ((before.ptr && str_equal(own->value, before)) || (now.ptr && str_equal(own->value, now)))
             continue;
 
-        if (!now.ptr || is_longer_retention(t, key))
+        const bool is_changed = now.ptr && !(before.ptr && str_equal(before, now));
+        if (!is_changed || is_longer_retention(t, key))
             t->wanted = settings_with(&r->arena, t->wanted, *own);
-        if (now.ptr)
+        if (is_changed)
             report_note("topic %s: the target's %.*s=%.*s %s the source's %.*s", t->name, key.len, key.ptr,
                         own->value.len, own->value.ptr,
                         is_longer_retention(t, key) ? "stays, in place of" : "is replaced by", now.len,

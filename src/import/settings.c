@@ -123,6 +123,11 @@ int64_t settings_age_limit(const struct topic_rules *rules) {
     return rules->deletes && rules->retention_ms >= 0 ? rules->retention_ms : INT64_MAX;
 }
 
+bool settings_keep_less(const struct topic_rules *rules, const struct topic_rules *others) {
+    return settings_age_limit(rules) < settings_age_limit(others) ||
+           (rules->compacts && !others->keys_required);
+}
+
 int64_t settings_expiry_ms(const struct topic_rules *rules, int64_t now_wall_ms) {
     const int64_t age_ms = settings_age_limit(rules);
     if (age_ms == INT64_MAX)
@@ -191,5 +196,16 @@ struct setting_list settings_to_open(struct arena *a, struct setting_list effect
     for (size_t i = 0; i < COUNT_OF(changes); i++)
         if (changes[i].is_needed)
             list = settings_with(a, list, changes[i].setting);
+    return list;
+}
+
+struct setting_list settings_lifted(struct arena *a, struct setting_list effective) {
+    const struct str keys =
+        STR("max.message.bytes, message.timestamp.after.max.ms, message.timestamp.before.max.ms");
+    struct setting_list list = {0};
+
+    for (int32_t i = 0; i < effective.count; i++)
+        if (str_list_has(keys, effective.items[i].key))
+            list = settings_with(a, list, effective.items[i]);
     return list;
 }

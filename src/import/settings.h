@@ -38,6 +38,9 @@ struct topic_rules settings_rules(struct setting_list effective);
 int64_t settings_size_limit(const struct topic_rules *rules);
 int64_t settings_age_limit(const struct topic_rules *rules);
 
+/* Whether the first rules remove records by age or by compaction that the others keep. */
+bool settings_keep_less(const struct topic_rules *rules, const struct topic_rules *others);
+
 /* Retention may have deleted records with an earlier time, also on a server whose clock is a little ahead. */
 int64_t settings_expiry_ms(const struct topic_rules *rules, int64_t now_wall_ms);
 
@@ -74,4 +77,7 @@ bool settings_disturb(const struct topic_rules *rules, struct record_shape recor
 
 /* The changes with which a topic takes every record as it is, and loses none by them. Empty: it does so. */
 struct setting_list settings_to_open(struct arena *a, struct setting_list effective);
+
+/* The limits that an opened topic has lifted. A change that omits them would bring back their defaults. */
+struct setting_list settings_lifted(struct arena *a, struct setting_list effective);
 #endif

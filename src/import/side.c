@@ -351,9 +351,12 @@ rd_kafka_resp_err_t side_find_storage(struct import_side *s, int32_t broker_id) 
     const rd_kafka_ConfigResource_t **results =
         error ? NULL : rd_kafka_DescribeConfigs_result_resources(call.result, &count);
     if (results && count == 1 && results[0]) {
-        /* Gateways up to version 0.3 show neither setting. */
+        /* A bridge of version 0.3 shows no protocol, and of a log's settings only those that were set. */
         const char *protocol = config_value(results[0], "iggy.protocol.version");
-        const bool has_log = config_value(results[0], "log.segment.bytes") != NULL;
+        const bool has_log =
+            config_value(results[0], "log.segment.bytes") &&
+            config_value(results[0], "log.retention.bytes") &&
+            (config_value(results[0], "log.roll.ms") || config_value(results[0], "log.roll.hours"));
         s->storage = protocol ? STORAGE_IGGY : has_log ? STORAGE_LOG : STORAGE_UNKNOWN;
         s->may_resend = protocol ? strcmp(protocol, "0.11") != 0 : has_log;
     }

@@ -105,7 +105,7 @@ static void exclude_topic(struct import_run *r, const char *name) {
                is_default ? "it belongs to the platform" : "by --topics or --exclude-topics");
 
     if (is_default)
-        report_note("topic %s belongs to the platform, and is left out. --topics can select it", name);
+        report_note("topic %s belongs to the platform, and is left out. --topics='.*' includes it", name);
 }
 
 static void list_topics(struct import_run *r) {
@@ -244,7 +244,7 @@ bool survey_topics(struct import_run *r) {
     const char *which = job->topics            ? "that matches --topics "
                         : job->excluded_topics ? "outside --exclude-topics "
                                                : "";
-    if (r->topics_count == 0 && job->mode == IMPORT_FOLLOW)
+    if (r->topics_count == 0 && job->mode == IMPORT_FOLLOW && !import_is_ending)
         report_note("the source shows no topic %sto this user", which);
     else if (r->topics_count == 0)
         run_fail(r, "the source shows no topic %sto this user", which);

@@ -61,7 +61,7 @@ static int64_t time_to_ask(const struct offsets_query *q, const struct import_pa
 static rd_kafka_resp_err_t ask(const struct offsets_query *q, struct import_part *parts, int32_t count) {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(count);
     for (struct import_part *p = parts; p < parts + count; p++) {
-        if (!is_on_side(q->run, q->side, p) || (q->question == ASK_UNEXPIRED && !p->is_trimmed))
+        if (!is_on_side(q->run, q->side, p) || (q->question == ASK_UNEXPIRED && !p->asks_expiry))
             continue;
 
         rd_kafka_topic_partition_t *asked = rd_kafka_topic_partition_list_add(list, p->topic->name, p->index);

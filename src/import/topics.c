@@ -184,11 +184,17 @@ static bool apply_settings(struct import_run *r, struct topic_errands *e) {
     return true;
 }
 
-static bool has_stopped_part(const struct import_topic *t) {
+/* A shorter retention could delete the records that have stopped a partition. */
+static bool must_keep_settings(struct import_run *r, const struct import_topic *t) {
+    bool has_stopped_part = false;
     for (int32_t i = 0; i < t->parts_count; i++)
-        if (t->parts[i].is_stopped)
-            return true;
-    return false;
+        has_stopped_part |= t->parts[i].is_stopped;
+    if (!has_stopped_part || !t->saved.carried)
+        return has_stopped_part;
+
+    const struct topic_rules former = settings_rules(settings_parse(&r->arena, t->saved.carried));
+    return settings_keep_less(&t->source_rules, &t->own_rules) ||
+           settings_size_limit(&t->source_rules) < settings_size_limit(&former);
 }
 
 /* Waits for the leaders of new partitions. Each must still be empty. */
@@ -220,10 +226,9 @@ bool topics_prepare(struct import_run *r) {
         if (t->target_parts_count < t->parts_count)
             errands_add(&grow, t, (struct setting_list){0});
 
-        /* A shorter retention could delete the records that have stopped a partition. */
         const bool is_new =
             !t->saved.carried || strcmp(t->saved.carried, settings_text(&r->arena, t->carried)) != 0;
-        if (is_new && !has_stopped_part(t)) {
+        if (is_new && !must_keep_settings(r, t)) {
             setting_changes_plan(r, t);
             errands_add(&alter, t, settings_with_all(&r->arena, settings_of_target(r, t), t->wanted));
         } else if (!t->saved.carried) {
@@ -260,12 +265,16 @@ bool topics_open(struct import_run *r, struct import_topic **topics, int32_t cou
                               .items = NEEDED_ARRAY(&r->arena, struct topic_errand, count)};
     for (int32_t i = 0; i < count; i++) {
         struct import_topic *t = topics[i];
+        const struct setting_list lifted =
+            t->saved.aside ? settings_lifted(&r->arena, t->effective) : (struct setting_list){0};
         t->saved.aside = settings_text(&r->arena, t->own);
         state_save_topic(r->job->state, t->saved);
 
         /* An earlier run may have opened a part of the settings, which its own ones would close again. */
         const struct setting_list closed = settings_with_all(&r->arena, t->effective, t->own);
-        errands_add(&e, t, settings_with_all(&r->arena, t->own, settings_to_open(&r->arena, closed)));
+        const struct setting_list changes =
+            settings_with_all(&r->arena, lifted, settings_to_open(&r->arena, closed));
+        errands_add(&e, t, settings_with_all(&r->arena, t->own, changes));
     }
     state_commit(r->job->state);
 

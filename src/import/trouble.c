@@ -87,7 +87,7 @@ void run_defer(struct import_run *r, struct verdict_row *row, const char *format
     row_worsen(row, ROW_UNKNOWN, needed_text(&r->arena, text).ptr);
     row->is_deferred = true;
     if (r->deferred_count++ == 0)
-        report_note("%s; trying again after the rest", text);
+        report_note("%s; trying again after the other topics and groups", text);
 }
 
 /* ---- topics and partitions ---- */

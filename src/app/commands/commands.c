@@ -2,11 +2,13 @@
 #include "app/commands/commands.h"
 
 #include <stdarg.h>
+#include <stdlib.h>
 
 #include "app/commands/backup.h"
 #include "app/commands/import_command.h"
 #include "app/commands/user_commands.h"
 #include "app/config_impl.h"
+#include "base/arena.h"
 
 static const struct app_command *const commands[] = {
     &users_list_command, &users_add_command, &users_passwd_command, &users_delete_command,
@@ -89,6 +91,15 @@ static int own_option(const struct app_command *command, struct str name) {
     return -1;
 }
 
+/* The value of an option that is given again. NULL: out of memory. */
+static const char *repeated_value(const struct command_option *option, const char *earlier,
+                                  const char *value) {
+    static struct arena arena = {.bytes_max = SIZE_MAX};
+    if (!earlier || !option->value || strcmp(option->value, "REGEX...") != 0)
+        return value;
+    return arena_printf(&arena, "%s|%s", earlier, value).ptr;
+}
+
 /* Leaves only the options for config_load in argv. Returns an exit code. */
 static int take_arguments(char **argv, const struct command_words *words, struct invocation *call) {
     const struct app_command *command = call->command;
@@ -108,11 +119,15 @@ static int take_arguments(char **argv, const struct command_words *words, struct
         const int own = own_option(command, (struct str){*each, (int32_t)len});
 
         if (own >= 0) {
-            call->options[own] = width == 2 ? each[1] : *each + len + ((*each)[len] == '=');
+            const char *value = width == 2 ? each[1] : *each + len + ((*each)[len] == '=');
             const bool takes_value = command->options[own].value != NULL;
-            if (takes_value != (call->options[own][0] != '\0'))
+            if (takes_value != (value[0] != '\0'))
                 return commands_fail(EXIT_USAGE, "option %s %s value", command->options[own].name,
                                      takes_value ? "needs a" : "takes no");
+
+            call->options[own] = repeated_value(&command->options[own], call->options[own], value);
+            if (!call->options[own])
+                return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
         } else if (config_is_option(*each)) {
             char nearest[CONFIG_NAME_BYTES];
             if (!variable_nearest(*each, len, FROM_OPTION, nearest))

@@ -9,7 +9,7 @@
 
 struct invocation;
 
-/* An option of a command that is not a setting. */
+/* An option of a command that is not a setting. Repeated values of the form "REGEX..." are joined. */
 struct command_option {
     const char *name, *value, *help; /* "--user", "NAME" or NULL if it takes no value, one line */
 };
