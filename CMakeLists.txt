@@ -112,6 +112,7 @@ if(rdkafka_FOUND)
   add_executable(iggy-gateway-kafka-import src/import/main.c)
   target_link_libraries(iggy-gateway-kafka-import PRIVATE igk_import)
   add_dependencies(iggy-gateway-kafka iggy-gateway-kafka-import)
+  target_link_libraries(igk_import PUBLIC igk_users ${CMAKE_DL_LIBS}) # users/acl.h, and dlsym
 else()
   message(WARNING "The command import is left out: it needs librdkafka 2.0 or newer, with its headers.")
 endif()
