@@ -5,7 +5,6 @@
 
 #define SAMPLE_OFFSETS    1000 /* the last ones of a partition */
 #define SAMPLE_PARTITIONS 3    /* of a topic */
-#define PRINCIPALS_MAX    50   /* that are named */
 
 /* Of some offsets of the source. */
 struct record_sums {
@@ -106,60 +105,12 @@ static void note_transactions(const struct import_run *r, const struct topic_sam
     }
 }
 
-static void note_replicas(const struct import_run *r) {
-    const rd_kafka_metadata_t *source = r->source_metadata;
-    for (const rd_kafka_metadata_topic_t *t = source->topics; t < source->topics + source->topic_cnt; t++)
-        if (survey_find_part(r, t->topic, 0) && t->partitions[0].replica_cnt > 1)
-            report_note("replication factors do not carry over: a new topic gets the target's default");
-}
-
-static void note_principals(struct import_run *r, const rd_kafka_AclBinding_t **acls, size_t count) {
-    const char *names[PRINCIPALS_MAX], *text = "";
-    int names_count = 0;
-
-    for (size_t i = 0; i < count && names_count < PRINCIPALS_MAX; i++) {
-        const char *name = rd_kafka_AclBinding_principal(acls[i]);
-        int k = 0;
-        while (k < names_count && strcmp(names[k], name) != 0)
-            k++;
-        if (k < names_count)
-            continue;
-
-        names[names_count++] = name;
-        text = needed((char *)arena_printf(&r->arena, "%s%s%s", text, k > 0 ? ", " : "", name).ptr);
-    }
-    report_note("the source has %zu ACLs, which do not carry over. They name %s", count, text);
-}
-
-static void note_access(struct import_run *r) {
-    report_note("users, their passwords and quotas do not carry over");
-
-    struct admin_call call = admin_call_begin(&r->job->source);
-    rd_kafka_AclBindingFilter_t *all = needed(
-        rd_kafka_AclBindingFilter_new(RD_KAFKA_RESOURCE_ANY, NULL, RD_KAFKA_RESOURCE_PATTERN_ANY, NULL, NULL,
-                                      RD_KAFKA_ACL_OPERATION_ANY, RD_KAFKA_ACL_PERMISSION_TYPE_ANY, NULL, 0));
-    rd_kafka_DescribeAcls(call.client, all, call.options, call.queue);
-    rd_kafka_AclBinding_destroy(all);
-
-    size_t count = 0;
-    const rd_kafka_resp_err_t error = admin_call_wait(&call);
-    const rd_kafka_AclBinding_t **acls =
-        error ? NULL : rd_kafka_DescribeAcls_result_acls(call.result, &count);
-    if (count > 0)
-        note_principals(r, acls, count);
-    else if (error && error != RD_KAFKA_RESP_ERR_SECURITY_DISABLED)
-        report_note("ACLs do not carry over, and the source does not list them: %s", rd_kafka_err2str(error));
-    admin_call_release(&call);
-}
-
 bool preview_estimate(struct import_run *r) {
     struct topic_sample *samples = NEEDED_ARRAY(&r->arena, struct topic_sample, r->topics_count);
     if (!take_samples(r, samples))
         return false;
 
     note_transactions(r, samples);
-    note_replicas(r);
-    note_access(r);
 
     for (int32_t i = 0; i < r->topics_count; i++)
         estimate_topic(&r->topics[i], &samples[i]);

@@ -6,6 +6,7 @@
  *               -> look for lost tombstones -> set groups -> ends, for the lag
  *   --dry-run:  the same up to the sizes -> ask whether topics and groups would be accepted -> take samples
  *   --verify:   -> ends -> sizes -> compare records -> ends -> groups -> gaps -> compare groups
+ *   --acls:     -> copy, check or compare ACLs
  *
  * A copy reads positions before the ends, so a group that reads committed records is within those of the run.
  * It reads them after the starts, so a group that deletes what it has read is not below them.
@@ -13,10 +14,12 @@
 #include "import/run.h"
 
 #include "base/clock.h"
+#include "import/acls.h"
 #include "import/compare.h"
 #include "import/copy.h"
 #include "import/gaps.h"
 #include "import/groups.h"
+#include "import/left_behind.h"
 #include "import/preview.h"
 #include "import/refused_parts.h"
 #include "import/resume.h"
@@ -24,9 +27,10 @@
 #include "import/survey.h"
 #include "import/topics.h"
 #include "import/verify.h"
+#include "import/visibility.h"
 
 static bool prepare(struct import_run *r) {
-    if (!groups_read(r) || !resume_partitions(r) || !retention_measure(r))
+    if (!groups_read(r) || !visibility_check(r) || !resume_partitions(r) || !retention_measure(r))
         return false;
 
     gaps_check_source(r);
@@ -43,7 +47,7 @@ static bool copy(struct import_run *r) {
 }
 
 static bool preview(struct import_run *r) {
-    return prepare(r) && groups_carry_over(r) && preview_estimate(r);
+    return prepare(r) && groups_carry_over(r) && preview_estimate(r) && left_behind_note(r);
 }
 
 static bool verify(struct import_run *r) {
@@ -51,7 +55,7 @@ static bool verify(struct import_run *r) {
         return false;
 
     verify_topics(r);
-    if (!compare_records(r, COMPARE_ALL) || !groups_read(r))
+    if (!compare_records(r, COMPARE_ALL) || !groups_read(r) || !visibility_check(r))
         return false;
 
     gaps_check_source(r);
@@ -66,6 +70,8 @@ void run_once(struct import_job *job, struct import_run *r) {
 
     if (survey_topics(r) && topics_describe(r) && survey_starts(r, r->parts, r->parts_count))
         r->is_complete = job->mode == IMPORT_VERIFY ? verify(r) : job_writes(job) ? copy(r) : preview(r);
+    if (r->is_complete && job->copies_acls)
+        r->is_complete = acls_carry_over(r);
     assert(!(r->is_complete && r->trouble));
 
     if (r->is_complete) {

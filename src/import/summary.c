@@ -119,11 +119,13 @@ static void print_groups(const struct import_run *r) {
 }
 
 static void print_accepted(const struct verdict_row *row) {
-    printf("accepted: %s ", row->kind == ROW_GROUP ? "group" : "topic");
+    printf("accepted: %s", row->kind == ROW_ACLS ? "" : row->kind == ROW_GROUP ? "group " : "topic ");
     print_name(row->name);
     if (row->kind == ROW_PARTITION)
         printf(", partition %d", (int)row->partition);
-    printf(": %s\n", row->accepted);
+    fputs(": ", stdout);
+    print_name(row->accepted);
+    putchar('\n');
 }
 
 void summary_print(const struct import_run *r, const struct verdict_table *table,

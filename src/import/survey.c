@@ -2,11 +2,7 @@
 
 #include <stdlib.h>
 
-#include "import/group_calls.h"
-#include "import/topic_calls.h"
-
 #define FIRST_CONTACT_MS 10000
-#define UNUSED_NAME      "iggy-gateway-kafka-import-probe"
 #define WAVE_PARTITIONS  1000
 
 /* ---- the clusters ---- */
@@ -173,23 +169,6 @@ static void load_parts(struct import_run *r) {
     assert(p == r->parts + r->parts_count);
 }
 
-/* A server leaves out of its lists what a user may not see. Only a question about an unused name shows that. */
-static void note_hidden_names(struct import_run *r) {
-    struct import_side *source = &r->job->source;
-    struct topic_errand topic = {.name = UNUSED_NAME};
-    struct moved_group group = {.name = UNUSED_NAME};
-
-    topic_errands_run(source, &r->arena,
-                      &(struct topic_errands){.action = TOPIC_DESCRIBE, .items = &topic, .count = 1});
-    if (topic.error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
-        report_note("the user of --from-config has no permission for all topics. Those that it may not "
-                    "describe are left out");
-    group_calls_read(r, source, &group, 1);
-    if (group.error == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
-        report_note("the user of --from-config has no permission for all groups. Those that it may not "
-                    "describe are left out");
-}
-
 static void check_missing_topics(struct import_run *r) {
     const rd_kafka_metadata_t *target = r->target_metadata;
     for (const rd_kafka_metadata_topic_t *t = target->topics; t < target->topics + target->topic_cnt; t++)
@@ -236,8 +215,6 @@ bool survey_topics(struct import_run *r) {
     if (job_writes(job))
         side_client(&job->target, SIDE_WRITER);
 
-    if (!job->has_answered && job->source.properties.count > 0)
-        note_hidden_names(r);
     job->has_answered = true;
 
     /* A wrong pattern or a missing permission must not pass for a finished copy. --follow waits for topics. */
