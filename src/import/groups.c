@@ -2,6 +2,8 @@
 
 #include "import/gaps.h"
 #include "import/group_calls.h"
+#include "import/visibility.h"
+#include "users/acl.h"
 
 /* False: the call has failed, and the group's row has the error. */
 static bool check_call(struct import_run *r, const struct import_side *side, struct verdict_row *row,
@@ -13,7 +15,7 @@ static bool check_call(struct import_run *r, const struct import_side *side, str
                  row->name);
     else if (side_error_is_final(error))
         run_mark(
-            r, row, ROW_STOPPED,
+            r, row, side == &r->job->source ? ROW_UNKNOWN : ROW_STOPPED,
             "group %s: the %s refuses its positions: %s. Remove the cause, or name it in --exclude-groups",
             row->name, side->name, rd_kafka_err2str(error));
     else if (error && !import_is_interrupted)
@@ -22,16 +24,31 @@ static bool check_call(struct import_run *r, const struct import_side *side, str
     return !error;
 }
 
-/* False: the list may be incomplete. */
+/* Whether the options select no group, or are a list of names that this list has. */
+static bool has_all_selected(struct import_run *r, struct group_names names) {
+    const struct name_scope scope = visibility_scope(r, ACL_GROUP);
+    bool has_all = true;
+    for (const struct name_branch *b = scope.included.items; b < scope.included.items + scope.included.count;
+         b++)
+        has_all &= b->tail == TAIL_NONE && (b->head.len == 0 || group_names_find(names, b->head.ptr));
+
+    return has_all || !name_scope_reaches(&scope, STR(""));
+}
+
+/* False: the list may lack a selected group. */
 static bool list_groups(struct import_run *r, struct import_side *side, struct group_names *out) {
     const rd_kafka_resp_err_t error = group_calls_list(r, side, out);
-    if (error && !import_is_interrupted)
+    if (!error || has_all_selected(r, *out))
+        return true;
+
+    const char *reason = error == RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE
+                             ? "a coordinator is missing, as when a partition of __consumer_offsets has no "
+                               "leader. Start its broker, or list the groups to copy: --groups='a|b'"
+                             : rd_kafka_err2str(error);
+    if (!import_is_interrupted)
         run_defer(r, run_new_row(r, ROW_LIST, "groups"), "the %s does not list all its groups: %s",
-                  side->name,
-                  error == RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE
-                      ? "a coordinator is missing, as when a partition of __consumer_offsets has no leader"
-                      : rd_kafka_err2str(error));
-    return !error;
+                  side->name, reason);
+    return false;
 }
 
 /* A wrong pattern must not pass for a finished copy. It does no harm if no group reads the run's topics. */
