@@ -9,8 +9,8 @@
 
 #include "base/address.h"
 #include "base/crash.h"
+#include "import/client_file.h"
 #include "import/job.h"
-#include "import/properties.h"
 
 #define WRONG_USE     2
 #define TIMEOUT_S     60
@@ -88,38 +88,6 @@ static bool compile_pattern(enum import_option option, const struct name_pattern
            REFUSE("%s is no extended regular expression of POSIX: %s", option_names[option], reason);
 }
 
-/* librdkafka's error for such a file names neither the file nor the cause. */
-static bool can_read_stores(const struct import_side *side) {
-    const struct str keys =
-        STR("ssl.ca.location, ssl.certificate.location, ssl.key.location, ssl.keystore.location");
-    for (int32_t i = 0; i < side->properties.count; i++) {
-        const struct backend_setting s = side->properties.items[i];
-        if (str_list_has(keys, s.key) && !str_equal(s.value, STR("probe")) && access(s.value.ptr, R_OK) != 0)
-            return REFUSE("%s-config names the file %s: %s", side->option, s.value.ptr, strerror(errno));
-    }
-    return true;
-}
-
-static bool read_properties(struct import_side *side, const char *path) {
-    char *text = NEEDED_ARRAY(&arena, char, PROPERTIES_BYTES_MAX + 1);
-    FILE *file = fopen(path, "re");
-    const size_t len = file ? fread(text, 1, PROPERTIES_BYTES_MAX + 1, file) : 0;
-    const char *problem = !file || ferror(file) ? strerror(errno) : NULL;
-    if (file)
-        fclose(file);
-
-    if (!problem)
-        problem = properties_read(&arena, (struct str){text, (int32_t)len}, &side->properties);
-    if (problem)
-        return REFUSE("%s-config %s: %s", side->option, path, problem);
-
-    const char *key = side_refused_key(side);
-    if (key)
-        return REFUSE("%s-config %s: librdkafka %s does not accept the key %s, or its value", side->option,
-                      path, rd_kafka_version_str(), key);
-    return can_read_stores(side);
-}
-
 static bool make_side(const char *name, enum import_option address, enum import_option config,
                       struct import_side *out) {
     int64_t timeout_s = TIMEOUT_S;
@@ -138,7 +106,7 @@ static bool make_side(const char *name, enum import_option address, enum import_
                                 .option = option_names[address],
                                 .address = options[address],
                                 .timeout_ms = timeout_s * 1000};
-    return !options[config] || read_properties(out, options[config]);
+    return !options[config] || client_file_read(&arena, out, options[config]);
 }
 
 static bool open_state(struct import_job *job, enum state_access access) {

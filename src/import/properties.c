@@ -1,10 +1,13 @@
-/* Two steps: the syntax of java.util.Properties, then the names that Java's client has for itself. */
+/* Three steps: the syntax of java.util.Properties, variables, and the names of Java's client. */
 #include "import/properties.h"
 
 #include <ctype.h>
+#include <openssl/ssl.h>
 #include <stdlib.h>
 
 #include "base/utf8.h"
+#include "import/cert_store.h"
+#include "import/properties_variables.h"
 #include "import/report.h"
 
 /* ---- syntax ---- */
@@ -134,14 +137,18 @@ static struct str take_text(struct properties_cursor *c, bool is_key, bool has_e
     return text;
 }
 
-/* Appends to items, or replaces the key's earlier value. */
-static void put(struct backend_setting *items, int32_t *count, struct str key, struct str value) {
+void properties_put(struct backend_setting *items, int32_t *count, struct str key, struct str value) {
     int32_t i = 0;
     while (i < *count && !str_equal(items[i].key, key))
         i++;
 
     items[i] = (struct backend_setting){key, value};
     *count += i == *count;
+}
+
+bool properties_value_has(struct setting_list list, const char *key, const char *part) {
+    const struct str value = setting_value(list, str_of(key));
+    return value.len >= 0 && strcasestr(value.ptr, part);
 }
 
 static const char *parse(struct arena *a, struct str text, struct setting_list *out) {
@@ -171,7 +178,7 @@ static const char *parse(struct arena *a, struct str text, struct setting_list *
         /* Only librdkafka has these keys, and its files have no escapes. */
         const bool is_literal =
             str_list_has(STR("sasl.username, sasl.password, sasl.oauthbearer.client.secret"), key);
-        put(items, &count, key, take_text(&c, false, !is_literal));
+        properties_put(items, &count, key, take_text(&c, false, !is_literal));
     }
 
     *out = (struct setting_list){items, count};
@@ -239,37 +246,12 @@ static struct str jaas_option(struct arena *a, struct str entry, const char *nam
     return value;
 }
 
-/* Java accepts PEM in one line, which is what continued lines give. OpenSSL needs the line breaks. */
-static struct str pem_with_lines(struct arena *a, struct str pem) {
-    char *text = NEEDED_ARRAY(a, char, 3 * pem.len + 1), *out = text;
-    bool is_label = false;
-    int column = 0;
-
-    for (int32_t i = 0; i < pem.len; i++) {
-        if (strncmp(pem.ptr + i, "-----", 5) == 0) {
-            if (!is_label && column > 0)
-                *out++ = '\n';
-            out = stpcpy(out, is_label ? "-----\n" : "-----");
-            is_label = !is_label;
-            column = 0;
-            i += 4;
-        } else if (is_label) {
-            *out++ = pem.ptr[i];
-        } else if (!isspace((uint8_t)pem.ptr[i])) {
-            *out++ = pem.ptr[i];
-            column = (column + 1) % 64;
-            if (column == 0)
-                *out++ = '\n';
-        }
-    }
-    return str_of(text);
-}
-
 static bool is_for_connection(struct str key) {
     const struct str java_only =
-        STR("security.providers, ssl.enabled.protocols, ssl.protocol, ssl.provider, ssl.keystore.type,"
-            "ssl.truststore.type, ssl.truststore.password, ssl.keymanager.algorithm,"
-            "ssl.trustmanager.algorithm, ssl.secure.random.implementation");
+        STR("security.providers, ssl.protocol, ssl.provider, ssl.keymanager.algorithm,"
+            "ssl.trustmanager.algorithm, ssl.secure.random.implementation, sasl.login.connect.timeout.ms,"
+            "sasl.login.read.timeout.ms, sasl.login.retry.backoff.ms, sasl.login.retry.backoff.max.ms,"
+            "sasl.kerberos.ticket.renew.jitter, sasl.kerberos.ticket.renew.window.factor");
     const struct str others = STR("client.id, broker.address.family, enable.ssl.certificate.verification");
     if (str_list_has(java_only, key) || str_begins_with(key, STR("sasl.login.refresh.")))
         return false;
@@ -283,20 +265,91 @@ static bool is_for_connection(struct str key) {
 
 struct properties_result {
     struct arena *arena;
-    struct backend_setting *items;
-    int32_t count;
+    struct backend_setting *items, *notes;
+    int32_t count, notes_count;
+    bool uses_tls;
 };
 
 static void give(struct properties_result *r, const char *key, struct str value) {
-    put(r->items, &r->count, str_of(key), value);
+    properties_put(r->items, &r->count, str_of(key), value);
+}
+
+static void add_note(struct properties_result *r, struct str key, const char *text) {
+    properties_put(r->notes, &r->notes_count, key, str_of(text));
+}
+
+#define OTHER_LOGINS "a listener with PLAIN, SCRAM or client certificates"
+
+static bool has_mechanism(struct setting_list all, const char *name) {
+    return properties_value_has(all, "security.protocol", "SASL") &&
+           (properties_value_has(all, "sasl.mechanism", name) ||
+            properties_value_has(all, "sasl.mechanisms", name));
+}
+
+/* Logins that need a class of Java. The advice names only keys that the loaded library has. */
+static const char *unsupported_login(struct setting_list all, struct str features) {
+    const char *jaas = "sasl.jaas.config";
+    if (has_mechanism(all, "AWS_MSK_IAM") || properties_value_has(all, jaas, ".IAMLoginModule") ||
+        properties_value_has(all, "sasl.login.callback.handler.class", ".msk.auth.iam."))
+        return "the import cannot log in with IAM of Amazon MSK; turn on SASL/SCRAM or mutual TLS for the "
+               "cluster, and use that port";
+
+    const bool has_oauth_module = properties_value_has(all, jaas, ".OAuthBearerLoginModule");
+    const bool is_oauth = has_oauth_module || has_mechanism(all, "OAUTHBEARER");
+    if (is_oauth && !str_list_has(features, STR("oidc")))
+        return "the loaded librdkafka cannot fetch tokens for OAuth; use " OTHER_LOGINS
+               ", or load a library that was built with libcurl: LD_PRELOAD=/path/librdkafka.so.1";
+    if (has_oauth_module || (is_oauth && !properties_value_has(all, "sasl.oauthbearer.method", "oidc")))
+        return "for OAuth, remove sasl.jaas.config and sasl.login.callback.handler.class, and set "
+               "sasl.oauthbearer.method=oidc, sasl.oauthbearer.client.id, sasl.oauthbearer.client.secret and "
+               "sasl.oauthbearer.token.endpoint.url";
+
+    const bool has_kerberos_module = properties_value_has(all, jaas, ".Krb5LoginModule");
+    if ((has_kerberos_module || has_mechanism(all, "GSSAPI")) && !str_list_has(features, STR("sasl_gssapi")))
+        return "the loaded librdkafka was built without Kerberos; use " OTHER_LOGINS;
+    if (has_kerberos_module)
+        return "for Kerberos, remove sasl.jaas.config, and set sasl.kerberos.principal and "
+               "sasl.kerberos.keytab. That needs kinit and the GSSAPI module of Cyrus SASL (Debian: "
+               "krb5-user, libsasl2-modules-gssapi-mit)";
+    return NULL;
+}
+
+/* Java has the names of IANA. Words of OpenSSL's own syntax stay as they are. */
+static const char *translate_ciphers(struct properties_result *r, struct backend_setting s) {
+    char *rest = (char *)needed_text(r->arena, s.value.ptr).ptr;
+    char *list = NEEDED_ARRAY(r->arena, char, 2 * s.value.len + 2), *end = list;
+    bool has_tls13 = false;
+
+    while (rest) {
+        char *word = strsep(&rest, ",: \t");
+        if (strncmp(word, "SSL_", 4) == 0) /* Java's prefix for the oldest suites */
+            memcpy(word, (const char[]){'T', 'L', 'S'}, 3);
+
+        /* Only the suites of TLS 1.3 have the same name in OpenSSL. */
+        const char *name = strncmp(word, "TLS_", 4) == 0 ? OPENSSL_cipher_name(word) : word;
+        ASSERT_ALWAYS(strlen(name) <= 2 * strlen(word));
+        if (strncmp(name, "TLS_", 4) == 0)
+            has_tls13 |= !strstr(name, "_SCSV");
+        else if (*name && strcmp(name, "(NONE)") != 0)
+            end = stpcpy(stpcpy(end, end > list ? ":" : ""), name);
+    }
+
+    if (end > list)
+        give(r, s.key.ptr, str_of(list));
+    else if (has_tls13)
+        add_note(r, s.key,
+                 "librdkafka cannot choose among the suites of TLS 1.3, so OpenSSL's defaults apply");
+    else if (r->uses_tls)
+        return "ssl.cipher.suites: OpenSSL has none of these suites; remove the key";
+    return NULL;
 }
 
 static const char *translate_login(struct properties_result *r, struct str entry) {
     const struct str user = jaas_option(r->arena, entry, "username");
     const struct str password = jaas_option(r->arena, entry, "password");
     if (!strstr(entry.ptr, "PlainLoginModule") && !strstr(entry.ptr, "ScramLoginModule"))
-        return "sasl.jaas.config: only PlainLoginModule and ScramLoginModule are understood; replace it by "
-               "librdkafka's keys, such as sasl.kerberos.principal or sasl.oauthbearer.client.id";
+        return "sasl.jaas.config: only PlainLoginModule and ScramLoginModule are understood; "
+               "use " OTHER_LOGINS;
     if (user.len < 0 || password.len < 0)
         return "sasl.jaas.config: it needs username=\"...\" and password=\"...\"";
     if (str_equal_ignoring_case(jaas_option(r->arena, entry, "tokenauth"), STR("true")))
@@ -309,8 +362,6 @@ static const char *translate_login(struct properties_result *r, struct str entry
 
 static const char *translate(struct properties_result *r, struct setting_list all, struct backend_setting s) {
     const char *key = s.key.ptr;
-    const struct str keys_type = setting_value(all, STR("ssl.keystore.type"));
-    const struct str trust_type = setting_value(all, STR("ssl.truststore.type"));
 
     /* An empty value is no value, with one exception. */
     if (s.value.len == 0) {
@@ -331,44 +382,75 @@ static const char *translate(struct properties_result *r, struct setting_list al
         setting_value(all, STR("security.protocol")).len < 0)
         return "security.protocol has a prefix; remove it there and from the keys for the login and TLS";
 
-    if (strcmp(key, "ssl.truststore.location") == 0) {
-        if (!str_equal_ignoring_case(trust_type, STR("PEM")))
-            return "ssl.truststore.location: only PEM can be read; save the output of \"keytool -list -rfc "
-                   "-keystore FILE\", name that file here, and set ssl.truststore.type=PEM";
-        give(r, "ssl.ca.location", s.value);
-    } else if (strcmp(key, "ssl.keystore.location") == 0 && str_equal_ignoring_case(keys_type, STR("PEM"))) {
-        give(r, "ssl.certificate.location", s.value);
-        give(r, "ssl.key.location", s.value);
-    } else if (strcmp(key, "ssl.keystore.location") == 0 &&
-               (str_equal_ignoring_case(keys_type, STR("JKS")) ||
-                (keys_type.len < 0 && strstr(s.value.ptr, ".jks")))) {
-        return "ssl.keystore.location: JKS cannot be read; convert it with \"keytool -importkeystore "
-               "-deststoretype PKCS12\", and set ssl.keystore.type=PKCS12";
+    if (strcmp(key, "ssl.cipher.suites") == 0)
+        return translate_ciphers(r, s);
+
+    if (strcmp(key, "ssl.enabled.protocols") == 0) {
+        if (r->uses_tls && !str_list_has(s.value, STR("TLSv1.2")))
+            add_note(r, s.key, "librdkafka cannot choose the version of TLS, so OpenSSL's defaults apply");
     } else if (strcmp(key, "ssl.truststore.certificates") == 0) {
-        give(r, "ssl.ca.pem", pem_with_lines(r->arena, s.value));
+        give(r, "ssl.ca.pem", cert_store_wrap_pem(r->arena, s.value));
     } else if (strcmp(key, "ssl.keystore.certificate.chain") == 0) {
-        give(r, "ssl.certificate.pem", pem_with_lines(r->arena, s.value));
+        give(r, "ssl.certificate.pem", cert_store_wrap_pem(r->arena, s.value));
     } else if (strcmp(key, "ssl.keystore.key") == 0) {
-        give(r, "ssl.key.pem", pem_with_lines(r->arena, s.value));
+        give(r, "ssl.key.pem", cert_store_wrap_pem(r->arena, s.value));
     } else if (is_for_connection(s.key)) {
         give(r, key, s.value);
     }
     return NULL;
 }
 
-const char *properties_read(struct arena *a, struct str text, struct setting_list *out) {
+/* Whether the connection works with any value of the key. Java too keeps a reference that it cannot resolve. */
+static bool is_dispensable(struct setting_list all, struct str key) {
+    const bool may_use_tls = properties_value_has(all, "security.protocol", "SSL") ||
+                             properties_value_has(all, "security.protocol", "${");
+    return str_equal(key, STR("client.id")) || (!may_use_tls && str_begins_with(key, STR("ssl.")));
+}
+
+/* Only in the keys that are used: the variables of an application's other keys need not be set. */
+static const char *resolve_variables(struct properties_result *r, const struct properties_context *context,
+                                     struct setting_list *all) {
+    struct backend_setting *items = NEEDED_ARRAY(r->arena, struct backend_setting, all->count);
+    for (int32_t i = 0; i < all->count; i++) {
+        const struct backend_setting s = items[i] = all->items[i];
+        if (!is_for_connection(s.key))
+            continue;
+
+        const struct resolved_value resolved = properties_resolve(r->arena, context, *all, s.value);
+        if (resolved.problem && !is_dispensable(*all, s.key))
+            return needed((char *)arena_printf(r->arena, "%s: %s", s.key.ptr, resolved.problem).ptr);
+
+        if (resolved.note)
+            add_note(r, s.key, resolved.note);
+        items[i].value = resolved.value;
+    }
+
+    all->items = items;
+    return NULL;
+}
+
+const char *properties_read(struct arena *a, const struct properties_context *context, struct str text,
+                            struct client_properties *out) {
     if (text.len > PROPERTIES_BYTES_MAX || memchr(text.ptr, '\0', (size_t)text.len))
         return "it is not a text file in UTF-8 of at most 1 MiB";
 
     struct setting_list all = {0};
     const char *problem = parse(a, text, &all);
 
-    struct properties_result r = {a, NEEDED_ARRAY(a, struct backend_setting, all.count + 2), 0};
+    struct properties_result r = {.arena = a,
+                                  .items = NEEDED_ARRAY(a, struct backend_setting, all.count + 1),
+                                  .notes = NEEDED_ARRAY(a, struct backend_setting, all.count)};
+    if (!problem)
+        problem = resolve_variables(&r, context, &all);
+    if (!problem)
+        problem = unsupported_login(all, context->features);
+
+    r.uses_tls = properties_value_has(all, "security.protocol", "SSL");
     for (int32_t i = 0; !problem && i < all.count; i++)
         problem = translate(&r, all, all.items[i]);
-    assert(r.count <= all.count + 2);
+    assert(r.count <= all.count + 1 && r.notes_count <= all.count);
 
     if (!problem)
-        *out = (struct setting_list){r.items, r.count};
+        *out = (struct client_properties){{r.items, r.count}, {r.notes, r.notes_count}};
     return problem;
 }

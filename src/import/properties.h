@@ -8,11 +8,32 @@
 #define PROPERTIES_BYTES_MAX (1 << 20)
 #define PROPERTIES_COUNT_MAX 1000
 
+/* What the result depends on besides the file. */
+struct properties_context {
+    struct str features; /* builtin.features of the loaded librdkafka */
+
+    /* A variable of the environment. NULL: it is not set, or allowlist is a pattern that does not match. */
+    const char *(*variable)(const char *name, const char *allowlist);
+};
+
+/* Terminated texts in the arena. */
+struct client_properties {
+    struct setting_list settings;
+    struct setting_list notes; /* a key, and how its effect differs from what the file suggests */
+};
+
 /*
  * Takes the keys for the connection, the login and TLS. Keys of producers and consumers are left out,
- * because they could break the copy's guarantees.
- * out  terminated texts in the arena
- * Returns NULL, or what to change in the file. That text never has a value from the file.
+ * because they could break the copy's guarantees. The location, password and type of ssl.truststore and
+ * ssl.keystore keep their names: the caller opens these stores.
+ * Returns NULL, or what to change in the file. Of a value, that text has at most the name of a variable.
  */
-const char *properties_read(struct arena *a, struct str text, struct setting_list *out) MUST_USE;
+const char *properties_read(struct arena *a, const struct properties_context *context, struct str text,
+                            struct client_properties *out) MUST_USE;
+
+/* Appends to items, which has room for it, or replaces the key's earlier value. */
+void properties_put(struct backend_setting *items, int32_t *count, struct str key, struct str value);
+
+/* Whether the key is set and its value, which is terminated, has the part. Case is ignored. */
+bool properties_value_has(struct setting_list list, const char *key, const char *part);
 #endif

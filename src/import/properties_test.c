@@ -5,6 +5,9 @@
 #include "testing/test.h"
 
 #define PLAIN "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
+#define ENV                   \
+    "config.providers=file, " \
+    "e\nconfig.providers.e.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n"
 #define ALICE "sasl.username=alice|sasl.password="
 
 /* A file, and its settings as "key=value|key=value|", or a part of the refusal. */
@@ -12,18 +15,33 @@ struct properties_row {
     const char *text, *expected;
 };
 
-/* The result is valid until the next call. */
+static const char *features = "";
+
+static const char *variable(const char *name, const char *allowlist) {
+    static const char *const all[][2] = {
+        {"A", "s3cret"}, {"LINE", "x\\t\n"}, {"EMPTY", ""}, {"AGAIN", "${env:A}"}};
+    for (size_t i = 0; i < COUNT_OF(all); i++)
+        if (strcmp(name, all[i][0]) == 0 && (!allowlist || strcmp(allowlist, name) == 0))
+            return all[i][1];
+    return NULL;
+}
+
+/* The result is valid until the next call. Notes follow the settings as "note:key|". */
 static const char *outcome(struct str text, bool *is_refused_out) {
     static char result[1000];
+    const struct properties_context context = {str_of(features), variable};
     struct arena a;
-    struct setting_list list = {0};
+    struct client_properties read = {0};
     arena_init(&a, NULL, 0, SIZE_MAX);
 
-    const char *problem = properties_read(&a, text, &list);
+    const char *problem = properties_read(&a, &context, text, &read);
+    const struct setting_list list = read.settings;
     int len = snprintf(result, sizeof result, "%s", problem ? problem : "");
     for (int32_t i = 0; i < list.count && len < (int)sizeof result; i++)
         len += snprintf(result + len, sizeof result - (size_t)len, "%s=%s|", list.items[i].key.ptr,
                         list.items[i].value.ptr);
+    for (int32_t i = 0; i < read.notes.count && len < (int)sizeof result; i++)
+        len += snprintf(result + len, sizeof result - (size_t)len, "note:%s|", read.notes.items[i].key.ptr);
 
     arena_release(&a);
     *is_refused_out = problem != NULL;
@@ -100,14 +118,8 @@ TEST(a_jaas_entry_gives_user_and_password) {
     check_read(rows, COUNT_OF(rows));
 }
 
-TEST(the_stores_of_java_get_the_names_of_librdkafka) {
+TEST(the_inline_stores_of_java_get_the_names_of_librdkafka) {
     static const struct properties_row rows[] = {
-        {"ssl.truststore.location=/t\nssl.truststore.type=PEM\nssl.truststore.password=x",
-         "ssl.ca.location=/t|"},
-        {"ssl.keystore.type=pem\nssl.keystore.location=/k",
-         "ssl.certificate.location=/k|ssl.key.location=/k|"},
-        {"ssl.keystore.type=PKCS12\nssl.keystore.location=/k.jks\nssl.keystore.password=x",
-         "ssl.keystore.location=/k.jks|ssl.keystore.password=x|"},
         {"ssl.truststore.certificates=-----BEGIN X----- \\\n AA \\\n BB -----END X----- -----BEGIN "
          "X-----CC-----END X-----",
          "ssl.ca.pem=-----BEGIN X-----\nAABB\n-----END X-----\n-----BEGIN X-----\nCC\n-----END X-----\n|"},
@@ -129,11 +141,12 @@ TEST(keys_that_could_break_the_copy_are_left_out) {
 
 TEST(a_refusal_says_what_to_change_and_has_no_value) {
     static const struct properties_row rows[] = {
-        {"ssl.truststore.location=/s3cret.jks", "ssl.truststore.type=PEM"},
-        {"ssl.keystore.location=/s3cret.jks", "JKS"},
-        {"ssl.keystore.location=/s3cret\nssl.keystore.type=jks", "JKS"},
-        {"sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required keyTab='s3cret';",
-         "only Plain"},
+        {"sasl.jaas.config=com.example.OwnLoginModule required token='s3cret';", "only Plain"},
+        {ENV "sasl.password=s3cret${e:UNSET}", "sasl.password: the variable UNSET is not set"},
+        {ENV "sasl.password=${e:A:-s3cret}", "without a path or a default"},
+        {ENV "sasl.password=${file:/s3cret:key}", "only the class EnvVarConfigProvider"},
+        {ENV "config.providers.e.param.allowlist.pattern=B\nsasl.password=${e:A}", "does not match"},
+        {"security.protocol=SSL\nssl.cipher.suites=TLS_s3cret", "none of these suites"},
         {PLAIN "\n username='a' password='s3cret';", "it needs username"},
         {PLAIN "username='a' password='s3cret' tokenauth='true';", "delegation token"},
         {"sasl.mechanism=PLAIN sasl.password=s3cret", "a line of its own"},
@@ -145,6 +158,62 @@ TEST(a_refusal_says_what_to_change_and_has_no_value) {
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         check_refused(str_of(rows[i].text), rows[i].expected);
     check_refused(STR("\xff\xfek\0=\0v\0"), "UTF-8");
+}
+
+TEST(variables_are_replaced_once_and_before_the_jaas_entry_is_read) {
+    static const struct properties_row rows[] = {
+        {ENV "sasl.password=a${e:A}b${e::A}${e:EMPTY}", "sasl.password=as3cretbs3cret|"},
+        {ENV PLAIN "username='alice' password='${e:A}';", ALICE "s3cret|"},
+        {ENV "sasl.password=${e:LINE}", "sasl.password=x\\t|"},
+        {ENV "group.id=${e:UNSET}\nclient.id=${e:UNSET}", "client.id=${e:UNSET}|"},
+        {"sasl.password=${env:A}${env:AGAIN}", "sasl.password=s3cret${env:A}|"},
+    };
+    check_read(rows, COUNT_OF(rows));
+}
+
+TEST(a_password_that_only_looks_like_a_variable_is_kept) {
+    static const struct properties_row rows[] = {
+        {"sasl.password=$A${A}${}${x:A}${env:A", "sasl.password=$A${A}${}${x:A}${env:A|"},
+        {"sasl.password=${env:UNSET}", "sasl.password=${env:UNSET}|note:sasl.password|"},
+        {"config.providers=\nsasl.password=${env:A}${:A}", "sasl.password=${env:A}${:A}|"},
+        {ENV "sasl.password=${env:A}", "sasl.password=${env:A}|"},
+    };
+    check_read(rows, COUNT_OF(rows));
+}
+
+TEST(cipher_suites_get_the_names_of_openssl_and_a_limit_without_effect_is_named) {
+    static const struct properties_row rows[] = {
+        {"ssl.cipher.suites=TLS_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_,"
+         "SSL_RSA_WITH_AES_128_CBC_SHA,TLS_EMPTY_RENEGOTIATION_INFO_SCSV",
+         "ssl.cipher.suites=ECDHE-RSA-AES256-GCM-SHA384:AES128-SHA|"},
+        {"ssl.cipher.suites=HIGH:!aNULL:@SECLEVEL=2", "ssl.cipher.suites=HIGH:!aNULL:@SECLEVEL=2|"},
+        {"ssl.cipher.suites=TLS_AES_256_GCM_SHA384", "note:ssl.cipher.suites|"},
+        {"security.protocol=SSL\nssl.enabled.protocols=TLSv1.3, TLSv1.2", "security.protocol=SSL|"},
+        {"security.protocol=SSL\nssl.enabled.protocols=TLSv1.3",
+         "security.protocol=SSL|note:ssl.enabled.protocols|"},
+    };
+    check_read(rows, COUNT_OF(rows));
+}
+
+TEST(the_advice_for_a_login_follows_the_features_of_the_library) {
+    static const char *const rows[][3] = {
+        {"sasl.jaas.config=a.Krb5LoginModule required keyTab='s3cret';", "sasl.kerberos.keytab",
+         "without Kerberos"},
+        {"sasl.jaas.config=a.OAuthBearerLoginModule required clientSecret='s3cret';", "method=oidc",
+         "cannot fetch"},
+        {"security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER", "method=oidc", "cannot fetch"},
+        {"sasl.jaas.config=a.IAMLoginModule required;", "IAM", "IAM"},
+        {"sasl.jaas.config=a.OAuthBearerLoginModule required;\nsasl.login.callback.handler.class="
+         "software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler",
+         "IAM", "IAM"},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        features = "sasl_gssapi,sasl_oauthbearer,oidc";
+        check_refused(str_of(rows[i][0]), rows[i][1]);
+
+        features = "sasl_oauthbearer";
+        check_refused(str_of(rows[i][0]), rows[i][2]);
+    }
 }
 
 TEST(size_and_keys_have_limits) {

@@ -14,12 +14,19 @@ static void check_setting(struct backend_setting s) {
                   str_list_has(STR("client.id, broker.address.family"), s.key));
 }
 
+static const char *variable(const char *name, const char *allowlist) {
+    return name[0] == 'A' && !allowlist ? " a \"value\" ${env:A}\n" : NULL;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    const struct properties_context context = {str_of(size % 2 ? "oidc,sasl_gssapi" : ""), variable};
     struct arena a;
-    struct setting_list list = {0};
+    struct client_properties read = {0};
     arena_init(&a, NULL, 0, SIZE_MAX);
 
-    const char *problem = properties_read(&a, (struct str){(const char *)data, (int32_t)size}, &list);
+    const char *problem =
+        properties_read(&a, &context, (struct str){(const char *)data, (int32_t)size}, &read);
+    const struct setting_list list = read.settings;
     ASSERT_ALWAYS(!problem || list.count == 0);
     for (int32_t i = 0; i < list.count; i++)
         check_setting(list.items[i]);

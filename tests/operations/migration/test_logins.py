@@ -4,7 +4,6 @@ import contextlib
 import dataclasses
 import os
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -231,6 +230,12 @@ def test_scram_on_apache_kafka_needs_the_newer_library(servers, guarded_kafka, f
     assert move.assert_equal() == (2, 1)
 
 
+def test_a_password_comes_from_a_variable(servers, forms, tmp_path):
+    move = GuardedMove(servers, tmp_path, forms["plain"].replace(PASSWORD, "${env:KAFKA_PASSWORD}"))
+    move.run(env=os.environ | {"KAFKA_PASSWORD": PASSWORD})
+    assert move.assert_equal() == (2, 1)
+
+
 def try_wrong_password(move, side, text, *options):
     move.log_in(side, text.replace("s3cret", "s3cret-wrong"))
     with unchanged(move):
@@ -258,15 +263,13 @@ def test_wrong_files_and_certificates_are_named(servers, forms, authority, tmp_p
     other = Authority(tmp_path, "other")
     stranger = f"ssl.keystore.location={other.issue(subject=f'/CN={USER}').both}"
     cases = [
-        ("java-pem", "ssl.keystore.type=JKS", 2, "ssl.keystore.location: JKS cannot be read"),
-        ("java-pem", "ssl.truststore.type=JKS", 2, "ssl.truststore.location: only PEM"),
         ("plain", "sasl.login.callback.handler.class=s3cret", 2, "the key sasl.login.callback.handler.class"),
         ("java-pem", f"ssl.truststore.location={tmp_path}/missing", 2, "missing: No such file"),
         ("java-pem", f"ssl.truststore.location={other.ca}", 1, "certificate verify failed"),
         ("java-pem", stranger, 1, "TLS"),
         ("certificate", "ssl.key.password=s3cret-wrong", 1, "ssl.key.location"),
         ("java-inline", "ssl.key.password=s3cret-wrong", 1, "ssl.key.pem"),
-        ("java-pkcs12", "ssl.keystore.password=s3cret-wrong", 1, "PKCS#12"),
+        ("java-pkcs12", "ssl.keystore.password=s3cret-wrong", 2, "ssl.keystore.password is wrong"),
     ]
 
     with unchanged(move):
@@ -293,39 +296,6 @@ def test_a_missing_login_names_the_option(servers, forms, tmp_path, protocol):
     with unchanged(move):
         output = move.run(f"--to={servers['target'].listeners[protocol]}", code=1)
     assert_one_error(output, "security.protocol in --to-config")
-
-
-@pytest.mark.release
-@pytest.mark.needs("kafka")
-def test_the_advice_for_stores_in_jks_works(servers, forms, authority, tmp_path):
-    def keytool(*words):
-        command = ["keytool", "-noprompt", *map(str, words)]
-        return subprocess.run(command, check=True, capture_output=True, text=True, timeout=PATIENCE_S).stdout
-
-    def convert(source, target, kind):
-        passwords = ["-srcstorepass", KEY_PASSWORD, "-deststorepass", KEY_PASSWORD]
-        keytool("-importkeystore", "-srckeystore", source, "-destkeystore", target, "-deststoretype", kind, *passwords)
-
-    trust, store = tmp_path / "trust.jks", tmp_path / "keys.jks"
-    password = ["-storepass", KEY_PASSWORD]
-    keytool("-importcert", "-file", authority.ca, "-keystore", trust, "-storetype", "JKS", *password)
-    convert(next(Path(authority.folder).glob("*.p12")), store, "JKS")
-
-    text = f"security.protocol=SSL\nssl.truststore.location={trust}\nssl.truststore.password={KEY_PASSWORD}\n"
-    text += f"ssl.keystore.location={store}\nssl.keystore.password={KEY_PASSWORD}\n"
-    move = GuardedMove(servers, tmp_path, forms["plain"])
-    move.log_in("source", text)
-    assert_one_error(move.run(code=2), "keytool -list -rfc")
-
-    (tmp_path / "trust.pem").write_text(keytool("-list", "-rfc", "-keystore", trust, *password))
-    text += f"ssl.truststore.location={tmp_path}/trust.pem\nssl.truststore.type=PEM\n"
-    move.log_in("source", text)
-    assert_one_error(move.run(code=2), "keytool -importkeystore")
-
-    convert(store, tmp_path / "keys.p12", "PKCS12")
-    move.log_in("source", text + f"ssl.keystore.location={tmp_path}/keys.p12\nssl.keystore.type=PKCS12\n")
-    move.run()
-    assert move.assert_equal() == (2, 1)
 
 
 def test_with_a_login_the_default_target_is_the_listener_with_logins(servers, forms, tmp_path):
