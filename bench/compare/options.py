@@ -16,7 +16,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     """Those that the other modes of bench/run do not have."""
     group = parser.add_argument_group("the comparison")
     group.add_argument("--servers", type=server_names, metavar="LIST", help=f"some of {','.join(SERVERS)}")
-    group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge")
+    group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge; also for --cutover")
     group.add_argument("--json", metavar="FILE", help="save all runs")
     group.add_argument("--markdown", metavar="FILE", help="write the tables for bench/README.md")
     group.add_argument("--chart", metavar="FILE", help="draw the ratios to Kafka as SVG")

@@ -195,10 +195,14 @@ def measure(command: list[str], load: Load, target: Server, is_endless: bool = F
     return run
 
 
-def run_import(load: Load, target: Server, *options: str) -> Figures:
+def import_command(program: str, load: Load, target: Server) -> list[str]:
     sides = [f"--from={load.source.bootstrap}", f"--to={target.bootstrap}", f"--state={target.folder}/state"]
     selection = [f"--topics={load.name}-.*", f"--groups={load.name}-.*"]
-    run = measure([binary(), "import", *sides, *selection, *options], load, target)
+    return [program, "import", *sides, *selection]
+
+
+def run_import(load: Load, target: Server, *options: str) -> Figures:
+    run = measure([*import_command(binary(), load, target), *options], load, target)
 
     load.check_groups(target)
     return run

@@ -2,9 +2,12 @@
 
 import contextlib
 import itertools
+import queue
 import socket
 import struct
 import threading
+import time
+from collections.abc import Iterator
 
 from tests.support.faults import HEADER
 
@@ -27,6 +30,22 @@ def _frames(source):
     with source.makefile("rb") as stream:
         while len(head := stream.read(HEADER)) == HEADER:
             yield head + stream.read(struct.unpack_from("<I", head, 48)[0] - HEADER)
+
+
+def delayed(source: socket.socket, seconds: float) -> Iterator[bytes]:
+    """For Relay: yields each piece so long after its arrival, so the delays of several pieces overlap."""
+    arrivals: queue.SimpleQueue[tuple[float, bytes] | None] = queue.SimpleQueue()
+
+    def receive() -> None:
+        with contextlib.suppress(OSError):
+            for piece in _pieces(source):
+                arrivals.put((time.monotonic(), piece))
+        arrivals.put(None)
+
+    threading.Thread(target=receive, daemon=True).start()
+    while arrival := arrivals.get():
+        time.sleep(max(0, arrival[0] + seconds - time.monotonic()))
+        yield arrival[1]
 
 
 class Relay:
