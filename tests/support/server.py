@@ -28,8 +28,8 @@ def environment(variables):
     return clean | {k if k == "NOTIFY_SOCKET" else "IGGY_KAFKA_" + k: v for k, v in variables.items() if v is not None}
 
 
-class StartFailed(RuntimeError):
-    """The server has ended before it listened, or does not listen in time."""
+class JoinFailed(RuntimeError):
+    """A gateway has ended in order, because it could not join its cluster."""
 
 
 class Server:
@@ -109,10 +109,11 @@ class Server:
     def _listening(self, side, deadline):
         while not (found := re.search(rf"listening for {side}.*?address\"?[=:]\"?(?:{re.escape(self.ip)}|0\.0\.0\.0):(\d+)", self.log())):
             if self.process.poll() is not None:
-                raise StartFailed(f"ended with {self.process.returncode} before it listened: {self.log()[-2000:]}")
+                failure = JoinFailed if self.process.returncode == 1 and "can't join the cluster" in self.log() else RuntimeError
+                raise failure(f"ended with {self.process.returncode} before it listened: {self.log()[-2000:]}")
             if time.monotonic() > deadline:
                 self.kill()
-                raise StartFailed(f"does not listen in time: {self.log()[-2000:]}")
+                raise RuntimeError(f"does not listen in time: {self.log()[-2000:]}")
             time.sleep(0.005)
         return int(found[1])
 

@@ -16,7 +16,7 @@ from tests.support.fetchers import checked_fetches
 from tests.support.gateways import slot_of
 from tests.support.kwire import mktopic
 from tests.support.ledger import AT_LEAST_ONCE, END_BACK, GAP, MOVED, REREAD, RESET, Ledger
-from tests.support.server import StartFailed
+from tests.support.server import JoinFailed
 from tests.support.steady import IDEMPOTENT, Steady
 from tests.support.verifiable import Verifiable
 from tests.support.wait import TimedOut, wait_until
@@ -293,7 +293,7 @@ def ordeal(kind, folder, seed, ballast=20_000, names=blows.TOPICS, make=Ordeal, 
             for client in run.clients:
                 client.check_logs(gateways[SURVIVOR].bootstrap)
             run.check()
-        except (TimedOut, StartFailed) as stall:
+        except (TimedOut, JoinFailed) as stall:
             if kind == "apache-cluster":
                 run.judge(stall)
             raise
