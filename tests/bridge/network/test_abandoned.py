@@ -4,6 +4,8 @@ The kernel retransmits the bytes of a closed socket, unless that socket was rese
 """
 
 import contextlib
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -74,6 +76,27 @@ def test_an_abandoned_commit_does_not_replace_a_later_one(kind, network, deploy,
     assert gateway.stop() == 0
     with connect(gateway.start()) as conn:
         assert commits(conn, "shop") == {(TOPIC, 0): 90}
+
+
+def test_a_commit_that_was_sent_late_fails_only_when_nothing_of_it_can_arrive(kind, network, deploy, tmp_path):
+    bridge = deploy(kind, tmp_path, network=network, THREADS=1)
+    gateway, (iggy_host,) = bridge.gateway, bridge.iggy_hosts
+    probes.create(gateway)
+    for group in "first", "latecomer":
+        eventually(lambda group=group: commit_error(gateway, group, 0) == 0, "a commit")
+    network.drop(gateway.host, iggy_host, "-p tcp -m string --algo bm --string latecomer")
+
+    # The second commit waits behind the first for most of its time.
+    with ThreadPoolExecutor() as pool:
+        bridge.server.pause()
+        pool.submit(commit_error, gateway, "first", 1)
+        time.sleep(0.3)
+        late = pool.submit(commit_error, gateway, "latecomer", 1)
+        time.sleep(2)
+        bridge.server.resume()
+
+        assert late.result() in NOT_SERVED
+        assert not gateway.host.retransmits([iggy_host])
 
 
 def test_an_abandoned_deletion_spares_a_new_topic_of_that_name(kind, network, deploy, tmp_path):

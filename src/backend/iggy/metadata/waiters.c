@@ -35,6 +35,12 @@ void waiter_join(struct link *waiters, struct waiter *w) {
         list_push_tail(waiters, &w->link);
 }
 
+void waiter_hold(struct link *waiters, struct waiter *w) {
+    list_remove(&w->link);
+    timer_clear(loop_timers(w->loop->loop), &w->timer);
+    list_push_tail(waiters, &w->link);
+}
+
 /* Two events of the same millisecond have no known order, so the data counts as older. */
 bool waiter_accepts(const struct waiter *w, int64_t requested_ms) {
     return w->covered || requested_ms > w->newer_than_ms;

@@ -29,6 +29,9 @@ void waiter_start(struct waiter *w, struct bridge_loop *l, op_fn *done);
 /* Queues a waiter that is in no list. Without memory for its timer it ends with ST_NO_MEMORY instead. */
 void waiter_join(struct link *waiters, struct waiter *w);
 
+/* Moves a waiter to a list in which its deadline does not end it. */
+void waiter_hold(struct link *waiters, struct waiter *w);
+
 /* Whether data that was requested at this time is recent enough. */
 bool waiter_accepts(const struct waiter *w, int64_t requested_ms);
 

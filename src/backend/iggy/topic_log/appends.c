@@ -49,6 +49,19 @@ static void batch_confirm(struct topic_log *log, uint64_t end) {
     log->is_denied = false; /* the permissions may have changed */
 }
 
+/* Puts the appends of the batch before the waiting ones. */
+static void batch_requeue(struct log_appends *all) {
+    struct link later;
+    list_init(&later);
+    list_move_all(&later, &all->waiting);
+
+    for (struct link *l; (l = list_pop_head(&all->sent));) {
+        append_of(l)->is_sent = false;
+        waiter_join(&all->waiting, &append_of(l)->waiter);
+    }
+    list_move_all(&all->waiting, &later);
+}
+
 static void batch_on_sent(struct op *op) {
     struct topic_log *log = container_of(op, struct topic_log, appends.request.op);
     struct log_appends *all = &log->appends;
@@ -68,14 +81,12 @@ static void batch_on_sent(struct op *op) {
     if (st == ST_DENIED)
         log_deny(log, st);
 
-    for (struct link *l = all->sent.next; repeats && l != &all->sent; l = l->next)
-        append_of(l)->is_sent = false;
-    while (!repeats && !list_empty(&all->sent)) {
+    if (repeats)
+        batch_requeue(all);
+    while (!list_empty(&all->sent)) {
         append_of(all->sent.next)->end = end;
         waiter_end(&append_of(all->sent.next)->waiter, st);
     }
-    list_move_all(&all->sent, &all->waiting);
-    list_move_all(&all->waiting, &all->sent);
 
     iggy_request_release(&all->request);
     topic_send_release(&all->send);
@@ -126,8 +137,8 @@ static int64_t batch_fill(struct topic_log *log) {
             continue;
         }
 
-        list_remove(&a->waiter.link);
-        list_push_tail(&all->sent, &a->waiter.link);
+        /* Only the request may end it now, because a write that is not delivered must first be reset (G-23). */
+        waiter_hold(&all->sent, &a->waiter);
         a->is_sent = true;
         bytes += append_bytes(a);
         deadline_ms = a->waiter.deadline_ms < deadline_ms ? a->waiter.deadline_ms : deadline_ms;
