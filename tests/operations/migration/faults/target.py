@@ -40,6 +40,7 @@ class Target(Gateways):
 
         for node in self.nodes:
             self.restart(node, IGGY_ADDR=",".join(self.iggy_addresses))
+            self.cleanup.push(self[node])  # it must stop before the new stand-in
         self.settle()
 
     def _expire_canary(self):
