@@ -21,9 +21,11 @@ def play(kind, folder, seed, authority):
 
 def test_partitions_and_each_fault_of_a_gateway(tmp_path):
     with history("cluster", tmp_path, effort.seed(1)) as run:
+        run.network_round(network_faults.leader_loses_its_peers, blows.sigterm)
+        assert not run.counts["a_client_may_know_no_running_gateway"]
+
         run.network_round(network_faults.last_gateway_loses_iggy)  # with kills and a silent link
         run.change_a_group()
-        run.network_round(network_faults.leader_loses_its_peers, blows.sigterm)
         run.network_round(network_faults.gateway_loses_a_node, blows.closed_link)
         run.network_round(network_faults.gateway_loses_packets, blows.pause, blows.replies_are_lost, seconds=6)
         run.network_round(network_faults.requests_are_overtaken, blows.join)
