@@ -1,8 +1,8 @@
 #include "import/groups.h"
 
+#include "import/access/visibility.h"
 #include "import/gaps.h"
 #include "import/group_calls.h"
-#include "import/visibility.h"
 #include "users/acl.h"
 
 /* False: the call has failed, and the group's row has the error. */

@@ -4,10 +4,10 @@
 #include <xxhash.h>
 
 #include "base/clock.h"
-#include "import/summary.h"
-#include "import/table.h"
-#include "import/table_json.h"
 #include "import/topics.h"
+#include "import/verdict/summary.h"
+#include "import/verdict/table.h"
+#include "import/verdict/table_json.h"
 
 #define FOLLOW_PAUSE_US    900000
 #define REPEAT_PAUSE_US    200000

@@ -9,7 +9,7 @@
 
 #include "base/address.h"
 #include "base/crash.h"
-#include "import/client_file.h"
+#include "import/client/client_file.h"
 #include "import/job.h"
 
 #define WRONG_USE     2

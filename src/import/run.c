@@ -14,12 +14,13 @@
 #include "import/run.h"
 
 #include "base/clock.h"
-#include "import/acls.h"
+#include "import/access/acls.h"
+#include "import/access/left_behind.h"
+#include "import/access/visibility.h"
 #include "import/compare.h"
 #include "import/copy.h"
 #include "import/gaps.h"
 #include "import/groups.h"
-#include "import/left_behind.h"
 #include "import/preview.h"
 #include "import/refused_parts.h"
 #include "import/resume.h"
@@ -27,7 +28,6 @@
 #include "import/survey.h"
 #include "import/topics.h"
 #include "import/verify.h"
-#include "import/visibility.h"
 
 static bool prepare(struct import_run *r) {
     if (!groups_read(r) || !visibility_check(r) || !resume_partitions(r) || !retention_measure(r))

@@ -18,7 +18,7 @@
 #include "import/report.h"
 #include "import/side.h"
 #include "import/state.h"
-#include "import/verdict.h"
+#include "import/verdict/verdict.h"
 
 /* The value of an option such as --topics. */
 struct name_pattern {

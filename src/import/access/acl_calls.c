@@ -1,0 +1,212 @@
+#include "import/access/acl_calls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+
+#define CACHE_MS      30000
+#define CREATIONS_MAX 1000 /* in one request */
+
+/* Of the source and of the target. */
+static struct cached_answers {
+    enum authorizer_answer authorizer;
+    enum alter_answer alter;
+    int64_t until_ms;
+} caches[2];
+
+const rd_kafka_metadata_topic_t *listed_topic_named(const rd_kafka_metadata_t *metadata, const char *name) {
+    for (int i = 0; i < metadata->topic_cnt; i++)
+        if (strcmp(metadata->topics[i].topic, name) == 0)
+            return &metadata->topics[i];
+    return NULL;
+}
+
+/* Whether the error says nothing about permissions. */
+static bool is_temporary(rd_kafka_resp_err_t error) {
+    return (error && !side_error_is_of_server(error) && !side_error_is_final(error)) ||
+           error == RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT || error == RD_KAFKA_RESP_ERR_NOT_CONTROLLER;
+}
+
+/* The broker may be down, and the next run asks another one. */
+static struct admin_call begin_attempt(struct import_side *side) {
+    const struct admin_call call = admin_call_begin(side);
+    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(side), NULL, 0);
+    return call;
+}
+
+static enum authorizer_answer authorizer_of(const rd_kafka_ConfigResource_t *broker) {
+    if (rd_kafka_ConfigResource_error(broker) == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED)
+        return AUTHORIZER_REFUSED;
+
+    size_t count = 0;
+    const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(broker, &count);
+    for (size_t i = 0; i < count; i++) {
+        const char *value = rd_kafka_ConfigEntry_value(entries[i]);
+        if (value && strcmp(rd_kafka_ConfigEntry_name(entries[i]), "authorizer.class.name") == 0)
+            return value[0] ? AUTHORIZER_SET : AUTHORIZER_EMPTY;
+    }
+    return AUTHORIZER_NOT_SHOWN;
+}
+
+/* Asks the broker that gets the other admin calls. */
+static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, enum authorizer_answer *out) {
+    const int32_t id = rd_kafka_controllerid(side_client(side, SIDE_READER), side_attempt_ms(side));
+    if (id < 0)
+        return RD_KAFKA_RESP_ERR_NOT_CONTROLLER;
+
+    char name[16];
+    snprintf(name, sizeof name, "%d", (int)id);
+    struct admin_call call = begin_attempt(side);
+    rd_kafka_ConfigResource_t *broker = needed(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, name));
+    rd_kafka_DescribeConfigs(call.client, &broker, 1, call.options, call.queue);
+    rd_kafka_ConfigResource_destroy(broker);
+
+    size_t count = 0;
+    const rd_kafka_resp_err_t error = admin_call_wait(&call);
+    const rd_kafka_ConfigResource_t **results =
+        error ? NULL : rd_kafka_DescribeConfigs_result_resources(call.result, &count);
+    *out = count == 1 && results[0] ? authorizer_of(results[0]) : AUTHORIZER_NOT_SHOWN;
+
+    admin_call_release(&call);
+    return is_temporary(error) ? error : RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* The filter has no wildcard: it is one ACL of an unused principal on an unused topic. */
+static rd_kafka_resp_err_t ask_alter(struct import_side *side, enum alter_answer *out) {
+    struct admin_call call = begin_attempt(side);
+    rd_kafka_AclBindingFilter_t *none = needed(rd_kafka_AclBindingFilter_new(
+        RD_KAFKA_RESOURCE_TOPIC, IMPORT_UNUSED_NAME, RD_KAFKA_RESOURCE_PATTERN_LITERAL,
+        "User:" IMPORT_UNUSED_NAME, "0.0.0.0", RD_KAFKA_ACL_OPERATION_DESCRIBE,
+        RD_KAFKA_ACL_PERMISSION_TYPE_ALLOW, NULL, 0));
+    rd_kafka_DeleteAcls(call.client, &none, 1, call.options, call.queue);
+    rd_kafka_AclBinding_destroy(none);
+
+    rd_kafka_resp_err_t error = admin_call_wait(&call);
+    if (!error) {
+        size_t count = 0;
+        const rd_kafka_DeleteAcls_result_response_t **results =
+            rd_kafka_DeleteAcls_result_responses(call.result, &count);
+        error = count == 1 ? rd_kafka_error_code(rd_kafka_DeleteAcls_result_response_error(results[0]))
+                           : RD_KAFKA_RESP_ERR__BAD_MSG;
+    }
+    admin_call_release(&call);
+    if (is_temporary(error))
+        return error;
+
+    const bool is_served =
+        error != RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE && error != RD_KAFKA_RESP_ERR_SECURITY_DISABLED;
+    *out = !error ? ALTER_ALLOWED : is_served ? ALTER_REFUSED : ALTER_NOT_SERVED;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* librdkafka's values are those of the protocol, as are those of struct acl. */
+static struct acl acl_of_binding(struct arena *a, const rd_kafka_AclBinding_t *from) {
+    return (struct acl){.resource = (int8_t)rd_kafka_AclBinding_restype(from),
+                        .pattern = (int8_t)rd_kafka_AclBinding_resource_pattern_type(from),
+                        .operation = (int8_t)rd_kafka_AclBinding_operation(from),
+                        .permission = (int8_t)rd_kafka_AclBinding_permission_type(from),
+                        .name = needed_text(a, rd_kafka_AclBinding_name(from)),
+                        .principal = needed_text(a, rd_kafka_AclBinding_principal(from)),
+                        .host = needed_text(a, rd_kafka_AclBinding_host(from))};
+}
+
+static rd_kafka_resp_err_t ask_list(struct import_side *side, struct arena *a, struct acl_set *out) {
+    struct admin_call call = begin_attempt(side);
+    rd_kafka_AclBindingFilter_t *all = needed(
+        rd_kafka_AclBindingFilter_new(RD_KAFKA_RESOURCE_ANY, NULL, RD_KAFKA_RESOURCE_PATTERN_ANY, NULL, NULL,
+                                      RD_KAFKA_ACL_OPERATION_ANY, RD_KAFKA_ACL_PERMISSION_TYPE_ANY, NULL, 0));
+    rd_kafka_DescribeAcls(call.client, all, call.options, call.queue);
+    rd_kafka_AclBinding_destroy(all);
+
+    size_t count = 0;
+    const rd_kafka_resp_err_t error = admin_call_wait(&call);
+    const rd_kafka_AclBinding_t **listed =
+        error ? NULL : rd_kafka_DescribeAcls_result_acls(call.result, &count);
+
+    *out = (struct acl_set){NEEDED_ARRAY(a, struct acl, count), (int32_t)count};
+    for (size_t i = 0; i < count; i++)
+        out->items[i] = acl_of_binding(a, listed[i]);
+    qsort(out->items, count, sizeof *out->items, acl_compare);
+    admin_call_release(&call);
+
+    /* ask_alter finds these cases. After any other error, the list must not pass for an empty one. */
+    const bool is_answer = error == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE ||
+                           error == RD_KAFKA_RESP_ERR_SECURITY_DISABLED ||
+                           error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
+    return is_answer ? RD_KAFKA_RESP_ERR_NO_ERROR : error;
+}
+
+bool acl_calls_survey(struct import_run *r, struct import_side *side, bool asks_alter,
+                      struct acl_evidence *out) {
+    const bool is_target = side == &r->job->target;
+    const rd_kafka_metadata_t *metadata = is_target ? r->target_metadata : r->source_metadata;
+    struct cached_answers *cache = &caches[is_target];
+    rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    if (clock_ms() >= cache->until_ms) {
+        *cache = (struct cached_answers){0};
+        error = ask_authorizer(side, &cache->authorizer);
+        cache->until_ms = error ? 0 : clock_ms() + CACHE_MS;
+    }
+
+    *out = (struct acl_evidence){.listed.items = NEEDED_ARRAY(&r->arena, struct acl, 0),
+                                 .authorizer = cache->authorizer,
+                                 .alter = cache->alter,
+                                 .lists_offsets_topic =
+                                     listed_topic_named(metadata, "__consumer_offsets") != NULL};
+    if (!error && out->authorizer == AUTHORIZER_EMPTY)
+        return true;
+
+    if (!error && out->alter != ALTER_NOT_SERVED)
+        error = ask_list(side, &r->arena, &out->listed);
+    if (!error && out->alter == ALTER_NOT_ASKED &&
+        (asks_alter || acl_evidence_standing(out) == ACLS_UNPROVEN))
+        error = ask_alter(side, &cache->alter);
+
+    out->alter = cache->alter;
+    return !error || run_repeat(r, "the %s does not list its ACLs: %s", side->name, rd_kafka_err2str(error));
+}
+
+static rd_kafka_resp_err_t create_some(struct import_run *r, const struct acl *acls, size_t count,
+                                       const char **refusals_out) {
+    rd_kafka_AclBinding_t *bindings[CREATIONS_MAX];
+    assert(count > 0 && count <= CREATIONS_MAX);
+    for (size_t i = 0; i < count; i++)
+        bindings[i] = needed(
+            rd_kafka_AclBinding_new((rd_kafka_ResourceType_t)acls[i].resource, acls[i].name.ptr,
+                                    (rd_kafka_ResourcePatternType_t)acls[i].pattern, acls[i].principal.ptr,
+                                    acls[i].host.ptr, (rd_kafka_AclOperation_t)acls[i].operation,
+                                    (rd_kafka_AclPermissionType_t)acls[i].permission, NULL, 0));
+
+    struct admin_call call = admin_call_begin(&r->job->target);
+    rd_kafka_CreateAcls(call.client, bindings, count, call.options, call.queue);
+    rd_kafka_AclBinding_destroy_array(bindings, count);
+
+    size_t results_count = 0;
+    rd_kafka_resp_err_t error = admin_call_wait(&call);
+    const rd_kafka_acl_result_t **results =
+        error ? NULL : rd_kafka_CreateAcls_result_acls(call.result, &results_count);
+    assert(error || results_count == count);
+
+    for (size_t i = 0; i < results_count; i++) {
+        const rd_kafka_error_t *refusal = rd_kafka_acl_result_error(results[i]);
+        if (is_temporary(rd_kafka_error_code(refusal)))
+            error = rd_kafka_error_code(refusal);
+        else if (refusal)
+            refusals_out[i] = needed_text(&r->arena, rd_kafka_error_string(refusal)).ptr;
+    }
+
+    admin_call_release(&call);
+    return error;
+}
+
+bool acl_calls_create(struct import_run *r, struct acl_set acls, const char **refusals_out) {
+    for (int32_t i = 0; i < acls.count; i += CREATIONS_MAX) {
+        const int32_t count = acls.count - i < CREATIONS_MAX ? acls.count - i : CREATIONS_MAX;
+        const rd_kafka_resp_err_t error = create_some(r, acls.items + i, (size_t)count, refusals_out + i);
+        if (error)
+            return run_repeat(r, "the target does not create ACLs: %s", rd_kafka_err2str(error));
+    }
+    return true;
+}

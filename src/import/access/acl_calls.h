@@ -1,0 +1,20 @@
+/* Admin calls for ACLs. They block and repeat nothing. Results are in the run's arena. See run.h for false. */
+#ifndef IMPORT_ACL_CALLS_H
+#define IMPORT_ACL_CALLS_H
+
+#include "import/access/acl_evidence.h"
+#include "import/run.h"
+
+/*
+ * Lists a side's ACLs, and changes none. Sets out->alter if asks_alter is set, or if the other answers prove
+ * nothing. The answers beside the list are cached for 30 s, because --follow calls this each second.
+ */
+bool acl_calls_survey(struct import_run *r, struct import_side *side, bool asks_alter,
+                      struct acl_evidence *out) MUST_USE;
+
+/* Creates ACLs on the target. Sets refusals_out[i] to the reason if the target refuses ACL i. */
+bool acl_calls_create(struct import_run *r, struct acl_set acls, const char **refusals_out) MUST_USE;
+
+/* NULL: the metadata lacks this topic. */
+const rd_kafka_metadata_topic_t *listed_topic_named(const rd_kafka_metadata_t *metadata, const char *name);
+#endif
