@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "import/gaps.h"
 #include "import/reader.h"
 #include "import/survey.h"
 
@@ -21,6 +22,7 @@ struct compare_window {
     struct offset_range range; /* the last one that was looked up */
     int64_t stray_offset;      /* the first record of the source that the map lacks */
     int64_t replaced_below;    /* on the source: times that Iggy cannot store were replaced */
+    int64_t old_keys_below;    /* on the source: the target may keep keys whose tombstones are lost */
     bool has_open_keys;
 };
 
@@ -143,7 +145,10 @@ static void judge(struct compare_window *w) {
         if (origin < p->accepted_below && pair->is_below_target_start)
             continue;
 
-        const enum record_verdict verdict = decide_record(pair, rules);
+        enum record_verdict verdict = decide_record(pair, rules);
+        if (verdict == RECORD_REPLACED && !pair->source.exists && origin < w->old_keys_below)
+            verdict = RECORD_EQUAL;
+
         w->work->expired_count += verdict == RECORD_EXPIRED;
         track_key(w, pair, verdict, offset);
         if (differences[verdict])
@@ -281,6 +286,22 @@ static bool read_later_records(struct compare_work *c) {
     return spans_read(r, source, c->spans, count, on_later_record);
 }
 
+static void judge_open_key(struct compare_window *w, int64_t offset) {
+    const struct import_part *p = w->part;
+    const struct accepted_span old_keys = {ACCEPTED_OLD_KEYS, source_offset(w, offset),
+                                           p->saved.progress.source_next};
+
+    if (offset >= p->deleted_from && offset < p->target.start)
+        report_difference(w, offset,
+                          "is the last of its key, and the target has deleted it. To go on without it, name "
+                          "the topic in --accept-gaps for a copy");
+    else if (!gaps_accept(w->work->run, p, old_keys))
+        report_difference(w, offset,
+                          "is the last of its key on one side, and missing on the other. The source may have "
+                          "removed a tombstone before it was copied. To keep such keys on the target, name "
+                          "the topic in --accept-gaps for a copy");
+}
+
 static void judge_open_keys(struct compare_work *c) {
     struct import_state *state = c->run->job->state;
     for (struct compare_window *w = c->windows; w < c->windows + c->windows_count; w++) {
@@ -288,13 +309,7 @@ static void judge_open_keys(struct compare_work *c) {
         const int64_t offset = w->has_open_keys ? state_first_open_key(state, p->saved.id) : OFFSET_NONE;
 
         if (offset != OFFSET_NONE && !p->is_stopped)
-            report_difference(
-                w, offset,
-                offset >= p->deleted_from && offset < p->target.start
-                    ? "is the last of its key, and the target has deleted it. To go on without it, name the "
-                      "topic in --accept-gaps for a copy"
-                    : "is the last of its key on one side, and missing on the other. The source may "
-                      "have removed a tombstone before it was copied");
+            judge_open_key(w, offset);
 
         w->has_open_keys = false;
         save_verified(w, w->end);
@@ -347,6 +362,7 @@ bool compare_records(struct import_run *r, enum compare_purpose purpose) {
             .from = from,
             .end = p->target.end,
             .stray_offset = OFFSET_NONE,
+            .old_keys_below = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_OLD_KEYS).end,
             .replaced_below = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_TIMES).end};
         records_count += p->target.end - from;
     }

@@ -5,8 +5,7 @@
 
 #define LISTED_MAX 20 /* for one partition */
 
-/* False: the operator has not accepted it. A comparison accepts only what a copy has recorded. */
-static bool accept_gap(struct import_run *r, const struct import_part *p, struct accepted_span gap) {
+bool gaps_accept(struct import_run *r, const struct import_part *p, struct accepted_span gap) {
     assert(gap.first < gap.end);
     if (r->job->mode == IMPORT_VERIFY || !name_pattern_matches(r->job->accepted_gaps, p->topic->name))
         return false;
@@ -24,7 +23,7 @@ bool gaps_accept_on_target(struct import_run *r, struct import_part *p, int64_t 
 
     const struct accepted_span gap = {ACCEPTED_TARGET_GAP, part_origin(r, p, first),
                                       part_origin(r, p, p->target.start - 1) + 1};
-    if (!accept_gap(r, p, gap))
+    if (!gaps_accept(r, p, gap))
         return false;
 
     p->accepted_below = gap.end;
@@ -91,7 +90,7 @@ static void check_start(struct import_run *r, struct import_part *p, const char 
     }
 
     const struct accepted_span known = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_SOURCE_GAP);
-    if ((known.first <= gap.first && known.end >= gap.end) || accept_gap(r, p, gap))
+    if ((known.first <= gap.first && known.end >= gap.end) || gaps_accept(r, p, gap))
         return;
 
     if (reader)
@@ -131,6 +130,7 @@ void gaps_list_accepted(struct import_run *r) {
     static const char *const phrases[] = {
         [ACCEPTED_SOURCE_GAP] = "the source has deleted the offsets",
         [ACCEPTED_TARGET_GAP] = "the target has deleted the source's offsets",
+        [ACCEPTED_OLD_KEYS] = "the target keeps deleted keys within the source's offsets",
         [ACCEPTED_TIMES] = "times were replaced within the source's offsets",
     };
 

@@ -10,7 +10,10 @@
  */
 bool gaps_check_target(struct import_run *r) MUST_USE;
 
-/* Whether --accept-gaps accepts the loss of the target's records from `first` to its start. A copy records that. */
+/* Whether --accept-gaps names the partition's topic. A copy then records the gap. A comparison accepts none. */
+bool gaps_accept(struct import_run *r, const struct import_part *p, struct accepted_span gap);
+
+/* The same for the target's records from `first` to its start. */
 bool gaps_accept_on_target(struct import_run *r, struct import_part *p, int64_t first);
 
 /*

@@ -37,7 +37,7 @@ static const char schema[] =
     "CREATE TABLE " schema_name ".verified (id INTEGER PRIMARY KEY, target_end INT);"       \
     "CREATE TABLE " schema_name ".sizes (id INT, source_end INT, bytes INT,"                \
     "  PRIMARY KEY (id, source_end)) WITHOUT ROWID;"                                        \
-    "CREATE TABLE " schema_name ".accepted (id INT, kind INT CHECK (kind BETWEEN 0 AND 2)," \
+    "CREATE TABLE " schema_name ".accepted (id INT, kind INT CHECK (kind BETWEEN 0 AND 3)," \
     "  source_first INT, source_end INT, PRIMARY KEY (id, kind, source_first)) WITHOUT ROWID;"
 
 static const char later_schema[] =

@@ -91,7 +91,7 @@ void state_add_size(struct import_state *s, int64_t id, int64_t end, int64_t byt
 /* ---- what the operator has accepted ---- */
 
 /* The file has these numbers. */
-enum accepted_kind { ACCEPTED_SOURCE_GAP, ACCEPTED_TARGET_GAP, ACCEPTED_TIMES };
+enum accepted_kind { ACCEPTED_SOURCE_GAP, ACCEPTED_TARGET_GAP, ACCEPTED_TIMES, ACCEPTED_OLD_KEYS };
 
 /* The source's offsets from `first` to below `end`. */
 struct accepted_span {
