@@ -13,6 +13,7 @@
 #include "import/survey.h"
 
 #define PAIRS_MAX 200000
+#define TOMBSTONE INT64_MAX /* in the place of an offset, for an unmapped key */
 
 struct compare_window {
     struct compare_work *work;
@@ -23,7 +24,7 @@ struct compare_window {
     int64_t stray_offset;      /* the first record of the source that the map lacks */
     int64_t replaced_below;    /* on the source: times that Iggy cannot store were replaced */
     int64_t old_keys_below;    /* on the source: the target may keep keys whose tombstones are lost */
-    bool has_open_keys;
+    bool has_open_keys, has_unmapped_keys;
 };
 
 struct compare_work {
@@ -70,6 +71,30 @@ static int64_t source_offset(struct compare_window *w, int64_t target_offset) {
     return offset_range_source(w->range, target_offset);
 }
 
+/*
+ * Each replica compacts on its own, so a new leader can have records that the map lacks. The keys whose last
+ * record is such a one are kept with its offset, as open keys under this id.
+ */
+static int64_t unmapped_id(const struct compare_window *w) {
+    return -w->part->saved.id;
+}
+
+static void track_unmapped(struct compare_window *w, const rd_kafka_message_t *message, bool is_unmapped) {
+    if (!message->key || w->work->purpose == COMPARE_DOUBTFUL || !(is_unmapped || w->has_unmapped_keys))
+        return;
+
+    const uint64_t key = XXH3_64bits(message->key, message->key_len);
+    if (is_unmapped)
+        state_open_key(state_of(w), unmapped_id(w), key, message->payload ? message->offset : TOMBSTONE);
+    else
+        state_close_key(state_of(w), unmapped_id(w), key);
+    w->has_unmapped_keys = true;
+}
+
+static bool waits_for_keys(const struct compare_window *w) {
+    return w->has_open_keys || w->has_unmapped_keys;
+}
+
 static void on_source_record(const struct read_event *record) {
     const rd_kafka_message_t *message = record->message;
     struct compare_window *w = record->span->context;
@@ -82,6 +107,9 @@ static void on_source_record(const struct read_event *record) {
         w->pairs[offset - w->from].source = digest_of(record);
         if (message->offset < w->replaced_below && !record_time_fits_iggy(record->shape.time_ms))
             w->pairs[offset - w->from].source.time_ms = 0;
+        track_unmapped(w, message, false);
+    } else if (w->part->topic->source_rules.compacts) {
+        track_unmapped(w, message, true);
     } else if (w->stray_offset == OFFSET_NONE) {
         w->stray_offset = message->offset;
     }
@@ -104,6 +132,15 @@ static void report_difference(struct compare_window *w, int64_t offset, const ch
     if (w->work->purpose == COMPARE_DOUBTFUL)
         report_note("a client has written to the target, a topic was made again, or an Iggy server with "
                     "protocol 0.11 has stored a retry twice");
+    run_advise_new_copy();
+}
+
+static void report_stray(const struct compare_window *w, int64_t offset) {
+    run_stop_part(
+        w->work->run, w->part,
+        "the source has a record at offset %" PRId64
+        ", where it had none. Its topic was made again, or its new leader has not deleted the record yet",
+        offset);
     run_advise_new_copy();
 }
 
@@ -155,13 +192,8 @@ static void judge(struct compare_window *w) {
             report_difference(w, offset, differences[verdict]);
     }
 
-    if (w->stray_offset != OFFSET_NONE && !p->is_stopped) {
-        run_stop_part(w->work->run, p,
-                      "the source has a record at offset %" PRId64
-                      ", where it had none. Its topic was made again",
-                      w->stray_offset);
-        run_advise_new_copy();
-    }
+    if (w->stray_offset != OFFSET_NONE && !p->is_stopped)
+        report_stray(w, w->stray_offset);
 }
 
 /* ---- rounds ---- */
@@ -179,7 +211,7 @@ static void save_verified(const struct compare_window *w, int64_t end) {
     const int64_t before = state_verified(job->state, p->saved.id);
     if (p->row.state == ROW_STOPPED && before > 0) {
         state_save_verified(job->state, p->saved.id, 0);
-    } else if (job->verifies_new && !p->is_stopped && !w->has_open_keys && end > before) {
+    } else if (job->verifies_new && !p->is_stopped && !waits_for_keys(w) && end > before) {
         state_save_verified(job->state, p->saved.id, end);
         job->verified_count += end - before;
     }
@@ -257,7 +289,8 @@ static void on_later_record(const struct read_event *record) {
     if (w->part->first_missing == OFFSET_NONE)
         w->part->first_missing = message->offset;
 
-    if (!w->has_open_keys)
+    track_unmapped(w, message, false);
+    if (!waits_for_keys(w))
         w->work->spans[record->span - w->work->spans].to = message->offset + 1;
     else if (message->key)
         state_close_key(state_of(w), w->part->saved.id, digest_of(record).key);
@@ -276,7 +309,7 @@ static bool read_later_records(struct compare_work *c) {
 
     int32_t count = 0;
     for (struct compare_window *w = c->windows; w < c->windows + c->windows_count; w++) {
-        if (c->purpose != COMPARE_ALL && !w->has_open_keys)
+        if (c->purpose != COMPARE_ALL && !waits_for_keys(w))
             continue;
 
         if (w->end < w->part->saved.progress.planned)
@@ -284,6 +317,36 @@ static bool read_later_records(struct compare_work *c) {
         c->spans[count++] = (struct read_span){w->part, source_from(w, w->end), w->part->later_end, w};
     }
     return spans_read(r, source, c->spans, count, on_later_record);
+}
+
+static void on_earlier_record(const struct read_event *record) {
+    struct compare_window *w = record->span->context;
+    const struct record_digest digest = digest_of(record);
+    const int64_t offset = record->message->offset;
+    if (!digest.has_key || !state_has_key(state_of(w), unmapped_id(w), digest.key))
+        return;
+
+    if (digest.has_value && source_offset(w, offset) >= w->old_keys_below)
+        state_open_key(state_of(w), w->part->saved.id, digest.key, offset);
+    else
+        state_close_key(state_of(w), w->part->saved.id, digest.key);
+    w->has_open_keys = true;
+}
+
+/* The target may lack the last record of a key only if that is a tombstone, and it has no value of the key. */
+static bool check_unmapped_keys(struct compare_work *c) {
+    int32_t count = 0;
+    for (struct compare_window *w = c->windows; w < c->windows + c->windows_count; w++) {
+        if (!w->has_unmapped_keys || w->part->is_stopped)
+            continue;
+
+        const int64_t offset = state_first_open_key(state_of(w), unmapped_id(w));
+        if (offset == TOMBSTONE)
+            c->spans[count++] = (struct read_span){w->part, w->part->target.start, w->end, w};
+        else if (offset != OFFSET_NONE)
+            report_stray(w, offset);
+    }
+    return spans_read(c->run, &c->run->job->target, c->spans, count, on_earlier_record);
 }
 
 static void judge_open_key(struct compare_window *w, int64_t offset) {
@@ -311,7 +374,7 @@ static void judge_open_keys(struct compare_work *c) {
         if (offset != OFFSET_NONE && !p->is_stopped)
             judge_open_key(w, offset);
 
-        w->has_open_keys = false;
+        w->has_open_keys = w->has_unmapped_keys = false;
         save_verified(w, w->end);
         if (c->purpose == COMPARE_TOMBSTONES && !p->is_stopped) {
             p->saved.progress.needs_check = false;
@@ -372,7 +435,7 @@ bool compare_records(struct import_run *r, enum compare_purpose purpose) {
     c.pairs = needed(mem_take(PAIRS_MAX * sizeof *c.pairs));
     state_forget_keys(r->job->state);
     report_begin_progress("comparing", records_count);
-    const bool is_read = compare_windows(&c) && read_later_records(&c);
+    const bool is_read = compare_windows(&c) && read_later_records(&c) && check_unmapped_keys(&c);
     report_end_progress();
     mem_free(c.pairs);
 

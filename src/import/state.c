@@ -409,6 +409,10 @@ void state_close_key(struct import_state *s, int64_t id, uint64_t key) {
     query(s, "DELETE FROM open_keys WHERE id = ? AND key = ?", "nn", id, (int64_t)key);
 }
 
+bool state_has_key(struct import_state *s, int64_t id, uint64_t key) {
+    return query(s, "SELECT 1 FROM open_keys WHERE id = ? AND key = ?", "nn", id, (int64_t)key);
+}
+
 int64_t state_first_open_key(struct import_state *s, int64_t id) {
     query(s, "SELECT ifnull(min(target), -1) FROM open_keys WHERE id = ?", "n", id);
     return number(s, 0);

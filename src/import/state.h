@@ -120,6 +120,7 @@ void state_save_position(struct import_state *s, const char *group, int64_t id, 
 
 void state_open_key(struct import_state *s, int64_t id, uint64_t key, int64_t target_offset);
 void state_close_key(struct import_state *s, int64_t id, uint64_t key);
+bool state_has_key(struct import_state *s, int64_t id, uint64_t key);
 
 /* The lowest offset of a partition's open keys, or OFFSET_NONE. */
 int64_t state_first_open_key(struct import_state *s, int64_t id);
