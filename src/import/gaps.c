@@ -1,6 +1,8 @@
 #include "import/gaps.h"
 
+#include "base/clock.h"
 #include "import/groups.h"
+#include "import/reader.h"
 #include "import/survey.h"
 
 #define LISTED_MAX 20 /* for one partition */
@@ -54,26 +56,50 @@ bool gaps_check_target(struct import_run *r) {
             continue;
 
         p->accepted_below = state_last_accepted(r->job->state, p->saved.id, ACCEPTED_TARGET_GAP).end;
-        p->asks_expiry = part_position(r, p, part_needed_from(p)) < p->target.start;
+        p->is_trimmed = part_position(r, p, part_needed_from(p)) < p->target.start;
     }
     if (!survey_offsets(r, &r->job->source, ASK_UNEXPIRED, r->parts, r->parts_count))
         return false;
 
     for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
-        if (p->asks_expiry && !p->is_stopped)
+        if (p->is_trimmed && !p->is_stopped)
             check_deleted(r, p);
     return true;
 }
 
+static void on_next_record(const struct read_event *record) {
+    struct read_span *span = record->span->context;
+    const int64_t time_ms = record->shape.time_ms;
+    span->to = record->message->offset + 1;
+
+    if (time_ms >= 0 && time_ms < settings_expiry_ms(&span->part->topic->own_rules, clock_wall_ms()))
+        span->part->expired_below = span->to;
+}
+
 bool gaps_find_expired(struct import_run *r) {
+    /* Iggy counts the age from the time of the copy. */
+    if (r->job->target.storage == STORAGE_IGGY)
+        return true;
+
+    int64_t *unread_counts = NEEDED_ARRAY(&r->arena, int64_t, r->parts_count);
     for (const struct moved_group *g = r->groups; g < r->groups + r->groups_count; g++) {
-        for (int32_t i = 0; i < g->positions_count; i++) {
-            struct import_part *p = g->positions[i].part;
-            p->asks_expiry |= g->positions[i].offset < p->source.end &&
-                              settings_age_limit(&p->topic->own_rules) < INT64_MAX;
+        for (const struct group_position *at = g->positions; at < g->positions + g->positions_count; at++) {
+            int64_t *unread_count = &unread_counts[at->part - r->parts];
+            *unread_count = offset_max(*unread_count, at->part->source.end - at->offset);
         }
     }
-    return survey_offsets(r, &r->job->source, ASK_UNEXPIRED, r->parts, r->parts_count);
+
+    struct read_span *spans = NEEDED_ARRAY(&r->arena, struct read_span, r->parts_count), *span = spans;
+    for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++) {
+        const int64_t next = offset_max(p->source.end - unread_counts[p - r->parts], part_needed_from(p));
+        if (next >= p->source.end || settings_age_limit(&p->topic->own_rules) == INT64_MAX)
+            continue;
+
+        *span = (struct read_span){p, offset_max(part_position(r, p, next), p->target.start), p->target.end,
+                                   span};
+        span++;
+    }
+    return spans_read(r, &r->job->target, spans, (int32_t)(span - spans), on_next_record);
 }
 
 /* ---- on the source ---- */

@@ -22,7 +22,7 @@ bool gaps_accept_on_target(struct import_run *r, struct import_part *p, int64_t 
  */
 void gaps_check_source(struct import_run *r);
 
-/* Sets `unexpired` of the partitions in which a group has unread records that can expire by their own times. */
+/* Sets `expired_below`, by the record of the target that each partition's slowest group reads next. */
 bool gaps_find_expired(struct import_run *r) MUST_USE;
 
 /* Gives the rows all that this run and earlier ones have accepted. */

@@ -168,13 +168,11 @@ static void report_difference(struct import_run *r, struct verdict_row *row, con
 /* The target's segments differ from the source's in size and in age, so its retention can be ahead. */
 static void check_unread(struct import_run *r, struct verdict_row *row, const struct position_change *c) {
     struct import_part *p = c->wanted.part;
-    if (c->wanted.offset >= p->target.start && c->source_offset >= p->unexpired)
+    if (c->wanted.offset >= p->target.start && c->wanted.offset >= p->expired_below)
         return;
 
-    /* Iggy counts the age from the time of the copy. */
     const int64_t next = part_position(r, p, offset_max(c->source_offset, part_needed_from(p)));
-    if (next >= p->target.start && next < part_position(r, p, p->unexpired) &&
-        r->job->target.storage != STORAGE_IGGY)
+    if (next >= p->target.start && next < p->expired_below)
         report_lasting(r, row, p,
                        "the group's next record is older than retention.ms, so the target can delete it. Let "
                        "the group read on, raise retention.ms, or name an unused group in --exclude-groups");

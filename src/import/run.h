@@ -76,11 +76,12 @@ struct import_part {
     int64_t open_end;       /* with open transactions */
     int64_t later_end;      /* without them, after a comparison */
     int64_t first_missing;  /* the first record that a comparison has found not copied, or OFFSET_NONE */
-    int64_t unexpired;      /* if asks_expiry: the first record that the target's retention.ms keeps */
+    int64_t unexpired;      /* if is_trimmed: the first record that the target's retention.ms keeps */
     int64_t accepted_below; /* the operator has accepted that the target has deleted these records */
 
-    bool asks_expiry;     /* the target has deleted records of the source, or a group has unread ones */
-    int64_t deleted_from; /* on the target: the first deleted record that had not expired, or INT64_MAX */
+    bool is_trimmed;       /* the target begins at a later record than the source */
+    int64_t expired_below; /* on the target: the next record of a group below it has expired */
+    int64_t deleted_from;  /* on the target: the first deleted record that had not expired, or INT64_MAX */
 };
 
 /* Of a dry run. */

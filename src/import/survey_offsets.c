@@ -61,7 +61,7 @@ static int64_t time_to_ask(const struct offsets_query *q, const struct import_pa
 static rd_kafka_resp_err_t ask(const struct offsets_query *q, struct import_part *parts, int32_t count) {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(count);
     for (struct import_part *p = parts; p < parts + count; p++) {
-        if (!is_on_side(q->run, q->side, p) || (q->question == ASK_UNEXPIRED && !p->asks_expiry))
+        if (!is_on_side(q->run, q->side, p) || (q->question == ASK_UNEXPIRED && !p->is_trimmed))
             continue;
 
         rd_kafka_topic_partition_t *asked = rd_kafka_topic_partition_list_add(list, p->topic->name, p->index);
@@ -104,7 +104,9 @@ static bool ask_apart(const struct offsets_query *q, struct import_part *parts, 
             continue;
         }
 
-        if (side_error_is_final(error))
+        if (error == RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT && q->question == ASK_UNEXPIRED)
+            parts->unexpired = 0; /* its records have no time */
+        else if (side_error_is_final(error))
             run_stop_topic(q->run, parts->topic, "the %s refuses to give its offsets: %s", q->side->name,
                            rd_kafka_err2str(error));
         else if (error)

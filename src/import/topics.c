@@ -30,14 +30,19 @@ static bool sort_out(struct import_run *r, const struct import_side *side, struc
                                         [TOPIC_CREATE] = "create",
                                         [TOPIC_GROW] = "add partitions to",
                                         [TOPIC_ALTER] = "change the settings of"};
+    static const char *const permissions[] = {[TOPIC_DESCRIBE] = " (the user needs DescribeConfigs)",
+                                              [TOPIC_CREATE] = " (the user needs Create)",
+                                              [TOPIC_GROW] = " (the user needs Alter)",
+                                              [TOPIC_ALTER] = " (the user needs AlterConfigs)"};
     int32_t kept = 0;
 
     for (const struct topic_errand *item = e->items; item < e->items + e->count; item++) {
         if (!item->error) {
             e->items[kept++] = *item;
         } else if (side_error_is_final(item->error)) {
-            run_stop_topic(r, item->topic, "the %s refuses to %s it: %s", side->name, verbs[e->action],
-                           item->reason);
+            run_stop_topic(
+                r, item->topic, "the %s refuses to %s it: %s%s", side->name, verbs[e->action], item->reason,
+                item->error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ? permissions[e->action] : "");
         } else if (side_error_is_of_server(item->error)) {
             run_defer(r, &item->topic->row, "the %s does not %s the topic %s: %s", side->name,
                       verbs[e->action], item->name, item->reason);
@@ -137,8 +142,8 @@ static void leave_out_refused(struct import_run *r, enum topic_action action, st
         if (!e->error) {
             accepted = e->settings;
         } else if (side_error_is_final(e->error) && !str_equal(s.key, STR(TOPIC_KEY_POLICY))) {
-            report_note("topic %s: %.*s=%.*s does not carry over: %s", t->name, s.key.len, s.key.ptr,
-                        s.value.len, s.value.ptr, e->reason);
+            report_topic_note(t->name, "%.*s=%.*s does not carry over: %s", s.key.len, s.key.ptr, s.value.len,
+                              s.value.ptr, e->reason);
             e->error = RD_KAFKA_RESP_ERR_NO_ERROR;
         }
     }

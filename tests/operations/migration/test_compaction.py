@@ -1,4 +1,4 @@
-"""Each replica compacts on its own. An earlier copy of the source's folder plays a new leader that has not done so."""
+"""The source compacts. Each replica does so on its own: an earlier copy of the folder plays a new leader."""
 
 import shutil
 
@@ -66,3 +66,17 @@ def test_a_lost_tombstone_stays_a_difference_at_the_new_leader_until_it_is_accep
     move.run(f"--accept-gaps={topic}")
     output = move.run("--verify")
     assert "the target keeps deleted keys" in output and "Equal" not in output
+
+
+def test_a_group_whose_next_record_was_compacted_away_has_lost_nothing_to_expiry(table):
+    move, _, topic = table
+    alter(move.source, topic, {"cleanup.policy": "compact,delete", "retention.ms": str(YEAR_MS)})
+    write(move.source, topic, [{"key": "kept", "value": "new"}])
+    move.source.commit(move.name("group"), (topic, 0, 0))
+    for key in "next", "last":
+        seal(move.source, topic, key)
+    move.run()
+
+    alter(move.source, topic, {"min.compaction.lag.ms": "0"})
+    wait_until(lambda: move.source.read(topic)[0][0][0] > 0, "the compaction", PATIENCE_S)
+    assert "Equal" in move.run("--verify")
