@@ -355,9 +355,9 @@ def _struct(fs, d, v, fl):
     return b"".join(o)
 
 
-def encode(api, v, d):
+def encode(api, v, d, req=True):
     a = APIS[api]
-    return _struct(a.req, d, v, v >= a.flex)
+    return _struct(a.req if req else a.resp, d, v, v >= a.flex)
 
 
 class Rd:

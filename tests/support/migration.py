@@ -2,10 +2,13 @@
 
 import contextlib
 import itertools
+import json
 import os
+import re
 import subprocess
 import threading
 import time
+from typing import Any
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
@@ -103,15 +106,49 @@ class Side:
         return {(one.topic, one.partition): one.offset for one in answer.topic_partitions if one.offset >= 0}
 
 
+class Report:
+    """The object that --json prints. `messages` has the notes and errors beside it."""
+
+    def __init__(self, text: str, messages: str) -> None:
+        self.fields, self.messages = json.loads(text), messages
+
+        is_equal = self["verdict"] == "equal"
+        assert ("Equal" in self["summary"]) == is_equal, self
+        for row in self["rows"]:
+            assert not is_equal or (row["state"] in ("copied", "excluded") and not row.get("accepted")), self
+            if row["state"] in ("stopped", "unknown") and row["kind"] != "list":
+                assert self["exit_code"] == 1, self
+
+    def __getitem__(self, key: str) -> Any:
+        return self.fields[key]
+
+    def __repr__(self) -> str:
+        return f"{self.fields}\n{self.messages}"
+
+    def row(self, kind: str, name: str, partition: int | None = None) -> dict[str, Any]:
+        found = [r for r in self["rows"] if (r["kind"], r["name"], r.get("partition")) == (kind, name, partition)]
+        assert len(found) == 1, self
+        return dict(found[0])
+
+    def names(self, state: str) -> set[str]:
+        """The names in the rows that have this state."""
+        return {row["name"] for row in self["rows"] if row["state"] == state}
+
+
+def lines_with(output: str, *parts: str) -> list[str]:
+    return [line for line in output.splitlines() if all(part in line for part in parts)]
+
+
 class Move:
     """One import with a state file of its own. It takes only the topics and groups that name() has made, so
-    that tests can share the servers. source and target are Sides."""
+    that tests can share the servers. With an empty prefix it takes all. source and target are Sides."""
 
     def __init__(self, source, target, folder, *options):
         self.source, self.target = source, target
         self.prefix = f"m{os.getpid()}x{next(_numbers)}-"
         self.state = os.path.join(folder, f"{self.prefix}import.db")
         self.options = options
+        self.program = None  # None: that of the test
 
     def name(self, word):
         return self.prefix + word
@@ -119,8 +156,8 @@ class Move:
     def command(self, *options):
         """Later options replace earlier ones."""
         sides = [f"--from={self.source.bootstrap}", f"--to={self.target.bootstrap}", f"--state={self.state}"]
-        selection = [f"--topics={self.prefix}.*", f"--groups={self.prefix}.*"]
-        return [binary(), "import", *sides, *selection, *self.options, *options]
+        selection = [f"--topics={self.prefix}.*", f"--groups={self.prefix}.*"] if self.prefix else []
+        return [self.program or binary(), "import", *sides, *selection, *self.options, *options]
 
     def start(self, *options, **arguments):
         """stdout has both outputs."""
@@ -140,14 +177,29 @@ class Move:
         assert code in (None, self.code), f"exit code {self.code}:\n{output[-4000:]}"
         return output
 
+    def report(self, *options: str, code: int | None = 0) -> Report:
+        """A run with --json. code None: any."""
+        with self.start("--json", *options, stderr=subprocess.PIPE) as process:
+            try:
+                text, messages = process.communicate(timeout=5 * PATIENCE_S)
+            finally:
+                process.kill()
+        assert code in (None, process.returncode), f"exit code {process.returncode}:\n{text[:3000]}{messages[-3000:]}"
+
+        report = Report(text, messages)
+        assert report["exit_code"] == process.returncode, report
+        return report
+
     @contextlib.contextmanager
     def following(self, *options, **arguments):
-        """The process of --follow, after its first run. It is killed in time, which ends a wait for a line."""
+        """The process of --follow, after its first run, whose status line is in self.status. The process is
+        killed in time, which ends a wait for a line."""
         with self.start("--follow", *options, **arguments) as process:
             watchdog = threading.Timer(3 * PATIENCE_S, process.kill)
             watchdog.start()
             try:
-                assert any(line.startswith("following: lag ") for line in process.stdout), "it has ended"
+                self.status = next((line for line in process.stdout if re.match(r"following: lag (?!unknown)", line)), None)
+                assert self.status, "it has ended"
                 yield process
             finally:
                 watchdog.cancel()

@@ -1,5 +1,6 @@
 """Topics of every kind that a source can have. Each function creates and fills one on a Side."""
 
+import json
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -30,6 +31,11 @@ def numbered(count, partitions=1, first=0, **more):
     return [{"key": f"k{n}", "value": f"v{n}", "partition": n % partitions} | more for n in numbers]
 
 
+def noise(count, size_bytes=1000, partition=0):
+    """Records that all differ, and that no codec makes smaller."""
+    return [{"value": random.randbytes(size_bytes), "partition": partition} for _ in range(count)]
+
+
 def write(side, topic, records, **settings):
     """An idempotent producer needs half a second to start, and a record that is stored twice does no harm."""
     side.write(topic, records, **({"enable.idempotence": False} | settings))
@@ -38,6 +44,20 @@ def write(side, topic, records, **settings):
 def fill(side, topic, records, partitions=1, config=None):
     side.create(topic, partitions, config)
     write(side, topic, records)
+
+
+def write_logs(side, topic, count):
+    """Lines of JSON in zstd. Each takes about 15 bytes, twice that in lz4, and 240 in Iggy."""
+    draws = random.Random(count)
+
+    def line(number):
+        fields = {"time": 1790000000000 + 7 * number, "level": draws.choice(["info", "info", "warn"])}
+        fields |= {"service": "checkout", "host": f"web-{draws.randrange(20)}.internal"}
+        fields |= {"path": f"/api/v1/orders/{draws.randrange(99999)}", "status": draws.choice([200, 200, 404])}
+        return json.dumps(fields | {"ms": draws.randrange(900), "message": "request completed"})
+
+    records = [{"value": line(number), "partition": 0} for number in range(count)]
+    write(side, topic, records, **{"compression.type": "zstd", "linger.ms": 1000})
 
 
 def own_config(side, topic):
@@ -100,6 +120,12 @@ def begin_transaction(side, topic, records, producer=None):
 
 def keys_of(side, topic):
     return [content[0] for _, content in side.read(topic)[0]]
+
+
+def unread(side, group, topic):
+    """The contents of the records that the group has yet to read in partition 0."""
+    position = side.positions(group)[topic, 0]
+    return [content for offset, content in side.read(topic)[0] if offset >= position]
 
 
 def seal(side, topic, key):

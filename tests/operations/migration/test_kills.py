@@ -235,7 +235,7 @@ def test_follow_outlasts_an_outage_that_is_longer_than_its_timeout(own):
 
 
 @pytest.mark.parametrize("protocol", ["0.11", "0.12"])
-def test_a_retry_is_stored_once_or_reported_with_a_way_out(kafka, protocol, tmp_path):
+def test_a_batch_whose_answer_from_iggy_is_lost_is_stored_once(kafka, protocol, tmp_path):
     with deployment(protocol, between=Faults, **SETTINGS) as bridge:
         move = Move(kafka, Side(bridge.bootstrap), tmp_path)
         kafka.create(topic := move.name("t"))
@@ -243,10 +243,6 @@ def test_a_retry_is_stored_once_or_reported_with_a_way_out(kafka, protocol, tmp_
         kafka.write(topic, numbered(0, 10))
 
         bridge.proxy.lose_answer(SEND)
-        output = move.run(code=int(protocol == "0.11"))
+        move.run()
         assert bridge.proxy.counts["lost answer"] == 1
-        if protocol == "0.11":
-            assert "protocol 0.11 has stored a retry twice" in output and "delete it on the target" in output
-            move.target.delete(topic)
-            move.run()
         assert move.assert_equal() == (10, 0)

@@ -80,13 +80,6 @@ def copy_anew(move, topic, output):
     return move.assert_equal()
 
 
-@pytest.fixture
-def quick(embedded, tmp_path):
-    """A move from our own server, for the cases in which the kind of the source does not matter."""
-    with deployment("embedded", AUTO_CREATE_TOPICS="false") as server:
-        yield Move(Side(server.bootstrap), embedded, tmp_path)
-
-
 # ---- foreign records ----
 
 
@@ -194,11 +187,11 @@ def test_a_position_that_the_target_had_before_the_first_run_stays(quick):
 # ---- losses on the source ----
 
 
-def test_records_that_the_source_deleted_before_they_were_copied_stop_their_partition(move):
+def test_unread_records_that_the_source_deleted_before_they_were_copied_stop_their_partition(move):
     topic, group = copy_once(move)
     write(move.source, topic, "d e f")
     write(move.source, topic, "z", 1)
-    move.source.commit(group, (topic, 0, 6))
+    move.source.commit(group, (topic, 0, 4))
     trim(move.source, topic, 5)
 
     for options in [], ["--verify"]:
@@ -207,7 +200,10 @@ def test_records_that_the_source_deleted_before_they_were_copied_stop_their_part
     assert keys(move.target, topic) == ["a b c", "x y z"]
     assert move.target.positions(group) == {(topic, 0): 1, (topic, 1): 1}
 
-    assert copy_anew(move, topic, output) == (4, 2)
+    assert f"--accept-gaps={topic}" in output
+    move.run(f"--accept-gaps={topic}")
+    assert keys(move.target, topic) == ["a b c f", "x y z"]
+    assert move.target.positions(group) == {(topic, 0): 3, (topic, 1): 1}
 
 
 def test_records_that_the_source_deleted_after_they_were_copied_are_no_error(move):
@@ -482,6 +478,9 @@ def run_alone(folder, *words, **settings):
         ("--from=SASL_SSL://{0}", "--from needs HOST:PORT"),
         ("--from=alice:topsecret@{0}", "--from needs HOST:PORT"),
         ("--from={0} --follow --verify", "exclude each other"),
+        ("--from={0} --verify --verify-new", "exclude each other"),
+        ("--from={0} --exclude-topics=*", "--exclude-topics is no extended regular expression"),
+        ("--from={0} --accept-gaps", "--accept-gaps needs a value"),
         ("--from={0} --timeout=0", "--timeout needs a number"),
         ("--from={0} --timeout=5s", "--timeout needs a number"),
         ("--from={0} --topics=*", "--topics is no extended regular expression"),
