@@ -5,6 +5,7 @@
 
 #define SAMPLE_OFFSETS    1000 /* the last ones of a partition */
 #define SAMPLE_PARTITIONS 3    /* of a topic */
+#define NO_VALUE_BYTES    27   /* in Iggy: the header kafka.value, and a payload of one byte */
 
 /* Of some offsets of the source. */
 struct record_sums {
@@ -26,6 +27,9 @@ static void add_record(struct record_sums *sums, const struct read_event *record
     sums->size_bytes += (double)(record->message->key_len + record->message->len);
     sums->stored_bytes += (double)record_stored_bytes(record->shape, storage);
     sums->stored_bytes_max += (double)record_stored_bytes_max(record->shape, storage);
+
+    if (storage != STORAGE_LOG && record->message->len == 0)
+        sums->stored_bytes += NO_VALUE_BYTES;
 }
 
 static void on_record(const struct read_event *record) {
