@@ -281,7 +281,7 @@ def test_a_dry_run_names_acls_and_replicas_if_the_source_has_them(embedded, tmp_
         output = move.run("--dry-run")
 
     assert "replication factors do not carry over" in output
-    named = re.search("3 ACLs, which do not carry over. They name (.*)", output)[1]
+    named = re.search("3 ACLs, which .*--acls.* Principals: (.*)", output)[1]
     assert sorted(named.split(", ")) == ["User:ann", "User:bob"]
 
 
