@@ -43,7 +43,7 @@ static const char *const consumers[][2] = {
 
 /*
  * After a record that fails or times out, the library would send the later ones. So a failure stops the
- * producer, and no record times out. copy.c limits the time and the queue.
+ * producer, and no record times out. sender.c limits the time and the queue.
  */
 static const char *const producers[][2] = {
     {"enable.idempotence", "true"},
@@ -58,7 +58,7 @@ static const char *const producers[][2] = {
 };
 
 /*
- * An idempotent producer cannot be without retries. So its retries wait for minutes, and copy.c destroys it
+ * An idempotent producer cannot be without retries. So its retries wait for minutes, and sender.c destroys it
  * when a request has ended without a report.
  */
 static const char *const without_retries[][2] = {
