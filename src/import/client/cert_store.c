@@ -90,22 +90,30 @@ static const char *after_label(const char *label) {
     return dashes ? dashes + strlen(PEM_DASHES) : NULL;
 }
 
+/* Whether the last line of the text before a label has a '#'. */
+static bool ends_in_comment(const char *text, const char *label) {
+    const char *mark = memrchr(text, '#', (size_t)(label - text));
+    return mark && !memchr(mark, '\n', (size_t)(label - mark));
+}
+
 struct str cert_store_wrap_pem(struct arena *a, struct str pem) {
     char *text = NEEDED_ARRAY(a, char, 2 * pem.len + 1), *out = text;
+    const bool has_lines = strchr(pem.ptr, '\n') != NULL;
 
-    for (const char *begin = strstr(pem.ptr, PEM_BEGIN); begin;) {
+    for (const char *rest = pem.ptr, *begin = strstr(rest, PEM_BEGIN); begin;) {
         const char *body = after_label(begin), *tail = body ? strstr(body, PEM_END) : NULL;
         const char *end = after_label(tail);
 
         /* OpenSSL judges a block that is cut off, and skips one that is commented out. */
-        if (!end || memchr(body, '#', (size_t)(tail - body)))
+        if (!end || memchr(body, '#', (size_t)(tail - body)) || (has_lines && ends_in_comment(rest, begin)))
             return pem;
 
         out = mempcpy(out, begin, (size_t)(body - begin));
         out = wrap_body(body, tail, out);
         out = mempcpy(out, tail, (size_t)(end - tail));
         *out++ = '\n';
-        begin = strstr(end, PEM_BEGIN);
+        rest = end;
+        begin = strstr(rest, PEM_BEGIN);
     }
 
     assert(out - text <= 2 * (ptrdiff_t)pem.len);

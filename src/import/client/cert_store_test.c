@@ -96,6 +96,19 @@ TEST(every_cut_of_a_block_in_pem_is_refused) {
         CHECK(outcome(store) != CERT_STORE_OK);
 }
 
+TEST(a_block_whose_first_line_is_commented_out_is_not_trusted) {
+    static const char *const prefixes[] = {"#", " # old: ", "# a comment\n  "};
+    for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
+        struct cert_store store = sample("root.pem", NULL);
+        char text[sizeof content];
+        store.content.len =
+            snprintf(text, sizeof text, "%s%.*s", prefixes[i], store.content.len, (const char *)content);
+        store.content.ptr = (const uint8_t *)text;
+
+        CHECK_EQ(outcome(store), strchr(prefixes[i], '\n') ? CERT_STORE_OK : CERT_STORE_EMPTY);
+    }
+}
+
 TEST(with_the_password_every_changed_byte_of_jks_is_refused) {
     const struct cert_store store = sample("root.jks", PASSWORD);
     for (int32_t i = 0; i < store.content.len; i++) {

@@ -13,8 +13,10 @@
 #include "import/client/properties.h"
 #include "import/report.h"
 
-#define FEATURES_BYTES 1000
-#define TEXT(f, ...)   ((const char *)needed((char *)arena_printf((f)->arena, __VA_ARGS__).ptr))
+#define BASE64_LETTERS  "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
+#define KEY_LETTERS_MIN 64 /* of a private key in Base64 */
+#define FEATURES_BYTES  1000
+#define TEXT(f, ...)    ((const char *)needed((char *)arena_printf((f)->arena, __VA_ARGS__).ptr))
 
 /* The functions that take it return NULL, or a problem. */
 struct client_file {
@@ -132,6 +134,12 @@ static const char *give_store_file(struct client_file *f, const char *path, bool
     return problem ? problem : give_store(f, path, content, is_key_store);
 }
 
+/* A variable can hold a private key in PEM or Base64 instead of its path. No error may show that. */
+static bool is_plausible_path(const char *value) {
+    return access(value, F_OK) == 0 || (!strpbrk(value, "\r\n") && !strstr(value, "-----") &&
+                                        strspn(value, BASE64_LETTERS) < KEY_LETTERS_MIN);
+}
+
 static const char *give_setting(struct client_file *f, struct backend_setting s) {
     /* Inline authorities get their marks too, unless a file has the key for that. librdkafka judges the rest. */
     const bool has_trust_file = setting_value(f->given, STR("ssl.truststore.location")).len >= 0 ||
@@ -158,6 +166,10 @@ static const char *give_setting(struct client_file *f, struct backend_setting s)
     if (str_list_has(STR("ssl.ca.location, ssl.certificate.location, ssl.key.location"), s.key) &&
         !is_probe && access(s.value.ptr, R_OK) != 0)
         problem = strerror(errno);
+
+    if (problem && !is_plausible_path(s.value.ptr))
+        return TEXT(f, "%s must be the path of a file, and its value looks like the content: %s", s.key.ptr,
+                    problem);
     return problem ? TEXT(f, "%s names the file %s: %s", s.key.ptr, s.value.ptr, problem) : NULL;
 }
 

@@ -360,6 +360,15 @@ static const char *translate_login(struct properties_result *r, struct str entry
     return NULL;
 }
 
+/* Whether a later line names another file for the key or the certificate of a key store in PEM. */
+static bool has_split_key_store(struct setting_list all) {
+    for (int32_t i = all.count - 1; i >= 0 && !str_equal(all.items[i].key, STR("ssl.keystore.location")); i--)
+        if (all.items[i].value.len > 0 &&
+            str_list_has(STR("ssl.key.location, ssl.certificate.location"), all.items[i].key))
+            return properties_value_has(all, "ssl.keystore.type", "PEM");
+    return false;
+}
+
 static const char *translate(struct properties_result *r, struct setting_list all, struct backend_setting s) {
     const char *key = s.key.ptr;
 
@@ -388,6 +397,9 @@ static const char *translate(struct properties_result *r, struct setting_list al
     if (strcmp(key, "ssl.enabled.protocols") == 0) {
         if (r->uses_tls && !str_list_has(s.value, STR("TLSv1.2")))
             add_note(r, s.key, "librdkafka cannot choose the version of TLS, so OpenSSL's defaults apply");
+    } else if (strcmp(key, "ssl.keystore.location") == 0 && has_split_key_store(all)) {
+        give(r, "ssl.certificate.location", s.value);
+        give(r, "ssl.key.location", s.value);
     } else if (strcmp(key, "ssl.truststore.certificates") == 0) {
         give(r, "ssl.ca.pem", cert_store_wrap_pem(r->arena, s.value));
     } else if (strcmp(key, "ssl.keystore.certificate.chain") == 0) {
@@ -407,6 +419,14 @@ static bool is_dispensable(struct setting_list all, struct str key) {
     return str_equal(key, STR("client.id")) || (!may_use_tls && str_begins_with(key, STR("ssl.")));
 }
 
+/* Whether an empty value turns off TLS, or changes which servers are trusted. */
+static bool protects_connection(struct str key) {
+    return str_list_has(
+        STR("security.protocol, ssl.truststore.location, ssl.truststore.certificates,"
+            "ssl.ca.location, ssl.ca.pem, ssl.crl.location, ssl.endpoint.identification.algorithm"),
+        key);
+}
+
 /* Only in the keys that are used: the variables of an application's other keys need not be set. */
 static const char *resolve_variables(struct properties_result *r, const struct properties_context *context,
                                      struct setting_list *all) {
@@ -416,7 +436,9 @@ static const char *resolve_variables(struct properties_result *r, const struct p
         if (!is_for_connection(s.key))
             continue;
 
-        const struct resolved_value resolved = properties_resolve(r->arena, context, *all, s.value);
+        struct resolved_value resolved = properties_resolve(r->arena, context, *all, s.value);
+        if (!resolved.problem && resolved.value.len == 0 && s.value.len > 0 && protects_connection(s.key))
+            resolved.problem = "its variable is empty; give it a value, or remove the ${...}";
         if (resolved.problem && !is_dispensable(*all, s.key))
             return needed((char *)arena_printf(r->arena, "%s: %s", s.key.ptr, resolved.problem).ptr);
 

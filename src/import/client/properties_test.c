@@ -171,6 +171,20 @@ TEST(variables_are_replaced_once_and_before_the_jaas_entry_is_read) {
     check_read(rows, COUNT_OF(rows));
 }
 
+TEST(an_empty_variable_does_not_turn_off_tls_or_its_checks) {
+    check_refused(STR("security.protocol=${env:EMPTY}"), "security.protocol: its variable is empty");
+    check_refused(STR(ENV "security.protocol=SSL\nssl.truststore.location=${e:EMPTY}"), "is empty");
+    check_refused(STR("security.protocol=SSL\nssl.endpoint.identification.algorithm=${env:EMPTY}"),
+                  "is empty");
+
+    static const struct properties_row rows[] = {
+        {"security.protocol=SSL\nssl.key.password=${env:EMPTY}\nssl.truststore.location=",
+         "security.protocol=SSL|"},
+        {"ssl.truststore.location=${env:EMPTY}", ""},
+    };
+    check_read(rows, COUNT_OF(rows));
+}
+
 TEST(a_password_that_only_looks_like_a_variable_is_kept) {
     static const struct properties_row rows[] = {
         {"sasl.password=$A${A}${}${x:A}${env:A", "sasl.password=$A${A}${}${x:A}${env:A|"},

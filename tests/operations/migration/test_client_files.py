@@ -46,6 +46,7 @@ class Stores:
         self.shell(f"""
             cat {server.cert} {middle.ca} > server.pem
             cat {far.cert} {middle.ca} > far.pem
+            cp {far.key} far.key
             cat {far.key} far.pem > far-all.pem
             {pack} pass:{PASSWORD} -certfile other.pem -out far.p12
             {pack} pass:{PASSWORD} -legacy -out far-rc2.p12
@@ -128,6 +129,8 @@ JAVA_FILES = {
 FILES = JAVA_FILES | {
     "pem-without-type": f"{TRUST}root.pem\n{KEYS}far-all.pem",
     "pkcs12-of-openssl": f"{TRUST}unmarked.p12{UNLOCK}\n{KEYS}far-open.p12\nssl.keystore.password=",
+    "pem-and-key-file": f"{PEM_KEYS}{KEYS}far.pem\nssl.key.location=far.key",
+    "pem-and-certificate-file": f"{PEM_KEYS}{KEYS}far.key\nssl.certificate.location=far.pem",
     "folder-and-old-key": f"{PEM_TRUST}hashed\n{PEM_KEYS}{KEYS}far-old.pem\nssl.key.password={PASSWORD}",
 }
 
@@ -198,6 +201,8 @@ REFUSALS = {
     "cut": (f"{TRUST}cut.jks", 2, "cut.jks: it is damaged or cut off"),
     "no-store": (f"{TRUST}client", 2, "it is not a store"),
     "no-key": (f"{KEYS}trust.p12", 2, "it has no private key"),
+    "key-as-path": (PEM_KEYS + "ssl.key.location=${env:KEY}", 2, "ssl.key.location must be the path"),
+    "base64-as-path": (KEYS + "s3cret/+" * 8, 2, "ssl.keystore.location must be the path"),
     "unset": (ENV + "ssl.key.password=${env:NOT_SET}", 2, "the variable NOT_SET is not set"),
     "not-allowed": (JAVA_FILES["variables"].removesuffix(".*"), 2, "STORE_PASSWORD does not match"),
 }
