@@ -137,7 +137,7 @@ static rd_kafka_resp_err_t ask_list(struct import_side *side, struct arena *a, s
     return is_answer ? RD_KAFKA_RESP_ERR_NO_ERROR : error;
 }
 
-bool acl_calls_survey(struct import_run *r, struct import_side *side, bool asks_alter,
+bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind, bool asks_alter,
                       struct acl_evidence *out) {
     const bool is_target = side == &r->job->target;
     const rd_kafka_metadata_t *metadata = is_target ? r->target_metadata : r->source_metadata;
@@ -165,7 +165,10 @@ bool acl_calls_survey(struct import_run *r, struct import_side *side, bool asks_
         error = ask_alter(side, &cache->alter);
 
     out->alter = cache->alter;
-    return !error || run_repeat(r, "the %s does not list its ACLs: %s", side->name, rd_kafka_err2str(error));
+    if (error && !import_is_interrupted)
+        run_defer(r, run_new_row(r, kind, ACLS_ROW_NAME), "the %s does not list its ACLs: %s", side->name,
+                  rd_kafka_err2str(error));
+    return !error;
 }
 
 static rd_kafka_resp_err_t create_some(struct import_run *r, const struct acl *acls, size_t count,
@@ -205,8 +208,11 @@ bool acl_calls_create(struct import_run *r, struct acl_set acls, const char **re
     for (int32_t i = 0; i < acls.count; i += CREATIONS_MAX) {
         const int32_t count = acls.count - i < CREATIONS_MAX ? acls.count - i : CREATIONS_MAX;
         const rd_kafka_resp_err_t error = create_some(r, acls.items + i, (size_t)count, refusals_out + i);
+        if (error && !import_is_interrupted)
+            run_defer(r, run_new_row(r, ROW_ACLS, ACLS_ROW_NAME), "the target does not create ACLs: %s",
+                      rd_kafka_err2str(error));
         if (error)
-            return run_repeat(r, "the target does not create ACLs: %s", rd_kafka_err2str(error));
+            return false;
     }
     return true;
 }

@@ -1,15 +1,21 @@
-/* Admin calls for ACLs. They block and repeat nothing. Results are in the run's arena. See run.h for false. */
+/*
+ * Admin calls for ACLs. They block and repeat nothing. Results are in the run's arena.
+ * False: the call has failed and has deferred a row. The run goes on.
+ */
 #ifndef IMPORT_ACL_CALLS_H
 #define IMPORT_ACL_CALLS_H
 
 #include "import/access/acl_evidence.h"
 #include "import/run.h"
 
+#define ACLS_ROW_NAME "acls"
+
 /*
  * Lists a side's ACLs, and changes none. Sets out->alter if asks_alter is set, or if the other answers prove
  * nothing. The answers beside the list are cached for 30 s, because --follow calls this each second.
+ * kind: of the row to defer, ROW_ACLS or ROW_LIST.
  */
-bool acl_calls_survey(struct import_run *r, struct import_side *side, bool asks_alter,
+bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind, bool asks_alter,
                       struct acl_evidence *out) MUST_USE;
 
 /* Creates ACLs on the target. Sets refusals_out[i] to the reason if the target refuses ACL i. */

@@ -41,6 +41,14 @@ static bool limits_one_of(struct acl_set wide, const struct acl *acl) {
     return acl->permission != ACL_ALLOW && acl_set_covers(wide, acl->resource, acl->name.ptr, true);
 }
 
+/* iggy-gateway-kafka opens a group that no ACL names to each reader of a topic, also an unselected group. */
+static bool needs_all_groups(const struct acl_facts *facts) {
+    for (const struct acl *acl = facts->source.items; acl < facts->source.items + facts->source.count; acl++)
+        if (acl->resource == ACL_TOPIC && acl->permission == ACL_ALLOW && is_selected(facts, acl))
+            return !facts->target_is_kafka;
+    return false;
+}
+
 static enum acl_stage stage_of(const struct acl *acl) {
     if (acl->permission != ACL_ALLOW)
         return STAGE_DENIALS;
@@ -72,10 +80,12 @@ struct acl_plan acl_plan_of(struct arena *a, const struct acl_facts *facts) {
             is_selected(facts, acl))
             add(&wide, acl);
 
+    const bool takes_all_groups = needs_all_groups(facts);
     for (const struct acl *acl = source.items; acl < source.items + source.count; acl++) {
         const bool is_served =
             facts->target_is_kafka || (acl->resource >= ACL_TOPIC && acl->resource <= ACL_CLUSTER);
-        if (!is_selected(facts, acl) && !limits_one_of(wide, acl))
+        if (!is_selected(facts, acl) && !limits_one_of(wide, acl) &&
+            !(takes_all_groups && acl->resource == ACL_GROUP))
             add(&plan.unselected, acl);
         else
             add(!is_served && acl_filter_problem(acl) ? &plan.needless : &plan.wanted, acl);

@@ -5,7 +5,7 @@
 #include "import/access/acl_evidence.h"
 #include "import/access/name_scope.h"
 
-/* A stage begins when the target has stored all of the earlier ones, so a part never allows more than the whole. */
+/* A stage begins when the target has stored all of the earlier ones, so no Allow comes before its limits. */
 enum acl_stage {
     STAGE_DENIALS,
     STAGE_GROUPS, /* until an ACL names a group, iggy-gateway-kafka opens it to each reader of a topic */

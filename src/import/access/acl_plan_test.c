@@ -49,6 +49,23 @@ TEST(a_selection_takes_the_denials_that_limit_its_prefixes) {
     arena_release(&a);
 }
 
+TEST(an_allowed_topic_takes_the_acls_of_all_groups_except_to_kafka) {
+    struct arena a = unlimited_arena();
+    struct acl_facts facts = facts_of(
+        &a, "t",
+        RULES(&a, RULE(ALLOW, READ, "User:a", TOPIC, "t"), RULE(ALLOW, READ, "User:b", GROUP, "billing")));
+    facts.groups = scope_of(&a, ".*", "billing");
+    CHECK_TEXT(names_of(&a, acl_plan_of(&a, &facts).wanted), "t billing ");
+
+    facts.target_is_kafka = true;
+    CHECK_TEXT(names_of(&a, acl_plan_of(&a, &facts).wanted), "t ");
+
+    facts.target_is_kafka = false;
+    facts.topics = scope_of(&a, "other", NULL);
+    CHECK_EQ(acl_plan_of(&a, &facts).wanted.count, 0);
+    arena_release(&a);
+}
+
 TEST(acls_are_compared_in_both_directions) {
     struct arena a = unlimited_arena();
     struct acl_facts facts = facts_of(

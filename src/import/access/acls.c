@@ -10,7 +10,6 @@
 #include "import/access/visibility.h"
 #include "import/groups.h"
 
-#define ROW_NAME     "acls"
 #define REFUSALS_MAX 20 /* that get a row of their own */
 
 static const char *in_words(struct import_run *r, const struct acl_set *sets, int sets_count) {
@@ -32,26 +31,32 @@ static bool check_source(struct import_run *r, const struct acl_evidence *source
             "--acls: the source has no authorizer, and so no ACLs. On a target with logins, grant the "
             "applications their permissions");
     else if (standing == ACLS_NOT_SERVED)
-        run_add_row(r, ROW_ACLS, ROW_NAME, ROW_UNKNOWN,
+        run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
                     "--acls: the source serves no stored ACLs at this address. Use a listener with logins, "
                     "or leave out --acls");
     else if (standing == ACLS_UNPROVEN)
-        run_add_row(r, ROW_ACLS, ROW_NAME, ROW_UNKNOWN,
+        run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
                     "--acls: the %s does not show all ACLs to this user. Grant it %s on the cluster",
                     "source", acl_evidence_lacks(source));
-    return standing == ACLS_WHOLE;
+    else if (source->listed.count == 0)
+        report_note(
+            "--acls: the source lists no ACLs, so none are copied or compared. librdkafka also gives an "
+            "empty list after an error. Check it with kafka-acls.sh --list");
+
+    /* --verify also looks for ACLs that only the target has. */
+    return standing == ACLS_WHOLE || (standing == ACLS_NO_AUTHORIZER && r->job->mode == IMPORT_VERIFY);
 }
 
-static bool check_target(struct import_run *r, const struct acl_evidence *target) {
+static bool check_target(struct import_run *r, const struct acl_evidence *target, bool needs_acls) {
     const enum acl_standing standing = acl_evidence_standing(target);
 
     if (standing == ACLS_UNPROVEN)
-        run_add_row(r, ROW_ACLS, ROW_NAME, ROW_UNKNOWN,
+        run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
                     "--acls: the %s does not show all ACLs to this user. Grant it %s on the cluster",
                     "target", "Alter");
-    else if (standing != ACLS_WHOLE)
+    else if (standing != ACLS_WHOLE && needs_acls)
         run_add_row(
-            r, ROW_ACLS, ROW_NAME, ROW_STOPPED,
+            r, ROW_ACLS, ACLS_ROW_NAME, ROW_STOPPED,
             "--acls: the target stores no ACLs at this address. The embedded log needs a listener with "
             "logins, "
             "and Kafka an authorizer. In front of Iggy, grant Iggy's permissions, and leave out --acls");
@@ -155,14 +160,14 @@ static bool create_stage(struct import_run *r, const struct acl_facts *facts, st
 }
 
 /* Kafka's brokers get new ACLs after the response. */
-static bool await_listed(struct import_run *r, struct acl_facts facts, const struct acl_plan *plan) {
+static void await_listed(struct import_run *r, struct acl_facts facts, const struct acl_plan *plan) {
     const int64_t deadline_ms = clock_ms() + side_call_ms(&r->job->target);
 
     /* Each list stays in the arena, so the pauses grow. */
     for (int pauses = 1;; pauses *= 2) {
         struct acl_evidence target;
-        if (!acl_calls_survey(r, &r->job->target, false, &target))
-            return false;
+        if (!acl_calls_survey(r, &r->job->target, ROW_ACLS, false, &target))
+            return;
 
         facts.target = target.listed;
         if (acl_plan_of(&r->arena, &facts).missing_count == 0)
@@ -171,58 +176,57 @@ static bool await_listed(struct import_run *r, struct acl_facts facts, const str
         for (int i = 0; i < pauses; i++) {
             if (side_may_repeat(RD_KAFKA_RESP_ERR_NO_ERROR, deadline_ms))
                 continue;
-            run_add_row(r, ROW_ACLS, ROW_NAME, ROW_UNKNOWN,
+            run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
                         "--acls: the target has accepted the ACLs, but does not list them. If they have "
                         "locked this user "
                         "out, put the root user or a super user into --to-config");
-            return true;
+            return;
         }
     }
 
     report_note("--acls: created %d of %d ACLs. Their users need logins with the same names on the target",
                 (int)plan->missing_count, (int)plan->wanted.count);
-    run_new_row(r, ROW_ACLS, ROW_NAME);
-    return true;
+    run_new_row(r, ROW_ACLS, ACLS_ROW_NAME);
 }
 
-static bool create_missing(struct import_run *r, const struct acl_facts *facts, const struct acl_plan *plan) {
+static void create_missing(struct import_run *r, const struct acl_facts *facts, const struct acl_plan *plan) {
     int32_t later_count = plan->missing_count;
 
     for (int stage = 0; stage < ACL_STAGES; stage++) {
         int32_t failed_count = 0;
         if (!create_stage(r, facts, plan->missing[stage], &failed_count))
-            return false;
+            return;
 
         later_count -= plan->missing[stage].count;
         if (failed_count > 0) {
-            report_note("--acls: %d of %d ACLs are not copied. The copy ends at an error, so that it allows "
-                        "no more than the source",
+            report_note("--acls: %d of %d ACLs are not copied. Until the error is removed, the target can "
+                        "allow more than the source: it may lack denials, and copied groups may be open",
                         (int)(failed_count + later_count), (int)plan->wanted.count);
-            return true;
+            return;
         }
     }
     assert(later_count == 0);
 
     if (job_writes(r->job))
-        return await_listed(r, *facts, plan);
-    report_note("--acls: a run would create %d of %d ACLs: %s", (int)plan->missing_count,
-                (int)plan->wanted.count, in_words(r, plan->missing, ACL_STAGES));
-    return true;
+        await_listed(r, *facts, plan);
+    else
+        report_note("--acls: a run would create %d of %d ACLs: %s", (int)plan->missing_count,
+                    (int)plan->wanted.count, in_words(r, plan->missing, ACL_STAGES));
 }
 
-bool acls_carry_over(struct import_run *r) {
+static void carry_over(struct import_run *r) {
     struct import_job *job = r->job;
     struct acl_evidence source, target;
     assert(job->copies_acls);
 
-    if (!acl_calls_survey(r, &job->source, false, &source))
-        return false;
+    if (!acl_calls_survey(r, &job->source, ROW_ACLS, false, &source))
+        return;
     if (!check_source(r, &source))
-        return true;
-    if (!acl_calls_survey(r, &job->target, job->mode != IMPORT_VERIFY, &target))
-        return false;
-    if (!check_target(r, &target))
-        return true;
+        return;
+    if (!acl_calls_survey(r, &job->target, ROW_ACLS, job->mode != IMPORT_VERIFY, &target))
+        return;
+    if (!check_target(r, &target, source.authorizer != AUTHORIZER_EMPTY))
+        return;
 
     const struct acl_facts facts = {.source = source.listed,
                                     .target = target.listed,
@@ -233,24 +237,29 @@ bool acls_carry_over(struct import_run *r) {
                                     .principal = target_principal(r)};
     const struct acl_plan plan = acl_plan_of(&r->arena, &facts);
     note_left_out(r, &plan);
-    note_other_rules(r, &facts, &plan);
+    if (source.authorizer != AUTHORIZER_EMPTY)
+        note_other_rules(r, &facts, &plan);
     if (plan.extra.count > 0)
-        run_accept(r, run_new_row(r, ROW_ACLS, ROW_NAME),
+        run_accept(r, run_new_row(r, ROW_ACLS, ACLS_ROW_NAME),
                    "only the target has these ACLs, and the import deletes none: %s",
                    in_words(r, &plan.extra, 1));
 
     if (plan.missing_count == 0) {
         report_note("--acls: the target has all %d ACLs", (int)plan.wanted.count);
-        run_new_row(r, ROW_ACLS, ROW_NAME);
+        run_new_row(r, ROW_ACLS, ACLS_ROW_NAME);
     } else if (job->mode == IMPORT_VERIFY) {
-        run_add_row(r, ROW_ACLS, ROW_NAME, ROW_BEHIND,
+        run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_BEHIND,
                     "--acls: the target lacks %d of %d ACLs: %s. Copy again with --acls",
                     (int)plan.missing_count, (int)plan.wanted.count, in_words(r, plan.missing, ACL_STAGES));
     } else if (target.alter != ALTER_ALLOWED) {
-        run_add_row(r, ROW_ACLS, ROW_NAME, ROW_STOPPED,
+        run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_STOPPED,
                     "--acls: the target does not let this user create ACLs. Grant it Alter on the cluster");
     } else {
-        return create_missing(r, &facts, &plan);
+        create_missing(r, &facts, &plan);
     }
-    return true;
+}
+
+bool acls_carry_over(struct import_run *r) {
+    carry_over(r);
+    return !import_is_interrupted;
 }

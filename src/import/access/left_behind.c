@@ -209,14 +209,13 @@ static void note_schemas(const struct import_run *r) {
 bool left_behind_note(struct import_run *r) {
     struct acl_evidence evidence;
     assert(r->job->mode == IMPORT_DRY_RUN);
-    if (!acl_calls_survey(r, &r->job->source, false, &evidence))
-        return false;
 
     note_replicas(r);
-    note_acls(r, &evidence);
+    if (acl_calls_survey(r, &r->job->source, ROW_ACLS, false, &evidence))
+        note_acls(r, &evidence);
     note_users(r);
     note_group_settings(r);
     note_other_groups(r);
     note_schemas(r);
-    return true;
+    return !import_is_interrupted;
 }

@@ -9,7 +9,6 @@
 #include "import/access/acl_calls.h"
 #include "import/access/name_probes.h"
 #include "import/group_calls.h"
-#include "import/survey.h"
 
 #define OFFSETS_TOPIC "__consumer_offsets"
 
@@ -33,18 +32,27 @@ static struct name_probes unlisted(struct import_run *r, int8_t resource,
     struct name_probes kept = {all.items, 0};
 
     for (const struct name_probe *p = all.items; p < all.items + all.count; p++) {
-        const bool is_listed = resource == ACL_TOPIC ? survey_find_part(r, p->asked, 0) != NULL
-                                                     : group_names_find(r->listed_groups, p->asked) != NULL;
+        const bool is_listed = resource == ACL_TOPIC
+                                   ? listed_topic_named(r->source_metadata, p->asked) != NULL
+                                   : group_names_find(r->listed_groups, p->asked) != NULL;
         if (p->is_prefix || !is_listed)
             kept.items[kept.count++] = *p;
     }
     return kept;
 }
 
+/* A probe that fails must not hold up the records, so it does not end the run. */
+static void defer_list(struct import_run *r, const char *list, rd_kafka_resp_err_t error) {
+    if (error && !import_is_interrupted)
+        run_defer(r, run_new_row(r, ROW_LIST, list),
+                  "the source does not say which %s this user may describe: %s", list,
+                  rd_kafka_err2str(error));
+}
+
 /* Only Metadata needs just Describe. The library asks for all topics that have a handle, and creates none. */
-static bool ask_topics(struct import_run *r, struct name_probes probes) {
+static void ask_topics(struct import_run *r, struct name_probes probes) {
     if (probes.count == 0)
-        return true;
+        return;
 
     rd_kafka_t *client = side_client(&r->job->source, SIDE_PEEKER);
     rd_kafka_topic_t **handles = NEEDED_ARRAY(&r->arena, rd_kafka_topic_t *, probes.count);
@@ -73,11 +81,9 @@ static bool ask_topics(struct import_run *r, struct name_probes probes) {
 
     if (metadata)
         rd_kafka_metadata_destroy(metadata);
-    return !error || run_repeat(r, "the source does not say which %s this user may describe: %s", "topics",
-                                rd_kafka_err2str(error));
+    defer_list(r, "topics", error);
 }
 
-/* A coordinator that is away must not hold up the records, so this does not end the run. */
 static void ask_groups(struct import_run *r, struct name_probes probes) {
     struct moved_group *groups = NEEDED_ARRAY(&r->arena, struct moved_group, probes.count);
     for (int32_t i = 0; i < probes.count; i++)
@@ -93,10 +99,7 @@ static void ask_groups(struct import_run *r, struct name_probes probes) {
             r->has_all_groups = false;
     }
 
-    if (error && !import_is_interrupted)
-        run_defer(r, run_new_row(r, ROW_LIST, "groups"),
-                  "the source does not say which %s this user may describe: %s", "groups",
-                  rd_kafka_err2str(error));
+    defer_list(r, "groups", error);
 }
 
 static void report_hidden(struct import_run *r, enum verdict_kind kind, const struct name_probe *p) {
@@ -142,8 +145,11 @@ bool visibility_check(struct import_run *r) {
     if (unlisted(r, ACL_TOPIC, &evidence).count + unlisted(r, ACL_GROUP, &evidence).count == 0)
         return true;
 
-    if (!acl_calls_survey(r, &r->job->source, false, &evidence))
-        return false;
+    if (!acl_calls_survey(r, &r->job->source, ROW_LIST, false, &evidence)) {
+        /* A hidden group may need records that the source has deleted. */
+        r->has_all_groups &= unlisted(r, ACL_GROUP, &evidence).count == 0;
+        return !import_is_interrupted;
+    }
     if (acl_evidence_standing(&evidence) == ACLS_NO_AUTHORIZER)
         return true;
 
@@ -153,8 +159,7 @@ bool visibility_check(struct import_run *r) {
     struct name_probe *offsets = &topics.items[topics.count];
     *offsets = (struct name_probe){.asked = OFFSETS_TOPIC};
 
-    if (!ask_topics(r, (struct name_probes){topics.items, topics.count + asks_offsets}))
-        return false;
+    ask_topics(r, (struct name_probes){topics.items, topics.count + asks_offsets});
     report_list(r, ROW_TOPIC, topics, &evidence);
 
     /* Kafka lists all groups to a user who may list its ACLs. Both need Describe on the cluster. */

@@ -90,7 +90,7 @@ static void add_rows(char *text, const struct verdict_totals *t, enum verdict_st
         if (kind == ROW_TOPIC || kind == ROW_GROUP)
             add_count(text, before, counts[kind], verdict_kind_word(kind));
         else
-            add(text, "%s%s", before, kind == ROW_ACLS ? "ACLs" : "which groups to copy");
+            add(text, "%s%s", before, kind == ROW_ACLS ? "ACLs" : "which topics or groups to copy");
         before = ", ";
     }
 

@@ -46,10 +46,10 @@ TEST(a_stopped_partition_counts_in_the_lag_and_stands_in_the_status) {
     const struct import_verdict v = judge(IMPORT_FOLLOW, rows, COUNT_OF(rows));
     CHECK_EQ(v.lag, 5003);
     CHECK_TEXT(v.status, "lag at least 5003, 7 records copied; stopped: 1 partition of 1 topic; unknown: "
-                         "which groups to copy");
+                         "which topics or groups to copy");
     CHECK_TEXT(v.last_line,
                "Copied 7 records and set 1 position in 1.5 s. Stopped: 1 partition of 1 topic. Unknown: "
-               "which groups to copy. Behind: 1 partition, 1 group. The lag is at least 5003.");
+               "which topics or groups to copy. Behind: 1 partition, 1 group. The lag is at least 5003.");
 }
 
 TEST(an_unproven_list_stands_in_the_last_line_of_each_mode_and_is_no_failure) {

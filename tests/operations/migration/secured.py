@@ -1,6 +1,7 @@
 """Servers with users and ACLs, for test_visibility.py and test_acls.py."""
 
 import contextlib
+import struct
 
 import pytest
 from confluent_kafka.admin import AclBinding, AclBindingFilter
@@ -8,6 +9,7 @@ from confluent_kafka.admin import AclBinding, AclBindingFilter
 from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.permissions import PASSWORD, Root
+from tests.support.relay import Relay, port_of
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 from tests.support.wait import wait_until
 
@@ -84,6 +86,26 @@ def secured_kafka(allows_everyone):
         with deployment("kafka", port=plain) as broker:
             variables.undo()
             yield Secured(f"127.0.0.1:{sasl}", broker.bootstrap)
+
+
+@contextlib.contextmanager
+def losing_requests(side, api_key):
+    """The address of a relay to this side that drops each request of one API."""
+
+    def frames(source):
+        with source.makefile("rb") as stream:
+            while head := stream.read(4):
+                yield head + stream.read(int.from_bytes(head, "big"))
+
+    def replies(source):
+        direct, relayed = (b"127.0.0.1" + struct.pack(">i", port_of(one)) for one in (side.bootstrap, relay.address))
+        return (frame.replace(direct, relayed) for frame in frames(source))
+
+    def requests(source):
+        return (frame for frame in frames(source) if frame[4:6] != struct.pack(">h", api_key))
+
+    with contextlib.closing(Relay([side.bootstrap], replies, requests)) as relay:
+        yield relay.address
 
 
 def filled(side):

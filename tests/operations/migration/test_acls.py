@@ -7,14 +7,16 @@ import pytest
 from confluent_kafka import KafkaError, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
-from tests.operations.migration.secured import WholeMove, acl, filled, login, secured_kafka, secured_server
+from tests.operations.migration.secured import WholeMove, acl, filled, login, losing_requests, secured_kafka, secured_server
 from tests.operations.migration.test_refusals import assert_one_error
-from tests.support.migration import PATIENCE_S, Side
+from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, need
+from tests.support.server import ROOT_USER
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
+CREATE_ACLS = 30
 RULES = [
     "allow * read topic *",
     "deny guest read topic pay*",
@@ -105,9 +107,9 @@ def test_stock_clients_have_the_same_access_as_on_apache_kafka(strict_kafka, tar
         assert access_of(server, "guest") == {"read orders", "use shop"}
 
 
-def test_a_selection_keeps_the_denials_of_its_wildcards(whole):
+def test_a_selection_keeps_the_denials_of_its_wildcards_and_the_acls_of_all_groups(whole):
     output = whole.run("--acls", "--topics=orders", "--groups=shop")
-    assert whole.target.acls() == {acl(text) for text in RULES if "bill" not in text and "cluster" not in text}
+    assert whole.target.acls() == {acl(text) for text in RULES if "cluster" not in text}
     assert "stay behind" in output and "Allow Create for User:app on cluster" in output
 
 
@@ -118,6 +120,33 @@ def test_an_acl_that_the_source_has_revoked_stays_and_prevents_equal(whole):
     output = whole.run("--verify", "--acls")
     assert "Allow Write for User:guest on topic pay.eu" in output and "Equal" not in output
     assert acl("allow guest write topic pay.eu") in whole.target.acls()
+
+
+@pytest.mark.release
+def test_a_source_without_an_authorizer_is_not_equal_to_a_target_with_a_denial(kafka, whole, tmp_path):
+    move = Move(kafka, whole.target, tmp_path, "--acls", *whole.user("to", ROOT_USER))
+    kafka.create(move.name("orders"))
+    move.run()
+    for user in ROOT_USER, None:
+        assert "Equal" in move.run("--verify", *whole.user("to", user))
+
+    whole.target.set_acls("deny app read topic *")
+    output = move.run("--verify")
+    assert "Deny Read for User:app" in output and "Equal" not in output
+
+
+def test_an_empty_list_of_acls_gets_a_note(whole):
+    whole.source.set_acls()
+    assert "the source lists no ACLs" in whole.run("--acls", "--dry-run")
+
+
+@pytest.mark.release
+def test_acls_whose_creation_times_out_are_unknown_in_a_finished_copy(whole):
+    with losing_requests(whole.target, CREATE_ACLS) as address:
+        output = whole.run("--acls", f"--to={address}", "--timeout=10", code=1)
+
+    assert_one_error(output, "the target does not create ACLs")
+    assert "Copied 4 records" in output and "Unknown: ACLs." in output
 
 
 def test_a_part_of_the_sources_acls_is_not_copied(whole):

@@ -8,12 +8,13 @@ import signal
 import pytest
 from confluent_kafka.admin import AclBindingFilter
 
-from tests.operations.migration.secured import WholeMove, filled, secured_kafka, secured_server
+from tests.operations.migration.secured import WholeMove, filled, losing_requests, secured_kafka, secured_server
 from tests.operations.migration.test_refusals import assert_one_error, errors
 from tests.support.server import ROOT_USER
 
 pytestmark = pytest.mark.build("asan")
 
+DELETE_ACLS = 31
 READS = ["allow mover read topic *", "allow mover describe_configs topic *", "allow mover describe group *"]
 LISTS = "allow mover describe cluster"
 
@@ -149,6 +150,16 @@ def test_a_group_behind_acls_that_cannot_be_listed_prevents_equal(copied):
     assert_one_error(verify(copied, "Not ", "--groups=shop|audit"), "group audit", "Grant")
     assert "may not list all of them" in copied.run("--dry-run", *copied.user("from", "mover"))
     copied.source.admin.delete_consumer_groups(["audit"])["audit"].result()
+
+
+@pytest.mark.release
+def test_a_probe_that_times_out_does_not_hold_up_the_records(tmp_path):
+    with secured_server() as source, secured_server() as target, losing_requests(source, DELETE_ACLS) as address:
+        output = WholeMove(filled(source), target, tmp_path).run(f"--from={address}", "--timeout=10", code=1)
+
+        assert_one_error(output, "the source does not list its ACLs")
+        assert "Unknown: which topics or groups to copy." in output
+        assert target.read("orders") == source.read("orders")
 
 
 @pytest.mark.release
