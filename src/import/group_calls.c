@@ -7,7 +7,8 @@
 #include "base/clock.h"
 #include "import/survey.h"
 
-#define CALLS_MAX      200 /* in flight */
+#define CALLS_MAX      200  /* in flight */
+#define STUCK_MS       1000 /* without a result: those calls wait for a coordinator, and no longer count */
 #define POLL_MS        100
 #define ROUND_PAUSE_US 200000
 
@@ -288,10 +289,11 @@ static void call_round(struct group_batch *b) {
     rd_kafka_t *client = side_client(b->side, SIDE_GROUPS);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(client);
     struct moved_group *next = b->groups;
-    int32_t open_count = 0;
+    int32_t open_count = 0, open_count_max = CALLS_MAX;
+    int64_t answered_ms = clock_ms();
 
     while ((next < b->end || open_count > 0) && clock_ms() < b->deadline_ms && !import_is_interrupted) {
-        for (; next < b->end && open_count < CALLS_MAX; next++) {
+        for (; next < b->end && open_count < open_count_max; next++) {
             if (is_pending(next)) {
                 send_call(b, next, queue);
                 open_count++;
@@ -302,11 +304,14 @@ static void call_round(struct group_batch *b) {
         if (result) {
             take_result(b, result);
             open_count--;
+            answered_ms = clock_ms();
+        } else if (clock_ms() - answered_ms >= STUCK_MS) {
+            open_count_max = open_count + CALLS_MAX;
+            answered_ms = clock_ms();
         }
     }
 
     rd_kafka_queue_destroy(queue);
-    rd_kafka_poll(client, 0);
 }
 
 static void call_all(struct group_batch b) {

@@ -46,7 +46,9 @@ static bool run_patiently(struct import_job *job, struct import_run *r) {
         if (!r->trouble)
             return r->is_out_of_time;
 
-        const int64_t progress = job->copied_count + job->verified_count + job->other_progress;
+        /* If a later step fails, the few new records of running producers are no progress. */
+        const int64_t progress =
+            r->has_copied ? -1 : job->copied_count + job->verified_count + job->other_progress;
         if (r->is_out_of_time || !patience_lasts(&patience, job, (uint64_t)progress)) {
             run_fail(r, "%s", r->trouble);
             return true;

@@ -2,11 +2,12 @@
 
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "import/compare.h"
 #include "import/gaps.h"
 #include "import/survey.h"
 
-/* Requests of a killed run can still be on their way. An end counts if it stays for this time. */
+/* Requests of a killed run can still be on their way. An end counts if it stays for this time, after may_land_until_ms. */
 #define STABLE_END_US 1000000
 
 /* False: a map is longer than its target. Sets the sum of those ends. */
@@ -34,6 +35,9 @@ static bool read_offsets(struct import_run *r) {
             return false;
         if (has_all_landed(r, &now) || now == before || !job_writes(r->job))
             return true;
+
+        if (clock_ms() < target->may_land_until_ms)
+            now = -1;
         usleep(STABLE_END_US);
     }
 }

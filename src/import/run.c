@@ -39,10 +39,10 @@ static bool prepare(struct import_run *r) {
 }
 
 static bool copy(struct import_run *r) {
-    const bool is_copied = prepare(r) && copy_records(r);
+    r->has_copied = prepare(r) && copy_records(r);
     retention_note_raised(r);
 
-    return is_copied && compare_records(r, COMPARE_TOMBSTONES) && groups_carry_over(r) &&
+    return r->has_copied && compare_records(r, COMPARE_TOMBSTONES) && groups_carry_over(r) &&
            survey_offsets(r, &r->job->source, ASK_OPEN_END, r->parts, r->parts_count);
 }
 

@@ -70,7 +70,8 @@ struct import_part {
     struct state_partition saved;
     struct part_size size;
     struct log_bounds source, target;
-    bool has_ends; /* of both sides */
+    int32_t leader; /* in the metadata that survey_defer_leaderless had last; -1: none */
+    bool has_ends;  /* of both sides */
 
     /* Further offsets of the source. */
     int64_t open_end;       /* with open transactions */
@@ -150,6 +151,7 @@ struct import_run {
 
     const char *trouble; /* why the run must be repeated; not reported yet */
     bool is_out_of_time; /* that trouble has lasted for --timeout */
+    bool has_copied;     /* all its records */
     bool is_complete;    /* all steps have run */
 };
 

@@ -123,7 +123,7 @@ static bool await_reports(struct record_sender *s, int64_t unconfirmed_bytes_max
         const int64_t now_ms = clock_ms();
         if (s->unconfirmed_bytes < before_bytes)
             progress_ms = idle_ms = now_ms;
-        if (target->ended_count <= target->reported_count || target->ended_count < target->sent_count)
+        if (target->ended_count <= target->reported_count || target->open_count > 0)
             idle_ms = now_ms;
 
         const bool is_out_of_time = now_ms - progress_ms >= patience_ms(target);
@@ -133,10 +133,10 @@ static bool await_reports(struct record_sender *s, int64_t unconfirmed_bytes_max
     return !s->has_failed;
 }
 
-/* One of the last reports has the reason why the producer has stopped. */
+/* Lets the requests in flight end. One of the last reports has the reason why the producer has stopped. */
 static void await_reason(struct record_sender *s) {
     const int64_t deadline_ms = clock_ms() + FAREWELL_MS;
-    while (s->has_stopped && !s->run->trouble && s->unconfirmed_bytes > 0 && clock_ms() < deadline_ms)
+    while (s->has_stopped && s->unconfirmed_bytes > 0 && clock_ms() < deadline_ms)
         take_reports(s, ACKNOWLEDGE_WAIT_MS);
 
     char reason[SIDE_REASON_BYTES] = "";

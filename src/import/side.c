@@ -1,5 +1,6 @@
 #include "import/side.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -10,6 +11,7 @@
 
 #define CALL_MS_MAX        30000
 #define ATTEMPT_MS         4000
+#define WRITE_MS           10000 /* for which a gateway tries to store a batch that is never sent again */
 #define API_PRODUCE        0
 #define FIRST_ASK_MS       250
 #define REPEAT_PAUSE_US    50000
@@ -62,6 +64,7 @@ static const char *const producers[][2] = {
  * when a request has ended without a report.
  */
 static const char *const without_retries[][2] = {
+    {"request.timeout.ms", TEXT_OF(WRITE_MS)},
     {"retry.backoff.ms", TEXT_OF(SIDE_RETRY_PAUSE_MS)},
     {"retry.backoff.max.ms", TEXT_OF(SIDE_RETRY_PAUSE_MS)},
     {"topic.metadata.refresh.fast.interval.ms", "250"},
@@ -111,20 +114,33 @@ static void on_error(rd_kafka_t *client, int error, const char *reason, void *op
     side_take_error(opaque, (rd_kafka_resp_err_t)error, reason);
 }
 
+/* Produce requests in flight. The library has a thread for each broker. */
+static _Thread_local int64_t broker_open_count;
+
 static rd_kafka_resp_err_t on_request(rd_kafka_t *client, int fd, const char *broker, int32_t broker_id,
                                       int16_t api, int16_t version, int32_t id, size_t bytes, void *opaque) {
     (void)client, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)bytes;
-    ((struct import_side *)opaque)->sent_count += api == API_PRODUCE;
+    broker_open_count += api == API_PRODUCE;
+    ((struct import_side *)opaque)->open_count += api == API_PRODUCE;
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
-/* Also for a request that has failed or timed out. */
+/* Also for a request that has failed, or was never sent. */
 static rd_kafka_resp_err_t on_response(rd_kafka_t *client, int fd, const char *broker, int32_t broker_id,
                                        int16_t api, int16_t version, int32_t id, size_t bytes,
                                        int64_t round_trip_us, rd_kafka_resp_err_t error, void *opaque) {
     (void)client, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)bytes;
-    (void)round_trip_us, (void)error;
-    ((struct import_side *)opaque)->ended_count += api == API_PRODUCE;
+    struct import_side *s = opaque;
+    if (api != API_PRODUCE)
+        return RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    s->ended_count++;
+    if (broker_open_count > 0) {
+        if (error || round_trip_us / 1000 >= WRITE_MS / 2)
+            s->may_land_until_ms = clock_ms() + WRITE_MS;
+        broker_open_count--;
+        s->open_count--;
+    }
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
@@ -156,7 +172,7 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     if (role == SIDE_WRITER && !s->may_resend) {
         set_all(conf, without_retries, COUNT_OF(without_retries));
         rd_kafka_conf_interceptor_add_on_new(conf, "import", on_writer, s);
-        s->sent_count = s->ended_count = s->reported_count = 0;
+        s->open_count = s->ended_count = s->reported_count = 0;
     }
 
     /* Without a group, the library crashes on NOT_COORDINATOR (its issue 5040). The client never joins. */
@@ -164,7 +180,7 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
         rd_kafka_conf_set(conf, "group.id", "iggy-gateway-kafka-import", NULL, 0);
 
     rd_kafka_conf_set_opaque(conf, s);
-    rd_kafka_conf_set_error_cb(conf, on_error);
+    rd_kafka_conf_set_error_cb(conf, role == SIDE_GROUPS ? NULL : on_error);
     rd_kafka_conf_set_log_cb(conf, NULL);
 
     char reason[SIDE_REASON_BYTES];
@@ -175,9 +191,20 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     return s->clients[role];
 }
 
+static void *destroy_client(void *client) {
+    rd_kafka_destroy_flags(client, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    return NULL;
+}
+
 void side_drop(struct import_side *s, enum side_role role) {
-    if (s->clients[role])
-        rd_kafka_destroy_flags(s->clients[role], RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    /* The library can wait for ever if a call has waited for a coordinator that is down. */
+    pthread_t thread;
+    if (s->clients[role] && role == SIDE_GROUPS &&
+        pthread_create(&thread, NULL, destroy_client, s->clients[role]) == 0)
+        pthread_detach(thread);
+    else if (s->clients[role])
+        destroy_client(s->clients[role]);
+
     s->clients[role] = NULL;
     s->waves[role] = 0;
 
@@ -217,7 +244,7 @@ rd_kafka_t *side_wave_client(struct import_side *s, enum side_role role, int32_t
 
     /* The library would look for new topics only after a second. The run itself updates a reader. */
     if (role == SIDE_WRITER || !s->clients[role]) {
-        const rd_kafka_metadata_t *metadata = side_metadata(s, role, s->timeout_ms);
+        const rd_kafka_metadata_t *metadata = side_metadata(s, role, side_call_ms(s));
         if (!metadata)
             return NULL;
         rd_kafka_metadata_destroy(metadata);

@@ -38,8 +38,9 @@ struct import_side {
     enum target_storage storage;
     bool may_resend; /* it recognizes a batch that it has stored already */
 
-    /* Produce requests of the writer, unless may_resend. The library's threads count the first two. */
-    _Atomic int64_t sent_count, ended_count;
+    /* Produce requests of the writer, unless may_resend. The library's threads set the first three. */
+    _Atomic int64_t open_count, ended_count;
+    _Atomic int64_t may_land_until_ms; /* a request without a timely response; it outlasts the writer */
     int64_t reported_count; /* the rest of those that have ended wait for a retry, which never comes */
 };
 

@@ -12,8 +12,8 @@ struct import_part *survey_find_part(const struct import_run *r, const char *top
 
 /* ---- survey_offsets.c ---- */
 
-/* Defers the partitions that have no leader in a side's metadata. True: it has deferred any. */
-bool survey_defer_leaderless(struct import_run *r, const struct import_side *side,
+/* Defers the partitions that have no leader in a side's metadata. */
+void survey_defer_leaderless(struct import_run *r, const struct import_side *side,
                              const rd_kafka_metadata_t *metadata);
 
 /* The last three are only for the source; import_part explains them. */

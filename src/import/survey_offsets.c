@@ -12,6 +12,7 @@ struct offsets_query {
     enum side_role role;
     int wait_ms; /* for one call */
     int64_t deadline_ms;
+    const int32_t *leader; /* only its partitions; NULL: all */
 };
 
 static bool is_on_side(const struct import_run *r, const struct import_side *side,
@@ -19,24 +20,30 @@ static bool is_on_side(const struct import_run *r, const struct import_side *sid
     return !p->is_stopped && (side == &r->job->source || p->index < p->topic->target_parts_count);
 }
 
-bool survey_defer_leaderless(struct import_run *r, const struct import_side *side,
+static bool lists_broker(const rd_kafka_metadata_t *metadata, int32_t id) {
+    for (int i = 0; i < metadata->broker_cnt; i++)
+        if (metadata->brokers[i].id == id)
+            return true;
+    return false;
+}
+
+void survey_defer_leaderless(struct import_run *r, const struct import_side *side,
                              const rd_kafka_metadata_t *metadata) {
-    const int32_t before_count = r->deferred_count;
-    bool *has_leader = NEEDED_ARRAY(&r->arena, bool, r->parts_count);
+    for (int32_t i = 0; i < r->parts_count; i++)
+        r->parts[i].leader = -1;
 
     for (const rd_kafka_metadata_topic_t *t = metadata->topics; t < metadata->topics + metadata->topic_cnt;
          t++) {
         for (int i = 0; i < t->partition_cnt; i++) {
-            const struct import_part *p = survey_find_part(r, t->topic, t->partitions[i].id);
-            if (p)
-                has_leader[p - r->parts] = t->partitions[i].leader >= 0;
+            struct import_part *p = survey_find_part(r, t->topic, t->partitions[i].id);
+            if (p && lists_broker(metadata, t->partitions[i].leader))
+                p->leader = t->partitions[i].leader;
         }
     }
 
     for (struct import_part *p = r->parts; p < r->parts + r->parts_count; p++)
-        if (!has_leader[p - r->parts] && is_on_side(r, side, p))
+        if (p->leader < 0 && is_on_side(r, side, p))
             run_defer_part(r, p, "it has no leader on the %s", side->name);
-    return r->deferred_count > before_count;
 }
 
 static int64_t *answer_place(const struct offsets_query *q, struct import_part *p) {
@@ -61,7 +68,8 @@ static int64_t time_to_ask(const struct offsets_query *q, const struct import_pa
 static rd_kafka_resp_err_t ask(const struct offsets_query *q, struct import_part *parts, int32_t count) {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(count);
     for (struct import_part *p = parts; p < parts + count; p++) {
-        if (!is_on_side(q->run, q->side, p) || (q->question == ASK_UNEXPIRED && !p->is_trimmed))
+        if (!is_on_side(q->run, q->side, p) || (q->question == ASK_UNEXPIRED && !p->is_trimmed) ||
+            (q->leader && p->leader != *q->leader))
             continue;
 
         rd_kafka_topic_partition_t *asked = rd_kafka_topic_partition_list_add(list, p->topic->name, p->index);
@@ -87,18 +95,14 @@ static rd_kafka_resp_err_t ask(const struct offsets_query *q, struct import_part
     return error;
 }
 
-static bool give_up(const struct offsets_query *q, rd_kafka_resp_err_t error) {
-    return run_repeat(q->run, "the %s does not give the offsets of its partitions: %s", q->side->name,
-                      rd_kafka_err2str(error));
-}
-
 /* Finds the partitions that the server refuses, by halving the request. */
 static bool ask_apart(const struct offsets_query *q, struct import_part *parts, int32_t count) {
     for (int32_t size = count; count > 0;) {
         size = size < count ? size : count;
         const rd_kafka_resp_err_t error = ask(q, parts, size);
-        if (error && (import_is_interrupted || clock_ms() >= q->deadline_ms + q->wait_ms))
-            return give_up(q, error);
+        if (error && (import_is_interrupted || clock_ms() >= q->deadline_ms))
+            return run_repeat(q->run, "the %s does not give the offsets of its partitions: %s", q->side->name,
+                              rd_kafka_err2str(error));
         if (error && size > 1) {
             size /= 2;
             continue;
@@ -120,27 +124,47 @@ static bool ask_apart(const struct offsets_query *q, struct import_part *parts, 
     return true;
 }
 
+/* Finds the leaders that do not answer, and defers all their partitions. */
+static bool ask_each_leader(struct offsets_query q, const rd_kafka_metadata_t *metadata,
+                            struct import_part *parts, int32_t count) {
+    struct import_run *r = q.run;
+    for (int i = 0; i < metadata->broker_cnt && !import_is_interrupted; i++) {
+        q.leader = &metadata->brokers[i].id;
+        const rd_kafka_resp_err_t error = ask(&q, parts, count);
+
+        if (side_error_is_of_server(error) || side_error_is_final(error)) {
+            if (!ask_apart(&q, parts, count))
+                return false;
+            continue;
+        }
+        for (struct import_part *p = r->parts; error && p < r->parts + r->parts_count; p++)
+            if (p->leader == *q.leader && is_on_side(r, q.side, p))
+                run_defer_part(r, p, "its leader on the %s, %s:%d, does not answer: %s", q.side->name,
+                               metadata->brokers[i].host, metadata->brokers[i].port, rd_kafka_err2str(error));
+    }
+    return !import_is_interrupted;
+}
+
 /* An election or a new partition gets the time of one attempt. After it, trouble stays with its partition. */
 static bool await_offsets(struct offsets_query q, struct import_part *parts, int32_t count) {
     const int64_t late_ms = clock_ms() + q.wait_ms;
-    q.deadline_ms = clock_ms() + q.side->timeout_ms;
+    q.deadline_ms = late_ms + q.side->timeout_ms;
 
     for (rd_kafka_resp_err_t error; (error = ask(&q, parts, count));) {
+        const bool may_repeat = side_may_repeat(error, late_ms);
+
         /* The client's metadata lacks new partitions and new leaders. */
         const rd_kafka_metadata_t *metadata = side_metadata(q.side, q.role, q.wait_ms);
         if (!metadata)
             return run_repeat(q.run, "the %s does not answer", q.side->name);
 
-        const bool is_late = clock_ms() >= late_ms;
-        const bool has_deferred = is_late && survey_defer_leaderless(q.run, q.side, metadata);
+        if (!may_repeat) {
+            survey_defer_leaderless(q.run, q.side, metadata);
+            const bool goes_on = ask_each_leader(q, metadata, parts, count);
+            rd_kafka_metadata_destroy(metadata);
+            return goes_on;
+        }
         rd_kafka_metadata_destroy(metadata);
-        if (has_deferred)
-            continue;
-
-        if (side_error_is_final(error) || (is_late && side_error_is_of_server(error)))
-            return ask_apart(&q, parts, count);
-        if (!side_may_repeat(error, q.deadline_ms))
-            return give_up(&q, error);
     }
     return true;
 }

@@ -97,7 +97,7 @@ bool topics_describe(struct import_run *r) {
 
 /* Repeats a description until no topic is unknown and, with waits_for_opening, until all are open. */
 static bool await_settings(struct import_run *r, struct topic_errands *e, bool waits_for_opening) {
-    const int64_t deadline_ms = clock_ms() + r->job->target.timeout_ms;
+    const int64_t deadline_ms = clock_ms() + side_call_ms(&r->job->target);
     e->action = TOPIC_DESCRIBE;
 
     for (const struct topic_errand *late = e->items; late;) {

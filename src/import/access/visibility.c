@@ -95,7 +95,7 @@ static void ask_groups(struct import_run *r, struct name_probes probes) {
         probes.items[i].is_refused = groups[i].error == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED;
         if (groups[i].error && !side_error_is_final(groups[i].error))
             error = groups[i].error;
-        if (probes.items[i].is_refused && probes.items[i].is_specific)
+        if (error || (probes.items[i].is_refused && probes.items[i].is_specific))
             r->has_all_groups = false;
     }
 

@@ -2,13 +2,17 @@
 
 import contextlib
 import itertools
+import socket
+import threading
 
 import pytest
 from confluent_kafka.admin import NewTopic
 
 from tests.operations.migration.sample_topics import ends, fill, noise, numbered
 from tests.support.kafka_cluster import KafkaCluster
+from tests.support.kafka_relay import KafkaRelay
 from tests.support.migration import PATIENCE_S, Side, lines_with
+from tests.support.relay import port_of
 from tests.support.server import crash
 from tests.support.wait import TimedOut, wait_until
 
@@ -159,6 +163,46 @@ def test_a_topic_that_is_deleted_during_the_copy_holds_up_nothing(whole, relay_t
     assert "Equal" in whole.run("--verify", "--exclude-topics=scratch")
 
 
+# ---- a broker that is listed, and cannot be reached ----
+
+
+@pytest.fixture
+def closed_port():
+    with socket.socket() as held:
+        held.bind(("127.0.0.1", 0))
+        yield held.getsockname()[1]
+
+
+@pytest.mark.release
+def test_a_leader_that_cannot_be_reached_holds_up_only_its_partitions(whole, relay_to, closed_port):
+    for topic in "orders", "scratch":
+        fill(whole.source, topic, numbered(10))
+
+    def move_scratch(response):
+        response["brokers"].append(response["brokers"][0] | {"id": 77, "port": closed_port})
+        for topic in response["topics"]:
+            if topic["name"] == "scratch":
+                topic["parts"][0]["leader"] = 77
+
+    relay_to(whole, "source").on("Metadata", move_scratch)
+    output = whole.run("--timeout=5", code=1)
+    assert lines_with(output, "error: topic scratch, partition 0: its leader on the source"), output
+    assert whole.target.read("orders") == whole.source.read("orders")
+
+
+@pytest.mark.release
+def test_a_coordinator_that_is_named_and_then_missing_does_not_hang_the_import(whole, relay_to, closed_port):
+    fill_orders(whole.source)
+    whole.source.commit("billing", ("orders", 0, 7))
+    numbers = itertools.count()
+
+    def lose(response):
+        response.update({"err": COORDINATOR_NOT_AVAILABLE} if next(numbers) > 1 else {"node": 77, "port": closed_port})
+
+    relay_to(whole, "source").on("FindCoordinator", lose, "billing")
+    assert report_with_orders(whole).row("group", "billing")["state"] == "unknown"
+
+
 # ---- brokers of Kafka ----
 
 
@@ -228,3 +272,33 @@ def test_a_batch_that_the_gateway_has_stored_but_not_acknowledged_is_stored_once
     move.target = Side(target.bootstrap)  # the judge's admin client does not find its coordinator again
     assert next(numbers) > 2 and move.assert_equal() == (10_000, 1)
     assert "Equal" in move.run("--verify")
+
+
+class LateRelay(KafkaRelay):
+    """Cuts the connection at the first Produce request, which reaches the gateway five seconds later."""
+
+    late = None
+
+    def _requests(self, client):
+        for frame in super()._requests(client):
+            if frame[4:6] == bytes(2) and not self.late:
+                self.late = threading.Timer(5, self._deliver, [frame])
+                self.late.start()
+                raise ConnectionResetError
+            yield frame
+
+    def _deliver(self, frame):
+        with socket.create_connection(("127.0.0.1", port_of(self.broker))) as gateway:
+            gateway.sendall(frame)
+            gateway.recv(1)
+
+
+@pytest.mark.release
+def test_a_batch_that_lands_seconds_after_its_connection_has_ended_is_stored_once(move_to):
+    move, target = move_to("0.11")
+    fill_orders(move.source)
+
+    with contextlib.closing(LateRelay(target.bootstrap)) as relay:
+        move.run(f"--to={relay.address}")
+        relay.late.join()
+    assert move.assert_equal() == (10, 1)
