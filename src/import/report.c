@@ -12,7 +12,6 @@
 
 #define LINE_BYTES       2048
 #define PRINTED_SLOTS    65536 /* a text that loses its slot to another is printed again */
-#define NAMED_TOPICS_MAX 10
 #define TERMINAL_STEP_MS 100
 #define LOG_STEP_MS      5000
 #define STALE_MS         5000
@@ -63,23 +62,6 @@ void report_note(const char *format, ...) {
     va_start(args, format);
     print_once("note", format, args);
     va_end(args);
-}
-
-void report_topic_note(const char *topic, const char *format, ...) {
-    static uint8_t counts[PRINTED_SLOTS];
-    char text[LINE_BYTES];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-
-    uint8_t *count = &counts[XXH3_64bits(text, strlen(text)) % PRINTED_SLOTS];
-    if (*count == NAMED_TOPICS_MAX) {
-        report_note("further topics: %s", text);
-    } else {
-        report_note("topic %s: %s", topic, text);
-        ++*count;
-    }
 }
 
 void report_error(const char *format, ...) {

@@ -12,10 +12,7 @@
 /* A line that does not fail the command. A text is printed once, however many runs repeat it. */
 void report_note(const char *format, ...) REPORT_FORMAT;
 
-/* A note that can hold for all topics. The same text is printed with the names of the first few. */
-void report_topic_note(const char *topic, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-/* As report_note, for an error. The caller counts it. */
+/* The same for an error. The caller counts it. */
 void report_error(const char *format, ...) REPORT_FORMAT;
 
 /* Prints an error and ends the process with 1. That is as safe as a kill, which a run survives anywhere. */

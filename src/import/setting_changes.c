@@ -49,8 +49,7 @@ void setting_changes_note_stricter(const struct import_topic *t) {
 
     for (size_t i = 0; i < COUNT_OF(limits); i++)
         if (limits[i].target < limits[i].source)
-            report_topic_note(t->name,
-                              "%s is %" PRId64 " on the target, and %" PRId64
-                              " on the source. Producers can be refused after the switch",
-                              limits[i].key, limits[i].target, limits[i].source);
+            report_note("topic %s: %s is %" PRId64 " on the target, and %" PRId64
+                        " on the source. Producers can be refused after the switch",
+                        t->name, limits[i].key, limits[i].target, limits[i].source);
 }

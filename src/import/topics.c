@@ -142,8 +142,8 @@ static void leave_out_refused(struct import_run *r, enum topic_action action, st
         if (!e->error) {
             accepted = e->settings;
         } else if (side_error_is_final(e->error) && !str_equal(s.key, STR(TOPIC_KEY_POLICY))) {
-            report_topic_note(t->name, "%.*s=%.*s does not carry over: %s", s.key.len, s.key.ptr, s.value.len,
-                              s.value.ptr, e->reason);
+            report_note("topic %s: %.*s=%.*s does not carry over: %s", t->name, s.key.len, s.key.ptr,
+                        s.value.len, s.value.ptr, e->reason);
             e->error = RD_KAFKA_RESP_ERR_NO_ERROR;
         }
     }
