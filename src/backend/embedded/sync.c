@@ -125,11 +125,6 @@ void journal_jobs_release(struct journal_jobs *jobs) {
     pthread_mutex_destroy(&jobs->lock);
 }
 
-static void report_journal(const struct embedded *b, const char *what, enum status st) {
-    log_line_limited(LOG_WARN, "store", what, LTEXT("folder", b->settings.data_dir),
-                     LTEXT("cause", store_cause(st)));
-}
-
 /* Write one block with the first of the waiting partitions. The others stay in the list. */
 static void journal_round(struct embedded *b, struct link *waiting) {
     struct link added, *l;
@@ -155,7 +150,9 @@ static void journal_round(struct embedded *b, struct link *waiting) {
     if (!list_empty(&added))
         histogram_add_shared(&b->syncs, clock_us() - began_us);
     if (st)
-        report_journal(b, "a write to the journal failed; its partitions are synced one by one", st);
+        log_line_limited(LOG_WARN, "store",
+                         "a write to the journal failed; its partitions are synced one by one",
+                         LTEXT("folder", b->settings.data_dir), LTEXT("cause", store_cause(st)));
 
     while ((l = list_pop_head(&added))) {
         if (st)
@@ -188,7 +185,9 @@ static void checkpoint_run(struct work *work) {
     struct embedded *b = container_of(work, struct embedded, journal.checkpoint_work);
     const enum status st = store_journal_checkpoint(b->store);
     if (st && st != b->journal.checkpoint_status)
-        report_journal(b, "a checkpoint of the journal failed; acks=all is slower until one succeeds", st);
+        log_line_limited(LOG_WARN, "store",
+                         "a checkpoint of the journal failed; acks=all is slower until one succeeds",
+                         LTEXT("folder", b->settings.data_dir), LTEXT("cause", store_cause(st)));
     b->journal.checkpoint_status = st;
 
     atomic_store(&b->journal.is_checkpointing, false);
