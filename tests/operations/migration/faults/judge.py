@@ -110,7 +110,12 @@ class Judge:
         assert not missing, f"{place}: the target lacks {len(missing)} of {len(theirs)} records, from {missing[0]} on"
 
         if topic.is_compacted:
-            other = table_of(written.values()).items() ^ table_of(written[number] for number in ours).items()
+            # A replica that was away for delete.retention.ms misses tombstones, and has those keys again as leader.
+            table = table_of(written[number] for number in theirs)
+            if revived := table.keys() - table_of(written.values()).keys():
+                print(f"{place}: Kafka itself has the deleted keys {sorted(revived)}")
+
+            other = table.items() ^ table_of(written[number] for number in ours).items()
             assert not other, f"{place}: the target has other values for {sorted(dict(other))}"
 
     def _check_gaps(self, topic, place, listed):
