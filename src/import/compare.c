@@ -351,7 +351,7 @@ static bool check_unmapped_keys(struct compare_work *c) {
 
 static void judge_open_key(struct compare_window *w, int64_t offset) {
     const struct import_part *p = w->part;
-    const struct accepted_span old_keys = {ACCEPTED_OLD_KEYS, source_offset(w, offset),
+    const struct accepted_span old_keys = {ACCEPTED_OLD_KEYS, source_offset(w, 0),
                                            p->saved.progress.source_next};
 
     if (offset >= p->deleted_from && offset < p->target.start)
@@ -389,8 +389,12 @@ static bool is_wanted(const struct compare_work *c, const struct import_part *p)
     const struct copy_progress *progress = &p->saved.progress;
     if (p->is_stopped)
         return false;
+
+    /* --verify can find a lost tombstone that no copy has suspected. */
+    const bool may_accept = p->topic->source_rules.compacts && !c->run->job->has_caught_up &&
+                            name_pattern_matches(c->run->job->accepted_gaps, p->topic->name);
     if (c->purpose != COMPARE_DOUBTFUL)
-        return c->purpose == COMPARE_ALL || progress->needs_check;
+        return c->purpose == COMPARE_ALL || progress->needs_check || may_accept;
 
     const bool is_idle = !part_is_behind(p) && p->target.end == progress->confirmed;
     return p->target.end > p->target.start && !(c->run->job->is_in_step && is_idle);

@@ -6,7 +6,7 @@
 
 enum compare_purpose {
     COMPARE_DOUBTFUL,   /* from decide_doubt_start on, before a run goes on */
-    COMPARE_TOMBSTONES, /* all records of the partitions with needs_check, after the copy */
+    COMPARE_TOMBSTONES, /* after the copy: compacted partitions with needs_check or --accept-gaps */
     COMPARE_ALL,        /* for --verify: also sets first_missing. --verify-new skips verified records */
 };
 

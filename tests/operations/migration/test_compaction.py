@@ -80,3 +80,15 @@ def test_a_group_whose_next_record_was_compacted_away_has_lost_nothing_to_expiry
     alter(move.source, topic, {"min.compaction.lag.ms": "0"})
     wait_until(lambda: move.source.read(topic)[0][0][0] > 0, "the compaction", PATIENCE_S)
     assert "Equal" in move.run("--verify")
+
+
+def test_a_lost_tombstone_that_only_a_comparison_has_found_can_be_accepted(table):
+    move, _, topic = table
+    move.run()
+    compact(*table)
+    alter(move.source, topic, {"delete.retention.ms": str(YEAR_MS)})
+    move.run()
+    assert "--accept-gaps" in move.run("--verify", code=1)
+
+    move.run(f"--accept-gaps={topic}")
+    assert "the target keeps deleted keys within the source's offsets 0 to" in move.run("--verify")
