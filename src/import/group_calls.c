@@ -73,8 +73,7 @@ static void take_names(struct import_run *r, const rd_kafka_event_t *result,
 
 static rd_kafka_resp_err_t list_once(struct import_run *r, struct import_side *side,
                                      struct group_names *out) {
-    struct admin_call call = admin_call_begin(side);
-    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(side), NULL, 0);
+    struct admin_call call = admin_call_begin_attempt(side);
     rd_kafka_ListConsumerGroups(call.client, call.options, call.queue);
     rd_kafka_resp_err_t error = admin_call_wait(&call);
 

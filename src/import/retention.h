@@ -14,7 +14,7 @@ bool retention_measure(struct import_run *r) MUST_USE;
 /* Counts a record or the end of a span, before it is sent. Each offset counts once. */
 void retention_count(struct import_run *r, const struct read_event *event);
 
-/* Saves what was counted, and raises the topic's limit if the partition needs that. */
+/* Saves the partition's size, and raises the topic's retention.bytes if its records would not fit. */
 bool retention_make_room(struct import_run *r, struct import_part *p) MUST_USE;
 
 /* Names the limits that this run has raised. */

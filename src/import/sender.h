@@ -15,7 +15,7 @@ struct record_sender {
     /* private */
     struct import_run *run;
     struct sender_lane *lanes; /* in the run's arena */
-    int32_t wave;              /* of the producer; 0: there is none */
+    int32_t wave;              /* whose topics the producer serves; 0: no producer */
     rd_kafka_t *producer;
     rd_kafka_queue_t *reports;
     int64_t unconfirmed_bytes;

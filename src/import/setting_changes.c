@@ -1,6 +1,6 @@
 #include "import/setting_changes.h"
 
-/* A negative limit is none. */
+/* A negative retention means no limit. As an unsigned number it is above all limits. */
 static bool is_longer_retention(const struct import_topic *t, struct str key) {
     const struct topic_rules *source = &t->source_rules, *target = &t->own_rules;
     if (str_equal(key, STR("retention.bytes")))

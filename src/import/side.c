@@ -339,6 +339,12 @@ struct admin_call admin_call_begin(struct import_side *s) {
     return call;
 }
 
+struct admin_call admin_call_begin_attempt(struct import_side *s) {
+    const struct admin_call call = admin_call_begin(s);
+    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(s), NULL, 0);
+    return call;
+}
+
 rd_kafka_resp_err_t admin_call_wait(struct admin_call *call) {
     assert(!call->result);
     while (!call->result)
@@ -352,7 +358,7 @@ void admin_call_release(struct admin_call *call) {
     rd_kafka_AdminOptions_destroy(call->options);
 }
 
-static const char *config_value(const rd_kafka_ConfigResource_t *resource, const char *name) {
+const char *broker_setting(const rd_kafka_ConfigResource_t *resource, const char *name) {
     size_t count = 0;
     const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(resource, &count);
 
@@ -362,28 +368,34 @@ static const char *config_value(const rd_kafka_ConfigResource_t *resource, const
     return NULL;
 }
 
-rd_kafka_resp_err_t side_find_storage(struct import_side *s, int32_t broker_id) {
-    assert(!s->clients[SIDE_WRITER]);
+rd_kafka_resp_err_t admin_call_describe_broker(struct admin_call *call, int32_t broker_id,
+                                               const rd_kafka_ConfigResource_t **out) {
     char name[16];
     snprintf(name, sizeof name, "%d", (int)broker_id);
-
-    struct admin_call call = admin_call_begin(s);
     rd_kafka_ConfigResource_t *broker = needed(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, name));
-    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(s), NULL, 0);
-    rd_kafka_DescribeConfigs(call.client, &broker, 1, call.options, call.queue);
+    rd_kafka_DescribeConfigs(call->client, &broker, 1, call->options, call->queue);
     rd_kafka_ConfigResource_destroy(broker);
 
     size_t count = 0;
-    const rd_kafka_resp_err_t error = admin_call_wait(&call);
+    const rd_kafka_resp_err_t error = admin_call_wait(call);
     const rd_kafka_ConfigResource_t **results =
-        error ? NULL : rd_kafka_DescribeConfigs_result_resources(call.result, &count);
-    if (results && count == 1 && results[0]) {
+        error ? NULL : rd_kafka_DescribeConfigs_result_resources(call->result, &count);
+    *out = results && count == 1 ? results[0] : NULL;
+    return error;
+}
+
+rd_kafka_resp_err_t side_find_storage(struct import_side *s, int32_t broker_id) {
+    assert(!s->clients[SIDE_WRITER]);
+    struct admin_call call = admin_call_begin_attempt(s);
+    const rd_kafka_ConfigResource_t *broker = NULL;
+    const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, broker_id, &broker);
+
+    if (broker) {
         /* A bridge of version 0.3 shows no protocol, and of a log's settings only those that were set. */
-        const char *protocol = config_value(results[0], "iggy.protocol.version");
+        const char *protocol = broker_setting(broker, "iggy.protocol.version");
         const bool has_log =
-            config_value(results[0], "log.segment.bytes") &&
-            config_value(results[0], "log.retention.bytes") &&
-            (config_value(results[0], "log.roll.ms") || config_value(results[0], "log.roll.hours"));
+            broker_setting(broker, "log.segment.bytes") && broker_setting(broker, "log.retention.bytes") &&
+            (broker_setting(broker, "log.roll.ms") || broker_setting(broker, "log.roll.hours"));
         s->storage = protocol ? STORAGE_IGGY : has_log ? STORAGE_LOG : STORAGE_UNKNOWN;
         s->may_resend = protocol ? strcmp(protocol, "0.11") != 0 : has_log;
     }

@@ -111,8 +111,18 @@ struct admin_call {
 
 struct admin_call admin_call_begin(struct import_side *s);
 
+/* The same with the time limit of side_attempt_ms. */
+struct admin_call admin_call_begin_attempt(struct import_side *s);
+
 /* Waits for the result, also after Ctrl-C. Returns the error of the whole call. */
 rd_kafka_resp_err_t admin_call_wait(struct admin_call *call);
+
+/* Asks for a broker's settings, and waits. *out belongs to the call, and is NULL without a result. */
+rd_kafka_resp_err_t admin_call_describe_broker(struct admin_call *call, int32_t broker_id,
+                                               const rd_kafka_ConfigResource_t **out);
+
+/* Borrowed from the resource. NULL: the broker does not show this setting. */
+const char *broker_setting(const rd_kafka_ConfigResource_t *resource, const char *name);
 
 void admin_call_release(struct admin_call *call);
 #endif

@@ -347,7 +347,7 @@ int64_t state_size(struct import_state *s, int64_t id, int64_t start, int64_t *e
 void state_add_size(struct import_state *s, int64_t id, int64_t end, int64_t bytes, int64_t step_bytes) {
     assert(id > 0 && bytes >= 0);
 
-    /* A partition whose map is empty again is counted anew. */
+    /* Later rows exist only if the map was cut back to no record, so that counting began again. */
     query(s, "DELETE FROM sizes WHERE id = ? AND source_end >= ?", "nn", id, end);
     if (query(s, "SELECT source_end, bytes FROM sizes WHERE id = ? ORDER BY source_end DESC", "n", id) &&
         number(s, 1) < step_bytes) {

@@ -131,11 +131,9 @@ static void take_topics(struct arena *a, rd_kafka_event_t *result, struct topic_
 static rd_kafka_resp_err_t ask(struct import_side *s, struct arena *a, const struct topic_errands *errands,
                                struct topic_errand *items, size_t count) {
     const enum topic_action action = errands->action;
-    struct admin_call call = admin_call_begin(s);
+    struct admin_call call = action == TOPIC_DESCRIBE ? admin_call_begin_attempt(s) : admin_call_begin(s);
     assert(count > 0 && count <= TOPICS_MAX);
     rd_kafka_AdminOptions_set_validate_only(call.options, errands->only_validates, NULL, 0);
-    if (action == TOPIC_DESCRIBE)
-        rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(s), NULL, 0);
     if (errands->broker)
         rd_kafka_AdminOptions_set_broker(call.options, *errands->broker, NULL, 0);
 

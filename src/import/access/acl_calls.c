@@ -1,6 +1,5 @@
 #include "import/access/acl_calls.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -28,25 +27,12 @@ static bool is_temporary(rd_kafka_resp_err_t error) {
            error == RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT || error == RD_KAFKA_RESP_ERR_NOT_CONTROLLER;
 }
 
-/* The broker may be down, and the next run asks another one. */
-static struct admin_call begin_attempt(struct import_side *side) {
-    const struct admin_call call = admin_call_begin(side);
-    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(side), NULL, 0);
-    return call;
-}
-
 static enum authorizer_answer authorizer_of(const rd_kafka_ConfigResource_t *broker) {
     if (rd_kafka_ConfigResource_error(broker) == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED)
         return AUTHORIZER_REFUSED;
 
-    size_t count = 0;
-    const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(broker, &count);
-    for (size_t i = 0; i < count; i++) {
-        const char *value = rd_kafka_ConfigEntry_value(entries[i]);
-        if (value && strcmp(rd_kafka_ConfigEntry_name(entries[i]), "authorizer.class.name") == 0)
-            return value[0] ? AUTHORIZER_SET : AUTHORIZER_EMPTY;
-    }
-    return AUTHORIZER_NOT_SHOWN;
+    const char *name = broker_setting(broker, "authorizer.class.name");
+    return !name ? AUTHORIZER_NOT_SHOWN : name[0] ? AUTHORIZER_SET : AUTHORIZER_EMPTY;
 }
 
 /* Asks the broker that gets the other admin calls. */
@@ -55,18 +41,10 @@ static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, enum authori
     if (id < 0)
         return RD_KAFKA_RESP_ERR_NOT_CONTROLLER;
 
-    char name[16];
-    snprintf(name, sizeof name, "%d", (int)id);
-    struct admin_call call = begin_attempt(side);
-    rd_kafka_ConfigResource_t *broker = needed(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, name));
-    rd_kafka_DescribeConfigs(call.client, &broker, 1, call.options, call.queue);
-    rd_kafka_ConfigResource_destroy(broker);
-
-    size_t count = 0;
-    const rd_kafka_resp_err_t error = admin_call_wait(&call);
-    const rd_kafka_ConfigResource_t **results =
-        error ? NULL : rd_kafka_DescribeConfigs_result_resources(call.result, &count);
-    *out = count == 1 && results[0] ? authorizer_of(results[0]) : AUTHORIZER_NOT_SHOWN;
+    struct admin_call call = admin_call_begin_attempt(side);
+    const rd_kafka_ConfigResource_t *broker = NULL;
+    const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, id, &broker);
+    *out = broker ? authorizer_of(broker) : AUTHORIZER_NOT_SHOWN;
 
     admin_call_release(&call);
     return is_temporary(error) ? error : RD_KAFKA_RESP_ERR_NO_ERROR;
@@ -74,7 +52,7 @@ static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, enum authori
 
 /* The filter has no wildcard: it is one ACL of an unused principal on an unused topic. */
 static rd_kafka_resp_err_t ask_alter(struct import_side *side, enum alter_answer *out) {
-    struct admin_call call = begin_attempt(side);
+    struct admin_call call = admin_call_begin_attempt(side);
     rd_kafka_AclBindingFilter_t *none = needed(rd_kafka_AclBindingFilter_new(
         RD_KAFKA_RESOURCE_TOPIC, IMPORT_UNUSED_NAME, RD_KAFKA_RESOURCE_PATTERN_LITERAL,
         "User:" IMPORT_UNUSED_NAME, "0.0.0.0", RD_KAFKA_ACL_OPERATION_DESCRIBE,
@@ -112,7 +90,7 @@ static struct acl acl_of_binding(struct arena *a, const rd_kafka_AclBinding_t *f
 }
 
 static rd_kafka_resp_err_t ask_list(struct import_side *side, struct arena *a, struct acl_set *out) {
-    struct admin_call call = begin_attempt(side);
+    struct admin_call call = admin_call_begin_attempt(side);
     rd_kafka_AclBindingFilter_t *all = needed(
         rd_kafka_AclBindingFilter_new(RD_KAFKA_RESOURCE_ANY, NULL, RD_KAFKA_RESOURCE_PATTERN_ANY, NULL, NULL,
                                       RD_KAFKA_ACL_OPERATION_ANY, RD_KAFKA_ACL_PERMISSION_TYPE_ANY, NULL, 0));
