@@ -6,23 +6,26 @@
 #include <unistd.h>
 
 #include "base/crash.h"
+#include "base/logging.h"
 #include "base/mem.h"
 
 #define ADMIN_THREADS    4 /* so that the deletion of a large topic does not delay all other changes */
+#define TRIM_THREADS     4
 #define PASSWORD_THREADS 4
 /* A tenth of a busy core. With less, a loaded server would fill its disk, and wait for the thread's locks. */
 #define COMPACTION_NICENESS 10
 
 struct kind {
     const char *name;    /* of its threads */
-    int threads_count;   /* 0: the argument of work_start */
+    int threads_max;     /* 0: the argument of work_start */
+    int threads_count;   /* with those that are being started */
     pthread_cond_t more; /* the queue has work, or the threads must end */
     struct link queue;   /* struct work, oldest first */
-    int idle_count;      /* threads that wait for more */
+    int busy_count;      /* threads that have taken work */
 };
 #define KIND(kind, text, count)                 \
     [kind] = {.name = (text),                   \
-              .threads_count = (count),         \
+              .threads_max = (count),           \
               .more = PTHREAD_COND_INITIALIZER, \
               .queue = {&pool.kinds[kind].queue, &pool.kinds[kind].queue}}
 
@@ -31,23 +34,23 @@ static struct {
     struct kind kinds[WORK_KINDS_COUNT];
     int unfinished_count; /* all work that is queued or runs */
     bool stopping;
-    pthread_t *threads;
+    int kind_threads_max; /* the argument of work_start */
+    pthread_t *threads;   /* owned; with room for the limits of all kinds */
     int threads_count;
 } pool = {
     .lock = PTHREAD_MUTEX_INITIALIZER,
-    .kinds = {KIND(WORK_RECORDS, "records", 0), KIND(WORK_SYNCS, "syncs", 0),
-              KIND(WORK_JOURNAL, "journal", 2), KIND(WORK_OPENINGS, "openings", 0),
-              KIND(WORK_ADMIN, "admin", ADMIN_THREADS), KIND(WORK_PASSWORDS, "passwords", PASSWORD_THREADS),
-              KIND(WORK_COMPACTION, "compaction", 1)},
+    .kinds = {KIND(WORK_RECORDS, "records", 0), KIND(WORK_COLD_READS, "cold-reads", 0),
+              KIND(WORK_SYNCS, "syncs", 0), KIND(WORK_JOURNAL, "journal", 2),
+              KIND(WORK_OPENINGS, "openings", 0), KIND(WORK_COMMITS, "commits", 0),
+              KIND(WORK_GROUP_SYNCS, "group-syncs", 0), KIND(WORK_HEALTH, "health", 1),
+              KIND(WORK_ADMIN, "admin", ADMIN_THREADS), KIND(WORK_TRIMS, "trims", TRIM_THREADS),
+              KIND(WORK_PASSWORDS, "passwords", PASSWORD_THREADS), KIND(WORK_COMPACTION, "compaction", 1)},
 };
 
 /* NULL: the thread must end. With the lock. */
 static struct work *work_next(struct kind *kind) {
-    while (list_empty(&kind->queue) && !(pool.stopping && pool.unfinished_count == 0)) {
-        kind->idle_count++;
+    while (list_empty(&kind->queue) && !(pool.stopping && pool.unfinished_count == 0))
         pthread_cond_wait(&kind->more, &pool.lock);
-        kind->idle_count--;
-    }
     struct link *l = list_pop_head(&kind->queue);
     return l ? container_of(l, struct work, link) : NULL;
 }
@@ -58,6 +61,40 @@ static void wake_all(void) {
         pthread_cond_broadcast(&pool.kinds[i].more);
 }
 
+static int kind_threads_max(const struct kind *kind) {
+    return kind->threads_max ? kind->threads_max : pool.kind_threads_max;
+}
+
+static void *work_main(void *arg);
+
+/* With the lock, which is released meanwhile. ST_IO: the system refuses the thread. */
+static enum status kind_add_thread(struct kind *kind) {
+    char name[32]; /* Linux uses the first 15 bytes */
+    pthread_t thread;
+    assert(kind->threads_count < kind_threads_max(kind));
+    snprintf(name, sizeof name, "%s-%d", kind->name, kind->threads_count++);
+
+    pthread_mutex_unlock(&pool.lock);
+    const int error = pthread_create(&thread, NULL, work_main, kind);
+    if (error)
+        log_line_limited(LOG_WARN, "net", "can't start a thread", LTEXT("name", name),
+                         LTEXT("cause", strerror(error)));
+    else
+        pthread_setname_np(thread, name);
+    pthread_mutex_lock(&pool.lock);
+
+    if (error) {
+        kind->threads_count--;
+        return ST_IO;
+    }
+    pool.threads[pool.threads_count++] = thread;
+    return ST_OK;
+}
+
+/*
+ * The last free thread of a kind starts another one before it runs its work. So no loop spends time on that, and
+ * the new thread inherits the priority and the signal mask of its kind.
+ */
 static void *work_main(void *arg) {
     struct kind *kind = arg;
     crash_setup_thread();
@@ -66,9 +103,14 @@ static void *work_main(void *arg) {
     pthread_mutex_lock(&pool.lock);
     for (struct work *w; (w = work_next(kind));) {
         work_fn *run = w->run;
+        if (++kind->busy_count == kind->threads_count && kind->threads_count < kind_threads_max(kind))
+            (void)kind_add_thread(kind); /* after a failure, the existing threads do all the work */
+
         pthread_mutex_unlock(&pool.lock);
         run(w); /* from here on, w may be freed or submitted again */
         pthread_mutex_lock(&pool.lock);
+
+        kind->busy_count--;
         if (--pool.unfinished_count == 0 && pool.stopping)
             wake_all();
     }
@@ -76,35 +118,27 @@ static void *work_main(void *arg) {
     return NULL;
 }
 
-static enum status kind_start(struct kind *kind, int threads_count) {
-    for (int i = 0; i < threads_count; i++) {
-        char name[32]; /* Linux uses the first 15 bytes */
-        pthread_t *thread = &pool.threads[pool.threads_count];
-        if (pthread_create(thread, NULL, work_main, kind) != 0)
-            return ST_IO;
-        snprintf(name, sizeof name, "%s-%d", kind->name, i);
-        pthread_setname_np(*thread, name);
-        pool.threads_count++;
-    }
-    return ST_OK;
-}
-
 void work_set_threads(enum work_kind kind, int threads_count) {
     assert(threads_count > 0 && pool.threads_count == 0);
-    pool.kinds[kind].threads_count = threads_count;
+    pool.kinds[kind].threads_max = threads_count;
 }
 
 enum status work_start(int threads_count) {
     assert(threads_count > 0 && pool.threads_count == 0);
-    int counts[WORK_KINDS_COUNT], total = 0;
+    int total = 0;
+    pool.kind_threads_max = threads_count;
     for (int i = 0; i < WORK_KINDS_COUNT; i++) {
-        counts[i] = pool.kinds[i].threads_count ? pool.kinds[i].threads_count : threads_count;
-        total += counts[i];
+        pool.kinds[i].threads_count = 0;
+        total += kind_threads_max(&pool.kinds[i]);
     }
+
     pool.threads = mem_take_zeroed((size_t)total, sizeof *pool.threads);
     enum status st = pool.threads ? ST_OK : ST_NO_MEMORY;
+    pthread_mutex_lock(&pool.lock);
     for (int i = 0; !st && i < WORK_KINDS_COUNT; i++)
-        st = kind_start(&pool.kinds[i], counts[i]);
+        st = kind_add_thread(&pool.kinds[i]);
+    pthread_mutex_unlock(&pool.lock);
+
     if (st)
         work_stop();
     return st;
@@ -114,9 +148,16 @@ void work_stop(void) {
     pthread_mutex_lock(&pool.lock);
     pool.stopping = true;
     wake_all();
+
+    /* The remaining work can add threads. Each is in the list before the thread that has started it ends. */
+    for (int i = 0; i < pool.threads_count; i++) {
+        const pthread_t thread = pool.threads[i];
+        pthread_mutex_unlock(&pool.lock);
+        pthread_join(thread, NULL);
+        pthread_mutex_lock(&pool.lock);
+    }
     pthread_mutex_unlock(&pool.lock);
-    for (int i = 0; i < pool.threads_count; i++)
-        pthread_join(pool.threads[i], NULL);
+
     mem_free(pool.threads);
     pool.threads = NULL;
     pool.threads_count = 0;
@@ -129,7 +170,7 @@ void work_submit(enum work_kind kind, struct work *w, work_fn *run) {
     w->run = run;
     list_push_tail(&k->queue, &w->link);
     pool.unfinished_count++;
-    if (k->idle_count > 0)
+    if (k->busy_count < k->threads_count)
         pthread_cond_signal(&k->more);
     pthread_mutex_unlock(&pool.lock);
 }

@@ -9,13 +9,18 @@ struct work;
 typedef void work_fn(struct work *w);
 
 enum work_kind {
-    WORK_RECORDS,    /* for producers and consumers; never waits for a sync or the catalog */
-    WORK_SYNCS,      /* waits for stable storage */
-    WORK_JOURNAL,    /* two threads: for the blocks of the journal, and for its checkpoints */
-    WORK_OPENINGS,   /* the first write to a partition since the start, which may read much of it */
-    WORK_ADMIN,      /* changes to topics, users or settings, and reports about all of them */
-    WORK_PASSWORDS,  /* hashes a password, which takes a core and 20 MB */
-    WORK_COMPACTION, /* one thread, with a low priority */
+    WORK_RECORDS,     /* for producers and consumers; never waits for a sync, a cold read or the catalog */
+    WORK_COLD_READS,  /* reads of records that may not be in the page cache */
+    WORK_SYNCS,       /* waits until records are on stable storage */
+    WORK_JOURNAL,     /* two threads: for the blocks of the journal, and for its checkpoints */
+    WORK_OPENINGS,    /* the first use of a partition since the start, which may read much of it */
+    WORK_COMMITS,     /* writes and reads committed offsets */
+    WORK_GROUP_SYNCS, /* waits until committed offsets or the members of groups are on stable storage */
+    WORK_HEALTH,      /* one thread, for health checks */
+    WORK_ADMIN,       /* changes to topics, users or settings, and reports about all of them */
+    WORK_TRIMS,       /* deletes records for a client, with syncs for each partition */
+    WORK_PASSWORDS,   /* hashes a password, which takes a core and 20 MB */
+    WORK_COMPACTION,  /* one thread, with a low priority */
     WORK_KINDS_COUNT
 };
 
@@ -26,12 +31,12 @@ struct work {
 };
 
 /*
- * Start threads_count threads for each of records, syncs and openings, and a few for the others. Before the
- * first work_submit. ST_NO_MEMORY, ST_IO.
+ * Start one thread for each kind. A kind gets more when all of its threads are busy, and keeps them: at most
+ * threads_count, unless it has its own limit. Before the first work_submit. ST_NO_MEMORY, ST_IO.
  */
 enum status work_start(int threads_count) MUST_USE;
 
-/* The number of threads for one kind. Before work_start. */
+/* The most threads that one kind may have. Before work_start. */
 void work_set_threads(enum work_kind kind, int threads_count);
 
 /* Run everything that was submitted, also by other work, and end the threads. Blocks. */

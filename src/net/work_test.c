@@ -1,7 +1,10 @@
 #include "net/work.h"
 
+#include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "net/helper_test.h"
@@ -151,6 +154,46 @@ TEST(a_kind_whose_threads_are_all_blocked_does_not_delay_another) {
         gate_add(&release, 1);
         work_stop();
     }
+}
+
+static int process_threads_count(void) {
+    char line[256];
+    int count = 0;
+    FILE *status = fopen("/proc/self/status", "re");
+    while (status && fgets(line, sizeof line, status))
+        if (strncmp(line, "Threads:", 8) == 0)
+            count = (int)strtol(line + 8, NULL, 10);
+
+    CHECK(status && fclose(status) == 0);
+    return count;
+}
+
+TEST(a_pool_without_work_has_few_threads) {
+    const int before = process_threads_count();
+    CHECK_EQ(work_start(100), ST_OK);
+    CHECK(process_threads_count() <= before + WORK_KINDS_COUNT + 1); /* a sanitizer may add one */
+    work_stop();
+}
+
+TEST(all_work_runs_if_the_system_refuses_more_threads) {
+    struct work all[20] = {0};
+    pthread_attr_t usual, impossible;
+    arrived.value = 0;
+    CHECK_EQ(work_start(4), ST_OK);
+
+    CHECK_EQ(pthread_getattr_default_np(&usual), 0);
+    CHECK_EQ(pthread_attr_init(&impossible), 0);
+    CHECK_EQ(pthread_attr_setstacksize(&impossible, (size_t)1 << 60), 0);
+    CHECK_EQ(pthread_setattr_default_np(&impossible), 0);
+
+    for (size_t i = 0; i < COUNT_OF(all); i++)
+        work_submit(WORK_RECORDS, &all[i], count_run);
+    work_stop();
+
+    CHECK_EQ(pthread_setattr_default_np(&usual), 0);
+    pthread_attr_destroy(&usual);
+    pthread_attr_destroy(&impossible);
+    CHECK_EQ(arrived.value, 20);
 }
 
 struct hashing {

@@ -76,6 +76,17 @@ struct topic *part_topic(struct embedded *b, const struct access_user *user, enu
     return NULL;
 }
 
+bool part_needs_opening(struct embedded *b, const void *part) {
+    struct backend_part copy;
+    struct partition *p;
+    memcpy(&copy, part, sizeof copy);
+
+    struct topic *t = copy.status ? NULL : part_topic(b, NULL, ACTION_DESCRIBE_TOPIC, &copy, &p);
+    const bool needs_opening = t && !partition_is_open(p);
+    topic_unref(t);
+    return needs_opening;
+}
+
 void change_topics(struct embedded *b, const struct access_user *user, enum user_action action, void *call,
                    void *parts, int32_t count, size_t part_bytes, topic_change *change) {
     for (int32_t i = 0; i < count; i++) {

@@ -34,11 +34,14 @@ struct background {
 
 /* Changes of committed offsets, in the order of the calls (group_offsets.c). One job writes them, another one syncs what has been written. */
 struct offset_changes {
-    pthread_mutex_t lock;         /* for the following; never held over I/O */
-    struct link queue, unsynced;  /* offset_change */
-    struct link writing, syncing; /* taken by a job */
-    bool is_writing, is_syncing;  /* a job is queued or runs */
-    struct work write_work, sync_work;
+    pthread_mutex_t lock;          /* for the following; never held over I/O */
+    struct link queue, unsynced;   /* offset_change */
+    struct link writing, syncing;  /* taken by a job */
+    bool is_writing, is_syncing;   /* a job is queued or runs */
+    struct link deferred, opening; /* as queue and writing, for the job that opens partitions */
+    bool is_opening;
+    _Atomic int32_t deferred_counts[1024]; /* changes in these two lists, by a hash of their group */
+    struct work write_work, open_work, sync_work;
     int64_t (*now_ms)(void);         /* monotonic; tests replace it */
     int64_t start_ms, wall_ahead_ms; /* by now_ms; the wall clock minus now_ms at the start */
 };
@@ -126,6 +129,9 @@ enum status missing_topic_may(struct embedded *b, const struct access_user *user
  */
 struct topic *part_topic(struct embedded *b, const struct access_user *user, enum user_action action,
                          void *part, struct partition **partition_out);
+
+/* Whether such a part has no error, and its partition exists but is not open yet. Allowed on a loop. */
+bool part_needs_opening(struct embedded *b, const void *part);
 
 /* Set the status of each part to the result of change, for topics on which the user may do the action. */
 typedef enum status topic_change(struct embedded *b, struct topic *t, void *call, void *part);

@@ -30,7 +30,7 @@ static void save_run(struct embedded *b, void *user) {
 }
 
 static void members_save(struct coordination *c, struct coordination_save *call) {
-    job_start(WORK_SYNCS, &container_of(c, struct embedded, stored_groups.coordination)->base, call,
+    job_start(WORK_GROUP_SYNCS, &container_of(c, struct embedded, stored_groups.coordination)->base, call,
               save_run);
 }
 

@@ -7,6 +7,9 @@
  * The next changes are written while a sync runs, so that commits of many groups share syncs. A read that comes while changes are queued is queued behind
  * them: the next owner of a partition must begin at the last accepted commit, also if the disk is slow.
  *
+ * A commit is compared with its partition, whose opening can take long. Such a commit is deferred to open_run, and
+ * so are the later calls of its group. Other groups continue.
+ *
  * Commit times are the wall clock at the start plus monotonic time. So the age of an offset from this run is right even if the wall clock jumps. An offset from
  * an earlier run counts as old as this run, because the wall clock may have jumped before.
  */
@@ -14,6 +17,7 @@
 
 #include "backend/embedded/embedded_impl.h"
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/search.h"
 #include "store/store_offsets.h"
@@ -29,6 +33,7 @@ struct offset_change {
     enum offset_change_kind kind;
     struct op *call; /* backend_commit, backend_groups, backend_committed */
     struct embedded *backend;
+    _Atomic int32_t *deferred_count; /* of its group */
     struct work read_work;
 };
 
@@ -55,6 +60,8 @@ void offset_changes_init(struct offset_changes *c, int64_t (*now_ms)(void), int6
     list_init(&c->unsynced);
     list_init(&c->writing);
     list_init(&c->syncing);
+    list_init(&c->deferred);
+    list_init(&c->opening);
 }
 
 void offset_changes_release(struct offset_changes *c) {
@@ -339,31 +346,74 @@ static void read_run(struct work *w) {
     change_done(change, ST_OK);
 }
 
+/* Write a change or start a read. Afterwards the change may be freed. */
+static void change_apply(struct embedded *b, struct offset_change *change) {
+    struct offset_changes *c = &b->offset_changes;
+    if (change->kind == CHANGE_READ)
+        work_submit(store_offsets_are_checked(b->store) ? WORK_COMMITS : WORK_OPENINGS, &change->read_work,
+                    read_run);
+    else if (change->kind == CHANGE_COMMIT ? commit_write(b, (struct backend_commit *)change->call)
+                                           : group_delete(b, (struct backend_groups *)change->call))
+        queue_change(c, change, &c->unsynced, &c->is_syncing, WORK_GROUP_SYNCS, &c->sync_work, sync_run);
+    else
+        change_done(change, ST_OK);
+}
+
+/* Groups with the same hash share a count, and are deferred together. */
+static _Atomic int32_t *deferred_count_of(struct offset_changes *c, struct str group) {
+    const uint32_t hash = group.len > 0 ? crc32c(0, group.ptr, (size_t)group.len) : 0;
+    return &c->deferred_counts[hash % COUNT_OF(c->deferred_counts)];
+}
+
+static bool change_needs_opening(struct embedded *b, const struct offset_change *change) {
+    if (change->kind != CHANGE_COMMIT)
+        return false;
+
+    const struct backend_commit *call = (const struct backend_commit *)change->call;
+    for (int32_t i = 0; i < call->parts_count; i++)
+        if (call->parts[i].offset >= 0 && part_needs_opening(b, &call->parts[i]))
+            return true;
+    return false;
+}
+
+static void open_run(struct work *w) {
+    struct embedded *b = container_of(w, struct embedded, offset_changes.open_work);
+    struct offset_changes *c = &b->offset_changes;
+    while (take_changes(c, &c->opening, &c->deferred, &c->is_opening))
+        for (struct link *l; (l = list_pop_head(&c->opening));) {
+            struct offset_change *change = container_of(l, struct offset_change, link);
+            _Atomic int32_t *count = change->deferred_count;
+            assert(atomic_load(count) > 0);
+
+            change_apply(b, change);
+            atomic_fetch_sub(count, 1);
+        }
+}
+
 static void write_run(struct work *w) {
     struct embedded *b = container_of(w, struct embedded, offset_changes.write_work);
     struct offset_changes *c = &b->offset_changes;
     while (take_changes(c, &c->writing, &c->queue, &c->is_writing))
         for (struct link *l; (l = list_pop_head(&c->writing));) {
             struct offset_change *change = container_of(l, struct offset_change, link);
-            if (change->kind == CHANGE_READ)
-                work_submit(store_offsets_are_checked(b->store) ? WORK_RECORDS : WORK_OPENINGS,
-                            &change->read_work, read_run);
-            else if (change->kind == CHANGE_COMMIT ? commit_write(b, (struct backend_commit *)change->call)
-                                                   : group_delete(b, (struct backend_groups *)change->call))
-                queue_change(c, change, &c->unsynced, &c->is_syncing, WORK_SYNCS, &c->sync_work, sync_run);
-            else
-                change_done(change, ST_OK);
+            if (atomic_load(change->deferred_count) > 0 || change_needs_opening(b, change)) {
+                atomic_fetch_add(change->deferred_count, 1);
+                queue_change(c, change, &c->deferred, &c->is_opening, WORK_COMMITS, &c->open_work, open_run);
+            } else {
+                change_apply(b, change);
+            }
         }
 }
 
 /* False: out of memory. */
-static bool queue_call(struct embedded *b, enum offset_change_kind kind, struct op *call) {
+static bool queue_call(struct embedded *b, enum offset_change_kind kind, struct str group, struct op *call) {
     struct offset_changes *c = &b->offset_changes;
     struct offset_change *change = mem_take_zeroed(1, sizeof *change);
     if (!change)
         return false;
-    *change = (struct offset_change){.kind = kind, .call = call, .backend = b};
-    queue_change(c, change, &c->queue, &c->is_writing, WORK_RECORDS, &c->write_work, write_run);
+    *change = (struct offset_change){
+        .kind = kind, .call = call, .backend = b, .deferred_count = deferred_count_of(c, group)};
+    queue_change(c, change, &c->queue, &c->is_writing, WORK_COMMITS, &c->write_work, write_run);
     return true;
 }
 
@@ -371,7 +421,7 @@ static bool queue_call(struct embedded *b, enum offset_change_kind kind, struct 
 
 void embedded_commit(struct backend *b, struct backend_commit *call) {
     op_start(&call->op, NULL);
-    if (queue_call(embedded_of(b), CHANGE_COMMIT, &call->op))
+    if (queue_call(embedded_of(b), CHANGE_COMMIT, call->group, &call->op))
         return;
     PARTS_FAIL(call, ST_NO_MEMORY);
     op_complete(&call->op, ST_OK);
@@ -382,11 +432,11 @@ void embedded_committed(struct backend *backend, struct backend_committed *call)
     struct embedded *b = embedded_of(backend);
     op_start(&call->op, NULL);
     pthread_mutex_lock(&b->offset_changes.lock);
-    bool must_wait = b->offset_changes.is_writing;
+    bool must_wait = b->offset_changes.is_writing || b->offset_changes.is_opening;
     pthread_mutex_unlock(&b->offset_changes.lock);
     if ((must_wait || !store_offsets_are_checked(b->store) || call->all ||
          call->parts_count > READ_ON_LOOP_MAX) &&
-        queue_call(b, CHANGE_READ, &call->op))
+        queue_call(b, CHANGE_READ, call->group, &call->op))
         return;
     committed_read(b, call);
     op_complete(&call->op, ST_OK);
@@ -429,7 +479,7 @@ void embedded_groups(struct backend *backend, struct backend_groups *call) {
         return;
     }
     op_start(&call->op, NULL);
-    if (queue_call(embedded_of(backend), CHANGE_DELETE_GROUP, &call->op))
+    if (queue_call(embedded_of(backend), CHANGE_DELETE_GROUP, call->to_delete, &call->op))
         return;
     call->status = ST_NO_MEMORY;
     op_complete(&call->op, ST_OK);

@@ -173,6 +173,30 @@ static void offsets_run(struct embedded *b, void *user) {
     }
 }
 
+static bool part_is_search(struct embedded *b, struct backend_offset_part part) {
+    if (part.status)
+        return false;
+    if (part.kind != OFFSET_BY_COUNT)
+        return part.kind == OFFSET_BY_TIME || part.kind == OFFSET_MAX_TIME || part.kind == OFFSET_BY_APPEND;
+
+    struct topic *t = part_topic(b, NULL, ACTION_DESCRIBE_TOPIC, &part, NULL);
+    const bool has_gaps = t && rules_of_topic(b, t).compacts;
+    topic_unref(t);
+    return has_gaps;
+}
+
+/* The ends and the epochs of an open partition are in memory. A search reads records. */
+static enum work_kind offsets_work_kind(struct embedded *b, const struct backend_offsets *call) {
+    bool opens = false;
+    for (int32_t i = 0; i < call->parts_count; i++) {
+        const struct backend_offset_part *part = &call->parts[i];
+        if (part_is_search(b, *part))
+            return WORK_COLD_READS;
+        opens = opens || part_needs_opening(b, part);
+    }
+    return opens ? WORK_OPENINGS : WORK_RECORDS;
+}
+
 void embedded_offsets(struct backend *b, struct backend_offsets *call) {
-    job_start(WORK_RECORDS, b, call, offsets_run);
+    job_start(offsets_work_kind(embedded_of(b), call), b, call, offsets_run);
 }

@@ -2,6 +2,9 @@
  * Reads. The parts are read one after the other on the caller's loop, as long as the data is in the page cache and already in the format that the
  * client wants. The first part that would block, and all after it, are read in the work pool. Connections that read the same newest
  * records share them (shared_pages.h).
+ *
+ * In the pool, a read moves on to the next kind of work only when a part needs that (enum read_stage). So readers
+ * of the page cache do not queue behind readers of the disk.
  */
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
@@ -21,11 +24,20 @@ struct read_source {
     struct page_loan *loan;    /* owned; instead of the three above, if the records are shared */
 };
 
+/* Where a read runs. Each stage may also do the work of the earlier ones. */
+enum read_stage {
+    READ_ON_LOOP,
+    READ_CACHED,  /* converts records, and reads more than LOOP_BYTES_MAX in total */
+    READ_OPENING, /* opens partitions */
+    READ_COLD,    /* waits for records from the disk */
+};
+
 /* A backend_read from its first call to its release. */
 struct read_state {
     struct work work;
     struct embedded *backend;
     struct backend_read *call;
+    enum read_stage stage, next_stage;
     int32_t next; /* the part to read */
     int32_t misses;
     bool next_read; /* its data has been read, and has to be converted in the work pool */
@@ -147,8 +159,9 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
     }
     if (st || read_is_of(&s->data, state->call->format))
         return st ? st : part_take(part, s);
-    if (!wait) {
+    if (state->stage == READ_ON_LOOP) {
         state->next_read = true;
+        state->next_stage = READ_CACHED;
         return ST_AGAIN;
     }
     st = part_convert(state, part, s, room);
@@ -163,8 +176,10 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
 static enum status part_read(struct read_state *state, struct backend_read_part *part, struct read_source *s,
                              bool wait) {
     struct backend_read *r = state->call;
-    if (!wait && !partition_is_open(s->partition))
+    if (state->stage < READ_OPENING && !partition_is_open(s->partition)) {
+        state->next_stage = READ_OPENING;
         return ST_AGAIN;
+    }
     enum status st = partition_open(s->partition, NULL);
     if (st && st != ST_CORRUPT) /* batches before the damage can be read */
         return st;
@@ -176,6 +191,11 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
     if (part->offset < start || part->offset > end)
         return ST_OUT_OF_RANGE;
     if (part->offset < end && (r->bytes == 0 || (room > 0 && state->misses < MISSES_MAX))) {
+        /* Without waiting, the store returns only about 1 MiB. The pool fills a larger part. */
+        if (!wait && state->stage != READ_ON_LOOP && !state->next_read && room > LOOP_BYTES_MAX &&
+            partition_bytes_after(s->partition, part->offset) > LOOP_BYTES_MAX)
+            return ST_AGAIN;
+
         room = room > 0 ? room : 0;
         st = part_borrow(state, part, s, room, end, wait) ? ST_OK : part_fill(state, part, s, room, wait);
         if (st)
@@ -200,8 +220,10 @@ static bool read_parts(struct read_state *state, bool wait) {
     for (; state->next < r->parts_count; state->next++) {
         struct backend_read_part *part = &r->parts[state->next];
         struct read_source *s = &state->sources[state->next];
-        if (!wait && r->bytes >= LOOP_BYTES_MAX)
+        if (state->stage == READ_ON_LOOP && r->bytes >= LOOP_BYTES_MAX) {
+            state->next_stage = READ_CACHED;
             return false;
+        }
         if (!state->next_read)
             source_drop_data(s);
         part_clear(part);
@@ -219,9 +241,19 @@ static bool read_parts(struct read_state *state, bool wait) {
 }
 
 static void read_run(struct work *w) {
+    static const enum work_kind kinds[] = {
+        [READ_CACHED] = WORK_RECORDS, [READ_OPENING] = WORK_OPENINGS, [READ_COLD] = WORK_COLD_READS};
     struct read_state *state = container_of(w, struct read_state, work);
-    read_parts(state, true);
-    op_complete(&state->call->op, ST_OK);
+
+    state->next_stage = READ_COLD; /* unless a part stops for another reason than the disk */
+    if (read_parts(state, state->stage == READ_COLD)) {
+        op_complete(&state->call->op, ST_OK);
+        return;
+    }
+
+    assert(state->next_stage > state->stage);
+    state->stage = state->next_stage;
+    work_submit(kinds[state->stage], w, read_run);
 }
 
 void embedded_read(struct backend *backend, struct backend_read *r) {
@@ -242,10 +274,8 @@ void embedded_read(struct backend *backend, struct backend_read *r) {
     state->backend = embedded_of(backend);
     state->call = r;
     state->next = state->misses = 0;
-    if (read_parts(state, false))
-        op_complete(&r->op, ST_OK);
-    else
-        work_submit(WORK_RECORDS, &state->work, read_run);
+    state->stage = READ_ON_LOOP;
+    read_run(&state->work);
 }
 
 void embedded_read_release(struct backend *backend, struct backend_read *r) {

@@ -320,5 +320,5 @@ static void trim_run(struct embedded *b, void *user) {
 }
 
 void embedded_trim(struct backend *b, struct backend_trim *call) {
-    job_start(WORK_ADMIN, b, call, trim_run);
+    job_start(WORK_TRIMS, b, call, trim_run);
 }

@@ -103,7 +103,7 @@ static void check_run(struct embedded *b, void *call) {
 void embedded_check(struct backend *b, struct backend_check *c) {
     c->summary = NULL;
     c->problem[0] = '\0';
-    job_start(WORK_ADMIN, b, c, check_run);
+    job_start(WORK_HEALTH, b, c, check_run);
 }
 
 /* ---- usage ---- */

@@ -66,7 +66,7 @@ static void sync_in_pool(struct work *w) {
 static void change_end(struct command *cmd, uint32_t code, uint8_t consumer_kind) {
     if (!code && (consumer_kind == IGGY_EXTERNAL_GROUP ||
                   topic_setting_is(cmd->topic, "iggy.consumer_offset_durability", "persisted")))
-        work_submit(WORK_SYNCS, &cmd->work, sync_in_pool);
+        work_submit(WORK_GROUP_SYNCS, &cmd->work, sync_in_pool);
     else
         command_answer(cmd, code, NULL);
 }
@@ -89,10 +89,19 @@ static uint32_t check_consumed(struct command *cmd, const struct iggy_store_cons
     return allowed ? 0 : IGGY_ERR_RESOURCE_NOT_FOUND;
 }
 
-void command_store_consumer_offset(struct command *cmd) {
+static void store_after_opening(struct work *w);
+
+static void store_offset(struct command *cmd, bool may_open) {
     const struct iggy_store_consumer_offset_req *in = store_consumer_offset_in(cmd);
     struct offset_target t;
     uint32_t code = target_find_for_change(cmd, in, &t);
+    if (!code && !may_open && !partition_is_open(t.partition)) {
+        topic_unref(cmd->topic);
+        cmd->topic = NULL;
+        work_submit(WORK_OPENINGS, &cmd->work, store_after_opening);
+        return;
+    }
+
     if (!code)
         code = check_consumed(cmd, in, &t);
     if (!code) {
@@ -116,6 +125,14 @@ void command_store_consumer_offset(struct command *cmd) {
         code = st == ST_POLICY ? IGGY_ERR_TOO_MANY_CONSUMER_OFFSETS : code_of_status(st);
     }
     change_end(cmd, code, in->consumer.kind);
+}
+
+static void store_after_opening(struct work *w) {
+    store_offset(container_of(w, struct command, work), true);
+}
+
+void command_store_consumer_offset(struct command *cmd) {
+    store_offset(cmd, false);
 }
 
 void command_delete_consumer_offset(struct command *cmd) {

@@ -474,7 +474,7 @@ static void poll_finish(struct poll *p, bool found) {
         command_refuse(p->cmd, IGGY_ERR_TRANSIENT_NOT_ACCEPTED);
     } else if (commits) {
         op_init(&p->committed, p->cmd->loop, poll_on_committed);
-        work_submit(WORK_RECORDS, &p->cmd->work, commit_in_pool);
+        work_submit(WORK_COMMITS, &p->cmd->work, commit_in_pool);
     } else {
         poll_answer(p);
     }

@@ -62,6 +62,9 @@ bool catalog_is_in_doubt(const struct catalog *c);
 /* Whether changes fail because of the files. After a failure, the call tries a change without content. */
 bool catalog_has_failed(struct catalog *c);
 
+/* Whether no such failure is known. Does not block, and may be called during a change on another thread. */
+bool catalog_is_healthy(const struct catalog *c);
+
 /* The versions before and after the upgrade by catalog_open. from is 0 if the file was new or current. */
 struct catalog_upgrade {
     int64_t from, to;

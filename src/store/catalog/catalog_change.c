@@ -126,7 +126,8 @@ enum status catalog_finish(struct catalog *c, enum status st) {
         st = commit_change(c);
     roll_back(c);
 
-    c->has_failed |= st == ST_IO || st == ST_READ_ONLY || st == ST_CORRUPT;
+    if (st == ST_IO || st == ST_READ_ONLY || st == ST_CORRUPT)
+        c->has_failed = true;
     assert(c->has_failed || !(c->is_in_doubt || c->is_witness_behind));
     catalog_files_end_step(&c->files);
     return st;
@@ -134,6 +135,10 @@ enum status catalog_finish(struct catalog *c, enum status st) {
 
 bool catalog_is_in_doubt(const struct catalog *c) {
     return c->is_in_doubt;
+}
+
+bool catalog_is_healthy(const struct catalog *c) {
+    return !c->has_failed;
 }
 
 bool catalog_has_failed(struct catalog *c) {

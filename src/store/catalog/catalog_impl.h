@@ -29,7 +29,8 @@ struct catalog {
     struct catalog_seal seal; /* as committed */
     int witness_fd;           /* owned; -1: not open */
     int frames_count;         /* in the write-ahead log, since the last checkpoint */
-    bool is_in_doubt, is_witness_behind, has_failed;
+    bool is_in_doubt, is_witness_behind;
+    _Atomic bool has_failed;
 
     /* Of the running or the last transaction: */
     enum catalog_change_kind kind;

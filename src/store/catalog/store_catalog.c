@@ -97,6 +97,9 @@ enum status store_catalog_open(struct store *s, struct store_error *error) {
 }
 
 bool store_catalog_failed(struct store *s) {
+    if (catalog_is_healthy(s->catalog)) /* a health check must not wait for changes */
+        return false;
+
     const bool has_failed = catalog_has_failed(store_lock(s));
     store_unlock(s, ST_OK);
     return has_failed;

@@ -1,11 +1,13 @@
 """Real clients that use a server for hours, and what the server takes of the machine meanwhile."""
 
+import contextlib
 import itertools
 import os
 import queue
 import threading
 import time
 from collections import Counter
+from pathlib import Path
 from statistics import median
 
 import confluent_kafka as ck
@@ -187,10 +189,21 @@ class Usage(threading.Thread):
                 {
                     "memory": self.server.rss(),
                     "descriptors": self.server.descriptors(),
-                    "threads": len(os.listdir(f"/proc/{self.server.pid}/task")),
+                    "threads": self.threads(),
                     "disk": self.disk(),
                 }
             )
+
+    def threads(self):
+        """The work pool grows to its limits with the load, so each of its kinds counts only threads beyond that."""
+        names = Counter()
+        for path in Path(f"/proc/{self.server.pid}/task").iterdir():
+            with contextlib.suppress(OSError):  # ended meanwhile
+                names[(path / "comm").read_text().rstrip("-0123456789\n")] += 1
+
+        most = max(16, 4 * int(self.server.settings.get("THREADS") or os.cpu_count()))
+        limits = dict.fromkeys(("records", "cold-reads", "syncs", "openings", "commits", "group-syncs"), most)
+        return (names - Counter(limits, journal=2, admin=4, trims=4, passwords=4)).total()
 
     def disk(self):
         size = 0
