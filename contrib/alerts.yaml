@@ -66,6 +66,12 @@ groups:
         annotations:
           summary: Stored records are damaged. The command verify names them.
 
+      - alert: IggyKafkaReadsFail
+        expr: increase(iggy_kafka_gateway_failed_reads_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A file of a partition could not be read. The log has the file and the cause.
+
       - alert: IggyKafkaCompactionFails
         expr: increase(iggy_kafka_gateway_compaction_failures_total[10m]) > 0
         for: 15m

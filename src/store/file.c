@@ -12,7 +12,9 @@
 
 #include "base/mem.h"
 
-#define WINDOW_BYTES ((size_t)512 * 1024)
+#define WINDOW_BYTES     ((size_t)512 * 1024)
+#define READ_TRIES       3
+#define BAD_SECTOR_BYTES 4096 /* the page cache fails no smaller unit */
 
 static struct {
     _Atomic int64_t left; /* calls until the first that fails; 0: off, < 0: failing now */
@@ -77,20 +79,33 @@ void file_close(int *fd) {
     *fd = -1;
 }
 
+/* ext4 and XFS report corruption of their own structures as EBADMSG and EUCLEAN. */
+bool file_is_unreadable(enum status st) {
+    return st == ST_IO && (last_error == EIO || last_error == EBADMSG || last_error == EUCLEAN);
+}
+
+bool file_lacks_resources(enum status st) {
+    return st == ST_NO_MEMORY || file_could_not_open(st);
+}
+
 enum status file_read(int fd, void *out, size_t size, int64_t position, size_t *got_out) {
     size_t got = 0;
-    while (got < size) {
+    enum status st = ST_OK;
+    for (int failures = 0; got < size;) {
         ssize_t n = pread(fd, (uint8_t *)out + got, size - got, position + (int64_t)got);
         if (n < 0 && errno == EINTR)
             continue;
-        if (n < 0)
-            return file_status(errno);
-        if (n == 0)
+
+        st = n < 0 ? file_status(errno) : ST_OK;
+        if (file_is_unreadable(st) && ++failures < READ_TRIES)
+            continue;
+        if (n <= 0)
             break;
         got += (size_t)n;
+        failures = 0;
     }
     *got_out = got;
-    return ST_OK;
+    return st;
 }
 
 enum status file_read_image(int at_fd, const char *path, int64_t bytes_max, struct file_image *out) {
@@ -126,12 +141,20 @@ enum status file_window_get(struct file_window *w, int64_t position, size_t size
         w->position = position;
         enum status st =
             file_read(w->fd, w->bytes, left < (int64_t)w->room ? (size_t)left : w->room, position, &w->len);
-        if (st)
+        if (st && w->len < size)
             return st;
     }
     *out = w->bytes + (position - w->position);
     *got_out = w->len - (size_t)(position - w->position);
     return ST_OK;
+}
+
+int64_t file_window_bad_byte(const struct file_window *w) {
+    return w->position + (int64_t)w->len;
+}
+
+int64_t file_window_bad_end(const struct file_window *w) {
+    return (file_window_bad_byte(w) / BAD_SECTOR_BYTES + 1) * BAD_SECTOR_BYTES;
 }
 
 /* Drop the first done bytes of the pieces. */
@@ -178,6 +201,8 @@ enum status file_write_again(int fd, int64_t from, int64_t to) {
     for (size_t got = 1; !st && got > 0 && from < to; from += (int64_t)got) {
         const uint8_t *bytes;
         st = file_window_get(&w, from, 1, &bytes, &got);
+        if (file_is_unreadable(st))
+            st = ST_CORRUPT;
         if (!st)
             st = file_write_flat(fd, bytes, got, from);
     }

@@ -21,8 +21,17 @@ int file_last_error(void);
 enum status file_open(int at_fd, const char *path, int flags, int *fd_out) MUST_USE;
 void file_close(int *fd); /* sets it to -1; fine on -1 */
 
-/* Read size bytes at position. *got_out is less only at the end of the file. */
+/*
+ * Read size bytes at position. *got_out is less only at the end of the file, or after an error: then it counts
+ * the bytes before the place that failed. An unreadable sector is tried three times.
+ */
 enum status file_read(int fd, void *out, size_t size, int64_t position, size_t *got_out) MUST_USE;
+
+/* Whether st, the result of this thread's last read or open, means that the disk has lost the bytes. */
+bool file_is_unreadable(enum status st);
+
+/* Whether st, as above, comes from a lack of memory or descriptors, and so says nothing about the file. */
+bool file_lacks_resources(enum status st);
 
 /* A whole file in memory. Zeroed is empty. */
 struct file_image {
@@ -44,13 +53,21 @@ struct file_window {
     size_t room, len;
     int64_t position; /* of bytes in the file */
 };
-/* *out: the bytes at position, until the next call. *got_out: how many there are, at least size unless the file or the limit ends before. */
+/*
+ * *out: the bytes at position, until the next call. *got_out: how many there are, at least size unless the file
+ * or the limit ends before. An unreadable sector fails the call only if it has some of the `size` bytes.
+ */
 enum status file_window_get(struct file_window *w, int64_t position, size_t size, const uint8_t **out,
                             size_t *got_out) MUST_USE;
+
+/* After file_window_get has failed with file_is_unreadable: the first bad byte, and the end of its sector. */
+int64_t file_window_bad_byte(const struct file_window *w);
+int64_t file_window_bad_end(const struct file_window *w);
 
 /*
  * Read the bytes from <= position < to and write them to the same place. After a failed write to the disk,
  * Linux keeps the pages as clean ones, and no sync stores them until they are written again.
+ * ST_CORRUPT: some are unreadable.
  */
 enum status file_write_again(int fd, int64_t from, int64_t to) MUST_USE;
 

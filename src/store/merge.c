@@ -157,8 +157,10 @@ static enum status find_end(const struct segment *s, struct index_point *end_out
     int fd = -1;
     segment_path(s, SEGMENT_LOG, path);
     enum status st = file_open(s->env->dir_fd, path, O_RDONLY, &fd);
-    if (st)
+    if (st) {
+        segment_read_failed(s, st);
         return st == ST_NOT_FOUND ? ST_IO : st;
+    }
 
     scan_init(&scan, fd, &(struct index_point){0, s->base_offset, INT64_MIN}, atomic_load(&s->size_bytes));
     while (!st) {
@@ -167,6 +169,8 @@ static enum status find_end(const struct segment *s, struct index_point *end_out
         st = scan_next(&scan, &h, &payload);
     }
     *end_out = (struct index_point){scan.position, scan.offset, scan.max_timestamp};
+    if (scan.read_error)
+        segment_read_failed(s, file_status(scan.read_error));
 
     scan_release(&scan);
     file_close(&fd);
@@ -193,7 +197,7 @@ static enum status recover_if_marker(void *partition, int folder_fd, const char 
     if (s->is_merged)
         unlist(p, first + 1, next - first - 1);
     else
-        partition_note_damage(p, s, end.offset, end.position);
+        partition_note_damage(p, s, end.offset, end.position, 0);
     return ST_OK;
 }
 

@@ -151,16 +151,42 @@ void partition_path(const struct partition *p, char out[STORE_PATH_BYTES]) {
     snprintf(out, STORE_PATH_BYTES, "%s/%s", p->env->settings.data_dir, p->folder);
 }
 
-void partition_note_damage(struct partition *p, const struct segment *s, int64_t offset, int64_t position) {
+void partition_note_damage(struct partition *p, const struct segment *s, int64_t offset, int64_t position,
+                           int error) {
+    if (error)
+        counter_add_shared(&p->env->failed_reads, 1);
+
     pthread_mutex_lock(&p->lock);
+    p->damage_error = error;
     p->damage = (struct read_hint){offset, s->base_offset, position};
     p->is_damaged = true;
     pthread_mutex_unlock(&p->lock);
 }
 
+enum status partition_use_failed(struct partition *p, const struct segment *s, int64_t offset,
+                                 enum status st) {
+    assert(st != ST_OK && st != ST_AGAIN);
+    if (atomic_load(&p->deleted))
+        return ST_NOT_FOUND;
+    if (s->base_offset < partition_stored_start(p))
+        return ST_OUT_OF_RANGE;
+
+    if (st == ST_NOT_FOUND || file_is_unreadable(st)) {
+        partition_note_damage(p, s, offset, 0, file_last_error());
+        return ST_CORRUPT;
+    }
+    segment_read_failed(s, st);
+    return st;
+}
+
+const char *store_damage_cause(const struct store_damage *damage) {
+    return damage->error ? strerror(damage->error) : status_text(ST_CORRUPT);
+}
+
 bool partition_damage(struct partition *p, struct store_damage *out) {
     pthread_mutex_lock(&p->lock);
     const struct read_hint damage = p->damage;
+    const int error = p->damage_error;
     bool is_damaged = p->is_damaged;
     pthread_mutex_unlock(&p->lock);
     if (!is_damaged)
@@ -171,6 +197,7 @@ bool partition_damage(struct partition *p, struct store_damage *out) {
     snprintf(out->file, sizeof out->file, "%s/%s", p->env->settings.data_dir, path);
     out->offset = damage.offset;
     out->byte = damage.position;
+    out->error = error;
     return true;
 }
 

@@ -61,6 +61,7 @@ struct partition {
     uint32_t hints_next;
     bool is_damaged;
     struct read_hint damage; /* the last that was found, if is_damaged */
+    int damage_error;        /* its store_damage.error */
     /* under write_lock: */
     struct segment *active;      /* the last of segments; NULL: there are none */
     struct index_marks marks;    /* of the active segment, now */
@@ -74,8 +75,16 @@ struct partition {
     _Alignas(16) uint8_t user[]; /* the caller's, env->settings.user_bytes */
 };
 
-/* Remember damage at this position of the segment. */
-void partition_note_damage(struct partition *p, const struct segment *s, int64_t offset, int64_t position);
+/* Remember damage at this position of the segment. error: as in store_damage. */
+void partition_note_damage(struct partition *p, const struct segment *s, int64_t offset, int64_t position,
+                           int error);
+
+/*
+ * Note or report that segment_use has just failed with st, for a read at this offset. Returns ST_NOT_FOUND: the
+ * partition is deleted; ST_OUT_OF_RANGE: the segment is; ST_CORRUPT: the file is missing or unreadable; or st.
+ */
+enum status partition_use_failed(struct partition *p, const struct segment *s, int64_t offset,
+                                 enum status st) MUST_USE;
 
 /* The topic must live longer. Opens nothing. NULL: out of memory. */
 struct partition *partition_new(const struct topic *t, int32_t index) MUST_USE;
@@ -147,7 +156,8 @@ enum status partition_state_begin(struct partition *p) MUST_USE;
 
 /*
  * With front_lock and without write_lock, before batches up to this offset are removed or replaced: save the
- * state, unless the saved one covers them. Statuses as partition_state_save, without ST_NO_SPACE.
+ * state, unless the saved one covers them, or the files for it cannot be read. Statuses as
+ * partition_state_save, without ST_NO_SPACE.
  */
 enum status partition_state_cover(struct partition *p, int64_t offset) MUST_USE;
 #endif

@@ -1,5 +1,4 @@
 /* Reading a partition: find the segment and the position in it (by a hint or the index), read once, check the batches. No lock is held during a read. */
-#include <errno.h>
 #include <sys/uio.h>
 
 #include "base/mem.h"
@@ -82,6 +81,7 @@ static void hint_put_end(struct partition *p, int64_t end) {
     pthread_mutex_unlock(&p->lock);
 }
 
+/* Statuses as partition_use_failed, and ST_AGAIN. After ST_CORRUPT, out->offset is the end of the segment. */
 static enum status position_find(struct partition *p, int64_t offset, bool wait, struct log_position *out) {
     pthread_mutex_lock(&p->lock);
     struct segment *s = partition_segment_at(p, offset);
@@ -92,10 +92,9 @@ static enum status position_find(struct partition *p, int64_t offset, bool wait,
         return atomic_load(&p->deleted) ? ST_NOT_FOUND : ST_OUT_OF_RANGE;
     enum status st = segment_use(s, wait);
     if (st) {
+        st = st == ST_AGAIN ? st : partition_use_failed(p, s, offset, st);
+        out->offset = atomic_load(&s->end_offset);
         segment_unref(s);
-        /* Retention or a deletion may have removed the file. */
-        if (st == ST_NOT_FOUND && !atomic_load(&p->deleted))
-            st = offset < atomic_load(&p->start) ? ST_OUT_OF_RANGE : ST_IO;
         return st;
     }
     out->segment = s;
@@ -110,12 +109,12 @@ static enum status position_find(struct partition *p, int64_t offset, bool wait,
     return ST_OK;
 }
 
-/* Read from the page cache only. ST_AGAIN: nothing is there, or the file system does not support this. */
+/* Read from the page cache only. ST_AGAIN: nothing is there, or an error, which the blocking read handles. */
 static enum status read_cached(int fd, void *out, size_t size, int64_t position, size_t *got_out) {
     struct iovec piece = {out, size};
     ssize_t n = preadv2(fd, &piece, 1, position, RWF_NOWAIT);
     if (n < 0)
-        return errno == EAGAIN || errno == EOPNOTSUPP || errno == ENOSYS || errno == EINTR ? ST_AGAIN : ST_IO;
+        return ST_AGAIN;
     *got_out = (size_t)n;
     return ST_OK;
 }
@@ -125,7 +124,8 @@ struct read_progress {
     int64_t need_bytes;     /* if it was read only partly: its size */
     bool bad;               /* it fails a check */
     int32_t runs_room;
-    int64_t after_damage; /* the first whole batch after the wanted one, if that is damaged */
+    int64_t after_damage; /* if the wanted batch is damaged: the next one that may be whole */
+    int read_error;       /* as store_damage.error */
 };
 
 static enum status take_batch(struct store_read *r, struct read_progress *w, const struct batch_header *h,
@@ -178,14 +178,36 @@ static enum status take_batches(struct store_read *r, struct read_progress *w, s
     }
 }
 
+/* The first index entry after the offset, or else the end of the segment, which is in use. */
+static struct index_point point_after(struct partition *p, const struct segment *s, int64_t offset) {
+    pthread_mutex_lock(&p->lock);
+    struct index_point point = {atomic_load(&s->size_bytes), atomic_load(&s->end_offset), INT64_MIN};
+    const struct index *x = &s->index;
+
+    if (x->count > 0) {
+        const struct index_entry *e = index_find(x, BY_OFFSET, offset - s->base_offset);
+        e += s->base_offset + e->offset_delta <= offset;
+        if (e < x->entries + x->count)
+            point = (struct index_point){e->position, s->base_offset + e->offset_delta, e->max_timestamp};
+    }
+    pthread_mutex_unlock(&p->lock);
+    return point;
+}
+
 /* There is damage before the wanted batch: find that batch. ST_CORRUPT: it is damaged as well, and `at` is where its damage begins. */
-static enum status pass_damage(struct read_progress *w, int64_t offset) {
+static enum status pass_damage(struct partition *p, struct read_progress *w, int64_t offset) {
     struct log_position *at = &w->at;
     struct scan scan;
     struct batch_header h;
     const uint8_t *payload;
     struct index_point from = {at->position, at->offset, INT64_MIN};
-    scan_init(&scan, at->segment->fd, &from, atomic_load(&at->segment->size_bytes));
+
+    /* Without this limit, each read would try all sectors of a large unreadable area. */
+    const struct index_point limit = point_after(p, at->segment, offset);
+    if (limit.position < from.position)
+        return ST_CORRUPT;
+
+    scan_init(&scan, at->segment->fd, &from, limit.position);
     enum status st = ST_OK;
     while (!st) {
         at->position = scan.position;
@@ -198,7 +220,8 @@ static enum status pass_damage(struct read_progress *w, int64_t offset) {
         if (!st && scan.offset > offset)
             st = ST_CORRUPT;
     }
-    w->after_damage = st == ST_CORRUPT ? scan.offset : 0;
+    w->after_damage = st == ST_CORRUPT ? scan.offset : limit.offset;
+    w->read_error = scan.read_error;
     scan_release(&scan);
     return st == ST_NOT_FOUND ? ST_CORRUPT : st;
 }
@@ -218,8 +241,8 @@ static enum status read_into(struct store_read *r, const struct log_position *at
 }
 
 /* Read until a batch was taken. Afterwards w->at is behind the last one. */
-static enum status read_batches(struct read_progress *w, int64_t offset, int64_t bytes_max, bool wait,
-                                struct store_read *r) {
+static enum status read_batches(struct partition *p, struct read_progress *w, int64_t offset,
+                                int64_t bytes_max, bool wait, struct store_read *r) {
     const struct segment *s = w->at.segment;
     /* The second read has the size of the batch. The others are needed after damage. */
     for (int round = 0; round < 5; round++) {
@@ -235,14 +258,15 @@ static enum status read_batches(struct read_progress *w, int64_t offset, int64_t
             return ST_CORRUPT; /* the file ends before its last offset */
         size_t got = 0;
         enum status st = read_into(r, &w->at, (size_t)want, wait, &got);
-        if (!st)
+        const bool meets_bad_sector = file_is_unreadable(st);
+        if (!st || meets_bad_sector)
             st = take_batches(r, w, got, offset, bytes_max);
         if (st || r->runs_count > 0)
             return st;
         if (!wait)
             return ST_AGAIN;
-        if (w->bad || w->need_bytes > atomic_load(&s->size_bytes) - w->at.position) {
-            st = pass_damage(w, offset);
+        if (w->bad || meets_bad_sector || w->need_bytes > atomic_load(&s->size_bytes) - w->at.position) {
+            st = pass_damage(p, w, offset);
             w->need_bytes = 0;
         }
         if (st)
@@ -257,9 +281,11 @@ static enum status read_from(struct partition *p, int64_t offset, int64_t bytes_
     struct store_read r = {0};
     struct read_progress w = {0};
     enum status st = position_find(p, offset, wait, &w.at);
+    if (st == ST_CORRUPT)
+        out->next_offset = w.at.offset;
     if (st)
         return st;
-    st = read_batches(&w, offset, bytes_max, wait, &r);
+    st = read_batches(p, &w, offset, bytes_max, wait, &r);
     if (st) {
         store_read_release(&r);
     } else {
@@ -268,8 +294,10 @@ static enum status read_from(struct partition *p, int64_t offset, int64_t bytes_
         pthread_mutex_unlock(&p->lock);
     }
     if (st == ST_CORRUPT) {
-        partition_note_damage(p, w.at.segment, offset, w.at.position);
+        partition_note_damage(p, w.at.segment, offset, w.at.position, w.read_error);
         r.next_offset = w.after_damage > 0 ? w.after_damage : atomic_load(&w.at.segment->end_offset);
+    } else if (st && st != ST_AGAIN) {
+        segment_read_failed(w.at.segment, st);
     }
     position_release(&w.at);
     *out = r;
@@ -408,8 +436,15 @@ static enum status search_resync(struct partition *p, const struct segment *s, i
     if (after_damage <= offset)
         return st;
 
-    partition_note_damage(p, s, offset, position);
+    partition_note_damage(p, s, offset, position, scan->read_error);
     return ST_CORRUPT;
+}
+
+/* As partition_use_failed, but a segment that was deleted in the meantime has no match. */
+static enum status search_failed(struct partition *p, const struct segment *s, const struct time_search *q,
+                                 enum status st) {
+    st = partition_use_failed(p, s, s->base_offset > q->from ? s->base_offset : q->from, st);
+    return st == ST_OUT_OF_RANGE ? ST_NOT_FOUND : st;
 }
 
 /* Reads only headers. ST_NOT_FOUND: no match. */
@@ -418,7 +453,7 @@ static enum status search_headers(struct partition *p, struct segment *s, struct
     struct batch_header h;
     enum status st = segment_use(s, true);
     if (st)
-        return st;
+        return search_failed(p, s, q, st);
     pthread_mutex_lock(&p->lock);
     struct index_point begin = search_begin(s, q);
     bool known = q->timestamp_ms == INT64_MAX && greatest_comes_later(s, q->from);
@@ -441,6 +476,8 @@ static enum status search_headers(struct partition *p, struct segment *s, struct
     }
     if (!st)
         q->offset = h.base_offset;
+    else if (st != ST_NOT_FOUND && st != ST_CORRUPT)
+        segment_read_failed(s, st);
     scan_release(&scan);
     segment_done(s);
     return st;
@@ -451,7 +488,7 @@ static enum status search_segment(struct partition *p, struct segment *s, struct
     int64_t greatest = INT64_MIN;
     enum status st = segment_max_timestamp(s, &greatest);
     if (st)
-        return st;
+        return search_failed(p, s, q, st);
     bool greatest_alone = q->timestamp_ms == INT64_MAX;
     if (greatest_alone ? s->base_offset >= q->from : greatest < q->timestamp_ms) {
         q->greatest = greatest > q->greatest ? greatest : q->greatest;

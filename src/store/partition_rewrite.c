@@ -60,12 +60,14 @@ static enum status use_sealed(struct partition *p, int64_t offset, struct segmen
 
     if (s)
         st = segment_use(s, true);
+    if (s && st)
+        st = partition_use_failed(p, s, s->base_offset, st);
     pthread_mutex_unlock(&p->front_lock);
 
     if (st)
         segment_unref(s);
     *out = st ? NULL : s;
-    return s && st == ST_NOT_FOUND ? ST_IO : st;
+    return st;
 }
 
 /* As partition_scan, for one segment. A file that does not end with the segment's last offset is damaged. */
@@ -87,7 +89,7 @@ static enum status scan_sealed(struct partition *p, const struct segment *s, int
         if (st == ST_NOT_FOUND || (!st && scan.offset >= end && (scan.offset > end || scan.position < size)))
             st = ST_CORRUPT;
         if (st == ST_CORRUPT)
-            partition_note_damage(p, s, offset, position);
+            partition_note_damage(p, s, offset, position, scan.read_error);
         if (st || scan.offset <= from)
             continue;
 
@@ -155,7 +157,9 @@ static enum status create_file(struct rewrite *w) {
         const size_t left = (size_t)(w->same_bytes - w->file_bytes);
         st = file_read(first->fd, w->buffer, left < BUFFER_BYTES ? left : BUFFER_BYTES, w->file_bytes,
                        &w->buffer_bytes);
-        if (!st)
+        if (st)
+            segment_read_failed(first, st);
+        else
             st = w->buffer_bytes > 0 ? flush(w) : ST_IO;
     }
     return st;

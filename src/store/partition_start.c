@@ -77,8 +77,9 @@ static enum status has_expired(struct partition *p, struct segment *s, int64_t r
         return ST_OK;
 
     const enum status st = segment_age_timestamp(s, &ms);
-    *out = !st && ms < now_wall_ms - keep->ms;
-    return st;
+    const bool is_missing = st == ST_NOT_FOUND; /* it must not keep the later segments for ever */
+    *out = is_missing || (!st && ms < now_wall_ms - keep->ms);
+    return is_missing ? ST_OK : st;
 }
 
 /* Remove the expired sealed segments, and add them to *dropped. */

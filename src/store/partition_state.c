@@ -50,6 +50,8 @@ static enum status read_file(const struct partition *p, struct store_state *stat
     state_path(p, PARTITION_STATE, state->offset, path);
     const enum status st = file_read_image(p->env->dir_fd, path, HEADER_BYTES + STORE_STATE_BYTES_MAX, &file);
     state->bytes = file.bytes;
+    if (st && st != ST_NOT_FOUND)
+        log_env_read_failed(p->env, path, st, !file_lacks_resources(st));
     if (st || (file.len == 0 && state->offset == 0))
         return st;
     if (file.len < HEADER_BYTES)
@@ -103,8 +105,8 @@ enum status partition_state_load(struct partition *p, struct store_state *out) {
     }
     if (partition_deleted(p))
         return ST_NOT_FOUND;
-    if (st && st != ST_CORRUPT && st != ST_NOT_FOUND)
-        return st == ST_NO_MEMORY ? st : ST_IO;
+    if (file_lacks_resources(st))
+        return st;
 
     if (st) {
         atomic_store(&p->is_state_lost, true);
@@ -222,11 +224,13 @@ static enum status write_file(struct partition *p, const struct store_state *sta
     return file_sync_folder(dir_fd, p->folder);
 }
 
-/* With front_lock. */
-static enum status save(struct partition *p) {
+/* With front_lock. may_skip: succeed without a save if user_state cannot read the log. */
+static enum status save(struct partition *p, bool may_skip) {
     struct store_state state = {0};
     const int64_t covered_bytes = atomic_load(&p->state_lag_bytes_max);
     enum status st = p->env->settings.user_state(p, &state);
+    if (may_skip && (st == ST_IO || st == ST_READ_ONLY) && !file_lacks_resources(st))
+        return ST_OK;
     if (st)
         return st;
     ASSERT_ALWAYS(state.offset >= 0 && state.offset <= partition_end(p) &&
@@ -251,7 +255,7 @@ enum status partition_state_save(struct partition *p) {
     if (!st)
         st = (enum status)atomic_load(&p->closed);
     if (!st && partition_end(p) > 0)
-        st = save(p);
+        st = save(p, false);
     pthread_mutex_unlock(&p->front_lock);
     return st;
 }
@@ -264,7 +268,7 @@ enum status partition_state_cover(struct partition *p, int64_t offset) {
     struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_HALF};
     enum status st;
     do
-        st = save(p);
+        st = save(p, true);
     while (reserve_retry(&use, st));
 
     /* Making room comes first. The caller of user_state has the state in memory, for the next save. */

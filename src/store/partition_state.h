@@ -2,7 +2,8 @@
  * The state of a partition: bytes that the caller derives from all batches before an offset, such as the
  * sequence numbers of producers. The store keeps the latest state in a file, so the caller reads only the
  * batches after it. No segment is removed or compacted before the file covers it, unless the disk has no space
- * for the file, or the partition is closed to appends. The bytes come from store_settings.user_state.
+ * for the file, a segment cannot be opened, or the partition is closed to appends. The bytes come from
+ * store_settings.user_state.
  *
  * Calls block unless they are allowed on a loop, and may be made on any thread.
  */
@@ -17,7 +18,7 @@ struct store_state {
     int64_t offset;  /* the first batch that the bytes do not cover */
     uint8_t *bytes;  /* owned (mem_free) */
     size_t len;      /* 0: nothing is known about the batches before the offset */
-    bool is_damaged; /* set by partition_state_load: the file failed its check */
+    bool is_damaged; /* set by partition_state_load: the file failed its check, or cannot be read */
 };
 
 /*

@@ -32,6 +32,8 @@ struct recovery {
     struct index_point end;   /* of the last whole batch */
     int64_t cut_bytes;        /* after the end, without trailing zeros */
     bool damaged;
+    int read_error; /* as store_damage.error */
+    bool is_index_unreadable;
     bool has_lost_pages; /* or may have: the page cache is not the one in which the log was written */
     bool clean;          /* the index file is up to date */
 };
@@ -96,18 +98,29 @@ static enum status judge_what_follows(struct recovery *r, struct scan *scan) {
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+/* The unreadable index may say that all was synced. So only a batch that passes the file's end is cut off. */
+static enum status judge_without_index(struct recovery *r, struct scan *scan) {
+    bool is_unfinished = false;
+    const enum status st = r->cut_bytes > 0 ? scan_is_unfinished(scan, &is_unfinished) : ST_OK;
+
+    r->damaged = r->file_bytes > r->end.position && !is_unfinished;
+    return st;
+}
+
 static enum status judge_end(struct recovery *r, struct scan *scan) {
     r->end = (struct index_point){scan->position, scan->offset, scan->max_timestamp};
     int64_t data_end;
     enum status st = scan_zero_tail(scan, &data_end);
     if (st)
         return st;
-    r->damaged = r->end.position < r->durable_end || r->end.offset < r->noted_start;
+    r->cut_bytes = data_end - r->end.position;
+    r->damaged = scan->read_error || r->end.position < r->durable_end || r->end.offset < r->noted_start;
+    if (!r->damaged && r->is_index_unreadable)
+        return judge_without_index(r, scan);
     if (r->damaged || data_end == r->end.position) {
         r->has_lost_pages = r->file_bytes > data_end;
         return ST_OK;
     }
-    r->cut_bytes = data_end - r->end.position;
     return judge_what_follows(r, scan);
 }
 
@@ -130,6 +143,8 @@ static enum status check_log(struct recovery *r) {
         if (!st || (last && st == ST_CORRUPT)) {
             r->clean = same_boot && scan.position == points[i].position && scan.position == r->file_bytes;
             st = judge_end(r, &scan);
+            r->read_error = scan.read_error;
+            r->damaged |= scan.read_error != 0; /* a crash leaves no unreadable bytes */
             last = true;
         }
         scan_release(&scan);
@@ -140,14 +155,11 @@ static enum status check_log(struct recovery *r) {
 }
 
 static enum status open_files(struct recovery *r) {
-    char path[PARTITION_PATH_BYTES];
-    int dir_fd = r->segment->env->dir_fd;
     enum status st = segment_open_log(r->segment, &r->fd, &r->read_only);
     if (st)
         return st;
-    segment_path(r->segment, SEGMENT_INDEX, path);
-    st = index_load(dir_fd, path, r->segment->base_offset, &r->index, &r->marks);
-    if (st == ST_NO_MEMORY)
+    st = segment_load_index(r->segment, &r->index, &r->marks, &r->is_index_unreadable);
+    if (file_lacks_resources(st))
         return st;
     if (st)
         r->marks = (struct index_marks){0};
@@ -211,7 +223,7 @@ static void adopt(struct partition *p, struct recovery *r) {
     p->active = s;
     r->fd = -1;
     if (r->damaged)
-        partition_note_damage(p, s, r->end.offset, r->end.position);
+        partition_note_damage(p, s, r->end.offset, r->end.position, r->read_error);
 }
 
 static enum status recover_last(struct partition *p, struct segment *s) {
@@ -221,7 +233,9 @@ static enum status recover_last(struct partition *p, struct segment *s) {
         st = replay(p, &r);
     if (!st)
         st = check_log(&r);
-    if (!st)
+    if (st)
+        segment_read_failed(s, st);
+    else
         st = finish_replay(&r);
     if (st)
         goto fail;
@@ -233,6 +247,8 @@ static enum status recover_last(struct partition *p, struct segment *s) {
             goto fail;
         atomic_store(&p->cut_bytes, r.cut_bytes);
     }
+    if (r.is_index_unreadable && !r.damaged && !r.read_only)
+        segment_remove_index(s);
     adopt(p, &r);
     return ST_OK;
 
@@ -287,6 +303,8 @@ enum status partition_recover(struct partition *p) {
     enum status st = file_each_name(p->env->dir_fd, p->folder, take_file, p);
     if (st == ST_NOT_FOUND)
         st = ST_OK;
+    if (st)
+        log_env_read_failed(p->env, p->folder, st, false);
     if (!st && p->segments_count > 0) {
         qsort(p->segments, (size_t)p->segments_count, sizeof(struct segment *), compare_segments);
         st = merge_recover(p);

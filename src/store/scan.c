@@ -19,12 +19,16 @@ void scan_release(struct scan *s) {
     s->window = (struct file_window){0};
 }
 
-/* *left_out: bytes at *out, at least size. ST_TRUNCATED: the file ends before. */
+/* *left_out: bytes at *out, at least size. ST_TRUNCATED: the file ends before; ST_CORRUPT: unreadable. */
 static enum status need(struct scan *s, int64_t position, size_t size, const uint8_t **out,
                         size_t *left_out) {
     if (size > (size_t)(s->window.limit - position))
         return ST_TRUNCATED;
     enum status st = file_window_get(&s->window, position, size, out, left_out);
+    if (file_is_unreadable(st)) {
+        s->read_error = file_last_error();
+        return ST_CORRUPT;
+    }
     return !st && *left_out < size ? ST_TRUNCATED : st;
 }
 
@@ -104,6 +108,10 @@ static enum status find_magic(struct scan *s, int64_t *position) {
         const uint8_t *p;
         size_t size;
         enum status st = need(s, *position, BATCH_HEADER_BYTES, &p, &size);
+        if (st == ST_CORRUPT) {
+            *position = file_window_bad_end(&s->window);
+            continue;
+        }
         if (st)
             return st == ST_TRUNCATED ? ST_NOT_FOUND : st;
         const uint8_t *hit = memmem(p, size, BATCH_MAGIC, BATCH_MAGIC_BYTES);
@@ -149,6 +157,10 @@ enum status scan_zero_tail(struct scan *s, int64_t *end_out) {
         const uint8_t *p;
         size_t size;
         enum status st = need(s, at, 1, &p, &size);
+        if (st == ST_CORRUPT) {
+            end = s->window.limit;
+            break;
+        }
         if (st == ST_TRUNCATED)
             break;
         if (st)
@@ -179,7 +191,7 @@ enum status scan_has_hole(struct scan *s, bool *out) {
         size_t size = (size_t)((sector_end < end ? sector_end : end) - at), left;
         const uint8_t *p;
         st = need(s, at, size, &p, &left);
-        if (st == ST_TRUNCATED)
+        if (st == ST_TRUNCATED || st == ST_CORRUPT)
             break;
         if (st)
             return st;
@@ -187,7 +199,7 @@ enum status scan_has_hole(struct scan *s, bool *out) {
         found = memcmp(p, zeros, size) == 0;
         at = sector_end;
     }
-    *out = found;
+    *out = found && !s->read_error;
     return ST_OK;
 }
 
@@ -195,6 +207,10 @@ enum status scan_is_unfinished(struct scan *scan, bool *out) {
     struct batch_header h;
     const uint8_t *at;
     size_t got;
+    *out = false;
+    if (scan->read_error)
+        return ST_OK;
+
     enum status st = file_window_get(&scan->window, scan->position, BATCH_HEADER_BYTES, &at, &got);
     if (st)
         return st;

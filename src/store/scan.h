@@ -1,4 +1,7 @@
-/* Reads a segment's file batch by batch, checks everything, and can continue after damage. Blocks. */
+/*
+ * Reads a segment's file batch by batch, checks everything, and can continue after damage. An unreadable sector
+ * is damage too, and never counts as zeros or as the end of the file. Blocks.
+ */
 #ifndef STORE_SCAN_H
 #define STORE_SCAN_H
 
@@ -13,6 +16,7 @@ struct scan {
     int64_t offset;            /* it must begin with this */
     int64_t max_timestamp;     /* of all before it */
     bool resynced;             /* the next batch comes after damage, so it needs an index entry */
+    int read_error;            /* the errno of the last unreadable sector that was needed; 0: none so far */
 };
 
 /* from: a point between two batches. Reads nothing. */
@@ -34,7 +38,10 @@ enum status scan_next_indexed(struct scan *s, struct index *x, int64_t base_offs
  */
 enum status scan_resync(struct scan *s) MUST_USE;
 
-/* *end_out: after the last byte that is not zero, at least the position. ST_IO; ST_NO_MEMORY */
+/*
+ * *end_out: after the last byte that is not zero, at least the position; the limit if a byte is unreadable.
+ * ST_IO; ST_NO_MEMORY
+ */
 enum status scan_zero_tail(struct scan *s, int64_t *end_out) MUST_USE;
 
 /*

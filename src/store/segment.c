@@ -1,6 +1,7 @@
 #include "store/segment.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -89,6 +90,42 @@ void segment_path(const struct segment *s, enum file_kind file, char out[PARTITI
     file_name_path(s->folder, (struct file_name){.kind = file, .offset = s->base_offset}, out);
 }
 
+void log_env_read_failed(struct log_env *env, const char *path, enum status st, bool is_rebuilt) {
+    char whole_path[STORE_PATH_BYTES];
+    assert(st != ST_OK);
+    snprintf(whole_path, sizeof whole_path, "%s/%s", env->settings.data_dir, path);
+
+    counter_add_shared(&env->failed_reads, 1);
+    if (env->settings.on_read_failure)
+        env->settings.on_read_failure(whole_path, store_cause(st), is_rebuilt);
+}
+
+void segment_read_failed(const struct segment *s, enum status st) {
+    char path[PARTITION_PATH_BYTES];
+    segment_path(s, SEGMENT_LOG, path);
+    log_env_read_failed(s->env, path, st, false);
+}
+
+enum status segment_load_index(const struct segment *s, struct index *index_out,
+                               struct index_marks *marks_out, bool *is_unreadable_out) {
+    char path[PARTITION_PATH_BYTES];
+    segment_path(s, SEGMENT_INDEX, path);
+    const enum status st = index_load(s->env->dir_fd, path, s->base_offset, index_out, marks_out);
+
+    *is_unreadable_out = st && st != ST_NOT_FOUND && st != ST_CORRUPT && !file_lacks_resources(st);
+    if (!*is_unreadable_out)
+        return st;
+
+    log_env_read_failed(s->env, path, st, true);
+    return ST_CORRUPT;
+}
+
+void segment_remove_index(const struct segment *s) {
+    char path[PARTITION_PATH_BYTES];
+    segment_path(s, SEGMENT_INDEX, path);
+    unlinkat(s->env->dir_fd, path, 0);
+}
+
 enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_only_out) {
     char path[PARTITION_PATH_BYTES];
     segment_path(s, SEGMENT_LOG, path);
@@ -165,6 +202,8 @@ static enum status rebuild(struct segment *s, int fd, struct index *x, int64_t *
     scan_release(&scan);
     if (st != ST_NOT_FOUND)
         return st;
+    if (scan.read_error)
+        segment_read_failed(s, file_status(scan.read_error));
     if (!is_damaged)
         segment_save_index(s, x, *max_timestamp_out);
     return ST_OK;
@@ -189,10 +228,14 @@ static enum status load(struct segment *s, struct segment_files *out) {
     enum status st = file_open(s->env->dir_fd, path, O_RDONLY, &out->fd);
     if (st)
         return st;
-    segment_path(s, SEGMENT_INDEX, path);
-    st = index_load(s->env->dir_fd, path, s->base_offset, &out->index, &marks);
+
+    bool is_unreadable;
+    st = segment_load_index(s, &out->index, &marks, &is_unreadable);
     if (st == ST_NO_MEMORY)
         return st;
+    if (is_unreadable)
+        segment_remove_index(s);
+
     int64_t max_timestamp = st ? INT64_MIN : marks.written.max_timestamp;
     if (st || !marks_fit(s, &marks)) {
         index_release(&out->index);
@@ -263,6 +306,8 @@ void segment_done(struct segment *s) {
 static enum status write_again(const struct segment *s, const struct index_point *synced) {
     struct scan scan;
     enum status st = file_write_again(s->fd, synced->position, s->closed_bytes);
+    if (st == ST_CORRUPT)
+        segment_read_failed(s, ST_IO);
 
     /* Some file systems need new blocks for that. If they have none, the check reads from the disk. */
     if (st == ST_NO_SPACE) {
@@ -320,13 +365,14 @@ enum status segment_written_ms(const struct segment *s, int64_t *out) {
 
 enum status segment_age_timestamp(struct segment *s, int64_t *out) {
     enum status st = segment_max_timestamp(s, out);
-    return st || *out >= 0 ? st : segment_written_ms(s, out);
+    if (st)
+        segment_read_failed(s, st);
+    return file_lacks_resources(st) || (!st && *out >= 0) ? st : segment_written_ms(s, out);
 }
 
 void segment_remove_files(const struct segment *s) {
     char path[PARTITION_PATH_BYTES];
     segment_path(s, SEGMENT_LOG, path);
     unlinkat(s->env->dir_fd, path, 0);
-    segment_path(s, SEGMENT_INDEX, path);
-    unlinkat(s->env->dir_fd, path, 0);
+    segment_remove_index(s);
 }

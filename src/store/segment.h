@@ -34,6 +34,7 @@ struct log_env {
     bool cache_is_lost; /* since the last run, although the boot may be the same; constant after the start */
     int32_t epoch;      /* store_leader_epoch */
     struct counter retired_bytes; /* store_retired_bytes */
+    struct counter failed_reads;  /* store_failed_reads */
     struct reserve reserve;
     _Atomic bool is_deletion_in_doubt; /* no record is appended: see store_catalog_failed */
     pthread_mutex_t idle_lock; /* for the next line and some members of segments; never held over I/O */
@@ -78,6 +79,18 @@ void segment_unref(struct segment *s); /* takes NULL */
 
 void segment_path(const struct segment *s, enum file_kind file, char out[PARTITION_PATH_BYTES]);
 
+/* Count and report a failed open or read. path: below the data directory. See on_read_failure. */
+void log_env_read_failed(struct log_env *env, const char *path, enum status st, bool is_rebuilt);
+void segment_read_failed(const struct segment *s, enum status st); /* the same for its log file */
+
+/*
+ * As index_load, for the segment's file. *is_unreadable_out: the file exists, but the disk or its permissions
+ * prevent the read. That is reported, and the status is ST_CORRUPT. Other errors are file_lacks_resources.
+ */
+enum status segment_load_index(const struct segment *s, struct index *index_out,
+                               struct index_marks *marks_out, bool *is_unreadable_out) MUST_USE;
+void segment_remove_index(const struct segment *s);
+
 /* Open the log file for appends, or only for reading if the data folder is read-only. ST_NOT_FOUND, ST_IO, ST_NO_MEMORY. */
 enum status segment_open_log(const struct segment *s, int *fd_out, bool *read_only_out) MUST_USE;
 
@@ -107,7 +120,10 @@ enum status segment_max_timestamp(struct segment *s, int64_t *out) MUST_USE;
 /* When the log file was last written, by the wall clock. Blocks. ST_NOT_FOUND, ST_IO. */
 enum status segment_written_ms(const struct segment *s, int64_t *out) MUST_USE;
 
-/* The greatest timestamp for retention. If no batch has one (or only Kafka's -1): segment_written_ms. */
+/*
+ * The greatest timestamp for retention. If no batch has one (or only Kafka's -1), or the file cannot be read:
+ * segment_written_ms.
+ */
 enum status segment_age_timestamp(struct segment *s, int64_t *out) MUST_USE;
 
 /* Remove both files. Readers can go on reading an open segment. */

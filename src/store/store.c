@@ -230,15 +230,18 @@ static enum status open_parts(struct store *s, struct store_error *error) {
 
     st = journal_open(s);
     if (st)
-        return refuse_folder(s, error, st, "its journal can't be read");
+        return store_refuse(error, st, "%s/%s: the journal can't be read: %s", s->data_dir,
+                            s->journal.earlier.failed_name, store_cause(st));
 
     /* Nobody knows whose entries the block had, so any partition could use its last offsets again. */
     struct store_damage damage;
     if (store_journal_damage(s, &damage) && !s->accepts_loss)
         return store_refuse(error, ST_CORRUPT,
-                            "%s: damaged journal at byte %" PRId64 ". After a power cut, the latest records "
-                            "may be missing. Copy the file again if you can" ACCEPT_LOSS_TEXT,
-                            damage.file, damage.byte);
+                            "%s: damaged journal at byte %" PRId64
+                            " (%s). After a power cut, the latest records "
+                            "may be missing. Copy the file again if you can, or run `" STORE_REPAIR_COMMAND
+                            "`" ACCEPT_LOSS_TEXT,
+                            damage.file, damage.byte, store_damage_cause(&damage));
 
     st = begin_run(s);
     return st ? refuse_folder(s, error, st, "can't write its epoch file") : ST_OK;
@@ -340,6 +343,10 @@ void store_upkeep(struct store *s) {
     reserve_fill(&s->env.reserve);
     offsets_note_synced(s->offsets);
     store_members_keep_cached(s);
+}
+
+int64_t store_failed_reads(const struct store *s) {
+    return counter_get(&s->env.failed_reads);
 }
 
 int64_t store_retired_bytes(const struct store *s) {

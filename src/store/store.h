@@ -41,7 +41,16 @@ struct store_settings {
 
     /* Optional. store_open calls it right after an upgrade of the catalog, and can still fail later. */
     void (*on_converted)(const char *data_dir, int64_t from_version, int64_t to_version);
+
+    /*
+     * Optional: a file of a partition could not be opened or read, and partition_damage does not show that.
+     * is_rebuilt: the file is derived from the log, so no call fails. Any thread; it must not call the store.
+     */
+    void (*on_read_failure)(const char *path, const char *cause, bool is_rebuilt);
 };
+
+/* For messages about corruption. */
+#define STORE_REPAIR_COMMAND "iggy-gateway-kafka repair"
 
 /* Why a store did not open: one sentence with the path and the cause. A long path loses its middle. */
 struct store_error {
@@ -90,6 +99,9 @@ void store_upkeep(struct store *s);
 
 /* Bytes that partition_retain has deleted since the start. */
 int64_t store_retired_bytes(const struct store *s);
+
+/* How often a file of a partition could not be opened for a read, or not be read, since the start. */
+int64_t store_failed_reads(const struct store *s);
 
 /* Single values in the catalog, for example the cluster id. *out: owned by the caller (mem_free); NULL: not set. Statuses as store_topic_create. */
 enum status store_value_get(struct store *s, const char *key, char **out) MUST_USE;
@@ -305,7 +317,9 @@ struct store_damage {
     int64_t offset;              /* of the first record that cannot be read */
     char file[STORE_PATH_BYTES]; /* path */
     int64_t byte;                /* position of the damaged batch in the file */
+    int error; /* the errno if the bytes are unreadable or the file is missing; 0: they fail a check */
 };
+const char *store_damage_cause(const struct store_damage *damage); /* for the log; static */
 /* The last damage that was found since the start. False: none. */
 bool partition_damage(struct partition *p, struct store_damage *out);
 
@@ -376,7 +390,7 @@ struct store_read {
  * bytes_max  of payloads; the first batch may be larger (KIP-74)
  * wait       false: read at most about 1 MiB, and only from the page cache. Allowed on a loop. ST_AGAIN: not possible
  * out        set on ST_OK only; store_read_release
- * ST_OUT_OF_RANGE; ST_CORRUPT: the batch at offset is damaged; ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY
+ * ST_OUT_OF_RANGE; ST_CORRUPT: the batch at offset is damaged, unreadable, or in a missing file; ST_NOT_FOUND: deleted; ST_IO; ST_NO_MEMORY
  */
 enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
                            struct store_read *out) MUST_USE;

@@ -249,6 +249,12 @@ enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_o
 /* Log that something failed with st in this thread. At most one line a second for all partitions. */
 void report_failure(const struct topic *t, const struct partition *p, const char *what, enum status st);
 
+/* The field `solution` of the lines about corruption. */
+#define REPAIR_SOLUTION "stop the server and run " STORE_REPAIR_COMMAND
+
+/* store_settings.on_read_failure. At most one line a second of each kind. */
+void report_read_failure(const char *path, const char *cause, bool is_rebuilt);
+
 /* Count a call that returned ST_CORRUPT, and log the place of the damage, at most once a minute for each partition. */
 void report_damage(struct embedded *b, const struct topic *t, struct partition *p);
 

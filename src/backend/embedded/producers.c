@@ -74,10 +74,12 @@ static enum status load_run(struct producer_states *ps, const struct store_run *
 static enum status load_next(struct partition *p, struct partition_producers *producers, int64_t *offset) {
     char path[STORE_PATH_BYTES];
     struct store_read data;
+    struct store_damage damage;
     enum status st = partition_read_stored(p, *offset, READ_BYTES, &data);
-    if (st == ST_CORRUPT)
+    if (st == ST_CORRUPT && partition_damage(p, &damage))
         log_line_limited(LOG_WARN, "store", "a damaged batch is missing from the producer states",
-                         LTEXT("path", path_of(p, path)), LINT("offset", *offset));
+                         LTEXT("path", path_of(p, path)), LINT("offset", *offset), LTEXT("file", damage.file),
+                         LTEXT("cause", store_damage_cause(&damage)), LTEXT("solution", REPAIR_SOLUTION));
     if (st == ST_CORRUPT || st == ST_OUT_OF_RANGE) {
         const int64_t next = st == ST_CORRUPT ? data.next_offset : partition_stored_start(p);
         *offset = producers->states.gap_end = next > *offset ? next : *offset + 1;

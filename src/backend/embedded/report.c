@@ -11,9 +11,19 @@ void report_failure(const struct topic *t, const struct partition *p, const char
 
     const char *cause = st == ST_CORRUPT && partition_write_failed(p)
                             ? "the disk failed earlier; check it, then restart the server"
-                            : store_cause(st);
+                        : st == ST_CORRUPT ? "stored data is damaged; " REPAIR_SOLUTION
+                                           : store_cause(st);
     log_line_limited(LOG_ERROR, "store", what, LSTR("topic", topic_info(t)->name_str),
                      LINT("partition", partition_index(p)), LTEXT("path", path), LTEXT("cause", cause));
+}
+
+void report_read_failure(const char *path, const char *cause, bool is_rebuilt) {
+    if (is_rebuilt)
+        log_line_limited(LOG_WARN, "store", "an unreadable file is rebuilt from the log", LTEXT("file", path),
+                         LTEXT("cause", cause));
+    else
+        log_line_limited(LOG_ERROR, "store", "a file of a partition can't be read", LTEXT("file", path),
+                         LTEXT("cause", cause));
 }
 
 void report_offsets(const struct embedded *b, enum status st) {
@@ -54,7 +64,8 @@ void report_recovery(const struct store *s) {
     if (store_journal_damage(s, &damage))
         log_line(LOG_ERROR, "store",
                  "damaged journal; after a power cut, acknowledged records may be missing",
-                 LTEXT("file", damage.file), LINT("byte", damage.byte));
+                 LTEXT("file", damage.file), LINT("byte", damage.byte),
+                 LTEXT("cause", store_damage_cause(&damage)), LTEXT("solution", REPAIR_SOLUTION));
 }
 
 void report_disk(const char *path, int64_t free_bytes, int64_t total_bytes, int *steps) {
@@ -77,5 +88,6 @@ void report_damage(struct embedded *b, const struct topic *t, struct partition *
         return;
     log_line(LOG_ERROR, "store", "damaged segment", LSTR("topic", topic_info(t)->name_str),
              LINT("partition", partition_index(p)), LINT("offset", damage.offset), LTEXT("file", damage.file),
-             LINT("byte", damage.byte), LINT("suppressed", suppressed));
+             LINT("byte", damage.byte), LTEXT("cause", store_damage_cause(&damage)),
+             LTEXT("solution", REPAIR_SOLUTION), LINT("suppressed", suppressed));
 }

@@ -25,7 +25,7 @@ TEST(damaged_data_are_logged_with_their_place_once_a_minute) {
     struct bytes batch = make_batch(1, 100, TIMESTAMP_MS);
     for (int64_t i = 0; i < 3; i++)
         CHECK_EQ(append_records(&rig, "orders", 1, 1, 100, TIMESTAMP_MS), i);
-    char folder[STORE_PATH_BYTES], expected[STORE_PATH_BYTES + 128];
+    char folder[STORE_PATH_BYTES], expected[STORE_PATH_BYTES + 256];
     folder_of_orders(&rig, folder);
     const int stored_bytes = 48 + batch.len; /* the header of docs/internals/STORE.md */
     free_batch(batch);
@@ -33,10 +33,12 @@ TEST(damaged_data_are_logged_with_their_place_once_a_minute) {
     int fd = open(expected, O_WRONLY);
     CHECK_EQ(pwrite(fd, "x", 1, 2 * stored_bytes - 1), 1);
     close(fd);
-    snprintf(
-        expected, sizeof expected,
-        "\"damaged segment\" topic=\"orders\" partition=1 offset=1 file=%s/%020d.log byte=%d suppressed=0\n",
-        folder, 0, stored_bytes);
+    snprintf(expected, sizeof expected,
+             "\"damaged segment\" topic=\"orders\" partition=1 offset=1 file=%s/%020d.log byte=%d "
+             "cause=\"stored data fails its check\" solution=\"stop the server and run iggy-gateway-kafka "
+             "repair\" "
+             "suppressed=0\n",
+             folder, 0, stored_bytes);
     test_stderr_begin();
     for (int i = 0; i < 2; i++) {
         struct backend_read_part part = read_part("orders", 1, 1);

@@ -49,7 +49,7 @@ static const char *append_problem(struct partition *p) {
     struct partition_writer *w = writer_of(p);
     int failure = atomic_load(&w->failure);
     if (partition_is_closed(p))
-        return "a partition takes no records, because it is damaged";
+        return "a partition takes no records, because it is damaged: " REPAIR_SOLUTION;
     if (failure == ST_IO && clock_ms() - atomic_load(&w->failure_ms) < IO_FAILURE_MS)
         return "a partition takes no records, because of an I/O error";
     if (failure != ST_READ_ONLY && !partition_is_read_only(p))
@@ -198,6 +198,9 @@ void embedded_write_metrics(const struct backend *backend, const struct access_u
                   "Writes and syncs of records that failed.", counter_get(&b->failed_appends));
     metric_single(to, GATEWAY "damaged_reads_total", METRIC_COUNTER, "Reads that found damaged records.",
                   counter_get(&b->damaged_reads));
+    metric_single(to, GATEWAY "failed_reads_total", METRIC_COUNTER,
+                  "Reads for which a file of a partition could not be opened or read.",
+                  store_failed_reads(b->store));
     metric_single(to, GATEWAY "retention_deleted_bytes_total", METRIC_COUNTER,
                   "Bytes that were deleted because of retention.", store_retired_bytes(b->store));
     cleaner_write_metrics(&b->cleaner, to);

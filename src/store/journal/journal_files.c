@@ -80,7 +80,8 @@ enum status journal_open(struct store *s) {
 
     for (int32_t i = 0; i < j->earlier.files_count && !j->damage.file[0]; i++) {
         const struct indexed_file *file = &j->earlier.files[i];
-        j->damage = (struct store_damage){.offset = -1, .byte = file->damaged_byte};
+        j->damage =
+            (struct store_damage){.offset = -1, .byte = file->damaged_byte, .error = file->read_error};
         if (file->damaged_byte >= 0)
             snprintf(j->damage.file, sizeof j->damage.file, "%s/%s", s->data_dir, file->name);
     }

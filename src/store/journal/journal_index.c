@@ -54,6 +54,7 @@ static void drop_cached(struct file_window *w) {
 /*
  * Each block is synced before the next one is written. So an invalid block before a valid one is damage,
  * unless a running server has written both during the search. A second read of the gap shows that.
+ * An unreadable block after the last valid one may have been acknowledged, so it is damage too.
  */
 static enum status load_blocks(struct journal_index *x, struct indexed_file *file, uint64_t seed) {
     struct file_window w = {.fd = file->fd, .limit = JOURNAL_FILE_BYTES_MAX};
@@ -64,6 +65,14 @@ static enum status load_blocks(struct journal_index *x, struct indexed_file *fil
     for (int64_t at = 0; !st && at < w.limit && at <= end + GAP_BYTES_MAX;) {
         struct bytes block;
         st = read_block(&w, seed, at, &block);
+        if (file_is_unreadable(st)) {
+            if (at == end && file->damaged_byte < 0) {
+                file->damaged_byte = end;
+                file->read_error = file_last_error();
+            }
+            st = ST_OK;
+        }
+
         if (block.len == 0) {
             at += JOURNAL_PAGE_BYTES;
         } else if (at > end && repeated_gap != end) {
@@ -79,12 +88,12 @@ static enum status load_blocks(struct journal_index *x, struct indexed_file *fil
 
     const uint8_t *next = NULL;
     size_t got = 0;
-    if (!st && end < w.limit)
+    if (!st && end < w.limit && file->damaged_byte != end)
         st = file_window_get(&w, end, JOURNAL_BLOCK_HEADER_BYTES, &next, &got);
     file->is_torn = !st && got >= JOURNAL_BLOCK_HEADER_BYTES && journal_block_was_begun(next, seed, end);
 
     mem_free(w.bytes);
-    return st;
+    return file->damaged_byte >= 0 && file_is_unreadable(st) ? ST_OK : st;
 }
 
 /* A file that loses its name was not needed any more, and may have been overwritten during the read. */
@@ -100,12 +109,15 @@ static enum status load_file(void *index, int dir_fd, const char *name) {
     *file = (struct indexed_file){.fd = -1, .damaged_byte = -1};
     journal_name(seed, file->name);
     enum status st = file_open(dir_fd, name, O_RDONLY, &file->fd);
-    if (st)
-        return st == ST_NOT_FOUND ? ST_OK : st;
+    if (st == ST_NOT_FOUND)
+        return ST_OK;
 
     const int32_t count_before = x->count;
     x->files_count++;
-    st = load_blocks(x, file, seed);
+    if (!st)
+        st = load_blocks(x, file, seed);
+    if (st)
+        journal_name(seed, x->failed_name);
     if (!st && faccessat(dir_fd, name, F_OK, 0) != 0) {
         file_close(&file->fd);
         x->files_count--;

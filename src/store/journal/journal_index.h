@@ -10,7 +10,8 @@
 struct indexed_file {
     char name[JOURNAL_NAME_BYTES];
     int fd;               /* owned */
-    int64_t damaged_byte; /* of an invalid block with valid ones after it; -1: none */
+    int64_t damaged_byte; /* of an unreadable block, or an invalid one with valid ones after it; -1: none */
+    int read_error;       /* the errno if that block is unreadable, otherwise 0 */
     bool is_torn;         /* the last block is half written, or damaged */
 };
 
@@ -26,6 +27,7 @@ struct journal_index {
     int32_t files_count, files_room;
     struct journal_entry *entries; /* owned; by topic, partition, segment and position */
     int32_t count, room;
+    char failed_name[JOURNAL_NAME_BYTES]; /* of the file at which the load has failed; may be empty */
 };
 
 /* Read all journal files into an empty index. Release it also after an error. Statuses as file_status. */

@@ -90,6 +90,8 @@ static enum status read_range(const struct partition *p, struct segment *s, cons
     /* The file may belong to a new partition with the path of a deleted one. */
     st = partition_deleted(p) ? ST_NOT_FOUND
                               : file_read(s->fd, out, (size_t)range->bytes, range->position, &got);
+    if (st && st != ST_NOT_FOUND)
+        segment_read_failed(s, st);
     segment_done(s);
 
     return !st && (got < (size_t)range->bytes || !are_good_batches(out, range->bytes)) ? ST_CORRUPT : st;

@@ -283,7 +283,7 @@ static enum status header_read(struct offsets_file *f, struct file_window *w, in
         return ST_CORRUPT;
     }
     if (le_get32(at + 4) != VERSION) {
-        snprintf(reason, OFFSETS_REASON_BYTES, "written by a newer version");
+        snprintf(reason, OFFSETS_REASON_BYTES, OFFSETS_NEWER_REASON);
         return ST_CORRUPT;
     }
     f->seed = le_get64(at + 8);
@@ -364,6 +364,11 @@ enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load)
     load->synced_end = synced;
     if (!st)
         st = judge_end(f, &w, synced, load);
+    if (file_is_unreadable(st)) {
+        snprintf(load->reason, sizeof load->reason, "%s at byte %lld", strerror(file_last_error()),
+                 (long long)file_window_bad_byte(&w));
+        st = ST_CORRUPT;
+    }
     mem_free(w.bytes);
     return st;
 }

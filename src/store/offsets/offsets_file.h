@@ -11,6 +11,7 @@
 #define OFFSETS_ENTRY_HEADER_BYTES 32
 #define OFFSETS_ENTRY_BYTES_MAX    (64 * 1024 * 1024) /* of records in one entry */
 #define OFFSETS_REASON_BYTES       320
+#define OFFSETS_NEWER_REASON       "written by a newer version"
 
 struct offsets_file {
     int fd; /* -1: none */

@@ -81,7 +81,7 @@ static enum status confirm(struct offsets *o) {
 
     o->is_unconfirmed = st != ST_OK;
     atomic_fetch_add(&o->written, !st); /* so that the next sync is not left out */
-    return st;
+    return st == ST_CORRUPT ? ST_IO : st;
 }
 
 static enum status load(struct offsets *o, char *reason) {
@@ -143,8 +143,10 @@ enum status offsets_open(struct reserve *reserve,
         st = ST_OK;
     if (st) {
         char why[OFFSETS_REASON_BYTES / 2];
-        snprintf(why, sizeof why, "%s", reason[0] ? reason : status_text(st));
-        snprintf(reason, OFFSETS_REASON_BYTES, OFFSETS_FILE ": the committed offsets can't be read: %s", why);
+        snprintf(why, sizeof why, "%s", reason[0] ? reason : store_cause(st));
+        const bool needs_repair = st == ST_CORRUPT && strcmp(why, OFFSETS_NEWER_REASON) != 0;
+        snprintf(reason, OFFSETS_REASON_BYTES, OFFSETS_FILE ": the committed offsets can't be read: %s%s",
+                 why, needs_repair ? ". Run `" STORE_REPAIR_COMMAND "`" : "");
         offsets_free(o);
         return st;
     }

@@ -32,7 +32,7 @@ struct range {
 static struct control {
     _Atomic int64_t ranges_count, failures_count;
     struct range ranges[RANGES_MAX];
-} *control;
+} * control;
 
 __attribute__((constructor)) static void map_control(void) {
     const char *path = getenv("BAD_READS");
