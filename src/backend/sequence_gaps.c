@@ -13,6 +13,8 @@ struct sequence_gap {
     uint32_t first;   /* the sequence number of the first missing batch */
     uint32_t end;     /* the one after the last failed batch */
     uint32_t arrived; /* that of the batch that has arrived last */
+    uint32_t retried; /* that of the batch with which the latest retries have begun */
+    uint8_t retries;  /* how many those are, since the first missing batch has failed */
     bool is_final;    /* the refusal of the first missing batch */
     int64_t until_ms;
     UT_hash_handle hh;
@@ -66,6 +68,12 @@ static void gap_add(struct sequence_gaps *g, const struct sequence_gap *batch) {
     }
 }
 
+static void gap_begin_at(struct sequence_gap *gap, uint32_t sequence) {
+    gap->first = sequence;
+    gap->retries = 0;
+    gap->is_final = false;
+}
+
 void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const struct backend_append_part *part,
                         bool stored, int64_t now_ms) {
     struct sequence_gap batch;
@@ -76,16 +84,13 @@ void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const stru
     batch.until_ms = now_ms + SEQUENCE_GAP_MS_MAX;
     if (stored && gap) { /* also everything before this batch is stored */
         uint32_t end = valid ? batch.end : gap->end;
-        if (is_before(gap->first, end)) {
-            gap->first = end;
-            gap->is_final = false;
-        }
+        if (is_before(gap->first, end))
+            gap_begin_at(gap, end);
         if (!is_before(gap->first, gap->end))
             gap_free(g, gap);
     } else if (!stored && valid) {
         if (!is_before(gap->first, batch.first)) {
-            gap->first = batch.first;
-            gap->is_final = false;
+            gap_begin_at(gap, batch.first);
             gap->until_ms = batch.until_ms;
         }
         if (is_before(gap->end, batch.end))
@@ -107,15 +112,8 @@ void sequence_gaps_note_final(struct sequence_gaps *g, uint64_t connection,
     }
 }
 
-bool sequence_gaps_is_final(const struct sequence_gaps *g, uint64_t connection,
-                            const struct backend_append_part *part) {
-    struct sequence_gap batch;
-    const struct sequence_gap *gap = gap_of(connection, part, &batch) ? gap_find(g, &batch) : NULL;
-    return gap && gap->is_final;
-}
-
 void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
-                          const struct backend_append_part *part) {
+                          const struct backend_append_part *part, bool is_cluster) {
     struct sequence_gap batch;
     if (!g->all || !gap_of(connection, part, &batch))
         return;
@@ -124,9 +122,15 @@ void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
         return;
 
     bool begins_retry = !is_before(gap->arrived, batch.first);
-    if (begins_retry && is_before(gap->first, batch.first))
-        gap->first = batch.first;
     gap->arrived = batch.first;
+    if (!begins_retry || !is_before(gap->first, batch.first))
+        return;
+
+    assert(gap->retries < SEQUENCE_GAP_RETRIES);
+    gap->retries = gap->retried == batch.first ? (uint8_t)(gap->retries + 1) : 1;
+    gap->retried = batch.first;
+    if (is_cluster || gap->is_final || gap->retries == SEQUENCE_GAP_RETRIES)
+        gap_begin_at(gap, batch.first);
 }
 
 bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
@@ -146,6 +150,17 @@ bool sequence_gaps_before_epoch(const struct sequence_gaps *g, uint64_t connecti
 
     const struct sequence_gap *gap = gap_find(g, &batch);
     return gap && gap->epoch < batch.epoch && now_ms < gap->until_ms && batch.first > 0;
+}
+
+bool sequence_gaps_may_lack(const struct sequence_gaps *g, uint64_t connection,
+                            const struct backend_append_part *part, int64_t now_ms) {
+    struct sequence_gap batch;
+    if (now_ms >= g->incomplete_until_ms || !gap_of(connection, part, &batch))
+        return false;
+
+    const struct sequence_gap *gap = gap_find(g, &batch);
+    const bool begins_retry = gap && gap->epoch == batch.epoch && gap->first == batch.first;
+    return batch.first > 0 && !begins_retry;
 }
 
 void sequence_gaps_sweep(struct sequence_gaps *g, int64_t now_ms) {

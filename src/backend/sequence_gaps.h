@@ -16,6 +16,9 @@
 #define SEQUENCE_GAP_MS_MAX \
     ((int64_t)60000) /* a request takes at most 20 s (D1-3), and clients send it again at once */
 
+/* More than one, because a wrong guess loses records, and a further retry costs only the client's backoff. */
+#define SEQUENCE_GAP_RETRIES 3
+
 struct sequence_gap;
 
 /* Zeroed is empty. */
@@ -29,21 +32,19 @@ void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const stru
                         bool stored, int64_t now_ms);
 
 /*
- * With CLUSTER=on, call this when a batch arrives. Another gateway may have stored the missing batches. A
- * producer begins its retry with the oldest batch that is not acknowledged, so all before that one are stored.
+ * Call this once for a batch, before sequence_gaps_before. A producer begins a retry with the oldest batch that
+ * it still has. So the wait for all earlier batches ends when SEQUENCE_GAP_RETRIES retries in a row begin with
+ * this one. is_cluster: one retry is enough, because another gateway has usually stored the missing batches.
  */
 void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
-                          const struct backend_append_part *part);
+                          const struct backend_append_part *part, bool is_cluster);
 
 /*
  * Call this after sequence_gaps_note, if clients do not repeat a batch with that refusal. Some send it in parts,
- * or begin a new epoch. Others only go on, so the gap also ends with a retry of a later batch: call
- * sequence_gaps_arrive for each batch for which sequence_gaps_is_final is true.
+ * or begin a new epoch. Others only go on, so one retry of a later batch ends the wait.
  */
 void sequence_gaps_note_final(struct sequence_gaps *g, uint64_t connection,
                               const struct backend_append_part *part);
-bool sequence_gaps_is_final(const struct sequence_gaps *g, uint64_t connection,
-                            const struct backend_append_part *part);
 
 /* Whether a batch before this one is missing. */
 bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
@@ -55,6 +56,10 @@ bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
  */
 bool sequence_gaps_before_epoch(const struct sequence_gaps *g, uint64_t connection,
                                 const struct backend_append_part *part, int64_t now_ms);
+
+/* Whether the table is incomplete, and this batch is neither the first of its epoch nor that of a retry. */
+bool sequence_gaps_may_lack(const struct sequence_gaps *g, uint64_t connection,
+                            const struct backend_append_part *part, int64_t now_ms);
 
 /* Frees the gaps that have expired; with INT64_MAX all. */
 void sequence_gaps_sweep(struct sequence_gaps *g, int64_t now_ms);

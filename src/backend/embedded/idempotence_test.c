@@ -253,6 +253,10 @@ TEST(a_refusal_without_memory_for_its_entry_still_holds_the_later_batches_back) 
     CHECK(refused_batches_precede(&r, &append, &second, 1000));
     CHECK(!refused_batches_precede(&r, &append, &second, 1000 + SEQUENCE_GAP_MS_MAX));
 
+    /* A retry that begins with the second batch ends its wait. */
+    refused_batches_note(&r, &append, &second, ST_TIMED_OUT, 1000);
+    CHECK(!refused_batches_precede(&r, &append, &second, 1000));
+
     refused_batches_release(&r);
     scratch_release(&memory[0]);
     scratch_release(&memory[1]);

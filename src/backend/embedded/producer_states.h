@@ -26,7 +26,7 @@
 struct producer_states {
     struct producer_state *by_id; /* owned */
     struct link recent;           /* the longest inactive producer first */
-    int64_t gap_end;              /* before this offset, loading has missed batches: removed or damaged */
+    int64_t gap_end;              /* before this offset, batches may be missing: removed, damaged or lost */
 };
 
 /* A batch of Kafka's idempotent producers, or with Iggy's producer section. */

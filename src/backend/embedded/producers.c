@@ -98,6 +98,14 @@ static enum status load_next(struct partition *p, struct partition_producers *pr
     return st;
 }
 
+/* A leader epoch begins after a crash, a restore or a repair. Each may have taken a producer's last batches. */
+static void note_epoch_start(const struct partition *p, struct producer_states *ps) {
+    const int32_t epoch = partition_epoch_at(p, INT64_MAX);
+    const int64_t start = epoch > 0 ? partition_epoch_end(p, epoch - 1) : 0;
+    if (ps->gap_end < start)
+        ps->gap_end = start;
+}
+
 enum status partition_producers_load(struct partition *p) {
     struct partition_producers *producers = &writer_of(p)->producers;
     if (atomic_load(&producers->is_loaded))
@@ -114,6 +122,7 @@ enum status partition_producers_load(struct partition *p) {
         return st;
     }
 
+    note_epoch_start(p, &producers->states);
     producer_states_expire(&producers->states, (struct producer_time){clock_wall_ms(), clock_ms()});
     atomic_store(&producers->is_loaded, true);
     return ST_OK;

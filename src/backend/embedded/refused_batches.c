@@ -49,17 +49,15 @@ void refused_batches_note(struct refused_batches *r, const struct backend_append
 
 bool refused_batches_precede(struct refused_batches *r, const struct backend_append *append,
                              const struct backend_append_part *part, int64_t now_ms) {
-    const int32_t sequence = sequence_of(append, part);
-    if (sequence < 0)
+    if (sequence_of(append, part) < 0)
         return false;
 
     pthread_mutex_lock(&r->lock);
-    if (sequence_gaps_is_final(&r->gaps, append->connection, part))
-        sequence_gaps_arrive(&r->gaps, append->connection, part);
+    sequence_gaps_arrive(&r->gaps, append->connection, part, false);
 
     const bool is_missing = sequence_gaps_before(&r->gaps, append->connection, part, now_ms) ||
                             sequence_gaps_before_epoch(&r->gaps, append->connection, part, now_ms) ||
-                            (sequence > 0 && now_ms < r->gaps.incomplete_until_ms);
+                            sequence_gaps_may_lack(&r->gaps, append->connection, part, now_ms);
     pthread_mutex_unlock(&r->lock);
     return is_missing;
 }
@@ -68,7 +66,7 @@ void refused_batches_note_early(struct refused_batches *r, const struct backend_
                                 const struct backend_append_part *part, int64_t now_ms) {
     assert(part->status != ST_OK);
 
-    /* The part may be the retry that ends the wait for a final refusal. Later parts then wait for this one. */
+    /* The part may be the retry that ends the wait for an earlier batch. Later parts then wait for this one. */
     (void)refused_batches_precede(r, append, part, now_ms);
     refused_batches_note(r, append, part, part->status, now_ms);
 }

@@ -214,8 +214,8 @@ void iggy_append_op(struct backend *backend, struct backend_append *a) {
             continue;
         c->parts[i] = (struct producer_part){.call = c, .part = &a->parts[i]};
         op_join_add(&c->join);
-        if (l->bridge->log)
-            sequence_gaps_arrive(&l->producers->sequence_gaps, a->connection, &a->parts[i]);
+        sequence_gaps_arrive(&l->producers->sequence_gaps, a->connection, &a->parts[i],
+                             l->bridge->log != NULL);
     }
 
     list_push_tail(&p->calls, &c->link);

@@ -27,6 +27,7 @@ static struct backend_append_part *ten_from(struct numbered *n, int64_t producer
 
 static struct numbered n;
 static int64_t now_ms;
+static bool is_cluster;
 
 static void note(struct sequence_gaps *g, int32_t sequence, bool stored) {
     sequence_gaps_note(g, 1, ten_from(&n, 7, 0, sequence), stored, now_ms);
@@ -40,6 +41,7 @@ static struct sequence_gaps gaps;
 
 static struct sequence_gaps *open_gaps(void) {
     CHECK(gaps.all == NULL);
+    is_cluster = false;
     return &gaps;
 }
 
@@ -51,7 +53,7 @@ static void close_gaps(void) {
 
 /* The batch arrives and fails. Returns whether the gap has held it back. */
 static bool fails(struct sequence_gaps *g, int32_t sequence) {
-    sequence_gaps_arrive(g, 1, ten_from(&n, 7, 0, sequence));
+    sequence_gaps_arrive(g, 1, ten_from(&n, 7, 0, sequence), is_cluster);
     bool is_held = before(g, sequence);
     note(g, sequence, false);
     return is_held;
@@ -59,6 +61,7 @@ static bool fails(struct sequence_gaps *g, int32_t sequence) {
 
 TEST(a_retry_that_begins_after_the_gap_shows_that_another_gateway_has_filled_it) {
     struct sequence_gaps *g = open_gaps();
+    is_cluster = true;
     for (int retry = 0; retry < 3; retry++) {
         CHECK(!fails(g, 10));
         CHECK(fails(g, 20));
@@ -69,6 +72,33 @@ TEST(a_retry_that_begins_after_the_gap_shows_that_another_gateway_has_filled_it)
     CHECK(fails(g, 80));
     CHECK(!fails(g, 70));
     CHECK(fails(g, 80));
+    close_gaps();
+}
+
+TEST(retries_that_begin_with_the_same_later_batch_end_the_wait_for_that_batch_only) {
+    struct sequence_gaps *g = open_gaps();
+    CHECK(!fails(g, 10));
+    CHECK(fails(g, 20)); /* the client gives up this one too */
+    for (int attempt = 0; attempt < 10; attempt++) {
+        CHECK_EQ(fails(g, 30), attempt < SEQUENCE_GAP_RETRIES);
+        CHECK(fails(g, 40));
+    }
+    close_gaps();
+}
+
+TEST(no_batch_passes_one_that_is_still_retried_in_whatever_order) {
+    struct sequence_gaps *g = open_gaps();
+    for (int attempt = 0; attempt < 10; attempt++) {
+        CHECK(!fails(g, 10));
+        for (int32_t sequence = 50; sequence > 10; sequence -= 10)
+            CHECK(fails(g, sequence));
+    }
+
+    /* The embedded log reports only the result of the batch that a known producer must send next. */
+    for (int attempt = 0; attempt < 10; attempt++) {
+        note(g, 10, false);
+        CHECK(fails(g, 20));
+    }
     close_gaps();
 }
 
