@@ -12,8 +12,8 @@
 
 struct access {
     struct access_settings settings;
-    pthread_mutex_t lock; /* protects the next three; held for short computations only */
-    struct peers peers;
+    pthread_mutex_t lock; /* protects the next four; held for short computations only */
+    struct peers peers, proxies;
     struct link queue; /* struct access_login that wait for a slot, oldest first */
     int64_t running;   /* slots in use */
     struct counter accepted, refused, blocked, failed;
@@ -26,6 +26,7 @@ enum status access_new(const struct access_settings *settings, struct access **o
     a->settings = *settings;
     pthread_mutex_init(&a->lock, NULL);
     peers_init(&a->peers);
+    peers_init(&a->proxies);
     list_init(&a->queue);
     *out = a;
     return ST_OK;
@@ -40,6 +41,11 @@ void access_free(struct access *a) {
 
 static int64_t now_ms(const struct access_login *l) {
     return loop_now_ms(l->op.loop);
+}
+
+/* Forwarded logins count by the proxy's address, because a client can write any address into a header. */
+static struct peers *block_list_of(const struct access_login *l) {
+    return l->is_forwarded ? &l->access->proxies : &l->access->peers;
 }
 
 /* Each token counts as a name, so that an expired token does not block the other tokens at its address. */
@@ -65,7 +71,7 @@ static void login_accept(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
     if (!l->by_certificate)
-        peers_clear(&a->peers, l->address, login_to_block(l));
+        peers_clear(block_list_of(l), l->address, login_to_block(l));
     pthread_mutex_unlock(&a->lock);
     if (!l->by_token && l->name.len < ACCESS_NAME_BYTES)
         memcpy(l->user.name, l->name.ptr, (size_t)l->name.len);
@@ -79,7 +85,7 @@ static void login_on_delayed(struct timer *t) {
 static void login_refuse(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    int64_t delay_ms = peers_refuse(&a->peers, l->address, login_to_block(l), now_ms(l));
+    int64_t delay_ms = peers_refuse(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
     l->blocked_ms = delay_ms;
     if (delay_ms > ACCESS_DELAY_MS_MAX)
@@ -130,7 +136,8 @@ static void login_on_timeout(struct timer *t) {
 static bool login_is_blocked(struct access_login *l) {
     struct access *a = l->access;
     pthread_mutex_lock(&a->lock);
-    bool blocked = !l->by_certificate && peers_blocks(&a->peers, l->address, login_to_block(l), now_ms(l));
+    bool blocked =
+        !l->by_certificate && peers_blocks(block_list_of(l), l->address, login_to_block(l), now_ms(l));
     pthread_mutex_unlock(&a->lock);
     return blocked;
 }
@@ -178,7 +185,7 @@ static void login_submit(struct access_login *l) {
     struct access *a = l->access;
     if (a->settings.source->is_remote && !l->by_certificate) {
         pthread_mutex_lock(&a->lock);
-        peers_hold(&a->peers, l->address, login_to_block(l), now_ms(l));
+        peers_hold(block_list_of(l), l->address, login_to_block(l), now_ms(l));
         pthread_mutex_unlock(&a->lock);
     }
     work_submit(WORK_PASSWORDS, &l->work, login_on_pool);
@@ -207,7 +214,9 @@ static void login_on_cancel(struct op *op) {
 static void login_start(struct access *a, struct access_login *l) {
     l->access = a;
     l->address = peer_address(l->peer);
-    l->user = (struct access_user){.access = a, .host = acl_host_of(l->peer)};
+    l->user = (struct access_user){.access = a};
+    if (!l->is_forwarded)
+        l->user.host = acl_host_of(l->peer);
     l->blocked_ms = 0;
     l->link = (struct link){0};
     l->timer = (struct timer){0};

@@ -53,6 +53,7 @@ struct access_login {
     struct str name, password;
     bool by_token;       /* password is an access token, and name is ignored */
     bool by_certificate; /* name is proved: no password, block or delay. ST_DENIED: users are not readable */
+    bool is_forwarded;   /* peer is a proxy: the user's host is unknown, and a separate block list applies */
     const char *peer;    /* "IP:port" or an IP address; only needed until access_log_in returns */
 
     struct access_user user;

@@ -60,8 +60,9 @@ struct metrics_reader {
 };
 
 /* Returns an HTTP status. Blocks. */
-static int check_user(struct metrics_reader *reader, const char *peer, struct str name, struct str password) {
-    int status = console_log_in(reader->monitor->parts->kafka, peer, name, password, &reader->user);
+static int check_user(struct metrics_reader *reader, const struct http_request *r, struct str name,
+                      struct str password) {
+    int status = console_log_in(reader->monitor->parts->kafka, r, name, password, &reader->user);
     if (status != 200)
         return status;
     enum status may = access_may(&reader->user, ACTION_READ_SERVER, 0, ACCESS_NO_TOPIC);
@@ -75,8 +76,12 @@ static int check_login(void *user, const struct http_request *r, struct str name
         fputs("not ready: " STARTING "\n", to);
         return 503;
     }
-    int status = name.len >= 0 ? check_user(reader, r->peer, name, password) : 401;
-    if (status == 429 || status == 503)
+
+    const bool may_be_rebound = console_may_be_rebound(r, password) && !http_is_scrape(r);
+    int status = may_be_rebound ? 403 : name.len >= 0 ? check_user(reader, r, name, password) : 401;
+    if (may_be_rebound)
+        fputs(CONSOLE_REBOUND_TEXT "\n", to);
+    else if (status == 429 || status == 503)
         fputs("The login was not checked. Try again later.\n", to);
     else if (status != 200)
         fputs("This page needs the name and password of an Iggy user with the permission read_servers.\n",

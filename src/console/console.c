@@ -101,20 +101,18 @@ static int visit_log_in(void *visit, const struct http_request *r, struct str na
     struct visit *v = visit;
     (void)to;
 
-    /* A web page that points its name to this machine (http.h) knows this password too. */
     int status = 401;
-    if (!r->has_safe_host && str_equal(password, STR(WELL_KNOWN_PASSWORD)))
+    if (console_may_be_rebound(r, password))
         status = 403;
     else if (name.len >= 0)
-        status = recent_logins_check(v->logins, v->kafka, r->peer, name, password, &v->login);
+        status = recent_logins_check(v->logins, v->kafka, r, name, password, &v->login);
 
     if (status == 200)
         v->user = &v->login;
     else if (status == 401)
         visit_refuse(v, status, "the console needs the name and password of a user");
     else if (status == 403)
-        visit_refuse(v, status,
-                     "this password is well known, so the URL must have localhost or an IP address");
+        visit_refuse(v, status, CONSOLE_REBOUND_TEXT);
     else if (status == 429)
         visit_refuse(v, status, ACCESS_BLOCKED_TEXT);
     else

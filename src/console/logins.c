@@ -18,9 +18,14 @@ static int http_status_of(enum status login) {
     return login == ST_POLICY ? 429 : 503;
 }
 
-int console_log_in(struct kafka *k, const char *peer, struct str name, struct str password,
+bool console_may_be_rebound(const struct http_request *r, struct str password) {
+    return !r->has_safe_host && str_equal(password, STR(WELL_KNOWN_PASSWORD));
+}
+
+int console_log_in(struct kafka *k, const struct http_request *r, struct str name, struct str password,
                    struct access_user *out) {
-    struct ask a = {.login = {.name = name, .password = password, .peer = peer}};
+    struct ask a = {
+        .login = {.name = name, .password = password, .is_forwarded = r->is_forwarded, .peer = r->peer}};
     ask(k, &a, ask_login);
 
     if (!a.op.status)
@@ -60,16 +65,17 @@ static void ask_block(struct kafka *k, struct ask *a) {
     access_log_in_checked(k->access, &a->login, a->login.user.id, ST_OK);
 }
 
-int recent_logins_check(struct recent_logins *l, struct kafka *k, const char *peer, struct str name,
-                        struct str password, struct access_user *out) {
+int recent_logins_check(struct recent_logins *l, struct kafka *k, const struct http_request *r,
+                        struct str name, struct str password, struct access_user *out) {
     struct recent_login login = {.until_ms = clock_ms() + RECENT_MS};
     if (access_has_users(k->access) ||
         !HMAC(EVP_sha256(), l->key, sizeof l->key, (const uint8_t *)password.ptr, (size_t)password.len,
               login.proof, NULL))
-        return console_log_in(k, peer, name, password, out);
+        return console_log_in(k, r, name, password, out);
 
     if (recent_logins_find(l, name, &login)) {
-        struct ask a = {.login = {.name = name, .peer = peer, .user = login.user}};
+        struct ask a = {
+            .login = {.name = name, .is_forwarded = r->is_forwarded, .peer = r->peer, .user = login.user}};
         ask(k, &a, ask_block);
         login.user.host = a.login.user.host;
         if (!a.op.status)
@@ -77,7 +83,7 @@ int recent_logins_check(struct recent_logins *l, struct kafka *k, const char *pe
         return http_status_of(a.op.status);
     }
 
-    const int status = console_log_in(k, peer, name, password, out);
+    const int status = console_log_in(k, r, name, password, out);
     if (status != 200)
         return status;
 

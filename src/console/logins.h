@@ -12,6 +12,7 @@
 
 #define RECENT_LOGINS_MAX 64
 
+struct http_request;
 struct kafka;
 
 struct recent_logins {
@@ -29,6 +30,6 @@ void recent_logins_init(struct recent_logins *l);
 void recent_logins_release(struct recent_logins *l);
 
 /* As console_log_in. */
-int recent_logins_check(struct recent_logins *l, struct kafka *k, const char *peer, struct str name,
-                        struct str password, struct access_user *out);
+int recent_logins_check(struct recent_logins *l, struct kafka *k, const struct http_request *r,
+                        struct str name, struct str password, struct access_user *out);
 #endif

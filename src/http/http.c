@@ -59,10 +59,17 @@ static bool read_peer(struct MHD_Connection *c, char out[PLACE_PEER_BYTES]) {
 
 static struct http_request read_request(const struct http *h, struct MHD_Connection *c) {
     const char *host = header_of(c, MHD_HTTP_HEADER_HOST);
-    struct http_request r = {.peer = "?", .connection = c};
-    r.has_safe_host = http_host_is_safe(host ? str_of(host) : STR_NULL) && !is_forwarded(c);
+    struct http_request r = {.is_forwarded = is_forwarded(c), .peer = "?", .connection = c};
+    r.has_safe_host = http_host_is_safe(host ? str_of(host) : STR_NULL) && !r.is_forwarded;
     r.local = read_peer(c, r.peer) && r.has_safe_host && !h->settings.trusts_nobody;
     return r;
+}
+
+/* A script can add the first header, but cannot change Accept-Encoding: "gzip, deflate" or "identity". */
+bool http_is_scrape(const struct http_request *r) {
+    const char *encodings = header_of(r->connection, MHD_HTTP_HEADER_ACCEPT_ENCODING);
+    return header_of(r->connection, "X-Prometheus-Scrape-Timeout-Seconds") &&
+           (!encodings || strcmp(encodings, "gzip") == 0);
 }
 
 const char *http_argument(const struct http_request *r, const char *name) {

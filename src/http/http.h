@@ -18,9 +18,13 @@ struct http;
 struct http_request {
     bool local;
     bool has_safe_host; /* an IP address or localhost, and not through a proxy */
+    bool is_forwarded;  /* it has a header of a proxy, so peer is not the client */
     char peer[64];      /* its IP address */
     struct MHD_Connection *connection;
 };
+
+/* Whether the request has the headers of a Prometheus scrape, which a web page cannot make a browser send. */
+bool http_is_scrape(const struct http_request *r);
 
 /* An argument in the URL, as in "/metrics?detail=partitions"; valid as long as the request. NULL: there is none. */
 const char *http_argument(const struct http_request *r, const char *name);

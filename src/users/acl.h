@@ -34,7 +34,7 @@ enum {
 /* A set of operations has one bit for each. */
 #define OPERATION(name) (1U << ACL_##name)
 
-/* The address of a client, in network order. IPv4 has the form ::ffff:a.b.c.d. */
+/* The address of a client, in network order. IPv4 has the form ::ffff:a.b.c.d. Zeroed ("::"): unknown. */
 struct acl_host {
     uint8_t ip[16];
 };

@@ -229,6 +229,13 @@ static void cursor_seek(struct binding_cursor *c, struct acl_network network) {
     c->at = sorted_place(c->rows, c->compare, &c->key);
 }
 
+static const struct acl_host unknown_host;
+
+/* An unknown host may be any host: each denial applies to it, but only a grant for all hosts. */
+static bool applies_to_unknown_host(const struct binding *row) {
+    return row->acl.permission == ACL_DENY || row->network.bits == 0;
+}
+
 /* Of each size only one network contains the host, so searches skip the other networks. NULL: no more. */
 static const struct acl *cursor_next(struct binding_cursor *c) {
     while (c->at < c->rows->count) {
@@ -236,6 +243,13 @@ static const struct acl *cursor_next(struct binding_cursor *c) {
         c->key.network = row->network;
         if (row->network.bits > ACL_HOST_BITS || c->compare(&c->key, row) != 0)
             break;
+
+        if (memcmp(&c->host, &unknown_host, sizeof c->host) == 0) {
+            c->at++;
+            if (applies_to_unknown_host(row))
+                return &row->acl;
+            continue;
+        }
 
         const struct acl_network wanted = acl_network_around(c->host, row->network.bits);
         int order = memcmp(&wanted, &row->network, sizeof wanted);

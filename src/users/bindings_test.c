@@ -46,7 +46,7 @@ TEST(a_host_matches_as_an_address_in_any_spelling) {
 #define ROWS   40
 
 static const char *const names[] = {"*", "a", "aa", "aab", "ab", "aba", "abab", "abb", "b", "ba"};
-static const char *const peers[] = {"10.0.0.1", "10.0.0.2", "10.0.1.1", "::1"};
+static const char *const peers[] = {"10.0.0.1", "10.0.0.2", "10.0.1.1", "::1", "unknown"};
 static uint32_t seed = 1;
 
 static size_t below(size_t count) {
@@ -69,6 +69,12 @@ static struct acl random_acl(void) {
     return acl;
 }
 
+static bool applies_to(const struct acl *a, struct acl_host host) {
+    if (!host_matches(STR("::"), host))
+        return host_matches(a->host, host);
+    return a->permission == ACL_DENY ? !str_equal(a->host, STR("name")) : str_equal(a->host, STR("*"));
+}
+
 static struct acl_match scan_for_bob(const struct acl acls[ROWS], struct acl_host host, struct str name) {
     const struct acl filter = {ACL_TOPIC, ACL_MATCH, ACL_ANY, ACL_ANY_PERMISSION, name, STR_NULL, STR_NULL};
     struct acl_match match = {0};
@@ -78,7 +84,7 @@ static struct acl_match scan_for_bob(const struct acl acls[ROWS], struct acl_hos
             continue;
         match.is_named |= a->pattern == ACL_PREFIXED || !str_equal(a->name, STR("*"));
         bool is_bob = str_equal(a->principal, STR("User:bob")) || str_equal(a->principal, STR("User:*"));
-        if (is_bob && host_matches(a->host, host))
+        if (is_bob && applies_to(a, host))
             *(a->permission == ACL_DENY ? &match.denied : &match.allowed) |= 1U << a->operation;
     }
     return match;
