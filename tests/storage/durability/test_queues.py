@@ -19,6 +19,7 @@ THREADS, ADMIN_THREADS = 16, 4  # of a kind of work, when THREADS=1
 BULK_FILES = "topics/1/1/"
 RECORD = batch([(None, b"x")])
 LARGE = b"x" * 600_000  # a loop reads two of these, and leaves the third one to the work pool
+WHOLE = {"min": 4 << 20, "wait": 0}  # otherwise the size of a response depends on the round-trip time
 
 
 @pytest.fixture(scope="module")
@@ -110,7 +111,7 @@ def test_small_requests_and_cached_reads_pass_cold_reads(start, api):
     site.check_small_requests()
 
     newest = [("small", partition, write(site.conn, "small", [LARGE], partition)) for partition in range(3)]
-    assert [len(part["rec"]) // len(LARGE) for part in pparts(fetch(site.conn, newest)).values()] == [1, 1, 1]
+    assert [len(part["rec"]) // len(LARGE) for part in pparts(fetch(site.conn, newest, **WHOLE)).values()] == [1, 1, 1]
 
     assert not mktopic(site.conn, "unopened", 2)
     done(perr(fetch(site.conn, [("unopened", 0, 0)], wait=0)))
@@ -170,5 +171,5 @@ def test_the_work_pool_fills_a_part_that_may_have_several_megabytes(start):
     for partition in (0, 1, 2, 2, 2):
         write(site.conn, "small", [LARGE], partition)
 
-    answer = fetch(site.conn, [("small", partition, 1) for partition in range(3)])
+    answer = fetch(site.conn, [("small", partition, 1) for partition in range(3)], **WHOLE)
     assert len(pparts(answer)["small", 2]["rec"]) > 3 * len(LARGE)
