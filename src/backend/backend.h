@@ -347,7 +347,7 @@ struct backend_committed_part {
     struct backend_part;
     int32_t leader_epoch;
     int64_t offset;
-    int64_t age_ms; /* with all, for expiry: since the commit; embedded log: at most since the start */
+    int64_t age_ms; /* with all, for expiry: since the commit, or the last save without members */
     struct str metadata;
 };
 struct backend_committed {
@@ -364,14 +364,14 @@ struct backend_groups {
     struct op op;
     struct arena *arena;
     struct str to_delete; /* len -1: list */
+    /* List only these groups, at a cost that other groups do not raise. In name order, each once. NULL: all. */
+    const struct str *wanted;
+    int32_t wanted_count;
     struct str *groups;
     int32_t groups_count;
     enum status status; /* ST_UNSUPPORTED: the backend cannot list them */
     int64_t deadline_ms;
-    /*
-     * With with_offsets, a backend for which that is cheaper than a call for each group also reads all their
-     * offsets, in the order of groups. Each has its own status. Other backends leave the pointer as it is.
-     */
+    /* Not with `wanted`: also read all offsets of the groups, in their order. Each has its own status. */
     bool with_offsets;
     struct backend_committed *offsets;
 };

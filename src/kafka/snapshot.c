@@ -128,26 +128,6 @@ static void start_listing(struct kafka *k, struct ask *a) {
 
 /* ---- the snapshot ---- */
 
-/* For a backend that has not read them together with the groups. */
-static enum status take_offsets(struct kafka *k, struct backend_groups *stored) {
-    stored->offsets = arena_take_array(stored->arena, struct backend_committed, stored->groups_count);
-    if (!stored->offsets)
-        return ST_NO_MEMORY;
-
-    for (int32_t i = 0; i < stored->groups_count; i++) {
-        struct ask a = {.committed = {.arena = stored->arena,
-                                      .deadline_ms = stored->deadline_ms,
-                                      .group = stored->groups[i],
-                                      .all = true}};
-        if (clock_ms() < stored->deadline_ms)
-            ask(k, &a, ask_committed);
-        else
-            a.committed.status = ST_TIMED_OUT;
-        stored->offsets[i] = a.committed;
-    }
-    return ST_OK;
-}
-
 /* Returns the deadline. */
 static int64_t snapshot_init(struct snapshot *s) {
     *s = (struct snapshot){.groups = NULL};
@@ -170,8 +150,7 @@ static void take_groups(struct kafka *k, int64_t deadline_ms, bool wants_assigne
             .arena = &out->memory, .to_delete = STR_NULL, .deadline_ms = deadline_ms, .with_offsets = true}};
     ask(k, &a, ask_groups);
     out->stored = a.groups;
-    if (!out->stored.status && !out->stored.offsets)
-        out->stored.status = take_offsets(k, &out->stored);
+    assert(out->stored.status || out->stored.groups_count == 0 || out->stored.offsets);
 
     struct groups_ask l = {.list = {.call.done = listing_on_listed,
                                     .with_offsets = out->stored.groups,

@@ -459,6 +459,30 @@ static enum status group_add(void *user, struct str owner) {
     return ST_OK;
 }
 
+static enum status groups_read_offsets(struct embedded *b, struct backend_groups *call) {
+    call->offsets = arena_take_array(call->arena, struct backend_committed, call->groups_count);
+    if (!call->offsets)
+        return ST_NO_MEMORY;
+
+    for (int32_t i = 0; i < call->groups_count; i++) {
+        call->offsets[i] = (struct backend_committed){
+            .arena = call->arena, .group = call->groups[i], .all = true, .status = ST_TIMED_OUT};
+        if (clock_ms() < call->deadline_ms)
+            committed_read(b, &call->offsets[i]);
+    }
+    return ST_OK;
+}
+
+static void wanted_run(struct embedded *b, void *user) {
+    struct backend_groups *call = user;
+    call->groups = arena_take_array(call->arena, struct str, call->wanted_count);
+    call->status = call->groups ? ST_OK : ST_NO_MEMORY;
+
+    for (int32_t i = 0; call->groups && i < call->wanted_count; i++)
+        if (embedded_group_has_offsets(&b->base, call->wanted[i]))
+            call->groups[call->groups_count++] = call->wanted[i];
+}
+
 static void groups_run(struct embedded *b, void *user) {
     struct backend_groups *call = user;
     struct found_groups found = {.arena = call->arena};
@@ -469,13 +493,23 @@ static void groups_run(struct embedded *b, void *user) {
         call->status = call->groups ? ST_OK : ST_NO_MEMORY;
     }
     mem_free(found.names);
+
+    if (!call->status && call->with_offsets)
+        call->status = groups_read_offsets(b, call);
 }
 
 void embedded_groups(struct backend *backend, struct backend_groups *call) {
     call->groups = NULL;
     call->groups_count = 0;
+    if (call->wanted && call->wanted_count <= READ_ON_LOOP_MAX) {
+        op_start(&call->op, NULL);
+        wanted_run(embedded_of(backend), call);
+        op_complete(&call->op, ST_OK);
+        return;
+    }
     if (call->to_delete.len < 0) {
-        job_start(WORK_ADMIN, backend, call, groups_run);
+        const bool opens = call->with_offsets && !store_offsets_are_checked(embedded_of(backend)->store);
+        job_start(opens ? WORK_OPENINGS : WORK_ADMIN, backend, call, call->wanted ? wanted_run : groups_run);
         return;
     }
     op_start(&call->op, NULL);

@@ -121,7 +121,8 @@ static void describe_on_listed(struct op *op) {
 
 static void describe_on_turn(struct request *r) {
     struct describing_groups *d = container_of(r->state, struct describing_groups, answer);
-    committed_groups_list(r, &d->listed, describe_on_listed);
+    const struct strs *names = &describe_groups_in(r)->groups;
+    committed_groups_find(r, names->items, names->count, &d->listed, describe_on_listed);
 }
 
 void describe_groups_handle(struct request *r) {

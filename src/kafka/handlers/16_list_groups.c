@@ -2,16 +2,19 @@
  * ListGroups, v0-v5: all groups in the order of their ids, also those that only have committed offsets (Empty). Filters by state (v4) and type (v5) ignore
  * upper and lower case; an unknown value matches nothing. D11-61.
  *
- *   list_groups_handle -> backend_groups -> list_on_listed -> [coordinator's loop] list_begin -> list_on_back: answer
+ *   list_groups_handle -> list_on_turn -> backend_groups -> list_on_listed -> [coordinator's loop] list_begin -> list_on_back: answer
+ *
+ * The list may have many megabytes, so a connection has only one such response at a time.
  */
 #include <strings.h>
 
 #include "access/access.h"
+#include "base/logging.h"
 #include "kafka/errors.h"
 #include "kafka/groups/answer.h"
 #include "kafka/groups/committed.h"
 
-#define ANSWER_BYTES_MAX ((size_t)64 << 20)
+#define GROUP_LIST_BYTES_MAX ((size_t)256 << 20)
 
 struct listing_groups {
     struct request *request;
@@ -33,21 +36,6 @@ static bool filter_matches(const struct strs *filter, const char *text) {
     return filter->count <= 0;
 }
 
-/* Room for one more group. NULL: no memory. */
-static struct list_groups_res_group *list_grow(struct listing_groups *l) {
-    if (l->out.groups_count == l->room) {
-        int32_t room = l->room * 2 + 16;
-        struct list_groups_res_group *groups = group_answer_take(&l->answer, room, sizeof *groups);
-        if (!groups)
-            return NULL;
-        if (l->out.groups_count > 0)
-            memcpy(groups, l->out.groups, (size_t)l->out.groups_count * sizeof *groups);
-        l->out.groups = groups;
-        l->room = room;
-    }
-    return &l->out.groups[l->out.groups_count++];
-}
-
 static void list_done(struct group_call *call) {
     struct listing_groups *l = container_of(call, struct listing_groups, list.call);
     const struct list_groups_req *in = list_groups_in(l->request);
@@ -61,21 +49,32 @@ static void list_done(struct group_call *call) {
         if (!filter_matches(&in->states_filter, state) || !filter_matches(&in->types_filter, type) ||
             (!sees_all && request_refusal(l->request, group.group)))
             continue;
-        struct list_groups_res_group *out = list_grow(l);
-        if (out)
-            *out = (struct list_groups_res_group){group_answer_text(&l->answer, group.group),
-                                                  group_answer_text(&l->answer, group.protocol_type),
-                                                  str_of(state), str_of(type)};
+
+        assert(l->out.groups_count < l->room);
+        l->out.groups[l->out.groups_count++] = (struct list_groups_res_group){
+            group_answer_text(&l->answer, group.group),
+            group.protocol_type.len > 0 ? group_answer_text(&l->answer, group.protocol_type) : STR(""),
+            str_of(state), str_of(type)};
     }
     groups_job_end(&l->job);
 }
 
 static void list_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
-    coordinator_list(c, &container_of(job, struct listing_groups, job)->list, now_ms);
+    struct listing_groups *l = container_of(job, struct listing_groups, job);
+    struct coordinator_counts known;
+    coordinator_count(c, &known);
+
+    l->room = known.groups + l->listed.groups_count;
+    l->out.groups = group_answer_take(&l->answer, l->room, sizeof *l->out.groups);
+    coordinator_list(c, &l->list, now_ms);
 }
 
 static void list_on_back(struct op *op) {
     struct listing_groups *l = container_of(op, struct listing_groups, job.op);
+    if (l->answer.no_memory || l->listed.status == ST_NO_MEMORY)
+        log_line_limited(LOG_WARN, "kafka", "not enough memory for the list of groups",
+                         LSTR("client", l->request->client_id));
+
     if (l->answer.no_memory)
         request_close(l->request, status_text(ST_NO_MEMORY));
     else
@@ -90,6 +89,11 @@ static void list_on_listed(struct op *op) {
     groups_submit(l->request->kafka->groups, &l->job, list_begin, l->request->loop, list_on_back);
 }
 
+static void list_on_turn(struct request *r) {
+    struct listing_groups *l = container_of(r->state, struct listing_groups, answer);
+    committed_groups_list(r, &l->answer.arena, &l->listed, list_on_listed);
+}
+
 void list_groups_handle(struct request *r) {
     int16_t refusal = request_has_acls(r) ? KERR_NONE : request_refusal(r, STR_NULL);
     if (refusal) { /* as on Kafka, a user who may use no groups gets an empty list */
@@ -101,6 +105,7 @@ void list_groups_handle(struct request *r) {
     if (!l)
         return;
     l->request = r;
-    group_answer_init(&l->answer, r, ANSWER_BYTES_MAX);
-    committed_groups_list(r, &l->listed, list_on_listed);
+    group_answer_init(&l->answer, r, GROUP_LIST_BYTES_MAX);
+    if (request_has_turn(r, list_on_turn))
+        list_on_turn(r);
 }

@@ -94,5 +94,5 @@ void delete_groups_handle(struct request *r) {
         if (places[i].first == i)
             results[d->out.results_count++] =
                 (struct delete_groups_res_group){.group_id = names->items[i], .error_message = STR_NULL};
-    committed_groups_list(r, &d->listed, delete_on_listed);
+    committed_groups_find(r, names->items, names->count, &d->listed, delete_on_listed);
 }

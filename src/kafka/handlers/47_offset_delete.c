@@ -209,5 +209,5 @@ void offset_delete_handle(struct request *r) {
     d->request = r;
     d->is_subscribed = is_subscribed;
     group_answer_init(&d->copies, r, SUBSCRIPTIONS_BYTES_MAX);
-    committed_groups_list(r, &d->listed, delete_on_listed);
+    committed_groups_find(r, &in->group_id, 1, &d->listed, delete_on_listed);
 }

@@ -504,7 +504,12 @@ static enum status list_fill(const struct commits_job *job, const struct commits
 static void list_serve(struct commits_job *job) {
     const struct commits *c = job->commits;
     struct commits_names names = {.topics = job->topics.listing};
-    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
+    const struct backend_groups *call = container_of(job->call, struct backend_groups, op);
+
+    for (int32_t i = 0; i < call->wanted_count; i++)
+        if (commits_slot_of(job->commits, call->wanted[i])->state == COMMITS_READY)
+            entries_of_group(c->log, call->wanted[i], names_add, &names);
+    for (int32_t i = 0; !call->wanted && i < CLUSTER_SLOTS; i++)
         if (c->slots[i].state == COMMITS_READY)
             entries_of_slot(c->log, i, names_add, &names);
 

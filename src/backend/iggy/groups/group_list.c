@@ -53,8 +53,9 @@ static enum status groups_give(struct stored_groups_job *job) {
     enum status st = ST_OK;
 
     const struct offsets_table *table = offsets_topic_lock(job->loop->bridge);
-    for (size_t i = 0; !st && job->read.has_offsets && i < table->groups.count; i++) {
-        struct str name = offsets_table_group(table, i);
+    const size_t count = call->wanted ? (size_t)call->wanted_count : table->groups.count;
+    for (size_t i = 0; !st && job->read.has_offsets && i < count; i++) {
+        struct str name = call->wanted ? call->wanted[i] : offsets_table_group(table, i);
         if (offsets_table_each(table, name, entry_exists, job->read.listing) == ST_EXISTS)
             st = group_scan_add_name(&job->scan, name) ? ST_OK : ST_NO_MEMORY;
     }
@@ -180,6 +181,8 @@ static void groups_start(struct bridge_loop *l, struct backend_groups *call, gro
     job->reads = reads;
     job->is_mirrored = is_mirrored;
     job->scan.group = call->to_delete;
+    job->scan.wanted = call->wanted;
+    job->scan.wanted_count = call->wanted_count;
     job->scan.delete_group = call->to_delete.len >= 0;
     job->scan.with_topics = call->with_offsets;
     job->scan.arena = call->arena;

@@ -7,6 +7,8 @@
 #include "net/fan_out.h"
 
 #define SCAN_CALLS_MAX 32
+#define SCAN_NAMES_MAX \
+    16 /* wanted groups that are requested by name. More are found in the lists of the topics */
 
 struct scanned_topic {
     struct scanned_topic *next;
@@ -21,7 +23,9 @@ struct scanned_group {
 /* The topics are shared between these calls: each asks about one topic after the other. */
 struct scan_call {
     struct group_scan *scan;
-    int32_t topic; /* in the listing */
+    int32_t topic;   /* in the listing */
+    struct str name; /* of the Kafka group; len -1: the call lists groups */
+    char iggy_name[IGGY_NAME_BYTES_MAX];
     bool deleting;
     struct list_cursor cursor;
     struct iggy_get_groups_req groups;
@@ -31,6 +35,7 @@ struct scan_call {
 
 /*
  * in   group          a Kafka group; len -1: find all groups
+ *      wanted         without a group: find only these, as in struct backend_groups
  *      delete_group   delete it from each topic that has it
  *      with_topics    also list the topics of each group
  *      arena          for names
@@ -44,6 +49,8 @@ struct scan_call {
 struct group_scan {
     struct op op;
     struct str group;
+    const struct str *wanted;
+    int32_t wanted_count;
     bool delete_group, with_topics;
     struct arena *arena;
     int64_t deadline_ms;
@@ -55,8 +62,6 @@ struct group_scan {
     /* private */
     struct bridge_loop *loop;
     struct listing_lookup lookup;
-    char iggy_group_text[IGGY_NAME_BYTES_MAX];
-    struct str iggy_group;
     struct fan_out fan; /* distributes the topics to the calls */
     enum status status;
     struct scan_call calls[SCAN_CALLS_MAX];
