@@ -33,6 +33,7 @@ struct coordination_save_part {
     struct str group;
     struct bytes state; /* length 0: forget the members; committed offsets stay */
     enum status status;
+    bool has_members; /* in the state. Otherwise the age of the group's offsets begins again (D11-67) */
 };
 struct coordination_save {
     struct op op;

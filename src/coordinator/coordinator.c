@@ -46,7 +46,7 @@ enum status coordinator_new(const struct coordinator_settings *settings, struct 
         return ST_NO_MEMORY;
     c->settings = *settings;
     c->now_ms = INT64_MIN;
-    c->evicted_ms = -1;
+    c->unrestored_ms = -1;
     list_init(&c->unclaimed);
     *out = c;
     return ST_OK;
@@ -136,8 +136,6 @@ static bool group_evict(struct coordinator *c) {
     }
     if (!oldest)
         return false;
-    if (oldest->empty_since_ms > c->evicted_ms && group_has_offsets(oldest))
-        c->evicted_ms = oldest->empty_since_ms; /* its offsets stay, and must not expire too early */
     group_remove(oldest, GROUP_UNKNOWN_MEMBER);
     return true;
 }

@@ -167,6 +167,9 @@ int64_t coordinator_due_ms(const struct coordinator *c);
 enum status coordinator_export(const struct coordinator *c, struct str group, struct arena *arena,
                                struct bytes *out) MUST_USE;
 
+/* False also for an unknown group. */
+bool coordinator_has_members(const struct coordinator *c, struct str group);
+
 /*
  * Creates or replaces a group from an export. Its members get a whole session. The limits on the numbers of
  * groups and members do not apply. ST_CORRUPT; ST_UNSUPPORTED: a newer version; ST_NO_MEMORY, also at bytes_max.
@@ -379,7 +382,7 @@ struct group_describe {
     struct str protocol;      /* classic: the chosen one; consumer: the assignor */
     int32_t generation;       /* or group epoch */
     int32_t target_epoch;     /* consumer */
-    /* Since when the group is Empty (monotonic), or later if it was evicted; -1: not Empty, or never known. D11-67 */
+    /* Since when the group is Empty (monotonic); -1: not Empty, or only the backend has that time. D11-67 */
     int64_t empty_since_ms;
     struct group_members members;
 };

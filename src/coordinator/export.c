@@ -146,6 +146,11 @@ static void put_group(struct state_writer *w) {
         put_consumer(w);
 }
 
+bool coordinator_has_members(const struct coordinator *c, struct str group) {
+    const struct group *g = group_find(c, group);
+    return g && g->members.count > 0;
+}
+
 enum status coordinator_export(const struct coordinator *c, struct str group, struct arena *arena,
                                struct bytes *out) {
     ASSERT_ALWAYS(!c->busy && !c->stopped);

@@ -14,9 +14,9 @@ struct coordinator {
     struct coordinator_settings settings;
     struct sorted groups; /* struct group *, by id; owned */
     struct deadlines deadlines;
-    int64_t now_ms;     /* the latest time of a call */
-    int64_t evicted_ms; /* the latest empty_since_ms of the groups with offsets that were evicted; -1: none */
-    int64_t bytes;      /* allocated with counted_alloc */
+    int64_t now_ms;        /* the latest time of a call */
+    int64_t unrestored_ms; /* when a restore has last failed; -1: never */
+    int64_t bytes;         /* allocated with counted_alloc */
     int32_t members_count, unclaimed_count, waiting_count;
     struct link unclaimed;  /* struct unclaimed_id, oldest first */
     int32_t topics_version; /* increases with coordinator_topics_changed */
@@ -118,7 +118,7 @@ struct group {
     struct sorted instances; /* &member->names.instance of the static members */
     struct sorted protocols; /* struct protocol *, by name: those of classic members; owned */
     struct deadline window;  /* of the current state; in Empty groups until their removal */
-    int64_t empty_since_ms;  /* valid without members */
+    int64_t empty_since_ms;  /* valid without members; -1: restored without any */
     int64_t roster_bytes;    /* sent_bytes of all members, and the patterns */
     bool committed;          /* a member has committed offsets */
     bool is_paused;          /* its place was not GROUP_OK at the last check */

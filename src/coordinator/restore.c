@@ -299,7 +299,7 @@ static enum status check_header(struct bytes state) {
     return crc == be_get(state.ptr + 1, 4) ? ST_OK : ST_CORRUPT;
 }
 
-enum status coordinator_restore(struct coordinator *c, struct str group, struct bytes state, int64_t now_ms) {
+static enum status restore(struct coordinator *c, struct str group, struct bytes state, int64_t now_ms) {
     enum status st = group.len > 0 ? check_header(state) : ST_CORRUPT;
     if (st || c->stopped)
         return st;
@@ -315,6 +315,7 @@ enum status coordinator_restore(struct coordinator *c, struct str group, struct 
     struct state_reader r = {.in = {state.ptr + STATE_HEADER_BYTES, state.ptr + state.len}, .group = g};
     arena_init(&r.arena, NULL, 0, SIZE_MAX);
     g->is_silent = true;
+    g->empty_since_ms = -1;
     get_group(&r);
     arena_release(&r.arena);
     if (r.status) {
@@ -327,4 +328,11 @@ enum status coordinator_restore(struct coordinator *c, struct str group, struct 
     group_deadlines_restart(g);
     (void)group_place_check(g);
     return ST_OK;
+}
+
+enum status coordinator_restore(struct coordinator *c, struct str group, struct bytes state, int64_t now_ms) {
+    const enum status st = restore(c, group, state, now_ms);
+    if (st)
+        c->unrestored_ms = now_ms;
+    return st;
 }

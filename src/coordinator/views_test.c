@@ -158,7 +158,7 @@ TEST(an_empty_group_stays_as_long_as_it_has_offsets_and_not_longer) { /* D11-64 
     rig_end(&r);
 }
 
-TEST(a_group_that_was_forgotten_for_want_of_room_is_not_taken_for_empty_longer) { /* D11-67 */
+TEST(an_eviction_does_not_delay_the_expiry_of_other_groups) { /* D11-67 */
     struct rig r;
     rig_settings(&r);
     r.settings.has_offsets = knows_offsets;
@@ -170,12 +170,19 @@ TEST(a_group_that_was_forgotten_for_want_of_room_is_not_taken_for_empty_longer) 
     rig_wait(&r, 1000);
     JOIN(&r, &a, .group = "g", .protocols = ""); /* h goes, which has none */
     CHECK_EQ(empty_since(&r, "other"), -1);
-    int64_t since = r.now;
     rig_wait(&r, 1000);
     JOIN(&r, &a, .group = "h", .protocols = "");
-    CHECK_EQ(empty_since(&r, "g"), since);
-    CHECK_EQ(empty_since(&r, "other"), since);
+    CHECK_EQ(empty_since(&r, "other"), -1);
     with_offsets = NULL;
+    rig_end(&r);
+}
+
+TEST(a_group_that_cannot_be_restored_is_empty_only_from_then_on) { /* D11-67 */
+    const uint8_t newer[] = {200};
+    struct rig r;
+    rig_begin(&r);
+    CHECK_EQ(coordinator_restore(r.c, STR("g"), (struct bytes){newer, 1}, r.now), ST_UNSUPPORTED);
+    CHECK_EQ(empty_since(&r, "g"), r.now);
     rig_end(&r);
 }
 

@@ -45,6 +45,13 @@ enum status store_offset_check(const struct store *s, struct partition *p, struc
  */
 enum status store_offsets_set(struct store *s, const struct store_offset *offsets, int32_t count) MUST_USE;
 
+/*
+ * Raise committed_ms of an owner's offsets to wall_ms, as one change that overwrites no concurrent one.
+ * *count_out: how many were older. The rest is as for store_offsets_set.
+ */
+enum status store_offsets_touch(struct store *s, struct str owner, int64_t wall_ms,
+                                int32_t *count_out) MUST_USE;
+
 /* Bring all earlier changes to stable storage. Callers that come during a sync share the next one. ST_IO: nobody knows what is on disk. */
 enum status store_offsets_sync(struct store *s) MUST_USE;
 

@@ -16,6 +16,10 @@
 #define CLUSTER_ID_KEY "cluster.id"
 #define WAIT_STEP_US   1000
 
+/* Unsaved uptime that is worth a change of the catalog: during a run, and at its end. */
+#define UPTIME_UPKEEP_MS (10 * UPKEEP_MS)
+#define UPTIME_STOP_MS   UPKEEP_MS
+
 static void upkeep_run(struct embedded *b);
 static void sync_run(struct embedded *b);
 
@@ -107,6 +111,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     b->base.ops = &embedded_ops;
     b->base.coordination = &b->stored_groups.coordination;
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
+    pthread_mutex_init(&b->stored_groups.saving, NULL);
     journal_jobs_init(&b->journal);
     refused_batches_init(&b->refused);
     shared_pages_init(&b->pages);
@@ -143,7 +148,7 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     if (!st)
         st = configured_groups_load(&b->configured_groups, b->store);
     if (!st)
-        st = stored_groups_load(&b->stored_groups, b->store);
+        st = stored_groups_load(b);
     if (st)
         goto fail;
     size_t id_bytes = strlen(b->cluster_id);
@@ -234,6 +239,7 @@ static void upkeep_run(struct embedded *b) {
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
     store_upkeep(b->store);
+    stored_groups_save_uptime(b, UPTIME_UPKEEP_MS);
     disk_is_full(b); /* ends the state also without a health check */
     producers_upkeep_end(b);
 }
@@ -307,6 +313,7 @@ void embedded_stop(struct backend *backend) {
     /* Several threads sync at the same time. store_close would sync one partition after the other. */
     sync_run(b);
     each_partition(b, partition_producers_upkeep, NULL);
+    stored_groups_save_uptime(b, UPTIME_STOP_MS);
 }
 
 void embedded_free(struct backend *backend) {
@@ -322,6 +329,7 @@ void embedded_free(struct backend *backend) {
     defaults_release(&b->defaults);
     configured_groups_release(&b->configured_groups);
     arena_release(&b->stored_groups.arena);
+    pthread_mutex_destroy(&b->stored_groups.saving);
     mem_free(b->cluster_id);
     mem_free((void *)(uintptr_t)b->stream.ptr);
     mem_free(b);

@@ -11,6 +11,7 @@
 #include "backend/embedded/producers.h"
 #include "backend/embedded/refused_batches.h"
 #include "backend/embedded/shared_pages.h"
+#include "backend/embedded/uptime.h"
 #include "backend/topic_use.h"
 #include "base/histogram.h"
 #include "base/logging.h"
@@ -44,6 +45,8 @@ struct offset_changes {
     struct work write_work, open_work, sync_work;
     int64_t (*now_ms)(void);         /* monotonic; tests replace it */
     int64_t start_ms, wall_ahead_ms; /* by now_ms; the wall clock minus now_ms at the start */
+    struct uptime earlier_runs;      /* constant after the start */
+    _Atomic int64_t reset_wall_ms;   /* of the last offset_ages_reset; INT64_MIN: none */
 };
 
 /* The partitions that wait for the journal, and its two jobs (sync.c). */
@@ -68,6 +71,9 @@ struct stored_groups {
     struct coordination coordination;
     struct link loaded; /* struct loaded_group, in the arena, until the coordinator is attached */
     struct arena arena;
+    pthread_mutex_t saving; /* held over a save, and for the following */
+    bool is_failing;        /* the last save of groups has failed */
+    int64_t saved_run_ms;   /* so much of this run is in the stored uptime */
 };
 
 /* Settings that clients have set on brokers (rules.c). */
@@ -297,11 +303,23 @@ void configured_groups_release(struct configured_groups *c);
 /* ---- group_members.c ---- */
 
 /* Read the groups of the store. The caller releases the arena, also after ST_NO_MEMORY, ST_CORRUPT, ST_IO. */
-enum status stored_groups_load(struct stored_groups *groups, struct store *s) MUST_USE;
+enum status stored_groups_load(struct embedded *b) MUST_USE;
+
+/* Stores the uptime if at least unsaved_ms of this run are missing in it. Blocks. A later call retries. */
+void stored_groups_save_uptime(struct embedded *b, int64_t unsaved_ms);
 
 /* ---- group_offsets.c ---- */
 
 /* The age of offsets is counted from now on: start_ms by now_ms, and wall_ms by the wall clock. */
 void offset_changes_init(struct offset_changes *c, int64_t (*now_ms)(void), int64_t wall_ms);
 void offset_changes_release(struct offset_changes *c); /* while no change is in progress */
+
+/* The time in which offsets have aged until now. Any thread. */
+struct uptime offset_ages_uptime(const struct offset_changes *c);
+
+/* The age of all offsets begins again, for this run. Any thread. */
+void offset_ages_reset(struct offset_changes *c);
+
+/* The same for one group, and stored but not synced. Blocks. The rest is as for store_offsets_touch. */
+enum status offset_ages_reset_group(struct embedded *b, struct str group, int32_t *count_out) MUST_USE;
 #endif

@@ -10,8 +10,8 @@
  * A commit is compared with its partition, whose opening can take long. Such a commit is deferred to open_run, and
  * so are the later calls of its group. Other groups continue.
  *
- * Commit times are the wall clock at the start plus monotonic time. So the age of an offset from this run is right even if the wall clock jumps. An offset from
- * an earlier run counts as old as this run, because the wall clock may have jumped before.
+ * Commit times are the wall clock at the start plus monotonic time. So the age of an offset from this run is right even if the wall clock jumps. The time
+ * between two runs does not count, because the wall clock may have jumped in it.
  */
 #include <stdlib.h>
 
@@ -55,6 +55,7 @@ void offset_changes_init(struct offset_changes *c, int64_t (*now_ms)(void), int6
     c->now_ms = now_ms;
     c->start_ms = now_ms();
     c->wall_ahead_ms = wall_ms - c->start_ms;
+    atomic_init(&c->reset_wall_ms, INT64_MIN);
     pthread_mutex_init(&c->lock, NULL);
     list_init(&c->queue);
     list_init(&c->unsynced);
@@ -71,6 +72,28 @@ void offset_changes_release(struct offset_changes *c) {
 /* The time of a commit that is made now. */
 static int64_t commit_ms(const struct offset_changes *c) {
     return c->now_ms() + c->wall_ahead_ms;
+}
+
+/* ---- ages ---- */
+
+struct uptime offset_ages_uptime(const struct offset_changes *c) {
+    const int64_t reset_ms = atomic_load(&c->reset_wall_ms);
+    if (reset_ms > INT64_MIN)
+        return (struct uptime){{{reset_ms, commit_ms(c)}}, 1};
+
+    struct uptime all = c->earlier_runs;
+    uptime_add(&all, (struct uptime_period){c->start_ms + c->wall_ahead_ms, commit_ms(c)});
+    return all;
+}
+
+void offset_ages_reset(struct offset_changes *c) {
+    atomic_store(&c->reset_wall_ms, commit_ms(c));
+}
+
+enum status offset_ages_reset_group(struct embedded *b, struct str group, int32_t *count_out) {
+    struct owner_name owner;
+    owner_name_of(&owner, group);
+    return store_offsets_touch(b->store, owner.name, commit_ms(&b->offset_changes), count_out);
 }
 
 /* ---- reading ---- */
@@ -97,7 +120,7 @@ static void part_read(struct embedded *b, struct backend_committed *call, const 
 }
 
 struct found_offsets {
-    const struct offset_changes *clock;
+    struct uptime uptime;
     struct arena *arena;
     struct backend_committed_part *parts; /* owned */
     int32_t count, room;
@@ -107,15 +130,13 @@ static enum status found_add(void *user, const struct store_offset *o) {
     struct found_offsets *f = user;
     if (!MEM_RESERVE(f->parts, f->room, f->count + 1))
         return ST_NO_MEMORY;
-    int64_t age_ms = commit_ms(f->clock) - o->committed_ms, run_ms = f->clock->now_ms() - f->clock->start_ms;
-    age_ms = age_ms < run_ms ? age_ms : run_ms;
     struct backend_committed_part *part = &f->parts[f->count++];
     *part = (struct backend_committed_part){.topic = STR_NULL,
                                             .id = o->topic,
                                             .partition = o->partition,
                                             .leader_epoch = o->leader_epoch,
                                             .offset = o->offset,
-                                            .age_ms = age_ms > 0 ? age_ms : 0,
+                                            .age_ms = uptime_since(&f->uptime, o->committed_ms),
                                             .metadata = STR("")};
     if (o->metadata.len > 0)
         part->metadata = arena_text(f->arena, o->metadata);
@@ -188,7 +209,7 @@ static void committed_read(struct embedded *b, struct backend_committed *call) {
             part_read(b, call, &owner, &call->parts[i]);
     if (!call->all)
         return;
-    struct found_offsets found = {.clock = &b->offset_changes, .arena = call->arena};
+    struct found_offsets found = {.uptime = offset_ages_uptime(&b->offset_changes), .arena = call->arena};
     call->parts_count = 0;
     call->status = found_collect(b, owner.name, &found);
     if (!call->status)
@@ -219,7 +240,7 @@ static bool commit_find(struct embedded *b, const struct access_user *user, stru
 /* Delete the offsets that are old enough, as one change. */
 static void expire_parts(struct embedded *b, struct backend_commit *call, struct str owner,
                          struct store_offset *rows) {
-    const struct offset_changes *c = &b->offset_changes;
+    const struct uptime uptime = offset_ages_uptime(&b->offset_changes);
     int32_t count = 0;
     for (int32_t i = 0; i < call->parts_count; i++) {
         struct store_offset *row = &rows[count];
@@ -227,9 +248,8 @@ static void expire_parts(struct embedded *b, struct backend_commit *call, struct
         row->partition = call->parts[i].partition;
         count += commit_find(b, call->user, &call->parts[i], row);
     }
-    if (c->now_ms() - c->start_ms >= call->age_min_ms)
-        PARTS_FAIL(call, store_offsets_expire(b->store, rows, count, commit_ms(c) - call->age_min_ms,
-                                              &call->deleted_count));
+    PARTS_FAIL(call, store_offsets_expire(b->store, rows, count, uptime_before(&uptime, call->age_min_ms),
+                                          &call->deleted_count));
 }
 
 /* Write the rows that were collected from parts [first, end). */

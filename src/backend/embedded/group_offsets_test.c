@@ -288,10 +288,13 @@ static int64_t clock_by_hand(void) {
 static void rig_open_at(const char *dir, int64_t now_ms, int64_t wall_ms) {
     rig_open(&rig, dir, false);
     struct offset_changes *c = &embedded_of(rig.backend)->offset_changes;
+    pthread_mutex_t *upkeep = &embedded_of(rig.backend)->stored_groups.saving;
+    pthread_mutex_lock(upkeep);
     atomic_store(&hand_ms, now_ms);
     c->now_ms = clock_by_hand;
     c->start_ms = now_ms;
     c->wall_ahead_ms = wall_ms - now_ms;
+    pthread_mutex_unlock(upkeep);
 }
 
 static void time_goes(int64_t ms) {
@@ -387,7 +390,7 @@ TEST(an_offset_that_is_to_be_kept_longer_is_also_after_a_restart) { /* D12-3 */
 }
 
 /* What the wall clock showed in either run says nothing: backwards, forwards, or none that was set at all. */
-TEST(after_a_start_nothing_is_older_than_it_whatever_the_wall_clock_shows) {
+TEST(without_stored_uptime_nothing_is_older_than_the_start_whatever_the_wall_clock_shows) {
     const int64_t year_ms = INT64_C(365) * 86400000;
     const int64_t walls[] = {TIMESTAMP_MS, TIMESTAMP_MS + year_ms, 0};
     const char *dir = test_dir();
@@ -407,6 +410,53 @@ TEST(after_a_start_nothing_is_older_than_it_whatever_the_wall_clock_shows) {
     time_goes(RETENTION_MS);
     CHECK_EQ(age("readers", 0), RETENTION_MS);
     CHECK_EQ(expired("readers"), 1);
+    rig_close(&rig);
+}
+
+TEST(an_offset_ages_only_while_the_server_runs) {
+    const char *dir = test_dir();
+    rig_open_at(dir, 1000, TIMESTAMP_MS);
+    make_topic(&rig, "orders", 2);
+    time_goes(RETENTION_MS);
+    commit_one("readers", "orders", 0, 3);
+    time_goes(RETENTION_MS - 1);
+    rig_close(&rig);
+
+    rig_open_at(dir, 500, TIMESTAMP_MS + 1000 * RETENTION_MS);
+    CHECK_EQ(age("readers", 0), RETENTION_MS - 1);
+    CHECK_EQ(expired("readers"), 0);
+    time_goes(1);
+    CHECK_EQ(expired("readers"), 1);
+    rig_close(&rig);
+}
+
+TEST(a_reset_of_a_group_changes_only_its_ages_and_raises_none) {
+    const char *dir = test_dir();
+    rig_open_at(dir, 1000, TIMESTAMP_MS);
+    make_topic(&rig, "orders", 2);
+    struct backend_commit_part part = commit_part("orders", 1, 4);
+    struct backend_commit call = commit_of("readers", &part, 1);
+    call.keep_longer_ms = 3 * RETENTION_MS;
+    RUN(&rig, commit, &call);
+    commit_one("readers", "orders", 0, 3);
+    commit_one("others", "orders", 0, 3);
+
+    int32_t count = 0;
+    time_goes(RETENTION_MS);
+    CHECK_EQ(offset_ages_reset_group(embedded_of(rig.backend), STR("readers"), &count), ST_OK);
+    CHECK_EQ(count, 1);
+    time_goes(5);
+    rig_close(&rig);
+
+    rig_open_at(dir, 1000, TIMESTAMP_MS + 2 * RETENTION_MS);
+    CHECK_EQ(fetched("readers", "orders", 0).offset, 3);
+    CHECK_EQ(age("readers", 0), 5);
+    CHECK_EQ(age("readers", 1), 0);
+    CHECK_EQ(age("others", 0), RETENTION_MS + 5);
+
+    offset_ages_reset(&embedded_of(rig.backend)->offset_changes);
+    CHECK_EQ(age("others", 0), 0);
+    CHECK_EQ(expired("others"), 0);
     rig_close(&rig);
 }
 

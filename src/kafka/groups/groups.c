@@ -97,6 +97,10 @@ void groups_changed(struct groups *g, struct str group) {
     group_saves_note(&g->saves, group);
 }
 
+bool groups_is_saved(const struct groups *g, struct str group) {
+    return group_saves_is_saved(&g->saves, group);
+}
+
 static void groups_on_saved(struct op *op) {
     struct groups *g = container_of(op, struct groups, saves.call.op);
     pthread_mutex_lock(&g->lock);

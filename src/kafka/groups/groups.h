@@ -27,6 +27,9 @@ void groups_attach(struct groups *g, struct coordination *coordination);
 /* For coordinator_settings.changed. */
 void groups_changed(struct groups *g, struct str group);
 
+/* Whether the backend has the last change of the group. Only inside the `begin` of a job. */
+bool groups_is_saved(const struct groups *g, struct str group);
+
 /* Ends waiting calls, and all later ones, with GROUP_NOT_COORDINATOR. Any thread. */
 void groups_stop(struct groups *g);
 

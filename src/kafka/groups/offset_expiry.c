@@ -2,7 +2,6 @@
 
 #include <stdatomic.h>
 
-#include "backend/coordination.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "kafka/groups/expiry_rules.h"
@@ -128,7 +127,10 @@ static void group_on_picked(struct op *op) {
 
 static void pick_done(struct group_call *call) {
     struct offset_expiry *e = container_of(call, struct offset_expiry, describe.call);
-    expiry_pick(&e->describe, &e->pick);
+
+    /* For an evicted group, only the ages show when its last member left, and only after the save. */
+    if (groups_is_saved(e->settings.groups, e->describe.group))
+        expiry_pick(&e->describe, &e->pick);
 }
 
 static void pick_begin(struct groups_job *job, struct coordinator *c, int64_t now_ms) {
@@ -247,8 +249,7 @@ static void check_begin(struct timer *t) {
 
 static void start_on_loop(struct op *op) {
     struct offset_expiry *e = container_of(op, struct offset_expiry, start);
-    check_after(e, coordination_is_cluster(e->settings.backend->coordination) ? check_interval_ms(e)
-                                                                              : e->settings.retention_ms);
+    check_after(e, check_interval_ms(e));
 }
 
 void offset_expiry_start(struct offset_expiry *e) {

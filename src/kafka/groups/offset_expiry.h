@@ -28,10 +28,7 @@ enum status offset_expiry_new(const struct offset_expiry_settings *settings,
                               struct offset_expiry **out) MUST_USE;
 void offset_expiry_free(struct offset_expiry *e); /* after the loops have stopped; takes NULL */
 
-/*
- * The first check is after a retention time, because ages begin with this start; with CLUSTER=on they do not,
- * and it is after the usual interval. Any thread; takes NULL.
- */
+/* The first check is after the usual interval, in which members can return. Any thread; takes NULL. */
 void offset_expiry_start(struct offset_expiry *e);
 
 /* No more checks. A running one ends after its current step. Any thread; takes NULL. */

@@ -302,7 +302,7 @@ TEST(what_the_backend_refuses_is_tried_again_with_the_next_check) {
     rig_close();
 }
 
-TEST(no_group_is_read_before_a_retention_time_has_passed) {
+TEST(no_group_is_read_before_the_first_interval_has_passed) {
     rig_open(LONG_MS);
     rig.groups_count = 1;
     rig.offsets[0] = 1;

@@ -71,6 +71,11 @@ void group_saves_note(struct group_saves *s, struct str group) {
         s->due_ms = row->pause_until_ms;
 }
 
+bool group_saves_is_saved(const struct group_saves *s, struct str group) {
+    const struct save_row *row = row_find(s, group);
+    return !row || !(row->is_changed || row->is_saving);
+}
+
 void group_saves_wait(struct group_saves *s, struct str group, struct groups_job *job) {
     if (s->has_missed)
         group_saves_note(s, group);
@@ -143,6 +148,7 @@ static void part_begin(struct group_saves *s, const struct coordinator *c, struc
     enum status st = row->is_too_big ? ST_TOO_BIG : coordinator_export(c, row->name, &s->arena, &part->state);
     if (st)
         report(row->name, st);
+    part->has_members = !st && coordinator_has_members(c, row->name);
 
     int64_t pause_ms = part->state.len / GROUP_SAVE_BYTES_PER_MS;
     row->pause_until_ms = now_ms + (pause_ms < GROUP_SAVE_PAUSE_MS_MAX ? pause_ms : GROUP_SAVE_PAUSE_MS_MAX);

@@ -37,6 +37,9 @@ void group_saves_release(struct group_saves *s);
 /* The group has changed, or was removed. */
 void group_saves_note(struct group_saves *s, struct str group);
 
+/* Whether all noted changes of the group are saved. */
+bool group_saves_is_saved(const struct group_saves *s, struct str group);
+
 /* Calls groups_job_end when the present state of the group is saved, or after setting job->refusal. */
 void group_saves_wait(struct group_saves *s, struct str group, struct groups_job *job);
 

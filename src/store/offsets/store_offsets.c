@@ -380,6 +380,47 @@ enum status store_offsets_set(struct store *s, const struct store_offset *offset
     return offsets_set(s->offsets, offsets, count, RESERVE_HALF);
 }
 
+struct offsets_touch {
+    struct offset_owner *owner;
+    int64_t wall_ms;
+    struct offsets_entry entry;
+};
+
+static enum status touch_record(void *user, const struct store_offset *o) {
+    struct offsets_touch *t = user;
+    struct store_offset touched = *o;
+    touched.committed_ms = t->wall_ms;
+    return o->committed_ms < t->wall_ms ? offsets_entry_set(&t->entry, &touched) : ST_OK;
+}
+
+static enum status touch_node(void *user, const struct store_offset *o) {
+    const struct offsets_touch *t = user;
+    if (o->committed_ms < t->wall_ms)
+        offset_owner_find(t->owner, &o->topic, o->partition)->committed_ms = t->wall_ms;
+    return ST_OK;
+}
+
+enum status store_offsets_touch(struct store *s, struct str owner, int64_t wall_ms, int32_t *count_out) {
+    struct offsets *o = s->offsets;
+    pthread_mutex_lock(&o->write_lock);
+    struct offsets_touch t = {.owner = offset_table_owner(&o->table, owner), .wall_ms = wall_ms};
+    enum status st = t.owner ? offset_owner_each(t.owner, touch_record, &t) : ST_OK;
+    if (!st && t.entry.count > 0)
+        st = write_entry(o, &t.entry, RESERVE_HALF);
+
+    if (!st && t.entry.count > 0) {
+        pthread_rwlock_wrlock(&o->lock);
+        st = offset_owner_each(t.owner, touch_node, &t);
+        pthread_rwlock_unlock(&o->lock);
+    }
+    unlock_change(o);
+
+    if (!st)
+        *count_out = (int32_t)t.entry.count;
+    offsets_entry_release(&t.entry);
+    return st;
+}
+
 bool store_offsets_failed(const struct store *s) {
     return atomic_load(&s->offsets->closed);
 }

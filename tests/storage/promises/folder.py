@@ -108,7 +108,7 @@ def formats(data):
         found.add(f"catalog {catalog.execute('PRAGMA user_version').fetchone()[0]}")
         found |= {f"meta {key}" for (key,) in catalog.execute("SELECT key FROM meta")}
         if "column group_members.state" in found:
-            found |= {f"group state {state[0]}" for (state,) in catalog.execute("SELECT state FROM group_members")}
+            found |= {f"group state {state[0]}" for (state,) in catalog.execute("SELECT state FROM group_members WHERE length(name)")}
 
     for path in filter(Path.is_file, Path(data).rglob("*")):
         kind, content = re.sub(r"(?<=journal-)\w+|\d+", "N", str(path.relative_to(data))), path.read_bytes()
