@@ -6,6 +6,8 @@
 #include "kafka/errors.h"
 #include "net/loop.h"
 
+#define LOOKUP_BYTES_PER_NAME 128 /* of the request's arena, besides a copy of the name */
+
 static void list_start(struct request *r, struct backend_groups *list, op_fn *done) {
     list->to_delete = STR_NULL;
     list->deadline_ms = loop_now_ms(r->loop) + GROUP_BACKEND_WAIT_MS;
@@ -20,6 +22,7 @@ void committed_groups_list(struct request *r, struct arena *a, struct backend_gr
 
 void committed_groups_find(struct request *r, const struct str *names, int32_t count,
                            struct backend_groups *list, op_fn *done) {
+    r->arena.bytes_max += (size_t)count * LOOKUP_BYTES_PER_NAME + (size_t)r->frame_bytes;
     struct str *wanted = request_array(r, struct str, count);
     if (!wanted)
         return;

@@ -1,0 +1,78 @@
+"""Stored groups whose names do not fit into the memory of one request (D11-61, D11-68)."""
+
+import pytest
+
+from tests.operations.console.api_client import Api
+from tests.support.asks import commit, commits, connect, done, write
+from tests.support.deployment import deployment
+from tests.support.joins import join_classic
+from tests.support.kwire import mktopic
+from tests.support.metrics import metrics
+from tests.support.stored_groups import store_groups
+
+GROUP_ID_NOT_FOUND = 69
+SETTINGS = {"HTTP_ADDR": "127.0.0.1:0", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
+
+# Kind, gateways, groups, bytes of a name. Long names pass 1 MiB with few groups, but never become external groups.
+SMALL = [("embedded", None, 1100, 1000), ("0.12", None, 1100, 1000), ("0.11", 1, 1100, 1000)]
+LARGE = [("embedded", None, 20000, 46), ("0.11", None, 20000, 46), ("node", None, 5000, 240), ("node", 1, 20000, 46)]
+CASES = [*SMALL, *(pytest.param(case, marks=pytest.mark.release) for case in LARGE)]
+
+
+@pytest.fixture(scope="module", params=CASES, ids=lambda case: "-".join(map(str, case)))
+def crowded(request):
+    """The server, a connection, and the groups without members. The group "payments" has a member."""
+    kind, gateways, count, name_bytes = request.param
+    with deployment(kind, gateways=gateways, **SETTINGS) as running, connect(running) as conn:
+        assert mktopic(conn, "orders") == mktopic(conn, "others") == 0
+        write(conn, "orders", [b"x"] * 100)
+        names = store_groups(running, "orders", count, name_bytes)
+        commit(conn, "payments", "orders", 10)
+        join_classic(conn, "payments", "orders")
+        yield running.brokers[0], conn, names
+
+
+def states(conn, names):
+    return [done(group)["state"] for group in conn.rq("DescribeGroups", 4, {"groups": names})["groups"]]
+
+
+def test_all_groups_are_listed(crowded):
+    _, conn, names = crowded
+    assert [group["group"] for group in done(conn.rq("ListGroups", 4))["groups"]] == [*names, "payments"]
+
+
+def test_the_console_has_the_lag_of_all_groups(crowded):
+    server, _, names = crowded
+    groups = Api(server).get("groups", skip=len(names) - 1)["groups"]
+    assert [row["lag"] for row in groups["items"]] == ["100", "90"]
+
+
+def test_a_group_with_a_member_has_its_own_metrics(crowded):
+    server, _, names = crowded
+    found = metrics(server)
+    assert found["group_members"][(("group", "payments"),)] == 1
+    assert found["group_lag_records"][("group", "payments"), ("topic", "orders")] == 90
+    assert sum(found["group_lag_records"].values()) == 90 + 100 * len(names)
+
+
+@pytest.mark.parametrize("more", [0, 2, None])
+def test_groups_are_described_and_deleted_by_name(crowded, more):
+    _, conn, names = crowded
+    commit(conn, "old", "others", 0)
+    found = states(conn, ["unknown", "old", "payments", "old", "", *names[:more]])
+    assert found == ["Dead", "Empty", "Stable", "Empty", "Dead"] + ["Empty"] * len(names[:more])
+
+    deleted = conn.rq("DeleteGroups", 1, {"groups": ["unknown", "old"]})["groups"]
+    assert [group["err"] for group in deleted] == [GROUP_ID_NOT_FOUND, 0]
+    assert states(conn, ["old"]) == ["Dead"]
+
+
+def test_an_offset_of_one_group_is_deleted(crowded):
+    _, conn, _ = crowded
+    request = {"group": "single", "topics": [{"name": "orders", "parts": [{"p": 0}]}]}
+    assert conn.rq("OffsetDelete", 0, request)["err"] == GROUP_ID_NOT_FOUND
+
+    commit(conn, "single", "orders", 1)
+    done(conn.rq("OffsetDelete", 0, request))
+    assert commits(conn, "single") == {}
+    conn.rq("DeleteGroups", 1, {"groups": ["single"]})
