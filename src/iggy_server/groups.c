@@ -371,12 +371,13 @@ uint32_t groups_get(struct iggy_groups *g, const struct topic *t, const struct i
     return good ? 0 : IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
 }
 
-uint32_t groups_list(struct iggy_groups *g, const struct topic *t, struct arena *a,
-                     struct iggy_get_groups_res *out) {
-    struct group_key key = key_in(t, 0);
-    size_t first;
+uint32_t groups_list(struct iggy_groups *g, const struct topic *t, uint32_t first_id, uint32_t count_max,
+                     struct arena *a, struct iggy_get_groups_res *out) {
+    struct group_key key = key_in(t, first_id), last = key_in(t, UINT32_MAX);
     pthread_mutex_lock(&g->lock);
-    size_t count = topic_range(g, key.topic, key.topic, &first);
+    const size_t first = sorted_place(&g->by_id, group_by_id, &key);
+    size_t count = sorted_place(&g->by_id, group_by_id, &last) - first;
+    count = count < count_max ? count : count_max;
     *out = (struct iggy_get_groups_res){.groups = arena_take_array(a, struct iggy_group, count),
                                         .groups_count = (uint32_t)count};
     bool good = out->groups != NULL;

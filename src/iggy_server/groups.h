@@ -37,11 +37,11 @@ bool groups_owns(struct iggy_groups *g, const struct topic *t, uint32_t group_id
 bool groups_next_partition(struct iggy_groups *g, const struct topic *t, uint32_t group_id,
                            uint64_t session_number, uint32_t *partition_out);
 
-/* A group with its members, or all groups of a topic in the order of their ids. Results are in the arena. */
+/* A group with its members, or at most count_max groups of a topic by id, from first_id on. Results are in the arena. */
 uint32_t groups_get(struct iggy_groups *g, const struct topic *t, const struct iggy_identifier *id,
                     struct arena *a, struct iggy_get_group_res *out) MUST_USE;
-uint32_t groups_list(struct iggy_groups *g, const struct topic *t, struct arena *a,
-                     struct iggy_get_groups_res *out) MUST_USE;
+uint32_t groups_list(struct iggy_groups *g, const struct topic *t, uint32_t first_id, uint32_t count_max,
+                     struct arena *a, struct iggy_get_groups_res *out) MUST_USE;
 
 /* Blocks. 5004: the name exists; 5005: it is not 1..255 bytes long; 5010: too many groups; 2010: the topic was deleted. */
 uint32_t groups_create(struct iggy_groups *g, const struct topic *t, struct str name,

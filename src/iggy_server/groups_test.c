@@ -156,7 +156,11 @@ TEST(groups_of_a_topic_are_listed_in_the_order_of_their_ids) {
     create(&f, "a");
     CHECK_EQ(groups_create(f.groups, other, STR("elsewhere"), &id), 0);
     CHECK_EQ(join(&f, "a", ALICE), 0);
-    CHECK_EQ(groups_list(f.groups, f.topic, &f.arena, &list), ST_OK);
+    CHECK_EQ(groups_list(f.groups, f.topic, 0, 1, &f.arena, &list), ST_OK);
+    CHECK(list.groups_count == 1 && str_equal(list.groups[0].name, STR("z")));
+    CHECK_EQ(groups_list(f.groups, f.topic, list.groups[0].id + 1, 5, &f.arena, &list), ST_OK);
+    CHECK(list.groups_count == 1 && str_equal(list.groups[0].name, STR("a")));
+    CHECK_EQ(groups_list(f.groups, f.topic, 0, UINT32_MAX, &f.arena, &list), ST_OK);
     CHECK_EQ(list.groups_count, 2);
     CHECK(str_equal(list.groups[0].name, STR("z")));
     CHECK_EQ(list.groups[0].members_count, 0);

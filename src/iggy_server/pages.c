@@ -23,6 +23,16 @@ static bool contains(struct str name, struct str part) {
     return part.len <= 0 || memmem(name.ptr, (size_t)name.len, part.ptr, (size_t)part.len) != NULL;
 }
 
+struct page_window page_window_of(const struct command *cmd, const struct iggy_page *page) {
+    if (!command_has_pages(cmd) || page->descending || page->name_part.len > 0)
+        return (struct page_window){0, UINT32_MAX};
+
+    /* With the entry of the cursor, and the one that shows that another page follows. */
+    const uint64_t last_id = page->cursor.len == 9 ? le_get64(page->cursor.ptr + 1) : 0;
+    return (struct page_window){last_id < UINT32_MAX ? (uint32_t)last_id : UINT32_MAX,
+                                (uint32_t)page->entries_max + 2};
+}
+
 uint32_t page_choose(struct command *cmd, const struct iggy_page *page, const struct page_list *list,
                      uint32_t *count, struct bytes *next_out) {
     bool has_pages = command_has_pages(cmd), continues = has_pages && page->cursor.len > 0;

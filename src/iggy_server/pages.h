@@ -29,6 +29,14 @@ struct page_list {
 uint32_t page_choose(struct command *cmd, const struct iggy_page *page, const struct page_list *list,
                      uint32_t *count, struct bytes *next_out);
 
+/* Of a list in the order of its ids: at most count_max entries, from this id on. */
+struct page_window {
+    uint32_t first_id, count_max;
+};
+
+/* The entries that page_choose needs of a list without times, if the user may see all of them. */
+struct page_window page_window_of(const struct command *cmd, const struct iggy_page *page);
+
 /* Such a client needs no permission for the whole list: it gets what the user may see. */
 static inline bool command_has_pages(const struct command *cmd) {
     return cmd->version >= IGGY_0_12_3;

@@ -25,9 +25,11 @@ static bool group_entry(struct command *cmd, const void *item, struct page_entry
 void command_get_groups(struct command *cmd) {
     const struct iggy_get_groups_req *in = get_groups_in(cmd);
     struct iggy_get_groups_res answer = {.groups = NULL};
+    const struct page_window window = page_window_of(cmd, &in->page);
     uint32_t code = command_open_topic(cmd, ACTION_SHOW_TOPIC, &in->stream, &in->topic);
     if (!code)
-        code = groups_list(cmd->server->groups, cmd->topic, &cmd->arena, &answer);
+        code = groups_list(cmd->server->groups, cmd->topic, window.first_id, window.count_max, &cmd->arena,
+                           &answer);
     if (!code)
         code = page_choose(cmd, &in->page,
                            &(struct page_list){answer.groups, sizeof *answer.groups, group_entry, false},
