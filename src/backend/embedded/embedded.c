@@ -109,7 +109,6 @@ enum status embedded_new(const struct embedded_settings *settings, struct backen
     if (!b)
         goto fail;
     b->base.ops = &embedded_ops;
-    b->base.coordination = &b->stored_groups.coordination;
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
     pthread_mutex_init(&b->stored_groups.saving, NULL);
     journal_jobs_init(&b->journal);

@@ -125,6 +125,7 @@ enum status stored_groups_load(struct embedded *b) {
     struct stored_groups *groups = &b->stored_groups;
     groups->coordination =
         (struct coordination){.attach = members_attach, .save = members_save, .place = members_place};
+    b->base.coordination = &groups->coordination;
     list_init(&groups->loaded);
     arena_init(&groups->arena, NULL, 0, SIZE_MAX);
 
