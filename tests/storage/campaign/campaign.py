@@ -13,7 +13,10 @@ from pathlib import Path
 
 from tests.storage.campaign.history import FAULTS, History
 from tests.storage.campaign.model import Finding
+from tests.storage.campaign.repair.corruption import CORRUPTIONS
+from tests.storage.campaign.repair.history import RepairHistory
 from tests.storage.campaign.volumes import new_volume
+from tests.storage.errors import bad_reads
 from tests.support.builds import binary, is_sanitized
 from tests.support.preload import compile_library
 
@@ -27,7 +30,8 @@ def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", type=parse_seeds, help="for example 7 or 1-20,35; default: random ones")
     parser.add_argument("--seconds", type=float, help="begin no history after this time")
-    parser.add_argument("--faults", default=",".join(FAULTS), help="default: %(default)s")
+    parser.add_argument("--repair", action="store_true", help="histories of corruption and the command repair")
+    parser.add_argument("--faults", help=f"default: {','.join(FAULTS)}; with --repair: {','.join(CORRUPTIONS)}")
     parser.add_argument("--volume", choices=("simulated", "ext4", "xfs"), default="simulated")
     parser.add_argument("--program", default=binary())
     parser.add_argument("--all", action="store_true", help="go on after a finding")
@@ -36,8 +40,14 @@ def parse_arguments():
     arguments = parser.parse_args()
     if not arguments.seeds and not arguments.seconds:
         parser.error("give --seeds or --seconds")
-    if unknown := set(arguments.faults.split(",")) - {*FAULTS, ""}:
+
+    known = CORRUPTIONS if arguments.repair else FAULTS
+    chosen = set(known if arguments.faults is None else arguments.faults.split(","))
+    arguments.faults = [fault for fault in known if fault in chosen]
+    if unknown := chosen - {*known, ""}:
         parser.error(f"unknown faults: {unknown}")
+    if arguments.repair and not arguments.faults:
+        parser.error("--repair needs a fault")
     if Path(arguments.program).is_file() and is_sanitized(arguments.program):
         parser.error("the preloaded library needs a program without sanitizers")
     return arguments
@@ -59,12 +69,12 @@ def usable_volume(folder, kind):
     return kind
 
 
-def run_seed(seed, library, arguments):
+def run_seed(seed, folder, library, arguments):
     """(history, finding or None)"""
-    with tempfile.TemporaryDirectory(dir=library.parent) as name:
+    with tempfile.TemporaryDirectory(dir=folder) as name:
         volume = new_volume(Path(name), arguments.volume)
-        faults = [fault for fault in FAULTS if fault in arguments.faults.split(",")]
-        history = History(seed, Path(name), volume, library, arguments.program, faults)
+        kind = RepairHistory if arguments.repair else History
+        history = kind(seed, Path(name), volume, library, arguments.program, arguments.faults)
         try:
             history.run()
         except Finding as finding:
@@ -79,14 +89,16 @@ def run_seed(seed, library, arguments):
 
 
 def main(folder, arguments):
-    library = Path(compile_library("storage/campaign/preload", folder))
+    library = compile_library("storage/campaign/preload", folder)
+    if arguments.repair:
+        library = f"{compile_library(bad_reads.LIBRARY, folder)}:{library}"
     if arguments.volume != "simulated":
         arguments.volume = usable_volume(folder, arguments.volume)
 
     deadline = time.monotonic() + (arguments.seconds or float("inf"))
     findings, counts = {}, Counter()
     for seed in arguments.seeds or itertools.count(random.randrange(10**9)):
-        history, finding = run_seed(seed, library, arguments)
+        history, finding = run_seed(seed, folder, library, arguments)
         counts += history.counts + Counter(histories=1)
         if arguments.steps or (finding and finding.args[0] not in findings):
             print(f"==== seed {seed}", *history.lines, sep="\n", flush=True)
@@ -98,8 +110,8 @@ def main(folder, arguments):
 
     print(f"{arguments.volume} volume:", ", ".join(f"{count} {name}" for name, count in sorted(counts.items())))
     for kind, seeds in findings.items():
-        options = f"--volume {arguments.volume} --faults {arguments.faults} --seeds {','.join(map(str, seeds))}"
-        print(f"{kind}: {options}")
+        options = f"--volume {arguments.volume} --faults {','.join(arguments.faults)} --seeds {','.join(map(str, seeds))}"
+        print(f"{kind}: {'--repair ' * arguments.repair}{options}")
     return 1 if findings else 0
 
 

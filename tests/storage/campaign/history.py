@@ -55,6 +55,8 @@ def draw(random, weights):
 
 
 class History:
+    rounds = ROUNDS
+
     def __init__(self, seed, folder, volume, library, program, faults):
         self.seed, self.volume, self.lines, self.counts = seed, volume, [], Counter()
         self.machine, self.model = Machine(folder, volume, library, program), Model()
@@ -83,7 +85,7 @@ class History:
         """Each round has its own generator, so one answer that differs does not change all later draws."""
         try:
             self.start()
-            for number in range(ROUNDS):
+            for number in range(self.rounds):
                 self.lines.append(f"---- round {number}")
                 self.round(randoms.Random(f"{self.seed}/{number}"))
 

@@ -25,10 +25,15 @@ class Facts:
     """The values that each key may have. None: it has no value."""
 
     def __init__(self):
-        self.values = {}
+        self.values, self.past = {}, {}
 
     def note(self, key, value, is_acknowledged):
         self.values[key] = {value} if is_acknowledged else self.possible(key) | {value}
+        self.past.setdefault(key, {None}).add(value)
+
+    def doubt(self, key):
+        """It may have any of its earlier values."""
+        self.values[key] = set(self.past[key])
 
     def possible(self, key):
         return self.values.get(key, {None})
@@ -73,6 +78,8 @@ class Partition:
         self.durable_end = 0
         self.start_min = self.trimmed_max = 0  # DeleteRecords: acknowledged, and sent
         self.commits = Facts()
+        self.lost_start = 0  # corruption has undone deletions up to here, but not all records are back
+        self.lost_keys = {}  # the last offset of each key among the records that corruption has taken
 
     def __str__(self):
         return f"{self.topic.name}/{self.index}"
@@ -109,6 +116,22 @@ class Partition:
         for batch in self.batches.values():
             if batch.state == WRITTEN:
                 batch.state, batch.offset = SENT, None
+
+    def lose(self, batch, offset):
+        batch.state = SENT
+        for index, (key, _) in enumerate(batch.records):
+            self.lost_keys[key] = max(self.lost_keys.get(key, -1), offset + index)
+
+    def shorten(self, end):
+        """The offsets from `end` on may be used again."""
+        self.durable_end, self.start_min = min(self.durable_end, end), min(self.start_min, end)
+
+    def move_commits_back(self, end, is_sure=True):
+        for group, values in list(self.commits.values.items()):
+            for offset, note in [value for value in values if value and value[0] > end]:
+                self.commits.note(group, (end, note), False)
+                if is_sure:
+                    self.commits.values[group].remove((offset, note))
 
     def compare(self, start, end, records, latest_ms):
         """records: all from start to end. Returns {batch: offset} of those found."""
@@ -152,7 +175,7 @@ class Partition:
         offset = (batch.floor if batch.offset is None else batch.offset) + index
         later = (other for other in self.batches.values() if other.offset is None or other.offset >= offset - index)
 
-        if offset < start:
+        if offset < max(start, self.lost_start):
             if offset < self.trimmed_max or batch.time_ms < latest_ms - topic.shortest["retention.ms"]:
                 return True
             later = list(later)
@@ -160,9 +183,8 @@ class Partition:
             if size >= topic.shortest["retention.bytes"]:
                 return True
 
-        return topic.may_compact and (
-            last_of_key.get(key, -1) > offset or any((key, None) in other.records for other in later)
-        )
+        is_replaced = max(last_of_key.get(key, -1), self.lost_keys.get(key, -1)) > offset
+        return topic.may_compact and (is_replaced or any((key, None) in other.records for other in later))
 
 
 class Topic:

@@ -187,7 +187,7 @@ static void copy_pages(int from_fd, int to_fd, size_t first, size_t count) {
     static char bytes[256 * PAGE_BYTES];
     for (size_t at = first * PAGE_BYTES, end = at + count * PAGE_BYTES; at < end; at += sizeof bytes) {
         const ssize_t got =
-            pread(from_fd, bytes, end - at < sizeof bytes ? end - at : sizeof bytes, (off_t)at);
+            syscall(SYS_pread64, from_fd, bytes, end - at < sizeof bytes ? end - at : sizeof bytes, at);
         require(got >= 0, "read");
         put(to_fd, bytes, (size_t)got, (off_t)at);
     }
@@ -444,6 +444,11 @@ int renameat(int from_fd, const char *from, int to_fd, const char *to) {
     const int result = (int)syscall(SYS_renameat2, from_fd, from, to_fd, to, 0);
     pthread_mutex_unlock(&disk_lock);
     return result;
+}
+
+int linkat(int from_fd, const char *from, int to_fd, const char *to, int flags) {
+    may_die();
+    return (int)syscall(SYS_linkat, from_fd, from, to_fd, to, flags);
 }
 
 int unlinkat(int at_fd, const char *path, int flags) {

@@ -66,13 +66,18 @@ def compare_users(machine, model):
     model.acls.compare(found, "a change of the catalog is undone", "ACLs")
 
 
-def compare_commits(machine, model):
+def read_commits(machine):
+    """{(topic, partition): {group: (offset, metadata)}}"""
     found = {}
     for group in GROUPS:
         for topic in good(ask(machine, "OffsetFetch", 7, {"group": group, "topics": None}), group)["topics"]:
             for part in topic["parts"]:
                 found.setdefault((topic["name"], part["p"]), {})[group] = (good(part, group)["off"], part["meta"])
+    return found
 
+
+def compare_commits(machine, model):
+    found = read_commits(machine)
     for partition in model.partitions():
         commits = found.get((partition.topic.name, partition.index), {})
         partition.commits.compare(commits, COMMIT_LOST, str(partition))

@@ -130,6 +130,7 @@ class Simulated:
         self.data = self.path / "data"
         self.data.mkdir()
         self.environment = {"CAMPAIGN_DISK": self.disk}
+        self.restored = {}  # during _restore: the inode of a file -> its first path
 
     def close(self):
         self.cache.close()
@@ -137,6 +138,12 @@ class Simulated:
 
     def copies(self, inode):
         return [self.disk / str(inode)]
+
+    def sync_removal(self, path):
+        """No power cut brings this name back. Other changes of its folder stay unsynced."""
+        names = self.disk / f"{path.parent.stat().st_ino}.names"
+        entries = read(names).decode().split("\0")[:-1]
+        names.write_text("".join(f"{entry}\0" for entry in entries if entry.split(" ", 2)[2] != path.name))
 
     def leave_bytes(self, free):
         self.cache.leave("size", free)
@@ -166,8 +173,10 @@ class Simulated:
             current[os.stat(folder).st_ino] = names = self._list(folder)
             for name, (inode, _) in names.items():
                 os.rename(os.path.join(folder, name), aside / str(inode))
+                with suppress(FileNotFoundError):  # a rename between two links of one file does nothing
+                    os.unlink(os.path.join(folder, name))
 
-        kept = {}
+        kept, self.restored = {}, {}
         self._restore_folder(self.data.stat().st_ino, self.data, current, kept, random)
         shutil.rmtree(aside)
         for path in set(self.disk.iterdir()) - set(kept.values()):
@@ -193,7 +202,10 @@ class Simulated:
             if is_folder:
                 (path / name).mkdir(exist_ok=True)
                 self._restore_folder(child, path / name, current, kept, random)
+            elif child in self.restored:
+                os.link(self.restored[child], path / name)
             else:
+                self.restored[child] = path / name
                 self._restore_file(child, path / name, random)
                 kept[path / name] = self.disk / str((path / name).stat().st_ino)
 
@@ -272,6 +284,9 @@ class Real:
 
     def copies(self, _inode):
         return []
+
+    def sync_removal(self, path):
+        run("sync", path.parent)
 
     def leave_bytes(self, free):
         with open(self.others / "large", "ab", buffering=0) as file:
