@@ -64,7 +64,13 @@ groups:
         expr: increase(iggy_kafka_gateway_damaged_reads_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: Stored records are damaged. The command verify names them.
+          summary: Stored records are damaged. The command verify names them, and repair removes them.
+
+      - alert: IggyKafkaRetentionPaused
+        expr: iggy_kafka_gateway_retention_paused == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The catalog may have lost changes. Check settings, users and ACLs, then delete the file retention-paused.
 
       - alert: IggyKafkaReadsFail
         expr: increase(iggy_kafka_gateway_failed_reads_total[10m]) > 0

@@ -139,8 +139,10 @@ enum status file_window_get(struct file_window *w, int64_t position, size_t size
         int64_t left = w->limit > position ? w->limit - position : 0;
         w->len = 0;
         w->position = position;
-        enum status st =
-            file_read(w->fd, w->bytes, left < (int64_t)w->room ? (size_t)left : w->room, position, &w->len);
+        const size_t wanted = left < (int64_t)w->room ? (size_t)left : w->room;
+        enum status st = w->fill ? w->fill(w, wanted) : file_read(w->fd, w->bytes, wanted, position, &w->len);
+        if (w->fill && !st)
+            w->len = wanted;
         if (st && w->len < size)
             return st;
     }
@@ -355,6 +357,57 @@ enum status file_make_empty(int at_fd, const char *path) {
         st = file_sync(fd);
     file_close(&fd);
     return st;
+}
+
+bool file_exists(int at_fd, const char *path) {
+    struct stat file;
+    return fstatat(at_fd, path, &file, 0) == 0;
+}
+
+enum status file_remove(int dir_fd, const char *name) {
+    if (unlinkat(dir_fd, name, 0) != 0)
+        return errno == ENOENT ? ST_OK : file_status(errno);
+    return file_sync_folder(dir_fd, ".");
+}
+
+enum status file_replace(int dir_fd, const char *name, const struct file_image *pieces, int count) {
+    char new_name[NAME_MAX];
+    snprintf(new_name, sizeof new_name, "%s.new", name);
+    int fd = openat(dir_fd, new_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    enum status st = fd < 0 ? file_status(errno) : ST_OK;
+
+    for (int64_t i = 0, at = 0; !st && i < count; at += (int64_t)pieces[i++].len)
+        st = file_write_flat(fd, pieces[i].bytes, pieces[i].len, at);
+    if (!st)
+        st = file_sync(fd);
+    file_close(&fd);
+
+    if (!st && renameat(dir_fd, new_name, dir_fd, name) != 0)
+        st = file_status(errno);
+    if (st)
+        unlinkat(dir_fd, new_name, 0);
+    return st ? st : file_sync_folder(dir_fd, ".");
+}
+
+enum status file_read_or_zeros(int fd, void *out, size_t size, int64_t position) {
+    for (size_t done = 0; done < size;) {
+        size_t got = 0;
+        const enum status st =
+            file_read(fd, (uint8_t *)out + done, size - done, position + (int64_t)done, &got);
+        if (st && !file_is_unreadable(st))
+            return st;
+        done += got;
+
+        const size_t sector_rest = BAD_SECTOR_BYTES - ((size_t)position + done) % BAD_SECTOR_BYTES;
+        const size_t zeros = st && sector_rest < size - done ? sector_rest : size - done;
+        memset((uint8_t *)out + done, 0, zeros);
+        done += zeros;
+    }
+    return ST_OK;
+}
+
+enum status file_window_fill_readable(const struct file_window *w, size_t size) {
+    return file_read_or_zeros(w->fd, w->bytes, size, w->position);
 }
 
 enum status file_remove_tree(int at_fd, const char *path) {

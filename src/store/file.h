@@ -52,6 +52,9 @@ struct file_window {
     uint8_t *bytes; /* owned (mem_free) */
     size_t room, len;
     int64_t position; /* of bytes in the file */
+
+    /* Optional: fills `size` bytes at w->bytes with the content at w->position, instead of file_read. */
+    enum status (*fill)(const struct file_window *w, size_t size);
 };
 /*
  * *out: the bytes at position, until the next call. *got_out: how many there are, at least size unless the file
@@ -103,6 +106,21 @@ enum status file_check_folder_writable(int at_fd, const char *relative_path) MUS
 
 /* Create an empty file, unless the file exists. Its name is not synced. */
 enum status file_make_empty(int at_fd, const char *path) MUST_USE;
+
+/* False: see errno. */
+bool file_exists(int at_fd, const char *path);
+
+/* Delete a file of this directory durably. ST_OK also if it does not exist. */
+enum status file_remove(int dir_fd, const char *name) MUST_USE;
+
+/* Replace a file of this directory atomically and durably, by way of NAME.new. Only its owner may read it. */
+enum status file_replace(int dir_fd, const char *name, const struct file_image *pieces, int count) MUST_USE;
+
+/* As file_read, but unreadable sectors and bytes after the end become zeros. */
+enum status file_read_or_zeros(int fd, void *out, size_t size, int64_t position) MUST_USE;
+
+/* file_read_or_zeros as a file_window.fill. */
+enum status file_window_fill_readable(const struct file_window *w, size_t size) MUST_USE;
 
 /* Create the folder and those above it. ST_EXISTS: there is something that is not a folder. */
 enum status file_make_folders(int at_fd, const char *path) MUST_USE;

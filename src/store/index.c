@@ -153,6 +153,25 @@ fail:
     return st;
 }
 
+bool index_is_unfinished(int at_fd, const char *path, int64_t base_offset) {
+    struct file_image file = {0};
+    const enum status st =
+        file_read_image(at_fd, path, HEADER_BYTES + (int64_t)ENTRIES_MAX * ENTRY_BYTES, &file);
+    const uint8_t *h = file.bytes;
+    bool is_unfinished = st ? st == ST_NOT_FOUND : file.len < HEADER_BYTES || le_get32(h) == 0;
+
+    /* An entry can lie in two sectors. Only the first entry has the position 0. */
+    if (!st && !is_unfinished && le_get64(h + AT_CHECK) == check_of(h, AT_CHECK, base_offset)) {
+        const size_t end = HEADER_BYTES + (size_t)le_get32(h + AT_COUNT) * ENTRY_BYTES;
+        is_unfinished = file.len < end;
+        for (size_t at = HEADER_BYTES; !is_unfinished && at < end; at += ENTRY_BYTES)
+            is_unfinished = le_get64(h + at + 16) == 0 || (at > HEADER_BYTES && le_get64(h + at) == 0);
+    }
+
+    mem_free(file.bytes);
+    return is_unfinished;
+}
+
 static enum status entries_save(int fd, int64_t base_offset, const struct index *x, int32_t from) {
     uint8_t chunk[CHUNK_ENTRIES * ENTRY_BYTES];
     enum status st = ST_OK;

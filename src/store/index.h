@@ -61,6 +61,9 @@ struct index_point index_point_before(const struct index *x, int64_t base_offset
 enum status index_load(int at_fd, const char *path, int64_t base_offset, struct index *index_out,
                        struct index_marks *marks_out) MUST_USE;
 
+/* Whether an index file that fails its check is cut or has zeros, as an unfinished write or a power cut leaves it. */
+bool index_is_unfinished(int at_fd, const char *path, int64_t base_offset);
+
 /* Write the entries from number `from` on, and then the marks. from 0: create the file again. ST_NO_SPACE, ST_READ_ONLY, ST_IO. */
 enum status index_save(int at_fd, const char *path, int64_t base_offset, const struct index *x, int32_t from,
                        const struct index_marks *marks, bool sync) MUST_USE;

@@ -47,12 +47,15 @@ struct partition {
     _Atomic int64_t state_lag_bytes_max; /* appended since the last save; very large before the first one */
     _Atomic uint32_t merges_count;       /* since the start; grows under lock */
     /* under front_lock once the partition is open: */
-    bool merge_unfinished; /* merge_finish has files to delete */
+    bool merge_unfinished;      /* merge_finish has files to delete */
+    bool has_unsynced_removals; /* a power cut may bring back deleted segments */
     struct clean_marks clean_marks;
     /* constant once the partition is open: */
     struct epochs epochs;
-    int64_t committed_end; /* after a crash: the end that the log had, according to the commits */
-    bool may_have_lost;    /* recovery found a sign of a power cut */
+    int64_t committed_end;     /* the end that the log had, according to the commits */
+    int64_t last_index_offset; /* the greatest in the names that recovery found; -1: none */
+    bool lacks_segment;        /* after the last one; so the journal must keep its entries */
+    bool may_have_lost;        /* recovery found a sign of a power cut */
 
     _Atomic int32_t rewound_count; /* partition_take_rewound */
     struct segment **segments;     /* owned, each referenced; ascending; the last one is active */
@@ -134,6 +137,9 @@ bool partition_is_too_old(const struct partition *p, int64_t now_wall_ms);
 
 /* Open the partition, take front_lock (also with an error), and call merge_finish. Statuses of these calls. */
 enum status partition_lock_front(struct partition *p) MUST_USE;
+
+/* With front_lock, or at a stop: make the deletions of segments durable. False: that has failed. */
+bool partition_sync_removals(struct partition *p);
 
 /* Seal all records of an open partition, which end before *end_out. Statuses as partition_drop. */
 enum status partition_seal_all(struct partition *p, int64_t *end_out) MUST_USE;

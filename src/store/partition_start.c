@@ -29,6 +29,7 @@ static enum status drop_first(struct partition *p, struct segment *oldest) {
     pthread_mutex_unlock(&p->lock);
 
     segment_remove_files(oldest);
+    p->has_unsynced_removals = true;
     segment_unref(oldest);
     (void)!partition_state_cover(p, end); /* a full disk may have room for the state now */
     return ST_OK;
@@ -124,6 +125,12 @@ static enum status seal_if_due(struct partition *p, const struct store_retention
     return st;
 }
 
+bool partition_sync_removals(struct partition *p) {
+    if (p->has_unsynced_removals)
+        p->has_unsynced_removals = file_sync_folder(p->env->dir_fd, p->folder) != ST_OK;
+    return !p->has_unsynced_removals;
+}
+
 /* Sealing needs a new file, so the sealed segments make room first. */
 enum status partition_retain(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
                              int32_t *segments_out) {
@@ -135,6 +142,8 @@ enum status partition_retain(struct partition *p, const struct store_retention *
         st = seal_if_due(p, keep, now_wall_ms);
     if (!st)
         st = drop_expired(p, keep, now_wall_ms, segments_out);
+    if (!st) /* so that a stop has few to sync */
+        partition_sync_removals(p);
     pthread_mutex_unlock(&p->front_lock);
     return st;
 }

@@ -275,6 +275,8 @@ static enum status take_file(void *partition, int folder_fd, const char *name) {
         p->noted_start = found.offset;
     if (found.kind == PARTITION_STATE && found.offset > atomic_load(&p->state_offset))
         atomic_store(&p->state_offset, found.offset);
+    if (found.kind == SEGMENT_INDEX && found.offset > p->last_index_offset)
+        p->last_index_offset = found.offset;
     if (found.kind == PARTITION_STATE_NEW)
         unlinkat(folder_fd, name, 0);
     p->merge_unfinished |= found.kind == SEGMENT_MERGE || found.kind == SEGMENT_NEW;
@@ -299,7 +301,34 @@ static enum status take_file(void *partition, int folder_fd, const char *name) {
     return ST_OK;
 }
 
+/* The first offset of a later segment than the last one, whose index has synced bytes. -1: there is none. */
+static int64_t later_indexed_segment(const struct partition *p, int64_t from) {
+    char path[PARTITION_PATH_BYTES];
+    struct index_marks marks;
+    const int64_t base = p->last_index_offset;
+    if (base < from)
+        return -1;
+
+    file_name_path(p->folder, (struct file_name){.kind = SEGMENT_INDEX, .offset = base}, path);
+    return !index_load(p->env->dir_fd, path, base, NULL, &marks) && marks.synced.position > 0 ? base : -1;
+}
+
+/* An index or the journal can show that the last segment is lost. Its offsets are not used again then. */
+static void check_for_lost_segment(struct partition *p) {
+    const int64_t end = atomic_load(&p->end);
+    const int64_t from = p->active ? end + (p->active->base_offset == end) : 0;
+    const int64_t journaled = journal_later_segment(p, from);
+    const struct segment lost = {.base_offset = journaled >= 0 ? journaled : later_indexed_segment(p, from)};
+    if (lost.base_offset < 0)
+        return;
+
+    p->lacks_segment = true;
+    atomic_store(&p->closed, ST_CORRUPT);
+    partition_note_damage(p, &lost, end, 0, ENOENT);
+}
+
 enum status partition_recover(struct partition *p) {
+    p->last_index_offset = -1;
     enum status st = file_each_name(p->env->dir_fd, p->folder, take_file, p);
     if (st == ST_NOT_FOUND)
         st = ST_OK;
@@ -323,6 +352,8 @@ enum status partition_recover(struct partition *p) {
     if (start < p->noted_start)
         start = p->noted_start < end ? p->noted_start : end;
     atomic_store(&p->start, start);
+    check_for_lost_segment(p);
+    p->has_unsynced_removals = p->env->has_crashed && start > 0;
 
     clean_marks_cut(&p->clean_marks, p->env->dir_fd, p->folder, p->active ? p->active->base_offset : 0);
     (void)!merge_finish(p); /* after an error the log can be read, and partition_lock_front tries again */

@@ -9,12 +9,12 @@
 #include "store/file.h"
 
 #define PREFIX     "epoch-"
-#define NAME_BYTES 32
+#define NAME_BYTES RUN_NAME_BYTES
 
 #define CLOCK_EPOCH_ZERO_S 1735689600 /* 1 January 2025 */
 #define CLOCK_EPOCH_MAX    2000000000 /* leaves epochs for later crashes */
 
-static void name_of(struct run_file run, char out[NAME_BYTES]) {
+void run_file_name(struct run_file run, char out[NAME_BYTES]) {
     static const char *const states[] = {[RUN_STOPPED] = "stopped",
                                          [RUN_RUNNING] = "running",
                                          [RUN_CRASHED] = "crashed",
@@ -35,7 +35,7 @@ static enum status take_name(void *user, int folder_fd, const char *name) {
 
     for (struct run_file run = {(int32_t)epoch, RUN_STOPPED}; run.state <= RUN_INCOMPLETE; run.state++) {
         char expected[NAME_BYTES];
-        name_of(run, expected);
+        run_file_name(run, expected);
         if (strcmp(name, expected) == 0 && (run.epoch > found->epoch || run.state > found->state))
             *found = run;
     }
@@ -61,12 +61,12 @@ enum status run_file_change(struct run_file *run, int dir_fd, struct run_file to
     char old_name[NAME_BYTES], new_name[NAME_BYTES];
     enum status st;
     ASSERT_ALWAYS(to.epoch >= run->epoch);
-    name_of(to, new_name);
+    run_file_name(to, new_name);
 
     if (run->state == RUN_NONE) {
         st = file_make_empty(dir_fd, new_name);
     } else {
-        name_of(*run, old_name);
+        run_file_name(*run, old_name);
         st = renameat(dir_fd, old_name, dir_fd, new_name) == 0 ? ST_OK : file_status(errno);
     }
     if (st)

@@ -24,7 +24,10 @@ struct run_file {
     enum run_state state;
 };
 
-/* Find the file. Of several files, the one with the greatest epoch counts. Statuses as file_status. */
+#define RUN_NAME_BYTES 32
+void run_file_name(struct run_file run, char out[RUN_NAME_BYTES]); /* not for RUN_NONE */
+
+/* Find the file. Of several files, the greatest epoch counts, then the last state. Statuses as file_status. */
 enum status run_file_find(int dir_fd, struct run_file *out) MUST_USE;
 
 /* The leader epoch of a start that finds this file, in any state but RUN_RUNNING and RUN_INCOMPLETE. */

@@ -372,7 +372,9 @@ enum status segment_age_timestamp(struct segment *s, int64_t *out) {
 
 void segment_remove_files(const struct segment *s) {
     char path[PARTITION_PATH_BYTES];
+
+    /* In this order, because an index without its segment means a lost file. */
+    segment_remove_index(s);
     segment_path(s, SEGMENT_LOG, path);
     unlinkat(s->env->dir_fd, path, 0);
-    segment_remove_index(s);
 }

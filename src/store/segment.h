@@ -32,6 +32,7 @@ struct log_env {
     int dir_fd;                     /* of the data folder */
     uint64_t boot;                  /* identifies the boot of the machine */
     bool cache_is_lost; /* since the last run, although the boot may be the same; constant after the start */
+    bool has_crashed;   /* the last run has not stopped in order; constant after the start */
     int32_t epoch;      /* store_leader_epoch */
     struct counter retired_bytes; /* store_retired_bytes */
     struct counter failed_reads;  /* store_failed_reads */

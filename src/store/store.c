@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "store/backup/backup_list.h"
 #include "store/catalog/catalog.h"
 #include "store/file.h"
 #include "store/offsets/offsets.h"
@@ -93,13 +94,13 @@ enum status end_run(struct store *s, enum run_state state) {
 }
 
 static enum status begin_run(struct store *s) {
-    bool has_crashed = s->run.state == RUN_CRASHED || s->run.state == RUN_BACKUP;
+    s->env.has_crashed = s->run.state == RUN_CRASHED || s->run.state == RUN_BACKUP;
     s->env.epoch = run_file_next_epoch(s->run, s->env.settings.now_wall_ms());
 
     enum status st = s->run.state == RUN_NONE ? file_sync_parents(s->env.dir_fd) : ST_OK;
     if (!st)
         st = run_file_change(&s->run, s->env.dir_fd, (struct run_file){s->env.epoch, RUN_RUNNING});
-    if (!st && has_crashed && rewind_all(s))
+    if (!st && rewind_all(s))
         st = store_members_drop(s);
     if (st)
         (void)!end_run(s, RUN_CRASHED);
@@ -178,7 +179,10 @@ static enum status remove_leftovers(struct store *s) {
     for (int32_t i = 0; i < count; i++) {
         struct catalog_leftover row = rows[i];
         struct topic *t = store_topic_by_number(s, row.topic.stream_id, row.topic.topic_id);
-        if (!store_files_remove(s, row.topic, row.partition, row.partition + 1, &any)) {
+        if (t && s->has_gone_back) {
+            /* In the changes that the catalog has lost, the topic may have regained the partition. */
+            rows[done++] = row;
+        } else if (!store_files_remove(s, row.topic, row.partition, row.partition + 1, &any)) {
             s->leftovers_removed += any;
             rows[done++] = row;
         } else if (t && t->stale_end <= row.partition) {
@@ -219,8 +223,6 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     st = catalog_each_stream(s->catalog, load_stream, s);
     if (!st)
         st = catalog_each_topic(s->catalog, load_topic, s);
-    if (!st)
-        st = remove_leftovers(s);
     if (st)
         return refuse_folder(s, error, st, "the catalog can't be read");
     char reason[OFFSETS_REASON_BYTES];
@@ -242,6 +244,14 @@ static enum status open_parts(struct store *s, struct store_error *error) {
                             "may be missing. Copy the file again if you can, or run `" STORE_REPAIR_COMMAND
                             "`" ACCEPT_LOSS_TEXT,
                             damage.file, damage.byte, store_damage_cause(&damage));
+
+    /* A start that is refused leaves the list, because `repair` needs it. */
+    st = file_remove(s->env.dir_fd, BACKUP_LIST_FILE);
+    if (st)
+        return refuse_folder(s, error, st, "can't remove " BACKUP_LIST_FILE);
+    st = remove_leftovers(s);
+    if (st)
+        return refuse_folder(s, error, st, "the catalog can't be read");
 
     st = begin_run(s);
     return st ? refuse_folder(s, error, st, "can't write its epoch file") : ST_OK;
@@ -295,6 +305,25 @@ enum status store_open(const struct store_settings *settings, struct store **out
     return ST_OK;
 }
 
+/* Whether a power cut would leave the segments of a closed partition as they are. */
+static bool has_durable_files(const struct store *s, struct partition *p) {
+    if (!partition_is_open(p))
+        return s->has_list || !file_exists(s->env.dir_fd, p->folder);
+
+    return !p->merge_unfinished && partition_sync_removals(p);
+}
+
+/* Without the list only a check is missing, so errors are ignored. */
+static void list_files(struct store *s) {
+    bool is_durable = !reserve_is_short(&s->env.reserve) && offsets_sync_all(s->offsets);
+    for (const struct topic *t = s->registry.by_number; t; t = t->by_number.next)
+        for (int32_t i = 0; is_durable && i < t->partitions_count; i++)
+            is_durable = has_durable_files(s, t->partitions[i]);
+
+    if (is_durable)
+        (void)!backup_list_save(s->env.dir_fd);
+}
+
 void store_close(struct store *s) {
     if (!s)
         return;
@@ -304,6 +333,10 @@ void store_close(struct store *s) {
         for (int32_t i = 0; i < t->partitions_count; i++)
             is_synced &= partition_close(t->partitions[i]);
     }
+
+    (void)!store_catalog_copy(s);
+    if (is_synced && s->run.state == RUN_RUNNING)
+        list_files(s);
 
     /* After an error the next start counts as one after a crash, and needs catalog.db-wal. */
     (void)!end_run(s, is_synced ? RUN_STOPPED : RUN_CRASHED);

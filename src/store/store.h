@@ -79,6 +79,21 @@ const char *store_cause(enum status st);
  */
 bool store_catalog_failed(struct store *s);
 
+/*
+ * Bring the catalog's second copy up to date. Call this about once a minute, in one thread at a time.
+ * ST_CORRUPT: the catalog is; ST_NO_SPACE; ST_IO; ST_NO_MEMORY. After an error the old copy stays.
+ */
+enum status store_catalog_copy(struct store *s) MUST_USE;
+
+/*
+ * This file exists after the catalog has gone back to an earlier state, until the operator deletes it. Meanwhile
+ * no setting may cause the deletion of records. store_is_paused returns the result of the last
+ * store_check_pause, or of the start, and is allowed on a loop.
+ */
+#define STORE_PAUSE_FILE "retention-paused"
+bool store_check_pause(struct store *s);
+bool store_is_paused(const struct store *s);
+
 /* Folders of deleted topics that store_open removed, because a crash had interrupted the deletion. */
 int32_t store_leftovers_removed(const struct store *s);
 

@@ -33,7 +33,11 @@ struct store {
     struct change_list changes;
     int64_t parts_count; /* topic_parts of all topics; under catalog_lock */
     int32_t leftovers_removed;
-    bool accepts_loss; /* the start has found the file accept-loss */
+    bool accepts_loss;            /* the start has found the file accept-loss */
+    bool has_gone_back;           /* the start has found a catalog that may lack changes */
+    bool has_list;                /* the start has found all files that the last stop has listed */
+    _Atomic bool is_paused;       /* store_is_paused */
+    int64_t copied_changes_count; /* of the catalog's copy; 0: not checked in this run */
     struct run_file run;
     _Atomic int32_t unrewound_count; /* partitions whose commits are not compared with their logs yet */
     int64_t stale_commits_until_ms;  /* see store_offset_check; 0: the last run has stopped in order */

@@ -1,11 +1,20 @@
 /*
- * Checks or copies a data folder without opening it as a store. A server may be using the folder: the calls
- * take no lock, and change nothing in it. They block. The method is in docs/internals/STORE.md.
+ * Checks, copies or repairs a data directory without opening it as a store. A server may be using the directory
+ * during a check or a backup, which take no lock and change nothing in it. Calls block. The method is in
+ * docs/internals/STORE.md.
  */
 #ifndef STORE_STORE_INSPECT_H
 #define STORE_STORE_INSPECT_H
 
 #include "store/store.h"
+
+#define STORE_GAP_BYTES 61 /* of a Kafka batch without records */
+
+struct acl;
+struct store_user;
+
+/* Write a Kafka batch without records for `count` offsets, always with the same bytes. ST_NO_MEMORY. */
+typedef enum status store_gap_fn(int64_t offset, int32_t count, uint8_t out[STORE_GAP_BYTES]);
 
 /* The arguments and results of one call. The callbacks run in the caller's thread. */
 struct store_inspection {
@@ -13,10 +22,15 @@ struct store_inspection {
     int32_t files_max; /* segments of a partition that may be kept open */
     void *user;
     void (*progress)(void *user, int64_t done_bytes, int64_t total_bytes); /* the total is an estimate */
-    void (*damage)(void *user, const char *text); /* one line for a damaged file; borrowed for the call */
+
+    /* Gets a line for each damaged file, then indented lines with the consequences. Borrowed for the call. */
+    void (*damage)(void *user, const char *text);
+    store_gap_fn *write_gap; /* for the batches that take the place of lost ones; store_verify needs none */
 
     /* Results; the caller zeroes them. */
     int64_t topics_count, partitions_count, log_bytes, damaged_count;
+    int64_t lost_count, restored_count; /* offsets */
+    bool has_other_loss;      /* of commits, of changes of the catalog, or of an unknown number of offsets */
     bool has_other_owner;     /* the copy could not be given to the owner of the data folder */
     struct store_error error; /* after any status but ST_OK */
 };
@@ -25,8 +39,31 @@ struct store_inspection {
 enum status store_verify(struct store_inspection *call) MUST_USE;
 
 /*
- * Write a checked copy into a new or empty folder, and sync it. After an error the copy is removed.
- * ST_EXISTS, ST_INVALID: the target is refused; ST_CORRUPT: the source is damaged; ST_NO_SPACE; ST_IO.
+ * Write a checked copy into a new or empty folder, and sync it. After an error the copy is removed. With
+ * damaged_count > 0 the copy is sound, but lacks what the lines name.
+ * ST_EXISTS, ST_INVALID: the target is refused; ST_CORRUPT: the catalog is damaged; ST_NO_SPACE; ST_IO.
  */
 enum status store_backup(struct store_inspection *call, const char *target_dir) MUST_USE;
+
+/* The further arguments and results of store_repair. Texts are borrowed. */
+struct store_repair {
+    bool applies;           /* false: only describe the repair */
+    const char *backup_dir; /* NULL: none */
+    const char *stream;     /* the name for the first stream, if the catalog has lost it */
+
+    /* Whether a start could load this row of a corrupt catalog. */
+    bool (*accepts_user)(const struct store_user *user);
+    bool (*accepts_acl)(const struct acl *acl);
+
+    /* Results; the caller zeroes them. */
+    char originals[40]; /* the directory with the replaced files, below the data directory; empty: none */
+    bool is_paused;     /* STORE_PAUSE_FILE exists, or would */
+};
+
+/*
+ * Lock the directory, and remove its corruption. After an error or a crash the call can be repeated.
+ * ST_IN_USE: a server has the lock; ST_INVALID: the backup is refused, or a file is of a newer version;
+ * ST_READ_ONLY: the caller is neither root nor the owner; others as store_backup.
+ */
+enum status store_repair(struct store_inspection *call, struct store_repair *repair) MUST_USE;
 #endif

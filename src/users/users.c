@@ -185,6 +185,14 @@ static void warn_of_two_passwords(const struct user *user) {
     explicit_bzero(&secrets, sizeof secrets);
 }
 
+bool users_row_is_valid(const struct store_user *row) {
+    struct user *user = NULL;
+    const enum status st = user_new(row, &user);
+
+    user_free(user);
+    return st != ST_CORRUPT;
+}
+
 static enum status load_user(void *users, const struct store_user *from) {
     struct users *u = users;
     struct user *user;

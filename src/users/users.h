@@ -34,6 +34,10 @@ void users_close(struct users *u); /* takes NULL */
 /* Whether users_open has created the root user, and so has used its name and password. */
 bool users_root_is_new(const struct users *u);
 
+/* Whether users_open could load the permissions and keys in this row of the catalog. Any thread. */
+struct store_user;
+bool users_row_is_valid(const struct store_user *row);
+
 /* Checks the root user's password without a login. Blocks. ST_LOGIN_REFUSED; ST_NO_MEMORY. */
 enum status users_root_password_check(struct users *u, struct str password) MUST_USE;
 

@@ -5,8 +5,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "app/commands/progress.h"
-#include "store/store_inspect.h"
+#include "wire/records.h"
 
 #define OTHER_FILES_COUNT 32 /* open files that are not segments */
 
@@ -35,43 +34,82 @@ static const char *plural(int64_t count) {
     return count == 1 ? "" : "s";
 }
 
-/* Both commands; only `backup` has an operand. */
-static int run(const struct config *config, const struct invocation *call) {
-    const char *target = call->operand;
+/* Its leader epoch is -1, unlike that of the empty batches from compaction. */
+static enum status write_gap(int64_t offset, int32_t count, uint8_t out[STORE_GAP_BYTES]) {
+    struct scratch memory = {0};
+    struct batch_builder builder;
+    struct bytes batch;
+    static_assert(STORE_GAP_BYTES == BATCH_HEADER_BYTES, "a gap has no records");
+
+    enum status st = batch_builder_init(&builder, &memory, -1);
+    builder.last_offset_delta = count - 1;
+    if (!st)
+        st = batch_builder_finish(&builder, offset, CODEC_NONE, NULL, &batch);
+    if (!st)
+        memcpy(out, batch.ptr, STORE_GAP_BYTES);
+
+    scratch_release(&memory);
+    return st;
+}
+
+int inspection_prepare(const struct config *config, const struct invocation *call, struct progress_line *line,
+                       struct store_inspection *out) {
+    *out = (struct store_inspection){
+        .data_dir = config->data_dir,
+        .files_max = allow_open_segments(),
+        .user = line,
+        .progress = show_progress,
+        .damage = show_damage,
+        .write_gap = write_gap,
+    };
+    signal(SIGXFSZ, SIG_IGN); /* the write then fails as on a full disk */
+
     if (config->backend != BACKEND_EMBEDDED)
         return commands_fail(EXIT_USAGE, "%s is for the data folder of BACKEND=embedded. %s",
                              call->command->name,
                              config->backend == BACKEND_IGGY
                                  ? "With BACKEND=iggy the Iggy server stores all data: use its tools"
                                  : "BACKEND=stub stores nothing");
+    return 0;
+}
 
+void inspection_print_totals(const struct store_inspection *work, const char *result, const char *directory) {
+    char size[PROGRESS_SIZE_BYTES];
+    printf("%s %s: %" PRId64 " topic%s, %" PRId64 " partition%s, %s of records.\n", result, directory,
+           work->topics_count, plural(work->topics_count), work->partitions_count,
+           plural(work->partitions_count), progress_size_text(work->log_bytes, size));
+}
+
+/* Both commands; only `backup` has an operand. */
+static int run(const struct config *config, const struct invocation *call) {
+    const char *target = call->operand;
     struct progress_line line = {.label = target ? "Copying" : "Checking"};
-    struct store_inspection work = {
-        .data_dir = config->data_dir,
-        .files_max = allow_open_segments(),
-        .user = &line,
-        .progress = show_progress,
-        .damage = show_damage,
-    };
-    signal(SIGXFSZ, SIG_IGN); /* the write then fails as on a full disk */
+    struct store_inspection work;
+    const int code = inspection_prepare(config, call, &line, &work);
+    if (code)
+        return code;
+
     const enum status st = target ? store_backup(&work, target) : store_verify(&work);
     progress_clear(&line);
-
     if (st)
         return commands_fail(EXIT_FAILURE, "%s", work.error.text);
-    if (work.damaged_count > 0)
-        return commands_fail(EXIT_FAILURE, "%s has %" PRId64 " damaged file%s", work.data_dir,
-                             work.damaged_count, plural(work.damaged_count));
 
-    char size[PROGRESS_SIZE_BYTES];
-    printf("%s %s: %" PRId64 " topic%s, %" PRId64 " partition%s, %s of records.\n",
-           target ? "Backup complete in" : "No damage found in", target ? target : work.data_dir,
-           work.topics_count, plural(work.topics_count), work.partitions_count, plural(work.partitions_count),
-           progress_size_text(work.log_bytes, size));
+    if (work.damaged_count == 0)
+        inspection_print_totals(&work, target ? "Backup complete in" : "No damage found in",
+                                target ? target : work.data_dir);
+    else if (target)
+        printf("The backup in %s has everything but the losses above. Keep your earlier backups.\n", target);
     if (work.has_other_owner)
         puts("The copy has another owner than the data folder. After a restore, give it to the server's "
              "user.");
-    return EXIT_SUCCESS;
+    if (work.damaged_count == 0)
+        return EXIT_SUCCESS;
+
+    fflush(stdout);
+    return commands_fail(target ? EXIT_CORRUPTION : EXIT_FAILURE,
+                         "stop the server and run `" STORE_REPAIR_COMMAND "`: %s has %" PRId64
+                         " damaged file%s",
+                         work.data_dir, work.damaged_count, plural(work.damaged_count));
 }
 
 const struct app_command backup_command = {
@@ -81,7 +119,9 @@ const struct app_command backup_command = {
     .help =
         "Copies DATA_DIR into DIR, which must be new or empty, and checks the records on the way. The copy\n"
         "has everything that was acknowledged before the command began. To restore it, stop the server,\n"
-        "and put a copy of DIR in the place of the data folder.\n",
+        "and put a copy of DIR in the place of the data folder.\n\n"
+        "Corrupt batches and commits are named and left out. The copy is then usable, and the exit code is "
+        "3.\n",
     .run = run,
 };
 

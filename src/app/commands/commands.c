@@ -6,13 +6,15 @@
 
 #include "app/commands/backup.h"
 #include "app/commands/import_command.h"
+#include "app/commands/repair_command.h"
 #include "app/commands/user_commands.h"
 #include "app/config_impl.h"
 #include "base/arena.h"
 
 static const struct app_command *const commands[] = {
-    &users_list_command, &users_add_command, &users_passwd_command, &users_delete_command,
-    &backup_command,     &verify_command,    &import_command,       NULL,
+    &users_list_command,   &users_add_command, &users_passwd_command,
+    &users_delete_command, &backup_command,    &verify_command,
+    &repair_command,       &import_command,    NULL,
 };
 
 /* The arguments that are neither options nor their values. */

@@ -111,7 +111,7 @@ static int64_t partition_compact(struct embedded *b, const struct topic *t, stru
                              .stopping = &b->stopping,
                              .now_wall_ms = clock_wall_ms};
     int64_t began_us = clock_us();
-    if (!job.rules.compacts || partition_deleted(p))
+    if (!job.rules.compacts || partition_deleted(p) || store_is_paused(b->store))
         return INT64_MAX;
     if (e->failures_count > 0 && e->due_ms > began_us / 1000)
         return e->due_ms - began_us / 1000;

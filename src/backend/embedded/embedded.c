@@ -180,8 +180,9 @@ struct uuid embedded_cluster(const struct backend *backend) {
 /* Retention applies only to a topic with "delete" in its policy (D6-13). */
 static struct store_retention topic_retention(struct embedded *b, const struct topic *t) {
     const struct topic_rules rules = rules_of_topic(b, t);
-    return rules.deletes ? (struct store_retention){.ms = rules.retention_ms, .bytes = rules.retention_bytes}
-                         : (struct store_retention){.ms = -1, .bytes = -1};
+    return rules.deletes && !store_is_paused(b->store)
+               ? (struct store_retention){.ms = rules.retention_ms, .bytes = rules.retention_bytes}
+               : (struct store_retention){.ms = -1, .bytes = -1};
 }
 
 static void partition_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {
@@ -233,12 +234,14 @@ static void upkeep_run(struct embedded *b) {
     if (store_offsets_failed(b->store))
         report_offsets(b, ST_IO);
     report_catalog(b);
+    report_pause(b);
 
     shared_pages_trim(&b->pages);
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
     store_upkeep(b->store);
     stored_groups_save_uptime(b, UPTIME_UPKEEP_MS);
+    report_catalog_copy(b, store_catalog_copy(b->store));
     disk_is_full(b); /* ends the state also without a health check */
     producers_upkeep_end(b);
 }

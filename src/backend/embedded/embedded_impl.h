@@ -270,6 +270,10 @@ void report_offsets(const struct embedded *b, enum status st);
 /* Return store_catalog_failed, and log that failure. Blocks. */
 bool report_catalog(const struct embedded *b);
 
+/* For upkeep: check for STORE_PAUSE_FILE, and log an error while it exists; log a failed store_catalog_copy. */
+void report_pause(const struct embedded *b);
+void report_catalog_copy(const struct embedded *b, enum status st);
+
 /* Log that store_open has upgraded the catalog. */
 void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version);
 

@@ -45,6 +45,27 @@ bool report_catalog(const struct embedded *b) {
     return has_failed;
 }
 
+void report_pause(const struct embedded *b) {
+    const bool was_paused = store_is_paused(b->store);
+    if (store_check_pause(b->store))
+        log_line(
+            LOG_ERROR, "store", "the catalog may have lost changes, so retention and compaction are paused",
+            LTEXT("folder", b->settings.data_dir),
+            LTEXT("help",
+                  "check topic settings, users, passwords and ACLs, then delete the file " STORE_PAUSE_FILE));
+    else if (was_paused)
+        log_line(LOG_INFO, "store", "retention and compaction continue");
+}
+
+void report_catalog_copy(const struct embedded *b, enum status st) {
+    if (st == ST_CORRUPT)
+        log_line(LOG_ERROR, "store", "the catalog is corrupt", LTEXT("folder", b->settings.data_dir),
+                 LTEXT("help", "stop the server and run " STORE_REPAIR_COMMAND));
+    else if (st && st != ST_NO_SPACE)
+        log_line(LOG_WARN, "store", "the second copy of the catalog can't be written",
+                 LTEXT("folder", b->settings.data_dir), LTEXT("cause", store_cause(st)));
+}
+
 void report_conversion(const char *data_dir, int64_t from_version, int64_t to_version) {
     log_line(LOG_INFO, "store", "converted the data folder; older programs cannot open it",
              LTEXT("folder", data_dir), LINT("from_version", from_version), LINT("to_version", to_version));

@@ -203,5 +203,8 @@ void embedded_write_metrics(const struct backend *backend, const struct access_u
                   store_failed_reads(b->store));
     metric_single(to, GATEWAY "retention_deleted_bytes_total", METRIC_COUNTER,
                   "Bytes that were deleted because of retention.", store_retired_bytes(b->store));
+    metric_single(to, GATEWAY "retention_paused", METRIC_GAUGE,
+                  "1 while the operator has not confirmed a catalog that may have lost changes.",
+                  store_is_paused(b->store));
     cleaner_write_metrics(&b->cleaner, to);
 }

@@ -107,9 +107,9 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
 
 /* The mark is removed last, so that no rest can be started. */
 static void remove_copy(struct backup_target *t) {
-    static const char *const files[] = {CATALOG_FILE,       CATALOG_SUM_FILE, CATALOG_WITNESS_FILE,
-                                        BACKUP_LIST_FILE,   OFFSETS_FILE,     OFFSETS_FILE_NEW,
-                                        RUN_FILE_INCOMPLETE};
+    static const char *const files[] = {CATALOG_FILE,     CATALOG_SUM_FILE,   CATALOG_WITNESS_FILE,
+                                        BACKUP_LIST_FILE, OFFSETS_FILE,       OFFSETS_FILE_NEW,
+                                        STORE_PAUSE_FILE, RUN_FILE_INCOMPLETE};
     bool is_removed = !file_remove_tree(t->dir_fd, "topics");
     for (size_t i = 0; is_removed && i < COUNT_OF(files); i++)
         is_removed = unlinkat(t->dir_fd, files[i], 0) == 0 || errno == ENOENT;
@@ -175,7 +175,7 @@ static enum status write_file(const struct backup_target *t, const char *path,
     return close_written(&fd, st);
 }
 
-/* A file that the server has deleted since the listing becomes an empty one. */
+/* A file that the server has deleted since the listing becomes an empty one. An unreadable one is cut. */
 static enum status copy_file(const struct backup_target *t, const struct partition_snapshot *p,
                              struct file_name name) {
     char path[PARTITION_PATH_BYTES];
@@ -183,7 +183,7 @@ static enum status copy_file(const struct backup_target *t, const struct partiti
     file_name_path(p->folder, name, path);
 
     enum status st = file_read_image(p->dir_fd, path, INT32_MAX, &content);
-    if (!st || st == ST_NOT_FOUND)
+    if (!st || st == ST_NOT_FOUND || file_is_unreadable(st))
         st = write_file(t, path, &content);
     mem_free(content.bytes);
     return st;

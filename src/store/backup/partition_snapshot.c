@@ -58,12 +58,12 @@ static enum status open_segment(const struct partition_snapshot *p, struct snaps
         return st;
     }
 
-    *s = (struct snapshot_segment){s->base_offset, fd, file.st_ino, file.st_ctim};
+    *s = (struct snapshot_segment){s->base_offset, fd, file.st_ino, file.st_ctim, false};
     return ST_OK;
 }
 
 enum status partition_snapshot_open(const struct partition_snapshot *p, struct snapshot_segment *s) {
-    return s->fd >= 0 ? ST_OK : open_segment(p, s, false);
+    return s->fd >= 0 || s->is_missing ? ST_OK : open_segment(p, s, false);
 }
 
 static enum status add_marker(struct partition_snapshot *p, const char *name) {
@@ -146,6 +146,28 @@ enum status partition_snapshot_take(struct partition_snapshot *p) {
             return st;
     }
     return ST_AGAIN;
+}
+
+enum status partition_snapshot_add_missing(struct partition_snapshot *p, int64_t base_offset) {
+    const size_t count = (size_t)p->count;
+    const size_t i = search_place(&base_offset, p->segments, count, sizeof *p->segments, compare_u64);
+    if (i < count && p->segments[i].base_offset == base_offset)
+        return ST_OK;
+    if (!MEM_RESERVE(p->segments, p->room, p->count + 1))
+        return ST_NO_MEMORY;
+
+    memmove(p->segments + i + 1, p->segments + i, (count - i) * sizeof *p->segments);
+    p->segments[i] = (struct snapshot_segment){.base_offset = base_offset, .fd = -1, .is_missing = true};
+    p->count++;
+    return ST_OK;
+}
+
+const struct snapshot_segment *partition_snapshot_next(const struct partition_snapshot *p,
+                                                       const struct snapshot_segment *s, int64_t offset) {
+    for (s++; s < p->segments + p->count; s++)
+        if (s->base_offset >= offset)
+            return s;
+    return NULL;
 }
 
 void partition_snapshot_release(struct partition_snapshot *p) {

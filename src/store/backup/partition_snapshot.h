@@ -14,6 +14,7 @@ struct snapshot_segment {
     int fd; /* owned; -1: not open */
     ino_t inode;
     struct timespec changed; /* identifies a file that is not open, because its inode can be reused */
+    bool is_missing;         /* from partition_snapshot_add_missing */
 };
 
 /* The caller sets the first three members, and zeroes the others. */
@@ -26,8 +27,9 @@ struct partition_snapshot {
     int32_t count, room;
     struct file_name *markers; /* owned; the files that a backup copies as they are */
     int32_t markers_count, markers_room;
-    int64_t start;   /* of the log, after DeleteRecords; otherwise 0 */
-    bool is_merging; /* segments that begin within an earlier one are leftovers */
+    int64_t start;         /* of the log, after DeleteRecords; otherwise 0 */
+    bool is_start_unknown; /* set by the caller: no file shows which segment was the first */
+    bool is_merging;       /* segments that begin within an earlier one are leftovers */
 };
 
 /* A missing folder is an empty partition. ST_AGAIN: the files change too often; as file_status. */
@@ -36,6 +38,13 @@ void partition_snapshot_release(struct partition_snapshot *p);
 
 /* Set s->fd of a segment beyond files_max. ST_AGAIN: the file was replaced or deleted; as file_status. */
 enum status partition_snapshot_open(const struct partition_snapshot *p, struct snapshot_segment *s) MUST_USE;
+
+/* Add a segment that has no file, unless one begins at this offset. ST_NO_MEMORY. */
+enum status partition_snapshot_add_missing(struct partition_snapshot *p, int64_t base_offset) MUST_USE;
+
+/* The first segment after s that begins at the offset or later. NULL: there is none. */
+const struct snapshot_segment *partition_snapshot_next(const struct partition_snapshot *p,
+                                                       const struct snapshot_segment *s, int64_t offset);
 
 /* Whether the folder still has this file under the segment's name. */
 bool partition_snapshot_is_current(const struct partition_snapshot *p, const struct snapshot_segment *s);

@@ -1,24 +1,13 @@
 #include "store/backup/segment_check.h"
 
-#include <fcntl.h>
 #include <poll.h>
 
 #include "store/scan.h"
+#include "store/store_inspect.h"
 
 #define PIECE_BYTES     ((int64_t)1024 * 1024)
 #define INDEX_READS_MAX 5
 #define INDEX_PAUSE_MS  5
-
-/* The server writes the header of a new index last. Until then, the file is empty or begins with zeros. */
-static bool has_header(int dir_fd, const char *path) {
-    uint32_t magic = 0;
-    size_t got;
-    int fd = -1;
-    const bool is_read =
-        !file_open(dir_fd, path, O_RDONLY, &fd) && !file_read(fd, &magic, sizeof magic, 0, &got);
-    file_close(&fd);
-    return is_read && magic != 0;
-}
 
 /* The server changes an index in place, so only a repeated failure is damage. */
 static enum status load_marks(struct segment_check *c) {
@@ -33,13 +22,17 @@ static enum status load_marks(struct segment_check *c) {
             poll(NULL, 0, INDEX_PAUSE_MS);
         st = index_load(dir_fd, path, c->segment->base_offset, &stored, &c->marks);
         index_release(&stored);
-        if (st == ST_CORRUPT && !has_header(dir_fd, path))
+        if (st == ST_CORRUPT && index_is_unfinished(dir_fd, path, c->segment->base_offset))
             st = ST_NOT_FOUND;
     }
+    c->is_complete |= file_is_unreadable(st); /* as for a start: the index may say that all was synced */
+    st = file_is_unreadable(st) ? ST_CORRUPT : st;
     c->is_index_damaged = st == ST_CORRUPT;
+    if (st) /* the header may be valid */
+        (void)!index_load(dir_fd, path, c->segment->base_offset, NULL, &c->marks);
 
     /* After compaction, the index describes the new file. */
-    if (!partition_snapshot_is_current(c->partition, c->segment))
+    if (!c->segment->is_missing && !partition_snapshot_is_current(c->partition, c->segment))
         c->marks = (struct index_marks){0};
     return st == ST_CORRUPT || st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -70,7 +63,9 @@ static enum status judge_end(struct segment_check *c, struct scan *scan) {
 static enum status pass_valid_batches(struct segment_check *c, struct scan *scan) {
     int64_t passed_to = 0;
     for (;;) {
+        const int64_t position = scan->position;
         const enum status found = scan_next_indexed(scan, &c->index, c->segment->base_offset);
+        c->may_have_gap |= scan->position - position == BATCH_HEADER_BYTES + STORE_GAP_BYTES;
         if (found && found != ST_NOT_FOUND && found != ST_CORRUPT)
             return found;
         if (!found && scan->position - passed_to < PIECE_BYTES)
@@ -84,14 +79,13 @@ static enum status pass_valid_batches(struct segment_check *c, struct scan *scan
 }
 
 enum status segment_check_run(struct segment_check *c) {
-    const bool is_last = c->segment == &c->partition->segments[c->partition->count - 1];
     struct scan scan;
     int64_t size = 0;
-    assert(c->segment->fd >= 0);
+    assert(c->segment->fd >= 0 || c->segment->is_missing);
 
     /* The marks are read first, so they cannot be beyond the size of a file that grows. */
     enum status st = load_marks(c);
-    if (!st)
+    if (!st && !c->segment->is_missing)
         st = file_size(c->segment->fd, &size);
     if (st)
         return st;
@@ -100,9 +94,14 @@ enum status segment_check_run(struct segment_check *c) {
     st = pass_valid_batches(c, &scan);
     c->end = (struct index_point){scan.position, scan.offset, scan.max_timestamp};
 
-    c->is_damaged = c->end.position < (is_last ? c->marks.synced.position : size);
+    c->size_bytes = size;
+    c->is_damaged = c->segment->is_missing || (c->is_last && c->end.position < c->marks.synced.position) ||
+                    ((c->is_complete || !c->is_last) && c->end.position < size);
     if (!st && !c->is_damaged && c->end.position < size)
         st = judge_end(c, &scan);
+
+    c->read_error = scan.read_error;
+    c->is_damaged |= scan.read_error != 0;
     scan_release(&scan);
     return st;
 }

@@ -62,16 +62,11 @@ static const char *const steps[] = {
     /* No table changes. An older program would ignore the journal, and lose records after a power cut. */
     "",
 
-    /*
-     * The folder also has a witness, and can have the states of producers. ACLs without a user may be those of
-     * a deleted one, whose certificate must stay locked out.
-     */
+    /* The folder also has a witness, and can have the states of producers. */
     ("CREATE TABLE seal (changes_count INTEGER NOT NULL, sum INTEGER NOT NULL);"
-     "INSERT INTO seal VALUES (0, 0);"
-     "INSERT OR IGNORE INTO meta SELECT '" FORMER_USER_KEY "' || substr(principal, 6), '' FROM acls"
-     " WHERE substr(principal, 1, 5) = 'User:' AND length(CAST(principal AS BLOB)) BETWEEN 8 AND 55"
-     " AND substr(principal, 6) NOT IN (SELECT name FROM users);"),
+     "INSERT INTO seal VALUES (0, 0);" MARK_FORMER_USERS_SQL),
 };
+static_assert(COUNT_OF(steps) == CATALOG_VERSION, "each version has a step");
 #define SEALED_VERSION 9 /* the first one with a seal */
 #define SCHEMA_VERSION ((int)COUNT_OF(steps))
 
@@ -216,7 +211,7 @@ uint32_t catalog_column_u32(sqlite3_stmt *q, int column) {
 
 /* ---- open ---- */
 
-static enum status number_of(struct catalog *c, const char *sql, int64_t *out) {
+enum status catalog_number(struct catalog *c, const char *sql, int64_t *out) {
     sqlite3_stmt *q = NULL;
     enum status st = catalog_query(c, &q, sql, "");
     *out = catalog_next(c, q, &st) ? sqlite3_column_int64(q, 0) : 0;
@@ -224,21 +219,25 @@ static enum status number_of(struct catalog *c, const char *sql, int64_t *out) {
     return st;
 }
 
-/* From version 0 (an empty file) or later to this one. */
-static enum status upgrade(struct catalog *c, int64_t version, const char **reason) {
+enum status catalog_upgrade_tables(struct catalog *c, int64_t from, int64_t to) {
     char pragmas[96];
     enum status st = ST_OK;
+    assert(from >= 0 && from <= to && to <= SCHEMA_VERSION);
+
+    for (int64_t version = from; !st && version < to; version++)
+        st = catalog_status(c, sqlite3_exec(c->db, steps[version], NULL, NULL, NULL));
+    snprintf(pragmas, sizeof pragmas, "PRAGMA application_id = %d; PRAGMA user_version = %d", APPLICATION_ID,
+             (int)to);
+    return st ? st : catalog_status(c, sqlite3_exec(c->db, pragmas, NULL, NULL, NULL));
+}
+
+/* From version 0 (an empty file) or later to this one. */
+static enum status upgrade(struct catalog *c, int64_t version, const char **reason) {
     if (version == SCHEMA_VERSION)
         return ST_OK;
 
     c->upgraded = (struct catalog_upgrade){version, SCHEMA_VERSION};
-    for (; !st && version < SCHEMA_VERSION; version++)
-        st = catalog_status(c, sqlite3_exec(c->db, steps[version], NULL, NULL, NULL));
-    snprintf(pragmas, sizeof pragmas, "PRAGMA application_id = %d; PRAGMA user_version = %d", APPLICATION_ID,
-             SCHEMA_VERSION);
-    if (!st)
-        st = catalog_status(c, sqlite3_exec(c->db, pragmas, NULL, NULL, NULL));
-
+    const enum status st = catalog_upgrade_tables(c, version, SCHEMA_VERSION);
     if (st) { /* a rollback would reset SQLite's message */
         snprintf(c->failure, sizeof c->failure, "%s", sqlite3_errmsg(c->db));
         *reason = c->failure;
@@ -260,11 +259,11 @@ static enum status check_structure(struct catalog *c, const char **reason) {
 /* Also loads the seal. *version_out 0: the database is empty. */
 static enum status read_version(struct catalog *c, int64_t *version_out, const char **reason) {
     int64_t application = 0, tables = 0;
-    enum status st = number_of(c, "PRAGMA application_id", &application);
+    enum status st = catalog_number(c, "PRAGMA application_id", &application);
     if (!st)
-        st = number_of(c, "PRAGMA user_version", version_out);
+        st = catalog_number(c, "PRAGMA user_version", version_out);
     if (!st)
-        st = number_of(c, "SELECT count(*) FROM sqlite_schema", &tables);
+        st = catalog_number(c, "SELECT count(*) FROM sqlite_schema", &tables);
     if (!st)
         st = catalog_seal_init(c);
     const int64_t version = *version_out;
@@ -276,7 +275,7 @@ static enum status read_version(struct catalog *c, int64_t *version_out, const c
         return ST_CORRUPT;
     }
     if (version < 1 || version > SCHEMA_VERSION) {
-        *reason = version < 1 ? "it is damaged" : "it was written by a newer version of this program";
+        *reason = version < 1 ? "it is damaged" : CATALOG_NEWER_REASON;
         return ST_CORRUPT;
     }
     return version >= SEALED_VERSION ? catalog_seal_load(c) : ST_OK;
@@ -361,8 +360,9 @@ enum status catalog_open(const struct catalog_opening *how, struct catalog **out
     return end_opening(c, st, reason, out, reason_out);
 }
 
+enum { AT_WRITE_VERSION = 18, AT_READ_VERSION = 19, WITHOUT_WAL = 1, WITH_WAL = 2 };
+
 static enum status load_image(struct catalog *c, struct bytes image) {
-    enum { AT_WRITE_VERSION = 18, AT_READ_VERSION = 19, WITHOUT_WAL = 1, WITH_WAL = 2 };
     if (image.len <= AT_READ_VERSION)
         return ST_CORRUPT;
     uint8_t *copy = sqlite3_malloc(image.len);
@@ -378,15 +378,37 @@ static enum status load_image(struct catalog *c, struct bytes image) {
                                SQLITE_DESERIALIZE_FREEONCLOSE | SQLITE_DESERIALIZE_RESIZEABLE));
 }
 
+enum status catalog_serialize(struct catalog *c, struct file_image *out) {
+    sqlite3_int64 size = 0;
+    uint8_t *pages = sqlite3_serialize(c->db, "main", &size, 0);
+    if (!pages)
+        return size > 0 ? ST_NO_MEMORY : ST_IO;
+
+    *out = (struct file_image){mem_take((size_t)size), (size_t)size};
+    if (out->bytes) {
+        memcpy(out->bytes, pages, out->len);
+        out->bytes[AT_WRITE_VERSION] = out->bytes[AT_READ_VERSION] = WITH_WAL;
+    }
+    sqlite3_free(pages);
+    return out->bytes ? ST_OK : ST_NO_MEMORY;
+}
+
+int64_t catalog_changes_count(const struct catalog *c) {
+    return c->seal.changes_count;
+}
+
+enum status catalog_open_unchecked(struct bytes image, struct catalog **out) {
+    struct catalog *c = *out = catalog_new();
+    const enum status st = c ? catalog_status(c, sqlite3_open(":memory:", &c->db)) : ST_NO_MEMORY;
+    return st || image.len == 0 ? st : load_image(c, image);
+}
+
 enum status catalog_open_image(struct bytes image, struct catalog **out, struct catalog_found *found_out,
                                char reason_out[CATALOG_REASON_BYTES]) {
     const char *reason = NULL;
     int64_t version = 0;
-    struct catalog *c = catalog_new();
-    enum status st = c ? catalog_status(c, sqlite3_open(":memory:", &c->db)) : ST_NO_MEMORY;
-    if (!st)
-        st = load_image(c, image);
-
+    struct catalog *c;
+    enum status st = catalog_open_unchecked(image, &c);
     if (!st)
         st = read_version(c, &version, &reason);
     if (!st && version == 0) {
@@ -523,7 +545,7 @@ enum status catalog_settings_get(struct catalog *c, struct topic_number topic, s
 
 enum status catalog_stream_next_id(struct catalog *c, uint32_t *id_out) {
     int64_t last;
-    enum status st = number_of(c, "SELECT seq FROM sqlite_sequence WHERE name = 'streams'", &last);
+    enum status st = catalog_number(c, "SELECT seq FROM sqlite_sequence WHERE name = 'streams'", &last);
     *id_out = (uint32_t)last + 1;
     return st;
 }

@@ -10,16 +10,21 @@
 #include "store/store.h"
 
 #define CATALOG_FILE     "catalog.db"
+#define CATALOG_WAL_FILE CATALOG_FILE "-wal"
 #define CATALOG_SUM_FILE "catalog.sum" /* the checksum of CATALOG_FILE in a backup */
 
 #define CATALOG_REASON_BYTES 384
+#define CATALOG_NEWER_REASON "it was written by a newer version of this program"
 
 /* An operator creates this file to allow one start that loses data. Errors about damage end with the text. */
 #define ACCEPT_LOSS_FILE "accept-loss"
 #define ACCEPT_LOSS_TEXT \
     ", or create the empty file " ACCEPT_LOSS_FILE " in the data folder to start with what is left"
 
+#define RUN_REPAIR_TEXT ". Run `" STORE_REPAIR_COMMAND "`"
+
 struct catalog;
+struct file_image;
 
 /* How Iggy identifies a topic. */
 struct topic_number {
@@ -55,6 +60,12 @@ enum status catalog_open_image(struct bytes image, struct catalog **out, struct 
                                char reason_out[CATALOG_REASON_BYTES]) MUST_USE;
 void catalog_keep_wal(struct catalog *c); /* catalog_close then leaves catalog.db-wal as it is */
 void catalog_close(struct catalog *c);    /* takes NULL */
+
+/* The bytes of a database file with the present content. The caller frees *out. ST_NO_MEMORY; ST_IO. */
+enum status catalog_serialize(struct catalog *c, struct file_image *out) MUST_USE;
+
+/* The number of committed changes. */
+int64_t catalog_changes_count(const struct catalog *c);
 
 /* Whether a change that has failed may still take effect at the next start. */
 bool catalog_is_in_doubt(const struct catalog *c);

@@ -10,6 +10,14 @@
 
 #define FORMER_USER_KEY "former_user." /* in the table meta, before a name */
 
+#define CATALOG_VERSION 9
+
+/* ACLs without a user may be those of a deleted one, whose certificate must stay locked out. */
+#define MARK_FORMER_USERS_SQL                                                                       \
+    "INSERT OR IGNORE INTO meta SELECT '" FORMER_USER_KEY "' || substr(principal, 6), '' FROM acls" \
+    " WHERE substr(principal, 1, 5) = 'User:' AND length(CAST(principal AS BLOB)) BETWEEN 8 AND 55" \
+    " AND substr(principal, 6) NOT IN (SELECT name FROM users);"
+
 enum catalog_change_kind {
     CHANGE_ORDINARY, /* may use half of the reserve */
     CHANGE_VITAL,    /* is a part of the start, helps to make room, or withdraws a right: may use all of it */
@@ -65,6 +73,15 @@ bool catalog_next(struct catalog *c, sqlite3_stmt *q, enum status *st) MUST_USE;
 struct str catalog_column_str(sqlite3_stmt *q, int column);
 struct bytes catalog_column_bytes(sqlite3_stmt *q, int column); /* len -1: NULL */
 uint32_t catalog_column_u32(sqlite3_stmt *q, int column);
+
+/* The first value that a query returns; 0 without a row. */
+enum status catalog_number(struct catalog *c, const char *sql, int64_t *out) MUST_USE;
+
+/* A database in memory with a copy of the image, unchecked; empty for len 0. Close *out also after an error. */
+enum status catalog_open_unchecked(struct bytes image, struct catalog **out) MUST_USE;
+
+/* Change the tables from one version to a later one. from 0: create them. */
+enum status catalog_upgrade_tables(struct catalog *c, int64_t from, int64_t to) MUST_USE;
 
 /* ---- catalog_change.c ---- */
 

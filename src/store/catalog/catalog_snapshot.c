@@ -12,13 +12,14 @@
 #include "base/be.h"
 #include "base/le.h"
 #include "base/mem.h"
+#include "store/catalog/catalog_copy.h"
 #include "store/catalog/catalog_impl.h"
 #include "store/catalog/catalog_witness.h"
 #include "store/file.h"
 #include "store/offsets/offsets.h"
 #include "store/run_file.h"
 
-#define WAL_FILE          CATALOG_FILE "-wal"
+#define WAL_FILE          CATALOG_WAL_FILE
 #define READS_MAX         100
 #define DAMAGED_READS_MAX 5
 #define EMPTY_BYTES       4096 /* one page of SQLite: a catalog without tables */
@@ -26,7 +27,7 @@
 #define AT_VERSION            60 /* in SQLite's header */
 #define FIRST_RELEASE_VERSION 4
 
-#define RESTORE_TEXT ". Restore a backup" ACCEPT_LOSS_TEXT
+#define RESTORE_TEXT RUN_REPAIR_TEXT ", restore a backup" ACCEPT_LOSS_TEXT
 
 /* ---- reading ---- */
 
@@ -64,6 +65,7 @@ struct catalog_evidence {
     bool has_db, has_wal, has_witness, has_records;
     struct file_image wal, witness;
     int64_t witnessed_count; /* of changes; -1: the witness is missing or damaged */
+    int64_t copied_count;    /* the same of the second copy */
 };
 
 static enum status read_if_there(int dir_fd, const char *name, bool *exists_out, struct file_image *out) {
@@ -80,6 +82,9 @@ static enum status stop_at_name(void *user, int folder_fd, const char *name) {
 /* A server writes the witness after the commit, so that file is read first. */
 static enum status read_files(struct catalog_evidence *e, struct catalog_snapshot *s) {
     struct catalog_generation before, after;
+
+    /* An operator who has copied a backup over the directory has chosen its catalog. */
+    e->copied_count = file_exists(e->dir_fd, CATALOG_SUM_FILE) ? -1 : catalog_copy_changes(e->dir_fd);
     enum status st = file_each_name(e->dir_fd, "topics", stop_at_name, NULL);
     e->has_records = st == ST_EXISTS;
     if (!st || st == ST_EXISTS || st == ST_NOT_FOUND)
@@ -117,7 +122,7 @@ static bool has_file(const struct catalog_evidence *e, const char *name) {
 }
 
 static bool has_witnessed_changes(const struct catalog_evidence *e) {
-    return e->witnessed_count > 0 && !e->accepts_loss;
+    return (e->witnessed_count > 0 || e->copied_count > 0) && !e->accepts_loss;
 }
 
 static bool was_used(const struct catalog_evidence *e) {
@@ -133,7 +138,7 @@ static enum status check_presence(const struct catalog_evidence *e, struct catal
     if (!e->has_wal && e->run == RUN_RUNNING && !e->accepts_loss)
         return refuse(s, WAL_FILE
                       " is missing, which has the latest changes of topics and users. Copy the whole data "
-                      "folder" ACCEPT_LOSS_TEXT);
+                      "folder, run `" STORE_REPAIR_COMMAND "`" ACCEPT_LOSS_TEXT);
     if (s->image.len > 0)
         return ST_OK;
 
@@ -174,6 +179,9 @@ static enum status check_whole(const struct catalog_evidence *e, bool is_wal_dam
                       "it has only %" PRId64 " of %" PRId64 " changes, so " WAL_FILE
                       " is %s, or " CATALOG_FILE " is an older copy" RESTORE_TEXT,
                       s->found.changes_count, e->witnessed_count, e->has_wal ? "damaged" : "missing");
+    if (s->found.changes_count < e->copied_count)
+        return refuse(s,
+                      "it has fewer changes than " CATALOG_COPY_FILE ", so it is an older copy" RESTORE_TEXT);
     if (!s->found.is_sealed)
         return is_wal_damaged ? refuse(s, WAL_FILE " is damaged" RESTORE_TEXT) : ST_OK;
 
@@ -206,10 +214,36 @@ static enum status check(const struct catalog_evidence *e, struct catalog_snapsh
         st = catalog_open_image((struct bytes){s->image.bytes, (int32_t)s->image.len}, &s->catalog, &s->found,
                                 s->reason);
     if (st == ST_CORRUPT && is_wal_damaged)
-        return refuse(s, WAL_FILE " is damaged. Restore a backup");
+        return refuse(s, WAL_FILE " is damaged");
 
     s->is_synced = s->found.is_sealed && s->found.changes_count == e->witnessed_count;
     return st || e->accepts_loss ? st : check_whole(e, is_wal_damaged, s);
+}
+
+enum status catalog_snapshot_open_sealed(struct catalog_snapshot *s) {
+    const enum status st = catalog_open_image((struct bytes){s->image.bytes, (int32_t)s->image.len},
+                                              &s->catalog, &s->found, s->reason);
+    if (st || (s->found.is_sealed && !s->found.is_seal_broken))
+        return st;
+
+    catalog_close(s->catalog);
+    s->catalog = NULL;
+    return ST_CORRUPT;
+}
+
+/* A copy in two passes keeps the log of the first pass. That log would undo changes of a complete catalog.db. */
+static bool take_without_wal(const struct catalog_evidence *e, struct catalog_snapshot *out) {
+    struct catalog_evidence alone = *e;
+    struct catalog_snapshot s = {.is_wal_stale = true};
+    alone.wal.len = 0;
+
+    const bool is_whole = e->wal.len > 0 && !e->accepts_loss &&
+                          !file_read_image(e->dir_fd, CATALOG_FILE, INT32_MAX, &s.image) &&
+                          !check(&alone, &s) && s.is_synced;
+    catalog_snapshot_release(is_whole ? out : &s);
+    if (is_whole)
+        *out = s;
+    return is_whole;
 }
 
 enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_snapshot *out) {
@@ -223,6 +257,10 @@ enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_
         st = read_files(&evidence, out);
         if (!st)
             st = check(&evidence, out);
+        if (st == ST_CORRUPT && take_without_wal(&evidence, out))
+            st = ST_OK;
+        if (file_is_unreadable(st))
+            st = refuse(out, "one of its files is unreadable: %s", store_cause(st));
         mem_free(evidence.wal.bytes);
         mem_free(evidence.witness.bytes);
 
@@ -233,6 +271,11 @@ enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_
     out->is_new &= st == ST_CORRUPT;
     if (st && !out->reason[0])
         snprintf(out->reason, sizeof out->reason, "%s", store_cause(st));
+
+    const size_t len = strlen(out->reason);
+    if (st == ST_CORRUPT && !strstr(out->reason, STORE_REPAIR_COMMAND) &&
+        strcmp(out->reason, CATALOG_NEWER_REASON) != 0)
+        snprintf(out->reason + len, sizeof out->reason - len, RUN_REPAIR_TEXT);
     return st;
 }
 
@@ -251,6 +294,16 @@ enum status catalog_snapshot_partitions(const struct catalog_snapshot *s, struct
     *count_out = catalog_next(s->catalog, q, &st) ? sqlite3_column_int(q, 0) : -1;
     sqlite3_finalize(q);
     return st;
+}
+
+int32_t catalog_snapshot_partitions_by_id(const struct catalog_snapshot *s, const struct uuid *id) {
+    sqlite3_stmt *q = NULL;
+    enum status st =
+        catalog_query(s->catalog, &q, "SELECT partitions_count FROM topics WHERE uuid = ?", "u", id);
+    const int32_t count = catalog_next(s->catalog, q, &st) ? sqlite3_column_int(q, 0) : -1;
+
+    sqlite3_finalize(q);
+    return count;
 }
 
 void catalog_snapshot_stream_name(const struct catalog_snapshot *s, uint32_t stream_id, char *out,

@@ -15,7 +15,9 @@ struct catalog_snapshot {
     bool is_synced;     /* the witness has all changes, so their syncs have succeeded */
     bool is_new;        /* with ST_CORRUPT: there is no catalog, and no sign that the folder ever had one */
     bool may_be_backup; /* if the folder is a backup, no server has run on it */
-    bool has_sum;       /* and CATALOG_SUM_FILE exists */
+    bool
+        is_wal_stale; /* catalog.db alone has all changes; its log is from an earlier copy, and was ignored */
+    bool has_sum;     /* and CATALOG_SUM_FILE exists */
     char reason[CATALOG_REASON_BYTES]; /* after an error */
 };
 
@@ -26,6 +28,9 @@ struct catalog_snapshot {
 enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_snapshot *out) MUST_USE;
 void catalog_snapshot_release(struct catalog_snapshot *s);
 
+/* Open and check s->image, which must have a seal. ST_CORRUPT and ST_NO_MEMORY leave s->catalog NULL. */
+enum status catalog_snapshot_open_sealed(struct catalog_snapshot *s) MUST_USE;
+
 /* The content of CATALOG_SUM_FILE for an image. */
 #define CATALOG_SUM_BYTES 8
 void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SUM_BYTES]);
@@ -33,6 +38,9 @@ void catalog_snapshot_sum(const struct file_image *image, uint8_t out[CATALOG_SU
 /* The number of a topic's partitions; -1: the topic does not exist. ST_NO_MEMORY. */
 enum status catalog_snapshot_partitions(const struct catalog_snapshot *s, struct topic_number topic,
                                         int32_t *count_out) MUST_USE;
+
+/* The same for the id of a topic, by a scan. -1 also after an error. */
+int32_t catalog_snapshot_partitions_by_id(const struct catalog_snapshot *s, const struct uuid *id);
 
 /* Write the name of a stream, cut to the room. The text is empty after an error. */
 void catalog_snapshot_stream_name(const struct catalog_snapshot *s, uint32_t stream_id, char *out,

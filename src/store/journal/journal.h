@@ -87,4 +87,7 @@ void journal_close_current(struct journal *j);
 /* journal_index_apply for a segment of a partition that is being opened, with the files of earlier runs. */
 enum status journal_replay(const struct partition *p, int64_t segment_base, int64_t from, int fd,
                            int64_t *end_out) MUST_USE;
+
+/* The first offset of the partition's first segment from this offset on that has such entries. -1: none. */
+int64_t journal_later_segment(const struct partition *p, int64_t from);
 #endif

@@ -111,6 +111,17 @@ enum status journal_replay(const struct partition *p, int64_t segment_base, int6
     return st;
 }
 
+int64_t journal_later_segment(const struct partition *p, int64_t from) {
+    struct journal *j = &container_of(p->env, struct store, env)->journal;
+    const struct journal_range range = {.topic = *p->topic_id, .segment_base = from, .partition = p->index};
+
+    pthread_rwlock_rdlock(&j->earlier_lock);
+    const struct journal_range *found = journal_index_first(&j->earlier, &range);
+    const int64_t base = found ? found->segment_base : -1;
+    pthread_rwlock_unlock(&j->earlier_lock);
+    return base;
+}
+
 /* The sync opens each partition, and the opening replays its entries. */
 static enum status remove_earlier(struct store *s) {
     struct journal *j = &s->journal;
@@ -122,6 +133,8 @@ static enum status remove_earlier(struct store *s) {
         struct topic *t = topic_of_entry(s, i);
         struct partition *p = t ? topic_partition(t, j->earlier.entries[i].range.partition) : NULL;
         st = p ? sync_partition(p) : ST_OK;
+        if (!st && p && !partition_deleted(p) && p->lacks_segment)
+            st = ST_CORRUPT;
         topic_unref(t);
     }
 

@@ -229,3 +229,33 @@ enum status journal_index_apply(const struct journal_index *x, const struct jour
     *end_out = end;
     return !st && has_gap ? ST_CORRUPT : st;
 }
+
+const struct journal_range *journal_index_first(const struct journal_index *x,
+                                                const struct journal_range *from) {
+    const size_t i = search_place(from, x->entries, (size_t)x->count, sizeof *x->entries, compare_ranges);
+    const struct journal_range *found = i < (size_t)x->count ? &x->entries[i].range : NULL;
+    return found && found->partition == from->partition && uuid_equal(&found->topic, &from->topic) ? found
+                                                                                                   : NULL;
+}
+
+enum status journal_index_overlay(const struct journal_index *x, const struct journal_range *range,
+                                  uint8_t *bytes) {
+    const int64_t begin = range->position, end = begin + range->bytes;
+    struct journal_range first = *range;
+    enum status st = ST_OK;
+    first.position = begin > JOURNAL_BLOCK_BYTES_MAX ? (uint32_t)(begin - JOURNAL_BLOCK_BYTES_MAX) : 0;
+
+    size_t i = search_place(&first, x->entries, (size_t)x->count, sizeof *x->entries, compare_ranges);
+    for (; !st && i < (size_t)x->count && compare_segments(range, &x->entries[i].range) == 0; i++) {
+        const struct journal_entry *e = &x->entries[i];
+        const int64_t entry_begin = e->range.position, entry_end = entry_begin + e->range.bytes;
+        const int64_t from = entry_begin > begin ? entry_begin : begin,
+                      to = entry_end < end ? entry_end : end;
+        if (from >= end)
+            break;
+        if (from < to)
+            st = file_read_or_zeros(x->files[e->file].fd, bytes + (from - begin), (size_t)(to - from),
+                                    e->file_position + (from - entry_begin));
+    }
+    return st;
+}

@@ -47,4 +47,12 @@ bool journal_index_is_current(const struct journal_index *x, int dir_fd);
  */
 enum status journal_index_apply(const struct journal_index *x, const struct journal_range *from, int fd,
                                 int64_t *end_out) MUST_USE;
+
+/* The first entry of the same partition that does not come before this range. NULL: there is none. */
+const struct journal_range *journal_index_first(const struct journal_index *x,
+                                                const struct journal_range *from);
+
+/* `bytes` has this range of a segment. Overwrite the parts that have entries. Statuses as file_status. */
+enum status journal_index_overlay(const struct journal_index *x, const struct journal_range *range,
+                                  uint8_t *bytes) MUST_USE;
 #endif

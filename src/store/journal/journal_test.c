@@ -456,6 +456,12 @@ TEST(a_backup_has_the_records_that_are_only_in_the_journal) {
     check_has(copy, 9, SIZE);
 }
 
+static enum status write_zeros(int64_t offset, int32_t count, uint8_t out[STORE_GAP_BYTES]) {
+    (void)offset, (void)count;
+    memset(out, 0, STORE_GAP_BYTES);
+    return ST_OK;
+}
+
 TEST(verify_names_a_damaged_block_of_the_journal_and_the_partition_with_the_gap) {
     char damage[256];
     const char *dir = nine_after_power_cut();
@@ -467,5 +473,8 @@ TEST(verify_names_a_damaged_block_of_the_journal_and_the_partition_with_the_gap)
     CHECK(strstr(damage, "journal-") && strstr(damage, "the block at byte 8192 is damaged"));
 
     call = inspection_of(dir, damage);
-    CHECK_EQ(store_backup(&call, log_dir()), ST_CORRUPT);
+    call.write_gap = write_zeros;
+    CHECK_EQ(store_backup(&call, log_dir()), ST_OK);
+    CHECK_EQ(call.damaged_count, 2);
+    CHECK_EQ(call.lost_count, 1);
 }

@@ -46,6 +46,12 @@ enum status offsets_open(struct reserve *reserve,
 void offsets_note_synced(struct offsets *o); /* sync, and say so in the file. Errors are ignored */
 void offsets_close(struct offsets *o);       /* sync and close. Takes NULL */
 
+/* At a stop: whether every byte of the file is on stable storage. */
+bool offsets_sync_all(struct offsets *o);
+
+/* offsets_load.apply for a struct offset_table. ST_NO_MEMORY. */
+enum status offsets_apply_change(void *user, const struct offsets_change *change) MUST_USE;
+
 /* Remove the offsets of deleted partitions, from number `first` on. If the file cannot be written, the next start does it again. */
 void offsets_partitions_gone(struct offsets *o, const struct uuid *topic, int32_t first);
 
@@ -61,6 +67,10 @@ enum status offsets_set(struct offsets *o, const struct store_offset *offsets, i
 /* Replace the file by the finished OFFSETS_FILE_NEW, durably. Takes it over. With write_lock and sync_lock. */
 enum status offsets_replace_file(struct offsets *o, struct offsets_file *with) MUST_USE;
 uint64_t offsets_seed(void);
+
+/* Append the table's offsets, from its cursor on. lock, if not NULL, is held for one entry at a time. */
+enum status offsets_copy_table(struct offset_table *table, pthread_rwlock_t *lock,
+                               struct offsets_file *to) MUST_USE;
 
 /* Whether most of the file is out of date. With write_lock. */
 bool offsets_rewrite_is_due(const struct offsets *o);

@@ -372,3 +372,24 @@ enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load)
     mem_free(w.bytes);
     return st;
 }
+
+enum status offsets_file_salvage(const struct offsets_file *f, struct offsets_salvage *s) {
+    struct file_window w = {.fd = f->fd, .fill = file_window_fill_readable};
+    enum status st = file_size(f->fd, &w.limit);
+    s->lost_bytes = s->valid_bytes = 0;
+
+    for (int64_t at = OFFSETS_HEADER_BYTES, size = 0; !st && at < w.limit; at += size) {
+        struct entry_read e;
+        st = entry_read(f, &w, at, &e);
+        size = e.head_good ? OFFSETS_ENTRY_HEADER_BYTES + (int64_t)e.head.len : ALIGNMENT;
+        struct offsets_load *load = e.good ? &s->valid : &s->unchecked;
+        if (!st && e.head_good && at + size <= w.limit && load->apply)
+            st = apply_records(e.records, e.head.len, e.head.count, load);
+
+        *(e.good && !st ? &s->valid_bytes : &s->lost_bytes) += size;
+        st = st == ST_CORRUPT ? ST_OK : st;
+    }
+
+    mem_free(w.bytes);
+    return st;
+}

@@ -67,4 +67,13 @@ struct offsets_load {
 
 /* Read the file, and call apply for each change. Sets f->seed and f->end. ST_CORRUPT; ST_IO; ST_NO_MEMORY; as apply. */
 enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load) MUST_USE;
+
+struct offsets_salvage {
+    struct offsets_load valid;       /* its apply gets the changes of the valid entries */
+    struct offsets_load unchecked;   /* and this one what can be parsed in the others, which may be wrong */
+    int64_t lost_bytes, valid_bytes; /* out; so far, during the calls */
+};
+
+/* Read all entries that are valid with f->seed, also behind corruption. ST_IO; ST_NO_MEMORY; as apply. */
+enum status offsets_file_salvage(const struct offsets_file *f, struct offsets_salvage *s) MUST_USE;
 #endif

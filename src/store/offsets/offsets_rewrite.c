@@ -9,7 +9,8 @@
 
 #define WORTHWHILE_BYTES (1024 * 1024)
 #define FULL_DISK_BYTES  (64 * 1024)  /* the same while commits are using the reserve */
-#define PIECE_BYTES      (256 * 1024) /* written with the table's lock, or copied with write_lock */
+#define PIECE_BYTES      (256 * 1024) /* copied with write_lock */
+#define ENTRY_BYTES      4096         /* small, because a wrong bit costs a whole entry */
 #define ROUNDS_MAX       16           /* of copying new entries, before changes have to wait for the rest */
 
 bool offsets_rewrite_is_due(const struct offsets *o) {
@@ -19,20 +20,23 @@ bool offsets_rewrite_is_due(const struct offsets *o) {
            !atomic_load(&o->closed);
 }
 
+/* Each entry repeats the owner, so a long name gets longer entries. */
 static enum status take_offset(void *user, const struct store_offset *offset) {
     struct offsets_entry *piece = user;
     enum status st = offsets_entry_set(piece, offset);
-    return st ? st : piece->len >= PIECE_BYTES ? ST_AGAIN : ST_OK;
+    return st ? st : piece->len >= ENTRY_BYTES + 4 * (size_t)offset->owner.len ? ST_AGAIN : ST_OK;
 }
 
-static enum status copy_table(struct offsets *o, struct offsets_file *to) {
+enum status offsets_copy_table(struct offset_table *table, pthread_rwlock_t *lock, struct offsets_file *to) {
     struct offsets_entry piece = {0};
     enum status piece_end = ST_AGAIN, st = ST_OK;
     while (!st && piece_end == ST_AGAIN) {
         offsets_entry_clear(&piece);
-        pthread_rwlock_rdlock(&o->lock);
-        piece_end = offset_table_continue(&o->table, take_offset, &piece);
-        pthread_rwlock_unlock(&o->lock);
+        if (lock)
+            pthread_rwlock_rdlock(lock);
+        piece_end = offset_table_continue(table, take_offset, &piece);
+        if (lock)
+            pthread_rwlock_unlock(lock);
         st = piece_end == ST_AGAIN ? ST_OK : piece_end;
         if (!st && piece.count > 0)
             st = offsets_file_append(to, &piece, 0);
@@ -81,7 +85,7 @@ static enum status rewrite_once(struct offsets *o) {
     pthread_mutex_unlock(&o->write_lock);
     enum status st = offsets_file_make(o->dir_fd, offsets_seed(), &to);
     if (!st)
-        st = copy_table(o, &to);
+        st = offsets_copy_table(&o->table, &o->lock, &to);
     if (!st)
         st = copy_additions(o, &position, &to);
     if (!st)

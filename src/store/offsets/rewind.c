@@ -17,8 +17,7 @@
 /* The start opens so many partitions with commits. The others are opened when their commits are read. */
 #define OPENED_AT_START_MAX 200
 
-/* The log had at least this end when the offset was committed. */
-static int64_t end_known_from(const struct store_offset *o) {
+int64_t end_known_from(const struct store_offset *o) {
     return o->kind == STORE_OFFSET_UNCHECKED ? 0 : o->offset + (o->kind == STORE_OFFSET_LAST_READ);
 }
 
@@ -37,7 +36,7 @@ bool rewind_all(struct store *s) {
 
     /* After an error the partition stays closed, and its next use tries again. */
     bool has_moved = false;
-    int32_t count = 0;
+    int32_t count = s->has_list && !s->env.has_crashed ? OPENED_AT_START_MAX : 0;
     for (const struct topic *t = s->registry.by_number; t; t = t->by_number.next)
         for (int32_t i = 0; i < t->partitions_count; i++)
             if (t->partitions[i]->committed_end > 0) {
@@ -46,7 +45,8 @@ bool rewind_all(struct store *s) {
                     (void)!partition_ensure_open(t->partitions[i]);
                 has_moved |= atomic_load(&t->partitions[i]->rewound_count) > 0;
             }
-    s->stale_commits_until_ms = clock_ms() + STALE_COMMITS_MS;
+    if (s->env.has_crashed)
+        s->stale_commits_until_ms = clock_ms() + STALE_COMMITS_MS;
     return has_moved;
 }
 

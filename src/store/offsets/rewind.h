@@ -6,11 +6,14 @@
 #ifndef STORE_REWIND_H
 #define STORE_REWIND_H
 
-#include "store/store.h"
+#include "store/store_offsets.h"
+
+/* The log had at least this end when the offset was committed. */
+int64_t end_known_from(const struct store_offset *o);
 
 /*
- * After a crash, before other threads use the store: set committed_end of all partitions, and open the first
- * ones with commits. Returns whether commits were moved back there.
+ * Before other threads use the store: set committed_end of all partitions. Unless the files are those of an
+ * orderly stop, open the first ones with commits. Returns whether commits were moved back there.
  */
 bool rewind_all(struct store *s);
 

@@ -57,7 +57,7 @@ static int64_t remove_matches(struct offset_table *t, const struct offset_match 
     return count;
 }
 
-static enum status apply_change(void *user, const struct offsets_change *change) {
+enum status offsets_apply_change(void *user, const struct offsets_change *change) {
     struct offset_table *t = user;
     if (change->is_removal) {
         remove_matches(t, &change->removed, NULL);
@@ -85,7 +85,7 @@ static enum status confirm(struct offsets *o) {
 }
 
 static enum status load(struct offsets *o, char *reason) {
-    struct offsets_load in = {.apply = apply_change, .user = &o->table};
+    struct offsets_load in = {.apply = offsets_apply_change, .user = &o->table};
     enum status st = offsets_file_load(&o->file, &in);
     if (st == ST_CORRUPT)
         snprintf(reason, OFFSETS_REASON_BYTES, "%s", in.reason);
@@ -190,6 +190,11 @@ void offsets_note_synced(struct offsets *o) {
         atomic_store(&o->end, o->file.end);
     }
     pthread_mutex_unlock(&o->write_lock);
+}
+
+bool offsets_sync_all(struct offsets *o) {
+    offsets_note_synced(o);
+    return o->file.fd < 0 || (!atomic_load(&o->closed) && !o->is_unconfirmed && !file_sync(o->file.fd));
 }
 
 void offsets_close(struct offsets *o) {

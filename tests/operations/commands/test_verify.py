@@ -9,7 +9,7 @@ import struct
 
 import pytest
 
-from tests.operations.commands.inspection import append, commit, fails, succeeds, tree
+from tests.operations.commands.inspection import append, commit, fails, run, succeeds, tree
 from tests.storage.durability.load import connect
 from tests.storage.durability.test_disk import ends_badly
 from tests.support import effort
@@ -167,13 +167,15 @@ def test_missing_records_are_found(folders):
     assert "offset 10 (" in out and "offset 20 (" in out and "2 damaged files" in out
 
 
-def test_damage_ends_a_backup_and_no_command_repairs_it(folders, tmp_path):
+def test_verify_and_backup_name_the_damage_and_do_not_repair_it(folders, tmp_path):
     data = folders / "stopped"
     with flipped(segments(data)[1], 100):
         before = tree(data)
-        for words in (["verify"], ["backup", tmp_path / "copy"]):
-            assert "partition 1, offset 10 " in fails(data, *words)
-        assert tree(data) == before and not list(tmp_path.iterdir())
+        assert "partition 1, offset 10 " in fails(data, "verify")
+
+        code, out, _ = run(data, "backup", tmp_path / "copy")
+        assert code == 3 and "partition 1, offset 10 " in out and "lost: offsets 10 to 11" in out
+        assert tree(data) == before
 
 
 def test_what_a_crash_leaves_is_no_damage(folders):

@@ -28,6 +28,7 @@ CASES = {
     "DiskAlmostFull": {"disk_free_bytes": ("11x30", "9x30"), "disk_size_bytes": ("100x30",) * 2},
     "WritesFail": {"append_failures_total": ("5x25 0x4", "0x28 1 1")},
     "DamagedRecords": {"damaged_reads_total": ("0x30", "0+1x30")},
+    "RetentionPaused": {"retention_paused": ("0x30", "1x30")},
     "ReadsFail": {"failed_reads_total": ("0x30", "0+1x30")},
     "CompactionFails": {"compaction_failures_total": ("0x25 1x4", "0+1x30")},
     "IggyUnreachable": {"iggy_reachable": ("1x29 0", "1x25 0x4")},
