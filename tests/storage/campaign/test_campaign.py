@@ -13,6 +13,7 @@ from tests.support.builds import binary
 pytestmark = pytest.mark.slow
 
 SEEDS = "1-24"
+REPAIR_SEEDS = "206,221"
 
 
 def campaign(*options):
@@ -40,6 +41,35 @@ def test_a_server_that_does_not_sync_records_is_found(tmp_path):
 
     status, output = campaign("--seeds", SEEDS, "--faults", "power", "--program", program)
     assert status == 1 and re.search("FINDING.*(is lost|are lost|never stored)", output), output[-500:]
+
+
+def test_fixed_seeds_find_nothing_in_repair():
+    finds_nothing("--repair", "--seeds", REPAIR_SEEDS)
+
+
+@pytest.mark.release
+@pytest.mark.parametrize(
+    ("script", "finding"),
+    [
+        ('"$program" "$@" | grep -v lost:; status=$PIPESTATUS; rm -f "$data"/repair-*/report.txt', "are lost"),
+        ('for word; do [[ $word == --from=* ]] || words+=("$word"); done; "$program" "${words[@]}"; status=$?', "not restored"),
+        ('"$program" "$@"; status=$?; touch "$data/offsets.log"', "changes a sound directory"),
+    ],
+    ids=["hides its loss", "ignores the backup", "always writes"],
+)
+def test_a_wrong_repair_is_found(tmp_path, script, finding):
+    program = tmp_path / "server"
+    others = f"program='{binary()}'; [[ $1 == repair ]] || exec \"$program\" \"$@\""
+    program.write_text(f"#!/bin/bash\n{others}\nlast=${{!#}}; data=${{last#--data-dir=}}\n{script}\nexit $status\n")
+    program.chmod(0o755)
+
+    status, output = campaign("--repair", "--seeds", "1-15", "--all", "--faults", "bit", "--program", program)
+    assert status == 1 and re.search(f"FINDING.*{finding}", output), output[-500:]
+
+
+@pytest.mark.long(8)
+def test_random_seeds_find_nothing_in_repair(seconds):
+    finds_nothing("--repair", "--seconds", seconds, "--all")
 
 
 @pytest.mark.long(20)

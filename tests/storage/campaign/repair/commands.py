@@ -31,7 +31,9 @@ class Commands:
         """kind: of the finding for any other exit status."""
         command = [*self.machine.wrapper, self.machine.server.program, *words, f"--data-dir={self.data}"]
         try:
-            done = subprocess.run(command, env=environment({}), capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+            done = subprocess.run(
+                command, env=environment({}), capture_output=True, errors="replace", timeout=PATIENCE_S, check=False
+            )
         except subprocess.TimeoutExpired:
             raise Finding("a command hangs", words[0]) from None
 
@@ -71,7 +73,7 @@ class Commands:
     def reports(self):
         """{path: its whole lines}"""
         paths = sorted(self.data.glob("repair-*/report.txt"))
-        return {path: path.read_text().partition("\0")[0].rpartition("\n")[0] + "\n" for path in paths}
+        return {path: path.read_text(errors="replace").partition("\0")[0].rpartition("\n")[0] + "\n" for path in paths}
 
     def report_since(self, earlier):
         """earlier: a result of reports()."""

@@ -84,6 +84,9 @@ class Losses:
     def excuse_traceless(self, counts_backup):
         """Before the first start or repair. counts_backup: what the backup has is a trace."""
         for partition in self.stored:
+            deleted = (one for one in self.stored[partition] if one.offsets and max(one.offsets) < partition.start_min)
+            self.lose(partition, [one for one in deleted if self.is_touched(one.span)])
+
             if self.has_fault(partition, ".producers"):
                 self.give_up(partition, lambda lane: lane.pending)
             if self.ending != "stop" and self.before.segments(partition):

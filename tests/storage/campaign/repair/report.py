@@ -36,7 +36,9 @@ class Report:
             raise Finding("a loss has an unknown form", heading, line)
 
     def losses(self):
-        return self.lost | self.lost_in | self.lost_ids
+        """A set that does not depend on how ranges are divided into lines."""
+        offsets = {(place, at) for place, first, last in self.lost if last < math.inf for at in range(first, last + 1)}
+        return offsets | {one for one in self.lost if one[2] == math.inf} | self.lost_in | self.lost_ids
 
     def ranges(self, directory):
         return [(first, last) for place, first, last in self.lost if place == directory]
