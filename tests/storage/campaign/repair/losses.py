@@ -93,7 +93,7 @@ class Losses:
                 self.excuse_start(partition)
                 self.excuse_end(partition, counts_backup)
 
-        is_missed = OFFSETS not in self.files and self.backup and counts_backup
+        is_missed = OFFSETS not in self.files and counts_backup and self.backup and OFFSETS in self.backup.files
         if self.ending != "stop" and self.kinds(OFFSETS) - {"unreadable"} and not is_missed:
             self.excuse_commits()
 
