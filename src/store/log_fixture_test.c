@@ -110,6 +110,10 @@ void log_close(struct log *l) {
     topic_unref(l->t);
     store_close(l->s);
     l->s = NULL;
+
+    char list[256];
+    path_in(l->dir, "backup.list", list);
+    unlink(list);
 }
 
 static uint8_t fixture_byte(int64_t offset, int32_t i) {

@@ -32,7 +32,7 @@ bool exists(const char *dir, const char *name);
 
 /* Open the store in dir with segments of that size, make the topic when it is missing. */
 struct log log_open(const char *dir, int64_t segment_bytes);
-void log_close(struct log *l);
+void log_close(struct log *l); /* leaves no list of files, so that a test can change them as a crash does */
 
 /* A batch with a payload of size bytes that fixture_batch_free frees. */
 struct store_batch fixture_batch(int64_t offset, int32_t records, int32_t size, int64_t ts);

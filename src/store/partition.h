@@ -162,8 +162,8 @@ enum status partition_state_begin(struct partition *p) MUST_USE;
 
 /*
  * With front_lock and without write_lock, before batches up to this offset are removed or replaced: save the
- * state, unless the saved one covers them, or the files for it cannot be read. Statuses as
+ * state, unless the saved one covers them. may_skip: also if the log cannot be read. Statuses as
  * partition_state_save, without ST_NO_SPACE.
  */
-enum status partition_state_cover(struct partition *p, int64_t offset) MUST_USE;
+enum status partition_state_cover(struct partition *p, int64_t offset, bool may_skip) MUST_USE;
 #endif

@@ -291,7 +291,7 @@ static enum status commit_or_delete(struct rewrite *w, enum status st) {
 
     enum status locked = lock_for_change(p);
     if (!st)
-        st = locked ? locked : partition_state_cover(p, old_end(m));
+        st = locked ? locked : partition_state_cover(p, old_end(m), false);
     if (!st)
         st = merge_commit(p, m);
     if (st && !atomic_load(&p->deleted))

@@ -584,8 +584,12 @@ TEST(under_steady_passes_marks_stay_few_and_age_never_early_and_at_most_an_eight
 TEST(a_mark_after_the_end_of_a_log_that_was_cut_by_hand_is_deleted) {
     struct log l = filled_log();
     CHECK_EQ(partition_mark_clean(l.p, SEALED_END, (struct store_aging){0}), ST_OK);
+    log_close(&l);
     CHECK_EQ(unlink(log_file(l.dir, SEALED_END, "log")), 0);
-    reopen(&l);
+    CHECK_EQ(unlink(log_file(l.dir, SEALED_END, "idx")), 0);
+
+    l = log_open(l.dir, SEGMENT_BYTES);
+    CHECK_EQ(partition_open(l.p, NULL), ST_OK);
     CHECK_EQ(cleaning_at(&l, 0, 0).clean_end, 0);
     CHECK_EQ(files_count(&l, ".clean"), 0);
     log_close(&l);

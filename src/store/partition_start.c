@@ -16,7 +16,7 @@ enum status partition_lock_front(struct partition *p) {
 /* Remove the oldest segment, which is sealed, and its files. */
 static enum status drop_first(struct partition *p, struct segment *oldest) {
     const int64_t end = atomic_load(&oldest->end_offset);
-    const enum status st = partition_state_cover(p, end);
+    const enum status st = partition_state_cover(p, end, true);
     if (st)
         return st;
 
@@ -31,7 +31,7 @@ static enum status drop_first(struct partition *p, struct segment *oldest) {
     segment_remove_files(oldest);
     p->has_unsynced_removals = true;
     segment_unref(oldest);
-    (void)!partition_state_cover(p, end); /* a full disk may have room for the state now */
+    (void)!partition_state_cover(p, end, true); /* a full disk may have room for the state now */
     return ST_OK;
 }
 
@@ -68,6 +68,23 @@ static enum status sync_new_names(struct partition *p) {
     return st;
 }
 
+/* A missing file has the age of the next one. So it neither expires early, nor keeps the later ones for ever. */
+static enum status age_timestamp_of(struct partition *p, struct segment *s, int64_t *out) {
+    enum status st = segment_age_timestamp(s, out);
+    for (int32_t i = 1; st == ST_NOT_FOUND; i++) {
+        pthread_mutex_lock(&p->lock);
+        struct segment *later =
+            i < p->segments_count && p->segments[0] == s ? segment_ref(p->segments[i]) : NULL;
+        pthread_mutex_unlock(&p->lock);
+        if (!later)
+            break;
+
+        st = segment_age_timestamp(later, out);
+        segment_unref(later);
+    }
+    return st;
+}
+
 /* rest_bytes: of the later segments; -1: the segment is the active one, which a size never deletes. */
 static enum status has_expired(struct partition *p, struct segment *s, int64_t rest_bytes,
                                const struct store_retention *keep, int64_t now_wall_ms, bool *out) {
@@ -77,10 +94,9 @@ static enum status has_expired(struct partition *p, struct segment *s, int64_t r
     if (*out || keep->ms < 0)
         return ST_OK;
 
-    const enum status st = segment_age_timestamp(s, &ms);
-    const bool is_missing = st == ST_NOT_FOUND; /* it must not keep the later segments for ever */
-    *out = is_missing || (!st && ms < now_wall_ms - keep->ms);
-    return is_missing ? ST_OK : st;
+    const enum status st = age_timestamp_of(p, s, &ms);
+    *out = !st && ms < now_wall_ms - keep->ms;
+    return st;
 }
 
 /* Remove the expired sealed segments, and add them to *dropped. */

@@ -260,7 +260,7 @@ enum status partition_state_save(struct partition *p) {
     return st;
 }
 
-enum status partition_state_cover(struct partition *p, int64_t offset) {
+enum status partition_state_cover(struct partition *p, int64_t offset, bool may_skip) {
     const bool is_covered = atomic_load(&p->state_offset) >= offset && !atomic_load(&p->is_state_lost);
     if (is_covered || !p->env->settings.user_state || atomic_load(&p->closed))
         return ST_OK;
@@ -268,7 +268,7 @@ enum status partition_state_cover(struct partition *p, int64_t offset) {
     struct reserve_use use = {.reserve = &p->env->reserve, .share = RESERVE_HALF};
     enum status st;
     do
-        st = save(p, true);
+        st = save(p, may_skip);
     while (reserve_retry(&use, st));
 
     /* Making room comes first. The caller of user_state has the state in memory, for the next save. */

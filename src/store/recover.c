@@ -310,7 +310,10 @@ static int64_t later_indexed_segment(const struct partition *p, int64_t from) {
         return -1;
 
     file_name_path(p->folder, (struct file_name){.kind = SEGMENT_INDEX, .offset = base}, path);
-    return !index_load(p->env->dir_fd, path, base, NULL, &marks) && marks.synced.position > 0 ? base : -1;
+    return !index_load(p->env->dir_fd, path, base, NULL, &marks) && marks.synced.position > 0 &&
+                   marks.synced.offset > p->noted_start
+               ? base
+               : -1;
 }
 
 /* An index or the journal can show that the last segment is lost. Its offsets are not used again then. */

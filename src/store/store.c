@@ -179,10 +179,7 @@ static enum status remove_leftovers(struct store *s) {
     for (int32_t i = 0; i < count; i++) {
         struct catalog_leftover row = rows[i];
         struct topic *t = store_topic_by_number(s, row.topic.stream_id, row.topic.topic_id);
-        if (t && s->has_gone_back) {
-            /* In the changes that the catalog has lost, the topic may have regained the partition. */
-            rows[done++] = row;
-        } else if (!store_files_remove(s, row.topic, row.partition, row.partition + 1, &any)) {
+        if (!store_files_remove(s, row.topic, row.partition, row.partition + 1, &any)) {
             s->leftovers_removed += any;
             rows[done++] = row;
         } else if (t && t->stale_end <= row.partition) {
@@ -226,7 +223,8 @@ static enum status open_parts(struct store *s, struct store_error *error) {
     if (st)
         return refuse_folder(s, error, st, "the catalog can't be read");
     char reason[OFFSETS_REASON_BYTES];
-    st = offsets_open(&s->env.reserve, partitions_of, s, &s->offsets, reason);
+    st = offsets_open(&s->env.reserve, s->accepts_loss ? 0 : s->listed_offsets_bytes, partitions_of, s,
+                      &s->offsets, reason);
     if (st)
         return store_refuse(error, st, "%s: %s", s->data_dir, reason);
 

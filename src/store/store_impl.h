@@ -36,6 +36,7 @@ struct store {
     bool accepts_loss;            /* the start has found the file accept-loss */
     bool has_gone_back;           /* the start has found a catalog that may lack changes */
     bool has_list;                /* the start has found all files that the last stop has listed */
+    int64_t listed_offsets_bytes; /* the size of offsets.log in a list; 0: none */
     _Atomic bool is_paused;       /* store_is_paused */
     int64_t copied_changes_count; /* of the catalog's copy; 0: not checked in this run */
     struct run_file run;

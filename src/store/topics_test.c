@@ -369,13 +369,24 @@ static void fill_four(struct log *l) {
 }
 
 /* As a crash leaves it that comes between the catalog and the files. */
-static const char shrunk_in_the_catalog_only[] = "UPDATE topics SET partitions_count = 2;"
-                                                 "INSERT INTO leftovers VALUES (1, 1, 2), (1, 1, 3)";
+static void shrink_in_the_catalog_only(struct log *l) {
+    CHECK_EQ(catalog_topic_shrink(l->s->catalog, l->t->number, 4, 2), ST_OK);
+}
+
+TEST(a_catalog_that_has_gone_back_deletes_no_partition) {
+    const char *dir = log_dir();
+    log_crash(dir, 1 << 20, fill_four);
+    run_sql(dir, "UPDATE topics SET partitions_count = 3; INSERT INTO leftovers VALUES (1, 1, 3)");
+
+    for (int starts = 0; starts < 2; starts++)
+        store_close(store_in(dir));
+    CHECK(exists(dir, "topics/1/1/3") && exists(dir, STORE_PAUSE_FILE));
+}
 
 TEST(files_of_partitions_whose_shrinking_was_cut_short_go_at_the_next_start) {
     const char *dir = log_dir();
     log_crash(dir, 1 << 20, fill_four);
-    run_sql(dir, shrunk_in_the_catalog_only);
+    log_crash(dir, 1 << 20, shrink_in_the_catalog_only);
     struct store *s = store_in(dir);
     CHECK_EQ(store_leftovers_removed(s), 2);
     CHECK(exists(dir, "topics/1/1/1"));
@@ -413,7 +424,7 @@ TEST(a_topic_does_not_grow_over_files_that_could_not_be_removed_neither_at_once_
         struct store_settings settings = fixture_settings(dir, 1 << 20);
         log_crash(dir, 1 << 20, fill_four);
         if (at_start) {
-            run_sql(dir, shrunk_in_the_catalog_only);
+            log_crash(dir, 1 << 20, shrink_in_the_catalog_only);
             char paths[2][256];
             for (int i = 0; i < 2; i++) { /* a file in the place of a folder makes the removal fail */
                 path_in(dir, i ? "topics/1/1/3" : "topics/1/1/2", paths[i]);
@@ -667,7 +678,8 @@ TEST_OOM(streams_and_topics_are_as_before_after_any_failed_allocation) {
         topic_unref(all[i]);
     mem_free(all);
     mem_free(streams);
-    if (mem_fail_pending()) { /* the last round */
+    if (mem_fail_pending()) { /* the last round; closing allocates too */
+        mem_fail_at(INT32_MAX);
         topic_unref(t);
         store_close(s);
     }

@@ -61,10 +61,14 @@ def test_a_wrong_password_through_a_proxy_blocks_only_forwarded_logins(server, p
             typos.append(pool.submit(page, address, path, f"{ROOT_USER}:typo{next(NUMBERS)}", **FORWARDED))
         return page(address, path, right, **{"X-Forwarded-For": "127.0.0.10"})[0] == 429
 
-    with ThreadPoolExecutor(1) as pool:
+    def others_log_in_meanwhile():
         wait_until(is_blocked, pause=0.01)
         assert page(address, path, right)[0] == 200
         log_in(server.bootstrap, ROOT_USER, ROOT_PASSWORD).close()
+        return page(address, path, right, **FORWARDED)[0] == 429
+
+    with ThreadPoolExecutor(1) as pool:
+        wait_until(others_log_in_meanwhile)
 
 
 def test_under_a_host_name_the_well_known_password_opens_the_metrics_only_to_prometheus(deploy):

@@ -1,11 +1,16 @@
 #include "backend/embedded/producers.h"
 
+#include <errno.h>
+#include <unistd.h>
+
 #include "backend/embedded/convert.h"
 #include "backend/embedded/embedded_impl.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "store/partition_state.h"
 
+#define RETRIES_MAX    4 /* of unreadable batches, in one load */
+#define RETRY_PAUSE_US 500000
 #define READ_BYTES     ((int64_t)1 << 20)
 #define TRIM_PRODUCERS 8192 /* these take about 2 MB */
 
@@ -71,12 +76,22 @@ static enum status load_run(struct producer_states *ps, const struct store_run *
 }
 
 /* Load the batches of one read, or pass those that are removed or damaged. *offset moves on. */
-static enum status load_next(struct partition *p, struct partition_producers *producers, int64_t *offset) {
+static enum status load_next(struct partition *p, struct partition_producers *producers, int *retries_left,
+                             int64_t *offset) {
     char path[STORE_PATH_BYTES];
     struct store_read data;
     struct store_damage damage;
     enum status st = partition_read_stored(p, *offset, READ_BYTES, &data);
-    if (st == ST_CORRUPT && partition_damage(p, &damage))
+    const bool is_damaged = st == ST_CORRUPT && partition_damage(p, &damage);
+
+    /* If the disk recovers, a producer's retry of a skipped batch would be in the log twice. */
+    if (is_damaged && damage.error == EIO && *retries_left > 0) {
+        --*retries_left;
+        usleep(RETRY_PAUSE_US);
+        return ST_OK;
+    }
+
+    if (is_damaged)
         log_line_limited(LOG_WARN, "store", "a damaged batch is missing from the producer states",
                          LTEXT("path", path_of(p, path)), LINT("offset", *offset), LTEXT("file", damage.file),
                          LTEXT("cause", store_damage_cause(&damage)), LTEXT("solution", REPAIR_SOLUTION));
@@ -114,9 +129,10 @@ enum status partition_producers_load(struct partition *p) {
     /* A numbered batch loads the states before its append. So all appends since the start were unnumbered. */
     const int64_t end = partition_end(p);
     int64_t offset = 0;
+    int retries_left = RETRIES_MAX;
     enum status st = load_saved(p, producers, &offset);
     while (!st && offset < end && offset < atomic_load(&producers->appended_from))
-        st = load_next(p, producers, &offset);
+        st = load_next(p, producers, &retries_left, &offset);
     if (st) { /* with a part of the states, a repeated batch would be stored twice */
         producer_states_release(&producers->states);
         return st;

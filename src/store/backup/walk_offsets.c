@@ -212,10 +212,12 @@ static enum status write_commits(struct folder_walk *w) {
 /* ---- the check ---- */
 
 /* ST_CORRUPT: see load->reason. */
-static enum status check_file(const struct folder_walk *w, struct offsets_file *file,
-                              struct offsets_load *load, bool *is_cut_out) {
-    struct listed_file *listed = backup_list_find(&w->list, OFFSETS_FILE);
+static enum status check_file(struct folder_walk *w, struct offsets_file *file, struct offsets_load *load,
+                              bool *is_cut_out) {
     enum status st = file_open(w->dir_fd, OFFSETS_FILE, O_RDONLY, &file->fd);
+    walk_check_list(w);
+    struct listed_file *listed = backup_list_find(&w->list, OFFSETS_FILE);
+    load->synced_bytes = listed ? listed->size_bytes : 0;
     if (!st)
         st = offsets_file_load(file, load);
     if (st && st != ST_CORRUPT && st != ST_NOT_FOUND)

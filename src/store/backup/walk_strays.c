@@ -125,6 +125,9 @@ enum status walk_finish_list(struct folder_walk *w) {
     for (int32_t i = 0; i < w->list.count; i++)
         if (w->list.files[i].fault != LISTED_OK && !w->list.files[i].is_reported)
             report_listed(w, &w->list.files[i]);
+    if (file_exists(w->dir_fd, REPAIR_UNFINISHED_FILE))
+        walk_report(w, REPAIR_UNFINISHED_FILE
+                    ": a repair was interrupted. Its report.txt may list further losses");
     if (!w->files || w->call->damaged_count == 0)
         return ST_OK;
 
@@ -133,6 +136,8 @@ enum status walk_finish_list(struct folder_walk *w) {
         st = repair_files_set_aside(w->files, BACKUP_LIST_FILE);
     if (!st && w->list.is_present)
         st = backup_list_save(w->dir_fd);
+    if (!st)
+        st = file_remove(w->dir_fd, REPAIR_UNFINISHED_FILE);
     return walk_failed(w, st, BACKUP_LIST_FILE);
 }
 

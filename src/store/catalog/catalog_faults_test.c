@@ -251,7 +251,9 @@ TEST(an_older_copy_of_the_catalog_starts_only_with_consent_which_counts_once) {
 
         mem_free(old.files[AT_WITNESS].bytes);
         old.files[AT_WITNESS] = read_file(dir, CATALOG_WITNESS_FILE);
-        check_refused(&old, dir, "is an older copy. Restore a backup, or create the empty file accept-loss");
+        check_refused(&old, dir,
+                      "is an older copy. Run `iggy-gateway-kafka repair`, restore a backup, or create the "
+                      "empty file accept-loss");
 
         accept_loss(dir);
         CHECK_EQ(verify(dir), ST_CORRUPT);
@@ -267,6 +269,7 @@ TEST(a_damaged_log_of_a_version_without_a_seal_refuses_the_start) {
     struct moment m = history(dir, false);
     moment_release(&m);
     write_file(dir, CATALOG_WITNESS_FILE, (struct file_image){0});
+    write_file(dir, "catalog.copy", (struct file_image){0});
     run_sql(dir, "DROP TABLE seal; PRAGMA user_version = 8");
     write_file(dir, WAL, (struct file_image){(uint8_t[1]){0}, 0});
     run_sql(dir, "INSERT INTO meta VALUES ('first', ''); INSERT INTO meta VALUES ('second', '')");

@@ -5,7 +5,10 @@
 
 #include "store/backup/backup_list.h"
 #include "store/catalog/catalog_copy.h"
+#include "store/catalog/catalog_impl.h"
 #include "store/file.h"
+#include "store/offsets/offsets_file.h"
+#include "store/repair/repair_files.h"
 #include "store/store_impl.h"
 
 #define COPY_SPARE_BYTES ((int64_t)16 << 20) /* a disk with less free space gets no new copy of the catalog */
@@ -46,6 +49,8 @@ static enum status check_list(struct store *s, const struct catalog_snapshot *ca
                 list.files[i].path, listed_file_problem(&list.files[i], problem));
     }
 
+    const struct listed_file *offsets = backup_list_find(&list, OFFSETS_FILE);
+    s->listed_offsets_bytes = offsets ? offsets->size_bytes : 0;
     found->is_restored |= list.is_of_backup;
     found->keeps_list = list.is_present && !found->is_incomplete && !backup_list_find(&list, CATALOG_FILE);
     backup_list_release(&list);
@@ -165,6 +170,10 @@ enum status store_catalog_open(struct store *s, struct store_error *error) {
         return refuse_folder(s, error, st, "can't be read");
     if (s->run.state == RUN_INCOMPLETE)
         return store_refuse(error, ST_CORRUPT, "%s" RUN_INCOMPLETE_TEXT, s->data_dir);
+    if (!s->accepts_loss && file_exists(s->env.dir_fd, REPAIR_UNFINISHED_FILE))
+        return store_refuse(error, ST_CORRUPT,
+                            "%s: a repair was interrupted" RUN_REPAIR_TEXT " again" ACCEPT_LOSS_TEXT,
+                            s->data_dir);
 
     struct start_findings found = {0};
     st = check_files(s, &how, &found, error);
@@ -180,7 +189,16 @@ enum status store_catalog_open(struct store *s, struct store_error *error) {
     if (upgraded.from > 0 && s->env.settings.on_converted)
         s->env.settings.on_converted(s->data_dir, upgraded.from, upgraded.to);
 
-    st = how.accepts_loss ? file_remove(s->env.dir_fd, ACCEPT_LOSS_FILE) : ST_OK;
+    /* In the changes that the catalog has lost, a topic may have regained a partition. */
+    st = s->has_gone_back
+             ? catalog_change(s->catalog, CHANGE_VITAL, "DELETE FROM leftovers WHERE partition >= 0", "")
+             : ST_OK;
+    if (st)
+        return refuse_catalog(s, error, st, store_cause(st));
+
+    st = how.accepts_loss ? file_remove(s->env.dir_fd, REPAIR_UNFINISHED_FILE) : ST_OK;
+    if (!st && how.accepts_loss)
+        st = file_remove(s->env.dir_fd, ACCEPT_LOSS_FILE);
     return st ? refuse_folder(s, error, st, "can't remove " ACCEPT_LOSS_FILE) : ST_OK;
 }
 

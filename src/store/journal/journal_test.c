@@ -476,5 +476,5 @@ TEST(verify_names_a_damaged_block_of_the_journal_and_the_partition_with_the_gap)
     call.write_gap = write_zeros;
     CHECK_EQ(store_backup(&call, log_dir()), ST_OK);
     CHECK_EQ(call.damaged_count, 2);
-    CHECK_EQ(call.lost_count, 1);
+    CHECK_EQ(call.lost_count, 2);
 }

@@ -37,9 +37,10 @@ struct offsets {
 /*
  * Open the file in the reserve's folder, if it exists, and cut off an incomplete end. Offsets of deleted topics and partitions are removed, in case a crash
  * has interrupted the deletion. partitions_of: the number of a topic's partitions; 0: no such topic.
+ * synced_bytes: so many are known to have been on stable storage.
  * ST_CORRUPT: damaged, or of a newer version; ST_IO, ST_READ_ONLY, ST_NO_MEMORY. All of them fill in reason.
  */
-enum status offsets_open(struct reserve *reserve,
+enum status offsets_open(struct reserve *reserve, int64_t synced_bytes,
                          int32_t (*partitions_of)(void *user, const struct uuid *topic), void *user,
                          struct offsets **out, char reason[OFFSETS_REASON_BYTES]) MUST_USE;
 

@@ -363,7 +363,7 @@ enum status offsets_file_load(struct offsets_file *f, struct offsets_load *load)
     }
     load->synced_end = synced;
     if (!st)
-        st = judge_end(f, &w, synced, load);
+        st = judge_end(f, &w, synced > load->synced_bytes ? synced : load->synced_bytes, load);
     if (file_is_unreadable(st)) {
         snprintf(load->reason, sizeof load->reason, "%s at byte %lld", strerror(file_last_error()),
                  (long long)file_window_bad_byte(&w));

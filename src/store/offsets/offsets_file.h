@@ -59,9 +59,10 @@ enum status offsets_file_copy(const struct offsets_file *from, int64_t position,
 struct offsets_load {
     enum status (*apply)(void *user, const struct offsets_change *change);
     void *user;
-    int64_t torn_bytes; /* out: after the last whole entry, written by a crash; not cut off yet */
-    int64_t synced_end; /* out: the position up to which the file says that it was synced */
-    bool ends_marked;   /* out: the last entry is empty */
+    int64_t synced_bytes; /* that another file calls synced; may be 0 */
+    int64_t torn_bytes;   /* out: after the last whole entry, written by a crash; not cut off yet */
+    int64_t synced_end;   /* out: the position up to which the file says that it was synced */
+    bool ends_marked;     /* out: the last entry is empty */
     char reason[OFFSETS_REASON_BYTES]; /* out, with ST_CORRUPT: without the file's name */
 };
 

@@ -18,7 +18,7 @@ enum status box_try(struct box *b) {
     b->s.offsets = NULL;
     reserve_init(&b->s.env.reserve);
     b->s.env.reserve.dir_fd = b->dir_fd;
-    return offsets_open(&b->s.env.reserve, partitions_of, NULL, &b->s.offsets, b->reason);
+    return offsets_open(&b->s.env.reserve, 0, partitions_of, NULL, &b->s.offsets, b->reason);
 }
 
 struct box box_of(const char *dir) {

@@ -84,8 +84,8 @@ static enum status confirm(struct offsets *o) {
     return st == ST_CORRUPT ? ST_IO : st;
 }
 
-static enum status load(struct offsets *o, char *reason) {
-    struct offsets_load in = {.apply = offsets_apply_change, .user = &o->table};
+static enum status load(struct offsets *o, int64_t synced_bytes, char *reason) {
+    struct offsets_load in = {.apply = offsets_apply_change, .user = &o->table, .synced_bytes = synced_bytes};
     enum status st = offsets_file_load(&o->file, &in);
     if (st == ST_CORRUPT)
         snprintf(reason, OFFSETS_REASON_BYTES, "%s", in.reason);
@@ -118,7 +118,7 @@ static void remove_deleted(struct offset_table *t, struct offset_owner *owner,
     }
 }
 
-enum status offsets_open(struct reserve *reserve,
+enum status offsets_open(struct reserve *reserve, int64_t synced_bytes,
                          int32_t (*partitions_of)(void *user, const struct uuid *topic), void *user,
                          struct offsets **out, char reason[OFFSETS_REASON_BYTES]) {
     struct offsets *o = mem_take_zeroed(1, sizeof *o);
@@ -138,7 +138,7 @@ enum status offsets_open(struct reserve *reserve,
     unlinkat(dir_fd, OFFSETS_FILE_NEW, 0); /* a crash has interrupted a rewrite; the old file is complete */
     enum status st = file_open(dir_fd, OFFSETS_FILE, O_RDWR, &o->file.fd);
     if (!st)
-        st = load(o, reason);
+        st = load(o, synced_bytes, reason);
     else if (st == ST_NOT_FOUND)
         st = ST_OK;
     if (st) {

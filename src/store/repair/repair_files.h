@@ -10,6 +10,9 @@
 #include "store/file.h"
 #include "store/store_inspect.h"
 
+/* Exists while a segment is replaced. A start would then delete the journal, which may have its records. */
+#define REPAIR_UNFINISHED_FILE "unfinished-repair"
+
 struct repair_files {
     int dir_fd;                  /* borrowed */
     struct store_repair *repair; /* borrowed */

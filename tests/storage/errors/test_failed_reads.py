@@ -135,6 +135,16 @@ def test_producer_states_are_loaded_past_a_bad_sector(server, bad):
     assert_reported(server, "missing from the producer states", server.segments()[0], EIO, REPAIR)
 
 
+def test_a_short_outage_of_the_disk_causes_no_duplicate(server, bad):
+    payment = numbered(server.producer_id(), 0, b"pay once")
+    assert server.store("t", payment) == END
+    server.restart("stop")
+    assert not failing_offsets(server, END, END + 1)
+
+    bad.add(server.segments()[-1], 10 * STORED, times=9)
+    assert server.store("t", payment) == END
+
+
 @pytest.mark.parametrize("fault", ["unreadable", "forbidden"])
 def test_derived_files_are_rebuilt(server, bad, fault):
     payment = numbered(server.producer_id(), 0, b"pay once")

@@ -44,6 +44,15 @@ def test_a_group_that_loses_its_only_commit_is_named(data):
     assert committed(data, ["done", "slow"]) == {"done": None, "slow": 5}
 
 
+def test_after_a_stop_zeros_at_the_end_are_no_unfinished_write(data, with_backup):
+    path = data / "offsets.log"
+    overwrite(path, path.stat().st_size - 50, bytes(50))
+    refusal(data)
+
+    repair(data, with_backup)
+    assert committed(data, ["slow"]) == {"slow": 5}
+
+
 def test_a_backup_replaces_a_missing_file(data, with_backup):
     (data / "offsets.log").unlink()
     assert "offsets.log: the file is missing" in refusal(data)
