@@ -69,6 +69,10 @@ static enum status lock_folder(struct store *s, struct store_error *error) {
     char pid[32] = "";
     size_t got = 0;
     enum status st = file_open(s->env.dir_fd, "lock", O_RDWR | O_CREAT, &s->lock_fd);
+    if (st == ST_READ_ONLY)
+        return store_refuse(error, st,
+                            "%s: can't write its lock file: %s. All its files must be writable for uid %u",
+                            s->data_dir, status_text(st), geteuid());
     if (st)
         return refuse_folder(s, error, st, "can't write its lock file");
     if (flock(s->lock_fd, LOCK_EX | LOCK_NB) != 0) {

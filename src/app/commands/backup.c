@@ -98,7 +98,7 @@ static int run(const struct config *config, const struct invocation *call) {
         inspection_print_totals(&work, target ? "Backup complete in" : "No damage found in",
                                 target ? target : work.data_dir);
     else if (target)
-        printf("The backup in %s has everything but the losses above. Keep your earlier backups.\n", target);
+        printf("The backup in %s has everything but any losses above. Keep your earlier backups.\n", target);
     if (work.has_other_owner)
         puts("The copy has another owner than the data folder. After a restore, give it to the server's "
              "user.");
@@ -107,8 +107,8 @@ static int run(const struct config *config, const struct invocation *call) {
 
     fflush(stdout);
     return commands_fail(target ? EXIT_CORRUPTION : EXIT_FAILURE,
-                         "stop the server and run `" STORE_REPAIR_COMMAND "`: %s has %" PRId64
-                         " damaged file%s",
+                         "keep a new backup, stop the server, and run `" STORE_REPAIR_COMMAND
+                         "`: %s has %" PRId64 " damaged file%s",
                          work.data_dir, work.damaged_count, plural(work.damaged_count));
 }
 

@@ -201,7 +201,7 @@ static enum status compare_with_backup(struct partition_walk *p, struct segment_
         st = segment_repair_run(&estimate, SEGMENT_ESTIMATE);
 
     if (!st && estimate.restored_count > 0)
-        set_problem(p, "the file lacks records that the backup has");
+        set_problem(p, "the backup has records for a gap in the file, or after its end");
     return st;
 }
 
@@ -220,12 +220,13 @@ static enum status handle_problem(struct partition_walk *p, struct segment_repai
     struct folder_walk *w = p->walk;
     enum status st = w->repair ? ST_OK : check_not_deleted(w);
 
-    /* A backup is whole if the corrupt batches were deleted, or are in the journal. */
-    if (!st && w->target)
+    /* A backup is whole if the corrupt batches were deleted. */
+    const bool may_be_deleted = w->target && p->check.end.offset < p->files.start;
+    if (!st && may_be_deleted)
         st = segment_repair_run(&r, SEGMENT_ESTIMATE);
     if (st)
         return st;
-    const bool is_quiet = w->target && r.lost_count == 0 && !r.is_end_unknown;
+    const bool is_quiet = may_be_deleted && r.lost_count == 0 && !r.is_end_unknown;
     if (!is_quiet)
         report_segment(p, SEGMENT_LOG, p->check.end.offset, p->problem);
 

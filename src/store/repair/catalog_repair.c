@@ -121,8 +121,11 @@ static enum status take_inexact(struct folder_walk *w, const struct catalog_salv
         return st;
 
     w->repair->is_paused = w->call->has_other_loss = true;
-    walk_note(w, "rebuilt from its readable rows%s%s", s->older ? " and from " : "",
+    walk_note(w, "rebuilt from what is left of it%s%s", s->older ? " and from " : "",
               s->older ? older_name : "");
+    if (!w->source)
+        walk_note(
+            w, "only the run that rebuilds the catalog can take names, ids, users and ACLs --from a backup");
     if (s->broken_tables[0])
         walk_note(w, "lost: rows of the tables %s", s->broken_tables);
     walk_note(w, "lost: possibly changes of topics, settings, users, passwords and ACLs. Access may be wider "
@@ -228,7 +231,7 @@ enum status catalog_adoption_add(struct catalog_adoption *a, struct topic_number
     if (st)
         return st;
 
-    walk_note(w, "adopted as topic %s (partition %d and those before it)", name, partition);
+    walk_note(w, "adopted as topic %s with %d or more partitions", name, partition + 1);
     if (known_count < 0)
         walk_note(w, "lost: its name and id, with its committed offsets and its records in the journal. ACLs "
                      "for the old name do not apply");

@@ -112,8 +112,11 @@ def test_a_group_gets_all_new_records_and_an_iggy_client_reads_over_the_gap(data
 
 
 @pytest.mark.parametrize("data", ["killed"], indirect=True)
-def test_the_journal_has_the_latest_batches_a_second_time(data):
+def test_the_journal_has_the_latest_batches_a_second_time(data, tmp_path):
     flip_batch(data, 230)
+    assert run(data, "backup", tmp_path / "copy")[0] == NEEDS_REPAIR
+    assert not missing(tmp_path / "copy")
+
     assert "no record is lost" in repair(data)
     assert not missing(data)
 
