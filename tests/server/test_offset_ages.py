@@ -102,6 +102,15 @@ def test_downtime_does_not_count(server):
     assert server.groups_after(2) == ["recent"]
 
 
+def test_a_short_run_with_an_old_date_does_not_age_its_commits(server):
+    server.commit(LAST)
+    server.pass_days(6)
+    server.restart(days_down=-3)
+    server.commit("fresh")
+    server.restart(days_down=3)
+    assert server.groups_after(5) == ["fresh"]
+
+
 def test_an_evicted_group_keeps_its_offsets_and_those_of_no_other_group(server):
     server.commit("evicted", LAST)
     server.pass_days(6)

@@ -44,7 +44,12 @@ static enum status reset_ages_of_empty(struct embedded *b, const struct coordina
         has_changed |= count > 0;
     }
 
-    return st || !has_changed ? st : store_offsets_sync(b->store);
+    if (!st && has_changed)
+        st = store_offsets_sync(b->store);
+    if (st)
+        log_line_limited(LOG_WARN, "store", "cannot save when a group became empty; offsets expire later",
+                         LTEXT("cause", status_text(st)));
+    return st;
 }
 
 static void save_run(struct embedded *b, void *user) {
@@ -70,6 +75,18 @@ static struct store_members uptime_row(const void *state, int32_t nth) {
     return (struct store_members){UPTIME_ROW, *(const struct bytes *)state};
 }
 
+static enum status save_uptime_row(struct embedded *b) {
+    uint8_t room[UPTIME_BYTES_MAX];
+    const struct uptime uptime = offset_ages_uptime(&b->offset_changes);
+    const struct bytes state = uptime_encode(&uptime, room);
+
+    const enum status st = store_members_save(b->store, uptime_row, &state, 1);
+    if (st)
+        log_line_limited(LOG_WARN, "store", "cannot save the uptime; offsets may expire later",
+                         LTEXT("cause", status_text(st)));
+    return st;
+}
+
 static enum status stop_at_owner(void *user, struct str owner) {
     (void)user, (void)owner;
     return ST_EXISTS;
@@ -83,13 +100,8 @@ void stored_groups_save_uptime(struct embedded *b, int64_t unsaved_ms) {
                         store_offsets_owners(b->store, stop_at_owner, NULL) == ST_EXISTS;
 
     /* A success would make outdated groups valid again, and a failure on a full disk current ones invalid. */
-    if (is_due && !groups->is_failing && !store_lacks_reserve(b->store)) {
-        uint8_t room[UPTIME_BYTES_MAX];
-        const struct uptime uptime = offset_ages_uptime(&b->offset_changes);
-        const struct bytes state = uptime_encode(&uptime, room);
-        if (store_members_save(b->store, uptime_row, &state, 1) == ST_OK)
-            groups->saved_run_ms = run_ms;
-    }
+    if (is_due && !groups->is_failing && !store_lacks_reserve(b->store) && save_uptime_row(b) == ST_OK)
+        groups->saved_run_ms = run_ms;
     pthread_mutex_unlock(&groups->saving);
 }
 
@@ -132,5 +144,14 @@ enum status stored_groups_load(struct embedded *b) {
     if (store_members_were_dropped(b->store))
         log_line(LOG_WARN, "store",
                  "records may have been lost, so the members of groups have to join again");
-    return store_each_members(b->store, load_one, b);
+    const enum status st = store_each_members(b->store, load_one, b);
+
+    /*
+     * If the clock has gone back, the next start would add stored periods to the age of this run's commits.
+     * After a failure, that start or the next save discards the row.
+     */
+    const struct offset_changes *c = &b->offset_changes;
+    if (!st && uptime_since(&c->earlier_runs, c->start_ms + c->wall_ahead_ms) > 0)
+        groups->is_failing = save_uptime_row(b) != ST_OK;
+    return st;
 }

@@ -21,6 +21,7 @@ from tests.support.deployment import deployment
 from tests.support.joins import described, join_classic, join_consumer
 from tests.support.kwire import Conn, batch, batches, fetch, mktopic, perr, produce
 from tests.support.permissions import MANAGE_TOPICS, PASSWORD, Root, error, log_in, topics
+from tests.support.preload import compile_library
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import Connection, consumer, ident, name, short_text, tlv, to_partition
@@ -108,7 +109,8 @@ def formats(data):
         found.add(f"catalog {catalog.execute('PRAGMA user_version').fetchone()[0]}")
         found |= {f"meta {key}" for (key,) in catalog.execute("SELECT key FROM meta")}
         if "column group_members.state" in found:
-            found |= {f"group state {state[0]}" for (state,) in catalog.execute("SELECT state FROM group_members WHERE length(name)")}
+            rows = catalog.execute("SELECT name, state FROM group_members")
+            found |= {f"group state {state[0]}" if group else "uptime row" for group, state in rows}
 
     for path in filter(Path.is_file, Path(data).rglob("*")):
         kind, content = re.sub(r"(?<=journal-)\w+|\d+", "N", str(path.relative_to(data))), path.read_bytes()
@@ -272,12 +274,27 @@ def _store_members(server):
     join_consumer(conn, "mixed", "m", topics=["lz4"], regex="gz.*", inst="second", rack="r", assignor="range")
 
 
+def _store_uptime(server):
+    """A stop saves the uptime if offsets exist and the server has run for a minute."""
+    commit(Conn(server.bootstrap, timeout=SECONDS), GROUP, "none", 0)
+    assert server.stop() == 0
+
+    with tempfile.TemporaryDirectory() as scratch:
+        library, minutes = compile_library("support/later_date", scratch), Path(scratch, "minutes")
+        sanitizer = f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"
+        server.start(["env", f"LD_PRELOAD={library}", sanitizer, f"LATER_UPTIME={minutes}"])
+        minutes.write_text(".")
+        assert server.stop() == 0
+    server.start()
+
+
 def store(parent, program=None):
     """Makes the folders ENDS in parent, with the same content. Returns an access token of the root user."""
     with server_on(parent / "stopped", program) as server:
         conn = Conn(server.bootstrap, timeout=SECONDS)
         _store_topics(server.bootstrap, conn)
-        _store_groups(conn)
+        _store_uptime(server)
+        _store_groups(Conn(server.bootstrap, timeout=SECONDS))
         server.kill()
 
         server.start()
