@@ -63,6 +63,8 @@ void cluster_log_write(struct cluster_log *log, struct cluster_log_write *w);
 
 /* ---- slots that come and go ---- */
 
+#define CLUSTER_LOG_EMPTYING_BYTES 64
+
 /* No hook runs inside cluster_log_write. */
 struct cluster_log_hooks {
     /* A tenure has begun, and the table is complete. The place becomes PLACE_HERE after this call. */
@@ -77,8 +79,13 @@ struct cluster_log_hooks {
     /* The tenure has ended. Follows each `won`, at the latest at the stop. */
     void (*lost)(struct cluster_log_hooks *hooks, int32_t slot);
 
-    /* In a tenure: the write that deletes the members of the group begins after this call. */
-    void (*emptied)(struct cluster_log_hooks *hooks, struct str group);
+    /*
+     * In a tenure: the group is about to be saved without members. True: `out` becomes part of that write, and
+     * `emptied` follows with its status, possibly after the tenure. The key and the value are in `room`.
+     */
+    bool (*emptying)(struct cluster_log_hooks *hooks, struct str group,
+                     uint8_t room[CLUSTER_LOG_EMPTYING_BYTES], struct slot_change *out);
+    void (*emptied)(struct cluster_log_hooks *hooks, int32_t slot, enum status st);
 };
 
 /* Once, before the loops run. hooks: borrowed until the stop. */

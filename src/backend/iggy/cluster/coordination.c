@@ -291,7 +291,9 @@ static void coordination_attach(struct coordination *c, struct coordination_even
 
 struct members_write {
     struct cluster_log_write write;
-    struct slot_change change;
+    struct slot_change changes[2]; /* the members, and that of the hook `emptying` */
+    uint8_t room[CLUSTER_LOG_EMPTYING_BYTES];
+    struct cluster_log_hooks *hooks; /* NULL: they have added no change */
     struct members_writes *all;
 };
 
@@ -313,6 +315,8 @@ static void save_advance(struct members_writes *all) {
 static void save_on_written(struct op *op) {
     const struct members_write *w = container_of(op, struct members_write, write.op);
     struct members_writes *all = w->all;
+    if (w->hooks)
+        w->hooks->emptied(w->hooks, w->write.slot, op->status);
 
     /* ST_POLICY: the slot is full. A retry may never succeed, so the group is served but not saved. */
     all->call->parts[w - all->parts].status = op->status == ST_POLICY ? ST_TOO_BIG : op->status;
@@ -343,16 +347,20 @@ static bool members_admit(const struct slot_table *table, const struct coordinat
 static void save_part(struct cluster_log *log, const struct coordination_save_part *part,
                       struct members_write *w) {
     const bool is_empty = part->state.len == 0;
-    w->change =
+    w->changes[0] =
         (struct slot_change){is_empty ? SLOT_DELETE_KEY : SLOT_SET, part->group, members_key, part->state};
     w->write.slot = cluster_slot_of(part->group);
     w->write.tenure = log->slots[w->write.slot].is_restored ? cluster_log_tenure(log, w->write.slot) : 0;
-    w->write.changes = &w->change;
+    w->write.changes = w->changes;
     w->write.changes_count = 1;
     w->write.deadline_ms = w->all->call->deadline_ms;
 
-    if (is_empty && w->write.tenure != 0 && log->hooks)
-        log->hooks->emptied(log->hooks, part->group);
+    if (!part->has_members && w->write.tenure != 0 && log->hooks &&
+        log->hooks->emptying(log->hooks, part->group, w->room, &w->changes[1])) {
+        w->hooks = log->hooks;
+        w->write.changes_count++;
+    }
+
     op_init(&w->write.op, log->loop->loop, save_on_written);
     if (is_empty || w->write.tenure == 0 ||
         members_admit(cluster_log_table(log, w->write.slot), part, &w->all->added_bytes[w->write.slot])) {

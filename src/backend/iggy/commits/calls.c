@@ -238,17 +238,31 @@ static bool group_is_being_written(const struct commits_slot *s, struct str grou
     return false;
 }
 
+/* 0: the log has no such time. */
+static int64_t group_emptied_wall_ms(const struct cluster_log *log, struct str group) {
+    struct commit_entry e;
+    return entries_get(log, group, (struct entry_key){.kind = ENTRY_EMPTIED}, &e) ? e.number : 0;
+}
+
+/* Whether the last member may have left after this time. An unconfirmed write counts for the whole slot. */
+static bool group_may_have_emptied(const struct commits_job *job, int64_t wall_ms) {
+    return job->slot->emptying_count > 0 || job->slot->emptying_failed_wall_ms > wall_ms ||
+           group_emptied_wall_ms(job->commits->log, job->group) > wall_ms;
+}
+
 /* The log has only confirmed commits, so no offset expires while a commit of its group is in flight. */
 static void expiry_serve(struct commits_job *job) {
     struct backend_commit *call = container_of(job->call, struct backend_commit, op);
-    bool is_quiet = !group_is_being_written(job->slot, job->group);
+    const int64_t until_wall_ms = clock_wall_ms() - call->age_min_ms;
+    bool is_quiet =
+        !group_is_being_written(job->slot, job->group) && !group_may_have_emptied(job, until_wall_ms);
     edit_init(&job->edit, job->tenure, job->group);
 
     for (int32_t i = 0; is_quiet && i < call->parts_count; i++) {
         const struct entry_key key = {ENTRY_OFFSET, call->parts[i].id, call->parts[i].partition};
         struct commit_entry e;
         if (!call->parts[i].status && entries_get(job->commits->log, job->group, key, &e) &&
-            clock_wall_ms() - e.logged.wall_ms >= call->age_min_ms)
+            e.logged.wall_ms <= until_wall_ms)
             edit_delete(&job->edit, key);
     }
     call->deleted_count = job->edit.count;
@@ -408,9 +422,7 @@ static void reading_add(void *user, struct str group, const struct commit_entry 
 
 static void group_read_all(const struct commits_job *job, struct backend_committed *out) {
     const struct cluster_log *log = job->commits->log;
-    struct commit_entry emptied;
-    bool was_emptied = entries_get(log, out->group, (struct entry_key){.kind = ENTRY_EMPTIED}, &emptied);
-    struct commits_reading reading = {job, out, clock_wall_ms(), was_emptied ? emptied.number : 0};
+    struct commits_reading reading = {job, out, clock_wall_ms(), group_emptied_wall_ms(log, out->group)};
 
     int32_t room = entries_count_offsets(log, out->group);
     out->parts = arena_take_array(out->arena, struct backend_committed_part, room);

@@ -102,12 +102,32 @@ static void slot_on_lost(struct cluster_log_hooks *hooks, int32_t slot) {
     commits_run_calls(c);
 }
 
-static void group_on_emptied(struct cluster_log_hooks *hooks, struct str group) {
+/* The time is in the same write as the members, so the next owner of the slot finds one or the other. */
+static bool group_on_emptying(struct cluster_log_hooks *hooks, struct str group,
+                              uint8_t room[CLUSTER_LOG_EMPTYING_BYTES], struct slot_change *out) {
     struct commits *c = container_of(hooks, struct commits, hooks);
-    const struct commits_slot *s = commits_slot_of(c, group);
-    const struct commit_entry emptied = {.key.kind = ENTRY_EMPTIED, .number = clock_wall_ms()};
-    if (s->tenure != 0 && s->state != COMMITS_UNREADABLE && entries_count_offsets(c->log, group) > 0)
-        edit_in_background(c->log, group, &emptied, false);
+    struct commits_slot *s = commits_slot_of(c, group);
+    if (s->tenure == 0 || s->state == COMMITS_UNREADABLE || entries_count_offsets(c->log, group) == 0)
+        return false;
+
+    const struct commit_entry e = {.key.kind = ENTRY_EMPTIED, .number = clock_wall_ms()};
+    *out = (struct slot_change){
+        SLOT_SET, group, {room, ENTRY_KEY_BYTES}, {room + ENTRY_KEY_BYTES, entry_value_bytes(&e)}};
+    assert(out->key.len + out->value.len <= CLUSTER_LOG_EMPTYING_BYTES);
+    entry_key_write(&e.key, room);
+    entry_value_write(&e, room + ENTRY_KEY_BYTES);
+
+    s->emptying_count++;
+    return true;
+}
+
+static void group_on_emptied(struct cluster_log_hooks *hooks, int32_t slot, enum status st) {
+    struct commits_slot *s = &container_of(hooks, struct commits, hooks)->slots[slot];
+    assert(s->emptying_count > 0);
+
+    s->emptying_count--;
+    if (st)
+        s->emptying_failed_wall_ms = clock_wall_ms();
 }
 
 /* ---- one for the bridge ---- */
@@ -127,8 +147,11 @@ enum status commits_new(struct cluster_log *log, struct commits **out) {
         list_init(&c->slots[i].due);
     }
 
-    c->hooks = (struct cluster_log_hooks){
-        .won = slot_on_won, .flush = slot_on_flush, .lost = slot_on_lost, .emptied = group_on_emptied};
+    c->hooks = (struct cluster_log_hooks){.won = slot_on_won,
+                                          .flush = slot_on_flush,
+                                          .lost = slot_on_lost,
+                                          .emptying = group_on_emptying,
+                                          .emptied = group_on_emptied};
     cluster_log_set_hooks(log, &c->hooks);
     *out = c;
     return ST_OK;

@@ -31,6 +31,10 @@ struct commits_slot {
     struct link waiting, writing;
     struct commits_room room;
 
+    /* commits.c: writes of ENTRY_EMPTIED that are in flight, and when the last one failed (0: never) */
+    int32_t emptying_count;
+    int64_t emptying_failed_wall_ms;
+
     /* sweep.c */
     struct sorted topics;   /* that have offsets here, by id; owned */
     bool needs_survey;      /* the next sweep visits all entries */

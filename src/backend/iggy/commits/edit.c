@@ -181,16 +181,12 @@ static void background_on_written(struct op *op) {
     mem_free(edit);
 }
 
-void edit_in_background(struct cluster_log *log, struct str group, const struct commit_entry *e,
-                        bool deletes) {
+void edit_delete_in_background(struct cluster_log *log, struct str group, struct entry_key key) {
     struct entries_edit *edit = mem_take(sizeof *edit);
     if (!edit)
         return;
 
     edit_init(edit, cluster_log_tenure(log, cluster_slot_of(group)), group);
-    if (deletes)
-        edit_delete(edit, e->key);
-    else
-        edit_set(edit, e);
+    edit_delete(edit, key);
     edit_start(edit, log, clock_ms() + CALL_MS, background_on_written);
 }

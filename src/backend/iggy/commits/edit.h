@@ -56,7 +56,6 @@ void edit_note(struct entries_edit *edit, struct entry_key key, const struct mir
 /* Starts edit->op; statuses as cluster_log_write. Without changes: ST_OK. deadline_ms: monotonic. */
 void edit_start(struct entries_edit *edit, struct cluster_log *log, int64_t deadline_ms, op_fn *done);
 
-/* Sets or deletes one entry in the current tenure, for a caller that can do without the result. */
-void edit_in_background(struct cluster_log *log, struct str group, const struct commit_entry *e,
-                        bool deletes);
+/* Deletes one entry in the current tenure, for a caller that can do without the result. */
+void edit_delete_in_background(struct cluster_log *log, struct str group, struct entry_key key);
 #endif

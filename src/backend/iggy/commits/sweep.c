@@ -275,7 +275,7 @@ static void entry_survey(void *user, struct str group, const struct commit_entry
     }
 
     if (is_useless && sweep->deletes_count++ < SWEEP_DELETES_MAX)
-        edit_in_background(log, group, e, true);
+        edit_delete_in_background(log, group, e->key);
 }
 
 /* Finds the topics that the slot has offsets of. The first offset of a topic may still be in flight. */
