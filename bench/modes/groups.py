@@ -7,11 +7,13 @@ because that listener syncs each new group; no measured request reads a file.
 ListGroups      The time until the client has the last byte of the response. The goal is 1 s.
 DescribeGroups  The median time of 1,000 requests for one group each, as a ratio to the small server. The two
                 take turns with each request. The goal is 1, with 0.2 for the noise.
-console         The time of the first request for the list of groups, which reads the lag of all.
+console         The time of the first request for the list of groups, which reads the lag of all. It must
+                succeed, with the lag of the last group by name, which has a member by then.
 """
 
 import argparse
 import contextlib
+import json
 import statistics
 import tempfile
 import time
@@ -21,6 +23,7 @@ from compare.method import Limit, ratios, take_turns
 
 from tests.support.asks import connect
 from tests.support.deployment import deployment
+from tests.support.joins import join_classic
 from tests.support.kwire import decode, mktopic
 from tests.support.server import page
 from tests.support.stored_groups import store_groups
@@ -76,9 +79,12 @@ def measure(title: str, many: Subject, few: Subject, repeats: int) -> None:
     detail = f"{statistics.median(large):.2f} ms"
     show(f"{title}: DescribeGroups", ratios(large, small), f"of the time with {FEW}", detail, goal=Limit(1.2))
 
+    join_classic(many.conn, many.names[-1], "orders")
     began = time.monotonic()
-    status, _ = page(many.server.http_address, "/api/v1/groups")
-    show(f"{title}: console", [time.monotonic() - began], "s", f"status {status}")
+    status, body = page(many.server.http_address, f"/api/v1/groups?skip={len(many.names) - 1}")
+    if status != 200 or json.loads(body)["groups"]["items"][0]["lag"] is None:
+        raise RuntimeError(f"the console has no lag of a group with a member: {status} {body[:300]}")
+    show(f"{title}: console", [time.monotonic() - began], "s")
 
 
 def run(options: argparse.Namespace) -> None:

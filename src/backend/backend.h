@@ -364,7 +364,7 @@ struct backend_groups {
     struct op op;
     struct arena *arena;
     struct str to_delete; /* len -1: list */
-    /* List only these groups, at a cost that other groups do not raise. In name order, each once. NULL: all. */
+    /* List only these groups; D11-68 has the cost. In name order, each once. NULL: all. */
     const struct str *wanted;
     int32_t wanted_count;
     struct str *groups;
@@ -374,6 +374,9 @@ struct backend_groups {
     /* Not with `wanted`: also read all offsets of the groups, in their order. Each has its own status. */
     bool with_offsets;
     struct backend_committed *offsets;
+    /* A backend that needs a request for each group reads these first, in this order. Any names; borrowed. */
+    const struct str *urgent;
+    int32_t urgent_count;
 };
 
 /* ---- settings of consumer groups ---- */

@@ -239,7 +239,7 @@ json_t *route_group(struct visit *v) {
     p.describe = (struct group_describe){.call.done = page_on_described,
                                          .group = name,
                                          .type = GROUP_CLASSIC,
-                                         .has_offsets = offsets->parts_count > 0};
+                                         .has_offsets = offsets->status || offsets->parts_count > 0};
     ask(v->kafka, &p.ask, page_start);
     const enum group_outcome outcome = p.describe.call.outcome;
     if (outcome != GROUP_OK && p.coordinator == v->kafka->node_id)
@@ -249,6 +249,8 @@ json_t *route_group(struct visit *v) {
         p.rows_count = 0;
     if (outcome == GROUP_OK)
         page_add_offsets(&p, offsets);
+    if (offsets->status)
+        p.lag = -1;
     page_add_ends(&p);
     json_t *answer = page_show(&p);
     mem_free(p.rows);

@@ -59,7 +59,7 @@ static void row_add_lag(const struct row_tally *tally, const struct snapshot_gro
             row->lag += snapshot_lag(s, &offsets->parts[i]);
 
     /* Assignments are hidden together with the members. */
-    row->may_lag_more = row->members_count < 0 && row->topics_count == 0;
+    row->may_lag_more = offsets->status || (row->members_count < 0 && row->topics_count == 0);
     for (const struct snapshot_assigned *one = g->uncommitted; one && row->members_count >= 0;
          one = one->next)
         if (row_add_topic(tally, g, row, one->topic) && !snapshot_is_empty(s, one->topic, one->partition))

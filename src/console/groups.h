@@ -11,7 +11,7 @@ struct group_row {
     const char *state;
     int64_t members_count; /* -1: hidden */
     int64_t topics_count, lag;
-    bool may_lag_more; /* an assigned partition has records and no commit */
+    bool may_lag_more; /* its offsets are unread, or an assigned partition has records and no commit */
     int32_t coordinator;
 };
 

@@ -13,6 +13,7 @@
 #define MEMORY_MAX  ((size_t)256 << 20)
 #define SNAPSHOT_MS ((int64_t)5000) /* with CHECK_MS below the 10 s that Prometheus waits */
 #define CHECK_MS    ((int64_t)2000)
+#define USAGE_MS    ((int64_t)2000) /* for the ends of partitions, after offsets that took all the time */
 
 /* Of all groups, because a classic one can invent its assignments. */
 #define UNCOMMITTED_MAX        200000
@@ -101,8 +102,12 @@ static void listing_on_listed(struct group_call *call) {
         if (!to || name.len < 0)
             break;
 
-        *to = (struct snapshot_group){NULL, name, from.state, from.type, from.members_count, from.generation,
-                                      NULL};
+        *to = (struct snapshot_group){.name = name,
+                                      .state = from.state,
+                                      .type = from.type,
+                                      .members_count = from.members_count,
+                                      .rebalances = from.generation,
+                                      .idle_ms = from.members_count > 0 ? -1 : INT64_MAX};
         *last = to;
         last = &to->next;
     }
@@ -112,18 +117,69 @@ static void listing_begin(struct groups_job *job, struct coordinator *c, int64_t
     struct groups_ask *l = container_of(job, struct groups_ask, ask.job);
     coordinator_list(c, &l->list, now_ms);
 
-    for (struct snapshot_group *g = l->snapshot->groups; g && l->uncommitted_room > 0; g = g->next) {
+    for (struct snapshot_group *g = l->snapshot->groups; g; g = g->next) {
+        const bool has_emptied = g->members_count == 0 && g->rebalances > 0;
+        if (!has_emptied && (g->members_count == 0 || l->uncommitted_room == 0))
+            continue;
+
         l->described = g;
         l->describe =
             (struct group_describe){.call.done = listing_on_described, .group = g->name, .type = g->type};
-        if (g->members_count > 0)
-            coordinator_describe(c, &l->describe, now_ms);
+        coordinator_describe(c, &l->describe, now_ms);
+        if (has_emptied && l->describe.empty_since_ms >= 0)
+            g->idle_ms = now_ms > l->describe.empty_since_ms ? now_ms - l->describe.empty_since_ms : 0;
     }
     groups_job_end(job);
 }
 
 static void start_listing(struct kafka *k, struct ask *a) {
     groups_submit(k->groups, &a->job, listing_begin, a->op.loop, a->op.done);
+}
+
+/* ---- the most recently active groups ---- */
+
+static int compare_idle(const void *left, const void *right) {
+    const struct snapshot_group *a = *(struct snapshot_group *const *)left;
+    const struct snapshot_group *b = *(struct snapshot_group *const *)right;
+    if (a->idle_ms != b->idle_ms)
+        return a->idle_ms < b->idle_ms ? -1 : 1;
+    return str_compare(a->name, b->name);
+}
+
+/* Without memory, no group is ranked. */
+static void rank_groups(struct snapshot *s) {
+    size_t count = 0;
+    for (const struct snapshot_group *g = s->groups; g; g = g->next)
+        count++;
+
+    s->ranked = arena_take_array(&s->memory, struct snapshot_group *, count);
+    if (!s->ranked)
+        return;
+
+    for (struct snapshot_group *g = s->groups; g; g = g->next)
+        s->ranked[s->ranked_count++] = g;
+    qsort(s->ranked, count, sizeof(struct snapshot_group *), compare_idle);
+}
+
+static void add_commit_ages(struct snapshot *s) {
+    for (struct snapshot_group *g = s->groups; g; g = g->next) {
+        const struct backend_committed *offsets = snapshot_offsets(s, g->name);
+        for (int32_t i = 0; i < offsets->parts_count; i++)
+            if (offsets->parts[i].age_ms < g->idle_ms)
+                g->idle_ms = offsets->parts[i].age_ms;
+    }
+}
+
+/* Makes the coordinator's groups the urgent ones of the call. Their names are in `known`. */
+static void name_urgent_groups(struct kafka *k, struct snapshot *known, struct backend_groups *call) {
+    struct groups_ask l = {.list.call.done = listing_on_listed, .snapshot = known};
+    ask(k, &l.ask, start_listing);
+    rank_groups(known);
+
+    struct str *names = arena_take_array(&known->memory, struct str, known->ranked_count);
+    for (int32_t i = 0; names && i < known->ranked_count; i++)
+        names[call->urgent_count++] = known->ranked[i]->name;
+    call->urgent = names;
 }
 
 /* ---- the snapshot ---- */
@@ -148,7 +204,13 @@ static void take_groups(struct kafka *k, int64_t deadline_ms, bool wants_assigne
     struct ask a = {
         .groups = {
             .arena = &out->memory, .to_delete = STR_NULL, .deadline_ms = deadline_ms, .with_offsets = true}};
+    struct snapshot known;
+    snapshot_init(&known);
+    if (!k->settings.backend->coordination) /* the others have all offsets in memory */
+        name_urgent_groups(k, &known, &a.groups);
     ask(k, &a, ask_groups);
+    snapshot_release(&known);
+
     out->stored = a.groups;
     assert(out->stored.status || out->stored.groups_count == 0 || out->stored.offsets);
 
@@ -165,6 +227,10 @@ void snapshot_take(struct kafka *k, struct snapshot *out) {
     out->usage.all = true;
     take_usage(k, deadline_ms, out);
     take_groups(k, deadline_ms, false, out);
+
+    if (k->settings.backend->coordination && !out->stored.status) /* the others have no commit times */
+        add_commit_ages(out);
+    rank_groups(out);
 }
 
 enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) {
@@ -179,7 +245,7 @@ static enum status name_read_topics(struct snapshot *s) {
     const struct backend_committed *offsets = s->stored.offsets;
     size_t count = 0;
     for (int32_t g = 0; g < s->stored.groups_count; g++) {
-        if (offsets[g].status)
+        if (offsets[g].status && offsets[g].status != ST_TIMED_OUT && offsets[g].status != ST_UNAVAILABLE)
             return offsets[g].status;
         count += (size_t)offsets[g].parts_count;
     }
@@ -222,7 +288,7 @@ enum status snapshot_take_groups(struct kafka *k, struct snapshot *out) {
     enum status st = name_read_topics(out);
     if (st)
         return st;
-    take_usage(k, deadline_ms, out);
+    take_usage(k, deadline_ms + USAGE_MS, out);
     return out->usage.status;
 }
 

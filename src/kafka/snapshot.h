@@ -19,6 +19,7 @@ struct snapshot_group {
     enum group_state state;
     enum group_type type;
     int64_t members_count, rebalances;
+    int64_t idle_ms; /* since its last member or commit; -1: it has members; INT64_MAX: unknown */
     struct snapshot_assigned *uncommitted; /* a list of assigned partitions without a committed offset */
 };
 
@@ -29,6 +30,10 @@ struct snapshot {
     struct backend_groups stored; /* the groups with committed offsets; with ST_OK, offsets is set for each */
     struct snapshot_group *groups; /* a list of those, and of all that the coordinator has */
     bool has_groups;               /* the coordinator has answered */
+
+    /* Only from snapshot_take: the same groups by idle_ms, then by name. */
+    struct snapshot_group **ranked;
+    int32_t ranked_count;
 };
 
 /* Blocks for about 5 s at most, so it must not run on a loop. The loops must run. */
@@ -37,6 +42,7 @@ void snapshot_take(struct kafka *k, struct snapshot *out);
 /*
  * Cheaper parts of a snapshot: the sums of all topics; or the groups, with the usage of only the topics that
  * they have offsets or assignments in. Only there, groups have `uncommitted`. Statuses as in backend.h.
+ * Groups may take 2 s longer, and the offsets of some may be unread even with ST_OK.
  * Release `out` after a failure, too.
  */
 enum status snapshot_take_topics(struct kafka *k, struct snapshot *out) MUST_USE;
@@ -50,7 +56,7 @@ int64_t snapshot_lag(const struct snapshot *s, const struct backend_committed_pa
 /* Whether s shows that a partition has no records. Only then its lag is known without a committed offset. */
 bool snapshot_is_empty(const struct snapshot *s, struct str topic, int32_t partition);
 
-/* Borrowed from s. Without offsets it has no parts. */
+/* Borrowed from s. Without offsets it has no parts; with a status they are unknown. */
 const struct backend_committed *snapshot_offsets(const struct snapshot *s, struct str group);
 
 /* Calls `visit` for each partition of a member. Only in the callback of the call g. */

@@ -2,7 +2,7 @@
  * Prints a snapshot (snapshot.h) as metrics of topics and consumer groups.
  *
  * The first LABELS_MAX topics and groups have their own samples; the label "other" has the sum of all others.
- * Groups with members come first.
+ * Groups with members come first, then the most recently active ones.
  * Topics and groups that the reader may not describe are left out, also of the sums.
  */
 #include <inttypes.h>
@@ -120,22 +120,6 @@ static void write_disk(const struct backend_usage *u, FILE *to) {
 
 /* ---- groups ---- */
 
-/* The group after `last`: first those with members, then the others. NULL: the beginning, and the end. */
-static const struct snapshot_group *next_group(const struct snapshot *s, const struct snapshot_group *last) {
-    const struct snapshot_group *g = last ? last->next : s->groups;
-    if (!last || last->members_count > 0) {
-        while (g && g->members_count == 0)
-            g = g->next;
-        if (g)
-            return g;
-        g = s->groups;
-    }
-
-    while (g && g->members_count > 0)
-        g = g->next;
-    return g;
-}
-
 static void write_groups(const struct usage_reader *r, const struct snapshot *s, FILE *to) {
     static const struct metric_row rows[] = {
         ROW(GAUGE, snapshot_group, members_count, "group_members", "Members of a consumer group."),
@@ -147,7 +131,8 @@ static void write_groups(const struct usage_reader *r, const struct snapshot *s,
     int64_t states[STATES_COUNT] = {0};
     int32_t groups_count = 0, sources_count = 0;
 
-    for (const struct snapshot_group *g = next_group(s, NULL); g; g = next_group(s, g)) {
+    for (int32_t i = 0; i < s->ranked_count; i++) {
+        const struct snapshot_group *g = s->ranked[i];
         if (!sees_group(r, g->name))
             continue;
 
@@ -173,7 +158,8 @@ static void write_lag(const struct usage_reader *r, const struct snapshot *s, FI
     int64_t others = -1; /* -1: there are no others */
     int32_t samples_count = 0, groups_count = 0;
     metric_begin(to, name, METRIC_GAUGE, "Records behind the committed offsets of a consumer group.");
-    for (const struct snapshot_group *g = next_group(s, NULL); g; g = next_group(s, g)) {
+    for (int32_t i = 0; i < s->ranked_count; i++) {
+        const struct snapshot_group *g = s->ranked[i];
         const struct str group = g->name;
         const struct backend_committed *offsets = snapshot_offsets(s, group);
         if (offsets->status || offsets->parts_count == 0 || !sees_group(r, group))

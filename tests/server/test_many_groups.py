@@ -76,3 +76,19 @@ def test_an_offset_of_one_group_is_deleted(crowded):
     done(conn.rq("OffsetDelete", 0, request))
     assert commits(conn, "single") == {}
     conn.rq("DeleteGroups", 1, {"groups": ["single"]})
+
+
+@pytest.mark.parametrize("kind", ["embedded", "0.12"])
+def test_recently_active_groups_have_their_own_metrics(kind):
+    with deployment(kind, **SETTINGS) as running, connect(running) as conn:
+        assert mktopic(conn, "orders") == 0
+        commit(conn, "stopped", "orders", 0)
+        store_groups(running, "orders", 1100, 1000)
+
+        member = join_classic(conn, "stopped", "orders")
+        done(conn.rq("LeaveGroup", 1, {"group": "stopped", "member": member["member"]}))
+        commit(conn, "without-members", "orders", 0)
+
+        labelled = {dict(labels)["group"] for labels in metrics(running.brokers[0])["group_lag_records"]}
+        assert "stopped" in labelled
+        assert "without-members" in labelled or kind == "0.12"  # Iggy stores no commit times

@@ -24,6 +24,7 @@ struct listing_groups {
     struct group_answer answer;
     struct list_groups_res out;
     int32_t room;
+    int32_t stored_at; /* in listed.groups */
 };
 
 /* An empty filter matches everything. */
@@ -34,6 +35,19 @@ static bool filter_matches(const struct strs *filter, const char *text) {
             return true;
     }
     return filter->count <= 0;
+}
+
+/* The names of stored groups are in the answer's memory already. Call it in name order. */
+static struct str list_keep_name(struct listing_groups *l, struct str name) {
+    for (; l->stored_at < l->listed.groups_count; l->stored_at++) {
+        const struct str stored = l->listed.groups[l->stored_at];
+        const int order = stored.ptr == name.ptr ? 0 : str_compare(stored, name);
+        if (order == 0)
+            return l->listed.groups[l->stored_at++];
+        if (order > 0)
+            break;
+    }
+    return group_answer_text(&l->answer, name);
 }
 
 static void list_done(struct group_call *call) {
@@ -52,7 +66,7 @@ static void list_done(struct group_call *call) {
 
         assert(l->out.groups_count < l->room);
         l->out.groups[l->out.groups_count++] = (struct list_groups_res_group){
-            group_answer_text(&l->answer, group.group),
+            list_keep_name(l, group.group),
             group.protocol_type.len > 0 ? group_answer_text(&l->answer, group.protocol_type) : STR(""),
             str_of(state), str_of(type)};
     }

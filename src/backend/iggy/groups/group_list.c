@@ -7,6 +7,7 @@
 #include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
 #include "base/mem.h"
+#include "base/search.h"
 #include "net/fan_out.h"
 #include "net/loop.h"
 
@@ -71,13 +72,27 @@ static enum status groups_give(struct stored_groups_job *job) {
 
 static void reader_on_read(struct op *op);
 
+/* The items are the urgent groups, and then all groups. -1: the list has no such group. */
+static int32_t group_of_item(const struct backend_groups *call, int32_t item) {
+    if (item >= call->urgent_count)
+        return item - call->urgent_count;
+
+    const struct str *found = search_find(&call->urgent[item], call->groups, (size_t)call->groups_count,
+                                          sizeof *found, compare_str);
+    return found ? (int32_t)(found - call->groups) : -1;
+}
+
 /* Reads only the topics in which the scan has found the group. */
-static bool reader_begin(struct fan_out *fan, void *worker, int32_t index) {
+static bool reader_begin(struct fan_out *fan, void *worker, int32_t item) {
     struct stored_groups_job *all = container_of(fan, struct stored_groups_job, fan);
     struct group_reader *reader = worker;
+    const int32_t index = group_of_item(all->call, item);
+    if (index < 0 || all->call->offsets[index].all)
+        return false;
     if (all->reads && !all->reads(all->call, all->call->groups[index]))
         return false;
 
+    all->call->offsets[index].all = true; /* its read has begun */
     reader->job = all;
     reader->group = index;
     const struct scanned_group *g = all->scan.names.rows[reader->group];
@@ -107,8 +122,8 @@ static void groups_read_offsets(struct stored_groups_job *job) {
         return;
     }
 
-    job->fan =
-        (struct fan_out){.items_count = call->groups_count, .begin = reader_begin, .done = readers_end};
+    job->fan = (struct fan_out){
+        .items_count = call->urgent_count + call->groups_count, .begin = reader_begin, .done = readers_end};
     fan_out_start(&job->fan, job->readers, READERS_MAX, sizeof job->readers[0]);
 }
 

@@ -34,8 +34,10 @@ static void call_ask(struct scan_call *c) {
     }
 }
 
+/* A list takes one request for each topic, but grows with the groups. Names may add one round of requests. */
 static bool scan_is_by_name(const struct group_scan *s) {
-    return s->wanted && s->wanted_count <= SCAN_NAMES_MAX;
+    return s->wanted && s->listing &&
+           (int64_t)(s->wanted_count - 1) * s->listing->topics_count <= SCAN_CALLS_MAX;
 }
 
 /* After an error, the remaining topics are skipped. So they are for a wanted group that has been found. */

@@ -7,8 +7,6 @@
 #include "net/fan_out.h"
 
 #define SCAN_CALLS_MAX 32
-#define SCAN_NAMES_MAX \
-    16 /* wanted groups that are requested by name. More are found in the lists of the topics */
 
 struct scanned_topic {
     struct scanned_topic *next;
