@@ -193,6 +193,11 @@ TEST(a_log_whose_files_are_gone_goes_on_at_its_start) {
     log_close(&l);
     CHECK_EQ(unlink(log_file(dir, 24, "log")), 0);
     l = log_open(dir, 3 * STORED);
+    CHECK_EQ(partition_open(l.p, NULL), ST_CORRUPT); /* the index still shows later offsets */
+    log_close(&l);
+
+    CHECK_EQ(unlink(log_file(dir, 24, "idx")), 0);
+    l = log_open(dir, 3 * STORED);
     CHECK_EQ(partition_open(l.p, NULL), ST_OK);
     CHECK_EQ(partition_start(l.p), 30);
     CHECK_EQ(partition_end(l.p), 30);

@@ -86,7 +86,7 @@ bool walk_is_stopped(const struct folder_walk *w) {
 
 void walk_check_list(struct folder_walk *w) {
     int64_t written_ms = 0;
-    if (w->list.is_present &&
+    if (w->list.is_present && !w->repair &&
         (file_written_ms(w->dir_fd, BACKUP_LIST_FILE, &written_ms) || written_ms != w->list.written_ms))
         backup_list_release(&w->list);
 }

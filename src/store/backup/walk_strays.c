@@ -55,6 +55,7 @@ static enum status check_deleted(const struct folder_walk *w, const struct parti
 
 /* The catalog is as old as the list. An empty segment is from an interrupted repair. */
 static enum status keep_newer(const struct folder_walk *w, struct listed_file *file) {
+    file->is_reported = file->found_bytes == 0 && file_exists(w->dir_fd, REPAIR_UNFINISHED_FILE);
     if (!w->repair || file->found_bytes == 0)
         return ST_OK;
 

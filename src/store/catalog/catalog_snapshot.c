@@ -272,7 +272,12 @@ enum status catalog_snapshot_take(int dir_fd, bool accepts_loss, struct catalog_
     if (st && !out->reason[0])
         snprintf(out->reason, sizeof out->reason, "%s", store_cause(st));
 
+    /* SQLite quotes the bytes of a corrupt schema. */
     const size_t len = strlen(out->reason);
+    for (size_t i = 0; i < len; i++)
+        if (out->reason[i] < ' ' || out->reason[i] > '~')
+            out->reason[i] = '?';
+
     if (st == ST_CORRUPT && !strstr(out->reason, STORE_REPAIR_COMMAND) &&
         strcmp(out->reason, CATALOG_NEWER_REASON) != 0)
         snprintf(out->reason + len, sizeof out->reason - len, RUN_REPAIR_TEXT);

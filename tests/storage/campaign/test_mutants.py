@@ -48,7 +48,7 @@ MUTANTS = {
     ),
     "the start checks the catalog": Mutant(
         "store/catalog/store_catalog.c",
-        "if (found.is_new)",
+        "if (catalog.is_new)",
         "if (true)",
         "bits",
         "damage.*catalog is undone",

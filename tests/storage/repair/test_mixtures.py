@@ -6,7 +6,18 @@ import shutil
 import pytest
 
 from tests.operations.commands.inspection import succeeds
-from tests.storage.repair.directories import RECORDS, delete_records, missing, place, refusal, repair, segment, served, server_on, write_batches
+from tests.storage.repair.directories import (
+    RECORDS,
+    delete_records,
+    missing,
+    place,
+    refusal,
+    repair,
+    segment,
+    served,
+    server_on,
+    write_batches,
+)
 from tests.support import releases
 from tests.support.asks import commits, connect
 from tests.support.kwire import batch, mktopic, perr, produce

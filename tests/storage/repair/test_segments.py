@@ -7,7 +7,23 @@ import pytest
 
 from tests.operations.commands.inspection import append, consumer_of, fails, read_all, run, succeeds
 from tests.storage.errors.bad_reads import LIBRARY, BadReads
-from tests.storage.repair.directories import (NEEDS_REPAIR, RECORDS, delete_records, flip, flip_batch, missing, offsets_in, overwrite, place, repair, segment, served, server_on, value, write_batches)
+from tests.storage.repair.directories import (
+    NEEDS_REPAIR,
+    RECORDS,
+    delete_records,
+    flip,
+    flip_batch,
+    missing,
+    offsets_in,
+    overwrite,
+    place,
+    repair,
+    segment,
+    served,
+    server_on,
+    value,
+    write_batches,
+)
 from tests.support.asks import commit, commits, connect, write
 from tests.support.kwire import fetch_all, mktopic
 from tests.support.preload import compile_library
