@@ -310,7 +310,7 @@ const char *listed_file_problem(const struct listed_file *file, char out[BACKUP_
     static const char *const texts[] = {[LISTED_MISSING] = "is missing",
                                         [LISTED_DAMAGED] = "is damaged",
                                         [LISTED_EXTRA] =
-                                            "is not in " BACKUP_LIST_FILE ", so it is from another copy"};
+                                            ("is not in " BACKUP_LIST_FILE ", so it is from another copy")};
     assert(file->fault != LISTED_OK);
 
     if (file->fault == LISTED_SHORT)

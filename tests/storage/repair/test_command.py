@@ -13,7 +13,7 @@ from tests.operations.commands.inspection import fails, run, succeeds, tree
 from tests.storage.durability.test_disk import Mount
 from tests.storage.errors.disks import NOBODY, take_space
 from tests.storage.promises import folder
-from tests.storage.promises.test_promises import RELEASES, SAMPLES, unpacked
+from tests.storage.promises.test_promises import SAMPLES, unpacked
 from tests.storage.repair.directories import RECORDS, flip, flip_batch, missing, offsets_in, overwrite, repair, segment, server_on
 from tests.support.asks import connect, offsets_of
 from tests.support.peers import need_packages
@@ -113,7 +113,8 @@ def test_a_repair_that_is_killed_at_any_change_can_be_repeated(data, with_backup
 
 
 @pytest.mark.parametrize("end", folder.ENDS)
-@pytest.mark.parametrize("sample", [one if one == RELEASES[0] else pytest.param(one, marks=pytest.mark.release) for one in SAMPLES])
+@pytest.mark.parametrize("sample", SAMPLES)
+@pytest.mark.release
 def test_a_directory_of_an_earlier_program_is_sound_and_can_be_repaired(sample, end, tmp_path):
     recorded = json.loads((folder.SAMPLES / f"{sample}.json").read_bytes())
     data = unpacked(sample, tmp_path) / end

@@ -49,9 +49,10 @@ FAULTS = {
     "no last segment": (lambda data: segment(data, 200).unlink(), range(200, 250)),
     "no directory": (lambda data: shutil.rmtree(segment(data, 0).parent), range(250)),
 }
+COMMON = ("zeros in two batches", "no last segment")
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", [one if one in COMMON else pytest.param(one, marks=pytest.mark.release) for one in FAULTS])
 def test_a_repair_loses_the_touched_batches_and_a_backup_restores_them_later(data, with_backup, fault):
     cause, lost = FAULTS[fault]
     cause(data)
