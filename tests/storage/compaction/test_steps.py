@@ -63,6 +63,7 @@ def server_with(images, settings):
     with connect(server) as conn:
         assert mktopic(conn, "t", len(images), settings) == 0
     assert server.stop() == 0
+    Path(server.data, "backup.list").unlink()  # the images are of crashes, which leave none
 
     for partition, image in enumerate(images):
         folder_of(server, partition).mkdir(parents=True)
