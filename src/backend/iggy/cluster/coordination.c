@@ -295,6 +295,7 @@ struct members_write {
     uint8_t room[CLUSTER_LOG_EMPTYING_BYTES];
     struct cluster_log_hooks *hooks; /* NULL: they have added no change */
     struct members_writes *all;
+    struct cluster_log *log;
 };
 
 struct members_writes {
@@ -313,10 +314,19 @@ static void save_advance(struct members_writes *all) {
 }
 
 static void save_on_written(struct op *op) {
-    const struct members_write *w = container_of(op, struct members_write, write.op);
+    struct members_write *w = container_of(op, struct members_write, write.op);
     struct members_writes *all = w->all;
     if (w->hooks)
         w->hooks->emptied(w->hooks, w->write.slot, op->status);
+
+    /* The deletion of members must fit into a full slot too, so it is repeated alone. */
+    if (w->hooks && op->status == ST_POLICY && w->changes[0].action == SLOT_DELETE_KEY) {
+        w->hooks = NULL;
+        w->write.changes_count = 1;
+        op_init(&w->write.op, w->log->loop->loop, save_on_written);
+        cluster_log_write(w->log, &w->write);
+        return;
+    }
 
     /* ST_POLICY: the slot is full. A retry may never succeed, so the group is served but not saved. */
     all->call->parts[w - all->parts].status = op->status == ST_POLICY ? ST_TOO_BIG : op->status;
@@ -358,6 +368,7 @@ static void save_part(struct cluster_log *log, const struct coordination_save_pa
     if (!part->has_members && w->write.tenure != 0 && log->hooks &&
         log->hooks->emptying(log->hooks, part->group, w->room, &w->changes[1])) {
         w->hooks = log->hooks;
+        w->log = log;
         w->write.changes_count++;
     }
 

@@ -126,7 +126,7 @@ static void group_on_emptied(struct cluster_log_hooks *hooks, int32_t slot, enum
     assert(s->emptying_count > 0);
 
     s->emptying_count--;
-    if (st)
+    if (st && st != ST_POLICY) /* a full slot needs expiry to get room */
         s->emptying_failed_wall_ms = clock_wall_ms();
 }
 
