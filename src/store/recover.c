@@ -18,6 +18,7 @@
 #include "store/merge.h"
 #include "store/partition.h"
 #include "store/scan.h"
+#include "store/store_impl.h"
 
 struct recovery {
     struct segment *segment; /* borrowed */
@@ -316,14 +317,25 @@ static int64_t later_indexed_segment(const struct partition *p, int64_t from) {
                : -1;
 }
 
+static enum status remove_if_later_index(void *from, int folder_fd, const char *name) {
+    return file_name_offset(name, SEGMENT_INDEX) >= *(const int64_t *)from ? file_remove(folder_fd, name)
+                                                                           : ST_OK;
+}
+
 /* An index or the journal can show that the last segment is lost. Its offsets are not used again then. */
 static void check_for_lost_segment(struct partition *p) {
     const int64_t end = atomic_load(&p->end);
-    const int64_t from = p->active ? end + (p->active->base_offset == end) : 0;
+    int64_t from = p->active ? end + (p->active->base_offset == end) : 0;
     const int64_t journaled = journal_later_segment(p, from);
     const struct segment lost = {.base_offset = journaled >= 0 ? journaled : later_indexed_segment(p, from)};
     if (lost.base_offset < 0)
         return;
+
+    if (container_of(p->env, struct store, env)->accepts_loss) {
+        p->may_have_lost = true;
+        (void)!file_each_name(p->env->dir_fd, p->folder, remove_if_later_index, &from);
+        return;
+    }
 
     p->lacks_segment = true;
     atomic_store(&p->closed, ST_CORRUPT);

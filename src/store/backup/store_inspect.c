@@ -116,6 +116,7 @@ static enum status walk_init(struct folder_walk *w, struct store_inspection *cal
 }
 
 static enum status walk_all(struct folder_walk *w) {
+    w->was_interrupted = file_exists(w->dir_fd, REPAIR_UNFINISHED_FILE);
     enum status st = w->repair ? catalog_repair_run(w) : walk_take_catalog(w, &w->catalog);
     if (!st)
         st = walk_failed(w, backup_list_check(w->dir_fd, &w->catalog, &w->list), BACKUP_LIST_FILE);

@@ -286,6 +286,10 @@ static enum status leave_out(const struct partition_walk *p) {
         walk_note(p->walk,
                   "left out: its records from offset %" PRId64 " to %" PRId64 ", which are from another copy",
                   base, c->end.offset - 1);
+    if (c->is_last && c->end.offset > p->end)
+        walk_note(p->walk,
+                  "lost: any offsets from %" PRId64 " on. New records get them, in a new leader epoch",
+                  p->end);
     p->walk->call->has_other_loss |= c->end.offset > p->end;
     return segment_repair_set_aside(p->walk, base);
 }

@@ -55,7 +55,7 @@ static enum status check_deleted(const struct folder_walk *w, const struct parti
 
 /* The catalog is as old as the list. An empty segment is from an interrupted repair. */
 static enum status keep_newer(const struct folder_walk *w, struct listed_file *file) {
-    file->is_reported = file->found_bytes == 0 && file_exists(w->dir_fd, REPAIR_UNFINISHED_FILE);
+    file->is_reported = file->found_bytes == 0 && w->was_interrupted;
     if (!w->repair || file->found_bytes == 0)
         return ST_OK;
 
@@ -126,7 +126,7 @@ enum status walk_finish_list(struct folder_walk *w) {
     for (int32_t i = 0; i < w->list.count; i++)
         if (w->list.files[i].fault != LISTED_OK && !w->list.files[i].is_reported)
             report_listed(w, &w->list.files[i]);
-    if (file_exists(w->dir_fd, REPAIR_UNFINISHED_FILE))
+    if (w->was_interrupted)
         walk_report(w, REPAIR_UNFINISHED_FILE
                     ": a repair was interrupted. Its report.txt may list further losses");
     if (!w->files || w->call->damaged_count == 0)

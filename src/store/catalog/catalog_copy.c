@@ -53,7 +53,10 @@ enum status catalog_copy_retire(int dir_fd) {
     if (file_exists(dir_fd, STORE_PAUSE_FILE) && file_exists(dir_fd, CATALOG_FORMER_FILE))
         return file_remove(dir_fd, CATALOG_COPY_FILE);
 
-    enum status st = file_make_empty(dir_fd, STORE_PAUSE_FILE);
+    enum status st =
+        file_exists(dir_fd, CATALOG_COPY_FILE) ? file_remove(dir_fd, CATALOG_FORMER_FILE) : ST_OK;
+    if (!st)
+        st = file_make_empty(dir_fd, STORE_PAUSE_FILE);
     if (!st)
         st = file_sync_folder(dir_fd, ".");
 

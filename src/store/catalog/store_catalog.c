@@ -190,7 +190,7 @@ enum status store_catalog_open(struct store *s, struct store_error *error) {
         s->env.settings.on_converted(s->data_dir, upgraded.from, upgraded.to);
 
     /* In the changes that the catalog has lost, a topic may have regained a partition. */
-    st = s->has_gone_back
+    st = store_is_paused(s)
              ? catalog_change(s->catalog, CHANGE_VITAL, "DELETE FROM leftovers WHERE partition >= 0", "")
              : ST_OK;
     if (st)

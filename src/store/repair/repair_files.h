@@ -10,7 +10,7 @@
 #include "store/file.h"
 #include "store/store_inspect.h"
 
-/* Exists while a segment is replaced. A start would then delete the journal, which may have its records. */
+/* Exists from the first change of a segment to the end. A start would delete the journal, with needed records. */
 #define REPAIR_UNFINISHED_FILE "unfinished-repair"
 
 struct repair_files {

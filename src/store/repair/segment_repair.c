@@ -161,14 +161,19 @@ static enum status store_start(const struct segment_repair *r) {
 
 static enum status install(const struct segment_repair *r, const struct segment_rebuild *rebuild) {
     const struct folder_walk *w = r->walk;
-    char path[PARTITION_PATH_BYTES];
-    partition_snapshot_path(r->check->partition, r->check->segment, SEGMENT_LOG, path);
-
     enum status st = w->files && r->restored_count > 0 ? remove_clean_marks(r) : ST_OK;
     if (!st && w->files && r->check->partition->is_start_unknown)
         st = store_start(r);
-    if (!st && w->files && w->list.is_present && !backup_list_find(&w->list, path))
-        st = backup_list_allow(w->dir_fd, path);
+
+    /* Otherwise a repeated repair would take a new segment for one of another copy. */
+    for (int32_t i = 0; !st && w->files && w->list.is_present && i < rebuild->writer->count; i++) {
+        char path[PARTITION_PATH_BYTES];
+        file_name_path(
+            w->folder,
+            (struct file_name){.kind = SEGMENT_LOG, .offset = rebuild->writer->segments[i].base_offset},
+            path);
+        st = backup_list_find(&w->list, path) ? ST_OK : backup_list_allow(w->dir_fd, path);
+    }
     return st ? st : segment_writer_finish(rebuild->writer, r->end);
 }
 

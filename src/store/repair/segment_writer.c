@@ -132,8 +132,7 @@ enum status segment_writer_finish(struct segment_writer *w, int64_t end) {
     if (!st && w->files)
         st = repair_files_set_aside(w->files, CATALOG_SUM_FILE);
 
-    const bool marks = w->files && !file_exists(w->dir_fd, REPAIR_UNFINISHED_FILE);
-    if (!st && marks)
+    if (!st && w->files)
         st = file_make_empty(w->dir_fd, REPAIR_UNFINISHED_FILE);
     if (!st && w->files)
         st = file_sync_folder(w->dir_fd, ".");
@@ -146,7 +145,7 @@ enum status segment_writer_finish(struct segment_writer *w, int64_t end) {
 
     for (int32_t i = 0; !st && i < w->count; i++)
         st = install(w, &w->segments[i]);
-    return !st && marks ? file_remove(w->dir_fd, REPAIR_UNFINISHED_FILE) : st;
+    return st;
 }
 
 void segment_writer_release(struct segment_writer *w) {

@@ -6,6 +6,7 @@ from tests.operations.commands.inspection import succeeds
 from tests.storage.repair.directories import BATCHES, RECORDS, server_on, write_batches
 from tests.support.asks import commit, connect
 from tests.support.kwire import mktopic
+from tests.support.wait import wait_until
 
 
 @pytest.fixture(scope="session")
@@ -14,8 +15,13 @@ def samples(tmp_path_factory):
     parent = tmp_path_factory.mktemp("repair")
     with server_on(parent / "stopped") as server, connect(server) as conn:
         assert mktopic(conn, "t") == mktopic(conn, "other") == 0
-        write_batches(conn, 0, BATCHES)
-        write_batches(conn, 0, 1, topic="other")
+        write_batches(conn, 0, 21)
+
+    # The batches from offset 210 on fit into the first file of a new journal.
+    with server_on(parent / "stopped") as server, connect(server) as conn:
+        write_batches(conn, 0, 2, topic="other")
+        wait_until(lambda: len(list(parent.glob("stopped/journal-*"))) == 2, "the journal")
+        write_batches(conn, 210, BATCHES - 21)
         commit(conn, "done", "t", RECORDS)
         commit(conn, "slow", "t", 5)
 

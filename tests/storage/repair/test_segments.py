@@ -164,8 +164,7 @@ def test_unreadable_sectors_count_as_corruption(data, tmp_path):
 
 
 def test_a_backup_is_not_used_where_a_later_leader_epoch_has_other_records(data, with_backup):
-    for suffix in ("log", "idx"):
-        segment(data, 200, suffix).unlink()
+    segment(data, 200).unlink()
     (data / "accept-loss").touch()
     with server_on(data) as server, connect(server) as conn:
         write_batches(conn, 200, 1, filler=b"!")

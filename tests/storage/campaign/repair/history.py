@@ -204,9 +204,9 @@ class RepairHistory(History):
         files = read_files(self.volume.data)
         kept = [str(path) for path in self.volume.data.glob("repair-*/**/*")]
         for name, content in originals.items():
-            directory, _, last_part = name.rpartition("/")
+            directory = name.rpartition("/")[0]
             has_loss = "offsets" in report.lost_in if name == OFFSETS else name.endswith(".log") and report.ranges(directory)
-            if has_loss and len(files.get(name, b"")) < len(content) and not any(last_part in path for path in kept):
+            if has_loss and len(files.get(name, b"")) < len(content) and not any(path.endswith("/" + name) for path in kept):
                 raise Finding("an original is not kept", name)
 
     # ---- after the repair ----
