@@ -151,6 +151,10 @@ enum status store_catalog_copy(struct store *s) {
     enum status st = store_unlock(s, catalog_serialize(c, &now.image));
     if (!st)
         st = catalog_snapshot_open_sealed(&now);
+
+    /* A save of members leaves the witness unsynced. Behind the copy, it would look like an older file. */
+    if (!st)
+        st = file_sync(c->witness_fd);
     if (!st)
         st = catalog_copy_save(s->env.dir_fd, &now);
     if (!st)
