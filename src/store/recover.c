@@ -302,19 +302,28 @@ static enum status take_file(void *partition, int folder_fd, const char *name) {
     return ST_OK;
 }
 
+struct index_search {
+    int64_t from, start;
+    int64_t found; /* -1: none */
+};
+
+static enum status note_if_later_index(void *search, int folder_fd, const char *name) {
+    struct index_search *s = search;
+    struct index_marks marks;
+    const int64_t base = file_name_offset(name, SEGMENT_INDEX);
+
+    if (base >= s->from && !index_load(folder_fd, name, base, NULL, &marks) && marks.synced.position > 0 &&
+        marks.synced.offset > s->start)
+        s->found = base;
+    return ST_OK;
+}
+
 /* The first offset of a later segment than the last one, whose index has synced bytes. -1: there is none. */
 static int64_t later_indexed_segment(const struct partition *p, int64_t from) {
-    char path[PARTITION_PATH_BYTES];
-    struct index_marks marks;
-    const int64_t base = p->last_index_offset;
-    if (base < from)
-        return -1;
-
-    file_name_path(p->folder, (struct file_name){.kind = SEGMENT_INDEX, .offset = base}, path);
-    return !index_load(p->env->dir_fd, path, base, NULL, &marks) && marks.synced.position > 0 &&
-                   marks.synced.offset > p->noted_start
-               ? base
-               : -1;
+    struct index_search search = {.from = from, .start = p->noted_start, .found = -1};
+    if (p->last_index_offset >= from)
+        (void)!file_each_name(p->env->dir_fd, p->folder, note_if_later_index, &search);
+    return search.found;
 }
 
 static enum status remove_if_later_index(void *from, int folder_fd, const char *name) {

@@ -53,6 +53,7 @@ def test_without_a_list_the_commits_are_compared_with_the_log(data):
 def test_after_a_crash_the_offsets_of_a_missing_last_segment_are_not_used_again(data, with_backup, other_trace):
     for path in (segment(data, 100), *data.rglob("*200.*"), *data.rglob(other_trace)):
         path.unlink()
+    segment(data, 200, "idx").write_bytes(bytes(128))  # a useless index must not hide the other trace
 
     with server_on(data) as server, connect(server) as conn:
         assert "No such file" in server.wait_for_line("damaged segment")
