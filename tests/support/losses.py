@@ -35,6 +35,7 @@ def cut_log(server: Server, marker: bytes, kept: int) -> None:
 
     os.truncate(segment, at)
     segment.with_suffix(".idx").unlink(missing_ok=True)
+    Path(server.data, "backup.list").unlink(missing_ok=True)  # a crash leaves none
 
 
 @dataclass(frozen=True)
