@@ -94,6 +94,8 @@ static void make_older(const char *dir) {
 
     snprintf(path, sizeof path, "%s/catalog.witness", dir);
     CHECK_EQ(remove(path), 0);
+    snprintf(path, sizeof path, "%s/catalog.copy", dir);
+    CHECK_EQ(remove(path), 0);
 }
 
 TEST(a_user_of_an_older_version_gets_scram_keys_at_the_next_login) {

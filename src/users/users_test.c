@@ -765,6 +765,8 @@ static void make_version_8(const char *dir) {
 
     snprintf(path, sizeof path, "%s/catalog.witness", dir);
     CHECK_EQ(remove(path), 0);
+    snprintf(path, sizeof path, "%s/catalog.copy", dir);
+    CHECK_EQ(remove(path), 0);
 }
 
 TEST(an_upgrade_locks_out_the_names_that_have_acls_but_no_user) {

@@ -202,7 +202,7 @@ def test_what_is_not_run_here_stands_in_a_document():
 
 @pytest.mark.parametrize("name", ["TROUBLESHOOTING.md", "reference/MIGRATION_CASES.md"])
 def test_the_messages_of_the_program_are_in_its_sources(name):
-    text = "".join(pathlib.Path(path).read_text() for path in glob.glob(f"{REPOSITORY}/src/**/*.c", recursive=True))
+    text = "".join(pathlib.Path(path).read_text() for path in glob.glob(f"{REPOSITORY}/src/**/*.[ch]", recursive=True))
     sources = re.sub(r'"\s*\n\s*"', "", text)
     document = pathlib.Path(REPOSITORY, "docs", name).read_text()
     tables = re.findall(r"^\| message of the (?:server|import) .*\n\|.*\n((?:\|.*\n)+)", document, re.M)

@@ -38,7 +38,7 @@ static const char *plural(int64_t count) {
 static enum status write_gap(int64_t offset, int32_t count, uint8_t out[STORE_GAP_BYTES]) {
     struct scratch memory = {0};
     struct batch_builder builder;
-    struct bytes batch;
+    struct bytes batch = {0};
     static_assert(STORE_GAP_BYTES == BATCH_HEADER_BYTES, "a gap has no records");
 
     enum status st = batch_builder_init(&builder, &memory, -1);
