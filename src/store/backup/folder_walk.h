@@ -31,7 +31,8 @@ struct folder_walk {
     uint64_t boot;
     struct stat owner;
     struct run_file run;
-    bool was_interrupted; /* an earlier repair */
+    bool was_interrupted;   /* an earlier repair */
+    bool has_newer_segment; /* than the catalog */
     struct catalog_snapshot catalog, later_catalog;
     struct backup_list list;
     struct journal_index journal;

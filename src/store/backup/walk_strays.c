@@ -1,4 +1,5 @@
 /* The files of a walk that the list or the catalog does not have, and the listed ones that are missing. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -40,22 +41,30 @@ static void report_listed(const struct folder_walk *w, struct listed_file *file)
     file->is_reported = true;
 }
 
-/* Whether the server had deleted or compacted an extra segment when it stopped. Other ones are newer than the list. */
-static enum status check_deleted(const struct folder_walk *w, const struct partition_file *segment,
-                                 bool *out) {
+/* Where an extra segment lies among the listed ones of its partition. */
+struct listed_neighbours {
+    bool has_earlier, has_later;
+};
+
+static struct listed_neighbours neighbours_of(const struct folder_walk *w,
+                                              const struct partition_file *segment) {
     char prefix[WALK_FOLDER_BYTES + 1];
     const int len = snprintf(prefix, sizeof prefix, "%s/", w->folder);
-    for (struct listed_file *f = backup_list_next(&w->list, prefix, NULL); f;
-         f = backup_list_next(&w->list, prefix, f))
-        *out |=
-            f->fault != LISTED_EXTRA && file_name_offset(f->path + len, SEGMENT_LOG) > segment->name.offset;
+    struct listed_neighbours found = {0};
 
-    return *out ? ST_OK : catalog_has_deleted(w->catalog.catalog, segment->topic, out);
+    for (struct listed_file *f = backup_list_next(&w->list, prefix, NULL); f;
+         f = backup_list_next(&w->list, prefix, f)) {
+        const int64_t base = f->fault == LISTED_EXTRA ? -1 : file_name_offset(f->path + len, SEGMENT_LOG);
+        found.has_earlier |= base >= 0 && base < segment->name.offset;
+        found.has_later |= base > segment->name.offset;
+    }
+    return found;
 }
 
 /* The catalog is as old as the list. An empty segment is from an interrupted repair. */
-static enum status keep_newer(const struct folder_walk *w, struct listed_file *file) {
+static enum status keep_newer(struct folder_walk *w, struct listed_file *file) {
     file->is_reported = file->found_bytes == 0 && w->was_interrupted;
+    w->has_newer_segment |= file->found_bytes > 0;
     if (!w->repair || file->found_bytes == 0)
         return ST_OK;
 
@@ -70,24 +79,65 @@ static enum status keep_newer(const struct folder_walk *w, struct listed_file *f
     return st ? st : catalog_copy_retire(w->dir_fd);
 }
 
-static enum status handle_extra(struct folder_walk *w, struct listed_file *file) {
-    struct partition_file place;
-    const bool is_segment = read_path(w, file->path, &place) && place.name.kind == SEGMENT_LOG;
-    file->is_set_aside = w->list.is_of_backup;
-    const enum status st =
-        is_segment && !file->is_set_aside ? check_deleted(w, &place, &file->is_set_aside) : ST_OK;
-    if (st || !file->is_set_aside)
-        return st ? st : keep_newer(w, file);
+/* The records that a segment has beyond the backup that was copied over its directory. */
+static void note_newer_records(const struct folder_walk *w, const struct partition_file *segment) {
+    char path[PARTITION_PATH_BYTES], name[CATALOG_NAME_BYTES];
+    struct index_marks marks = {0};
+    const int64_t base = segment->name.offset;
+    file_name_path(w->folder, (struct file_name){.kind = SEGMENT_INDEX, .offset = base}, path);
+    catalog_snapshot_topic_name(&w->catalog, segment->topic, name, sizeof name);
 
+    const char *topic = name[0] ? name : "(newer than the backup)";
+    if (index_load(w->dir_fd, path, base, NULL, &marks) || marks.written.offset <= base) {
+        walk_note(w, "lost: any offsets from %" PRId64 " on, of topic %s, partition %d", base, topic,
+                  segment->partition);
+        return;
+    }
+
+    walk_note(w, "lost: offsets %" PRId64 " to %" PRId64 " of topic %s, partition %d", base,
+              marks.written.offset - 1, topic, segment->partition);
+    w->call->lost_count += marks.written.offset - base;
+}
+
+static enum status leave_out_extra(struct folder_walk *w, struct listed_file *file,
+                                   const struct partition_file *segment) {
+    file->is_set_aside = true;
     report_listed(w, file);
     walk_note(w, "%s",
               w->list.is_of_backup
                   ? "left out: the directory gets the state of the backup that was copied over it"
                   : "left out: the server had deleted or replaced this segment");
+    if (segment && w->list.is_of_backup && file->found_bytes > 0)
+        note_newer_records(w, segment);
+
     w->call->has_other_loss |= w->list.is_of_backup;
-    if (is_segment)
-        return segment_repair_set_aside(w, place.name.offset);
+    if (segment)
+        return segment_repair_set_aside(w, segment->name.offset);
     return w->files ? repair_files_set_aside(w->files, file->path) : ST_OK;
+}
+
+static enum status handle_extra(struct folder_walk *w, struct listed_file *file) {
+    struct partition_file place;
+    const bool is_segment = read_path(w, file->path, &place) && place.name.kind == SEGMENT_LOG;
+    if (w->list.is_of_backup)
+        return leave_out_extra(w, file, is_segment ? &place : NULL);
+    if (!is_segment)
+        return keep_newer(w, file);
+
+    /* Compaction has replaced it, or it was missing at the stop. Only the walk of the partition shows which. */
+    const struct listed_neighbours neighbours = neighbours_of(w, &place);
+    if (neighbours.has_earlier && neighbours.has_later) {
+        report_listed(w, file);
+        walk_note(w, "the segment stays, unless an earlier one has its offsets");
+        return ST_OK;
+    }
+
+    bool is_deleted = neighbours.has_later;
+    const enum status st =
+        is_deleted ? ST_OK : catalog_has_deleted(w->catalog.catalog, place.topic, &is_deleted);
+    if (st)
+        return st;
+    return is_deleted ? leave_out_extra(w, file, &place) : keep_newer(w, file);
 }
 
 /* The name of an empty file is all that it has. */

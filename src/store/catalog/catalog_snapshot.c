@@ -63,6 +63,7 @@ struct catalog_evidence {
     bool accepts_loss;
     enum run_state run;
     bool has_db, has_wal, has_witness, has_records;
+    bool is_from_backup; /* an operator who has copied a backup over the directory has chosen its catalog */
     struct file_image wal, witness;
     int64_t witnessed_count; /* of changes; -1: the witness is missing or damaged */
     int64_t copied_count;    /* the same of the second copy */
@@ -83,8 +84,7 @@ static enum status stop_at_name(void *user, int folder_fd, const char *name) {
 static enum status read_files(struct catalog_evidence *e, struct catalog_snapshot *s) {
     struct catalog_generation before, after;
 
-    /* An operator who has copied a backup over the directory has chosen its catalog. */
-    e->copied_count = file_exists(e->dir_fd, CATALOG_SUM_FILE) ? -1 : catalog_copy_changes(e->dir_fd);
+    e->copied_count = catalog_copy_changes(e->dir_fd);
     enum status st = file_each_name(e->dir_fd, "topics", stop_at_name, NULL);
     e->has_records = st == ST_EXISTS;
     if (!st || st == ST_EXISTS || st == ST_NOT_FOUND)
@@ -102,7 +102,9 @@ static enum status read_files(struct catalog_evidence *e, struct catalog_snapsho
     if (st)
         return st;
 
+    /* A start removes this file before its run begins. */
     e->run = after.run.state;
+    e->is_from_backup = file_exists(e->dir_fd, CATALOG_SUM_FILE);
     return is_same_generation(&before, &after) && e->has_wal == after.has_wal ? ST_OK : ST_AGAIN;
 }
 
@@ -122,7 +124,7 @@ static bool has_file(const struct catalog_evidence *e, const char *name) {
 }
 
 static bool has_witnessed_changes(const struct catalog_evidence *e) {
-    return (e->witnessed_count > 0 || e->copied_count > 0) && !e->accepts_loss;
+    return (e->witnessed_count > 0 || (e->copied_count > 0 && !e->is_from_backup)) && !e->accepts_loss;
 }
 
 static bool was_used(const struct catalog_evidence *e) {
@@ -179,7 +181,7 @@ static enum status check_whole(const struct catalog_evidence *e, bool is_wal_dam
                       "it has only %" PRId64 " of %" PRId64 " changes, so " WAL_FILE
                       " is %s, or " CATALOG_FILE " is an older copy" RESTORE_TEXT,
                       s->found.changes_count, e->witnessed_count, e->has_wal ? "damaged" : "missing");
-    if (s->found.changes_count < e->copied_count)
+    if (s->found.changes_count < e->copied_count && !e->is_from_backup)
         return refuse(s,
                       "it has fewer changes than " CATALOG_COPY_FILE ", so it is an older copy" RESTORE_TEXT);
     if (!s->found.is_sealed)
@@ -217,6 +219,8 @@ static enum status check(const struct catalog_evidence *e, struct catalog_snapsh
         return refuse(s, WAL_FILE " is damaged");
 
     s->is_synced = s->found.is_sealed && s->found.changes_count == e->witnessed_count;
+    s->has_gone_back = s->found.changes_count < e->copied_count ||
+                       (e->is_from_backup && s->found.is_sealed && !s->may_be_backup);
     return st || e->accepts_loss ? st : check_whole(e, is_wal_damaged, s);
 }
 
@@ -317,6 +321,17 @@ void catalog_snapshot_stream_name(const struct catalog_snapshot *s, uint32_t str
     enum status st =
         catalog_query(s->catalog, &q, "SELECT name FROM streams WHERE stream_id = ?", "n", stream_id);
     const struct str name = catalog_next(s->catalog, q, &st) ? catalog_column_str(q, 0) : STR("");
+    snprintf(out, room, "%.*s", name.len, name.ptr);
+    sqlite3_finalize(q);
+}
+
+void catalog_snapshot_topic_name(const struct catalog_snapshot *s, struct topic_number topic, char *out,
+                                 size_t room) {
+    sqlite3_stmt *q = NULL;
+    enum status st = catalog_query(
+        s->catalog, &q, "SELECT name FROM topics WHERE stream_id = ? AND topic_id = ?", "t", topic);
+    const struct str name = catalog_next(s->catalog, q, &st) ? catalog_column_str(q, 0) : STR("");
+
     snprintf(out, room, "%.*s", name.len, name.ptr);
     sqlite3_finalize(q);
 }

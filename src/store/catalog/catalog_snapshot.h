@@ -15,6 +15,7 @@ struct catalog_snapshot {
     bool is_synced;     /* the witness has all changes, so their syncs have succeeded */
     bool is_new;        /* with ST_CORRUPT: there is no catalog, and no sign that the folder ever had one */
     bool may_be_backup; /* if the folder is a backup, no server has run on it */
+    bool has_gone_back; /* its second copy is newer, or it was copied from a backup into a used directory */
     bool
         is_wal_stale; /* catalog.db alone has all changes; its log is from an earlier copy, and was ignored */
     bool has_sum;     /* and CATALOG_SUM_FILE exists */
@@ -45,4 +46,8 @@ int32_t catalog_snapshot_partitions_by_id(const struct catalog_snapshot *s, cons
 /* Write the name of a stream, cut to the room. The text is empty after an error. */
 void catalog_snapshot_stream_name(const struct catalog_snapshot *s, uint32_t stream_id, char *out,
                                   size_t room);
+
+/* The same for a topic. */
+void catalog_snapshot_topic_name(const struct catalog_snapshot *s, struct topic_number topic, char *out,
+                                 size_t room);
 #endif

@@ -71,7 +71,7 @@ static enum status check_files(struct store *s, struct catalog_opening *how, str
     how->is_new = catalog.is_new;
     how->is_synced = catalog.is_synced;
     found->is_wal_stale = catalog.is_wal_stale;
-    s->has_gone_back |= catalog_copy_changes(s->env.dir_fd) > catalog.found.changes_count;
+    s->has_gone_back |= catalog.has_gone_back;
     found->is_restored = s->run.state == RUN_NONE && file_exists(s->env.dir_fd, CATALOG_COPY_FILE);
 
     if (catalog.is_new)

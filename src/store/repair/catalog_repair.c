@@ -23,6 +23,8 @@ static enum status write_catalog(const struct folder_walk *w) {
     catalog_snapshot_sum(&w->catalog.image, sum);
 
     enum status st = repair_files_keep(w->files, CATALOG_COPY_FILE);
+    if (!st && w->files->has_gone_back)
+        st = repair_files_begin(w->files);
     if (!st && w->repair->is_paused)
         st = file_make_empty(w->dir_fd, STORE_PAUSE_FILE);
     if (!st)
@@ -198,11 +200,10 @@ enum status catalog_repair_run(struct folder_walk *w) {
     const enum status found = st ? st : catalog_snapshot_take(w->dir_fd, false, &w->catalog);
     st = found && found != ST_CORRUPT ? found : check_backup(w, found ? copy.catalog : w->catalog.catalog);
 
-    /* Only the catalog of a backup passes the check beside a newer copy. */
-    const bool has_gone_back = !found && catalog_copy_changes(w->dir_fd) > w->catalog.found.changes_count;
+    const bool has_gone_back = !found && w->catalog.has_gone_back;
     w->repair->is_paused = has_gone_back || file_exists(w->dir_fd, STORE_PAUSE_FILE);
     if (w->files)
-        w->files->has_newer_copy = has_gone_back;
+        w->files->has_gone_back = has_gone_back;
 
     if (!st && found)
         st = replace_catalog(w, &copy);
@@ -216,8 +217,12 @@ enum status catalog_adoption_add(struct catalog_adoption *a, struct topic_number
     char name[CATALOG_NAME_BYTES];
     struct folder_walk *w = a->walk;
     enum status st = ST_OK;
-    if (a->count++ == 0)
-        (void)!catalog_copy_load(w->dir_fd, CATALOG_FORMER_FILE, &a->former);
+    if (a->count++ == 0) {
+        /* The newer copy gets its other name only at the first change of the directory. */
+        const bool is_copy_newer = catalog_copy_changes(w->dir_fd) > w->catalog.found.changes_count;
+        (void)!catalog_copy_load(w->dir_fd, is_copy_newer ? CATALOG_COPY_FILE : CATALOG_FORMER_FILE,
+                                 &a->former);
+    }
 
     struct catalog *const others[] = {a->former.catalog, w->source ? w->source->catalog.catalog : NULL};
     for (size_t i = 0; !st && i < COUNT_OF(others); i++)

@@ -169,7 +169,7 @@ enum status repair_files_begin(struct repair_files *f) {
     if (st || f->has_new_epoch)
         return st;
 
-    st = f->has_newer_copy ? catalog_copy_retire(f->dir_fd) : ST_OK;
+    st = f->has_gone_back ? catalog_copy_retire(f->dir_fd) : ST_OK;
     if (!st)
         st = run_file_find(f->dir_fd, &run);
     if (st)

@@ -20,7 +20,7 @@ struct repair_files {
     int64_t report_bytes;
     int report_error; /* the errno of a failed write to the report; no file is changed after one */
     bool has_new_epoch;
-    bool has_newer_copy; /* than the catalog; set by the caller. The first change retires that copy */
+    bool has_gone_back; /* the catalog; set by the caller. The first change then pauses retention */
 };
 
 /* A file that shows which user the server runs as. */

@@ -223,7 +223,8 @@ static void note_consequences(const struct segment_rebuild *r) {
 
     if (r->is_compacted && r->lost_count > 0)
         walk_note(w,
-                  "the topic is compacted: a key can return to an older value, also after a lost tombstone");
+                  "the topic is compacted: a key can return to an older value, also after a lost tombstone. "
+                  "A backup can fill the gap only until the next start");
     if (r->is_compacted && r->restored_count > 0)
         walk_note(
             w,

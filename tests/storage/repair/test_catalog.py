@@ -8,7 +8,7 @@ import pytest
 
 from tests.operations.commands.inspection import fails, run, succeeds
 from tests.storage.repair.directories import RECORDS, flip, missing, overwrite, refusal, repair, served, server_on, write_batches
-from tests.support.asks import EARLIEST, connect, done, offset_at, setting
+from tests.support.asks import EARLIEST, commit, commits, connect, done, offset_at, setting
 from tests.support.kwire import mktopic
 from tests.support.metrics import metrics
 from tests.support.permissions import log_in
@@ -132,6 +132,40 @@ def test_an_older_catalog_deletes_nothing_until_the_operator_agrees(tmp_path, na
     with server_on(data) as server, connect(server) as conn:
         assert served(server, "newer") == (set(range(10)), 10) and setting(conn, "newer", "max.message.bytes") == "999999"
         wait_until(lambda: offset_at(conn, "t", EARLIEST) == 10, "retention")
+
+
+def copy_catalog_files(backup, data):
+    for path in backup.glob("catalog.*"):
+        shutil.copy(path, data)
+
+
+@pytest.mark.parametrize("has_copy", [True, False], ids=["this release", "release 0.3.0"])
+def test_the_catalog_files_of_a_backup_pause_retention_also_in_the_next_backup(samples, data, tmp_path, has_copy):
+    with server_on(data) as server, connect(server) as conn:
+        no_limit = {"type": 2, "name": "t", "configs": [{"name": "retention.ms", "op": 0, "value": "-1"}]}
+        done(conn.rq("IncrementalAlterConfigs", 0, {"res": [no_limit]})["res"][0])
+    if not has_copy:
+        (data / "catalog.copy").unlink()
+        (data / "backup.list").unlink()
+    copy_catalog_files(samples / "backup", data)
+
+    succeeds(data, "backup", tmp_path / "copy")
+    for directory in (data, tmp_path / "copy"):
+        with server_on(directory) as server:
+            server.wait_for_line(PAUSED)
+
+
+def test_a_topic_that_only_the_copy_has_keeps_its_name_and_commits(samples, data):
+    with server_on(data) as server, connect(server) as conn:
+        assert mktopic(conn, "newer") == 0
+        write_batches(conn, 0, 2, "newer")
+        commit(conn, "reader", "newer", 20)
+    copy_catalog_files(samples / "backup", data)
+
+    assert "adopted as topic newer" in repair(data)
+    with server_on(data) as server, connect(server) as conn:
+        server.wait_for_line(PAUSED)
+        assert commits(conn, "reader") == {("newer", 0): 20}
 
 
 def test_without_the_copy_a_backup_of_another_server_is_refused_too(data, tmp_path):

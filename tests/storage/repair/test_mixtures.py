@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from tests.operations.commands.inspection import succeeds
+from tests.operations.commands.inspection import run, succeeds
 from tests.storage.repair.directories import (
     RECORDS,
     delete_records,
@@ -19,7 +19,7 @@ from tests.storage.repair.directories import (
     write_batches,
 )
 from tests.support import releases
-from tests.support.asks import commits, connect
+from tests.support.asks import EARLIEST, commits, connect, offset_at
 from tests.support.kwire import batch, mktopic, perr, produce
 
 pytestmark = pytest.mark.repeated("asan")
@@ -104,16 +104,48 @@ def test_a_backup_that_was_copied_over_later_segments_is_refused(samples, data):
     shutil.copytree(samples / "backup", data, dirs_exist_ok=True)
     assert "from another copy" in refusal(data)
 
-    repair(data)
+    assert "lost: offsets 300 to 349 of topic t, partition 0" in repair(data)
     with server_on(data) as server:
         assert served(server) == (set(range(RECORDS)), RECORDS)
 
 
-def test_records_that_are_newer_than_a_copied_catalog_stay_and_pause_retention(samples, data):
+def run_until_listed(data):
+    """A stop lists the files only if the server has opened every partition."""
+    with server_on(data) as server, connect(server) as conn:
+        for topic in ("t", "other"):
+            offset_at(conn, topic, EARLIEST)
+    assert (data / "backup.list").exists()
+
+
+@pytest.mark.parametrize("data", ["killed"], indirect=True)
+def test_a_segment_that_was_missing_at_the_stop_and_is_copied_back_stays(samples, data):
+    for path in data.rglob("*100.*"):
+        path.unlink()
+    run_until_listed(data)
+    shutil.copy(segment(samples / "backup", 100), segment(data, 100))
+    refusal(data)
+
+    assert "lost:" not in repair(data)
+    assert not missing(data) and not (data / "retention-paused").exists()
+
+
+@pytest.mark.parametrize("data", ["killed"], indirect=True)
+def test_an_index_that_the_retention_of_an_older_release_has_left_is_no_corruption(data):
+    segment(data, 0).unlink()
+    run_until_listed(data)
+
+    assert segment(data, 0, "idx").exists()
+    succeeds(data, "verify")
+
+
+def test_records_that_are_newer_than_a_copied_catalog_stay_and_pause_retention(samples, data, tmp_path):
     with server_on(data) as server, connect(server) as conn:
         assert mktopic(conn, "newer") == 0
         write_batches(conn, 0, 1, "newer")
     shutil.copytree(samples / "stopped", data, dirs_exist_ok=True)
+
+    run(data, "backup", tmp_path / "copy")
+    assert (tmp_path / "copy/retention-paused").exists()
 
     repair(data)
     with server_on(data) as server:
