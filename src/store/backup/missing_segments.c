@@ -43,16 +43,10 @@ static enum status follow_list(const struct backup_list *list, struct partition_
     return st;
 }
 
-struct orphan_search {
-    struct partition_snapshot *partition;
-    bool has_list; /* which shows the first segment */
-};
-
 /* The server deletes an index before its segment, and syncs a segment's name before the index has a synced byte. */
-static enum status add_if_orphan(void *search, int folder_fd, const char *name) {
+static enum status add_if_orphan(void *partition, int folder_fd, const char *name) {
     char path[PARTITION_PATH_BYTES];
-    const struct orphan_search *s = search;
-    struct partition_snapshot *p = s->partition;
+    struct partition_snapshot *p = partition;
     struct index_marks marks;
     const int64_t base = file_name_offset(name, SEGMENT_INDEX);
     if (base < 0 || search_find(&base, p->segments, (size_t)p->count, sizeof *p->segments, compare_u64))
@@ -62,20 +56,18 @@ static enum status add_if_orphan(void *search, int folder_fd, const char *name) 
     if (file_exists(p->dir_fd, path) || index_load(folder_fd, name, base, NULL, &marks))
         return ST_OK;
 
-    /* Older programs deleted the segment first, and a crash could leave its index before the log. */
+    /* Older programs deleted the segment first, and a crash could leave its index far before the log. */
     const bool has_later = p->count > 0 && base < p->segments[p->count - 1].base_offset;
     const bool is_deleted =
-        has_later && ((s->has_list ? base : marks.synced.offset) < p->segments[0].base_offset ||
-                      marks.synced.offset <= p->start);
+        has_later && (marks.synced.offset < p->segments[0].base_offset || marks.synced.offset <= p->start);
     return marks.synced.position == 0 || is_deleted ? ST_OK : partition_snapshot_add_missing(p, base);
 }
 
-static enum status add_from_indexes(const struct backup_list *list, struct partition_snapshot *p) {
-    struct orphan_search search = {.partition = p, .has_list = list->is_present};
+static enum status add_from_indexes(struct partition_snapshot *p) {
     enum status st = ST_OK;
     for (int32_t before = -1; !st && p->count > before;) {
         before = p->count;
-        st = file_each_name(p->dir_fd, p->folder, add_if_orphan, &search);
+        st = file_each_name(p->dir_fd, p->folder, add_if_orphan, p);
     }
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -108,7 +100,7 @@ static enum status add_from_backup(struct backup_source *backup, struct partitio
 enum status missing_segments_find(const struct folder_walk *w, struct partition_snapshot *p) {
     enum status st = follow_list(&w->list, p);
     if (!st && !w->list.is_of_backup)
-        st = add_from_indexes(&w->list, p);
+        st = add_from_indexes(p);
 
     p->is_start_unknown = p->count == 0;
     if (!st)

@@ -130,12 +130,12 @@ def test_a_segment_that_was_missing_at_the_stop_and_is_copied_back_stays(samples
 
 
 @pytest.mark.parametrize("data", ["killed"], indirect=True)
-def test_an_index_that_the_retention_of_an_older_release_has_left_is_no_corruption(data):
+def test_the_index_of_a_first_segment_shows_its_loss_also_after_a_stop(data, with_backup):
     segment(data, 0).unlink()
     run_until_listed(data)
 
-    assert segment(data, 0, "idx").exists()
-    succeeds(data, "verify")
+    assert "the file is missing" in repair(data, with_backup)
+    assert not missing(data)
 
 
 def test_records_that_are_newer_than_a_copied_catalog_stay_and_pause_retention(samples, data, tmp_path):
