@@ -263,7 +263,13 @@ static enum status accept_segment(struct partition_walk *p) {
     partition_snapshot_path(&p->files, c->segment, SEGMENT_INDEX, index_path);
     const enum status st =
         w->files && c->is_index_damaged ? repair_files_set_aside(w->files, index_path) : ST_OK;
-    return !st && w->files && w->is_journal_damaged && c->is_last ? replay_in_place(p) : st;
+    if (st || !w->files || !c->is_last)
+        return st;
+    if (w->is_journal_damaged)
+        return replay_in_place(p);
+
+    /* After a kill, a journal file can be lost without a trace. Its records are then only in the page cache. */
+    return walk_is_stopped(w) ? ST_OK : file_sync(c->segment->fd);
 }
 
 static enum status judge_segment(struct partition_walk *p) {
