@@ -106,12 +106,19 @@ static void find_range(struct segment_repair *r, const struct segment_sources *s
     r->is_end_unknown = !is_end_known(r, s) || out->end > stored_end;
 }
 
+static bool has_clean_mark(const struct partition_snapshot *p) {
+    for (int32_t i = 0; i < p->markers_count; i++)
+        if (p->markers[i].kind == PARTITION_CLEAN)
+            return true;
+    return false;
+}
+
+/* Only the backup may show it, if the directory has lost its marks and the policy has changed since. */
 static enum status check_compacted(const struct segment_repair *r, bool *out) {
-    const struct partition_snapshot *p = r->check->partition;
+    const struct backup_source *backup = r->walk->source;
     struct store_setting *settings = NULL;
     int32_t count = 0;
-    for (int32_t i = 0; i < p->markers_count; i++)
-        *out |= p->markers[i].kind == PARTITION_CLEAN;
+    *out = has_clean_mark(r->check->partition) || (backup && has_clean_mark(&backup->partition));
 
     const enum status st =
         catalog_settings_get(r->walk->catalog.catalog, r->walk->topic->number, &settings, &count);

@@ -208,6 +208,25 @@ def test_compaction_goes_on_after_a_repair(tmp_path):
         assert " error " not in server.log()
 
 
+def test_a_backup_that_alone_shows_a_compaction_is_not_taken_for_another_history(tmp_path):
+    data, later = tmp_path / "data", tmp_path / "later"
+    with server_on(data) as server, connect(server) as conn:
+        assert mktopic(conn, "t", cfg={"min.cleanable.dirty.ratio": "0"}) == 0
+        for key in range(11):
+            append(conn, "t", [(b"replaced", b"v"), (b"%d" % key, bytes(100_000))])
+
+    with server_on(shutil.copytree(data, later)) as server, connect(server) as conn:
+        policy = {"type": 2, "name": "t", "configs": [{"name": "cleanup.policy", "op": 0, "value": "compact"}]}
+        assert conn.rq("IncrementalAlterConfigs", 0, {"res": [policy]})["res"][0]["err"] == 0
+        append(conn, "t", [(b"last", bytes(100_000))])
+        server.wait_for_line("partition compacted")
+        succeeds(later, "backup", tmp_path / "backup")
+
+    flip(segment(data, 0), 250_000)
+    report = repair(data, f"--from={tmp_path / 'backup'}")
+    assert 5 in offsets_in(report, "restored") and not offsets_in(report)
+
+
 def test_a_backup_names_its_holes_and_ignores_deleted_batches(data, tmp_path):
     flip_batch(data, 20)
     with server_on(data) as server, connect(server) as conn:
