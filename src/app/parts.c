@@ -132,6 +132,7 @@ static enum status build_embedded(struct parts *p) {
         .files_max = p->store_files_max,
         .retention_ms = c->retention_ms,
         .retention_bytes = c->retention_bytes,
+        .upkeep_ms = c->retention_check_ms,
         .fsync = (enum fsync_policy)c->fsync.policy,
         .fsync_interval_ms = c->fsync.interval_ms,
         .stream = c->iggy_stream,

@@ -94,8 +94,9 @@ static enum status stream_settle(struct embedded *b, const struct embedded_setti
 }
 
 static void backgrounds_init(struct embedded *b) {
+    const int64_t upkeep_ms = b->settings.upkeep_ms > 0 ? b->settings.upkeep_ms : UPKEEP_MS;
     b->upkeep =
-        (struct background){.backend = b, .kind = WORK_SYNCS, .run = upkeep_run, .period_ms = UPKEEP_MS};
+        (struct background){.backend = b, .kind = WORK_SYNCS, .run = upkeep_run, .period_ms = upkeep_ms};
     b->sync = (struct background){
         .backend = b, .kind = WORK_SYNCS, .run = sync_run, .period_ms = b->settings.fsync_interval_ms};
     b->compaction = (struct background){

@@ -18,6 +18,7 @@ struct embedded_settings {
     const char *data_dir;
     /* For topics without their own settings; -1: unlimited. */
     int64_t segment_bytes, segment_ms, retention_ms, retention_bytes;
+    int64_t upkeep_ms;                  /* between two checks of retention, at most a minute; 0: a minute */
     int64_t compaction_bytes;           /* of the key map, at least 4 KiB; 0: nothing is compacted */
     struct setting_list topic_defaults; /* borrowed; this and the next are for topic_rules_set_defaults */
     int32_t node_id;
