@@ -6,7 +6,7 @@
  *   kbench produce BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS CODEC     as fast as possible: linger 5 ms, batches of 64 KiB
  *   kbench update BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS KEYS       the same with keys of 8 bytes: each once, then at random
  *   kbench consume BOOTSTRAP TOPIC PARTITIONS COUNT                     COUNT records from the beginning of all partitions
- *   kbench latency BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS RATE      from produce to consume, RATE records per second, linger 0
+ *   kbench latency BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS RATE      from the planned send to consume, RATE records per second, linger 0
  *   kbench single BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS            from produce to its response, one after the other, linger 0
  *
  * Settings of librdkafka (key=value) may follow. They override those above.
@@ -188,15 +188,14 @@ static void send_one(rd_kafka_t *client, rd_kafka_topic_t *topic, int partition,
     }
 }
 
-/* Sends one record at due_us. Its first 8 bytes are the time. */
+/* Sends one record at due_us. Its first 8 bytes are that planned time, so a late send counts as latency. */
 static void send_stamped(rd_kafka_t *client, rd_kafka_topic_t *topic, const struct load *l, long number,
                          char *value, int64_t due_us) {
     for (int64_t wait; (wait = due_us - now_us()) > 0;) {
         if (wait > 60)
             usleep((useconds_t)wait - 50);
     }
-    int64_t sent_us = now_us();
-    memcpy(value, &sent_us, sizeof sent_us);
+    memcpy(value, &due_us, sizeof due_us);
     send_one(client, topic, (int)(number % l->partitions), NULL, value, l->size_bytes, RD_KAFKA_MSG_F_COPY);
     rd_kafka_poll(client, 0);
 }
