@@ -1,15 +1,16 @@
-"""The chart of the README: the speed of the embedded log and of the bridge, as ratios to Kafka."""
+"""A chart: the speed of the embedded log and of the bridge, as ratios to Kafka."""
 
 import math
 from collections.abc import Iterator
+from dataclasses import dataclass
 from html import escape
 
-from .results import Result, Results, Spread
+from .results import Results, Spread
 from .rows import START
 
 SERIES = {"log": "embedded log", "bridge": "bridge to Iggy"}
 LABELS_WIDTH, PANEL_WIDTH, PANEL_GAP, MARGIN = 372, 232, 28, 16
-TOP, ROW_HEIGHT, BAR_HEIGHT = 104, 22, 13
+TOP, ROW_HEIGHT, NOTE_HEIGHT, BAR_HEIGHT = 104, 22, 16, 13
 LOWEST, HIGHEST = 0.125, 8.0  # the ends of the logarithmic axis; a bar beyond them is cut off
 
 # The background belongs to the picture, because the theme of a page can differ from that of the browser.
@@ -22,6 +23,15 @@ text { font: 12px -apple-system, "Segoe UI", Helvetica, Arial, sans-serif; fill:
   text { fill: #e6edf3 } .note { fill: #9198a1 } .page { fill: #0d1117 } .stripe { fill: #151b23 }
   .grid { stroke: #3d444d } .one, .range { stroke: #e6edf3 } .faster { fill: #2f76d2 } .slower { fill: #c9641c }
 }"""
+
+
+@dataclass(frozen=True)
+class Bars:
+    """One row of the chart."""
+
+    label: str
+    ratios: dict[str, Spread | None]  # for each of SERIES
+    note: str = ""  # below the label
 
 
 def text(x: float, y: float, words: str, anchor: str = "start", kind: str = "label") -> str:
@@ -54,8 +64,8 @@ def bar(left: float, y: float, spread: Spread) -> Iterator[str]:
         yield text(max(one, high) + 5, y + 4, f"{spread.median:.2f}")
 
 
-def panel(left: float, server: str, rows: list[Result]) -> Iterator[str]:
-    bottom = TOP + len(rows) * ROW_HEIGHT
+def panel(left: float, server: str, rows: list[Bars], row_height: int) -> Iterator[str]:
+    bottom = TOP + len(rows) * row_height
     yield text(place(left, 1), TOP - 26, SERIES[server], "middle", "head")
 
     for ratio in (0.25, 0.5, 1, 2, 4):
@@ -64,39 +74,52 @@ def panel(left: float, server: str, rows: list[Result]) -> Iterator[str]:
         yield text(x, TOP - 6, f"{ratio:g}×", "middle", "note")
 
     for number, row in enumerate(rows):
-        if spread := row.ratio(server, "kafka"):
-            yield from bar(left, TOP + (number + 0.5) * ROW_HEIGHT, spread)
+        if spread := row.ratios[server]:
+            yield from bar(left, TOP + (number + 0.5) * row_height, spread)
 
 
 def draw(results: Results) -> str:
-    """Raises ValueError if the results have no ratio to Kafka."""
-    loads = [row for row in results.rows if row.title != START.title]
-    servers = [server for server in SERIES if any(row.ratio(server, "kafka") for row in loads)]
-    rows = [row for row in loads if any(row.ratio(server, "kafka") for server in servers)]
+    """All rows of the comparison. Raises ValueError if the results have no ratio to Kafka."""
+    rows = [
+        Bars(row.title + (f" ({row.unit.split()[0]})" if row.is_time else ""),
+             {server: row.ratio(server, "kafka") for server in SERIES})
+        for row in results.rows if row.title != START.title
+    ]
+    return picture(rows, results.about, "Only the embedded log syncs to disk before it answers acks=all.")
+
+
+def picture(rows: list[Bars], about: dict[str, str], note: str) -> str:
+    """Leaves out the rows without a ratio. Raises ValueError if none is left."""
+    rows = [row for row in rows if any(row.ratios.values())]
+    servers = [server for server in SERIES if any(row.ratios[server] for row in rows)]
     if not rows:
         raise ValueError("a chart needs runs of kafka, and of log or bridge")
 
+    row_height = ROW_HEIGHT + NOTE_HEIGHT * any(row.note for row in rows)
     width = LABELS_WIDTH + len(SERIES) * (PANEL_WIDTH + PANEL_GAP)
-    bottom = TOP + len(rows) * ROW_HEIGHT
+    bottom = TOP + len(rows) * row_height
     height = bottom + 48
-    title = "Speed as a ratio to Apache Kafka 4.4 with its default settings"
+
+    title = "Speed as a ratio to Apache Kafka 4.4"
+    has_ranges = any(spread and spread.low < spread.high for row in rows for spread in row.ratios.values())
+    ranges = "Bars are medians, thin lines the range of the rounds. " * has_ranges
     parts = [
         box(0, 0, width, height, "page"),
         text(MARGIN, 28, title, kind="title"),
-        text(MARGIN, 47, "Right of 1× is faster. Bars are medians, thin lines the range of the rounds. "
-             "Only the embedded log syncs to disk before it answers acks=all.", kind="note"),
+        text(MARGIN, 47, f"Right of 1× is faster. {ranges}{note}", kind="note"),
     ]
 
     for number, row in enumerate(rows):
-        y = TOP + number * ROW_HEIGHT
+        y = TOP + number * row_height
         if number % 2 == 0:
-            parts.append(box(MARGIN / 2, y, width - MARGIN, ROW_HEIGHT, "stripe"))
-        parts.append(text(MARGIN, y + 15, row.title + (f" ({row.unit.split()[0]})" if row.is_time else "")))
+            parts.append(box(MARGIN / 2, y, width - MARGIN, row_height, "stripe"))
+        parts.append(text(MARGIN, y + 15, row.label))
+        if row.note:
+            parts.append(text(MARGIN, y + 15 + NOTE_HEIGHT, row.note, kind="note"))
 
     for number, server in enumerate(servers):
-        parts += panel(LABELS_WIDTH + PANEL_GAP / 2 + number * (PANEL_WIDTH + PANEL_GAP), server, rows)
+        parts += panel(LABELS_WIDTH + PANEL_GAP / 2 + number * (PANEL_WIDTH + PANEL_GAP), server, rows, row_height)
 
-    about = results.about
     parts.append(text(MARGIN, bottom + 20, f"Commit {about['commit']}. {about['machine']}.", kind="note"))
     if "bridge" in servers:
         parts.append(text(MARGIN, bottom + 35, f"The bridge stands {about['bridge']}.", kind="note"))

@@ -17,7 +17,7 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartit
 from tests.support import kwire
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
-from . import HOME, ROOT, processes
+from . import HOME, processes
 from .followers import PATIENCE_SECONDS, Followers, Writer
 from .meter import Meter, Traffic
 from .results import Run
@@ -137,9 +137,7 @@ class Loads:
 
     def run_java(self, job: Job, verb: str, number: int) -> Run:
         if not self.jvm or self.jvm.poll() is not None:
-            logging = ["-Dkll=OFF", f"-Dlog4j2.configurationFile={ROOT}/tests/peers/kafka/log4j2.properties"]
-            options = ["-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", *logging, "-cp", f"{HOME}/kafka/libs/*"]
-            self.jvm = processes.spawn(self.stack, "java", *options, processes.SOURCES / "Clients.java")
+            self.jvm = processes.spawn(self.stack, *processes.java_command(processes.SOURCES / "Clients.java"))
 
         place = [job.subject.bootstrap, ",".join(job.topics), job.row.shape.partitions]
         print(verb, *place, job.seconds, number, file=self.jvm.stdin, flush=True)

@@ -16,13 +16,17 @@ REQUEST_COUNTS = re.compile(r"^\w+_iggy_request_duration_seconds_count\{.*\} (\d
 
 
 class Meter:
-    """The server's CPU time and peak memory from now on."""
+    """The server's CPU time and peak memory from now on, and the CPU time of the Iggy server behind it."""
 
     def __init__(self, subject: Subject) -> None:
-        self.pid = subject.pid
+        self.pid, self.gateway = subject.pid, subject.gateway
+        self.iggy_before = self.iggy_seconds()
         if self.pid:
             processes.reset_peak_memory(self.pid)
             self.cpu_before = processes.cpu_seconds(self.pid)
+
+    def iggy_seconds(self) -> float:
+        return processes.cpu_seconds(self.gateway.iggy_pid) if self.gateway else 0
 
     def finish(self, value: float, records: float) -> Run:
         if records == 0:
@@ -31,7 +35,8 @@ class Meter:
             return Run(value, 0, 0)
 
         cpu_seconds = processes.cpu_seconds(self.pid) - self.cpu_before
-        return Run(value, cpu_seconds / records * 1e6, processes.peak_memory_mb(self.pid))
+        iggy_cpu_us = (self.iggy_seconds() - self.iggy_before) / records * 1e6
+        return Run(value, cpu_seconds / records * 1e6, processes.peak_memory_mb(self.pid), iggy_cpu_us=iggy_cpu_us)
 
 
 def requests_to_iggy(gateway: Gateway) -> int:

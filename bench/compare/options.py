@@ -2,7 +2,13 @@
 
 import argparse
 
-SERVERS = ("kafka", "kafka-sync", "kfake", "log", "limit", "bridge", "sdk", "old-log", "old-bridge")
+SERVERS = ("kafka", "kafka-sync", "kfake", "log", "limit", "bridge", "sdk", "control-log", "control-bridge", "old-log",
+           "old-bridge")
+
+
+def selects(only: str, title: str) -> bool:
+    """only: the value of --only."""
+    return any(text in title for text in only.split("|"))
 
 
 def server_names(text: str) -> list[str]:
@@ -15,12 +21,15 @@ def server_names(text: str) -> list[str]:
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Those that the other modes of bench/run do not have."""
     group = parser.add_argument_group("the comparison")
+    group.add_argument("--headline", action="store_true", help="the long rows with Java's clients, instead of the short ones")
+    group.add_argument("--seconds", type=float, metavar="N", help="the length of a run; 1, or 60 with --headline")
     group.add_argument("--servers", type=server_names, metavar="LIST", help=f"some of {','.join(SERVERS)}")
     group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge; also for --cutover")
     group.add_argument("--json", metavar="FILE", help="save all runs")
     group.add_argument("--markdown", metavar="FILE", help="write the tables for bench/README.md")
     group.add_argument("--chart", metavar="FILE", help="draw the ratios to Kafka as SVG")
-    group.add_argument("--from", dest="saved", metavar="FILE", help="show the runs that --json saved; measure nothing")
+    group.add_argument("--from", dest="saved", nargs="+", metavar="FILE",
+                       help="show the runs that --json saved, and measure nothing; a later file replaces rows")
 
 
 def parse() -> argparse.Namespace:
@@ -33,6 +42,8 @@ def parse() -> argparse.Namespace:
 
     if options.repeats is not None and options.repeats < 1:
         parser.error("--repeats must be at least 1")
+    if options.seconds is not None and not options.seconds > 0:
+        parser.error("--seconds must be above 0")
 
     possible = [name for name in SERVERS if options.old or not name.startswith("old-")]
     options.servers = options.servers or possible

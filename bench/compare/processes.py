@@ -1,6 +1,7 @@
-"""Building, starting and ending programs, waiting for them, and what Linux counts for a process."""
+"""Building, starting and ending programs, waiting for them, and what Linux counts for a process and a disk."""
 
 import contextlib
+import os
 import re
 import signal
 import subprocess
@@ -8,6 +9,9 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import NamedTuple
+
+from . import HOME, ROOT
 
 SOURCES = Path(__file__).resolve().parent
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -20,6 +24,12 @@ def compile_c(name: str, folder: Path) -> Path:
     libraries = ["-lssl", "-lcrypto", "-lrdkafka"]
     subprocess.run(["gcc", *options, "-o", program, SOURCES / f"{name}.c", *libraries], check=True)
     return program
+
+
+def java_command(source: Path, *options: str) -> list[object]:
+    """For a program with Kafka's clients."""
+    logging = ["-Dkll=OFF", f"-Dlog4j2.configurationFile={ROOT}/tests/peers/kafka/log4j2.properties"]
+    return ["java", "-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", *options, *logging, "-cp", f"{HOME}/kafka/libs/*", source]
 
 
 def spawn(stack: contextlib.ExitStack, *command: object) -> subprocess.Popen[str]:
@@ -86,3 +96,22 @@ def memory_mb(pid: int, field: str = "VmRSS") -> float:
     if not found:
         raise RuntimeError("the server has ended")
     return int(found[1]) * 1024 / 1e6
+
+
+class DiskUse(NamedTuple):
+    """Since the machine's start, by all processes."""
+
+    read_bytes: int = 0
+    written_bytes: int = 0
+    seconds: float = 0  # for which the disk has had requests
+
+
+def disk_use(folder: Path) -> DiskUse:
+    """Of the folder's disk. All is 0 if Linux does not count it."""
+    device = folder.stat().st_dev
+    path = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    if not path.exists():
+        return DiskUse()
+
+    counters = [int(word) for word in path.read_text().split()]
+    return DiskUse(counters[2] * 512, counters[6] * 512, counters[9] / 1000)

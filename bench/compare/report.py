@@ -12,7 +12,7 @@ LEGEND = """\
 Ratios are the median (and range) of the rounds. Speed above 1 is faster, also where the row measures a time.
 CPU is the server's time for each record, so below 1 is cheaper. MB is the server's peak memory."""
 
-OTHER_PEERS = {"log": ("kfake", "limit", "old-log"), "bridge": ("sdk", "old-bridge")}
+OTHER_PEERS = {"log": ("kfake", "limit", "control-log", "old-log"), "bridge": ("sdk", "control-bridge", "old-bridge")}
 TRAFFIC = {"iggy_requests": "requests/s", "iggy_mb": "MB/s", "iggy_excess": "bytes to base"}  # fields of Run
 
 
@@ -38,8 +38,8 @@ def peaks_mb(results: Results) -> dict[str, float]:
 # ---- text ----
 
 
-def about_text(about: dict[str, str]) -> str:
-    return "".join(f"{key + ':':9}{value}\n" for key, value in about.items()) + f"\n{LEGEND}\n"
+def about_text(about: dict[str, str], legend: str) -> str:
+    return "".join(f"{key + ':':9}{value}\n" for key, value in about.items()) + f"\n{legend}\n"
 
 
 def server_line(result: Result, server: str) -> str:
@@ -54,16 +54,22 @@ def server_line(result: Result, server: str) -> str:
 
 def traffic_line(result: Result, server: str) -> str:
     parts = [f"{name} {spread}" for field, name in TRAFFIC.items() if (spread := result.own(server, field))]
+    if cpu := result.own(server, "iggy_cpu_us"):
+        to_kafka = result.iggy_cpu(server)
+        parts.insert(0, f"CPU {cpu.median:.3f} us" + (f", {to_kafka.median:.2f} of kafka" if to_kafka else ""))
     return f"  Iggy for {server}: {', '.join(parts)}" if parts else ""
+
+
+def outcome_lines(result: Result) -> list[str]:
+    lines = [f"  {name} FAILED: {reason}" for name, reason in result.failures.items()]
+    return lines + [f"  goal of {server}, {verdict}" for server in result.servers() for verdict in verdicts(result, server)]
 
 
 def row_text(result: Result) -> str:
     head = f"  {'':18} {result.unit:>11}  {'speed to kafka':20} {'CPU us':>9} {'to kafka':>8} {'MB':>6}"
     lines = [result.title, head, *(server_line(result, server) for server in result.servers())]
     lines += filter(None, (traffic_line(result, server) for server in result.servers()))
-    lines += [f"  {name} FAILED: {reason}" for name, reason in result.failures.items()]
-    lines += [f"  goal of {server}, {verdict}" for server in result.servers() for verdict in verdicts(result, server)]
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines + outcome_lines(result)) + "\n"
 
 
 def summary(results: Results) -> str:
@@ -125,9 +131,12 @@ def speed_table(rows: list[Result]) -> str:
 
         kafka = rounded(row.median("kafka")) + (" ms" if row.is_time else "/s")
         return [row.title, kafka, speed_cell(row, "log"), cell("log", cpu=True), speed_cell(row, "bridge"),
-                cell("bridge", cpu=True), cell("kfake"), cell("kafka-sync"), cell("limit"), cell("bridge", "sdk")]
+                cell("bridge", cpu=True), median_of(row.iggy_cpu("bridge")), cell("kfake"), cell("kafka-sync"),
+                cell("limit"), cell("bridge", "sdk"),
+                *(str(row.ratio(server, f"control-{server}") or "") for server in ("log", "bridge"))]
 
-    head = ["row", "Kafka", "log", "CPU", "bridge", "CPU", "kfake", "kafka-sync", "limit", "bridge to SDK"]
+    head = ["row", "Kafka", "log", "CPU", "bridge", "CPU", "Iggy's CPU", "kfake", "kafka-sync", "limit", "bridge to SDK",
+            "log to itself", "bridge to itself"]
     return table(head, (line(row) for row in rows if "kafka" in row.servers()))
 
 
@@ -155,10 +164,11 @@ def size_table(results: Results) -> str:
     return table(["server", "start, ms", "idle, MB", "peak, MB"], (line(server, peaks[server]) for server in servers))
 
 
+def about_list(about: dict[str, str]) -> str:
+    return "".join(f"- {key}: {value}\n" for key, value in (about | {"command": f"`{about['command']}`"}).items())
+
+
 def markdown(results: Results) -> str:
     """Leaves out old-log and old-bridge, so that all figures are of one commit."""
-    about = results.about | {"command": f"`{results.about['command']}`"}
     loads = [row for row in results.rows if row.title != START.title]
-
-    head = "".join(f"- {key}: {value}\n" for key, value in about.items())
-    return "\n".join(filter(None, [head, speed_table(loads), traffic_table(loads), size_table(results)]))
+    return "\n".join(filter(None, [about_list(results.about), speed_table(loads), traffic_table(loads), size_table(results)]))

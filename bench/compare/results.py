@@ -18,6 +18,9 @@ class Run:
     iggy_requests: float = 0  # per second
     iggy_mb: float = 0  # per second, from Iggy
     iggy_excess: float = 0  # the bytes from Iggy, as a ratio to the base that the row's goal names
+    iggy_cpu_us: float = 0  # of Iggy's server, for each record
+
+    more: dict[str, float] = field(default_factory=dict)  # further figures of a headline row, by their label
 
 
 @dataclass(frozen=True)
@@ -77,13 +80,17 @@ class Result:
     def is_time(self) -> bool:
         return self.unit.endswith("ms")
 
+    @property
+    def lower_is_better(self) -> bool:
+        return self.is_time or self.unit.startswith("bytes")
+
     def servers(self) -> list[str]:
         return list(dict.fromkeys(name.split()[0] for name in self.runs))
 
     def best(self, server: str) -> str:
         """The name of the server's fastest variant."""
         variants = [name for name in self.runs if name.split()[0] == server]
-        choose = min if self.is_time else max
+        choose = min if self.lower_is_better else max
         return choose(variants, key=lambda name: statistics.median(run.value for run in self.runs[name]))
 
     def runs_of(self, server: str) -> list[Run]:
@@ -102,7 +109,12 @@ class Result:
         if server == peer or not (ours and theirs and all(ours + theirs)):
             return None
 
-        return Spread.of(ratios(theirs, ours) if self.is_time and not cpu else ratios(ours, theirs))
+        return Spread.of(ratios(theirs, ours) if self.lower_is_better and not cpu else ratios(ours, theirs))
+
+    def iggy_cpu(self, server: str) -> Spread | None:
+        """The CPU time of the Iggy server behind a gateway, as a ratio to Kafka's."""
+        ours, theirs = [run.iggy_cpu_us for run in self.runs_of(server)], [run.cpu_us for run in self.runs_of("kafka")]
+        return Spread.of(ratios(ours, theirs)) if ours and theirs and all(ours + theirs) else None
 
     def own(self, server: str, figure: str) -> Spread | None:
         """A field of the server's runs. None if it was not measured."""
@@ -126,6 +138,13 @@ class Result:
 class Results:
     about: dict[str, str]  # command, commit, machine and so on
     rows: list[Result] = field(default_factory=list)
+
+    @staticmethod
+    def joined(parts: list["Results"]) -> "Results":
+        """A later row replaces the one with its title, so each ratio still compares runs of one round."""
+        keys = dict.fromkeys(key for part in parts for key in part.about)
+        about = {key: "; ".join(dict.fromkeys(part.about[key] for part in parts if key in part.about)) for key in keys}
+        return Results(about, list({row.title: row for part in parts for row in part.rows}.values()))
 
     def to_json(self) -> str:
         return json.dumps(dataclasses.asdict(self), indent=1) + "\n"

@@ -6,13 +6,12 @@ import os
 import subprocess
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
 from confluent_kafka import KafkaException
 
 from .loads import Job, Loads
 from .method import in_turn
-from .processes import cpu_seconds
+from .processes import cpu_seconds, disk_use
 from .results import Result, Run
 from .rows import START, WIDE, Row, Shape
 from .servers import Subject
@@ -25,13 +24,6 @@ LIMIT_VARIANTS_KEPT = 2
 WARM_UP_RUN_SECONDS = 0.7
 
 
-def disk_seconds(folder: Path) -> float:
-    """The time for which the folder's disk has had requests; 0 if Linux does not count it."""
-    device = folder.stat().st_dev
-    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-    return int(counters.read_text().split()[9]) / 1000 if counters.exists() else 0
-
-
 class Rounds:
     def __init__(self, subjects: list[Subject], loads: Loads, pids: list[int], seconds: float) -> None:
         """pids: of all servers. seconds: the usual time of a run."""
@@ -40,7 +32,7 @@ class Rounds:
         self.backlogs: dict[tuple[str, Shape], list[str]] = {}  # topics by subject and shape
 
     def busy_seconds(self) -> float:
-        total = disk_seconds(self.loads.folder)
+        total = disk_use(self.loads.folder).seconds
         for pid in self.pids + ([self.loads.jvm.pid] if self.loads.jvm else []):
             with contextlib.suppress(OSError):  # a process that has ended fails its own runs
                 total += cpu_seconds(pid)

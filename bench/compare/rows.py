@@ -7,11 +7,12 @@ from .results import Bound, Cap, Goal
 RATE = "records/s"
 MEMORY_MB_MAX = {"log": 64, "bridge": 100}  # the goals for every row
 
-PLAIN = ("kafka", "log", "old-log", "bridge", "old-bridge")
+LOGS = ("log", "control-log", "old-log")
+BRIDGES = ("bridge", "control-bridge", "old-bridge")
+PLAIN = ("kafka", *LOGS, *BRIDGES)
 WITH_KFAKE = (*PLAIN, "kfake")  # it has one listener, and syncs also for acks=1
 SYNCING = (*WITH_KFAKE, "kafka-sync")
-BRIDGES = ("bridge", "old-bridge")
-WIDE_SERVERS = ("kafka", "log", "old-log")  # for 5,000 partitions, Apache Iggy's server needs over 20,000 open files
+WIDE_SERVERS = ("kafka", *LOGS)  # for 5,000 partitions, Apache Iggy's server needs over 20,000 open files
 
 
 @dataclass(frozen=True)
@@ -65,8 +66,8 @@ def acks_1(shape: Shape) -> Row:
     return Row(f"acks=1, {describe(shape)}", "produce", shape, PLAIN, (at_least(1.5),), acks=1)
 
 
-def acks_all(shape: Shape, ratio: float = 1) -> Row:
-    return Row(f"acks=all, {describe(shape)}", "produce", shape, (*SYNCING, "limit"), (durable(ratio),))
+def acks_all(shape: Shape, ratio: float = 1, *goals: Goal) -> Row:
+    return Row(f"acks=all, {describe(shape)}", "produce", shape, (*SYNCING, "limit"), (durable(ratio), *goals))
 
 
 def cpu_at_most(ratio: float, server: str) -> Goal:
@@ -74,7 +75,7 @@ def cpu_at_most(ratio: float, server: str) -> Goal:
 
 
 def consume(shape: Shape) -> Row:
-    goals = (at_least(1.1), at_least(0.95, "sdk", "bridge"), cpu_at_most(1, "bridge"))
+    goals = (at_least(1.1), at_least(0.95, "sdk", "bridge"))
     return Row(f"consume, {describe(shape)}", "consume", shape, (*WITH_KFAKE, "sdk"), goals)
 
 
@@ -110,7 +111,7 @@ ROWS = (
     *map(acks_1, (SMALL, LARGE, SPREAD, SINGLE)),
     *map(acks_all, (SMALL, LARGE, SPREAD)),
     acks_all(SINGLE, 2),
-    acks_all(Shape(6, 64, 1024, "zstd")),
+    acks_all(Shape(6, 64, 1024, "zstd"), 1, at_least(1.25, "old-bridge", "bridge")),  # for --old of 8c11f9c
     Row("acks=all, one record at a time", "produce", Shape(1, 1, 200), (*SYNCING, "limit"), (durable(1),),
         unit="p50 ms", in_flight=1, length=0.5),
     Row(f"TLS, acks=1, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1.5),), acks=1, tls=True),

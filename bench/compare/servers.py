@@ -46,6 +46,7 @@ class Gateway:
     """What a load needs to see the side of a bridge that faces Iggy."""
 
     pid: int
+    iggy_pid: int
     iggy_address: str
     http_address: str
     neighbour: Callable[[], "Subject"]  # a second gateway for the same topics; the first call starts it
@@ -85,9 +86,9 @@ class Subject:
             raise RuntimeError(f"{api} has failed: {answer}")
         return answer["topics"][0]
 
-    def ends(self, topic: str, partitions: int) -> list[int]:
-        """The next offset of each partition; -1 while the server does not serve the partition."""
-        wanted = [{"p": partition, "ts": -1} for partition in range(partitions)]
+    def ends(self, topic: str, partitions: int, first: bool = False) -> list[int]:
+        """The next offset of each partition, or its first one; -1 while the server does not serve the partition."""
+        wanted = [{"p": partition, "ts": -2 if first else -1} for partition in range(partitions)]
         parts = self.ask("ListOffsets", 1, topics=[{"name": topic, "parts": wanted}])["parts"]
         return [-1 if part["err"] else part["off"] for part in sorted(parts, key=lambda part: part["p"])]
 
@@ -149,8 +150,9 @@ def iggy_description() -> str:
 class Servers:
     """Starts each process when the first subject needs it. The stack ends them."""
 
-    def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None) -> None:
-        self.stack, self.folder, self.old_program = stack, folder, old_program
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, cleaner_ms: int = 60_000) -> None:
+        """cleaner_ms: between two checks of retention in the Iggy server."""
+        self.stack, self.folder, self.old_program, self.cleaner_ms = stack, folder, old_program, cleaner_ms
         self.authority = Authority(folder, "bench")
         self.certificate = self.authority.issue()
         self.pids: list[int] = []
@@ -173,9 +175,9 @@ class Servers:
             case "limit":
                 program = compile_c("limit", self.folder)
                 return [self.limit(program, variant) for variant in LIMIT_VARIANTS]
-            case "log" | "old-log":
+            case "log" | "control-log" | "old-log":
                 return [self.ours(server)[0]]
-            case "bridge" | "old-bridge":
+            case "bridge" | "control-bridge" | "old-bridge":
                 return [self.bridge(server)]
             case _:
                 assert server == "sdk"
@@ -225,27 +227,34 @@ class Servers:
         login = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}
         return {"BACKEND": "iggy", "IGGY_ADDR": self.iggy_address, "IGGY_STREAM": stream, **login}
 
-    def bridge(self, name: str) -> Subject:
-        settings = self.bridge_settings(name)
+    def bridge(self, name: str, **own: str) -> Subject:
+        settings = self.bridge_settings(name) | own
         subject, server = self.ours(name, HTTP_ADDR="127.0.0.1:0", **settings)
         neighbour = functools.cache(lambda: self.ours(f"{name}-neighbour", **settings)[0])
-        return replace(subject, gateway=Gateway(server.pid, self.iggy_address, server.http_address, neighbour))
+        gateway = Gateway(server.pid, self.iggy[0], settings["IGGY_ADDR"], server.http_address, neighbour)
+        return replace(subject, gateway=gateway)
 
     def limit(self, program: Path, variant: str) -> Subject:
         process = spawn(self.stack, program, self.folder, *variant.split())
         self.pids.append(process.pid)
         return Subject(f"limit {variant}", int(read_line(process)), process.pid, has_topics=False)
 
-    @functools.cached_property
+    @property
     def iggy_address(self) -> str:
+        return self.iggy[1]
+
+    @functools.cached_property
+    def iggy(self) -> tuple[int, str]:
+        """The process id and the address of the server behind the gateways."""
         folder = self.subfolder("iggy")
         if not os.environ.get("IGGY_SERVER"):
-            return self.launch(Server(str(folder), iggy=True, FSYNC="never")).iggy_address
+            server = self.launch(Server(str(folder), iggy=True, FSYNC="never", RETENTION_CHECK_MS=self.cleaner_ms))
+            return server.pid, server.iggy_address
 
-        node = apache.Apache(folder)
+        node = apache.Apache(folder, cleaner=f"{self.cleaner_ms} ms")
         self.stack.callback(node.kill)
         self.pids.append(node.start().processes[0].pid)
-        return node.iggy_address
+        return self.pids[-1], node.iggy_address
 
     @functools.cached_property
     def kafka(self) -> Subject:

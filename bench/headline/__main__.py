@@ -1,0 +1,63 @@
+"""Runs the headline rows."""
+
+import argparse
+import os
+import sys
+
+from compare.command import Call, Views, main
+from compare.method import in_turn
+from compare.options import selects
+from compare.processes import clean_end
+from compare.results import Result, Results
+from compare.rounds import FAILURES
+
+from . import report
+from .loads import Loads
+from .rows import ROWS, Row
+from .sites import Sites
+
+# Seconds of a run, and of the warm-up.
+FULL, QUICK = (60, 30), (2, 2)
+VIEWS = Views(report.LEGEND, report.row_text, report.markdown, report.chart)
+
+
+def measure_row(loads: Loads, row: Row, names: list[str], repeats: int, seconds: float) -> Result:
+    """A server that fails loses its earlier runs too, so that all lists have the same rounds."""
+    names = [name for name in row.servers if name in names]
+    result = Result(row.title, row.unit, row.goals, {name: [] for name in names})
+
+    for name in (name for number in range(repeats) for name in in_turn(names, number)):
+        if name not in result.failures:
+            os.sync()
+            try:
+                result.runs[name].append(loads.run(row, name, seconds))
+            except FAILURES as error:
+                result.failures[name] = str(error)
+                del result.runs[name]
+    return result
+
+
+def measure(options: argparse.Namespace) -> Results:
+    seconds, warm_up_seconds = QUICK if options.quick else FULL
+    repeats, seconds = options.repeats or 1, options.seconds or seconds
+
+    rows = [row for row in ROWS if selects(options.only, row.title) and set(row.servers) & set(options.servers)]
+    names = [name for name in options.servers if any(name in row.servers for row in rows)]
+
+    with clean_end() as stack:
+        call = Call(stack, options, VIEWS, names, f"{repeats}, with runs of {seconds:g} s")
+        loads = Loads(stack, Sites(stack, call.folder, options.old, seconds))
+
+        if any(row.load not in ("start", "compressed") for row in rows):
+            if any(name.startswith("kafka") for name in names):
+                loads.warm_up("kafka", warm_up_seconds)
+            else:
+                loads.warm_up("log" if names[0].endswith("log") else names[0], warm_up_seconds / 3)
+
+        for row in rows:
+            call.add(measure_row(loads, row, names, repeats, seconds))
+    return call.results
+
+
+if __name__ == "__main__":
+    sys.exit(main(measure, VIEWS))

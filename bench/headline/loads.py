@@ -1,0 +1,229 @@
+"""The course of a run. Its clients are those of Clients.java."""
+
+import contextlib
+import math
+import os
+import subprocess
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from compare import processes
+from compare.meter import Meter
+from compare.results import Run
+
+from .rows import BULK, DURABLE, LATENCY, VALUE_BYTES, Row
+from .sites import Site, Sites
+
+RECORDS_IN_MB = 1_000_000 // VALUE_BYTES
+
+# The load runs for this share of a run's time before the clock starts. A sustained one first fills the page cache.
+LEAD_IN, SUSTAINED_LEAD_IN = 1 / 20, 1 / 6
+RETENTION_PATIENCE_SECONDS = 120
+IDLE_SECONDS = 0.5
+
+# The records of a backlog for each second of a run, up to a minute. A consumer reads them again and again.
+COLD_RECORDS, WARM_RECORDS = 50_000, 20_000
+DISTINCT_RECORDS = 50_000  # as in Clients.java. A repeated record would compress too well
+
+Figures = dict[str, float]
+
+
+class Jvm:
+    """Clients.java. It is started again if it has ended."""
+
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        self.stack = stack
+        self.process = self.start()
+
+    def start(self) -> subprocess.Popen[str]:
+        source = Path(__file__).with_name("Clients.java")
+        return processes.spawn(self.stack, *processes.java_command(source, "-XX:+AlwaysPreTouch", "-ea:Clients"))
+
+    def ask(self, *words: object) -> Figures:
+        if self.process.poll() is not None:
+            self.process = self.start()
+        print(*words, file=self.process.stdin, flush=True)
+
+        line = processes.read_line(self.process)
+        if line.startswith("error"):
+            raise RuntimeError(f"a client has failed: {line.removeprefix('error ')}")
+        return {key: float(value) for key, value in (word.split("=") for word in line.split())}
+
+
+class Costs:
+    """What a run costs all processes and the disk, from now on."""
+
+    def __init__(self, site: Site, jvm: Jvm) -> None:
+        self.site, self.jvm, self.meter = site, jvm, Meter(site.subject)
+        self.before = self.totals()
+
+    def totals(self) -> Figures:
+        disk = processes.disk_use(self.site.folder)
+        totals = {"clients": processes.cpu_seconds(self.jvm.process.pid), "read": disk.read_bytes, "written": disk.written_bytes}
+        if link := self.site.link:
+            totals |= {"relay": processes.cpu_seconds(link.process.pid), "carried": link.carried_bytes()}
+        return totals
+
+    def finish(self, value: float, records: float, more: Figures | None = None, disk: str = "") -> Run:
+        """disk: "read" or "written", to show those bytes of the disk as a ratio to the values."""
+        run = self.meter.finish(value, records)
+        spent = {key: total - self.before[key] for key, total in self.totals().items()}
+
+        # Half is enough, because bytes were under way at the beginning.
+        if self.site.link and spent["carried"] < records * VALUE_BYTES / 2:
+            raise RuntimeError("the records have gone around the link")
+
+        more = (more or {}) | {f"{key} CPU": spent[key] / records * 1e6 for key in ("clients", "relay") if key in spent}
+        if spent.get(disk):
+            more[f"disk bytes {disk}"] = spent[disk] / records / VALUE_BYTES
+        return replace(run, more=more)
+
+
+def drop_from_cache(files: list[Path]) -> None:
+    for path in files:
+        with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
+            os.fdatasync(file.fileno())  # a dirty page would stay
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+class Load:
+    """One run of a row on a site. The stack deletes its topics."""
+
+    def __init__(self, stack: contextlib.ExitStack, jvm: Jvm, site: Site, row: Row, seconds: float) -> None:
+        self.stack, self.jvm, self.site, self.row, self.seconds = stack, jvm, site, row, seconds
+
+    def new_topic(self) -> str:
+        topic = self.site.near.create_topic(self.row.partitions)
+        if self.site.near.late_deletions:  # the other servers are deleted as a whole
+            self.stack.callback(self.site.near.delete_topic, topic)
+        return topic
+
+    def ask(self, command: str, topic: str, *words: object) -> Figures:
+        subject = self.site.near if command == "fill" else self.site.subject
+        return self.jvm.ask(command, subject.bootstrap, topic, self.row.partitions, *words)
+
+    @contextlib.contextmanager
+    def flow(self, topic: str, has_consumer: bool) -> Iterator[Figures]:
+        """The row's producer runs within the block. Afterwards the figures are the delays of its records."""
+        delays: Figures = {}
+        try:
+            if has_consumer:
+                self.ask("follow", topic)
+            self.ask("produce", topic, self.row.mb_per_second * RECORDS_IN_MB, *self.row.producer)
+            yield delays
+        finally:
+            delays |= self.jvm.ask("stop")
+
+    def window(self, counter: str, lead_in: float, disk: str = "", extend: Callable[[], None] = lambda: None) -> Run:
+        """The MB/s of a flow. extend: returns when the run may end."""
+        time.sleep(self.seconds * lead_in)
+        costs, first = Costs(self.site, self.jvm), self.jvm.ask("begin")
+        time.sleep(self.seconds)
+        extend()
+
+        last = self.jvm.ask("count")
+        records = last[counter] - first[counter]
+        return costs.finish(records / RECORDS_IN_MB / (last["seconds"] - first["seconds"]), records, disk=disk)
+
+    def backlog(self, records_per_second: int) -> tuple[str, int]:
+        topic, records = self.new_topic(), math.ceil(records_per_second * min(self.seconds, 60))
+        self.ask("fill", topic, records, "acks=1", *BULK)
+        return topic, records
+
+    def files(self) -> list[Path]:
+        return [path for path in self.site.folder.rglob("*") if path.is_file()]
+
+    def passes(self, topic: str, records: int, cold_files: list[Path]) -> Run:
+        """New consumers read the backlog one after the other. The clock stands between two of them."""
+        self.ask("drain", topic, records, self.seconds * LEAD_IN)
+        self.jvm.ask("begin")
+        costs = Costs(self.site, self.jvm)
+
+        total: Counter[str] = Counter()
+        while total["seconds"] < self.seconds:
+            drop_from_cache(cold_files)
+            total.update(self.ask("drain", topic, records, self.seconds - total["seconds"]))
+
+        more = {"wire bytes/record": total["wire"] / total["consumed"]}
+        rate = total["consumed"] / RECORDS_IN_MB / total["seconds"]
+        return costs.finish(rate, total["consumed"], more, "read" if cold_files else "")
+
+    # ---- the loads that rows name ----
+
+    def sustained(self) -> Run:
+        """The rate of the consumer. The run goes on until retention has deleted a segment of each partition."""
+        topic = self.new_topic()
+
+        def has_deleted() -> bool:
+            self.jvm.ask("count")  # raises the error of a client
+            return min(self.site.near.ends(topic, self.row.partitions, first=True)) > 0
+
+        def extend() -> None:
+            processes.wait_until("retention deletes in each partition", has_deleted, RETENTION_PATIENCE_SECONDS, 0.2)
+
+        with self.flow(topic, has_consumer=True):
+            run = self.window("consumed", SUSTAINED_LEAD_IN, "written", extend)
+            deleted = sum(self.site.near.ends(topic, self.row.partitions, first=True))
+        return replace(run, more=run.more | {"MB deleted": deleted / RECORDS_IN_MB})
+
+    def latency(self) -> Run:
+        with self.flow(self.new_topic(), has_consumer=True) as delays:
+            run = self.window("consumed", LEAD_IN)
+        return replace(run, value=delays["p99"], more={"p50 ms": delays["p50"], "p99.9 ms": delays["p99.9"]} | run.more)
+
+    def cold(self) -> Run:
+        """The producer has its own topic, whose files stay in the page cache."""
+        topic, records = self.backlog(COLD_RECORDS)
+        files = self.files()
+        drop_from_cache(files)
+
+        with self.flow(self.new_topic(), has_consumer=False) as delays:
+            run = self.passes(topic, records, files)
+        return replace(run, more={"producer's p99 ms": delays["acknowledgement_p99"]} | run.more)
+
+    def read(self) -> Run:
+        return self.passes(*self.backlog(WARM_RECORDS), cold_files=[])
+
+    def write(self) -> Run:
+        with self.flow(self.new_topic(), has_consumer=False):
+            return self.window("acknowledged", LEAD_IN)
+
+    def compressed(self) -> Run:
+        topic = self.new_topic()
+        self.ask("fill", topic, DISTINCT_RECORDS, f"compression.type={self.row.codec}")
+
+        costs, found = Costs(self.site, self.jvm), self.ask("drain", topic, DISTINCT_RECORDS, "Infinity")
+        return costs.finish(found["wire"] / found["consumed"], found["consumed"])
+
+
+class Loads:
+    def __init__(self, stack: contextlib.ExitStack, sites: Sites) -> None:
+        self.sites, self.jvm = sites, Jvm(stack)
+
+    def start(self, name: str) -> Run:
+        """The time of a start without data, and the resident size after a while without clients."""
+        with self.sites.new_servers() as servers:
+            if name.endswith("bridge"):
+                assert servers.iggy_address  # Iggy runs before the clock starts
+
+            start = servers.start_another(name, servers.stack, servers.subfolder(name))
+            time.sleep(IDLE_SECONDS)
+            return Run(start.ms, 0, processes.memory_mb(start.pid))
+
+    def run(self, row: Row, name: str, seconds: float) -> Run:
+        if row.load == "start":
+            return self.start(name)
+
+        with self.sites.open(name, row) as site, contextlib.ExitStack() as stack:
+            return getattr(Load(stack, self.jvm, site, row, seconds), row.load)()
+
+    def warm_up(self, name: str, seconds: float) -> None:
+        """The JVMs of Kafka and the clients compile their code: first with many small requests, then with bulk."""
+        for row in (replace(LATENCY, mb_per_second=10), DURABLE):
+            with self.sites.open(name, row) as site, contextlib.ExitStack() as stack:
+                load = Load(stack, self.jvm, site, row, seconds)
+                with load.flow(load.new_topic(), has_consumer=True):
+                    time.sleep(seconds / 2)

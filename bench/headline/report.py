@@ -1,0 +1,100 @@
+"""Headline rows as text for a terminal, as Markdown for bench/README.md, and as the chart of the README."""
+
+import statistics
+
+from compare.chart import SERIES, Bars, picture
+from compare.report import about_list, outcome_lines, size_table, table
+from compare.results import Bound, Result, Results, Spread
+from compare.rows import START
+
+from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LATENCY, ROWS, SUSTAINED
+
+LEGEND = """\
+A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record, which is ms for each MB.
+Disk bytes are a ratio to the bytes of the values. Figures are medians if there are several rounds."""
+
+HEAD = ["server", "result", "to Kafka", "CPU", "Iggy's CPU", "clients' CPU", "peak MB", "also"]
+SYNC_NOTES = {"kafka": "unsynced", "kafka-sync": "synced", "log": "synced"}  # in the row DURABLE
+
+# The row, its peer, its label, and who syncs before it answers.
+CHART = (
+    (SUSTAINED, "kafka", "Sustained with a consumer, acks=1", "No side syncs"),
+    (DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
+    (DURABLE, "kafka", "The same, acks=all, Kafka with its defaults", "Only the log syncs"),
+    (LATENCY, "kafka", "End-to-end p99 at 50 MB/s, acks=1", "No side syncs"),
+    (COLD, "kafka", "Cold backlog beside a producer", "No side syncs"),
+    (FAR_READ, "kafka", "Reading, 20 ms from Iggy or Kafka", "From the page cache"),
+    (FAR_WRITE, "kafka", "Writing, 20 ms from Iggy or Kafka", "No side syncs"),
+)
+
+
+def number(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
+
+
+def amount(result: Result, server: str) -> str:
+    return f"{number(result.median(server))} {result.unit.removeprefix('p99 ')}"
+
+
+def ratio_text(result: Result, server: str, peer: str) -> str:
+    """Bold is worse than the peer, and † misses a goal."""
+    if not (spread := result.ratio(server, peer)):
+        return ""
+
+    bounds = [bound for goal in result.goals if goal.server == server for bound in goal.bounds]
+    misses = any(isinstance(bound, Bound) and bound.peer == peer and spread.median < bound.ratio for bound in bounds)
+    median = f"**{spread.median:.2f}**" if round(spread.median, 2) < 1 else f"{spread.median:.2f}"
+    return median + "†" * misses + (f" ({spread.low:.2f}-{spread.high:.2f})" if spread.low < spread.high else "")
+
+
+def cells(result: Result, server: str) -> list[str]:
+    """In the order of HEAD."""
+    name = f"{server}, {SYNC_NOTES[server]}" if result.title == DURABLE.title else server
+    if server in result.failures:
+        return [name, "failed", *[""] * (len(HEAD) - 2)]
+
+    def median(spread: Spread | None) -> str:
+        return number(spread.median) if spread else ""
+
+    runs = result.runs_of(server)
+    more = {label: number(statistics.median(run.more.get(label, 0) for run in runs)) for label in runs[0].more}
+    ratio = ratio_text(result, server, "kafka")
+    if server == "log" and (to_synced := ratio_text(result, server, "kafka-sync")):
+        ratio = "; ".join(filter(None, [ratio, f"{to_synced} to kafka-sync"]))
+
+    cpu = [median(result.own(server, "cpu_us")), median(result.own(server, "iggy_cpu_us")), more.pop("clients CPU", "")]
+    figure = "p99 " * result.unit.startswith("p99") + amount(result, server)
+    also = ", ".join(f"{label} {value}" for label, value in more.items())
+    return [name, figure, ratio, *cpu, f"{result.memory_mb(server):,.0f}", also]
+
+
+def row_text(result: Result) -> str:
+    lines = [HEAD, *([cell.replace("**", "") for cell in cells(result, server)] for server in result.servers())]
+    widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
+
+    aligned = ["  " + "  ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
+    return "\n".join([result.title, *aligned, *outcome_lines(result)]) + "\n"
+
+
+def markdown(results: Results) -> str:
+    """Leaves out old-log and old-bridge, so that all figures are of one commit."""
+    by_title = {result.title: result for result in results.rows if result.title != START.title}
+
+    lines = []
+    for row in ROWS:
+        if result := by_title.get(row.title):
+            servers = [name for name in row.servers if name in result.runs | result.failures and "old-" not in name]
+            lines += [[row.title * (server == servers[0]), *cells(result, server)] for server in servers]
+    return "\n".join(filter(None, [about_list(results.about), table(["row", *HEAD], lines), size_table(results)]))
+
+
+def chart(results: Results) -> str:
+    """Raises ValueError if the results have no ratio to Kafka."""
+    by_title = {result.title: result for result in results.rows}
+
+    rows = []
+    for row, peer, label, syncs in CHART:
+        if (result := by_title.get(row.title)) and peer in result.runs:
+            ratios = {server: result.ratio(server, peer) for server in SERIES}
+            rows.append(Bars(label, ratios, f"{syncs}. Kafka: {amount(result, peer)}"))
+    return picture(rows, results.about, "Java's clients, with keyed JSON of 1 KB. To sync is to wait for the disk before an answer.")

@@ -1,0 +1,69 @@
+"""The headline rows, and their goals."""
+
+from dataclasses import dataclass
+
+from compare.results import Goal
+from compare.rows import START, at_least
+
+VALUE_BYTES = 1000  # as in Clients.java. MB/s counts the values
+RATE = "MB/s"
+
+LOGS, BRIDGES = ("log", "old-log"), ("bridge", "old-bridge")
+ALL = ("kafka", *LOGS, *BRIDGES)
+
+# Settings of the producer.
+BULK = ("batch.size=65536",)
+PROMPT = ("acks=1", "linger.ms=1")
+
+
+@dataclass(frozen=True)
+class Row:
+    title: str
+    load: str  # a method of loads.Load, or "start"
+    servers: tuple[str, ...]
+    goals: tuple[Goal, ...] = ()
+    unit: str = RATE
+    partitions: int = 6
+    producer: tuple[str, ...] = ()  # the settings that differ from Java's defaults
+    mb_per_second: int = 0  # of a producer with a fixed rate
+    round_trip_ms: int = 0  # between the gateway and Iggy, or in front of Kafka
+    segments_kept: int = 0  # by retention, in each partition; 0: all
+    codec: str = ""  # of the topic and the producer
+
+
+def latency(mb_per_second: int) -> Row:
+    goals = (at_least(1), at_least(1, server="bridge"))
+    title = f"end to end at {mb_per_second} MB/s"
+    return Row(title, "latency", ALL, goals, "p99 ms", producer=PROMPT, mb_per_second=mb_per_second)
+
+
+def distant(load: str, round_trip_ms: int, *goals: Goal) -> Row:
+    return Row(f"{round_trip_ms} ms away, {load}", load, ("kafka", *BRIDGES), goals, partitions=12,
+               round_trip_ms=round_trip_ms, segments_kept=2 if load == "write" else 0)
+
+
+# A server that never syncs must keep more than the kernel leaves unwritten, or its segments never reach the disk.
+# Releases before RETENTION_CHECK_MS check retention too rarely, so these two rows have no old-log.
+SUSTAINED = Row("sustained, acks=1", "sustained", ("kafka", "log", *BRIDGES),
+                (at_least(1.2), at_least(0.9, server="bridge")), producer=("acks=1", *BULK), segments_kept=6)
+DURABLE = Row("sustained, acks=all", "sustained", ("kafka-sync", "kafka", "log"), (at_least(2.5, "kafka-sync"),),
+              producer=BULK, segments_kept=2)
+
+LATENCY = latency(50)
+COLD = Row("cold backlog", "cold", ALL, producer=PROMPT, mb_per_second=10)
+FAR_READ, FAR_WRITE = (distant(load, 20, at_least(0.8, server="bridge")) for load in ("read", "write"))
+ZSTD = Row("fetch of a zstd topic", "compressed", ALL, (at_least(1 / 1.2, server="bridge"),), "bytes/record", codec="zstd")
+
+ROWS = (
+    SUSTAINED,
+    DURABLE,
+    latency(10),
+    LATENCY,
+    COLD,
+    distant("read", 2),
+    distant("write", 2),
+    FAR_READ,
+    FAR_WRITE,
+    ZSTD,
+    Row(START.title, "start", ALL, unit=START.unit),
+)

@@ -1,0 +1,116 @@
+"""The servers of a run. Kafka stays for all runs, so that its code stays compiled. All others are new in each run."""
+
+import contextlib
+import functools
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from compare.processes import compile_c, read_line, spawn
+from compare.servers import Servers, Subject, port_of, start_kafka
+
+from tests.support.server import free_ports
+
+from .rows import ROWS, Row
+
+MIB = 1 << 20
+SEGMENT_MIB = 128  # for runs of a minute or more; shorter runs have smaller segments
+CHECKS_IN_RUN, CHECK_MS_MAX, CHECK_MS_MIN = 12, 5000, 100  # of retention
+
+KAFKA_SETTINGS = """\
+listeners=CONTROLLER://127.0.0.1:{controller_port},{listeners}
+advertised.listeners={advertised}
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,{protocols}
+log.retention.check.interval.ms={check_ms}
+log.segment.delete.delay.ms=50
+log.initial.task.delay.ms=50"""
+
+
+class Link:
+    """A relay with a round-trip time, in front of a port (../compare/delay.c). The stack ends it."""
+
+    def __init__(self, stack: contextlib.ExitStack, program: Path, target_port: int, round_trip_ms: float) -> None:
+        self.target_port = target_port
+        self.process = spawn(stack, program, target_port, round_trip_ms)
+        self.port = int(read_line(self.process))
+
+    def carried_bytes(self) -> int:
+        print(file=self.process.stdin, flush=True)
+        return int(read_line(self.process))
+
+
+@dataclass(frozen=True)
+class Site:
+    subject: Subject  # the server that is measured
+    near: Subject  # has the same topics without the link
+    folder: Path  # has their files
+    link: Link | None = None
+
+
+class Sites:
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, seconds: float) -> None:
+        """seconds: of a run. The stack ends Kafka."""
+        self.stack, self.folder, self.old_program = stack, folder, old_program
+        self.relay = compile_c("delay", folder)
+        self.check_ms = min(max(round(seconds * 1000 / CHECKS_IN_RUN), CHECK_MS_MIN), CHECK_MS_MAX)
+        self.segment_bytes = min(max(round(SEGMENT_MIB * seconds / 60), 1), SEGMENT_MIB) * MIB
+
+    @functools.cached_property
+    def kafka(self) -> dict[int, Site]:
+        """By the round trip. Each link has a listener that advertises it, so no connection goes around it."""
+        folder, port = self.folder / "kafka", free_ports()
+        links = {ms: Link(self.stack, self.relay, free_ports(), ms) for ms in {row.round_trip_ms for row in ROWS} - {0}}
+        ports = {"PLAINTEXT": (port, port)} | {f"FAR{ms}": (link.target_port, link.port) for ms, link in links.items()}
+
+        settings = KAFKA_SETTINGS.format(
+            controller_port=port + 1,
+            listeners=",".join(f"{name}://127.0.0.1:{own}" for name, (own, _) in ports.items()),
+            advertised=",".join(f"{name}://127.0.0.1:{public}" for name, (_, public) in ports.items()),
+            protocols=",".join(f"{name}:PLAINTEXT" for name in ports),
+            check_ms=self.check_ms,
+        )
+        near = Subject("kafka", port, start_kafka(self.stack, folder, port, settings).pid, late_deletions=folder / "data")
+
+        far = {ms: Site(replace(near, port=link.port), near, folder / "data", link) for ms, link in links.items()}
+        return {0: Site(near, near, folder / "data")} | far
+
+    @contextlib.contextmanager
+    def new_servers(self) -> Iterator[Servers]:
+        with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
+            yield Servers(stack, Path(folder), self.old_program, self.check_ms)
+
+    def ours(self, servers: Servers, name: str, row: Row) -> Site:
+        if name.endswith("log"):
+            assert not row.round_trip_ms
+            settings = {"RETENTION_CHECK_MS": str(self.check_ms)} if row.segments_kept else {}
+            log = servers.ours(name, **settings)[0]
+            return Site(log, log, servers.folder / name / "data")
+
+        folder = servers.folder / "iggy"
+        if not row.round_trip_ms:
+            bridge = servers.bridge(name)
+            return Site(bridge, bridge, folder)
+
+        link = Link(servers.stack, self.relay, port_of(servers.iggy_address), row.round_trip_ms)
+        near = servers.ours("near", **servers.bridge_settings(name))[0]
+        return Site(servers.bridge(name, IGGY_ADDR=f"127.0.0.1:{link.port}"), near, folder, link)
+
+    def topic_settings(self, name: str, row: Row) -> dict[str, str]:
+        settings = {"flush.messages": "1"} if name == "kafka-sync" else {}
+        if row.segments_kept:
+            settings["segment.bytes"] = str(self.segment_bytes)
+            settings["retention.bytes"] = str(row.segments_kept * self.segment_bytes)
+        if row.codec:
+            settings["compression.type"] = row.codec
+        return settings
+
+    @contextlib.contextmanager
+    def open(self, name: str, row: Row) -> Iterator[Site]:
+        """The topics that `near` creates have the row's settings."""
+        with contextlib.ExitStack() as stack:
+            if name.startswith("kafka"):
+                site = self.kafka[row.round_trip_ms]
+            else:
+                site = self.ours(stack.enter_context(self.new_servers()), name, row)
+            yield replace(site, near=replace(site.near, topic_settings=self.topic_settings(name, row)))
