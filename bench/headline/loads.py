@@ -40,7 +40,7 @@ class Jvm:
 
     def start(self) -> subprocess.Popen[str]:
         source = Path(__file__).with_name("Clients.java")
-        return processes.spawn(self.stack, *processes.java_command(source, "-XX:+AlwaysPreTouch", "-ea:Clients"))
+        return processes.spawn(self.stack, *processes.java_command(source, "-ea:Clients"))
 
     def ask(self, *words: object) -> Figures:
         if self.process.poll() is not None:
@@ -64,7 +64,7 @@ class Costs:
         disk = processes.disk_use(self.site.folder)
         totals = {"clients": processes.cpu_seconds(self.jvm.process.pid), "read": disk.read_bytes, "written": disk.written_bytes}
         if link := self.site.link:
-            totals |= {"relay": processes.cpu_seconds(link.process.pid), "carried": link.carried_bytes()}
+            totals["relay"] = processes.cpu_seconds(link.process.pid)
         return totals
 
     def finish(self, value: float, records: float, more: Figures | None = None, disk: str = "") -> Run:
@@ -72,8 +72,8 @@ class Costs:
         run = self.meter.finish(value, records)
         spent = {key: total - self.before[key] for key, total in self.totals().items()}
 
-        # Half is enough, because bytes were under way at the beginning.
-        if self.site.link and spent["carried"] < records * VALUE_BYTES / 2:
+        # One MB is proof enough. A gateway may keep all of a small backlog in its cache.
+        if self.site.link and self.site.link.carried_bytes() < min(records, RECORDS_IN_MB) * VALUE_BYTES:
             raise RuntimeError("the records have gone around the link")
 
         more = (more or {}) | {f"{key} CPU": spent[key] / records * 1e6 for key in ("clients", "relay") if key in spent}
@@ -119,9 +119,16 @@ class Load:
 
     def window(self, counter: str, lead_in: float, disk: str = "", extend: Callable[[], None] = lambda: None) -> Run:
         """The MB/s of a flow. extend: returns when the run may end."""
+
+        def wait_for_more_than(records: float) -> None:
+            processes.wait_until("a record arrives", lambda: self.jvm.ask("count")[counter] > records)
+
+        wait_for_more_than(0)
         time.sleep(self.seconds * lead_in)
         costs, first = Costs(self.site, self.jvm), self.jvm.ask("begin")
+
         time.sleep(self.seconds)
+        wait_for_more_than(first[counter])
         extend()
 
         last = self.jvm.ask("count")

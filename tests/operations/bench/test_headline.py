@@ -86,41 +86,31 @@ def test_the_relay_delivers_all_bytes_and_at_most_one_window_in_a_round_trip(loa
         assert time.monotonic() - began >= 3 * round_trip  # a busy machine only adds time
 
 
-def run(loads: Loads, row: Row, name: str) -> Run:
-    """On a busy machine, a run that ends by the clock may have no record."""
-    for _ in range(100):
-        try:
-            return loads.run(row, name, SECONDS)
-        except RuntimeError as error:
-            assert str(error) == "no record has arrived"
-    raise AssertionError("no run has a record")
-
-
 def test_retention_deletes_during_a_sustained_run(loads):
-    assert run(loads, SUSTAINED, "log").more["MB deleted"] >= SUSTAINED.partitions * loads.sites.segment_bytes / 2e6
+    assert loads.run(SUSTAINED, "log", SECONDS).more["MB deleted"] >= SUSTAINED.partitions * loads.sites.segment_bytes / 2e6
 
 
 def test_a_run_at_a_fixed_rate_has_three_quantiles(loads):
-    found = run(loads, replace(LATENCY, mb_per_second=1), "log")
+    found = loads.run(replace(LATENCY, mb_per_second=1), "log", SECONDS)
     assert 0 < found.more["p50 ms"] <= found.value <= found.more["p99.9 ms"]
 
 
 def test_a_cold_backlog_is_read_beside_a_producer(loads):
-    found = run(loads, COLD, "log")
+    found = loads.run(COLD, "log", SECONDS)
     assert found.more["wire bytes/record"] > VALUE_BYTES
 
 
 @pytest.mark.parametrize("row", [FAR_READ, FAR_WRITE], ids=lambda row: row.load)
 def test_a_distant_row_goes_through_the_relay_and_counts_the_cpu_of_iggy(loads, row):
-    found = run(loads, row, "bridge")
+    found = loads.run(row, "bridge", SECONDS)
     assert min(found.value, found.cpu_us, found.iggy_cpu_us, found.more["relay CPU"]) > 0
 
 
 def test_the_bytes_of_a_zstd_topic_are_those_on_the_wire(loads):
-    assert 50 < run(loads, ZSTD, "log").value < VALUE_BYTES / 2
+    assert 50 < loads.run(ZSTD, "log", SECONDS).value < VALUE_BYTES / 2
 
 
 def test_the_error_of_a_client_fails_only_its_run(loads):
     with pytest.raises(RuntimeError, match="a client has failed: .*RecordTooLargeException"):
         loads.run(replace(LATENCY, producer=("max.request.size=100",)), "log", SECONDS)
-    assert run(loads, replace(LATENCY, mb_per_second=1), "log").value > 0
+    assert loads.run(replace(LATENCY, mb_per_second=1), "log", SECONDS).value > 0
