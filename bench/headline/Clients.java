@@ -1,3 +1,4 @@
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
@@ -15,8 +16,8 @@ import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
+import org.apache.kafka.common.serialization.ByteBufferDeserializer;
 
 /**
  * The clients of the headline rows: Kafka's Java clients, with prepared records of keyed JSON. Each input line is a
@@ -25,7 +26,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * <pre>
  * fill TOPIC RECORDS SETTING=VALUE...   writes so many records
  * drain TOPIC RECORDS SECONDS           a new consumer reads from the beginning, until one of the limits
- * follow TOPIC                          starts a consumer of an empty topic
+ * follow TOPIC RECORDS                  starts a consumer, which a producer without a rate leads by at most RECORDS
  * produce TOPIC RATE SETTING=VALUE...   starts a producer; RATE is records per second, and 0 is no limit
  * count                                 the records that were acknowledged and consumed until now
  * begin                                 the same, and discards the delays until now
@@ -37,7 +38,6 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  */
 public class Clients {
     private static final int VALUE_BYTES = 1000, PREPARED = 50_000;
-    private static final int AHEAD_MAX = 200_000; // records by which a producer without a rate leads its consumer
     private static final long MS = 1_000_000, PATIENCE = 60_000 * MS;
     private static final Duration POLL = Duration.ofMillis(100);
 
@@ -74,6 +74,7 @@ public class Clients {
         volatile Delays toAcknowledgement = new Delays(), toConsumer = new Delays();
         volatile boolean hasStamps;
         volatile Throwable failure;
+        long aheadMax = Long.MAX_VALUE; // records by which the producer may lead
         Thread producer, consumer;
 
         final Callback note = (place, error) -> {
@@ -142,10 +143,10 @@ public class Clients {
         return new ProducerRecord<>(topic.name, KEYS[at], value);
     }
 
-    private static long stampOf(byte[] value) {
+    private static long stampOf(ByteBuffer value) {
         long planned = 0;
         for (int i = 0; i < STAMP_DIGITS; i++) {
-            planned |= (long) (value[HEAD.length() + i] - 'a') << 4 * i;
+            planned |= (long) (value.get(value.position() + HEAD.length() + i) - 'a') << 4 * i;
         }
         return planned;
     }
@@ -165,7 +166,7 @@ public class Clients {
     private static long sendFreely(Load load, KafkaProducer<byte[], byte[]> producer, Topic topic, long count) {
         long sent = 0;
         while (sent < count && load.end == Long.MAX_VALUE && load.failure == null) {
-            if (load.consumer != null && sent - load.consumed > AHEAD_MAX) {
+            if (sent - load.consumed > load.aheadMax) {
                 LockSupport.parkNanos(5 * MS);
             } else {
                 producer.send(prepared(topic, sent++), load.note);
@@ -221,13 +222,13 @@ public class Clients {
 
     /** A consumer with default settings, which reads from offset 0, and fails if it does not get each offset. */
     private static final class Reader implements AutoCloseable {
-        private final KafkaConsumer<byte[], byte[]> consumer;
+        private final KafkaConsumer<ByteBuffer, ByteBuffer> consumer;
         private final long[] next;
         private long lastArrival = System.nanoTime();
 
         Reader(Topic topic) {
             consumer = new KafkaConsumer<>(Map.<String, Object>of("bootstrap.servers", topic.bootstrap),
-                    new ByteArrayDeserializer(), new ByteArrayDeserializer());
+                    new ByteBufferDeserializer(), new ByteBufferDeserializer());
             next = new long[topic.partitions];
 
             var partitions = IntStream.range(0, next.length).mapToObj(i -> new TopicPartition(topic.name, i)).toList();
@@ -240,7 +241,7 @@ public class Clients {
         int poll(Load load) {
             var records = consumer.poll(POLL);
             for (var record : records) {
-                if (record.offset() != next[record.partition()]++ || record.value().length != VALUE_BYTES) {
+                if (record.offset() != next[record.partition()]++ || record.value().remaining() != VALUE_BYTES) {
                     throw new IllegalStateException("a wrong record at offset " + record.offset());
                 }
                 if (load != null && load.hasStamps) {
@@ -280,8 +281,9 @@ public class Clients {
         }
     }
 
-    private static String follow(Load load, Topic topic) {
+    private static String follow(Load load, Topic topic, long aheadMax) {
         var reader = new Reader(topic);
+        load.aheadMax = aheadMax;
         load.consumer = load.start(() -> {
             try (reader) {
                 while (load.consumed < load.sent && load.failure == null) {
@@ -332,7 +334,7 @@ public class Clients {
         return switch (words.get(0)) {
             case "fill" -> fill(topic, number, rest);
             case "drain" -> drain(topic, number, Double.parseDouble(rest.get(0)));
-            case "follow" -> follow(load, topic);
+            case "follow" -> follow(load, topic, number);
             case "produce" -> produce(load, topic, number, rest);
             case "count" -> count(load);
             case "begin" -> begin(load);

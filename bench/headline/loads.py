@@ -22,6 +22,7 @@ RECORDS_IN_MB = 1_000_000 // VALUE_BYTES
 # The load runs for this share of a run's time before the clock starts. A sustained one first fills the page cache.
 LEAD_IN, SUSTAINED_LEAD_IN = 1 / 20, 1 / 6
 RETENTION_PATIENCE_SECONDS = 120
+RECORDS_AHEAD_MAX = 200_000  # by which a producer without a rate leads its consumer
 IDLE_SECONDS = 0.5
 
 # The records of a backlog for each second of a run, up to a minute. A consumer reads them again and again.
@@ -105,13 +106,18 @@ class Load:
         subject = self.site.near if command == "fill" else self.site.subject
         return self.jvm.ask(command, subject.bootstrap, topic, self.row.partitions, *words)
 
+    def records_ahead(self) -> int:
+        """Fewer than retention keeps in one partition, so it deletes no record that the consumer has not read."""
+        kept_bytes = float(self.site.near.topic_settings.get("retention.bytes", math.inf))
+        return int(min(RECORDS_AHEAD_MAX, kept_bytes * 0.75 / VALUE_BYTES))
+
     @contextlib.contextmanager
     def flow(self, topic: str, has_consumer: bool) -> Iterator[Figures]:
         """The row's producer runs within the block. Afterwards the figures are the delays of its records."""
         delays: Figures = {}
         try:
             if has_consumer:
-                self.ask("follow", topic)
+                self.ask("follow", topic, self.records_ahead())
             self.ask("produce", topic, self.row.mb_per_second * RECORDS_IN_MB, *self.row.producer)
             yield delays
         finally:
