@@ -8,6 +8,7 @@
  *   overdue.c             a request that was sent, and has no response in time
  *   connection.c          one socket of a session
  *   cluster.c routing/    the decisions, shared by all threads
+ *   round_trip.c          the distance of a node
  */
 #ifndef IGGY_CLIENT_CLIENT_IMPL_H
 #define IGGY_CLIENT_CLIENT_IMPL_H
@@ -15,6 +16,7 @@
 #include <pthread.h>
 
 #include "iggy_client/iggy_client.h"
+#include "iggy_client/round_trip.h"
 #include "net/connect.h"
 
 #define CLIENT_WRITE_BUCKETS 64
@@ -22,11 +24,12 @@
 struct iggy_cluster {
     struct tls *tls;
     const char *tls_name;
-    pthread_mutex_t lock; /* protects the next three */
+    pthread_mutex_t lock; /* protects the next four */
     struct routing routing;
+    struct round_trip round_trips[ROUTING_NODES_MAX];
     char failure[IGGY_FAILURE_BYTES];
     int32_t unusable_count; /* nodes of the last list */
-    _Atomic int64_t troubled_ms;
+    _Atomic int64_t troubled_ms, round_trip_us;
     char addresses[];
 };
 

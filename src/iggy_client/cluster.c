@@ -65,6 +65,10 @@ uint32_t iggy_cluster_version(struct iggy_cluster *c) {
     return version;
 }
 
+int64_t iggy_cluster_round_trip_us(struct iggy_cluster *c) {
+    return atomic_load_explicit(&c->round_trip_us, memory_order_relaxed);
+}
+
 int32_t iggy_cluster_nodes_count(struct iggy_cluster *c) {
     int32_t count = cluster_lock(c)->members_count;
     cluster_unlock(c);

@@ -67,6 +67,12 @@ void iggy_cluster_set_contact(struct iggy_cluster *c, enum iggy_contact contact)
 /* When a connection has last failed or was lost, or else when c was made; monotonic. */
 int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c);
 
+/*
+ * The network's round trip to the node that has answered last (round_trip.h); 0: none has. It follows a
+ * longer way within two seconds. Takes no lock.
+ */
+int64_t iggy_cluster_round_trip_us(struct iggy_cluster *c);
+
 #define IGGY_FAILURE_BYTES 192
 
 /* Why the last connection has failed, in English; "": a later one has succeeded. */

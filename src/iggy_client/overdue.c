@@ -40,6 +40,7 @@ static bool request_abandon(struct iggy_request *r) {
 
     heir->deadline_ms = r->deadline_ms; /* it has passed, so nothing is sent again */
     heir->began_us = r->began_us;
+    heir->sent_us = r->sent_us;
     heir->routing = r->routing;
     heir->action = ROUTING_SEND;
     heir->connection = r->connection;

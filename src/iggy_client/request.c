@@ -191,6 +191,7 @@ static void request_send(struct iggy_request *r, struct iggy_connection *k, cons
 
     r->call.number = repeats ? r->sent_number : 0;
     r->connection = k;
+    r->sent_us = clock_us();
     request_wait(r, now_of(r) + ROUTING_ELECTION_MS);
     iggy_session_call(&k->session, &r->call);
     connection_wake(k);
@@ -374,13 +375,25 @@ static bool request_take_route(struct iggy_request *r, const struct iggy_outcome
     return continues;
 }
 
+/* With the cluster's lock. The watcher also checks members that serve no request, which may be further away. */
+static void request_take_time(const struct iggy_request *r, int64_t took_us) {
+    struct iggy_cluster *cluster = cluster_of(r);
+    const bool is_check = r->client->settings.watches;
+    const int64_t estimate_us = round_trip_add(&cluster->round_trips[r->routing.node], took_us, is_check);
+
+    if (!is_check || cluster->routing.members_count == 0)
+        atomic_store_explicit(&cluster->round_trip_us, estimate_us, memory_order_relaxed);
+}
+
 static bool request_take_answer(struct iggy_request *r, const struct iggy_event *e) {
     /* A change of metadata that was executed has its error in the body, not in the status. */
     bool committed = e->header.is_final || (r->routing.target == ROUTING_TO_LEADER && e->header.status == 0);
     r->code = e->outcome.code;
     r->header = e->header;
 
+    const int64_t took_us = clock_us() - r->sent_us;
     struct routing *routing = cluster_lock(cluster_of(r));
+    request_take_time(r, took_us);
     const bool continues = routing_on_answer(routing, &r->routing, r->code, committed, now_of(r));
     const bool is_blocked = routing_is_blocked(routing, &r->routing, r->code);
     cluster_unlock(cluster_of(r));

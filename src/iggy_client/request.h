@@ -76,6 +76,7 @@ struct iggy_request {
     uint32_t wanted;  /* the command's code */
     const void *in;   /* NULL: no body */
     int64_t began_us; /* clock_us */
+    int64_t sent_us;  /* of the last try */
     struct routing_call routing;
     struct link link;                   /* in client->requests */
     struct link order_link;             /* of a write, in client->writes */
