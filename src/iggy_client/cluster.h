@@ -69,7 +69,7 @@ int64_t iggy_cluster_troubled_ms(struct iggy_cluster *c);
 
 /*
  * The network's round trip to the node that has answered last (round_trip.h); 0: none has. It follows a
- * longer way within two seconds. Takes no lock.
+ * much longer way within two seconds. Takes no lock.
  */
 int64_t iggy_cluster_round_trip_us(struct iggy_cluster *c);
 
