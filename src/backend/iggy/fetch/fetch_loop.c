@@ -8,7 +8,6 @@ enum status fetch_loop_new(struct bridge_loop *l, struct fetch_loop **out) {
         return ST_NO_MEMORY;
 
     f->loop = l;
-    list_init(&f->watches);
     *out = f;
     return ST_OK;
 }

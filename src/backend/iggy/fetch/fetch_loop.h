@@ -5,11 +5,18 @@
 #include "backend/iggy/core/iggy_impl.h"
 #include "base/cache.h"
 
+#define WATCH_BUCKETS 4096
+
+/* The parts of watches by metadata whose topic name and partition have one hash. */
+struct watch_bucket {
+    struct link parts;           /* valid while the count is above 0 */
+    _Atomic int32_t parts_count; /* read by other loops */
+};
+
 struct fetch_loop {
     struct bridge_loop *loop;
-    struct cache positions;        /* positions.c */
-    struct link watches;           /* watch.c: those that wait by metadata */
-    _Atomic int32_t watches_count; /* read by other loops */
+    struct cache positions;                     /* positions.c */
+    struct watch_bucket watched[WATCH_BUCKETS]; /* watch.c */
 
     /* lookups.c */
     int64_t second;                    /* monotonic */

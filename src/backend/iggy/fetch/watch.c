@@ -4,7 +4,7 @@
  *   at the server  each part listens to a SHARED_WAIT at the known end (0.12.1). Its messages go to the page
  *                  cache. It outlasts the watch, and serves the client's next Fetch, too (D2-42).
  *   by metadata    otherwise all watches of a loop read the metadata at the same moments, 100 ms apart. An
- *                  append through this gateway wakes these watches (D2-41).
+ *                  append through this gateway wakes the watches of its partition, and only their loops (D2-41).
  *
  *   iggy_watch_op -> topic_listen -> part_on_heard -> watch_on_review -+-> watch_end -> watch_on_finished
  *                 -> watch_check -> watch_on_metadata -----------------+
@@ -13,6 +13,7 @@
  * for: it would end each watch at once (D2-40). One that is unavailable is requested again after a pause.
  */
 #include <sys/param.h>
+#include <xxhash.h>
 
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
@@ -24,8 +25,12 @@
 
 #define WAIT_BYTES_MAX ((int64_t)256 * 1024) /* of the answer to a wait */
 
-/* The records from a part's offset that a watch for many bytes has counted in the page cache. */
 struct watched_part {
+    struct link link;            /* in the bucket */
+    struct watch_bucket *bucket; /* NULL: appends do not wake the part */
+    struct read_part *part;
+
+    /* The records from the part's offset that a watch for many bytes has counted in the page cache. */
     int64_t counted_next, counted_bytes;
 };
 
@@ -36,7 +41,7 @@ struct watched_topic {
 
 /* One backend_watch. */
 struct watch {
-    struct link link; /* in fetch_loop.watches while it waits by metadata */
+    struct link link; /* among the watches that one append wakes */
     struct backend_watch *call;
     struct reading *reading;
     struct timer deadline;
@@ -69,6 +74,45 @@ static bool status_ends_wait(enum status st) {
     return st == ST_NOT_FOUND || st == ST_UNKNOWN_ID || st == ST_OUT_OF_RANGE || st == ST_DENIED;
 }
 
+/* ---- watches by partition ---- */
+
+/* The name decides and not the id, so that an append to a recreated topic wakes the watches of the old one. */
+static uint64_t name_hash(struct str name) {
+    return XXH3_64bits(name.ptr, (size_t)name.len);
+}
+
+static struct watch_bucket *bucket_of(const struct bridge_loop *l, uint64_t hash, int32_t partition) {
+    return &l->fetch->watched[(hash + (uint32_t)partition) % WATCH_BUCKETS];
+}
+
+/*
+ * Lets appends wake the parts of a topic, as soon as metadata give its name. watch_is_met must follow: an
+ * append raises the known end before it reads the counts, so either it finds the part, or the watch that end.
+ */
+static void topic_subscribe(struct watch *w, struct read_topic *t) {
+    if (w->ended || !t->metadata || watched_part_of(w, t->parts)->bucket)
+        return;
+
+    const uint64_t hash = name_hash(t->metadata->name);
+    for (struct read_part *p = t->parts; p < t->parts + t->parts_count; p++) {
+        struct watched_part *watched = watched_part_of(w, p);
+        watched->part = p;
+        watched->bucket = bucket_of(w->reading->loop, hash, p->call->partition);
+        if (atomic_fetch_add(&watched->bucket->parts_count, 1) == 0)
+            list_init(&watched->bucket->parts);
+        list_push_tail(&watched->bucket->parts, &watched->link);
+    }
+}
+
+static void watch_unsubscribe(struct watch *w) {
+    for (struct watched_part *p = w->parts; p < w->parts + w->reading->parts_count; p++) {
+        if (!p->bucket)
+            continue;
+        list_remove(&p->link);
+        atomic_fetch_sub(&p->bucket->parts_count, 1);
+    }
+}
+
 /* ---- the end ---- */
 
 static void watch_on_finished(struct op *op) {
@@ -97,10 +141,7 @@ static void watch_end(struct watch *w, enum status outcome) {
         return;
     w->ended = true;
     w->outcome = outcome;
-    if (link_in_list(&w->link)) {
-        list_remove(&w->link);
-        atomic_fetch_sub(&r->loop->fetch->watches_count, 1);
-    }
+    watch_unsubscribe(w);
     timer_clear(timers, &w->deadline);
     timer_clear(timers, &w->retry);
     timer_clear(timers, &w->tick);
@@ -303,7 +344,9 @@ static void watch_on_metadata(struct op *op) {
     w->lookups--;
     if (status_ends_wait(read_topic_take_lookup(t)))
         watch_end(w, ST_OK);
-    else if (w->lookups == 0 && !w->ended)
+
+    topic_subscribe(w, t);
+    if (w->lookups == 0 && !w->ended)
         watch_on_checked(w);
     watch_finish_if_idle(w);
 }
@@ -330,11 +373,14 @@ static void watch_check(struct watch *w) {
     if (w->ended || w->lookups > 0)
         return;
 
-    for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++)
-        if (watched_topic_of(w, t)->by_metadata &&
-            !read_topic_look_up(t, NULL, topic_newer_than_ms(w, t, now_ms), now_ms + CALL_MS,
+    for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        if (!watched_topic_of(w, t)->by_metadata)
+            continue;
+        if (!read_topic_look_up(t, NULL, topic_newer_than_ms(w, t, now_ms), now_ms + CALL_MS,
                                 watch_on_metadata))
             w->lookups++;
+        topic_subscribe(w, t);
+    }
 
     if (w->lookups == 0)
         watch_on_checked(w);
@@ -343,24 +389,31 @@ static void watch_check(struct watch *w) {
 }
 
 static void loop_appended(struct bridge_loop *l, struct str name, int32_t partition, bool is_end_known) {
-    for (struct link *at = l->fetch->watches.next, *next; at != &l->fetch->watches; at = next) {
+    struct watch_bucket *bucket = bucket_of(l, name_hash(name), partition);
+    if (atomic_load(&bucket->parts_count) == 0)
+        return;
+
+    /* A watch that ends leaves the bucket, perhaps with several parts. So none ends during this pass. */
+    struct link woken;
+    list_init(&woken);
+    for (struct link *at = bucket->parts.next; at != &bucket->parts; at = at->next) {
+        struct read_part *p = container_of(at, struct watched_part, link)->part;
+        struct watch *w = p->topic->reading->watch;
+        assert(w && !w->ended);
+        if (p->call->partition != partition || !str_equal(p->topic->metadata->name, name))
+            continue;
+
+        p->topic->is_appended = true;
+        p->ask_anyway |= !is_end_known;
+        if (!link_in_list(&w->link))
+            list_push_tail(&woken, &w->link);
+    }
+
+    for (struct link *at; (at = list_pop_head(&woken));) {
         struct watch *w = container_of(at, struct watch, link);
-        const struct reading *r = w->reading;
-        bool concerned = false;
-        next = at->next;
-        for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
-            bool is_topic =
-                watched_topic_of(w, t)->by_metadata && t->metadata && str_equal(t->metadata->name, name);
-            for (struct read_part *p = t->parts; is_topic && p < t->parts + t->parts_count; p++) {
-                if (p->call->partition != partition)
-                    continue;
-                concerned = t->is_appended = true;
-                p->ask_anyway |= !is_end_known;
-            }
-        }
-        if (concerned && w->call->bytes_min <= 1)
+        if (w->call->bytes_min <= 1)
             watch_end(w, ST_OK);
-        else if (concerned)
+        else
             watch_check(w);
     }
 }
@@ -383,8 +436,9 @@ void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, in
         (void)ends_report(b->ends, metadata, partition, &report);
     }
 
+    const uint64_t hash = name_hash(metadata->name);
     for (int i = 0; i < b->settings.loops_count; i++)
-        if (atomic_load(&b->per_loop[i].fetch->watches_count) > 0)
+        if (atomic_load(&bucket_of(&b->per_loop[i], hash, partition)->parts_count) > 0)
             bridge_run_on(&b->per_loop[i], has_offset ? loop_appended_at_end : loop_appended_somewhere,
                           metadata->name, partition);
 }
@@ -451,11 +505,8 @@ void iggy_watch_op(struct backend *backend, struct backend_watch *call) {
         by_metadata |= watched_topic_of(w, t)->by_metadata;
     }
 
-    if (by_metadata && !w->ended) {
-        list_push_tail(&l->fetch->watches, &w->link);
-        atomic_fetch_add(&l->fetch->watches_count, 1);
+    if (by_metadata && !w->ended)
         watch_check(w);
-    } else if (!w->ended && watch_is_met(w)) {
+    else if (!w->ended && watch_is_met(w))
         watch_end(w, ST_OK);
-    }
 }

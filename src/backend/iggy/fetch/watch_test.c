@@ -385,6 +385,43 @@ TEST(an_append_through_this_gateway_ends_watches_by_metadata_on_all_loops) { /* 
     }
 }
 
+/* No metadata can show the append. The partition stands twice in the watch, and so in its bucket. */
+static void expect_append_ends_watch(bool recreates) {
+    open_with(IGGY_0_11, 2);
+    reader_init(&reader, &rig, 1);
+    reader_add(&reader, "t", 1, 0);
+    reader_add(&reader, "t", 0, 5);
+    reader_add(&reader, "t", 0, 5);
+    reader_run(&reader);
+    CHECK_EQ(reader.read.bytes, 0);
+
+    fake_hold(&rig.server, IGGY_CMD_get_topic);
+    const int looks = fake_seen(&rig.server, IGGY_CMD_get_topic);
+    reader_watch_begin(&reader, 1, LONG_MS);
+    fake_expect(&rig.server, IGGY_CMD_get_topic, looks + 1);
+    if (recreates) {
+        fake_remove_topic(&rig.server, "t");
+        fake_add_topic(&rig.server, "kafka", "t", 2);
+    }
+
+    /* Only the lookup of the other loop is answered. */
+    static struct turn turn;
+    append_of(&rig, &turn, "t", rig_batch(&rig, (struct batch_want){.letter = 'b'}));
+    turn_begin(&rig, 0, &turn, start_append);
+    fake_expect(&rig.server, IGGY_CMD_get_topic, looks + 2);
+    fake_let_go_last(&rig.server);
+    turn_end(&turn);
+
+    CHECK_EQ(reader_watch_end(&reader), ST_OK);
+    fake_let_go(&rig.server);
+    close_all();
+}
+
+TEST(an_append_ends_a_watch_of_several_partitions_also_after_a_recreation) { /* D2-41 */
+    expect_append_ends_watch(false);
+    expect_append_ends_watch(true);
+}
+
 TEST(an_append_to_another_partition_or_topic_ends_no_watch) {
     open_with(IGGY_0_11, 1);
     fake_add_topic(&rig.server, "kafka", "u", 1);
