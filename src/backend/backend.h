@@ -254,6 +254,12 @@ struct backend_watch {
     void *backend_state;
 };
 
+/* What follows for reads from the round trip to the storage. */
+struct backend_distance {
+    int64_t wait_us;   /* that a read of any size may spend on the network */
+    int64_t window_us; /* a read should have the records that its consumer takes in this time; below 1 s */
+};
+
 enum backend_offset_kind {
     OFFSET_EARLIEST,
     OFFSET_LATEST,
@@ -482,6 +488,7 @@ struct backend_ops {
     void (*write_metrics)(const struct backend *b, const struct access_user *user, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
     const char *(*iggy_protocol)(struct backend *b);
+    struct backend_distance (*distance)(struct backend *b);
 };
 struct backend {
     const struct backend_ops *ops;
@@ -550,5 +557,10 @@ static inline uint32_t backend_stream_id(struct backend *b) {
 /* The protocol of the Iggy server, such as "0.11": a static text, which is empty for the other backends. */
 static inline const char *backend_iggy_protocol(struct backend *b) {
     return b->ops->iggy_protocol ? b->ops->iggy_protocol(b) : "";
+}
+
+/* Zeroed: the storage is near (D2-3). */
+static inline struct backend_distance backend_distance(struct backend *b) {
+    return b->ops->distance ? b->ops->distance(b) : (struct backend_distance){0};
 }
 #endif

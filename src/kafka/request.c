@@ -353,6 +353,10 @@ struct fetch_turn *request_fetch_turn(const struct request *r) {
     return &r->session->fetch_turn;
 }
 
+struct fetch_window *request_fetch_window(const struct request *r) {
+    return &r->session->fetch_window;
+}
+
 struct str request_client_host(struct request *r) {
     if (!r->session->conn)
         return STR("");

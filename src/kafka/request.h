@@ -21,6 +21,7 @@
 
 struct access_user;
 struct fetch_turn;
+struct fetch_window;
 struct loop_metrics;
 struct session;
 
@@ -103,6 +104,7 @@ int32_t request_count_stale(const struct request *r);
 
 /* Of the request's connection; borrowed until the request is freed. */
 struct fetch_turn *request_fetch_turn(const struct request *r);
+struct fetch_window *request_fetch_window(const struct request *r);
 
 /* The client's address without port, as Kafka shows it: "/127.0.0.1"; in the arena. */
 struct str request_client_host(struct request *r);

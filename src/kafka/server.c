@@ -172,12 +172,13 @@ enum status kafka_new(const struct kafka_settings *settings, struct kafka **out,
         return ST_NO_MEMORY;
     k->settings = *settings;
     k->memory_bytes = budget_free_bytes(settings->budget);
+    k->fetches_bytes = k->memory_bytes / 2;
     k->node_id = settings->node_id;
     char *cluster_id = mem_text(str_of(settings->cluster_id));
     k->cluster_id = cluster_id ? str_of(cluster_id) : STR_NULL;
     enum status st = cluster_id ? ST_OK : ST_NO_MEMORY;
     if (!st)
-        st = budget_new(k->memory_bytes / 2, &k->fetches);
+        st = budget_new(k->fetches_bytes, &k->fetches);
     if (!st)
         st = kafka_init_groups(k);
     if (st)

@@ -28,6 +28,7 @@ struct kafka {
     int64_t memory_bytes;                /* of settings.budget */
     _Atomic int64_t fetch_sessions_bytes; /* of all sessions (kafka/fetch_session.h) */
     struct budget *fetches; /* owned; records that were read for Fetches and not yet sent to the clients */
+    int64_t fetches_bytes;  /* the size of that budget */
     _Atomic uint64_t sessions_opened; /* since the start */
     _Atomic uint64_t warned[256];     /* for session_warn: hashes of client id and reason */
 };

@@ -10,6 +10,7 @@
 
 #include "kafka/fetch_session.h"
 #include "kafka/fetch_turn.h"
+#include "kafka/fetch_window.h"
 #include "kafka/logins/login.h"
 #include "kafka/request.h"
 
@@ -30,6 +31,7 @@ struct session {
     struct login login;
     struct fetch_session fetch_session;
     struct fetch_turn fetch_turn;
+    struct fetch_window fetch_window;
     char name[SESSION_NAME_BYTES]; /* client id of the first request, cut; terminated */
     bool ending;                   /* the server reads no more requests from this connection */
     bool leaving;                  /* the client sends no more requests */

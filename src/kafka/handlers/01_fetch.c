@@ -20,6 +20,7 @@
 #include "kafka/errors.h"
 #include "kafka/fetch_session.h"
 #include "kafka/fetch_turn.h"
+#include "kafka/fetch_window.h"
 #include "kafka/metrics.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
@@ -181,7 +182,10 @@ static void fetch_on_read(struct op *op) {
     bool is_enough = f->read.bytes >= fetch_in(r)->min_bytes || (f->is_woken && f->read.bytes > 0);
     if (is_urgent || is_enough || f->answer_now || request_must_end(r)) {
         fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
-        traffic_add(metrics_traffic(request_metrics(r)), clock_us(),
+        const int64_t now_us = clock_us();
+        fetch_window_end(request_fetch_window(r), f->read.bytes, backend_distance(r->kafka->settings.backend),
+                         now_us);
+        traffic_add(metrics_traffic(request_metrics(r)), now_us,
                     (int64_t[TRAFFIC_VALUES]){[TRAFFIC_BYTES_OUT] = f->read.bytes});
         if (f->has_session)
             fetch_session_reply(r, &f->out);
@@ -239,8 +243,12 @@ static int64_t fetch_bytes_max(struct fetch *f) {
         near = larger(near, (int64_t)f->read.parts_count * BYTES_PER_PART);
         f->worth_bytes = smaller(larger(near, in->min_bytes), BYTES_MAX);
     }
-    int64_t room = larger(budget_free_bytes(f->request->kafka->fetches) / 4, BYTES_LEAST);
-    return smaller(smaller(room, f->worth_bytes), in->max_bytes);
+
+    const struct kafka *k = f->request->kafka;
+    const int64_t free_bytes = budget_free_bytes(k->fetches), room = larger(free_bytes / 4, BYTES_LEAST);
+    const int64_t window =
+        fetch_window_bytes(request_fetch_window(f->request), &f->read, k->fetches_bytes - free_bytes);
+    return smaller(smaller(room, larger(f->worth_bytes, window)), in->max_bytes);
 }
 
 static void fetch_on_turn(struct request *r) {

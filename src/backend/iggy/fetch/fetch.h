@@ -9,6 +9,7 @@ void iggy_read_op(struct backend *b, struct backend_read *r);
 void iggy_read_release_op(struct backend *b, struct backend_read *r);
 void iggy_watch_op(struct backend *b, struct backend_watch *w);
 void iggy_offsets_op(struct backend *b, struct backend_offsets *o);
+struct backend_distance iggy_distance_op(struct backend *b);
 
 /*
  * Records were appended through this gateway: wake the clients that wait for them, on every loop (D2-41).

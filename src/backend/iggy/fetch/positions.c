@@ -67,7 +67,7 @@ static void position_load(struct read_part *p) {
     p->position = kept->position;
     p->identity = kept->identity;
     p->message_bytes = kept->message_bytes;
-    p->is_sequential = kept->served_us != 0 && r->arrived_us - kept->served_us <= PAGE_FRESH_US;
+    p->is_sequential = kept->served_us != 0 && r->arrived_us - kept->served_us <= r->fresh_us;
     p->was_late = kept->was_late;
     p->needs = kept->needs;
     if (!p->was_late)

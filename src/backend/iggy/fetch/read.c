@@ -24,6 +24,31 @@
 /* With more reads under way on its loop, a round waits for all of its own, so that no Fetch leaves more. */
 #define LATE_READS_MAX 10000
 
+#define NEAR_US            1000 /* a shorter round trip to Iggy needs no window */
+#define ROUND_TRIPS_MAX    2    /* of a usual round: for metadata, and for messages */
+#define WINDOW_ROUND_TRIPS 16
+#define WINDOW_US_MAX      700000 /* so that a round on a slow link ends within PATIENCE_LONG_MS */
+
+/* ---- the distance to Iggy ---- */
+
+struct backend_distance iggy_distance_op(struct backend *backend) {
+    const int64_t round_trip_us = iggy_cluster_round_trip_us(bridge_of(backend)->settings.cluster);
+    if (round_trip_us < NEAR_US)
+        return (struct backend_distance){0};
+
+    return (struct backend_distance){.wait_us = round_trip_us * ROUND_TRIPS_MAX,
+                                     .window_us = MIN(round_trip_us * WINDOW_ROUND_TRIPS, WINDOW_US_MAX)};
+}
+
+/* A response waits for all its partitions. So none gets a second page that would take the room of a first one. */
+static int32_t round_pages_ahead(const struct reading *r) {
+    int64_t bytes = 0;
+    for (const struct read_part *p = r->parts; p < r->parts + r->parts_count; p++)
+        if (p->state == PART_ANSWERED && p->claim.chunks.count > 0)
+            bytes += MIN(p->call->bytes_max, p->topic->bytes_max);
+    return MIN(bytes, r->call->bytes_max) * PAGES_AHEAD <= PAGE_CACHE_BYTES_MAX ? PAGES_AHEAD : 1;
+}
+
 /* ---- states ---- */
 
 static void round_on_patience(struct timer *timer);
@@ -81,6 +106,7 @@ void reading_rest(struct reading *r) {
 
     r->in_round = false;
     timer_clear(loop_timers(r->loop->loop), &r->patience);
+    r->pages_ahead = round_pages_ahead(r);
     reading_respond(r);
 }
 
@@ -103,8 +129,7 @@ static void round_on_patience(struct timer *timer) {
     reading_rest(r);
 }
 
-/* The parts that are known to have messages. */
-static int32_t topic_backlogs(const struct read_topic *t) {
+int32_t read_topic_backlogs(const struct read_topic *t) {
     int32_t count = 0;
     for (const struct read_part *p = t->parts; p < t->parts + t->parts_count; p++)
         count += read_part_exists(p) && p->call->offset < read_part_end(p).offset;
@@ -130,7 +155,7 @@ static int64_t round_share(const struct reading *r, int32_t weight, int32_t back
 static void round_share_bytes(struct reading *r) {
     int32_t backlogs = 0, backlog_parts = 0;
     for (struct read_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
-        t->weight = r->topics_count > 1 ? topic_backlogs(t) : 0;
+        t->weight = r->topics_count > 1 ? read_topic_backlogs(t) : 0;
         backlogs += t->weight > 0;
         backlog_parts += t->weight;
     }
@@ -264,6 +289,7 @@ static struct reading *reading_new(struct backend *backend, struct backend_read 
     r->call = call;
     r->topics = topics;
     r->arrived_us = clock_us();
+    r->fresh_us = MAX(PAGE_FRESH_US, iggy_distance_op(backend).window_us);
 
     /* With an epoch, clients check their position at a new leader. An older release may ask a late copy then. */
     struct coordination *c = backend->coordination;

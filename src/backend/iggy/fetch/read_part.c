@@ -52,7 +52,9 @@ void read_part_served(struct read_part *p, const struct chunk *last) {
     const struct page_place next = read_part_place(p, last->next, &known);
     const struct request_terms terms = read_topic_terms(t);
     const struct page_size size = {.bytes = MIN(p->call->bytes_max, t->bytes_max),
-                                   .message_bytes = last->message_bytes};
+                                   .message_bytes = last->message_bytes,
+                                   .pages_count = r->pages_ahead,
+                                   .fresh_us = r->fresh_us};
     if (p->is_sequential)
         page_requests_read_ahead(&terms, &next, &size);
     if (p->is_backlog)
@@ -149,7 +151,7 @@ static void claim_init(struct read_part *p) {
     /* With FetchMessages, only a new answer shows what other writers have added (D2-48). */
     claim->needs = p->needs;
     claim->needs.continues &= p->was_late || !r->call->is_immediate || !metadata_fetches(t->metadata);
-    claim->needs.answered_after_us = r->round_us - (p->was_late ? LATE_ANSWER_US : PAGE_FRESH_US);
+    claim->needs.answered_after_us = r->round_us - (p->was_late ? LATE_ANSWER_US : r->fresh_us);
     claim->since_us = p->was_late ? p->needs.asked_after_us : r->round_us;
     claim->consumer = (uintptr_t)r->loop * 31 + r->call->connection;
     claim->comes_back = r->call->comes_back;

@@ -163,17 +163,25 @@ static void topic_on_metadata(struct op *op) {
 
 /* ---- the beginning ---- */
 
+static int64_t topic_age_ms_max(const struct read_topic *t) {
+    /* Only newer counters show all that other writers had added when the Fetch arrived (D2-48). */
+    if (t->reading->call->is_immediate)
+        return 0;
+
+    /* A distant Iggy would be asked twice in each round, though the consumer has records to read (D2-50). */
+    const int64_t fresh_ms = t->reading->fresh_us / 1000;
+    return fresh_ms > METADATA_FRESH_MS && read_topic_backlogs(t) > 0 ? fresh_ms : METADATA_FRESH_MS;
+}
+
 void read_topic_ask(struct read_topic *t) {
     if (t->is_looking)
         return;
 
-    /* Only newer counters show all that other writers had added when the Fetch arrived (D2-48). */
-    const int64_t newer_than_ms = t->began_ms - (t->reading->call->is_immediate ? 0 : METADATA_FRESH_MS);
     t->any_age = topic_takes_any_age(t);
     if (t->metadata && t->any_age)
         topic_use_metadata(t);
     else
-        topic_read_metadata(t, t->any_age ? 0 : newer_than_ms);
+        topic_read_metadata(t, t->any_age ? 0 : t->began_ms - topic_age_ms_max(t));
 }
 
 static void topic_on_again(struct op *op) {

@@ -56,7 +56,7 @@ struct read_part {
     struct cache_key position_key;
     struct position position;
     struct partition_identity identity;
-    bool is_sequential;    /* that response is at most PAGE_FRESH_US old */
+    bool is_sequential;    /* that response is at most reading.fresh_us old */
     bool was_late;         /* it has left this part without an answer */
     int64_t message_bytes; /* of the messages before; 0: unknown */
     struct page_needs needs;
@@ -91,12 +91,14 @@ struct reading {
     struct backend_read *call; /* NULL: released; it is freed when nothing is pending */
     int32_t pending;           /* ops of its topics and parts */
     int64_t arrived_us;
+    int64_t fresh_us;     /* the age of an answer that serves a consumer that continues (D2-45) */
     int32_t leader_epoch; /* of all batches (D4-11) */
 
     bool in_round;
     int64_t round_us;      /* when the last one began */
     int32_t asking;        /* parts that it waits for */
     bool is_served;        /* a node has answered in it */
+    int32_t pages_ahead;   /* to read for each part of its response */
     struct timer patience; /* with slow nodes, and at the deadline */
     struct watch *watch;   /* or NULL */
     bool has_watched;
@@ -121,6 +123,9 @@ static inline struct known_end read_part_end(const struct read_part *p) {
 
 /* Changes the state of a part. The change to PART_ANSWERED is told to the round or the watch. */
 void read_part_move(struct read_part *p, enum part_state to);
+
+/* The number of its parts that are known to have messages. */
+int32_t read_topic_backlogs(const struct read_topic *t);
 
 /* Each op of a topic or part begins with this. False: the reading was released, and may be freed now. */
 bool reading_resume(struct reading *r) MUST_USE;

@@ -165,7 +165,7 @@ void page_cache_trim(struct page_cache *cache, int64_t now_us) {
     /* The consumer of a chunk that has waited this long has paused or left. */
     while (!list_empty(&cache->unread)) {
         struct chunk *c = container_of(cache->unread.next, struct chunk, unread);
-        if (now_us - c->read_us <= PAGE_FRESH_US)
+        if (now_us - c->read_us <= cache->fresh_us)
             break;
         chunk_mark_read(cache, c);
     }
@@ -257,6 +257,7 @@ enum status page_cache_new(struct page_cache **out) {
     list_init(&cache->chunks);
     list_init(&cache->unread);
     list_init(&cache->kept);
+    cache->fresh_us = PAGE_FRESH_US;
     *out = cache;
     return ST_OK;
 }
@@ -266,7 +267,7 @@ void page_cache_free(struct page_cache *cache) {
         return;
 
     page_cache_trim(cache, INT64_MAX);
-    assert(cache->bytes == 0 && cache->unread_bytes == 0);
+    assert(cache->bytes == 0 && cache->unread_bytes == 0 && cache->planned_bytes == 0);
     cache_release(&cache->partitions);
     pthread_mutex_destroy(&cache->lock);
     mem_free(cache);

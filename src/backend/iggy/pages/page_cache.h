@@ -53,6 +53,10 @@ struct page_size {
     int64_t bytes;
     int64_t message_bytes; /* to expect, for a poll */
     bool only_known;       /* a poll asks for no message after the known end */
+
+    /* For page_read_ahead. */
+    int32_t pages_count; /* at most PAGES_AHEAD */
+    int64_t fresh_us;    /* a consumer that has not taken a page in this time has paused or left */
 };
 
 /* What Iggy has answered for an offset, besides messages. */
@@ -106,8 +110,8 @@ void shared_reads_end(struct page_cache *cache, struct link *reads, int64_t now_
 bool shared_read_is_wanted(struct page_cache *cache, const struct shared_read *read, int64_t after_us);
 
 /*
- * Plans PAGES_AHEAD pages from this place on, for a consumer that has not asked yet. Returns the next read to
- * lead, or NULL if they are there or under way, or if too many chunks wait for a consumer.
+ * Plans pages from this place on, for a consumer that has not asked yet. Returns the next read to lead, or
+ * NULL if they are there or under way, or if too many pages are planned or wait for a consumer.
  */
 struct shared_read *page_read_ahead(struct page_cache *cache, const struct page_place *from,
                                     const struct page_size *size) MUST_USE;

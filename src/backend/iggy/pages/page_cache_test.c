@@ -1,4 +1,4 @@
-/* Which pages of a backlog the cache keeps. The clock stands still, so only their sizes decide. */
+/* Which pages of a backlog the cache keeps, and how many it plans. The tests set the time. */
 #include "backend/iggy/pages/page_cache.h"
 
 #include "base/mem.h"
@@ -65,6 +65,51 @@ TEST(a_backlog_is_kept_only_while_another_consumer_keeps_up) { /* D2-44 */
         kept_count += is_kept_after(2, offset);
     CHECK(kept_count > CACHE_CHUNKS / 4 && kept_count <= CACHE_CHUNKS);
     CHECK(is_kept_after(1, offset));
+
+    answer(&led);
+    page_cache_free(cache);
+}
+
+/* Plans a page of another partition, and adds it to `led`. False: the cache has no room for it. */
+static bool plans(struct link *led, int64_t bytes, int64_t fresh_us) {
+    static uint64_t partition;
+    struct page_place place = place_at(0);
+    place.key.low = ++partition;
+
+    const struct page_size size = {.bytes = bytes, .pages_count = 1, .fresh_us = fresh_us};
+    struct shared_read *read = page_read_ahead(cache, &place, &size);
+    if (read)
+        list_push_tail(led, &read->request_link);
+    return read != NULL;
+}
+
+TEST(no_more_is_read_ahead_than_the_cache_holds) { /* D2-44 */
+    struct link led;
+    list_init(&led);
+    CHECK_EQ(page_cache_new(&cache), ST_OK);
+
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < 4; i++)
+            CHECK(plans(&led, PAGE_CACHE_BYTES_MAX / 4, PAGE_FRESH_US));
+        CHECK(!plans(&led, 1, PAGE_FRESH_US));
+        shared_reads_end(cache, &led, NOW_US);
+    }
+    page_cache_free(cache);
+}
+
+TEST(unread_pages_keep_their_room_while_they_are_fresh) { /* D2-44 */
+    const int64_t fresh_us = 5 * PAGE_FRESH_US;
+    struct link led;
+    bool has_shrunk;
+    list_init(&led);
+    CHECK_EQ(page_cache_new(&cache), ST_OK);
+    while (plans(&led, CHUNK_BYTES_MAX, fresh_us))
+        answer(&led);
+
+    CHECK(page_cache_expire(cache, NOW_US + fresh_us, &has_shrunk));
+    CHECK(!plans(&led, CHUNK_BYTES_MAX, fresh_us));
+    CHECK(page_cache_expire(cache, NOW_US + fresh_us + 1, &has_shrunk));
+    CHECK(plans(&led, CHUNK_BYTES_MAX, fresh_us));
 
     answer(&led);
     page_cache_free(cache);

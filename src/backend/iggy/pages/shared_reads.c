@@ -66,8 +66,9 @@ bool shared_read_is_wanted(struct page_cache *cache, const struct shared_read *r
 }
 
 /* Moves the place past what is there or planned. False: that is enough, or its end cannot be foreseen. */
-static bool ahead_has_room(const struct cached_partition *p, struct page_place *at, int64_t page_bytes) {
-    int64_t left_bytes = page_bytes * PAGES_AHEAD - page_bytes / 2; /* a page may be a little short */
+static bool ahead_has_room(const struct cached_partition *p, struct page_place *at,
+                           const struct page_size *size) {
+    int64_t left_bytes = size->bytes * size->pages_count - size->bytes / 2; /* a page may be a little short */
     for (;;) {
         left_bytes -= cached_bytes(p, at, left_bytes, &at->offset);
         if (left_bytes <= 0 || at->offset >= at->end || read_under_way(p, at->offset, SHARED_WAIT))
@@ -81,17 +82,27 @@ static bool ahead_has_room(const struct cached_partition *p, struct page_place *
     }
 }
 
+/* More would be removed before a consumer takes it. */
+static bool cache_has_room(const struct page_cache *cache, int64_t page_bytes) {
+    return cache->unread_bytes < UNREAD_BYTES_MAX &&
+           cache->unread_bytes + cache->planned_bytes + page_bytes <= PAGE_CACHE_BYTES_MAX;
+}
+
 struct shared_read *page_read_ahead(struct page_cache *cache, const struct page_place *from,
                                     const struct page_size *size) {
     struct shared_read *read = NULL;
     struct page_place at = *from;
+    assert(size->pages_count >= 1 && size->pages_count <= PAGES_AHEAD);
 
     pthread_mutex_lock(&cache->lock);
+    cache->fresh_us = size->fresh_us;
     struct cached_partition *p = cached_partition_take(cache, from->key);
-    if (cache->unread_bytes < UNREAD_BYTES_MAX && ahead_has_room(p, &at, size->bytes))
+    if (cache_has_room(cache, size->bytes) && ahead_has_room(p, &at, size))
         read = read_new(p, &at, size, SHARED_PAGE);
-    if (read)
+    if (read) {
         read->is_planned = true;
+        cache->planned_bytes += size->bytes;
+    }
     cached_partition_settle(cache, p);
     pthread_mutex_unlock(&cache->lock);
     return read;
@@ -232,6 +243,7 @@ void shared_reads_end(struct page_cache *cache, struct link *reads, int64_t now_
     for (struct link *l; (l = list_pop_head(reads));) {
         struct shared_read *read = container_of(l, struct shared_read, request_link);
         struct cached_partition *p = read->home;
+        cache->planned_bytes -= read->is_planned ? read->size.bytes : 0;
         read->place.read_after_us = MAX(read->place.read_after_us, read->doubt_us);
         if (!cached_chunks_store(cache, read, now_us))
             read->outcome.status = ST_NO_MEMORY;
