@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from tests.bridge.kinds import ONE_NODE
+from tests.bridge.kinds import APACHE, ONE_NODE
 from tests.support.deployment import deployment
 from tests.support.faults import BY_CODE, HEADER
 from tests.support.kwire import Conn, batch, batches, fetch, mktopic, pparts, produce
@@ -48,32 +48,29 @@ def start_bridge(request):
         with contextlib.closing(Conn(bridge.bootstrap, timeout=60)) as conn:
             assert mktopic(conn, "t", PARTITIONS) == 0
             for start in range(0, RECORDS, 32):
-                offsets = range(start, start + 32)
-                parts = [("t", p, batch([(None, value_at(p, at)) for at in offsets])) for p in range(PARTITIONS)]
+                parts = [
+                    ("t", partition, batch([(None, value_at(partition, start + n)) for n in range(32)]))
+                    for partition in range(PARTITIONS)
+                ]
                 assert {part["err"] for part in pparts(produce(conn, parts, timeout=50_000)).values()} == {0}
         yield bridge
 
 
-def responses(conn):
-    """Reads the topic with Java's limits and order. Yields the records of each partition that had some."""
-    offsets = dict.fromkeys(range(PARTITIONS), 0)
-    while min(offsets.values()) < RECORDS:
-        parts = [("t", partition, at, {"max": MIB}) for partition, at in offsets.items()]
-        counts = []
-        for (_, partition), part in pparts(fetch(conn, parts, max=50 * MIB)).items():
-            assert part["err"] == 0, part
-            records = [(one.off, one.val) for each in batches(part["rec"]) for one in each["recs"]]
-            if records:
-                at = offsets.pop(partition)
-                is_right = records == [(n, value_at(partition, n)) for n in range(at, at + len(records))]
-                assert is_right, f"partition {partition} at {at}"
-                offsets[partition] = at + len(records)
-                counts.append(len(records))
-        yield counts
+def read_on(conn, offsets, partition_bytes=MIB, **limits):
+    """One Fetch with Java's limits. As in Java, a partition that had records goes last in `offsets`."""
+    parts = [("t", partition, at, {"max": partition_bytes}) for partition, at in offsets.items()]
+    for (_, partition), part in pparts(fetch(conn, parts, max=50 * MIB, **limits)).items():
+        assert part["err"] == 0, part
+        records = [(one.off, one.val) for each in batches(part["rec"]) for one in each["recs"]]
+        if records:
+            at = offsets.pop(partition)
+            is_right = records == [(n, value_at(partition, n)) for n in range(at, at + len(records))]
+            assert is_right, f"partition {partition} at {at}"
+            offsets[partition] = at + len(records)
 
 
 def assert_in_an_attempt(bridge, attempt):
-    """A busy machine can delay the consumer so much that it counts as slow. Each attempt has an empty cache."""
+    """A busy machine can delay the consumer so much that it counts as slow. An attempt has a new cache."""
     found = []
     for _ in range(ATTEMPTS):
         bridge.gateway.stop()
@@ -94,8 +91,11 @@ def test_a_backlog_needs_few_fetches_and_is_read_once(bridge):
     window, and a slow machine only adds windows (D2-50)."""
 
     def attempt(conn):
-        began = time.monotonic()
-        count = len(list(responses(conn)))
+        began, count, offsets = time.monotonic(), 0, dict.fromkeys(range(PARTITIONS), 0)
+        while min(offsets.values()) < RECORDS:
+            read_on(conn, offsets)
+            count += 1
+
         windows, lookups = (time.monotonic() - began) / WINDOW_S, bridge.proxy.lookups
         ratio = bridge.proxy.reply_bytes / (PARTITIONS * RECORDS * RECORD_BYTES)
         is_good = count <= 18 and ratio <= 1.05 and 1 <= lookups <= windows + 2
@@ -104,18 +104,20 @@ def test_a_backlog_needs_few_fetches_and_is_read_once(bridge):
     assert_in_an_attempt(bridge, attempt)
 
 
+@pytest.mark.parametrize("bridge", ["0.11", APACHE[0]], indirect=True)
 def test_one_page_of_each_partition_is_read_ahead_for_a_consumer_that_stops(bridge):
+    """With 0.12, our server would answer the second Fetch with only 8 of the partitions."""
+
     def attempt(conn):
-        delivered = 0
-        for counts in responses(conn):
-            delivered += sum(counts) * RECORD_BYTES
-            if len(counts) == PARTITIONS and delivered > 2 * PARTITIONS * MIB:
-                break
+        offsets = dict.fromkeys(range(PARTITIONS), 0)
+        read_on(conn, offsets, RECORD_BYTES + 1000)
+        time.sleep(0.15)  # with a nearby Iggy, the consumer would count as paused
+        read_on(conn, offsets, wait=0, min=PARTITIONS * MIB)
 
         # The answers to these small reads follow the pages.
         for partition in range(3):
             fetch(conn, [("t", partition, RECORDS - 1)])
-        ahead = (bridge.proxy.reply_bytes - delivered) / MIB
+        ahead = (bridge.proxy.reply_bytes - sum(offsets.values()) * RECORD_BYTES) / MIB
         return PARTITIONS - 2 <= ahead <= PARTITIONS + 2, round(ahead, 1)
 
     assert_in_an_attempt(bridge, attempt)
