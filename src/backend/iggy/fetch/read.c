@@ -28,6 +28,7 @@
 #define ROUND_TRIPS_MAX    2    /* of a usual round: for metadata, and for messages */
 #define WINDOW_ROUND_TRIPS 16
 #define WINDOW_US_MAX      700000 /* so that a round on a slow link ends within PATIENCE_LONG_MS */
+#define DISTANT_BYTES_MAX  ((int64_t)2 << 20) /* of a response that is followed by two pages ahead */
 
 /* ---- the distance to Iggy ---- */
 
@@ -40,13 +41,19 @@ struct backend_distance iggy_distance_op(struct backend *backend) {
                                      .window_us = MIN(round_trip_us * WINDOW_ROUND_TRIPS, WINDOW_US_MAX)};
 }
 
-/* A response waits for all its partitions. So none gets a second page that would take the room of a first one. */
+/*
+ * A response waits for all its partitions. So none gets a second page that would take the room of a first one.
+ * With a distant Iggy, slower consumers get pages ahead too, so second pages would wait for long.
+ */
 static int32_t round_pages_ahead(const struct reading *r) {
     int64_t bytes = 0;
     for (const struct read_part *p = r->parts; p < r->parts + r->parts_count; p++)
         if (p->state == PART_ANSWERED && p->claim.chunks.count > 0)
             bytes += MIN(p->call->bytes_max, p->topic->bytes_max);
-    return MIN(bytes, r->call->bytes_max) * PAGES_AHEAD <= PAGE_CACHE_BYTES_MAX ? PAGES_AHEAD : 1;
+
+    const int64_t bytes_max =
+        r->fresh_us > PAGE_FRESH_US ? DISTANT_BYTES_MAX : PAGE_CACHE_BYTES_MAX / PAGES_AHEAD;
+    return MIN(bytes, r->call->bytes_max) <= bytes_max ? PAGES_AHEAD : 1;
 }
 
 /* ---- states ---- */
