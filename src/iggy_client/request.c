@@ -164,7 +164,10 @@ static enum status request_encode(struct iggy_request *r) {
     wbuf_release(&r->call.body);
     r->call = (struct iggy_call){.command = command, .context = r->context};
     wbuf_init(&r->call.body, BODY_BYTES_MAX);
-    return in ? iggy_encode(command->request(), r->version, in, &r->call.body) : ST_OK;
+    enum status st = in ? iggy_encode(command->request(), r->version, in, &r->call.body) : ST_OK;
+    for (int32_t i = 0; !st && in == r->in && i < r->tail_count; i++)
+        st = wbuf_borrow(&r->call.body, r->tail[i].ptr, (size_t)r->tail[i].len);
+    return st;
 }
 
 static void request_send(struct iggy_request *r, struct iggy_connection *k, const struct routing_step *step) {

@@ -61,6 +61,8 @@ struct iggy_request {
     bool for_offsets; /* a send or poll of committed offsets: it does not wait behind records */
     int32_t copy;     /* 0.11: only the nth node of the cluster, from 1, may answer this read; 0: any node */
     struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
+    const struct bytes *tail;   /* tail_count pieces that continue the last field of the body */
+    int32_t tail_count;
 
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */
     bool may_have_landed;   /* the server may have executed it */
