@@ -53,6 +53,8 @@ static enum status map_init(struct records_map *m, struct bytes body, const char
             least = ms;
         m->by_number |= r.offset_delta <= delta_before || r.offset_delta > m->b->last_offset_delta;
         delta_before = r.offset_delta;
+        m->names_bytes += (r.key.len > 0 ? tlv_bytes(MARKER_BYTES(MARKER_KEY), 0) : 0) +
+                          (size_t)r.headers_count * tlv_bytes(MARKER_BYTES(MARKER_HEADER), 0);
     }
     if (st != ST_NOT_FOUND)
         return refuse(ST_BAD_RECORD, "The records are not well formed.", reason_out);
@@ -258,7 +260,7 @@ records_to_messages_at(const struct batch *b, struct bytes body, bool with_produ
     enum status st = map_init(&m, body, reason_out);
     if (st)
         return st;
-    st = iggy_batch_builder_init(out, m.start_us, bytes_guess(&m.it));
+    st = iggy_batch_builder_init(out, m.start_us, bytes_guess(&m.it) + m.names_bytes);
     if (st)
         return refuse(st, status_text(st), reason_out);
     if (with_producer && b->producer_id >= 0 && b->producer_epoch >= 0 && b->base_sequence >= 0)

@@ -37,6 +37,7 @@ struct records_map {
     bool stored;               /* in the embedded log */
     bool by_number;            /* the offset deltas cannot be used */
     uint64_t start_us, end_us; /* the time window for messages of one batch (E-3) */
+    size_t names_bytes;        /* what the keys and headers of all records gain as user headers */
     struct records_iter it;
     int32_t number;          /* of the next record */
     int64_t from_offset;     /* earlier records are left out */

@@ -577,6 +577,23 @@ TEST(a_thousand_records_take_one_allocation_each_way) {
     iggy_batch_builder_release(&fresh);
 }
 
+TEST(records_with_keys_and_headers_take_one_allocation) {
+    const struct record_header headers[] = {{STR("a"), VIEW("1")}, {STR("b"), VIEW("2")}};
+    struct iggy_batch_builder fresh = {0};
+    struct batch_builder k;
+    struct bytes bytes;
+    CHECK_EQ(batch_builder_init(&k, &built, T0), ST_OK);
+    for (int i = 0; i < 100; i++)
+        CHECK_EQ(batch_builder_add(&k, T0, -1, VIEW("key"), VIEW("value"), headers, 2), ST_OK);
+    const struct batch b = checked(&k, CODEC_NONE);
+
+    mem_fail_at(2);
+    CHECK_EQ(records_to_messages(&b, b.body, false, &fresh, &bytes, &reason), ST_OK);
+    mem_fail_at(0);
+    CHECK(fresh.room < (size_t)bytes.len + (size_t)bytes.len / 8);
+    iggy_batch_builder_release(&fresh);
+}
+
 TEST_OOM(a_batch_without_memory_is_refused_with_a_reason) {
     static struct scratch kept;
     struct iggy_batch_builder fresh = {0};
