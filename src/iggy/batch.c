@@ -2,6 +2,9 @@
 
 #define XXH_STATIC_LINKING_ONLY /* for a state on the stack */
 #include <xxhash.h>
+#ifdef HAVE_XXH_DISPATCH
+#include <xxh_x86dispatch.h> /* the same hashes, with AVX where the machine has it */
+#endif
 
 #include "base/le.h"
 #include "base/mem.h"
@@ -105,10 +108,7 @@ static size_t message_bytes(const uint8_t *p) {
            le_get32(p + IN_PAYLOAD_LENGTH);
 }
 
-/*
- * The checksum of a batch whose frames are well formed: over its header, then the checksums of its messages.
- */
-static uint64_t batch_checksum(const struct iggy_batch *b) {
+static void checksum_begin(XXH3_state_t *state, const struct iggy_batch *b) {
     uint8_t head[HASHED_BYTES + PRODUCER_HASHED_BYTES];
     size_t len = HASHED_BYTES;
     le_set64(head + AT_PARTITION, b->partition_id);
@@ -125,20 +125,30 @@ static uint64_t batch_checksum(const struct iggy_batch *b) {
         len += PRODUCER_HASHED_BYTES;
     }
 
-    XXH3_state_t state;
-    XXH3_64bits_reset(&state);
-    XXH3_64bits_update(&state, head, len);
+    XXH3_64bits_reset(state);
+    XXH3_64bits_update(state, head, len);
+}
 
-    /* An update costs much more than the hashing of 8 bytes, so the checksums are gathered. */
-    const uint8_t *frame = b->frames.ptr;
-    for (uint32_t left = b->messages_count; left > 0;) {
+/* An update costs much more than the hashing of 8 bytes, so the checksums are gathered. */
+static void checksum_add(XXH3_state_t *state, const uint8_t *frame, uint32_t messages_count) {
+    for (uint32_t left = messages_count; left > 0;) {
         uint8_t gathered[GATHERED_BYTES];
-        for (len = 0; left > 0 && len < sizeof gathered; left--, len += CHECKSUM_BYTES) {
+        size_t len = 0;
+        for (; left > 0 && len < sizeof gathered; left--, len += CHECKSUM_BYTES) {
             memcpy(gathered + len, frame + IN_CHECKSUM, CHECKSUM_BYTES);
             frame += message_bytes(frame);
         }
-        XXH3_64bits_update(&state, gathered, len);
+        XXH3_64bits_update(state, gathered, len);
     }
+}
+
+/*
+ * The checksum of a batch whose frames are well formed: over its header, then the checksums of its messages.
+ */
+static uint64_t batch_checksum(const struct iggy_batch *b) {
+    XXH3_state_t state;
+    checksum_begin(&state, b);
+    checksum_add(&state, b->frames.ptr, b->messages_count);
     return XXH3_64bits_digest(&state);
 }
 
@@ -195,9 +205,7 @@ enum status iggy_batch_check(const struct iggy_batch *b, bool sent) {
     return batch_checksum(b) == b->checksum ? ST_OK : ST_BAD_CRC;
 }
 
-void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_batch *b) {
-    b->size_bytes = IGGY_BATCH_HEADER_BYTES + b->frames.len;
-    b->checksum = batch_checksum(b);
+static void batch_header_put(uint8_t out[IGGY_BATCH_HEADER_BYTES], const struct iggy_batch *b) {
     memset(out + AT_ZERO, 0, IGGY_BATCH_HEADER_BYTES - AT_ZERO);
     le_set64(out + AT_PARTITION, b->partition_id);
     le_set64(out + AT_BASE_OFFSET, b->base_offset);
@@ -207,6 +215,12 @@ void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_b
     le_set64(out + AT_CHECKSUM, b->checksum);
     le_set32(out + AT_COUNT, b->messages_count);
     producer_write(out + AT_PRODUCER, &b->producer);
+}
+
+void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_batch *b) {
+    b->size_bytes = IGGY_BATCH_HEADER_BYTES + b->frames.len;
+    b->checksum = batch_checksum(b);
+    batch_header_put(out, b);
 }
 
 /* ---- build ---- */
@@ -233,7 +247,8 @@ enum status iggy_batch_builder_init(struct iggy_batch_builder *b, uint64_t origi
         return st;
     b->len = IGGY_BATCH_HEADER_BYTES;
     b->last = 0;
-    b->origin_timestamp_us = origin_timestamp_us;
+    b->origin_timestamp_us = b->latest_timestamp_us = origin_timestamp_us;
+    b->shift_us = 0;
     b->messages_count = b->next_delta = 0;
     b->partition_id = b->base_offset = b->base_timestamp_us = 0;
     b->producer = (struct iggy_producer){0};
@@ -242,7 +257,7 @@ enum status iggy_batch_builder_init(struct iggy_batch_builder *b, uint64_t origi
 
 /* The last message is filled in by now, and still in the processor's cache. */
 static void seal_last(struct iggy_batch_builder *b) {
-    if (b->last == 0)
+    if (b->last == 0 || b->is_unsealed)
         return;
     uint8_t *p = b->ptr + b->last;
     le_set64(p + IN_CHECKSUM, message_checksum(p, b->len - b->last));
@@ -272,6 +287,8 @@ enum status iggy_batch_builder_add(struct iggy_batch_builder *b, const struct ig
     b->last = b->len;
     b->len = end;
     b->messages_count++;
+    if (timestamp_us > b->latest_timestamp_us)
+        b->latest_timestamp_us = timestamp_us;
     *body_out = p + IGGY_MESSAGE_HEADER_BYTES;
     return ST_OK;
 }
@@ -283,12 +300,64 @@ void iggy_batch_builder_finish(struct iggy_batch_builder *b, struct bytes *batch
         .base_offset = b->base_offset,
         .base_timestamp_us = b->base_timestamp_us,
         .origin_timestamp_us = b->origin_timestamp_us,
+        .size_bytes = (int32_t)b->len,
         .messages_count = b->messages_count,
         .producer = b->producer,
         .frames = {b->ptr + IGGY_BATCH_HEADER_BYTES, (int32_t)(b->len - IGGY_BATCH_HEADER_BYTES)},
     };
-    iggy_batch_write_header(b->ptr, &batch);
+    batch.checksum = b->is_unsealed ? 0 : batch_checksum(&batch);
+    batch_header_put(b->ptr, &batch);
     *batch_out = (struct bytes){b->ptr, batch.size_bytes};
+}
+
+/* Gives the messages their place in a batch with this origin. Those that have it already are not hashed again. */
+static void builder_place(struct iggy_batch_builder *b, uint64_t origin_us, uint32_t offset_delta) {
+    uint8_t *p = b->ptr + IGGY_BATCH_HEADER_BYTES;
+    const uint8_t *end = b->ptr + b->len;
+    const uint32_t shift_us = (uint32_t)(b->origin_timestamp_us - origin_us),
+                   change_us = shift_us - b->shift_us;
+    ASSERT_ALWAYS(b->latest_timestamp_us - origin_us <= IGGY_BATCH_SPAN_US_MAX);
+    if (!b->is_unsealed && change_us == 0 && le_get32(p + IN_OFFSET_DELTA) == offset_delta)
+        return;
+
+    /* In two passes, because a hash that reads bytes right after their store has to wait for it. */
+    for (uint8_t *q = p; q < end; q += message_bytes(q)) {
+        le_set32(q + IN_OFFSET_DELTA, offset_delta++);
+        le_set32(q + IN_TIMESTAMP_DELTA, le_get32(q + IN_TIMESTAMP_DELTA) + change_us);
+    }
+    for (; p < end; p += message_bytes(p))
+        le_set64(p + IN_CHECKSUM, message_checksum(p, message_bytes(p)));
+
+    b->shift_us = shift_us;
+    b->is_unsealed = false;
+}
+
+uint32_t iggy_batch_builders_join(struct iggy_batch_builder *const *builders, int32_t count) {
+    struct iggy_batch all = {.origin_timestamp_us = UINT64_MAX, .producer = builders[0]->producer};
+    size_t bytes = IGGY_BATCH_HEADER_BYTES;
+    for (int32_t i = 0; i < count; i++) {
+        const struct iggy_batch_builder *b = builders[i];
+        assert(b->messages_count > 0 && (count == 1 || !b->producer.present));
+        if (b->origin_timestamp_us < all.origin_timestamp_us)
+            all.origin_timestamp_us = b->origin_timestamp_us;
+        all.messages_count += b->messages_count;
+        bytes += b->len - IGGY_BATCH_HEADER_BYTES;
+    }
+    ASSERT_ALWAYS(bytes <= INT32_MAX);
+    all.size_bytes = (int32_t)bytes;
+
+    XXH3_state_t state;
+    uint32_t offset_delta = 0;
+    checksum_begin(&state, &all);
+    for (int32_t i = 0; i < count; i++) {
+        builder_place(builders[i], all.origin_timestamp_us, offset_delta);
+        checksum_add(&state, builders[i]->ptr + IGGY_BATCH_HEADER_BYTES, builders[i]->messages_count);
+        offset_delta += builders[i]->messages_count;
+    }
+
+    all.checksum = XXH3_64bits_digest(&state);
+    batch_header_put(builders[0]->ptr, &all);
+    return all.messages_count;
 }
 
 void iggy_batch_builder_release(struct iggy_batch_builder *b) {

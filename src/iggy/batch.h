@@ -93,8 +93,10 @@ void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_b
 struct iggy_batch_builder {
     uint8_t *ptr; /* owned */
     size_t len, room;
-    size_t last; /* where the last message begins; 0: there is none */
-    uint64_t origin_timestamp_us;
+    size_t last;      /* where the last message begins; 0: there is none */
+    bool is_unsealed; /* the checksums are left to iggy_batch_builders_join; set it before init */
+    uint64_t origin_timestamp_us, latest_timestamp_us;
+    uint32_t shift_us; /* what the last join has added to the timestamp deltas */
     uint32_t messages_count;
     uint32_t next_delta; /* of the next message's offset; counts on by itself, may be raised before an add */
     uint64_t partition_id, base_offset, base_timestamp_us; /* of what a server stores */
@@ -117,5 +119,14 @@ enum status iggy_batch_builder_add(struct iggy_batch_builder *b, const struct ig
 
 /* Header and checksums. batch_out is borrowed: until the next init, or release. At least one message must have been added. */
 void iggy_batch_builder_finish(struct iggy_batch_builder *b, struct bytes *batch_out);
+
+/*
+ * Makes one batch for a send of count >= 1 finished builders, without a copy: it consists of all bytes of the
+ * first one, and the frames of the others. Renumbers the messages, and writes the checksums and the first
+ * header. A builder may be joined again, also alone. Returns the number of messages.
+ * Together they have at most 2 GiB and IGGY_BATCH_SPAN_US_MAX, and only a single one may have a producer.
+ */
+uint32_t iggy_batch_builders_join(struct iggy_batch_builder *const *builders, int32_t count);
+
 void iggy_batch_builder_release(struct iggy_batch_builder *b); /* fine on zeroed and on released */
 #endif

@@ -372,6 +372,52 @@ TEST(many_messages_take_one_allocation_when_the_size_is_known) {
     iggy_batch_builder_release(&fresh);
 }
 
+/* Adds three messages that depend on the number of the part. */
+static void part_add(struct iggy_batch_builder *b, int number) {
+    for (int i = 0; i < 3; i++) {
+        const struct iggy_u128 id = id_of((uint8_t)(number * 3 + i + 1));
+        const uint64_t time_us = ORIGIN_US - (uint64_t)number * 1000 + (uint64_t)i;
+        uint8_t *body;
+        CHECK_EQ(iggy_batch_builder_add(b, &id, time_us, 700 * i + 1, 0, &body), ST_OK);
+        memset(body, 'a' + number, (size_t)(700 * i + 1));
+    }
+}
+
+TEST(joined_builders_have_the_bytes_of_one_builder_whatever_they_were_joined_with_before) {
+    static const struct {
+        int first, count;
+    } joins[] = {{0, 1}, {0, 4}, {0, 4}, {0, 1}, {1, 2}, {2, 1}, {3, 1}, {1, 3}};
+    struct iggy_batch_builder parts[4], *all[4];
+    struct bytes made;
+    for (int i = 0; i < 4; i++) {
+        parts[i] = (struct iggy_batch_builder){.is_unsealed = i % 2 == 0};
+        all[i] = &parts[i];
+        CHECK_EQ(iggy_batch_builder_init(all[i], ORIGIN_US - (uint64_t)i * 1000, 0), ST_OK);
+        part_add(all[i], i);
+        iggy_batch_builder_finish(all[i], &made);
+    }
+
+    for (size_t j = 0; j < COUNT_OF(joins); j++) {
+        const int first = joins[j].first, end = first + joins[j].count;
+        CHECK_EQ(iggy_batch_builder_init(&builder, parts[end - 1].origin_timestamp_us, 0), ST_OK);
+        for (int i = first; i < end; i++)
+            part_add(&builder, i);
+        iggy_batch_builder_finish(&builder, &made);
+
+        CHECK_EQ(iggy_batch_builders_join(all + first, end - first), 3 * (end - first));
+        size_t at = 0;
+        for (int i = first; i < end; i++) {
+            const size_t from = i == first ? 0 : IGGY_BATCH_HEADER_BYTES;
+            CHECK(memcmp(made.ptr + at, parts[i].ptr + from, parts[i].len - from) == 0);
+            at += parts[i].len - from;
+        }
+        CHECK_EQ(at, made.len);
+    }
+
+    for (int i = 0; i < 4; i++)
+        iggy_batch_builder_release(all[i]);
+}
+
 TEST_OOM(a_builder_without_memory_keeps_what_it_has) {
     struct iggy_batch_builder fresh = {0};
     enum status st = iggy_batch_builder_init(&fresh, 5, 0);
