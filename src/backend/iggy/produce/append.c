@@ -35,7 +35,6 @@ static void call_advance(struct producer_call *c) {
 void part_end(struct producer_part *part, enum status st) {
     struct producer_call *c = part->call;
     struct producers *ps = c->producer->loop->producers;
-    assert(!part->conversion || !part->conversion->seen.row);
     sequence_gaps_note(&ps->sequence_gaps, c->append->connection, part->part, st == ST_OK, now_of(c));
     record_gaps_note(&ps->record_gaps, &c->source, part->part, &part->marks, st, now_of(c));
 
@@ -52,7 +51,7 @@ void part_end(struct producer_part *part, enum status st) {
         metadata_invalidate(c->producer->loop->bridge, part->metadata->name);
 
     list_remove(&part->link);
-    conversion_free(part->conversion);
+    conversion_drop(part);
     metadata_unref(part->metadata);
     *part = (struct producer_part){0};
     call_advance(c);

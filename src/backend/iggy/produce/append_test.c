@@ -235,6 +235,118 @@ TEST(a_partition_with_a_backlog_leaves_memory_to_the_others) { /* D1-43 */
     rig_close(&rig);
 }
 
+/* ---- with Iggy far away (G-7) ---- */
+
+#define FAR_US  ((int64_t)400 * 1000 * 1000) /* no wait ends by its time within a test */
+#define HOUR_MS ((int64_t)3600 * 1000)
+
+static void set_round_trip(struct bridge_loop *l, void *us) {
+    l->producers->round_trip_us_min = *(int64_t *)us;
+}
+
+static int64_t far_deadline_ms;
+
+static void far_open(uint32_t version, int64_t round_trip_us, int64_t batch_bytes_max) {
+    rig_open(&rig, (struct rig_options){.version = version, .batch_bytes_max = batch_bytes_max});
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+    rig_run(&rig, set_round_trip, &round_trip_us);
+    far_deadline_ms = clock_ms() + HOUR_MS;
+}
+
+/* Begins the batch with this number, and waits until the lane has `queued` batches. */
+static void far_begin(struct turn *turns, int number, int32_t value_len, int queued) {
+    const struct batch_want want = {.producer_id = 7, .sequence = number, .value_len = value_len};
+    append_of(&rig, &turns[number], "t", rig_batch(&rig, want));
+    turns[number].append.deadline_ms = far_deadline_ms;
+    turns[number].append.connection = 1;
+    turn_begin(&rig, 0, &turns[number], start_append);
+    expect_queued(queued);
+}
+
+/* The first of two batches is stored, and the second one is next. */
+static void far_store_one_of_two(struct turn *turns, uint32_t version, int64_t round_trip_us) {
+    far_open(version, round_trip_us, 0);
+    far_begin(turns, 0, 1, 1);
+    far_begin(turns, 1, 1, 2);
+    answer_send(1, 0);
+    check_end(&turns[0], ST_OK, 0);
+}
+
+TEST(five_requests_in_flight_take_one_round_trip) {
+    struct turn turns[16];
+    far_open(IGGY_0_11, FAR_US, 0);
+    for (int i = 0; i < 5; i++)
+        far_begin(turns, i, 1, i + 1);
+    answer_send(1, 0);
+    check_end(&turns[0], ST_OK, 0);
+    far_begin(turns, 5, 1, 5);
+
+    for (int nth = 2, first = 1; nth <= 4; nth++, first += 5) {
+        answer_send(nth, 0);
+        for (int i = first; i < first + 5; i++)
+            check_end(&turns[i], ST_OK, i);
+        CHECK_EQ(rig.server.sends[nth - 1].messages_count, 5);
+
+        for (int i = 0; nth < 4 && i < 5; i++)
+            far_begin(turns, first + 5 + i, 1, i + 1);
+    }
+    rig_close(&rig);
+}
+
+TEST(one_batch_at_a_time_never_lingers) {
+    struct turn turns[3];
+    far_open(IGGY_0_11, FAR_US, 0);
+    for (int i = 0; i < 3; i++) {
+        far_begin(turns, i, 1, 1);
+        answer_send(i + 1, 0);
+        check_end(&turns[i], ST_OK, i);
+    }
+    rig_close(&rig);
+}
+
+TEST(a_batch_leaves_when_the_expected_ones_do_not_come) {
+    struct turn turns[2];
+    far_store_one_of_two(turns, IGGY_0_11, 40000);
+    answer_send(2, 0);
+    check_end(&turns[1], ST_OK, 1);
+    rig_close(&rig);
+}
+
+TEST(a_batch_that_cannot_be_joined_or_has_little_time_does_not_linger) {
+    struct turn turns[2];
+    for (int i = 0; i < 2; i++) {
+        far_store_one_of_two(turns, i ? IGGY_0_11 : IGGY_0_12_2, i ? 2 * FAR_US : FAR_US);
+        answer_send(2, 0);
+        check_end(&turns[1], ST_OK, 1);
+        rig_close(&rig);
+    }
+}
+
+TEST(a_stop_ends_a_batch_that_lingers) { /* */
+    struct turn turns[2];
+    far_store_one_of_two(turns, IGGY_0_11, FAR_US);
+    rig_stop(&rig);
+    check_end(&turns[1], ST_UNAVAILABLE, -1);
+    CHECK_EQ(rig.server.sends_count, 1);
+    rig_close(&rig);
+}
+
+TEST(a_write_grows_with_the_round_trip_up_to_its_limit_and_then_does_not_linger) { /* G-7 */
+    struct turn turns[5];
+    far_open(IGGY_0_11, FAR_US, 4 << 20);
+    for (int i = 0; i < 5; i++)
+        far_begin(turns, i, 1000000, i + 1);
+    answer_send(1, 0);
+    answer_send(2, 0);
+
+    for (int i = 0; i < 5; i++)
+        check_end(&turns[i], ST_OK, i);
+    CHECK_EQ(rig.server.sends[1].messages_count, 4);
+    CHECK_EQ(budget_free_bytes(rig.bridge->decoding), 16 << 20);
+    rig_close(&rig);
+}
+
 TEST(a_lookup_without_an_answer_delays_only_its_own_connection) {
     struct turn turn;
     rig_open(&rig, (struct rig_options){0});
@@ -568,6 +680,96 @@ TEST(large_batches_wait_for_memory_and_small_ones_of_other_producers_pass) {
     CHECK_EQ(large.append.parts[0].status, ST_TIMED_OUT);
     CHECK_EQ(rig.server.sends_count, 1);
     budget_give(rig.bridge->decoding, 4 << 20);
+    rig_close(&rig);
+}
+
+static const struct batch_want packed = {.letter = 's', .value_len = 60000, .codec = CODEC_ZSTD};
+
+TEST(a_compressed_batch_of_usual_size_needs_a_sixteenth_of_the_largest_one) { /* D1-43 */
+    const int64_t taken = (4 << 20) - (1 << 20) / 16;
+    rig_open(&rig, (struct rig_options){0});
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+    CHECK(budget_try(rig.bridge->decoding, taken));
+
+    for (enum codec codec = CODEC_GZIP; codec <= CODEC_ZSTD; codec++) {
+        struct batch_want want = packed;
+        want.codec = codec;
+        CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, want)), ST_OK);
+    }
+
+    budget_give(rig.bridge->decoding, taken);
+    CHECK_EQ(budget_free_bytes(rig.bridge->decoding), 4 << 20);
+    rig_close(&rig);
+}
+
+TEST(compressed_batches_keep_their_order_and_errors_whatever_they_inflate_to) { /* D1-40, D1-43 */
+    const struct batch_want large = {.letter = 'l', .value_len = 100000, .codec = CODEC_GZIP};
+    const struct batch_want bomb = {.letter = 'b', .value_len = 8 << 20, .codec = CODEC_ZSTD};
+    const struct batch_want wants[] = {large, packed, large, packed, bomb, packed};
+    struct turn turns[6];
+    queue_up((struct rig_options){0}, turns, wants, 6);
+    fake_let_go(&rig.server);
+
+    for (int i = 0; i < 4; i++) {
+        check_end(&turns[i], ST_OK, i);
+        CHECK_EQ(letter_at(i, NULL), wants[i].letter);
+    }
+    check_end(&turns[4], ST_TOO_BIG, -1);
+    CHECK_TEXT(turns[4].append.parts[0].reason, "The records are larger than is allowed for a partition.");
+    check_end(&turns[5], ST_OK, 4);
+    CHECK_EQ(budget_free_bytes(rig.bridge->decoding), 4 << 20);
+    rig_close(&rig);
+}
+
+/* The last batch gets spare memory and then grows, because a message is larger than its record. */
+TEST(a_batch_that_outgrows_its_trial_gets_the_memory_of_later_ones) { /* D1-43 */
+    const int64_t taken = (3 << 20) - 400000;
+    const struct batch_want wants[] = {plain[0],
+                                       {.letter = 'l', .value_len = 100000, .codec = CODEC_ZSTD},
+                                       {.letter = 'm', .records_count = 4000, .value_len = 50}};
+    struct turn turns[3];
+    queue_up((struct rig_options){0}, turns, wants, 1);
+    CHECK(budget_try(rig.bridge->decoding, taken));
+
+    for (int i = 1; i < 3; i++) {
+        append_of(&rig, &turns[i], "t", rig_batch(&rig, wants[i]));
+        turns[i].append.deadline_ms = turns[0].append.deadline_ms;
+    }
+    turns[1].append.parts_count = 2;
+    turns[1].append.parts =
+        (struct backend_append_part[]){turns[1].append.parts[0], turns[2].append.parts[0]};
+    turn_begin(&rig, 0, &turns[1], start_append);
+    CHECK_EQ(expect_queued(3), 2);
+    CHECK(budget_free_bytes(rig.bridge->decoding) < 1 << 20);
+
+    fake_let_go(&rig.server);
+    check_end(&turns[0], ST_OK, 0);
+    check_end(&turns[1], ST_OK, 1);
+    CHECK_EQ(turns[1].append.parts[1].base_offset, 2);
+    budget_give(rig.bridge->decoding, taken);
+    CHECK_EQ(budget_free_bytes(rig.bridge->decoding), 4 << 20);
+    rig_close(&rig);
+}
+
+/* Trials do not count towards the limit, or no batch would get its own error. */
+TEST(a_request_full_of_bombs_is_cut_off_at_its_limit) { /* D1-41 */
+    enum { COUNT = 300 };
+    static struct backend_append_part parts[COUNT];
+    struct turn turn = {.append = {.parts = parts, .parts_count = COUNT, .zstd_allowed = true}};
+    rig_open(&rig, (struct rig_options){0});
+    fake_add_topic(&rig.server, "kafka", "t", 4);
+    const struct bytes bomb = rig_batch(&rig, (struct batch_want){.value_len = 2 << 20, .codec = CODEC_ZSTD});
+    for (int i = 0; i < COUNT; i++)
+        parts[i] = (struct backend_append_part){.topic = STR("t"), .partition = i % 4, .records = bomb};
+    turn_run(&rig, &turn, start_append);
+
+    int inflated = 0;
+    for (int i = 0; i < COUNT; i++) {
+        CHECK(parts[i].status == ST_TOO_BIG || parts[i].status == ST_OVER_BUDGET);
+        inflated += parts[i].status == ST_TOO_BIG;
+    }
+    CHECK(inflated >= 9 && inflated <= 12); /* four can run at once */
+    CHECK_EQ(budget_free_bytes(rig.bridge->decoding), 4 << 20);
     rig_close(&rig);
 }
 

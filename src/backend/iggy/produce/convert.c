@@ -1,4 +1,9 @@
-/* conversion_start -> [wait for memory] -> conversion_begin -> [work pool] -> conversion_finish */
+/*
+ *   conversion_start -> [wait for memory] -> conversion_begin -> [work pool] -> conversion_finish
+ *
+ * The size of a compressed batch is known only afterwards. So it first gets a trial with a small limit. If
+ * that fails, the conversion is freed, and the lane starts another one with the memory of the largest batch.
+ */
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/produce/lanes.h"
 #include "base/mem.h"
@@ -9,6 +14,7 @@
 #define POOL_BYTES_MIN      (128 << 10) /* smaller batches are converted on the loop (D1-44, D1-47) */
 #define RECORD_BYTES_MIN    64          /* memory that a record takes at least (D1-43) */
 #define REQUEST_BATCHES_MAX 8           /* a request may use the limits of this many batches (D1-41) */
+#define TRIALS_PER_BATCH    16          /* so many trials take the memory of the largest batch (D1-43) */
 
 static struct bridge_loop *loop_of(const struct conversion *c) {
     return c->part->call->producer->loop;
@@ -27,7 +33,7 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
     const struct iggy_backend_settings *settings = &loop_of(c)->bridge->settings;
     struct backend_append_part *part = c->part->part;
     struct batch_report report = {.reason = NULL};
-    const struct batch_limits limits = {.bytes_max = settings->batch_bytes_max,
+    const struct batch_limits limits = {.bytes_max = c->is_trial ? c->reserved : settings->batch_bytes_max,
                                         .slots_max = settings->slots_max,
                                         .timestamp_min = part->timestamp_min,
                                         .timestamp_max = part->timestamp_max,
@@ -48,6 +54,9 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
     struct bytes body = report.batch.body;
     if (report.batch.codec != CODEC_NONE)
         body = (struct bytes){scratch->ptr, (int32_t)scratch->len};
+
+    /* A join changes the checksums, so a batch that is likely to be joined is hashed only then. */
+    c->builder.is_unsealed = body.len < WINDOW_BYTES_MIN / 2;
     st = records_to_messages_at(&report.batch, body, c->with_producer, part->append_ms, &c->builder,
                                 &c->bytes, &part->reason);
     if (st)
@@ -82,8 +91,11 @@ static void conversion_work(struct work *w) {
 /* Counts the batch towards the limits of its request, and keeps the memory that it really has. */
 static void conversion_finish(struct conversion *c, enum status st) {
     struct producer_call *call = c->part->call;
-    call->used_bytes += c->used_bytes;
-    call->used_slots += c->used_slots;
+    if (!c->part->is_counted) {
+        call->used_bytes += c->used_bytes;
+        call->used_slots += c->used_slots;
+        c->part->is_counted = true;
+    }
     c->status = !st && call_is_over_budget(call) ? ST_OVER_BUDGET : st;
     c->phase = CONVERSION_DONE;
 
@@ -100,14 +112,28 @@ static void conversion_finish(struct conversion *c, enum status st) {
     c->reserved = bytes;
 }
 
+/* Whatever the cause was, the next conversion finds the client's error, under the real limits. */
+static void trial_fail(struct producer_part *part) {
+    assert(part->conversion->is_trial);
+    part->call->has_failed_trial = true;
+    part->part->reason = NULL;
+    part->conversion->phase = CONVERSION_DONE;
+    conversion_drop(part);
+}
+
 static void conversion_on_done(struct op *op) {
     struct conversion *c = container_of(op, struct conversion, done);
-    conversion_finish(c, op->status);
+    struct producer_part *part = c->part;
 
-    if (loop_now_ms(op->loop) >= c->part->call->append->deadline_ms)
-        lane_on_late(c->part);
+    if (c->is_trial && op->status)
+        trial_fail(part);
     else
-        lane_run(c->part->lane);
+        conversion_finish(c, op->status);
+
+    if (loop_now_ms(part->call->producer->loop->loop) >= part->call->append->deadline_ms)
+        lane_on_late(part);
+    else
+        lane_run(part->lane);
 }
 
 static void conversion_begin(struct conversion *c) {
@@ -127,13 +153,17 @@ static void conversion_begin(struct conversion *c) {
 
 static void conversion_on_memory(struct op *op) {
     struct conversion *c = container_of(op, struct conversion, memory.op);
+    struct producer_part *part = c->part;
+
     if (op->status) {
         c->reserved = 0;
         conversion_finish(c, ST_TIMED_OUT);
+    } else if (c->is_trial && part->call->has_failed_trial) {
+        trial_fail(part);
     } else {
         conversion_begin(c);
     }
-    lane_run(c->part->lane);
+    lane_run(part->lane);
 }
 
 /* Large batches have a budget of their own, so that small ones need not wait for them (D1-43, D1-44). */
@@ -143,7 +173,13 @@ static void conversion_plan(struct conversion *c, const struct bridge *b) {
         int64_t records_bytes = (int64_t)batch.records_count * RECORD_BYTES_MIN;
         c->reserved = batch.body.len > records_bytes ? batch.body.len : records_bytes;
     }
-    if (batch.codec != CODEC_NONE || c->reserved > b->settings.batch_bytes_max)
+
+    /* A request gets no trial after one has failed, which limits the work that is done twice. */
+    const int64_t trial_bytes = b->settings.batch_bytes_max / TRIALS_PER_BATCH;
+    c->is_trial = batch.codec != CODEC_NONE && c->reserved <= trial_bytes && !c->part->call->has_failed_trial;
+    if (c->is_trial)
+        c->reserved = trial_bytes;
+    else if (batch.codec != CODEC_NONE || c->reserved > b->settings.batch_bytes_max)
         c->reserved = b->settings.batch_bytes_max;
 
     c->is_pooled = c->reserved >= POOL_BYTES_MIN || batch.codec != CODEC_NONE;
@@ -177,11 +213,13 @@ bool conversion_start(struct producer_part *part, bool is_ahead) {
     return true;
 }
 
-void conversion_free(struct conversion *c) {
+void conversion_drop(struct producer_part *part) {
+    struct conversion *c = part->conversion;
     if (!c)
         return;
 
-    assert(c->phase >= CONVERSION_DONE);
+    assert(c->phase >= CONVERSION_DONE && !c->seen.row);
+    part->conversion = NULL;
     iggy_batch_builder_release(&c->builder);
     budget_give(c->budget, c->reserved);
     mem_free(c);

@@ -7,7 +7,6 @@
 
 /* A lane converts what its next write can take, and at least two batches, so that conversions overlap. */
 #define AHEAD_BATCHES_MIN 2
-#define AHEAD_BATCHES_MAX 256
 
 /* NULL: no memory. */
 static struct lane *lane_of(const struct producer_part *part) {
@@ -40,7 +39,7 @@ static struct lane *lane_of(const struct producer_part *part) {
 }
 
 static void lane_free(struct lane *lane) {
-    assert(!lane->is_busy && list_empty(&lane->parts));
+    assert(!lane->is_busy && list_empty(&lane->parts) && lane->linger.timer.place == 0);
     lane->producer->lanes_count--;
     list_remove(&lane->link);
     metadata_unref(lane->metadata);
@@ -97,6 +96,42 @@ static void lane_locate(struct lane *lane) {
 
 /* ---- steps ---- */
 
+/* After a failed trial, later batches may hold the memory for which the first one waits. */
+static void lane_return_memory(const struct lane *lane) {
+    const int32_t reach = 2 * JOINED_BATCHES_MAX; /* a write and the batches behind it */
+    struct producer_part *part = lane_first(lane);
+
+    for (int32_t i = 0; part && i < reach; i++, part = lane_after(lane, &part->link))
+        if (part->conversion && part->conversion->phase == CONVERSION_DONE && !part->conversion->status)
+            conversion_drop(part);
+}
+
+/* No batch gets memory before an earlier one: it could not leave, and so would never return it. */
+static void lane_convert_ahead(struct lane *lane) {
+    struct producer_part *part = lane_first(lane);
+    const int64_t bytes_max = window_bytes(lane);
+    int64_t bytes = 0;
+    int32_t count = 0;
+    if (!part || !part->conversion || !lane->producer->writer)
+        return;
+    if (part->conversion->phase == CONVERSION_WAITING) {
+        lane_return_memory(lane);
+        return;
+    }
+
+    for (; part && count < JOINED_BATCHES_MAX; part = lane_after(lane, &part->link)) {
+        if (count >= AHEAD_BATCHES_MIN && bytes >= bytes_max)
+            return;
+        if (!part->conversion && (!lane_has_primary(lane) || !conversion_start(part, true)))
+            return;
+
+        if (part->conversion->phase != CONVERSION_SENT) {
+            bytes += part->conversion->reserved;
+            count++;
+        }
+    }
+}
+
 /* One step for the first part. False: it must wait. */
 static bool lane_step(struct lane *lane, struct producer_part *part) {
     const struct conversion *c = part->conversion;
@@ -106,6 +141,9 @@ static bool lane_step(struct lane *lane, struct producer_part *part) {
     enum status st = c && c->status ? c->status : part_refusal(part);
     if (st) {
         part_end(part, st);
+    } else if (c && lane->linger.expected_count > 0) {
+        lane_convert_ahead(lane);
+        return !window_lingers(lane);
     } else if (c) {
         if (retries_may_send(lane))
             lane_send(lane);
@@ -119,35 +157,28 @@ static bool lane_step(struct lane *lane, struct producer_part *part) {
     return true;
 }
 
-/* No batch gets memory before an earlier one: it could not leave, and so would never return it. */
-static void lane_convert_ahead(struct lane *lane) {
-    struct producer_part *part = lane_first(lane);
-    int64_t bytes = 0;
-    int32_t count = 0;
-    if (!part || !part->conversion || part->conversion->phase == CONVERSION_WAITING ||
-        !lane->producer->writer)
-        return;
-
-    for (; part && count < AHEAD_BATCHES_MAX; part = lane_after(lane, &part->link)) {
-        if (count >= AHEAD_BATCHES_MIN && bytes >= JOINED_BYTES_MAX)
-            return;
-        if (!part->conversion && (!lane_has_primary(lane) || !conversion_start(part, true)))
-            return;
-
-        if (part->conversion->phase != CONVERSION_SENT) {
-            bytes += part->conversion->reserved;
-            count++;
-        }
-    }
-}
-
 void lane_run(struct lane *lane) {
     bool goes_on = true;
     while (goes_on && !lane->is_busy && !list_empty(&lane->parts))
         goes_on = lane_step(lane, lane_first(lane));
 
-    if (!lane->is_busy && list_empty(&lane->parts))
+    if (!lane->is_busy && list_empty(&lane->parts) && lane->linger.expected_count == 0)
         lane_free(lane);
     else
         lane_convert_ahead(lane);
+}
+
+void lanes_stop(struct producers *ps) {
+    for (struct link *bucket = ps->lanes; bucket < ps->lanes + LANE_BUCKETS; bucket++) {
+        for (struct link *l = bucket->next, *next; l != bucket; l = next) {
+            struct lane *lane = container_of(l, struct lane, link);
+            next = l->next;
+            assert(!lane->producer->writer);
+
+            if (lane->linger.expected_count > 0) {
+                window_end_linger(lane);
+                lane_run(lane);
+            }
+        }
+    }
 }

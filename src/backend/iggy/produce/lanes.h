@@ -6,6 +6,7 @@
  *   lanes.c     decides which batches are converted ahead, which leave, and which are refused
  *   convert.c   reserves memory for a batch, checks it, and turns it into Iggy's messages
  *   retries.c   keeps a batch out of the write if it is stored already, or another lane may be writing it
+ *   window.c    decides how large a write is, and whether it waits for more batches
  *   send.c      joins batches into one write, and gives each its result
  *
  * Everything runs on the loop, except conversions of large and compressed batches.
@@ -19,7 +20,10 @@
 #include "iggy/batch.h"
 #include "net/op_join.h"
 
-#define JOINED_BYTES_MAX (512 << 10) /* of a write with several batches, which the loop copies */
+/* Of a write with several batches. Iggy 0.9 reads 16 MiB for each poll of a batch over 4 MiB. */
+#define WINDOW_BYTES_MIN   (512 << 10)
+#define WINDOW_BYTES_MAX   (4 << 20)
+#define JOINED_BATCHES_MAX 256
 
 /* Of a send, before its batch: the header, names, partition and count. */
 #define SEND_HEAD_BYTES_MAX (IGGY_HEADER_BYTES + 1024)
@@ -34,6 +38,7 @@ struct producer_part {
     struct conversion *conversion;   /* owned; NULL: not begun */
     struct record_marks marks;
     bool is_too_big; /* for max.message.bytes */
+    bool is_counted; /* in the used_bytes and used_slots of its call */
 };
 
 /* One backend_append, in the arena of the request. */
@@ -50,6 +55,7 @@ struct producer_call {
     struct op ended;
     struct record_source source;
     int64_t used_bytes, used_slots; /* D1-41 */
+    bool has_failed_trial;          /* convert.c */
     struct op_join join;            /* of the parts; its first branch ends after the lookups */
     struct producer_part parts[];
 };
@@ -67,7 +73,7 @@ struct conversion {
     enum conversion_phase phase;
     enum status status;      /* from CONVERSION_DONE on, as the next three */
     struct bytes bytes;      /* in builder */
-    struct iggy_batch batch; /* of bytes */
+    struct iggy_batch batch; /* of bytes; a write changes the checksums and deltas */
     bool goes_alone;
 
     bool has_sequence; /* seen is set; both belong to retries.c */
@@ -77,30 +83,41 @@ struct conversion {
     int64_t reserved; /* bytes, from budget */
     struct budget_wait memory;
     bool is_pooled, with_producer;
+    bool is_trial; /* of a compressed batch, which may inflate only to the reserved bytes */
     int64_t used_bytes, used_slots;
     struct work work;
     struct op done;
     struct iggy_batch_builder builder;
 };
 
-/* It exists while it has parts or is busy. */
+/* The wait of a lane for more batches. It belongs to window.c. */
+struct lane_linger {
+    int32_t expected_count; /* batches for the next write; 0: that write does not wait */
+    struct timer timer;     /* set with expected_count */
+    bool has_begun;         /* the first batch could have left */
+    int32_t misses_count;   /* waits in a row that the timer has ended */
+    int32_t skips_count;    /* further writes that do not wait */
+};
+
+/* It exists while it has parts, is busy, or expects batches. */
 struct lane {
     struct link link; /* in producers->lanes */
     struct producer *producer;
     struct topic_metadata *metadata; /* a counted reference; for the names */
     int32_t partition;
-    struct link parts; /* in the order of the calls. Those with a conversion come first */
+    struct link parts; /* in the order of the calls */
 
     bool is_busy;    /* with request, lookup, other_write, or a read of retries.c */
     bool is_located; /* the primary was looked for on behalf of the first part */
     struct iggy_get_partition_route_req place;
     struct iggy_request request;
     struct op other_write; /* waits for another lane that writes for the same producer and partition */
+    struct lane_linger linger;
 
     int32_t sent_count; /* the first parts, which are in the write */
     bool is_repeated;   /* the write, with a new context */
     struct topic_lookup lookup;
-    struct iggy_batch_builder joined;
+    struct bytes *tail; /* owned, or NULL: the frames of the write's parts after the first */
     struct iggy_send_messages_req body;
 };
 
@@ -132,6 +149,9 @@ void lane_on_late(struct producer_part *part);
 /* Does all that the lane can do now. Call it last after each event: it may free the lane. */
 void lane_run(struct lane *lane);
 
+/* After the sessions have closed: frees the lanes that only wait for batches, and refuses what lingers. */
+void lanes_stop(struct producers *ps);
+
 /* ---- convert.c ---- */
 
 /*
@@ -140,7 +160,9 @@ void lane_run(struct lane *lane);
  * False: no memory.
  */
 bool conversion_start(struct producer_part *part, bool is_ahead) MUST_USE;
-void conversion_free(struct conversion *c); /* from CONVERSION_DONE on; takes NULL */
+
+/* Frees part->conversion, which is NULL or at least CONVERSION_DONE. The part may be converted again. */
+void conversion_drop(struct producer_part *part);
 
 /* ---- retries.c ---- */
 
@@ -152,6 +174,21 @@ bool retries_may_join(struct producer_part *part) MUST_USE;
 
 /* Call this for each part that got true above, also if it was not sent. is_stored: it has its base offset. */
 void retries_end_write(const struct producer_part *part, bool is_stored);
+
+/* ---- window.c ---- */
+
+/* The size limit of a joined write, and of the batches that are converted behind a write. */
+int64_t window_bytes(const struct lane *lane);
+
+/* A write is stored, and its parts are still in the lane. May set linger.expected_count. */
+void window_expect(struct lane *lane);
+
+/*
+ * Whether the first part, which is converted, waits for more. Then a timer runs the lane at the latest. Call
+ * it only with linger.expected_count, which false resets.
+ */
+bool window_lingers(struct lane *lane) MUST_USE;
+void window_end_linger(struct lane *lane); /* the caller then runs the lane */
 
 /* ---- send.c ---- */
 

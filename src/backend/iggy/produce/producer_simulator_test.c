@@ -12,6 +12,7 @@
  */
 #include <unistd.h>
 
+#include "backend/iggy/produce/producers.h"
 #include "backend/iggy/testing/bridge_rig_test.h"
 #include "backend/iggy/testing/fake_log_test.h"
 #include "base/clock.h"
@@ -253,6 +254,12 @@ static void check_stored_once(const struct line *line) {
     CHECK_EQ(next, line->first[BATCHES]);
 }
 
+/* In every second round, the lanes of the first loop linger (G-7). */
+static void set_round_trip(struct bridge_loop *l, void *arg) {
+    (void)arg;
+    l->producers->round_trip_us_min = sim.seed % 2 == 0 ? 12000 : 0;
+}
+
 static void round_run(uint32_t version, uint32_t seed, bool has_outcomes) {
     sim = (struct simulation){.version = version,
                               .seed = seed,
@@ -262,6 +269,7 @@ static void round_run(uint32_t version, uint32_t seed, bool has_outcomes) {
     struct fake_server *f = &sim.rig.server;
     rig_open(&sim.rig,
              (struct rig_options){.version = version, .loops_count = 2, .sessions = (int32_t)below(3)});
+    rig_run(&sim.rig, set_round_trip, NULL);
     fake_add_topic(f, "kafka", "t", LINES);
     fake_hold(f, IGGY_CMD_send_messages);
     f->checks_numbers = version >= IGGY_0_12_0;

@@ -175,6 +175,7 @@ void producers_stop(struct producers *ps) {
     }
     if (ps->shared.writer)
         writer_close(&ps->shared);
+    lanes_stop(ps);
 }
 
 void producers_free(struct producers *ps) {

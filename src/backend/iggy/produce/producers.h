@@ -40,6 +40,7 @@ struct producers {
     struct sequence_gaps sequence_gaps;
     struct record_gaps record_gaps;
     struct timer sweep;
+    int64_t round_trip_us_min; /* for tests: lanes take Iggy to be at least so far away */
 };
 
 /* The session for a producer id. It stays open while it has calls. NULL: no memory, or the loop is stopping. */

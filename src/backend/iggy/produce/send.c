@@ -4,8 +4,11 @@
  *
  * The router repeats all other refusals that may pass.
  */
+#include <sys/param.h>
+
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/produce/lanes.h"
+#include "base/mem.h"
 #include "iggy/errors.h"
 
 /* A write has the deadline of its first part. Those that join it lose at most this much of their time. */
@@ -29,17 +32,6 @@ static bool part_may_join(const struct producer_part *first, struct producer_par
            loss_ms <= JOINED_LOSS_MS_MAX && part_refusal(part) == ST_OK;
 }
 
-static uint64_t batch_latest_us(const struct iggy_batch *batch) {
-    struct iggy_messages_iter it;
-    struct iggy_message m;
-    uint32_t delta_us = 0;
-
-    iggy_messages_init(&it, batch);
-    while (iggy_messages_next(&it, &m) == ST_OK)
-        delta_us = m.timestamp_delta_us > delta_us ? m.timestamp_delta_us : delta_us;
-    return batch->origin_timestamp_us + delta_us;
-}
-
 /* The first parts of a lane that fit into one batch of Iggy. */
 struct join {
     int32_t count;
@@ -47,78 +39,40 @@ struct join {
     uint64_t earliest_us, latest_us;
 };
 
-/* False: it does not fit. */
-static bool join_add(struct join *j, const struct iggy_batch *batch, int64_t bytes_max) {
-    if (j->bytes + batch->frames.len > bytes_max)
-        return false;
-
-    uint64_t earliest_us = batch->origin_timestamp_us, latest_us = batch_latest_us(batch);
-    earliest_us = earliest_us < j->earliest_us ? earliest_us : j->earliest_us;
-    latest_us = latest_us > j->latest_us ? latest_us : j->latest_us;
-    if (latest_us - earliest_us > IGGY_BATCH_SPAN_US_MAX)
-        return false;
-
-    *j = (struct join){j->count + 1, j->bytes + batch->frames.len, earliest_us, latest_us};
-    return true;
+static struct join join_with(struct join j, const struct conversion *c) {
+    return (struct join){.count = j.count + 1,
+                         .bytes = j.bytes + c->batch.frames.len,
+                         .earliest_us = MIN(j.earliest_us, c->builder.origin_timestamp_us),
+                         .latest_us = MAX(j.latest_us, c->builder.latest_timestamp_us)};
 }
 
-static struct join join_plan(const struct lane *lane) {
+/* Adds further parts to the write, and writes its checksums. Without memory, the first part goes alone. */
+static void send_join(struct lane *lane) {
     const struct producer_part *first = lane_first(lane);
     struct producer_part *part = lane_after(lane, &first->link);
+    struct iggy_batch_builder *builders[JOINED_BATCHES_MAX];
+    const int64_t bytes_max =
+        MIN(lane->producer->loop->bridge->settings.send_bytes_max - SEND_HEAD_BYTES_MAX, window_bytes(lane));
+
     struct join j = {.bytes = IGGY_BATCH_HEADER_BYTES, .earliest_us = UINT64_MAX};
-    int64_t bytes_max = lane->producer->loop->bridge->settings.send_bytes_max - SEND_HEAD_BYTES_MAX;
-    bytes_max = bytes_max < JOINED_BYTES_MAX ? bytes_max : JOINED_BYTES_MAX;
+    j = join_with(j, first->conversion);
+    builders[0] = &first->conversion->builder;
+    lane->tail = part ? mem_take(JOINED_BATCHES_MAX * sizeof *lane->tail) : NULL;
 
-    for (; part && part_may_join(first, part); part = lane_after(lane, &part->link)) {
-        if (j.count == 0 && !join_add(&j, &first->conversion->batch, bytes_max))
+    for (; lane->tail && part && part_may_join(first, part); part = lane_after(lane, &part->link)) {
+        const struct join longer = join_with(j, part->conversion);
+        if (longer.count > JOINED_BATCHES_MAX || longer.bytes > bytes_max ||
+            longer.latest_us - longer.earliest_us > IGGY_BATCH_SPAN_US_MAX || !retries_may_join(part))
             break;
 
-        struct join longer = j;
-        if (!join_add(&longer, &part->conversion->batch, bytes_max) || !retries_may_join(part))
-            break;
+        builders[j.count] = &part->conversion->builder;
+        lane->tail[j.count - 1] = part->conversion->batch.frames;
         j = longer;
     }
-    return j;
-}
 
-static enum status messages_copy(const struct iggy_batch *batch, struct iggy_batch_builder *to) {
-    struct iggy_messages_iter it;
-    struct iggy_message m;
-
-    iggy_messages_init(&it, batch);
-    while (iggy_messages_next(&it, &m) == ST_OK) {
-        uint8_t *body;
-        enum status st = iggy_batch_builder_add(to, &m.id, batch->origin_timestamp_us + m.timestamp_delta_us,
-                                                m.payload.len, m.headers.len, &body);
-        if (st)
-            return st;
-        memcpy(body, m.payload.ptr, (size_t)m.payload.len + (size_t)m.headers.len);
-    }
-    return ST_OK;
-}
-
-/* Adds further parts to the write. Without memory for that, the first one goes alone. */
-static void send_join(struct lane *lane) {
-    const struct join j = join_plan(lane);
-    if (j.count < 2)
-        return;
-
-    const struct producer_part *part = lane_first(lane);
-    enum status st = iggy_batch_builder_init(&lane->joined, j.earliest_us, (size_t)j.bytes);
-    for (int32_t i = 0; !st && i < j.count; i++, part = lane_after(lane, &part->link))
-        st = messages_copy(&part->conversion->batch, &lane->joined);
-
-    if (st) {
-        part = lane_after(lane, &lane_first(lane)->link);
-        for (int32_t i = 1; i < j.count; i++, part = lane_after(lane, &part->link))
-            retries_end_write(part, false);
-        return;
-    }
-
-    iggy_batch_builder_finish(&lane->joined, &lane->body.batch);
-    ASSERT_ALWAYS(lane->body.batch.len == j.bytes);
-    lane->body.target.messages_count = lane->joined.messages_count;
     lane->sent_count = j.count;
+    lane->body.batch = first->conversion->bytes;
+    lane->body.target.messages_count = iggy_batch_builders_join(builders, j.count);
 }
 
 /* ---- the request ---- */
@@ -127,6 +81,8 @@ static void send_request(struct lane *lane) {
     const struct producer_part *first = lane_first(lane);
     lane->request = (struct iggy_request){.writer = lane->producer->writer,
                                           .deadline_ms = deadline_of(first),
+                                          .tail = lane->tail,
+                                          .tail_count = lane->sent_count - 1,
                                           .context = first->metadata->partitions[lane->partition].context};
     bridge_call(lane->producer->loop, &lane->request, IGGY_CMD_send_messages, &lane->body, send_on_answer);
 }
@@ -139,9 +95,6 @@ void lane_send(struct lane *lane) {
     lane->body.target.topic = lane->place.topic;
     lane->body.target.partitioning =
         (struct iggy_partitioning){.kind = IGGY_PARTITION_ID, .partition_id = lane->place.partition_id};
-    lane->body.target.messages_count = part->conversion->batch.messages_count;
-    lane->body.batch = part->conversion->bytes;
-    lane->sent_count = 1;
     send_join(lane);
 
     for (int32_t i = 0; i < lane->sent_count; i++, part = lane_after(lane, &part->link))
@@ -155,7 +108,8 @@ void lane_send(struct lane *lane) {
 
 static void send_release(struct lane *lane) {
     iggy_request_release(&lane->request);
-    iggy_batch_builder_release(&lane->joined);
+    mem_free(lane->tail);
+    lane->tail = NULL;
     lane->is_busy = false;
     lane_run(lane);
 }
@@ -173,9 +127,11 @@ static void send_split(struct lane *lane) {
 
 static void send_end(struct lane *lane, enum status st) {
     int64_t offset = st ? -1 : iggy_request_base_offset(&lane->request);
-    if (!st)
+    if (!st) {
         bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition,
                         &lane->request, offset, lane->body.target.messages_count);
+        window_expect(lane);
+    }
 
     for (int32_t i = 0; i < lane->sent_count; i++) {
         struct producer_part *part = lane_first(lane);

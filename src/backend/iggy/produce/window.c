@@ -1,0 +1,116 @@
+/*
+ * How much a lane puts into one write (G-7). A lane has one write in each round trip to Iggy, so both
+ * rules follow that time, and neither has an effect on a local network.
+ *
+ * A client with a limit on its requests in flight sends the next ones right after their responses. If the
+ * first of them left at once, the others would wait for a whole round trip, again and again. So the lane
+ * remembers how many batches it had when a write ended, and lingers until it has as many:
+ *
+ *   write ends -> [empty, up to a round trip] -> [lingers, up to a quarter of one] -> next write
+ */
+#include <sys/param.h>
+
+#include "backend/iggy/produce/lanes.h"
+#include "net/loop.h"
+
+#define WINDOW_BYTES_PER_US 250 /* of the round trip */
+
+#define LINGERS_PER_ROUND_TRIP 4
+#define DEADLINE_ROUND_TRIPS   8 /* a batch with less time than this does not linger */
+#define MISSES_MAX             5 /* then one write in 16 lingers */
+
+static int64_t round_trip_us(const struct lane *lane) {
+    const struct bridge_loop *l = lane->producer->loop;
+    return MAX(iggy_cluster_round_trip_us(l->bridge->settings.cluster), l->producers->round_trip_us_min);
+}
+
+int64_t window_bytes(const struct lane *lane) {
+    const int64_t bytes = round_trip_us(lane) * WINDOW_BYTES_PER_US;
+    return MIN(MAX(bytes, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX);
+}
+
+/* ---- lingering ---- */
+
+void window_end_linger(struct lane *lane) {
+    timer_clear(loop_timers(lane->producer->loop->loop), &lane->linger.timer);
+    lane->linger.expected_count = 0;
+    lane->linger.has_begun = false;
+}
+
+/* Clients that do not wait for their responses gain nothing, so the lane lingers less and less often. */
+static void linger_on_time(struct timer *t) {
+    struct lane *lane = container_of(t, struct lane, linger.timer);
+    struct lane_linger *g = &lane->linger;
+
+    if (g->has_begun) {
+        g->misses_count = MIN(g->misses_count + 1, MISSES_MAX);
+        g->skips_count = (1 << (g->misses_count - 1)) - 1;
+    }
+    window_end_linger(lane);
+    lane_run(lane);
+}
+
+void window_expect(struct lane *lane) {
+    struct loop *loop = lane->producer->loop->loop;
+    struct lane_linger *g = &lane->linger;
+    const int64_t trip_ms = round_trip_us(lane) / 1000;
+    assert(lane->is_busy && g->expected_count == 0);
+
+    if (trip_ms < LINGERS_PER_ROUND_TRIP || !lane->producer->writer)
+        return;
+    if (g->skips_count > 0) {
+        g->skips_count--;
+        return;
+    }
+
+    int32_t count = 0;
+    for (const struct producer_part *part = lane_first(lane); part && count < JOINED_BATCHES_MAX;
+         part = lane_after(lane, &part->link))
+        count++;
+
+    if (count > 1 && !timer_set(loop_timers(loop), &g->timer, linger_on_time, loop_now_ms(loop) + trip_ms))
+        g->expected_count = count;
+}
+
+/* Whether the next write has the expected batches, or could not take another one. */
+static bool write_is_complete(const struct lane *lane) {
+    const int64_t bytes_max = window_bytes(lane);
+    int64_t bytes = 0;
+    int32_t count = 0;
+
+    for (const struct producer_part *part = lane_first(lane); part; part = lane_after(lane, &part->link)) {
+        const struct conversion *c = part->conversion;
+        if (c && c->phase == CONVERSION_RUNNING)
+            return false;
+        if (!c || c->status || c->goes_alone)
+            return true;
+
+        bytes += c->bytes.len;
+        if (++count == lane->linger.expected_count || bytes + c->bytes.len > bytes_max)
+            return true;
+    }
+    return false;
+}
+
+bool window_lingers(struct lane *lane) {
+    struct loop *loop = lane->producer->loop->loop;
+    struct lane_linger *g = &lane->linger;
+    const int64_t now_ms = loop_now_ms(loop), trip_ms = round_trip_us(lane) / 1000;
+    assert(!lane->is_busy && g->expected_count > 1);
+
+    bool lingers = !write_is_complete(lane);
+    if (!lingers)
+        g->misses_count = 0;
+
+    if (lingers && !g->has_begun) {
+        const int64_t left_ms = lane_first(lane)->call->append->deadline_ms - now_ms;
+        const int64_t end_ms = now_ms + trip_ms / LINGERS_PER_ROUND_TRIP;
+        lingers = left_ms >= DEADLINE_ROUND_TRIPS * trip_ms &&
+                  !timer_set(loop_timers(loop), &g->timer, linger_on_time, end_ms);
+        g->has_begun = true;
+    }
+
+    if (!lingers)
+        window_end_linger(lane);
+    return lingers;
+}
