@@ -170,7 +170,13 @@ void work_submit(enum work_kind kind, struct work *w, work_fn *run) {
     w->run = run;
     list_push_tail(&k->queue, &w->link);
     pool.unfinished_count++;
-    if (k->busy_count < k->threads_count)
-        pthread_cond_signal(&k->more);
+    const bool has_free_thread = k->busy_count < k->threads_count;
     pthread_mutex_unlock(&pool.lock);
+
+    /*
+     * The signal is a system call, and its thread needs the lock at once. By now the work may have run and the
+     * pool may have stopped, but the condition is static and is never destroyed.
+     */
+    if (has_free_thread)
+        pthread_cond_signal(&k->more);
 }
