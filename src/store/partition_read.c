@@ -1,4 +1,7 @@
-/* Reading a partition: find the segment and the position in it (by a hint or the index), read once, check the batches. No lock is held during a read. */
+/*
+ * Reading a partition: find the segment and the position in it (by a hint or the index), read the batches that
+ * fit, and check them. No lock is held during a read.
+ */
 #include <sys/uio.h>
 
 #include "base/mem.h"
@@ -8,8 +11,9 @@
 #include "store/scan.h"
 
 #define SMALL_BATCH_BYTES 4096          /* smaller payloads are moved behind the previous one */
-#define FIRST_READ_BYTES  (16 * 1024)   /* at least, so that a batch rarely needs a second read */
+#define BUFFER_BYTES_MIN  (16 * 1024)   /* so that a small limit has room for the headers of tiny batches */
 #define NOWAIT_BYTES_MAX  (1088 * 1024) /* on a loop: 1 MiB of payloads, which takes about 120 us */
+#define AHEAD_SHARE       16            /* a read grows by at least 1/16, so small batches share calls */
 
 /* Where to begin: at a batch that is not after the wanted offset. */
 struct log_position {
@@ -119,10 +123,19 @@ static enum status read_cached(int fd, void *out, size_t size, int64_t position,
     return ST_OK;
 }
 
+/* The arguments of partition_read. */
+struct read_query {
+    int64_t offset, bytes_max;
+    bool wait;
+    bool is_strict; /* bytes_max also limits the first batch */
+};
+
 struct read_progress {
     struct log_position at; /* of the first batch that was not taken */
-    int64_t need_bytes;     /* if it was read only partly: its size */
+    int64_t need_bytes;     /* if it was read only partly: its size, or that of its header */
     bool bad;               /* it fails a check */
+    bool is_full;           /* its header shows that it does not fit */
+    bool is_short;          /* the file or the page cache had fewer bytes than the last read asked for */
     int32_t runs_room;
     int64_t after_damage; /* if the wanted batch is damaged: the next one that may be whole */
     int read_error;       /* as store_damage.error */
@@ -145,11 +158,9 @@ static enum status take_batch(struct store_read *r, struct read_progress *w, con
     return ST_OK;
 }
 
-/* Take batches from the bytes that were read at w->at, beginning with the one that contains offset. ST_NO_MEMORY. */
-static enum status take_batches(struct store_read *r, struct read_progress *w, size_t got, int64_t offset,
-                                int64_t bytes_max) {
-    int64_t left = (int64_t)got;
-    uint8_t *p = r->memory;
+/* Take batches from the `left` bytes at p, which were read at w->at, from the wanted one on. ST_NO_MEMORY. */
+static enum status take_batches(struct store_read *r, struct read_progress *w, const struct read_query *q,
+                                uint8_t *p, int64_t left) {
     for (;;) {
         struct batch_header h;
         w->need_bytes = left < BATCH_HEADER_BYTES ? BATCH_HEADER_BYTES : 0;
@@ -158,12 +169,15 @@ static enum status take_batches(struct store_read *r, struct read_progress *w, s
         w->bad = !batch_header_read(p, &h) || h.base_offset != w->at.offset;
         if (w->bad)
             return ST_OK;
+
+        const bool is_wanted = batch_next_offset(&h) > q->offset;
+        w->is_full =
+            is_wanted && (r->runs_count > 0 || q->is_strict) && r->bytes + h.payload_bytes > q->bytes_max;
         w->need_bytes = batch_stored_bytes(&h) > left ? batch_stored_bytes(&h) : 0;
-        if (w->need_bytes)
+        if (w->is_full || w->need_bytes)
             return ST_OK;
-        if (batch_next_offset(&h) > offset) {
-            if (r->runs_count > 0 && r->bytes + h.payload_bytes > bytes_max)
-                return ST_OK;
+
+        if (is_wanted) {
             w->bad = !batch_payload_is_good(&h, p + BATCH_HEADER_BYTES);
             if (w->bad)
                 return ST_OK;
@@ -226,47 +240,115 @@ static enum status pass_damage(struct partition *p, struct read_progress *w, int
     return st == ST_NOT_FOUND ? ST_CORRUPT : st;
 }
 
-static enum status read_into(struct store_read *r, const struct log_position *at, size_t want, bool wait,
-                             size_t *got) {
-    if (want > r->memory_bytes) {
-        mem_free(r->memory);
-        r->memory_bytes = 0;
-        r->memory = mem_take(want);
-        if (!r->memory)
-            return ST_NO_MEMORY;
-        r->memory_bytes = want;
+static int64_t least(int64_t a, int64_t b) {
+    return a < b ? a : b;
+}
+
+static int64_t most(int64_t a, int64_t b) {
+    return a > b ? a : b;
+}
+
+/* With the partition's lock: the last position within `bytes` after `at` that is known to end a batch. */
+static int64_t boundary_within(const struct log_position *at, int64_t bytes) {
+    const struct segment *s = at->segment;
+    const int64_t size_bytes = atomic_load(&s->size_bytes);
+    if (size_bytes - at->position <= bytes)
+        return size_bytes;
+    return index_point_before(&s->index, s->base_offset, BY_POSITION, at->position + bytes).position;
+}
+
+/* How many bytes to read at a position. */
+struct read_plan {
+    int64_t sure_bytes; /* these are needed */
+    int64_t bytes_max;  /* of the buffer; <= 0: the segment ends here */
+};
+
+static struct read_plan plan_read(struct partition *p, const struct read_progress *w,
+                                  const struct read_query *q) {
+    const struct log_position *at = &w->at;
+    const int64_t skipped_bytes_max = at->offset != q->offset ? INDEX_INTERVAL_BYTES : 0;
+    const int64_t allowed_bytes = q->wait ? INT64_MAX : NOWAIT_BYTES_MAX;
+    const int64_t fitting_bytes = least(q->bytes_max + BATCH_HEADER_BYTES, allowed_bytes);
+    const int64_t payloads_bytes = most(q->bytes_max, BUFFER_BYTES_MIN) + skipped_bytes_max;
+    const int64_t headers_bytes = payloads_bytes / 64 + BATCH_HEADER_BYTES;
+    const int64_t reach_bytes = least(payloads_bytes + headers_bytes, allowed_bytes);
+
+    pthread_mutex_lock(&p->lock);
+    const int64_t left_bytes = atomic_load(&at->segment->size_bytes) - at->position;
+    const int64_t sure_end = boundary_within(at, fitting_bytes), last_end = boundary_within(at, reach_bytes);
+    pthread_mutex_unlock(&p->lock);
+
+    /* A batch that began later than this would have an entry in the index. */
+    const int64_t last_begin_bytes = most(last_end - at->position, 0) + INDEX_INTERVAL_BYTES;
+    const int64_t bytes_max = most(least(reach_bytes, last_begin_bytes + BATCH_HEADER_BYTES), w->need_bytes);
+    return (struct read_plan){
+        .sure_bytes = most(most(sure_end - at->position, skipped_bytes_max), w->need_bytes),
+        .bytes_max = least(least(bytes_max, allowed_bytes), left_bytes),
+    };
+}
+
+/*
+ * Fill a new buffer from w->at, and take its batches. The index shows most of the batches that fit. After them,
+ * each read ends with the next header, which decides about its batch. Statuses as file_read and read_cached.
+ */
+static enum status read_planned(struct store_read *r, struct read_progress *w, const struct read_query *q,
+                                struct read_plan plan) {
+    assert(r->runs_count == 0 && plan.bytes_max > 0);
+    mem_free(r->memory);
+    r->memory = mem_take((size_t)plan.bytes_max);
+    if (!r->memory)
+        return ST_NO_MEMORY;
+    r->memory_bytes = (size_t)plan.bytes_max;
+
+    const int fd = w->at.segment->fd;
+    const int64_t begin = w->at.position;
+    for (int64_t filled = 0;;) {
+        const int64_t end =
+            least(most(plan.sure_bytes + BATCH_HEADER_BYTES, filled + filled / AHEAD_SHARE), plan.bytes_max);
+        assert(end > filled);
+        size_t got = 0;
+        const size_t want = (size_t)(end - filled);
+        const enum status read = q->wait ? file_read(fd, r->memory + filled, want, begin + filled, &got)
+                                         : read_cached(fd, r->memory + filled, want, begin + filled, &got);
+        if (read && !file_is_unreadable(read))
+            return read;
+        filled += (int64_t)got;
+        w->is_short = got < want;
+
+        const int64_t passed = w->at.position - begin;
+        const enum status st = take_batches(r, w, q, r->memory + passed, filled - passed);
+        plan.sure_bytes = w->at.position - begin + w->need_bytes;
+        if (st || read)
+            return st ? st : read;
+        if (w->bad || w->is_full || w->is_short || plan.sure_bytes > plan.bytes_max)
+            return ST_OK;
     }
-    return wait ? file_read(at->segment->fd, r->memory, want, at->position, got)
-                : read_cached(at->segment->fd, r->memory, want, at->position, got);
 }
 
 /* Read until a batch was taken. Afterwards w->at is behind the last one. */
-static enum status read_batches(struct partition *p, struct read_progress *w, int64_t offset,
-                                int64_t bytes_max, bool wait, struct store_read *r) {
-    const struct segment *s = w->at.segment;
-    /* The second read has the size of the batch. The others are needed after damage. */
+static enum status read_batches(struct partition *p, struct read_progress *w, const struct read_query *q,
+                                struct store_read *r) {
+    /* The second round has the size of the batch. The others are needed after damage. */
     for (int round = 0; round < 5; round++) {
-        int64_t left = atomic_load(&s->size_bytes) - w->at.position;
-        int64_t want = (bytes_max < FIRST_READ_BYTES ? FIRST_READ_BYTES : bytes_max) +
-                       (w->at.offset != offset ? INDEX_INTERVAL_BYTES : 0);
-        want += want / 64 + BATCH_HEADER_BYTES; /* for headers */
-        want = want < w->need_bytes ? w->need_bytes : want;
-        want = want < left ? want : left;
-        if (!wait && want > NOWAIT_BYTES_MAX)
-            want = NOWAIT_BYTES_MAX;
-        if (want <= 0)
+        const struct read_plan plan = plan_read(p, w, q);
+        if (plan.bytes_max <= 0)
             return ST_CORRUPT; /* the file ends before its last offset */
-        size_t got = 0;
-        enum status st = read_into(r, &w->at, (size_t)want, wait, &got);
+
+        enum status st = read_planned(r, w, q, plan);
         const bool meets_bad_sector = file_is_unreadable(st);
-        if (!st || meets_bad_sector)
-            st = take_batches(r, w, got, offset, bytes_max);
-        if (st || r->runs_count > 0)
+        if (r->runs_count > 0 && st != ST_NO_MEMORY)
+            return ST_OK; /* the next read meets any error */
+        if (st && !meets_bad_sector)
             return st;
-        if (!wait)
+        if (w->is_full)
+            return ST_OVER_BUDGET;
+
+        const bool is_damaged = w->bad || meets_bad_sector ||
+                                w->need_bytes > atomic_load(&w->at.segment->size_bytes) - w->at.position;
+        if (!q->wait && (round > 0 || is_damaged || w->is_short || w->need_bytes > NOWAIT_BYTES_MAX))
             return ST_AGAIN;
-        if (w->bad || meets_bad_sector || w->need_bytes > atomic_load(&s->size_bytes) - w->at.position) {
-            st = pass_damage(p, w, offset);
+        if (is_damaged) {
+            st = pass_damage(p, w, q->offset);
             w->need_bytes = 0;
         }
         if (st)
@@ -275,28 +357,27 @@ static enum status read_batches(struct partition *p, struct read_progress *w, in
     return ST_CORRUPT;
 }
 
-/* offset: before the end, and maybe before the start */
-static enum status read_from(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
-                             struct store_read *out) {
+/* q->offset: before the end, and maybe before the start */
+static enum status read_from(struct partition *p, const struct read_query *q, struct store_read *out) {
     struct store_read r = {0};
     struct read_progress w = {0};
-    enum status st = position_find(p, offset, wait, &w.at);
+    enum status st = position_find(p, q->offset, q->wait, &w.at);
     if (st == ST_CORRUPT)
         out->next_offset = w.at.offset;
     if (st)
         return st;
-    st = read_batches(p, &w, offset, bytes_max, wait, &r);
-    if (st) {
+    st = read_batches(p, &w, q, &r);
+    if (st)
         store_read_release(&r);
-    } else {
+    if (!st || st == ST_OVER_BUDGET) {
         pthread_mutex_lock(&p->lock);
         hint_put(p, w.at.segment, w.at.offset, w.at.position);
         pthread_mutex_unlock(&p->lock);
     }
     if (st == ST_CORRUPT) {
-        partition_note_damage(p, w.at.segment, offset, w.at.position, w.read_error);
+        partition_note_damage(p, w.at.segment, q->offset, w.at.position, w.read_error);
         r.next_offset = w.after_damage > 0 ? w.after_damage : atomic_load(&w.at.segment->end_offset);
-    } else if (st && st != ST_AGAIN) {
+    } else if (st && st != ST_AGAIN && st != ST_OVER_BUDGET) {
         segment_read_failed(w.at.segment, st);
     }
     position_release(&w.at);
@@ -304,25 +385,34 @@ static enum status read_from(struct partition *p, int64_t offset, int64_t bytes_
     return st;
 }
 
-enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
-                           struct store_read *out) {
+static enum status read_in_log(struct partition *p, const struct read_query *q, struct store_read *out) {
     *out = (struct store_read){0};
     if (atomic_load(&p->deleted))
         return ST_NOT_FOUND;
-    if (!wait && !atomic_load(&p->is_open))
+    if (!q->wait && !atomic_load(&p->is_open))
         return ST_AGAIN;
     enum status st = partition_ensure_open(p);
     if (st)
         return st;
     int64_t end = atomic_load(&p->end);
-    if (offset < atomic_load(&p->start) || offset > end)
+    if (q->offset < atomic_load(&p->start) || q->offset > end)
         return ST_OUT_OF_RANGE;
-    if (offset == end) {
+    if (q->offset == end) {
         hint_put_end(p, end);
         out->next_offset = end;
         return ST_OK;
     }
-    return read_from(p, offset, bytes_max, wait, out);
+    return read_from(p, q, out);
+}
+
+enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+                           struct store_read *out) {
+    return read_in_log(p, &(struct read_query){offset, bytes_max, wait, false}, out);
+}
+
+enum status partition_read_within(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+                                  struct store_read *out) {
+    return read_in_log(p, &(struct read_query){offset, bytes_max, wait, true}, out);
 }
 
 int64_t partition_stored_start(struct partition *p) {
@@ -346,7 +436,7 @@ enum status partition_read_stored(struct partition *p, int64_t offset, int64_t b
     enum status st = partition_ensure_open(p);
     if (!st && (offset < partition_stored_start(p) || offset >= atomic_load(&p->end)))
         st = ST_OUT_OF_RANGE;
-    return st ? st : read_from(p, offset, bytes_max, true, out);
+    return st ? st : read_from(p, &(struct read_query){offset, bytes_max, true, false}, out);
 }
 
 void store_read_release(struct store_read *r) {

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -115,6 +116,66 @@ TEST(a_read_brings_as_many_whole_batches_as_bytes_max_allows) {
     CHECK_EQ(read_through(&l, 0, 2 * MIB, 1000), 1);
     CHECK_EQ(read_through(&l, 0, 0, 1000), 1000); /* KIP-74: the first one comes anyway */
     CHECK_EQ(read_through(&l, 500, 1, 1000), 500);
+    log_close(&l);
+}
+
+/* A counter of /proc/thread-self/io. Reading it adds about 100 bytes and one call. */
+static int64_t thread_io(const char *name) {
+    char text[512] = "";
+    const int fd = open("/proc/thread-self/io", O_RDONLY | O_CLOEXEC);
+    CHECK(read(fd, text, sizeof text - 1) > 0);
+    close(fd);
+    return strtoll(strstr(text, name) + strlen(name), NULL, 10);
+}
+
+TEST(a_reader_reads_little_more_than_the_batches_that_fit) {
+    static const int32_t sizes_max[] = {300, 3000, 40000, 600000};
+    static const int64_t limits[] = {1, 5000, 65536, 300000, MIB};
+
+    for (size_t i = 0; i < sizeof sizes_max / sizeof *sizes_max; i++) {
+        struct log l = log_open(log_dir(), 64 * MIB);
+        for (uint32_t seed = 1; partition_size_bytes(l.p) < 3 * MIB && partition_end(l.p) < 3000;) {
+            seed = seed * 1664525 + 1013904223;
+            const int32_t size = seed >> 30 ? 100 + (int32_t)(seed >> 8) % sizes_max[i] : 100;
+            CHECK_EQ(log_append(&l, 1, size, 0), ST_OK);
+        }
+
+        for (size_t k = 0; k < sizeof limits / sizeof *limits; k++) {
+            const int64_t bytes_before = thread_io("rchar:"), calls_before = thread_io("syscr:");
+            int64_t reads = 0;
+            for (int64_t offset = 0; offset < partition_end(l.p); reads++) {
+                struct store_read r;
+                CHECK_EQ(partition_read(l.p, offset, limits[k], true, &r), ST_OK);
+                offset = r.next_offset;
+                store_read_release(&r);
+            }
+
+            const int64_t needed = partition_size_bytes(l.p) + reads * BATCH_HEADER_BYTES;
+            CHECK(thread_io("rchar:") - bytes_before <= needed + needed / 16 + 1000);
+            CHECK(thread_io("syscr:") - calls_before <= 2 + reads * (limits[k] == MIB ? 3 : 32));
+        }
+        log_close(&l);
+    }
+}
+
+TEST(of_a_first_batch_that_must_fit_and_does_not_only_the_header_is_read) {
+    struct log l = log_open(log_dir(), 64 * MIB);
+    struct store_read r;
+    log_append_many(&l, 3, 600000);
+
+    const int64_t before = thread_io("rchar:");
+    CHECK_EQ(partition_read_within(l.p, 1, 599999, true, &r), ST_OVER_BUDGET);
+    CHECK_EQ(partition_read_within(l.p, 2, 599999, true, &r), ST_OVER_BUDGET);
+    CHECK(thread_io("rchar:") - before < 1000);
+
+    CHECK_EQ(partition_read_within(l.p, 1, 600000, true, &r), ST_OK);
+    CHECK(r.next_offset == 2 && payload_is(r.runs[0].bytes.ptr, 1, 600000));
+    store_read_release(&r);
+
+    file_flip(log_file(l.dir, 0, "log"), BATCH_HEADER_BYTES);
+    CHECK_EQ(partition_read_within(l.p, 0, 600000, true, &r), ST_CORRUPT);
+    file_flip(log_file(l.dir, 0, "log"), 8); /* a damaged length decides nothing */
+    CHECK_EQ(partition_read_within(l.p, 0, 1000, true, &r), ST_CORRUPT);
     log_close(&l);
 }
 

@@ -411,8 +411,12 @@ enum status partition_read(struct partition *p, int64_t offset, int64_t bytes_ma
                            struct store_read *out) MUST_USE;
 void store_read_release(struct store_read *r);
 
+/* The same, but bytes_max also limits the first batch. ST_OVER_BUDGET: its header shows that it is larger. */
+enum status partition_read_within(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+                                  struct store_read *out) MUST_USE;
+
 /*
- * The same, but also for batches before the start that have not been removed yet: from partition_stored_start
+ * As partition_read, but also for batches before the start that have not been removed yet: from partition_stored_start
  * up to the end. Blocks. After ST_CORRUPT, out->next_offset is where the damage ends, or 0 if that is unknown.
  */
 enum status partition_read_stored(struct partition *p, int64_t offset, int64_t bytes_max,

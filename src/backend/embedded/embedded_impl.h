@@ -243,8 +243,9 @@ struct partition *read_partition(const struct backend_read *r, int32_t part);
 /*
  * As partition_read, but without the batches that compaction has left without a record from offset on. Some
  * clients crash on those, or ask for them again and again. Only the last batch of the log always stays.
+ * is_first: of its response, so one batch may exceed bytes_max. Otherwise as partition_read_within.
  */
-enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool is_first, bool wait,
                       struct store_read *out) MUST_USE;
 
 /* An offset from which an open partition has count records, or its start. Blocks. As partition_read. */

@@ -67,10 +67,10 @@ static enum status read_squeeze(struct store_read *data, int64_t offset, int64_t
     return data->runs_count > 0 ? ST_OK : st; /* the next read returns the error */
 }
 
-enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool wait,
+enum status gaps_read(struct partition *p, int64_t offset, int64_t bytes_max, bool is_first, bool wait,
                       struct store_read *out) {
     for (;;) {
-        enum status st = partition_read(p, offset, bytes_max, wait, out);
+        enum status st = (is_first ? partition_read : partition_read_within)(p, offset, bytes_max, wait, out);
         if (st || out->runs_count == 0)
             return st;
         st = read_squeeze(out, offset, partition_end(p), wait);

@@ -92,7 +92,7 @@ static uint64_t append_us(const struct any_batch *b) {
 /* The header of the first batch with a record from offset on. Its body is not valid. */
 static enum status header_from(struct partition *p, int64_t offset, struct any_batch *out) {
     struct store_read data = {0};
-    enum status st = gaps_read(p, offset, 0, true, &data);
+    enum status st = gaps_read(p, offset, 0, true, true, &data);
     if (!st)
         st = data.runs_count > 0 ? any_batch_read_stored(data.runs[0].bytes, data.runs[0].format, out)
                                  : ST_CORRUPT;

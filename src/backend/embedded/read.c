@@ -11,7 +11,7 @@
 #include "base/mem.h"
 
 #define LOOP_BYTES_MAX ((int64_t)1 << 20) /* that a loop copies and checks for one request */
-/* After this many partitions whose next batch was read and did not fit, the response counts as full. */
+/* After this many partitions whose next batch did not fit, the response counts as full. */
 #define MISSES_MAX 4
 
 /* Where a part is read, and its records. */
@@ -152,11 +152,12 @@ static enum status part_fill(struct read_state *state, struct backend_read_part 
     bool first = state->call->bytes == 0;
     enum status st = ST_OK;
     if (s->data.runs_count == 0)
-        st = gaps_read(s->partition, part->offset, room, wait, &s->data);
-    if (!st && !first && s->data.bytes > room) {
+        st = gaps_read(s->partition, part->offset, room, first, wait, &s->data);
+    if (st == ST_OVER_BUDGET) {
         state->misses += room < part->bytes_max;
-        source_drop_data(s);
+        return ST_OK;
     }
+    assert(first || s->data.bytes <= room);
     if (st || read_is_of(&s->data, state->call->format))
         return st ? st : part_take(part, s);
     if (state->stage == READ_ON_LOOP) {

@@ -192,7 +192,8 @@ static bool loan_take(struct page_loan *loan, const struct shared_page_query *re
 static enum status loan_read(struct page_loan *loan, const struct shared_page_query *request,
                              struct store_read *data) {
     const int64_t offset = loan->next_offset, room_bytes = request->bytes_max - loan->size_bytes;
-    const enum status st = gaps_read(request->partition, offset, room_bytes, request->wait, data);
+    const bool is_first = request->is_first && loan->size_bytes == 0;
+    const enum status st = gaps_read(request->partition, offset, room_bytes, is_first, request->wait, data);
     if (st || data->runs_count == 0 || !read_is_of(data, FORMAT_KAFKA))
         return st;
 
@@ -228,8 +229,9 @@ struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct sh
         partition_bytes_after(request->partition, loan->next_offset) <= SHARED_PAGES_BYTES_MAX)
         st = loan_read(loan, request, data_out);
 
-    const bool does_not_fit =
-        loan->has_seen_page ? !request->is_first : st == ST_AGAIN && request->is_optional;
+    const bool does_not_fit = loan->has_seen_page
+                                  ? !request->is_first
+                                  : st == ST_OVER_BUDGET || (st == ST_AGAIN && request->is_optional);
     if (loan->size_bytes == 0 && !does_not_fit) {
         page_loan_free(loan);
         return NULL;
