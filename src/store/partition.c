@@ -14,8 +14,14 @@
 #define CHUNK_BATCHES 128 /* written with one system call */
 #define MARK_BYTES \
     (16 * 1024 * 1024) /* appended between two writes of the index: a start after a kill scans this much */
-#define WRITEBACK_BYTES (8 * 1024 * 1024) /* start to write this early, so that a sync has little to do */
-#define POSITION_MAX    ((int64_t)UINT32_MAX)
+#define POSITION_MAX ((int64_t)UINT32_MAX)
+
+/*
+ * Appended bytes that the kernel has not started to write. From the first number on, partition_write_back is
+ * due. From the second one on, the append starts the write itself, so a slow disk slows the producer down.
+ */
+#define WRITEBACK_BYTES     (8 * 1024 * 1024)
+#define WRITEBACK_BYTES_MAX (32 * 1024 * 1024)
 
 /* ---- life ---- */
 
@@ -212,6 +218,7 @@ GETTER(bool, partition_deleted, deleted)
 GETTER(bool, partition_is_open, is_open)
 GETTER(bool, partition_write_failed, write_failed)
 GETTER(bool, partition_sync_blocks_appends, folder_new)
+GETTER(bool, partition_writeback_is_due, is_writeback_due)
 
 int32_t partition_epoch_at(const struct partition *p, int64_t offset) {
     return epochs_at(&p->epochs, offset);
@@ -425,9 +432,11 @@ static enum status append_to_active(struct partition *p, const struct store_batc
     }
     publish(p, active, batches, count);
     int64_t bytes_written = p->marks.written.position - p->writeback_position;
-    if (bytes_written >= WRITEBACK_BYTES) { /* the kernel starts to write, so that a later sync is short */
+    if (bytes_written >= WRITEBACK_BYTES_MAX) {
         sync_file_range(active->fd, p->writeback_position, bytes_written, SYNC_FILE_RANGE_WRITE);
         p->writeback_position = p->marks.written.position;
+    } else if (bytes_written >= WRITEBACK_BYTES) {
+        atomic_store(&p->is_writeback_due, true);
     }
     if (p->marks.written.position - p->marked_position >= MARK_BYTES)
         partition_mark(p, false);
@@ -517,7 +526,7 @@ static bool is_plain_append(const struct partition *p, int64_t bytes) {
     const int64_t end = p->marks.written.position + bytes;
     return p->active && !atomic_load(&p->deleted) && !atomic_load(&p->closed) && !p->epochs.is_unsaved &&
            !reserve_is_short(&p->env->reserve) && !atomic_load(&p->env->is_deletion_in_doubt) &&
-           end - p->writeback_position < WRITEBACK_BYTES && end - p->marked_position < MARK_BYTES &&
+           end - p->writeback_position < WRITEBACK_BYTES_MAX && end - p->marked_position < MARK_BYTES &&
            !partition_state_is_needed(p, bytes) && !must_roll(p, bytes, bytes);
 }
 

@@ -42,6 +42,7 @@ struct partition {
     int64_t noted_start;       /* from the file PARTITION_START; 0: none. Under front_lock once it is open */
     _Atomic int64_t cut_bytes; /* by recovery; reset by partition_open */
     _Atomic int64_t unsynced_bytes;
+    _Atomic bool is_writeback_due;       /* changes under write_lock */
     _Atomic int64_t state_offset;        /* of the file PARTITION_STATE; -1: none */
     _Atomic bool is_state_lost;          /* the file is damaged or gone, and no save has followed */
     _Atomic int64_t state_lag_bytes_max; /* appended since the last save; very large before the first one */

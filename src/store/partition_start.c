@@ -61,6 +61,7 @@ static enum status drop_before(struct partition *p, int64_t offset, int32_t coun
  * empty folder, and offsets would restart at 0.
  */
 static enum status sync_new_names(struct partition *p) {
+    partition_sync_ahead(p);
     pthread_mutex_lock(&p->write_lock);
     enum status st =
         atomic_load(&p->folder_new) && !atomic_load(&p->deleted) ? partition_sync_active(p) : ST_OK;

@@ -1,4 +1,5 @@
 /* Brings a partition to stable storage: its active segment, the names in its folders, and then its index. */
+#include <fcntl.h>
 #include <stdio.h>
 
 #include "store/file.h"
@@ -145,6 +146,23 @@ void partition_sync_ahead(struct partition *p) {
         return;
 
     (void)!segment_sync(s, &synced);
+    segment_done(s);
+    segment_unref(s);
+}
+
+void partition_write_back(struct partition *p) {
+    pthread_mutex_lock(&p->write_lock);
+    atomic_store(&p->is_writeback_due, false);
+    const int64_t position = p->writeback_position, bytes = p->marks.written.position - position;
+    const bool is_due = p->active && bytes > 0 && !partition_use_active(p);
+    struct segment *s = is_due ? segment_ref(p->active) : NULL;
+    if (s)
+        p->writeback_position = p->marks.written.position;
+    pthread_mutex_unlock(&p->write_lock);
+    if (!s)
+        return;
+
+    sync_file_range(s->fd, position, bytes, SYNC_FILE_RANGE_WRITE);
     segment_done(s);
     segment_unref(s);
 }

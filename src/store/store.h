@@ -327,6 +327,8 @@ bool partition_write_failed(const struct partition *p);
 bool partition_is_closed(const struct partition *p);
 /* Whether partition_append would wait for a partition_sync that runs now: the first sync of a new segment. */
 bool partition_sync_blocks_appends(const struct partition *p);
+/* Whether so much was appended that the caller should run partition_write_back soon. */
+bool partition_writeback_is_due(const struct partition *p);
 
 struct store_damage {
     int64_t offset;              /* of the first record that cannot be read */
@@ -375,6 +377,12 @@ void partition_unreserve(struct partition *p);
  * (fsyncgate), which partition_write_failed shows. After any other failure (file_status) it can be repeated.
  */
 enum status partition_sync(struct partition *p) MUST_USE;
+
+/*
+ * Let the kernel start to write the appended bytes of an open partition, so that a later sync is short. Appends
+ * continue meanwhile. Nothing is durable because of this call, and the next sync reports any failure.
+ */
+void partition_write_back(struct partition *p);
 
 /*
  * Write into the index of an open partition how far it is synced. A start after a power cut then takes a bad

@@ -409,6 +409,7 @@ static void write_round(struct partition_writer *w, struct append_item **items, 
             atomic_store(&w->backend->disk_was_full, true);
         items_written(w, items, checked, st);
     }
+    writer_write_back(w);
 }
 
 /*

@@ -38,6 +38,9 @@ void writer_write_run(struct work *work);
 /* Take the written items from a list, and finish them when they are durable. */
 void writer_sync_items(struct embedded *b, struct topic *t, struct partition *p, struct link *written);
 
+/* From the write job: submit partition_write_back if it is due, unless that is queued or runs. */
+void writer_write_back(struct partition_writer *w);
+
 /* With the writer's lock. Only once, because running jobs read these fields without it. */
 static inline void writer_bind(struct partition_writer *w, struct embedded *b, struct partition *p) {
     if (w->partition)

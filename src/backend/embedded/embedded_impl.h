@@ -197,6 +197,8 @@ struct partition_writer {
     struct topic *write_topic, *sync_topic; /* held while is_writing, is_syncing */
     _Atomic int failure;                    /* enum status of the last append, for embedded_check */
     _Atomic int64_t failure_ms;             /* when an append last failed */
+    struct work writeback_work;
+    struct topic *_Atomic writeback_topic; /* held while that work is queued or runs; otherwise NULL */
     struct cleaner_entry cleaning;
     struct partition_producers producers;
     struct partition_pages pages;

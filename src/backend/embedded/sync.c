@@ -113,6 +113,22 @@ static void sync_run(struct work *work) {
     sync_end(w, st);
 }
 
+/* ---- writeback, which takes milliseconds that no append should wait for ---- */
+
+static void writeback_run(struct work *work) {
+    struct partition_writer *w = container_of(work, struct partition_writer, writeback_work);
+    partition_write_back(w->partition);
+    topic_unref(atomic_exchange(&w->writeback_topic, NULL)); /* may free the writer */
+}
+
+void writer_write_back(struct partition_writer *w) {
+    if (!partition_writeback_is_due(w->partition) || atomic_load(&w->writeback_topic))
+        return;
+
+    atomic_store(&w->writeback_topic, topic_ref(w->write_topic));
+    work_submit(WORK_SYNCS, &w->writeback_work, writeback_run);
+}
+
 /* ---- the jobs of the journal ---- */
 
 void journal_jobs_init(struct journal_jobs *jobs) {
