@@ -39,6 +39,9 @@ bool store_journal_is_due(struct store *s);
  */
 enum status store_journal_checkpoint(struct store *s) MUST_USE;
 
+/* The appended bytes that are neither synced nor in the journal. Allowed on a loop. */
+int64_t partition_undurable_bytes(struct partition *p);
+
 /* Whether the partition has records that are durable only in the journal. Allowed on a loop. */
 bool partition_is_journaled(struct partition *p);
 

@@ -98,6 +98,7 @@ struct embedded {
     struct cleaner cleaner;
     int disk_steps; /* of report_disk */
     struct journal_jobs journal;
+    _Atomic int32_t syncing_count; /* partitions with a sync job */
     struct refused_batches refused;
     struct shared_pages pages;
     int64_t expired_producers_count; /* since the last mem_trim; only upkeep uses this */

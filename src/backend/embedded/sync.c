@@ -3,12 +3,19 @@
  * that wait (group commit). Writes go on meanwhile.
  *
  *   unsynced -> the journal's queue -> journal_run: one block for many partitions --+--> done
- *           \                               | refused, or failed                    |
+ *           \                               | bulk, refused, or failed              |
  *            +------------------------------+-> sync_run: sync the segment ---------+
  */
 #include "backend/embedded/append.h"
 #include "base/clock.h"
 #include "store/store_journal.h"
+
+/*
+ * More bytes than this are synced in their segment, so the disk writes them only once. A single partition is
+ * limited by the delay of a sync, which is shorter in the journal. Several are limited by the disk's bandwidth.
+ */
+#define BULK_BYTES_ALONE   ((int64_t)96 << 10)
+#define BULK_BYTES_SEVERAL ((int64_t)48 << 10)
 
 static void sync_run(struct work *work);
 static void journal_run(struct work *work);
@@ -19,11 +26,17 @@ static struct partition_writer *writer_of_link(struct link *l) {
 
 /* ---- the job of a partition ---- */
 
+static bool is_bulk(const struct partition_writer *w) {
+    const int32_t count = atomic_load(&w->backend->syncing_count);
+    assert(count > 0);
+    return partition_undurable_bytes(w->partition) > (count > 1 ? BULK_BYTES_SEVERAL : BULK_BYTES_ALONE);
+}
+
 /* The job continues in the journal's queue, or else on a thread of its own. */
 static void sync_submit(struct partition_writer *w) {
     struct embedded *b = w->backend;
     struct journal_jobs *jobs = &b->journal;
-    if (!store_journal_takes(b->store, w->partition)) {
+    if (is_bulk(w) || !store_journal_takes(b->store, w->partition)) {
         journal_jobs_check(b);
         work_submit(WORK_SYNCS, &w->sync_work, sync_run);
         return;
@@ -49,6 +62,7 @@ static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p,
     const bool is_new = !w->is_syncing;
     if (is_new) {
         w->is_syncing = true;
+        atomic_fetch_add(&b->syncing_count, 1);
         w->sync_topic = topic_ref(t);
         writer_bind(w, b, p);
     }
@@ -84,6 +98,8 @@ static void sync_end(struct partition_writer *w, enum status st) {
     const bool has_more = w->is_syncing = !list_empty(&w->unsynced);
     const bool write_waits = w->write_waits;
     w->write_waits = false;
+    if (!has_more)
+        atomic_fetch_sub(&w->backend->syncing_count, 1);
     pthread_mutex_unlock(&w->lock);
 
     if (write_waits)
@@ -150,7 +166,9 @@ static void journal_round(struct embedded *b, struct link *waiting) {
     while (!list_empty(waiting)) {
         struct partition_writer *w = writer_of_link(waiting->next);
         sync_take(w);
-        const enum status st = store_journal_add(b->store, w->partition);
+
+        /* More batches or partitions may have come since the job was queued. */
+        const enum status st = is_bulk(w) ? ST_UNAVAILABLE : store_journal_add(b->store, w->partition);
         if (st == ST_AGAIN)
             break;
 

@@ -8,7 +8,7 @@
 #include "store/partition.h"
 #include "store/store_impl.h"
 
-/* A larger range is synced in its segment, where the disk writes it only once. */
+/* A larger range is synced in its segment. */
 #define RANGE_BYTES_MAX ((int32_t)256 << 10)
 #define ROOM_BYTES_MIN  (JOURNAL_BLOCK_HEADER_BYTES + JOURNAL_ENTRY_HEADER_BYTES + RANGE_BYTES_MAX)
 
@@ -17,6 +17,12 @@
 /* With the partition's lock. NULL: the partition has no segment. */
 static struct segment *last_segment(const struct partition *p) {
     return p->segments_count > 0 ? p->segments[p->segments_count - 1] : NULL;
+}
+
+/* The position before which the segment is synced or journaled. */
+static int64_t durable_bytes(const struct segment *s) {
+    const int64_t synced = atomic_load(&s->synced_bytes), journaled = atomic_load(&s->journaled_bytes);
+    return synced > journaled ? synced : journaled;
 }
 
 /*
@@ -29,8 +35,7 @@ static struct segment *find_range(const struct partition *p, struct journal_rang
     if (!s || atomic_load(&p->folder_new) || atomic_load(&p->closed) || atomic_load(&p->deleted))
         return NULL;
 
-    const int64_t synced = atomic_load(&s->synced_bytes), journaled = atomic_load(&s->journaled_bytes);
-    const int64_t from = synced > journaled ? synced : journaled;
+    const int64_t from = durable_bytes(s);
     const int64_t bytes = atomic_load(&s->size_bytes) - from;
     ASSERT_ALWAYS(bytes >= 0);
     if (bytes > RANGE_BYTES_MAX)
@@ -57,6 +62,17 @@ bool store_journal_takes(struct store *s, struct partition *p) {
     if (is_suitable && !atomic_load(&j->is_wanted))
         atomic_store(&j->is_wanted, true);
     return is_suitable && atomic_load(&j->files[atomic_load(&j->current)].state) == JOURNAL_READY;
+}
+
+int64_t partition_undurable_bytes(struct partition *p) {
+    if (!partition_is_open(p))
+        return 0;
+
+    pthread_mutex_lock(&p->lock);
+    const struct segment *s = last_segment(p);
+    const int64_t bytes = s ? atomic_load(&s->size_bytes) - durable_bytes(s) : 0;
+    pthread_mutex_unlock(&p->lock);
+    return bytes;
 }
 
 bool partition_is_journaled(struct partition *p) {
