@@ -23,6 +23,7 @@
 
 #define GZIP_LEVEL         6 /* Java's defaults */
 #define ZSTD_LEVEL         3
+#define FAST_LEVEL         1 /* of both */
 #define XERIAL_HEADER      16
 #define XERIAL_BLOCK_BYTES ((size_t)32 * 1024)
 
@@ -72,7 +73,7 @@ static size_t trusted_bytes(size_t declared, struct bytes in) {
 
 struct contexts {
     struct libdeflate_decompressor *deflate_in;
-    struct libdeflate_compressor *deflate_out;
+    struct libdeflate_compressor *deflate_out[2]; /* by is_fast */
     LZ4F_dctx *lz4_in;
     ZSTD_DCtx *zstd_in;
     ZSTD_CCtx *zstd_out;
@@ -86,7 +87,8 @@ static bool key_made;
 static void contexts_free(void *ptr) {
     struct contexts *c = ptr;
     libdeflate_free_decompressor(c->deflate_in);
-    libdeflate_free_compressor(c->deflate_out);
+    libdeflate_free_compressor(c->deflate_out[false]);
+    libdeflate_free_compressor(c->deflate_out[true]);
     LZ4F_freeDecompressionContext(c->lz4_in);
     ZSTD_freeDCtx(c->zstd_in);
     ZSTD_freeCCtx(c->zstd_out);
@@ -172,14 +174,15 @@ static enum status gzip_inflate(struct contexts *c, struct bytes in, size_t byte
     return st;
 }
 
-static enum status gzip_deflate(struct contexts *c, struct bytes in, struct scratch *out) {
-    if (!c->deflate_out && !(c->deflate_out = libdeflate_alloc_compressor(GZIP_LEVEL)))
+static enum status gzip_deflate(struct contexts *c, struct bytes in, bool is_fast, struct scratch *out) {
+    struct libdeflate_compressor **kept = &c->deflate_out[is_fast];
+    if (!*kept && !(*kept = libdeflate_alloc_compressor(is_fast ? FAST_LEVEL : GZIP_LEVEL)))
         return ST_NO_MEMORY;
-    size_t most = libdeflate_gzip_compress_bound(c->deflate_out, (size_t)in.len);
+    size_t most = libdeflate_gzip_compress_bound(*kept, (size_t)in.len);
     enum status st = scratch_reserve(out, out->len + most);
     if (st)
         return st;
-    out->len += libdeflate_gzip_compress(c->deflate_out, in.ptr, (size_t)in.len, out->ptr + out->len, most);
+    out->len += libdeflate_gzip_compress(*kept, in.ptr, (size_t)in.len, out->ptr + out->len, most);
     return ST_OK;
 }
 
@@ -219,8 +222,9 @@ static enum status snappy_inflate(struct contexts *c, struct bytes in, size_t by
     return st;
 }
 
-static enum status snappy_deflate(struct contexts *c, struct bytes in, struct scratch *out) {
+static enum status snappy_deflate(struct contexts *c, struct bytes in, bool is_fast, struct scratch *out) {
     (void)c;
+    (void)is_fast;
     size_t left = (size_t)in.len, blocks = left / XERIAL_BLOCK_BYTES + 1, to = out->len;
     size_t most = XERIAL_HEADER + blocks * (4 + snappy_max_compressed_length(XERIAL_BLOCK_BYTES));
     enum status st = scratch_reserve(out, to + most);
@@ -296,8 +300,9 @@ static enum status lz4_inflate(struct contexts *c, struct bytes in, size_t bytes
     return st;
 }
 
-static enum status lz4_deflate(struct contexts *c, struct bytes in, struct scratch *out) {
+static enum status lz4_deflate(struct contexts *c, struct bytes in, bool is_fast, struct scratch *out) {
     (void)c;
+    (void)is_fast;
     const LZ4F_preferences_t form = {
         .frameInfo = {.blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent}};
     size_t most = LZ4F_compressFrameBound((size_t)in.len, &form);
@@ -343,14 +348,15 @@ static enum status zstd_inflate(struct contexts *c, struct bytes in, size_t byte
     }
 }
 
-static enum status zstd_deflate(struct contexts *c, struct bytes in, struct scratch *out) {
+static enum status zstd_deflate(struct contexts *c, struct bytes in, bool is_fast, struct scratch *out) {
     if (!c->zstd_out && !(c->zstd_out = ZSTD_createCCtx()))
         return ST_NO_MEMORY;
     size_t most = ZSTD_compressBound((size_t)in.len);
     enum status st = scratch_reserve(out, out->len + most);
     if (st)
         return st;
-    size_t rc = ZSTD_compressCCtx(c->zstd_out, out->ptr + out->len, most, in.ptr, (size_t)in.len, ZSTD_LEVEL);
+    size_t rc = ZSTD_compressCCtx(c->zstd_out, out->ptr + out->len, most, in.ptr, (size_t)in.len,
+                                  is_fast ? FAST_LEVEL : ZSTD_LEVEL);
     if (ZSTD_isError(rc))
         return ST_NO_MEMORY;
     out->len += rc;
@@ -362,7 +368,7 @@ static enum status zstd_deflate(struct contexts *c, struct bytes in, struct scra
 static const struct {
     const char *name;
     enum status (*inflate)(struct contexts *c, struct bytes in, size_t bytes_max, struct scratch *out);
-    enum status (*deflate)(struct contexts *c, struct bytes in, struct scratch *out);
+    enum status (*deflate)(struct contexts *c, struct bytes in, bool is_fast, struct scratch *out);
 } codecs[] = {
     [CODEC_NONE] = {"none", NULL, NULL},
     [CODEC_GZIP] = {"gzip", gzip_inflate, gzip_deflate},
@@ -380,10 +386,18 @@ enum status codec_inflate(enum codec codec, struct bytes in, size_t bytes_max, s
     return c ? codecs[codec].inflate(c, in, bytes_max, out) : ST_NO_MEMORY;
 }
 
-enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out) {
+static enum status deflate_with(enum codec codec, struct bytes in, bool is_fast, struct scratch *out) {
     ASSERT_ALWAYS(codec > CODEC_NONE && codec < COUNT_OF(codecs));
     struct contexts *c = contexts_get();
-    return c ? codecs[codec].deflate(c, in, out) : ST_NO_MEMORY;
+    return c ? codecs[codec].deflate(c, in, is_fast, out) : ST_NO_MEMORY;
+}
+
+enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out) {
+    return deflate_with(codec, in, false, out);
+}
+
+enum status codec_deflate_fast(enum codec codec, struct bytes in, struct scratch *out) {
+    return deflate_with(codec, in, true, out);
 }
 
 enum status codec_deflate_like(enum codec codec, struct bytes like, struct bytes in, struct scratch *out) {

@@ -100,7 +100,7 @@ void batch_set_append_time(uint8_t *batch, int32_t size_bytes, int64_t append_ms
 
 /* like: as for codec_deflate_like; null: the usual form. */
 static enum status batch_pack(const uint8_t *batch, struct bytes body, enum codec codec, struct bytes like,
-                              struct scratch *out) {
+                              bool is_fast, struct scratch *out) {
     enum status st = scratch_reserve(out, BATCH_HEADER_BYTES + (codec == CODEC_NONE ? (size_t)body.len : 0));
     if (st)
         return st;
@@ -109,6 +109,8 @@ static enum status batch_pack(const uint8_t *batch, struct bytes body, enum code
     if (codec == CODEC_NONE) {
         memcpy(out->ptr + BATCH_HEADER_BYTES, body.ptr, (size_t)body.len);
         out->len += (size_t)body.len;
+    } else if (is_fast) {
+        st = codec_deflate_fast(codec, body, out);
     } else {
         st = like.ptr ? codec_deflate_like(codec, like, body, out) : codec_deflate(codec, body, out);
     }
@@ -124,7 +126,13 @@ static enum status batch_pack(const uint8_t *batch, struct bytes body, enum code
 }
 
 enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec codec, struct scratch *out) {
-    return batch_pack(batch, body, codec, BYTES_NULL, out);
+    return batch_pack(batch, body, codec, BYTES_NULL, false, out);
+}
+
+enum status batch_compress_fast(struct bytes batch, enum codec codec, struct scratch *out) {
+    assert(batch.len >= BATCH_HEADER_BYTES && (be_get(batch.ptr + AT_ATTRIBUTES, 2) & CODEC_MASK) == 0);
+    const struct bytes body = {batch.ptr + BATCH_HEADER_BYTES, batch.len - BATCH_HEADER_BYTES};
+    return batch_pack(batch.ptr, body, codec, BYTES_NULL, true, out);
 }
 
 enum status batch_replace_records(const struct batch *b, struct bytes body, int32_t records_count,
@@ -133,7 +141,7 @@ enum status batch_replace_records(const struct batch *b, struct bytes body, int3
     memcpy(header, b->body.ptr - BATCH_HEADER_BYTES, sizeof header);
     be_set(header + AT_RECORDS_COUNT, 4, (uint32_t)records_count);
     be_set(header + AT_MAX_TIMESTAMP, 8, (uint64_t)max_timestamp);
-    return batch_pack(header, body, b->codec, b->body, out);
+    return batch_pack(header, body, b->codec, b->body, false, out);
 }
 
 /* ---- records: a reader returns the place behind what it has read, or NULL: not well formed ---- */

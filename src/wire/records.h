@@ -97,6 +97,9 @@ void batch_set_append_time(uint8_t *batch, int32_t size_bytes, int64_t append_ms
 enum status batch_recode(const uint8_t *batch, struct bytes body, enum codec codec,
                          struct scratch *out) MUST_USE;
 
+/* As batch_recode, for a whole uncompressed batch, and with codec_deflate_fast. */
+enum status batch_compress_fast(struct bytes batch, enum codec codec, struct scratch *out) MUST_USE;
+
 /* As batch_recode, for a batch from batch_read: other records, with the same codec, offsets and producer. */
 enum status batch_replace_records(const struct batch *b, struct bytes body, int32_t records_count,
                                   int64_t max_timestamp, struct scratch *out) MUST_USE;
