@@ -226,7 +226,8 @@ struct backend_read_part {
     /* Each has one or more batches. Valid until the next backend_read, backend_watch or backend_read_release with the same struct. */
     struct bytes *records;
     int32_t records_count;
-    int64_t bytes;                        /* of all records; 0: none yet */
+    int64_t bytes;       /* of all records; 0: none yet */
+    int64_t saved_bytes; /* by may_compress; they count towards a full response and min_bytes */
     int64_t high_watermark, start_offset; /* -1 with an error */
 };
 struct backend_read {
@@ -234,7 +235,9 @@ struct backend_read {
     enum backend_format format;
     struct backend_read_part *parts;
     int32_t parts_count;
-    int64_t bytes_max, bytes; /* of all parts */
+    int64_t bytes_max, bytes, saved_bytes; /* of all parts */
+    /* A backend that stores records uncompressed may apply the topic's codec; zstd only if allowed (D2-52). */
+    bool may_compress, zstd_allowed;
     /* The client waits for any record and then fetches again, so a record that arrives now may be left for the next read. */
     bool comes_back;
     bool is_immediate;   /* the client does not wait, and takes an empty result for the end */

@@ -38,10 +38,11 @@ void fetch_turn_end(struct fetch_turn *turn, const struct backend_read *read, in
         if (part->status || (part->bytes == 0 && part->offset >= part->high_watermark))
             continue;
 
-        bytes += part->bytes;
+        const int64_t part_bytes = part->bytes + part->saved_bytes;
+        bytes += part_bytes;
         bool is_full = read->bytes_max - bytes < read->bytes_max / FULL_DIVISOR;
         /* The first part has had its turn, even if its Iggy node has not answered. */
-        bool lacks_room = part->bytes == 0 ? i > 0 && read->bytes > 0 : is_full && bytes > part->bytes;
+        bool lacks_room = part->bytes == 0 ? i > 0 && read->bytes > 0 : is_full && bytes > part_bytes;
 
         next.backlogs++;
         if (lacks_room && !next.is_owed) {

@@ -44,6 +44,7 @@
 #define BYTES_MAX      ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
 #define BYTES_LEAST    ((int64_t)1 << 20)  /* tried even when memory is short */
 #define ISOLATION_MAX  1
+#define ZSTD_FROM      10
 
 /* A partition of the response. */
 struct fetch_target {
@@ -179,7 +180,8 @@ static void fetch_on_read(struct op *op) {
     struct request *r = f->request;
     bool is_urgent = fetch_take(f);
     fetch_set_room(f, f->read.bytes);
-    bool is_enough = f->read.bytes >= fetch_in(r)->min_bytes || (f->is_woken && f->read.bytes > 0);
+    const int64_t found_bytes = f->read.bytes + f->read.saved_bytes;
+    bool is_enough = found_bytes >= fetch_in(r)->min_bytes || (f->is_woken && found_bytes > 0);
     if (is_urgent || is_enough || f->answer_now || request_must_end(r)) {
         fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
         const int64_t now_us = clock_us();
@@ -406,6 +408,8 @@ void fetch_handle(struct request *r) {
     f->read.is_immediate = in->max_wait_ms <= 0 || in->min_bytes <= 0;
     f->answer_now |= f->read.is_immediate || f->read.parts_count == 0;
     f->read.connection = r->connection;
+    f->read.may_compress = true;
+    f->read.zstd_allowed = r->version >= ZSTD_FROM;
     f->read.comes_back = in->max_wait_ms > 0 && in->min_bytes == 1;
     bool is_short = budget_free_bytes(r->kafka->settings.budget) < r->kafka->memory_bytes / 2;
     f->deadline_ms = r->arrived_ms + smaller(in->max_wait_ms, is_short ? WAIT_SHORT_MS_MAX : WAIT_MS_MAX);

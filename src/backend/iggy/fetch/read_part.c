@@ -24,15 +24,19 @@ struct page_place read_part_place(const struct read_part *p, int64_t offset, con
     const struct reading *r = p->topic->reading;
     const struct topic_metadata *m = p->topic->metadata;
     const struct iggy_partition_context *context = &m->partitions[p->call->partition].context;
+    const enum codec codec = read_topic_codec(p->topic);
     const struct {
         struct uuid topic;
         uint64_t incarnation, owner_generation;
-        int32_t partition, leader_epoch;
-    } name = {m->facts.id, context->incarnation, context->owner_generation, p->call->partition,
-              r->leader_epoch};
+        int32_t partition;
+        int16_t leader_epoch, codec;
+    } name = {m->facts.id,        context->incarnation,     context->owner_generation,
+              p->call->partition, (int16_t)r->leader_epoch, (int16_t)codec};
     static_assert(sizeof name == 40, "padding would be hashed");
+    assert(name.leader_epoch == r->leader_epoch);
 
     return (struct page_place){.key = key_of(&name, sizeof name),
+                               .codec = codec,
                                .partition = p->call->partition,
                                .offset = offset,
                                .end = known->offset,

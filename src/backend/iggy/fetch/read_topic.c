@@ -135,7 +135,7 @@ static void topic_use_metadata(struct read_topic *t) {
     } else if (topic_needs_refresh(t)) {
         t->refreshed = true;
         topic_read_metadata(t, now_ms);
-    } else {
+    } else if (!read_topic_awaits_settings(t)) {
         topic_claim(t);
     }
 }

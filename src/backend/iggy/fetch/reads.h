@@ -4,6 +4,7 @@
  *
  *   read.c        a round: waits for the parts, but not for a slow node
  *   read_topic.c  the metadata for the parts of one topic, through lookups.c
+ *   codecs.c      the codec of a topic, from its settings
  *   read_part.c   the claim of one part
  *   positions.c   where the last response has left the consumer, and whether that is still valid
  *   response.c    the end of a round: chunks to records
@@ -14,6 +15,7 @@
 
 #include "backend/iggy/fetch/lookups.h"
 #include "backend/iggy/pages/page_request.h"
+#include "backend/iggy/settings/settings_log.h"
 
 struct watch;
 
@@ -82,7 +84,8 @@ struct read_topic {
     bool is_appended; /* this gateway has written to it during the last watch, so it still exists */
 
     struct fresh_lookup lookup;
-    struct op again; /* read_topic_ask_soon */
+    struct settings_read settings; /* at most once; is_looking covers it */
+    struct op again;               /* read_topic_ask_soon */
     bool is_looking, is_queued;
 };
 
@@ -152,6 +155,17 @@ bool read_topic_look_up(struct read_topic *t, const struct access_user *user, in
 enum status read_topic_take_lookup(struct read_topic *t);
 
 struct request_terms read_topic_terms(const struct read_topic *t);
+
+/* ---- codecs.c ---- */
+
+/* The codec for new chunks of a topic that has metadata (D2-52). */
+enum codec read_topic_codec(const struct read_topic *t);
+
+/*
+ * Before the claims of a topic that has metadata. True: the settings of topics are read first, and
+ * read_topic_ask follows.
+ */
+bool read_topic_awaits_settings(struct read_topic *t) MUST_USE;
 
 /* ---- read_part.c ---- */
 

@@ -18,9 +18,9 @@ void reading_drop_records(struct reading *r) {
         mem_free(p->records);
         p->records = p->call->records = NULL;
         p->call->records_count = 0;
-        p->call->bytes = 0;
+        p->call->bytes = p->call->saved_bytes = 0;
     }
-    r->call->bytes = 0;
+    r->call->bytes = r->call->saved_bytes = 0;
 }
 
 /* ---- empty parts (D2-47) ---- */
@@ -94,6 +94,37 @@ static enum status part_check(struct read_part *p, int64_t now_us) {
 
 /* ---- records ---- */
 
+static enum status chunk_replace_by_cut(struct chunk **c, int64_t offset, int64_t bytes_max) {
+    struct chunk *cut = chunk_cut(*c, offset, bytes_max);
+    if (!cut)
+        return ST_NO_MEMORY;
+
+    chunk_unref(*c);
+    *c = cut;
+    return ST_OK;
+}
+
+/*
+ * part_fit for a compressed chunk. It is sent whole, as Kafka does, also if it begins before the offset. Only
+ * the first chunk of a response is cut to the limit, because the loop must decompress it for that.
+ */
+static enum status part_fit_compressed(struct read_part *p, int32_t index, int64_t offset,
+                                       int64_t left_bytes) {
+    const struct backend_read *call = p->topic->reading->call;
+    struct chunk **c = &p->claim.chunks.all[index];
+    if (call->bytes > 0 && call->bytes + call->saved_bytes >= call->bytes_max)
+        return ST_OVER_BUDGET; /* so the client's limit also bounds what it must decompress */
+    if (index > 0 && offset > (*c)->base)
+        return ST_OVER_BUDGET; /* it overlaps the batch before it */
+    if ((int64_t)(*c)->batch.len <= left_bytes)
+        return ST_OK;
+    if (call->bytes > 0)
+        return ST_OVER_BUDGET;
+
+    const bool has_one_record = (*c)->next - (*c)->base == 1 || chunk_plain_bytes(*c) > CHUNK_BYTES_MAX;
+    return has_one_record ? ST_OK : chunk_replace_by_cut(c, offset, left_bytes);
+}
+
 /*
  * Replaces the chunk at this index with the part of it that the response can have, if that is less than all.
  * ST_OVER_BUDGET: it can have nothing. ST_NO_MEMORY.
@@ -101,19 +132,18 @@ static enum status part_check(struct read_part *p, int64_t now_us) {
 static enum status part_fit(struct read_part *p, int32_t index, int64_t offset, int64_t left_bytes) {
     const struct backend_read *call = p->topic->reading->call;
     struct chunk **c = &p->claim.chunks.all[index];
+    if ((*c)->saved_bytes > 0)
+        return part_fit_compressed(p, index, offset, left_bytes);
+
     const bool is_inside = offset > (*c)->base, is_large = (int64_t)(*c)->batch.len > left_bytes;
     if (is_large && index > 0)
         return ST_OVER_BUDGET;
     if (is_large && left_bytes < p->call->bytes_max && left_bytes < call->bytes / NEARLY_FULL_DIVISOR)
         return ST_OVER_BUDGET;
 
-    if (is_inside || (is_large && (*c)->next - (*c)->base > 1)) {
-        struct chunk *cut = chunk_cut(*c, offset, left_bytes);
-        if (!cut)
-            return ST_NO_MEMORY;
-        chunk_unref(*c);
-        *c = cut;
-    }
+    if ((is_inside || (is_large && (*c)->next - (*c)->base > 1)) &&
+        chunk_replace_by_cut(c, offset, left_bytes))
+        return ST_NO_MEMORY;
 
     /* The first records of the call are returned even if they exceed the limits (KIP-74). */
     return (int64_t)(*c)->batch.len > left_bytes && call->bytes > 0 ? ST_OVER_BUDGET : ST_OK;
@@ -139,6 +169,8 @@ static const struct chunk *part_give_records(struct read_part *p) {
         p->records[out->records_count++] = (struct bytes){c->batch.ptr, (int32_t)c->batch.len};
         out->bytes += (int64_t)c->batch.len;
         call->bytes += (int64_t)c->batch.len;
+        out->saved_bytes += c->saved_bytes;
+        call->saved_bytes += c->saved_bytes;
         offset = c->next;
         st = offset < next ? ST_OVER_BUDGET : ST_OK;
     }
@@ -212,6 +244,10 @@ void reading_respond(struct reading *r) {
     /* The records that took the room may have been dropped. */
     for (int32_t i = 0; r->call->bytes == 0 && i < r->parts_count; i++)
         part_refuse_if_behind(&r->parts[i]);
+
+    /* The codec of a topic can change through another gateway. An idle consumer causes no request. */
+    if (r->call->bytes > 0 && r->call->may_compress)
+        settings_keep_recent(r->loop);
 
     reading_end_resets(r, now_us);
     op_complete(&r->call->op, ST_OK);

@@ -55,6 +55,25 @@ static void chunk_trim(struct chunk *c) {
         *s = (struct scratch){ptr, s->len, s->len};
 }
 
+/* The chunk stays as it is if that is smaller, or without memory. Every consumer can read that, too. */
+static void chunk_compress(struct chunk *c, enum codec codec) {
+    assert(codec != CODEC_NONE && c->saved_bytes == 0);
+    struct scratch *made = scratch_of_thread(), exact = {0};
+    if (!made)
+        return;
+
+    const struct bytes plain = {c->batch.ptr, (int32_t)c->batch.len};
+    if (!batch_compress_fast(plain, codec, made) && made->len < c->batch.len &&
+        !scratch_reserve(&exact, made->len)) {
+        memcpy(exact.ptr, made->ptr, made->len);
+        exact.len = made->len;
+        c->saved_bytes = plain.len - (int32_t)exact.len;
+        scratch_release(&c->batch);
+        c->batch = exact;
+    }
+    scratch_put_back(made);
+}
+
 /* ---- messages to records ---- */
 
 /* The messages of a page that are not converted yet. */
@@ -101,6 +120,8 @@ static enum status convert_one(struct page_conversion *c, struct message_map *ma
     }
 
     batch_set_leader_epoch(chunk->batch.ptr, c->leader_epoch);
+    if (c->codec != CODEC_NONE)
+        chunk_compress(chunk, c->codec);
     chunk_trim(chunk);
     chunk->base = map->base_offset;
     chunk->next = map->next_offset;
@@ -126,7 +147,7 @@ enum status page_convert(struct page_conversion *c) {
     enum status st = ST_OVER_BUDGET;
     for (int64_t bytes = 0; st == ST_OVER_BUDGET && bytes < c->bytes_max;) {
         st = convert_one(c, &map, &at);
-        bytes += st == ST_OVER_BUDGET ? (int64_t)c->chunks.all[c->chunks.count - 1]->batch.len : 0;
+        bytes += st == ST_OVER_BUDGET ? chunk_plain_bytes(c->chunks.all[c->chunks.count - 1]) : 0;
     }
     c->skipped_count = map.skipped_count;
     message_map_release(&map);
@@ -144,12 +165,12 @@ enum status page_convert(struct page_conversion *c) {
 
 /* ---- a part of a chunk ---- */
 
-/* Copies records of b to the builder. Sets the offsets of cut. */
+/* Copies records of b, which are in body, to the builder. Sets the offsets of cut. */
 static enum status cut_fill(struct chunk *cut, struct batch_builder *to, const struct batch *b,
-                            int64_t bytes_max) {
+                            struct bytes body, int64_t bytes_max) {
     struct records_iter it;
     struct record r;
-    records_iter_init(&it, b->body, b->records_count);
+    records_iter_init(&it, body, b->records_count);
 
     for (const uint8_t *begin = it.at; records_next(&it, &r) == ST_OK; begin = it.at) {
         const int64_t offset = b->base_offset + r.offset_delta;
@@ -174,11 +195,11 @@ static enum status cut_fill(struct chunk *cut, struct batch_builder *to, const s
 }
 
 struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max) {
-    assert(chunk_answers(c, offset));
+    assert(chunk_answers(c, offset) && (c->saved_bytes == 0 || chunk_plain_bytes(c) <= CHUNK_BYTES_MAX));
     struct batch b;
     ASSERT_ALWAYS(!batch_read((struct bytes){c->batch.ptr, (int32_t)c->batch.len}, &b));
 
-    struct chunk *cut = chunk_new(offset, MIN(b.size_bytes, MAX(bytes_max, 0)) + SPARE_BYTES);
+    struct chunk *cut = chunk_new(offset, MIN(chunk_plain_bytes(c), MAX(bytes_max, 0)) + SPARE_BYTES);
     if (!cut)
         return NULL;
     cut->base = c->base;
@@ -188,12 +209,16 @@ struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max
     cut->newest_us = c->newest_us;
 
     struct batch_builder to;
-    struct bytes built;
+    struct bytes body, built;
+    struct scratch inflated = {0};
     enum status st = batch_builder_init(&to, &cut->batch, b.base_timestamp);
     if (!st)
-        st = cut_fill(cut, &to, &b, bytes_max);
+        st = batch_records(&b, chunk_plain_bytes(c), &inflated, &body);
+    if (!st)
+        st = cut_fill(cut, &to, &b, body, bytes_max);
+    scratch_release(&inflated);
 
-    to.attributes = b.attributes;
+    to.attributes = b.log_append_time ? BATCH_LOG_APPEND_TIME : 0;
     to.leader_epoch = b.leader_epoch;
     to.last_offset_delta = (int32_t)(cut->next - 1 - cut->base); /* skipped messages too */
     if (st || batch_builder_finish(&to, cut->base, CODEC_NONE, NULL, &built)) {

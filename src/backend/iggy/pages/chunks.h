@@ -1,6 +1,8 @@
 /*
  * A chunk is a part of a page of Iggy messages, converted to one Kafka batch. Its content never changes, so
  * any number of responses on all loops can send it. Counted; any thread.
+ *
+ * A chunk that is compressed has only that form (D2-52).
  */
 #ifndef BACKEND_IGGY_PAGES_CHUNKS_H
 #define BACKEND_IGGY_PAGES_CHUNKS_H
@@ -8,7 +10,10 @@
 #include "backend/iggy/core/polls.h"
 #include "wire/compress.h"
 
-/* Of a batch with several records. A consumer that begins or ends inside a chunk needs a copy of that part. */
+/*
+ * Of a batch with several records, before compression. A consumer that begins or ends inside a chunk needs a
+ * copy of that part.
+ */
 #define CHUNK_BYTES_MAX ((int64_t)64 << 10)
 
 struct cached_partition;
@@ -16,6 +21,7 @@ struct cached_partition;
 struct chunk {
     _Atomic int32_t refs;
     struct scratch batch;
+    int32_t saved_bytes;   /* by its compression; 0: it is not compressed */
     int64_t from, next;    /* it answers reads from `from` to before `next` */
     int64_t base;          /* of the batch; between `from` and this offset is a gap */
     bool has_skipped;      /* messages that are no records (H-15), so it only answers reads up to `base` */
@@ -49,12 +55,18 @@ static inline bool chunk_answers(const struct chunk *c, int64_t offset) {
     return c->from <= offset && offset < c->next && (offset <= c->base || !c->has_skipped);
 }
 
+/* The size of its batch before compression. Pages and the room of consumers are measured like this. */
+static inline int64_t chunk_plain_bytes(const struct chunk *c) {
+    return (int64_t)c->batch.len + c->saved_bytes;
+}
+
 struct page_conversion {
     struct message_page page;
     int64_t offset;     /* that was asked for */
-    int64_t bytes_max;  /* the rest of the page is left out after this many bytes of chunks */
+    int64_t bytes_max;  /* the rest of the page is left out after this many chunk_plain_bytes */
     int64_t near_bytes; /* a page is a backlog if about this many bytes of messages follow it, or more */
     int32_t leader_epoch;
+    enum codec codec;         /* for each chunk that it makes smaller */
     bool skip;                /* as in message_map_init */
     struct chunk_list chunks; /* out; the caller releases it */
     int64_t skipped_count;    /* out */
@@ -68,7 +80,7 @@ enum status page_convert(struct page_conversion *c) MUST_USE;
 
 /*
  * A new chunk with the records of c from an offset that it answers: the first one, and more up to a size of
- * bytes_max. NULL: no memory.
+ * bytes_max. It is not compressed. A compressed c has at most CHUNK_BYTES_MAX plain bytes. NULL: no memory.
  */
 struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max) MUST_USE;
 #endif

@@ -196,7 +196,7 @@ bool page_cache_expire(struct page_cache *cache, int64_t now_us, bool *has_shrun
 
 /* An estimate, if the offset is inside. A batch has less than 2^31 offsets. */
 static int64_t chunk_bytes_from(const struct chunk *c, int64_t offset) {
-    return (int64_t)c->batch.len * (c->next - MAX(offset, c->base)) / (c->next - c->base);
+    return chunk_plain_bytes(c) * (c->next - MAX(offset, c->base)) / (c->next - c->base);
 }
 
 /* A chunk that is older than the consumer's last record belongs to a history that has ended. */

@@ -40,7 +40,8 @@ bool page_cache_expire(struct page_cache *cache, int64_t now_us, bool *has_shrun
 
 /* A place in a partition. */
 struct page_place {
-    struct cache_key key; /* differs for each incarnation of a partition, and each leader epoch of batches */
+    struct cache_key key; /* differs for each incarnation of a partition, and each leader epoch and codec */
+    enum codec codec;     /* of batches */
     int32_t partition;
     int64_t offset;
     int64_t end;           /* as far as it is known */

@@ -1,6 +1,7 @@
 /*
  * The loop converts the pages itself, because it has just received them and will often send the records.
- * Moving both between the caches of two cores costs more than the conversion.
+ * Moving both between the caches of two cores costs more than the conversion. Compression costs much more, so
+ * a page with a codec goes to the work pool.
  */
 #include "backend/iggy/pages/page_request.h"
 
@@ -19,6 +20,9 @@
  */
 #define SLICE_BYTES_MAX   ((int64_t)1536 * 1024)
 #define AT_ONCE_BYTES_MAX ((int64_t)32 * 1024) /* converted without waiting for the next iteration */
+
+/* A smaller page has at most 200 bytes of records, which a codec hardly shortens. */
+#define COMPRESSED_BYTES_MIN 512
 
 /* Of a page that is larger than it was expected to be. */
 #define SURPLUS_BYTES_MAX (PAGE_CACHE_BYTES_MAX / 2)
@@ -82,6 +86,12 @@ static int64_t part_page_bytes(const struct request_part *p) {
     return p->status ? 0 : MAX(p->page.messages.len, 0);
 }
 
+/* The message of a probe is seldom sent. */
+static enum codec part_codec(const struct request_part *p) {
+    const bool pays = part_page_bytes(p) >= COMPRESSED_BYTES_MIN && p->read->kind != SHARED_PROBE;
+    return pays ? p->read->place.codec : CODEC_NONE;
+}
+
 static void part_convert(struct request_part *p) {
     const struct page_request *r = p->request;
     struct page_conversion c = {.page = p->page,
@@ -89,7 +99,9 @@ static void part_convert(struct request_part *p) {
                                 .bytes_max = MAX(p->read->size.bytes, SURPLUS_BYTES_MAX),
                                 .near_bytes = NEAR_BYTES_MAX,
                                 .leader_epoch = r->leader_epoch,
+                                .codec = part_codec(p),
                                 .skip = r->loop->bridge->settings.skip_unmappable};
+    assert(c.codec == CODEC_NONE || !loop_current());
     p->status = page_convert(&c);
     p->read->chunks = c.chunks;
     p->read->shown_end = page_end(&p->page);
@@ -160,14 +172,18 @@ static void part_read_ahead(const struct request_part *p) {
 void page_request_finish(struct page_request *r) {
     assert(r->polls == 0);
     int64_t bytes = 0;
+    bool compresses = false;
     for (int32_t i = 0; i < r->parts_count; i++) {
         bytes += part_page_bytes(&r->parts[i]);
+        compresses |= part_codec(&r->parts[i]) != CODEC_NONE;
         part_read_ahead(&r->parts[i]);
     }
 
     /* Other connections get their turn first. */
     op_init(&r->slice, r->loop->loop, request_on_slice);
-    if (bytes > AT_ONCE_BYTES_MAX)
+    if (compresses)
+        work_submit(WORK_RECORDS, &r->work, request_work);
+    else if (bytes > AT_ONCE_BYTES_MAX)
         loop_post_later(&r->slice);
     else
         request_on_slice(&r->slice);

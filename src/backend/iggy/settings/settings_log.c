@@ -16,7 +16,7 @@
 #include "base/random.h"
 #include "net/loop.h"
 
-#define RECENT_MS     1000 /* producers use a table of at most this age */
+#define RECENT_MS     1000 /* Produce and Fetch use a table of at most this age */
 #define APPLY_WAIT_MS 1000
 #define SHOW_WAIT_MS  3000
 #define LOAD_WAIT_MS  5000
@@ -152,16 +152,25 @@ int64_t settings_topics_changed_ms(struct settings_log *log) {
     return topic_log_resized_ms(log->topic);
 }
 
-bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *metadata) {
-    struct settings_log *log = l->bridge->settings_log;
-    if (!atomic_load(&log->is_open))
-        return true;
+bool settings_cover(const struct bridge_loop *l, const struct topic_metadata *metadata) {
+    const struct settings_log *log = l->bridge->settings_log;
+    const int64_t read_ms = atomic_load(&log->read_ms);
+    return !atomic_load(&log->is_open) ||
+           (read_ms > metadata->first_seen_ms && loop_now_ms(l->loop) - read_ms <= RECENT_MS);
+}
 
-    const int64_t now_ms = loop_now_ms(l->loop), read_ms = atomic_load(&log->read_ms);
-    if (read_ms <= metadata->first_seen_ms || now_ms - read_ms > RECENT_MS)
-        return false;
-    if (now_ms - read_ms > RECENT_MS / 2)
+void settings_keep_recent(struct bridge_loop *l) {
+    struct settings_log *log = l->bridge->settings_log;
+    const int64_t now_ms = loop_now_ms(l->loop);
+    if (atomic_load(&log->is_open) && now_ms - atomic_load(&log->read_ms) > RECENT_MS / 2)
         renew(log, now_ms);
+}
+
+bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *metadata) {
+    if (!settings_cover(l, metadata))
+        return false;
+
+    settings_keep_recent(l);
     return true;
 }
 

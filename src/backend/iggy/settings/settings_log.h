@@ -77,7 +77,13 @@ int32_t settings_log_replicas(struct settings_log *log, const struct topic_facts
  */
 int64_t settings_topics_changed_ms(struct settings_log *log);
 
-/* Whether a producer can use the table without a read. Renews an aging table in the background. On l. */
+/* Whether the table was read in the last second, and since the loop has known the topic. On l. */
+bool settings_cover(const struct bridge_loop *l, const struct topic_metadata *metadata);
+
+/* Renews an aging table in the background, at most twice a second. On l. */
+void settings_keep_recent(struct bridge_loop *l);
+
+/* Whether a producer can use the table without a read: settings_cover, and then settings_keep_recent. */
 bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *metadata);
 
 /* settings_log_rules, cached in the metadata. On the loop of the metadata; valid until the next call. */
