@@ -397,6 +397,8 @@ enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out
 }
 
 enum status codec_deflate_fast(enum codec codec, struct bytes in, struct scratch *out) {
+    if (codec == CODEC_SNAPPY)
+        return codec_deflate_like(codec, BYTES_NULL, in, out);
     return deflate_with(codec, in, true, out);
 }
 

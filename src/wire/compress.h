@@ -43,7 +43,10 @@ enum status codec_inflate(enum codec codec, struct bytes in, size_t bytes_max, s
  */
 enum status codec_deflate(enum codec codec, struct bytes in, struct scratch *out) MUST_USE;
 
-/* As codec_deflate, but gzip and zstd use level 1: for data that is sent and not stored. */
+/*
+ * As codec_deflate, for data that is sent and not stored: gzip and zstd use level 1. Snappy is raw, as
+ * librdkafka writes it, because not every client reads Java's form.
+ */
 enum status codec_deflate_fast(enum codec codec, struct bytes in, struct scratch *out) MUST_USE;
 
 /* As codec_deflate, in the form of `like`, which has the same codec: some clients read only raw snappy. */
