@@ -185,7 +185,7 @@ static void fetch_on_read(struct op *op) {
     if (is_urgent || is_enough || f->answer_now || request_must_end(r)) {
         fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
         const int64_t now_us = clock_us();
-        fetch_window_end(request_fetch_window(r), f->read.bytes, backend_distance(r->kafka->settings.backend),
+        fetch_window_end(request_fetch_window(r), found_bytes, backend_distance(r->kafka->settings.backend),
                          now_us);
         traffic_add(metrics_traffic(request_metrics(r)), now_us,
                     (int64_t[TRAFFIC_VALUES]){[TRAFFIC_BYTES_OUT] = f->read.bytes});

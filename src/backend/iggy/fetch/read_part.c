@@ -28,12 +28,11 @@ struct page_place read_part_place(const struct read_part *p, int64_t offset, con
     const struct {
         struct uuid topic;
         uint64_t incarnation, owner_generation;
-        int32_t partition;
-        int16_t leader_epoch, codec;
-    } name = {m->facts.id,        context->incarnation,     context->owner_generation,
-              p->call->partition, (int16_t)r->leader_epoch, (int16_t)codec};
-    static_assert(sizeof name == 40, "padding would be hashed");
-    assert(name.leader_epoch == r->leader_epoch);
+        int32_t partition, leader_epoch;
+        int64_t codec;
+    } name = {m->facts.id,        context->incarnation, context->owner_generation,
+              p->call->partition, r->leader_epoch,      codec};
+    static_assert(sizeof name == 48, "padding would be hashed");
 
     return (struct page_place){.key = key_of(&name, sizeof name),
                                .codec = codec,
