@@ -26,7 +26,7 @@ enum codec read_topic_codec(const struct read_topic *t) {
 static void topic_on_settings(struct op *op) {
     struct read_topic *t = container_of(op, struct read_topic, settings.op);
     struct reading *r = t->reading;
-    t->is_looking = false;
+    t->is_looking = t->awaits_settings = false;
     if (!reading_resume(r))
         return;
 
@@ -41,15 +41,18 @@ static bool topic_has_backlog(const struct read_topic *t) {
     return false;
 }
 
-/* Responses with records keep the settings recent. So only a consumer that begins a backlog waits for them. */
+/*
+ * Responses with records keep the settings recent. So a consumer of a backlog waits for them only after a
+ * second without such a response, and never while they cannot be read.
+ */
 bool read_topic_awaits_settings(struct read_topic *t) {
     struct reading *r = t->reading;
     assert(t->metadata && !t->is_looking);
     if (!r->call->may_compress || r->has_watched || t->settings.op.done ||
-        settings_cover(r->loop, t->metadata) || !topic_has_backlog(t))
+        settings_cover(r->loop, t->metadata) || settings_are_failing(r->loop) || !topic_has_backlog(t))
         return false;
 
-    t->is_looking = true;
+    t->is_looking = t->awaits_settings = true;
     r->pending++;
     settings_read_start(r->loop, &t->settings, SETTINGS_TO_APPLY,
                         loop_now_ms(r->loop->loop) + SETTINGS_WAIT_MS, topic_on_settings);

@@ -124,7 +124,8 @@ static void round_on_patience(struct timer *timer) {
     const bool is_overdue = timer->due_ms >= r->call->deadline_ms, is_early = timer->due_ms < long_ms;
     const bool may_leave = r->loop->pages->reads_count <= LATE_READS_MAX;
     for (struct read_part *p = r->parts; p < r->parts + r->parts_count; p++) {
-        const bool is_awaited = is_early && !p->was_late && p->call->offset < p->least_end;
+        const bool is_awaited =
+            is_early && !p->was_late && (p->call->offset < p->least_end || p->topic->awaits_settings);
         if (p->state != PART_ASKING || !(is_overdue || (may_leave && p->topic->metadata && !is_awaited)))
             continue;
         p->is_overdue = is_overdue;

@@ -54,7 +54,8 @@ void read_part_served(struct read_part *p, const struct chunk *last) {
     const struct known_end known = read_part_end(p);
     const struct page_place next = read_part_place(p, last->next, &known);
     const struct request_terms terms = read_topic_terms(t);
-    const struct page_size size = {.bytes = MIN(p->call->bytes_max, t->bytes_max),
+    const struct page_size size = {.bytes =
+                                       MIN(MIN(p->call->bytes_max, t->bytes_max), PAGE_CACHE_BYTES_MAX / 2),
                                    .message_bytes = last->message_bytes,
                                    .pages_count = r->pages_ahead,
                                    .fresh_us = r->fresh_us};

@@ -86,7 +86,7 @@ struct read_topic {
     struct fresh_lookup lookup;
     struct settings_read settings; /* at most once; is_looking covers it */
     struct op again;               /* read_topic_ask_soon */
-    bool is_looking, is_queued;
+    bool is_looking, is_queued, awaits_settings;
 };
 
 struct reading {

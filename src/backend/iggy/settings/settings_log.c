@@ -159,6 +159,10 @@ bool settings_cover(const struct bridge_loop *l, const struct topic_metadata *me
            (read_ms > metadata->first_seen_ms && loop_now_ms(l->loop) - read_ms <= RECENT_MS);
 }
 
+bool settings_are_failing(const struct bridge_loop *l) {
+    return atomic_load(&l->bridge->settings_log->is_failing);
+}
+
 void settings_keep_recent(struct bridge_loop *l) {
     struct settings_log *log = l->bridge->settings_log;
     const int64_t now_ms = loop_now_ms(l->loop);

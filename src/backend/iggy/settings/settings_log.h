@@ -80,6 +80,9 @@ int64_t settings_topics_changed_ms(struct settings_log *log);
 /* Whether the table was read in the last second, and since the loop has known the topic. On l. */
 bool settings_cover(const struct bridge_loop *l, const struct topic_metadata *metadata);
 
+/* Whether the last read of the table has failed, or has outlasted a caller. Any thread. */
+bool settings_are_failing(const struct bridge_loop *l);
+
 /* Renews an aging table in the background, at most twice a second. On l. */
 void settings_keep_recent(struct bridge_loop *l);
 
