@@ -168,9 +168,9 @@ def test_min_bytes_counts_records_before_compression(bridge, conn):
     part = done(perr(fetch(conn, [(topic, 0, 0)], wait=LONG_WAIT_MS, min=50_000)))
     assert 0 < len(part["rec"]) < 50_000
 
-    conn.send("Fetch", 11, fetch_body(11, [(topic, 0, len(EVENTS))], wait=LONG_WAIT_MS, min=150_000))
     with connect(bridge) as writer:
         write(writer, topic, EVENTS)
+        conn.send("Fetch", 11, fetch_body(11, [(topic, 0, len(EVENTS))], wait=LONG_WAIT_MS, min=150_000))
         write(writer, topic, EVENTS)
     assert len(values_of(batches(done(perr(conn.recv()))["rec"]))) > len(EVENTS)
 

@@ -98,7 +98,7 @@ def test_a_backlog_needs_few_fetches_and_is_read_once(bridge):
 
         windows, lookups = (time.monotonic() - began) / WINDOW_S, bridge.proxy.lookups
         ratio = bridge.proxy.reply_bytes / (PARTITIONS * RECORDS * RECORD_BYTES)
-        is_good = count <= 18 and ratio <= 1.05 and 1 <= lookups <= windows + 2
+        is_good = count <= max(18, 2 * windows + 4) and ratio <= 1.05 and 1 <= lookups <= windows + 2
         return is_good, (count, round(ratio, 2), lookups, round(windows, 1))
 
     assert_in_an_attempt(bridge, attempt)

@@ -17,8 +17,14 @@ TIMED_WAKE_UPS = LOOPS * 10 * 3
 
 
 def wake_ups(gateway):
-    threads = "".join(path.read_text() for path in Path(f"/proc/{gateway.pid}/task").glob("*/status"))
-    return sum(map(int, re.findall(r"^voluntary_ctxt_switches:\s*(\d+)", threads, re.MULTILINE)))
+    threads = ""
+    for path in Path(f"/proc/{gateway.pid}/task").glob("*/status"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            threads += path.read_text()
+
+    count = sum(map(int, re.findall(r"^voluntary_ctxt_switches:\s*(\d+)", threads, re.MULTILINE)))
+    assert count > 0
+    return count
 
 
 def wake_ups_for_a_write(gateway, conn):

@@ -122,7 +122,7 @@ def counted(preload, tmp_path):
 
 @pytest.mark.parametrize("partitions", [1, 6])
 def test_bulk_data_with_acks_all_is_written_once_and_synced(counted, partitions):
-    data, rounds = batch_of(128 * KIB), 10
+    data, rounds = batch_of(128 * KIB), 40
     with connect(counted.server, partitions) as conn:
         counted.create_journal(conn, partitions)
         before = io_count(counted.server, "wchar")
