@@ -28,6 +28,15 @@ def test_nothing_changes_in_a_sound_directory(data, with_backup):
     assert tree(data) == before
 
 
+@pytest.mark.parametrize("data", ["killed"], indirect=True)
+def test_after_a_kill_a_repair_syncs_the_records_that_a_lost_journal_had(data, preload, tmp_path):
+    for path in data.glob("journal-*"):
+        os.truncate(path, 0)
+
+    succeeds(data, "repair", "--apply", wrapper=preload("storage/durability/counted_calls", CALLS=tmp_path))
+    assert (tmp_path / "segment-sync").exists()
+
+
 def test_a_running_server_and_a_wrong_backup_are_refused(data, tmp_path):
     flip_batch(data, 0)
     with server_on(data), server_on(tmp_path / "foreign"):
