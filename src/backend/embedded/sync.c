@@ -14,7 +14,7 @@
  * More bytes than this are synced in their segment, so the disk writes them only once. A single partition is
  * limited by the delay of a sync, which is shorter in the journal. Several are limited by the disk's bandwidth.
  */
-#define BULK_BYTES_ALONE   ((int64_t)96 << 10)
+#define BULK_BYTES_ALONE   ((int64_t)128 << 10)
 #define BULK_BYTES_SEVERAL ((int64_t)48 << 10)
 
 static void sync_run(struct work *work);

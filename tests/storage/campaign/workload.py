@@ -8,7 +8,7 @@ from tests.support import kwire
 NAMES = ("a", "b", "c", "d", "e")
 GROUPS = ("g1", "g2", "g3")
 USERS = ("ann", "bob", "eve")
-SIZES = (10, 100, 100, 3000, 20_000, 100_000, 300_000, 700_000)  # of batches; the journal takes 48 or 96 KiB
+SIZES = (10, 100, 100, 3000, 20_000, 100_000, 300_000, 700_000)  # of batches; the journal takes 48 or 128 KiB
 IN_FLIGHT_MAX = 5
 DELIVERY_TIMEOUT_S = 6 * 3600  # far below the age at which the server may drop the state of a producer
 LONG_RUN_BATCHES = 35  # of 1 MB each
