@@ -7,13 +7,13 @@ import random
 import pytest
 
 from tests.bridge.kinds import ONE_NODE
-from tests.support import clients
+from tests.support import clients, kwire
 from tests.support.asks import commit, connect, done, write
 from tests.support.bridge import gateway
 from tests.support.deployment import deployment
 from tests.support.faults import Faults
 from tests.support.fetch_rules import spans
-from tests.support.kwire import NOW, batch, batches, fetch, fetch_body, mktopic, perr, pparts, produce, rnd
+from tests.support.kwire import batch, batches, fetch, fetch_body, mktopic, perr, pparts, produce, rnd
 from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
@@ -99,7 +99,7 @@ def test_batches_have_the_codec_of_their_topic_and_all_else_of_their_records(con
     found = read(conn, topic, 0, count)
     assert codecs_of(found) == {CODECS[codec]}
     assert [(r.key, r.val, r.hdrs) for one in found for r in one["recs"]] == records
-    assert [(r.off, r.ts) for one in found for r in one["recs"]] == [(n, NOW + n) for n in range(count)]
+    assert [(r.off, r.ts) for one in found for r in one["recs"]] == [(n, kwire.NOW + n) for n in range(count)]
     assert {(one["ple"], one["mts"] - one["recs"][-1].ts) for one in found} == {(0, 0)}
 
 
