@@ -209,7 +209,7 @@ struct chunk *chunk_cut(const struct chunk *c, int64_t offset, int64_t bytes_max
     cut->newest_us = c->newest_us;
 
     struct batch_builder to;
-    struct bytes body, built;
+    struct bytes body = {0}, built;
     struct scratch inflated = {0};
     enum status st = batch_builder_init(&to, &cut->batch, b.base_timestamp);
     if (!st)
