@@ -24,7 +24,7 @@ import org.apache.kafka.common.serialization.ByteBufferDeserializer;
  * command, and gets one line of key=value, or "error" and the reason. TOPIC is BOOTSTRAP NAME PARTITIONS.
  *
  * <pre>
- * fill TOPIC RECORDS SETTING=VALUE...   writes so many records
+ * fill TOPIC RECORDS SETTING=VALUE...   writes RECORDS records
  * drain TOPIC RECORDS SECONDS           a new consumer reads from the beginning, until one of the limits
  * follow TOPIC RECORDS                  starts a consumer, which a producer without a rate leads by at most RECORDS
  * produce TOPIC RATE SETTING=VALUE...   starts a producer; RATE is records per second, and 0 is no limit

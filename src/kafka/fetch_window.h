@@ -26,7 +26,7 @@ struct fetch_window {
 int64_t fetch_window_bytes(const struct fetch_window *window, const struct backend_read *read,
                            int64_t others_bytes);
 
-/* Notes a response with so many bytes of records. */
+/* Updates the window after a response. bytes: its records, before compression. */
 void fetch_window_end(struct fetch_window *window, int64_t bytes, struct backend_distance distance,
                       int64_t now_us);
 #endif

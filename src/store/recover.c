@@ -318,7 +318,7 @@ static enum status note_if_later_index(void *search, int folder_fd, const char *
     return ST_OK;
 }
 
-/* The first offset of a later segment than the last one, whose index has synced bytes. -1: there is none. */
+/* The base offset of any index from `from` on that shows synced records after the start. -1: none. */
 static int64_t later_indexed_segment(const struct partition *p, int64_t from) {
     struct index_search search = {.from = from, .start = p->noted_start, .found = -1};
     if (p->last_index_offset >= from)

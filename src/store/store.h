@@ -327,7 +327,7 @@ bool partition_write_failed(const struct partition *p);
 bool partition_is_closed(const struct partition *p);
 /* Whether partition_append would wait for a partition_sync that runs now: the first sync of a new segment. */
 bool partition_sync_blocks_appends(const struct partition *p);
-/* Whether so much was appended that the caller should run partition_write_back soon. */
+/* Whether enough bytes are dirty that the caller should run partition_write_back soon. */
 bool partition_writeback_is_due(const struct partition *p);
 
 struct store_damage {

@@ -63,7 +63,7 @@ struct catalog_evidence {
     bool accepts_loss;
     enum run_state run;
     bool has_db, has_wal, has_witness, has_records;
-    bool is_from_backup; /* an operator who has copied a backup over the directory has chosen its catalog */
+    bool is_from_backup; /* CATALOG_SUM_FILE exists, so a newer second copy does not refuse the start */
     struct file_image wal, witness;
     int64_t witnessed_count; /* of changes; -1: the witness is missing or damaged */
     int64_t copied_count;    /* the same of the second copy */

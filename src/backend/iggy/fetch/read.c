@@ -28,7 +28,7 @@
 #define ROUND_TRIPS_MAX    2    /* of a usual round: for metadata, and for messages */
 #define WINDOW_ROUND_TRIPS 16
 #define WINDOW_US_MAX      700000 /* so that a round on a slow link ends within PATIENCE_LONG_MS */
-#define DISTANT_BYTES_MAX  ((int64_t)2 << 20) /* of a response that is followed by two pages ahead */
+#define DISTANT_BYTES_MAX  ((int64_t)2 << 20) /* after a larger response, only one page is prefetched */
 
 /* ---- the distance to Iggy ---- */
 
@@ -43,7 +43,7 @@ struct backend_distance iggy_distance_op(struct backend *backend) {
 
 /*
  * A response waits for all its partitions. So none gets a second page that would take the room of a first one.
- * With a distant Iggy, slower consumers get pages ahead too, so second pages would wait for long.
+ * With a distant Iggy, pages are also prefetched for slow consumers, so a second page would stay unread.
  */
 static int32_t round_pages_ahead(const struct reading *r) {
     int64_t bytes = 0;

@@ -21,7 +21,7 @@ struct page_cache {
     struct cache partitions;
     struct link chunks, unread; /* oldest first; unread: no consumer has taken them yet */
     int64_t bytes, unread_bytes;
-    int64_t planned_bytes; /* of the reads ahead that are under way */
+    int64_t planned_bytes; /* of the prefetches in flight */
     int64_t fresh_us;      /* of the last one that was wanted */
     int64_t peak_bytes;    /* since page_cache_expire has last reported a fall */
     struct link kept;      /* shared reads that have ended, oldest first */

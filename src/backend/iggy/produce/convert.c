@@ -14,7 +14,7 @@
 #define POOL_BYTES_MIN      (128 << 10) /* smaller batches are converted on the loop (D1-44, D1-47) */
 #define RECORD_BYTES_MIN    64          /* memory that a record takes at least (D1-43) */
 #define REQUEST_BATCHES_MAX 8           /* a request may use the limits of this many batches (D1-41) */
-#define TRIALS_PER_BATCH    16          /* so many trials take the memory of the largest batch (D1-43) */
+#define TRIALS_PER_BATCH    16          /* a trial reserves batch_bytes_max divided by this (D1-43) */
 
 static struct bridge_loop *loop_of(const struct conversion *c) {
     return c->part->call->producer->loop;
