@@ -79,8 +79,9 @@ static enum status keep_newer(struct folder_walk *w, struct listed_file *file) {
     return st ? st : catalog_copy_retire(w->dir_fd);
 }
 
-/* The records that a segment has beyond the backup that was copied over its directory. */
-static void note_newer_records(const struct folder_walk *w, const struct partition_file *segment) {
+/* The records that a segment has beyond the backup that was copied over its directory. Its index may lag. */
+static void note_newer_records(const struct folder_walk *w, const struct partition_file *segment,
+                               int64_t size_bytes) {
     char path[PARTITION_PATH_BYTES], name[CATALOG_NAME_BYTES];
     struct index_marks marks = {0};
     const int64_t base = segment->name.offset;
@@ -88,14 +89,15 @@ static void note_newer_records(const struct folder_walk *w, const struct partiti
     catalog_snapshot_topic_name(&w->catalog, segment->topic, name, sizeof name);
 
     const char *topic = name[0] ? name : "(newer than the backup)";
-    if (index_load(w->dir_fd, path, base, NULL, &marks) || marks.written.offset <= base) {
-        walk_note(w, "lost: any offsets from %" PRId64 " on, of topic %s, partition %d", base, topic,
-                  segment->partition);
-        return;
-    }
+    if (index_load(w->dir_fd, path, base, NULL, &marks) || marks.written.offset <= base)
+        marks.written = (struct index_point){.offset = base};
 
-    walk_note(w, "lost: offsets %" PRId64 " to %" PRId64 " of topic %s, partition %d", base,
-              marks.written.offset - 1, topic, segment->partition);
+    if (marks.written.offset > base)
+        walk_note(w, "lost: offsets %" PRId64 " to %" PRId64 " of topic %s, partition %d", base,
+                  marks.written.offset - 1, topic, segment->partition);
+    if (marks.written.position < size_bytes)
+        walk_note(w, "lost: any offsets from %" PRId64 " on, of topic %s, partition %d", marks.written.offset,
+                  topic, segment->partition);
     w->call->lost_count += marks.written.offset - base;
 }
 
@@ -108,7 +110,7 @@ static enum status leave_out_extra(struct folder_walk *w, struct listed_file *fi
                   ? "left out: the directory gets the state of the backup that was copied over it"
                   : "left out: the server had deleted or replaced this segment");
     if (segment && w->list.is_of_backup && file->found_bytes > 0)
-        note_newer_records(w, segment);
+        note_newer_records(w, segment, file->found_bytes);
 
     w->call->has_other_loss |= w->list.is_of_backup;
     if (segment)

@@ -109,6 +109,20 @@ def test_a_backup_that_was_copied_over_later_segments_is_refused(samples, data):
         assert served(server) == (set(range(RECORDS)), RECORDS)
 
 
+def test_a_lagging_index_does_not_understate_the_loss_under_a_backup(samples, data):
+    with server_on(data) as server, connect(server) as conn:
+        write_batches(conn, RECORDS, 7)
+    lagging = segment(data, 300, "idx").read_bytes()
+
+    with server_on(data) as server, connect(server) as conn:
+        write_batches(conn, 320, 2)
+    segment(data, 300, "idx").write_bytes(lagging)
+    shutil.copytree(samples / "backup", data, dirs_exist_ok=True)
+
+    report = repair(data)
+    assert "lost: offsets 300 to 319 of topic t" in report and "lost: any offsets from 320 on, of topic t" in report
+
+
 def run_until_listed(data):
     """A stop lists the files only if the server has opened every partition."""
     with server_on(data) as server, connect(server) as conn:
