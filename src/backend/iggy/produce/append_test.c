@@ -313,6 +313,27 @@ TEST(a_batch_leaves_when_the_expected_ones_do_not_come) {
     rig_close(&rig);
 }
 
+TEST(a_lane_lingers_again_after_a_few_waits_in_vain) { /* the lanes of one request must get into step */
+    struct turn turns[8];
+    int64_t round_trip_us = FAR_US;
+    far_store_one_of_two(turns, IGGY_0_11, 40000);
+    for (int i = 2; i < 5; i++) {
+        fake_expect(&rig.server, IGGY_CMD_send_messages, i);
+        far_begin(turns, i, 1, 2);
+        if (i == 4)
+            rig_run(&rig, set_round_trip, &round_trip_us);
+        answer_send(i, 0);
+        check_end(&turns[i - 1], ST_OK, i - 1);
+    }
+
+    far_begin(turns, 5, 1, 2);
+    answer_send(5, 0);
+    check_end(&turns[4], ST_OK, 4);
+    CHECK_EQ(rig.server.sends[4].messages_count, 2);
+    check_end(&turns[5], ST_OK, 5);
+    rig_close(&rig);
+}
+
 TEST(a_batch_that_cannot_be_joined_or_has_little_time_does_not_linger) {
     struct turn turns[2];
     for (int i = 0; i < 2; i++) {

@@ -6,7 +6,7 @@
  * first of them left at once, the others would wait for a whole round trip, again and again. So the lane
  * remembers how many batches it had when a write ended, and lingers until it has as many:
  *
- *   write ends -> [empty, up to a round trip] -> [lingers, up to a quarter of one] -> next write
+ *   write ends -> [empty, up to a round trip] -> [lingers, up to half of one] -> next write
  */
 #include <sys/param.h>
 
@@ -15,9 +15,13 @@
 
 #define WINDOW_BYTES_PER_US 250 /* of the round trip */
 
-#define LINGERS_PER_ROUND_TRIP 4
+#define ROUND_TRIP_MS_MIN      4 /* for lingering */
+#define LINGERS_PER_ROUND_TRIP 2
 #define DEADLINE_ROUND_TRIPS   8 /* a batch with less time than this does not linger */
-#define MISSES_MAX             5 /* then one write in 16 lingers */
+
+/* A response needs all lanes of its request, which takes them several writes to get into step. */
+#define MISSES_MAX     8
+#define SKIPPED_WRITES 120 /* after so many misses in a row */
 
 static int64_t round_trip_us(const struct lane *lane) {
     const struct bridge_loop *l = lane->producer->loop;
@@ -37,14 +41,14 @@ void window_end_linger(struct lane *lane) {
     lane->linger.has_begun = false;
 }
 
-/* Clients that do not wait for their responses gain nothing, so the lane lingers less and less often. */
+/* Clients that do not wait for their responses gain nothing, so the lane stops lingering for a while. */
 static void linger_on_time(struct timer *t) {
     struct lane *lane = container_of(t, struct lane, linger.timer);
     struct lane_linger *g = &lane->linger;
 
-    if (g->has_begun) {
-        g->misses_count = MIN(g->misses_count + 1, MISSES_MAX);
-        g->skips_count = (1 << (g->misses_count - 1)) - 1;
+    if (g->has_begun && ++g->misses_count == MISSES_MAX) {
+        g->misses_count = 0;
+        g->skips_count = SKIPPED_WRITES;
     }
     window_end_linger(lane);
     lane_run(lane);
@@ -56,7 +60,7 @@ void window_expect(struct lane *lane) {
     const int64_t trip_ms = round_trip_us(lane) / 1000;
     assert(lane->is_busy && g->expected_count == 0);
 
-    if (trip_ms < LINGERS_PER_ROUND_TRIP || !lane->producer->writer)
+    if (trip_ms < ROUND_TRIP_MS_MIN || !lane->producer->writer)
         return;
     if (g->skips_count > 0) {
         g->skips_count--;
