@@ -313,7 +313,7 @@ TEST(a_batch_leaves_when_the_expected_ones_do_not_come) {
     rig_close(&rig);
 }
 
-TEST(a_lane_lingers_again_after_a_few_waits_in_vain) { /* the lanes of one request must get into step */
+TEST(a_lane_lingers_again_after_waits_in_vain) { /* the lanes of one request must get into step */
     struct turn turns[8];
     int64_t round_trip_us = FAR_US;
     far_store_one_of_two(turns, IGGY_0_11, 40000);

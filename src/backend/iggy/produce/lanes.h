@@ -95,8 +95,6 @@ struct lane_linger {
     int32_t expected_count; /* batches for the next write; 0: that write does not wait */
     struct timer timer;     /* set with expected_count */
     bool has_begun;         /* the first batch could have left */
-    int32_t misses_count;   /* waits in a row that the timer has ended */
-    int32_t skips_count;    /* further writes that do not wait */
 };
 
 /* It exists while it has parts, is busy, or expects batches. */

@@ -19,10 +19,6 @@
 #define LINGERS_PER_ROUND_TRIP 2
 #define DEADLINE_ROUND_TRIPS   8 /* a batch with less time than this does not linger */
 
-/* A response needs all lanes of its request, which takes them several writes to get into step. */
-#define MISSES_MAX     8
-#define SKIPPED_WRITES 120 /* after so many misses in a row */
-
 static int64_t round_trip_us(const struct lane *lane) {
     const struct bridge_loop *l = lane->producer->loop;
     return MAX(iggy_cluster_round_trip_us(l->bridge->settings.cluster), l->producers->round_trip_us_min);
@@ -41,15 +37,12 @@ void window_end_linger(struct lane *lane) {
     lane->linger.has_begun = false;
 }
 
-/* Clients that do not wait for their responses gain nothing, so the lane stops lingering for a while. */
+/*
+ * A wait in vain is no reason to skip the next one. A response needs all lanes of its request, and they get
+ * into step only if all of them linger.
+ */
 static void linger_on_time(struct timer *t) {
     struct lane *lane = container_of(t, struct lane, linger.timer);
-    struct lane_linger *g = &lane->linger;
-
-    if (g->has_begun && ++g->misses_count == MISSES_MAX) {
-        g->misses_count = 0;
-        g->skips_count = SKIPPED_WRITES;
-    }
     window_end_linger(lane);
     lane_run(lane);
 }
@@ -62,10 +55,6 @@ void window_expect(struct lane *lane) {
 
     if (trip_ms < ROUND_TRIP_MS_MIN || !lane->producer->writer)
         return;
-    if (g->skips_count > 0) {
-        g->skips_count--;
-        return;
-    }
 
     int32_t count = 0;
     for (const struct producer_part *part = lane_first(lane); part && count < JOINED_BATCHES_MAX;
@@ -103,9 +92,6 @@ bool window_lingers(struct lane *lane) {
     assert(!lane->is_busy && g->expected_count > 1);
 
     bool lingers = !write_is_complete(lane);
-    if (!lingers)
-        g->misses_count = 0;
-
     if (lingers && !g->has_begun) {
         const int64_t left_ms = lane_first(lane)->call->append->deadline_ms - now_ms;
         const int64_t end_ms = now_ms + trip_ms / LINGERS_PER_ROUND_TRIP;
