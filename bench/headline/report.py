@@ -7,7 +7,7 @@ from compare.report import about_list, outcome_lines, size_table, table
 from compare.results import Bound, Result, Results, Spread
 from compare.rows import START
 
-from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LATENCY, ROWS, SUSTAINED
+from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SUSTAINED
 
 LEGEND = """\
 A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record, which is ms for each MB.
@@ -21,7 +21,7 @@ CHART = (
     (SUSTAINED, "kafka", "Sustained with a consumer, acks=1", "No side syncs"),
     (DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
     (DURABLE, "kafka", "The same, acks=all, Kafka with its defaults", "Only the log syncs"),
-    (LATENCY, "kafka", "End-to-end p99 at 50 MB/s, acks=1", "No side syncs"),
+    (LIGHT_LATENCY, "kafka", "End-to-end p99 at 10 MB/s, acks=1", "No side syncs"),
     (COLD, "kafka", "Cold backlog beside a producer", "No side syncs"),
     (FAR_READ, "kafka", "Reading, 20 ms from Iggy or Kafka", "From the page cache"),
     (FAR_WRITE, "kafka", "Writing, 20 ms from Iggy or Kafka", "No side syncs"),

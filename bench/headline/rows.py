@@ -49,7 +49,7 @@ SUSTAINED = Row("sustained, acks=1", "sustained", ("kafka", "log", *BRIDGES),
 DURABLE = Row("sustained, acks=all", "sustained", ("kafka-sync", "kafka", "log"), (at_least(2.5, "kafka-sync"),),
               producer=BULK, segments_kept=2)
 
-LATENCY = latency(50)
+LIGHT_LATENCY, LATENCY = latency(10), latency(50)
 COLD = Row("cold backlog", "cold", ALL, producer=PROMPT, mb_per_second=10)
 FAR_READ, FAR_WRITE = (distant(load, 20, at_least(0.8, server="bridge")) for load in ("read", "write"))
 ZSTD = Row("fetch of a zstd topic", "compressed", ALL, (at_least(1 / 1.2, server="bridge"),), "bytes/record", codec="zstd")
@@ -57,7 +57,7 @@ ZSTD = Row("fetch of a zstd topic", "compressed", ALL, (at_least(1 / 1.2, server
 ROWS = (
     SUSTAINED,
     DURABLE,
-    latency(10),
+    LIGHT_LATENCY,
     LATENCY,
     COLD,
     distant("read", 2),
