@@ -30,7 +30,8 @@ struct group_page {
     struct member_row *members;
     struct partition_row *rows; /* owned */
     int32_t members_count, rows_count, rows_room;
-    int64_t lag; /* -1: not known */
+    int64_t lag; /* of the partitions with a committed offset */
+    bool may_lag_more;
 };
 
 static void page_add(struct group_page *p, const struct partition_row *row) {
@@ -157,7 +158,7 @@ static void page_add_offsets(struct group_page *p, const struct backend_committe
 
     for (const struct partition_row *row = p->rows; row <= last; row++)
         if (row->committed < 0 && !snapshot_is_empty(p->groups, row->topic, row->partition))
-            p->lag = -1;
+            p->may_lag_more = true;
 }
 
 /* Measures the ends of the shown partitions that have no committed offset. */
@@ -209,8 +210,9 @@ static json_t *page_show(const struct group_page *p) {
         {"state", is_here ? json_string(group_state_text(g->state)) : json_null()},
         {"type", is_here ? json_string(group_type_text(g->type)) : json_null()},
         {"assignor", shown_name(has_members ? p->assignor : STR_NULL)},
-        {"coordinator", shown_count(p->coordinator)}, {"lag", shown_exact(is_here ? p->lag : -1)},
-        {"gateways", visit_gateways(p->visit)},
+        {"coordinator", shown_count(p->coordinator)},
+        {"lag", shown_exact(is_here && !p->may_lag_more ? p->lag : -1)},
+        {"lag_at_least", shown_exact(is_here ? p->lag : -1)}, {"gateways", visit_gateways(p->visit)},
         {"members", has_members
                         ? shown_list(member_show, p->members, p->members_count, q->members_skip, q->limit)
                         : json_null()},
@@ -249,8 +251,7 @@ json_t *route_group(struct visit *v) {
         p.rows_count = 0;
     if (outcome == GROUP_OK)
         page_add_offsets(&p, offsets);
-    if (offsets->status)
-        p.lag = -1;
+    p.may_lag_more |= offsets->status != ST_OK;
     page_add_ends(&p);
     json_t *answer = page_show(&p);
     mem_free(p.rows);

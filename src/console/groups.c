@@ -107,11 +107,11 @@ void group_rows_sort_by_lag(struct group_rows *rows) {
 json_t *group_row_show(const void *rows, int64_t index) {
     const struct group_row *row = (const struct group_row *)rows + index;
     char id[GROUP_ID_BYTES];
-    return SHOWN_OBJECT({"id", shown_name(group_id_of(row->name, id))}, {"name", shown_name(row->name)},
-                        {"state", json_string(row->state)}, {"members", shown_count(row->members_count)},
-                        {"coordinator", shown_count(row->coordinator)},
-                        {"topics", shown_count(row->topics_count)},
-                        {"lag", shown_exact(row->may_lag_more ? -1 : row->lag)});
+    return SHOWN_OBJECT(
+        {"id", shown_name(group_id_of(row->name, id))}, {"name", shown_name(row->name)},
+        {"state", json_string(row->state)}, {"members", shown_count(row->members_count)},
+        {"coordinator", shown_count(row->coordinator)}, {"topics", shown_count(row->topics_count)},
+        {"lag", shown_exact(row->may_lag_more ? -1 : row->lag)}, {"lag_at_least", shown_exact(row->lag)});
 }
 
 json_t *route_groups(struct visit *v) {

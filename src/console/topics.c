@@ -1,15 +1,23 @@
 /* The list of topics from the shared snapshots, and the present state of one topic. */
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "base/clock.h"
 #include "console/groups.h"
 #include "kafka/configs/configs.h"
 
-#define READERS_MAX 100
+#define READERS_MAX      100
+#define LISTED_SETTINGS  3
+#define SETTINGS_WAIT_MS 1000
+
+static const struct str listed_settings[LISTED_SETTINGS] = {STR("cleanup.policy"), STR("retention.ms"),
+                                                            STR("retention.bytes")};
 
 struct topic_item {
     const struct backend_topic_usage *usage;
-    int64_t size_bytes, groups_count; /* -1: hidden, or not known */
-    int64_t rank;                     /* the greatest comes first */
+    int64_t size_bytes, groups_count;     /* -1: hidden, or not known */
+    int64_t rank;                         /* the greatest comes first */
+    struct str settings[LISTED_SETTINGS]; /* as listed_settings; len -1: hidden, or not known */
 };
 
 static int compare_rank(const void *left, const void *right) {
@@ -23,7 +31,36 @@ static json_t *topic_show(const void *rows, int64_t index) {
     return SHOWN_OBJECT(
         {"name", shown_name(row->usage->name)}, {"partitions", shown_count(row->usage->partitions_count)},
         {"records", shown_exact(row->usage->records)}, {"size_bytes", shown_count(row->size_bytes)},
-        {"groups", shown_count(row->groups_count)});
+        {"groups", shown_count(row->groups_count)}, {"cleanup_policy", shown_name(row->settings[0])},
+        {"retention_ms", shown_name(row->settings[1])}, {"retention_bytes", shown_name(row->settings[2])});
+}
+
+/* Looks up the settings of the shown topics, as the user. The list is useful also if that fails. */
+static void add_settings(struct visit *v, struct topic_item *rows, int32_t count) {
+    struct backend_topics_part *parts = visit_take(v, count, sizeof *parts);
+    struct config_entry *entries = visit_take(v, topic_configs_count(), sizeof *entries);
+    if (!parts || !entries)
+        return;
+
+    for (int32_t i = 0; i < count; i++)
+        parts[i] = (struct backend_topics_part){.topic = rows[i].usage->name, .must_exist = true};
+    struct ask a = {.topics = {.user = v->user,
+                               .arena = &v->arena,
+                               .deadline_ms = MIN(v->deadline_ms, clock_ms() + SETTINGS_WAIT_MS),
+                               .with_settings = true,
+                               .parts = parts,
+                               .parts_count = count}};
+    ask(v->kafka, &a, ask_topics);
+
+    struct setting_list stored;
+    if (backend_defaults(v->kafka->settings.backend, &v->arena, &stored))
+        return;
+    for (int32_t i = 0; i < count; i++) {
+        if (parts[i].status || topic_configs_show(v->kafka, &v->arena, stored, &parts[i].found, entries))
+            continue;
+        for (int s = 0; s < LISTED_SETTINGS; s++)
+            rows[i].settings[s] = entries[topic_config_find(listed_settings[s])].value;
+    }
 }
 
 json_t *route_topics(struct visit *v) {
@@ -44,7 +81,7 @@ json_t *route_topics(struct visit *v) {
         if (!query_matches(q, t->name) || !visit_sees(v, t))
             continue;
 
-        struct topic_item row = {t, sees_sizes ? t->size_bytes : -1, -1, 0};
+        struct topic_item row = {t, sees_sizes ? t->size_bytes : -1, -1, 0, {STR_NULL, STR_NULL, STR_NULL}};
         if (readers) {
             const struct backend_topic_usage *read = usage_find(&groups->usage, t->name);
             row.groups_count = read ? readers[read - groups->usage.topics] : 0;
@@ -55,6 +92,8 @@ json_t *route_topics(struct visit *v) {
 
     if (by_size || str_equal(q->sort, STR("records")))
         qsort(rows, (size_t)count, sizeof *rows, compare_rank);
+    if (q->skip < count)
+        add_settings(v, rows + q->skip, (int32_t)MIN(count - q->skip, q->limit));
     return SHOWN_OBJECT({"taken_at", visit_taken_at(v)},
                         {"topics", shown_list(topic_show, rows, count, q->skip, q->limit)});
 }

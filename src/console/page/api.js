@@ -10,16 +10,17 @@ import { queryText } from "./address.js";
 /**
  * @typedef {{node_id: number, address: string, is_this: boolean}} Gateway
  * @typedef {{id: string, name: string, state: string | null, members: number | null, coordinator: number,
- *     topics: number, lag: string | null}} GroupRow
+ *     topics: number, lag: string | null, lag_at_least: string}} GroupRow
  * @typedef {{id: string, name: string, state: string | null, type: string | null, assignor: string | null,
- *     coordinator: number, lag: string | null, gateways: Gateway[],
+ *     coordinator: number, lag: string | null, lag_at_least: string | null, gateways: Gateway[],
  *     members: List<{id: string, instance: string | null, client: string, host: string,
  *         partitions: number | null}> | null,
  *     partitions: List<{topic: string, partition: number, committed: string | null, end: string | null,
  *         lag: string | null, member: string | null, client: string | null}>}} Group
  *
  * @typedef {{name: string, partitions: number, records: string, size_bytes: number | null,
- *     groups: number | null}} TopicRow
+ *     groups: number | null, cleanup_policy: string | null, retention_ms: string | null,
+ *     retention_bytes: string | null}} TopicRow
  * @typedef {{name: string, records: string, size_bytes: number | null, may_read: boolean,
  *     settings: {name: string, value: string | null, is_default: boolean}[] | null,
  *     groups: List<GroupRow> | null, gateways: Gateway[],

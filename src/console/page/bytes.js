@@ -8,6 +8,8 @@ const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\]
 const COLOURED_TOKENS_MAX = 20_000;
 const INDENT_LEVELS_MAX = 16;
 const HEX_ROW_BYTES = 8;
+const LONG_BYTES = 8;
+const SCHEMA_HEADER_BYTES = 5;
 const ODD_SHARE_MAX = 0.2; // of the characters of a line that is still shown as text
 
 /** @param {Bytes} bytes */
@@ -85,6 +87,29 @@ function nearlyText(data) {
         return character === "\ufffd" ? character : `\\x${hex(Uint8Array.of(character.charCodeAt(0)))}`;
     });
     return oddCount <= data.length * ODD_SHARE_MAX && text;
+}
+
+/**
+ * The schema id of Confluent's wire format: a zero byte, the id in 32 bits, and the data. false: another format.
+ * Registries count from 1, and a long number also begins with zeros.
+ * @param {Bytes | null} bytes
+ */
+export function schemaId(bytes) {
+    const data = bytes?.base64 ? decode(bytes) : new Uint8Array();
+    if (data.length <= SCHEMA_HEADER_BYTES || data[0] !== 0 || data[1] !== 0) return false;
+    if (data.length === LONG_BYTES && data[2] !== 0) return false; // such as milliseconds since 1970
+    return data.slice(2, SCHEMA_HEADER_BYTES).reduce((id, byte) => id * 256 + byte, 0) || false;
+}
+
+/** A key for one line of a table. One of 8 bytes is more often a number. @param {Bytes | null} bytes */
+export function inlineKey(bytes) {
+    return bytes?.size === LONG_BYTES ? inline(bytes) : inlineWithSchema(bytes);
+}
+
+/** A key or value for one line of a table, with its schema id. @param {Bytes | null} bytes */
+export function inlineWithSchema(bytes) {
+    const id = schemaId(bytes);
+    return [id !== false && [el("span.badge", {}, `schema ${id}`), " "], inline(bytes)];
 }
 
 /** The bytes for one line of a table. @param {Bytes | null} bytes */

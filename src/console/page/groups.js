@@ -32,9 +32,10 @@ function stateBadge({ state, coordinator }) {
     return badge(state, state === "Stable" ? "good" : "");
 }
 
-/** @param {string | null} lag */
-function lagText(lag) {
-    return lag === null ? muted("unknown") : count(lag);
+/** @param {{lag: string | null, lag_at_least: string | null}} group */
+function lagText({ lag, lag_at_least: known }) {
+    if (lag !== null) return count(lag);
+    return Number(known) ? [muted("at least "), count(known)] : muted("unknown");
 }
 
 /** In a cluster, a gateway has only a part of the groups. @param {import("./api.js").Gateway[]} gateways */
@@ -55,8 +56,8 @@ export function groupTable(rows, isSortable = false) {
         },
         { title: "State", cell: stateBadge },
         { title: "Members", style: "number.wide", cell: (row) => count(row.members) },
-        { title: "Lag", style: "number", sort: byLag, cell: (row) => lagText(row.lag) },
-        barColumn(rows, (row) => row.lag, "lag"),
+        { title: "Lag", style: "number", sort: byLag, cell: lagText },
+        barColumn(rows, (row) => row.lag_at_least, "lag"),
     ]);
 }
 
@@ -92,7 +93,7 @@ function otherGatewayCard({ coordinator, gateways }) {
 /** The reason for lag that the group's state shows, or false. @param {Group} group */
 function diagnosis({ state, members, partitions, lag }) {
     if (REBALANCING.includes(state ?? "")) return "The group is rebalancing. Moving partitions are not read.";
-    if (lag === null) return "The lag is not known: the group has no commit for a partition that it reads.";
+    if (lag === null) return "The whole lag is not known: a partition that the group reads has no commit.";
     if (!Number(lag) || !members) return false;
     if (!members.total) return "The group has unread records and no members. Check that its consumers run.";
 
@@ -165,7 +166,7 @@ export async function groupView({ id, skip, members_skip }) {
         title(),
         reason && el("p.notice.warning", {}, reason),
         figures({
-            Lag: lagText(group.lag),
+            Lag: lagText(group),
             Members: count(group.members?.total),
             Protocol: group.type || UNKNOWN,
             Assignor: group.assignor || UNKNOWN,

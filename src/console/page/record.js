@@ -2,7 +2,7 @@
 
 import { addressWith } from "./address.js";
 import { ApiError } from "./api.js";
-import { formatsOf, formatted, inline } from "./bytes.js";
+import { formatsOf, formatted, inline, inlineKey, schemaId } from "./bytes.js";
 import { el } from "./dom.js";
 import { count, dateTime, size } from "./format.js";
 import { empty, link, muted } from "./parts.js";
@@ -71,6 +71,7 @@ function valueSection(value, chosen) {
 
     return [
         el("header", {}, el("h3", {}, "Value ", muted(size(value.size))), el("div.choices", {}, choices)),
+        schemaId(value) !== false && pairs([["Schema id", String(schemaId(value))]]),
         value.is_cut &&
             el(
                 "p.notice.warning",
@@ -89,7 +90,7 @@ function contents({ key, value, timestamp, compression, headers, headers_count, 
         headers.length < headers_count && muted(`the first ${headers.length} of ${count(headers_count)}`);
     return [
         pairs([
-            ["Key", inline(key)],
+            ["Key", inlineKey(key)],
             ["Time", el("span", { title: `timestamp ${timestamp}` }, dateTime(timestamp))],
             ["Compression", compression],
         ]),

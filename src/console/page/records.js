@@ -2,7 +2,7 @@
 
 import { addressWith, currentAddress } from "./address.js";
 import { get } from "./api.js";
-import { inline } from "./bytes.js";
+import { inlineKey, inlineWithSchema } from "./bytes.js";
 import { el } from "./dom.js";
 import { count, dateTime, plural, size } from "./format.js";
 import { readEnds, readPage } from "./listing.js";
@@ -150,11 +150,11 @@ function recordTable(rows, open) {
                 ),
         },
         { title: "Time", style: "muted", cell: (row) => dateTime(row.timestamp).replace(today, "") },
-        { title: "Key", style: "key", cell: (row) => inline(row.key) },
+        { title: "Key", style: "key", cell: (row) => inlineKey(row.key) },
         {
             title: "Value",
             style: "value",
-            cell: (row) => (row.problem ? badge("Not a Kafka record", "bad") : inline(row.value)),
+            cell: (row) => (row.problem ? badge("Not a Kafka record", "bad") : inlineWithSchema(row.value)),
         },
         { title: "Size", style: "number.muted.wide", cell: (row) => size(row.value?.size) },
     ]);

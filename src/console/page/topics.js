@@ -29,6 +29,15 @@ export const FIRST_TOPIC_ADVICE = "With ./run or AUTO_CREATE_TOPICS=true, the fi
 const MAIN_SETTINGS =
     /^(cleanup\.policy|compression\.type|max\.message\.bytes|(retention|segment)\.(ms|bytes))$/;
 
+/** The limits by time and by size that delete records. @param {import("./api.js").TopicRow} row */
+function retentionText({ cleanup_policy: policy, retention_ms: ms, retention_bytes: bytes }) {
+    if (policy === null) return UNKNOWN;
+
+    const limits = [Number(ms) >= 0 && duration(Number(ms)), Number(bytes) >= 0 && size(Number(bytes))];
+    const text = policy.includes("delete") && limits.filter(Boolean).join(" or ");
+    return text ? el("span", { title: "A size is that of each partition" }, text) : muted("no limit");
+}
+
 /**
  * Makes a view that lists the topics.
  * @param {string} title
@@ -53,6 +62,8 @@ export function topicList(title, advice, linkOf) {
                 { title: "Records", style: "number", sort: "records", cell: (row) => count(row.records) },
                 { title: "Size", style: "number", sort: "size", cell: (row) => size(row.size_bytes) },
                 barColumn(topics.items, (row) => row.size_bytes),
+                { title: "Cleanup", style: "wide", cell: (row) => row.cleanup_policy || UNKNOWN },
+                { title: "Retention", style: "wide", cell: retentionText },
             ]);
 
         return () => [

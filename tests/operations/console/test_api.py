@@ -139,16 +139,16 @@ def test_the_lag_is_unknown_while_an_assigned_partition_has_records_and_no_commi
         api.refresh()
         (reader,) = api.get("topic", name=name)["groups"]["items"]
         (row,) = api.items("groups", search=name)
-        return {reader["lag"], row["lag"], api.get("group", id=name)["lag"]}
+        return {(one["lag"], one["lag_at_least"]) for one in (reader, row, api.get("group", id=name))}
 
     with kafka.consumer(name, {"group.protocol": protocol}) as consumer:
         consumer.subscribe([name])
         wait_until(lambda: consumer.poll(0) is None and len(consumer.assignment()) == 3, seconds=90)
-        assert lags() == {None}
+        assert lags() == {(None, "0")}
         consumer.commit(offsets=[TopicPartition(name, 0, 4)], asynchronous=False)
-        assert lags() == {None}
+        assert lags() == {(None, "1")}
         consumer.commit(offsets=[TopicPartition(name, 1, 5)], asynchronous=False)
-        assert lags() == {"1"}
+        assert lags() == {("1", "1")}
     kafka.admin.delete_consumer_groups([name])[name].result()
 
 

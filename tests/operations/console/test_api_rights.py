@@ -40,6 +40,16 @@ def succeeds(futures):
     return False
 
 
+def wait_for_listed_settings(api, name, are_shown):
+    """A slow lookup leaves them out."""
+
+    def shown():
+        (row,) = [row for row in api.items("topics", search=name) if row["name"] == name]
+        return {row[key] is not None for key in ("cleanup_policy", "retention_ms", "retention_bytes")}
+
+    assert wait_until(lambda: shown() == {True}) if are_shown else shown() == {False}
+
+
 def compare(server, user):
     """Returns the topics and groups that the user sees."""
     api, admin = Api(server, f"{user}:{PASSWORD}"), Clients(server, f"{user}:{PASSWORD}").admin
@@ -61,6 +71,7 @@ def compare(server, user):
             assert bool(topic["settings"]) == succeeds(
                 admin.describe_configs([ConfigResource("topic", name)])
             )
+            wait_for_listed_settings(api, name, bool(topic["settings"]))
             assert [row["name"] for row in topic["groups"]["items"]] == groups
             assert (topic["may_read"], bool(topic["size_bytes"])) == (name in readable, sees_server)
         else:

@@ -8,6 +8,7 @@ from urllib.parse import quote
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from tests.operations.console.api_client import Clients
 from tests.operations.console.tabs import MARKUP, cells, check_layouts, click, create, figure, pass_timers, produce, serving, text
 from tests.support.deployment import deployment
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -139,6 +140,36 @@ def test_the_numbers_are_those_of_a_kafka_client(tab, shop):
         cells(None, 0, 1, 3),
         [[name, str(len(ranges[name])), f"{records[name]:,}"] for name in sorted(topics)],
     )
+
+
+@pytest.mark.parametrize("backend", ["embedded", "bridge"])
+def test_policies_schema_ids_and_a_partly_known_lag_are_shown(tab, backend):
+    with serving(backend) as server:
+        Clients(server).create("kept", 2)
+        Clients(server).create("limited", 1, {"retention.ms": "604800000", "retention.bytes": str(1 << 30)})
+        values = [b"\0\0\1\x86\xa1\x06tea", (1234567).to_bytes(8), FIRST_TIME.to_bytes(8), b"\0\0\0\0\7"]
+        produce(server, "kept", [{"partition": 0, "key": b"\0\0\0\0\7\2", "value": value} for value in values])
+        produce(server, "kept", [{"partition": 1, "value": "v"}])
+
+        tab.open(server.http_address, "topics")
+        tab.wait(cells(None, 0, 6, 7), [["kept", "delete", "no limit"], ["limited", "delete", "7 days or 1 GiB"]])
+        check_layouts(tab, f"{backend} policies")
+
+        tab.open(server.http_address, "records?topic=kept&partition=0&record=0-0")
+        tab.wait("$$('td .badge').map(badge => badge.textContent).sort()", ["schema 100001"] + ["schema 7"] * 4)
+        assert "Schema id100001" in tab.run(text("aside"))
+        check_layouts(tab, f"{backend} schema")
+
+        with consumer(server, "partial") as member:
+            member.subscribe(["kept"])
+            wait_until(lambda: member.poll(0.1) and len(member.assignment()) == 2)
+            member.commit(offsets=[TopicPartition("kept", 0, 1)], asynchronous=False)
+
+            tab.open(server.http_address, "groups")
+            tab.wait(cells(None, 3), [["at least 3"]])
+            click(tab, "partial")
+            tab.wait(figure("Lag"), "at least 3")
+            check_layouts(tab, f"{backend} partial lag")
 
 
 def test_markup_stays_text(tab, shop):
