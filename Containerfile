@@ -16,7 +16,8 @@ RUN tools/build release iggy-gateway-kafka \
 FROM docker.io/library/debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates \
-        libargon2-1 libdeflate0 libjansson4 liblz4-1 libmicrohttpd12 librdkafka1 libre2-9 libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
+        libargon2-1 libdeflate0 libcurl4 libjansson4 libjose0 liblz4-1 libmicrohttpd12 librdkafka1 \
+        libre2-9 libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system gateway \
     && install -d -o gateway -g gateway /data

@@ -55,13 +55,16 @@ static struct peer_login login_to_block(const struct access_login *l) {
 
 /* ---- the end of a login ---- */
 
-static void login_end(struct access_login *l, enum status st) {
-    struct access *a = l->access;
+void access_count_login(struct access *a, enum status st) {
     struct counter *outcome = st == ST_OK              ? &a->accepted
                               : st == ST_LOGIN_REFUSED ? &a->refused
                               : st == ST_POLICY        ? &a->blocked
                                                        : &a->failed;
     counter_add_shared(outcome, 1);
+}
+
+static void login_end(struct access_login *l, enum status st) {
+    access_count_login(l->access, st);
     timer_clear(loop_timers(l->op.loop), &l->timer);
     l->delayed = false;
     op_complete(&l->op, st);
@@ -69,6 +72,14 @@ static void login_end(struct access_login *l, enum status st) {
 
 static void login_accept(struct access_login *l) {
     struct access *a = l->access;
+    const bool is_own =
+        a->settings.own_name && str_equal_ignoring_case(l->name, str_of(a->settings.own_name));
+    l->names_root = l->excludes_root && (l->user.id == USERS_ROOT_ID || is_own);
+    if (l->names_root) {
+        login_end(l, ST_LOGIN_REFUSED);
+        return;
+    }
+
     pthread_mutex_lock(&a->lock);
     if (!l->by_certificate)
         peers_clear(block_list_of(l), l->address, login_to_block(l));
@@ -218,6 +229,7 @@ static void login_start(struct access *a, struct access_login *l) {
     if (!l->is_forwarded)
         l->user.host = acl_host_of(l->peer);
     l->blocked_ms = 0;
+    l->names_root = false;
     l->link = (struct link){0};
     l->timer = (struct timer){0};
     l->delayed = l->canceled = false;
@@ -296,6 +308,25 @@ void access_log_in(struct access *a, struct access_login *l) {
     else if (timer_set(loop_timers(l->op.loop), &l->timer, login_on_timeout,
                        now_ms(l) + a->settings.wait_ms) != ST_OK)
         login_leave_queue(l, ST_NO_MEMORY);
+}
+
+void access_log_in_proved(struct access *a, struct access_login *l) {
+    struct access_user user;
+    const enum status st = access_find_principal(a, l->name, &user);
+    l->by_certificate = true;
+    if (st == ST_UNSUPPORTED) {
+        access_log_in(a, l);
+        return;
+    }
+
+    login_start(a, l);
+    if (st) {
+        login_end(l, ST_LOGIN_REFUSED);
+        return;
+    }
+    user.host = l->user.host;
+    l->user = user;
+    login_accept(l);
 }
 
 /* ---- permissions ---- */
@@ -426,10 +457,10 @@ void access_write_metrics(const struct access *a, FILE *to) {
                 {STR("refused"), &a->refused},
                 {STR("blocked"), &a->blocked},
                 {STR("failed"), &a->failed}};
-    metric_begin(
-        to, GATEWAY "logins_total", METRIC_COUNTER,
-        "Logins. refused: the password was wrong. blocked: not checked, because the address had refused "
-        "logins. failed: not checked for another reason.");
+    metric_begin(to, GATEWAY "logins_total", METRIC_COUNTER,
+                 "Logins. refused: the password or token was wrong. blocked: not checked, because the "
+                 "address had refused "
+                 "logins. failed: not checked for another reason.");
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         metric_write(to, GATEWAY "logins_total", counter_get(rows[i].count), {"outcome", rows[i].outcome});
 }

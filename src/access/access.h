@@ -54,11 +54,13 @@ struct access_login {
     bool by_token;       /* password is an access token, and name is ignored */
     bool by_certificate; /* name is proved: no password, block or delay. ST_DENIED: users are not readable */
     bool is_forwarded;   /* peer is a proxy: the user's host is unknown, and a separate block list applies */
+    bool excludes_root;  /* the first user and access_settings.own_name are refused */
     const char *peer;    /* "IP:port" or an IP address; only needed until access_log_in returns */
 
     struct access_user user;
     uint32_t code;      /* of ST_LOGIN_REFUSED: the reason as an Iggy error code */
     int64_t blocked_ms; /* of ST_LOGIN_REFUSED: the length of the block */
+    bool names_root;    /* of ST_LOGIN_REFUSED: excludes_root was the reason */
 
     struct access *access; /* private, as the next ones */
     uint64_t address;
@@ -97,10 +99,11 @@ struct access_source {
 struct access_settings {
     const struct access_source *source; /* borrowed, as ctx and users */
     void *ctx;
-    struct users *users; /* that administrators can list and change; NULL: none */
-    int64_t checks_max;  /* slots: checks at the same time */
-    int64_t wait_ms;     /* for a slot */
-    bool by_gateway;     /* AUTHORIZATION=gateway: see access_may */
+    struct users *users;  /* that administrators can list and change; NULL: none */
+    const char *own_name; /* of the gateway's Iggy user, who can do all that a client can; NULL: none */
+    int64_t checks_max;   /* slots: checks at the same time */
+    int64_t wait_ms;      /* for a slot */
+    bool by_gateway;      /* AUTHORIZATION=gateway: see access_may */
 };
 
 /* ST_NO_MEMORY. */
@@ -109,6 +112,12 @@ void access_free(struct access *a); /* after the loops have stopped; takes NULL 
 
 /* Starts a login, on login->op.loop. op_cancel ends its waits. */
 void access_log_in(struct access *a, struct access_login *login);
+
+/* The same for a name that is proved, with the users of access_find_principal. Sets by_certificate. */
+void access_log_in_proved(struct access *a, struct access_login *login);
+
+/* Counts a login that has ended before it reached this module; st is as in access_login. Any thread. */
+void access_count_login(struct access *a, enum status st);
 
 /* The keys for a SCRAM login, as users_scram_keys. The caller checks them, and calls access_log_in_checked. ST_UNSUPPORTED: no SCRAM; ST_NO_MEMORY. */
 enum status access_scram_keys(struct access *a, struct str name, int mechanism, struct scram_keys *out,

@@ -5,7 +5,7 @@
 #include "app/config.h"
 
 /* What must be switched on for a setting to have an effect. */
-enum config_user { EVERYTHING, LOG, EMBEDDED, IGGY, SASL };
+enum config_user { EVERYTHING, LOG, EMBEDDED, IGGY, SASL, OAUTH };
 
 struct variable {
     const char *name; /* "BIND_ADDR" */
@@ -85,6 +85,9 @@ void config_settle_certificates(struct config *c, struct config_report *report);
 
 /* config_access.c: adds the warnings about who can use the Kafka listeners. */
 void config_warn_of_access(const struct config *c, struct config_report *report);
+
+/* config_oauth.c: checks the settings of OAUTHBEARER. The listeners must be settled. */
+void config_check_oauth(const struct config *c, struct config_report *report);
 
 /* config_rules.c: whether the feature that uses this setting is on. The backend must be settled. */
 bool config_has_effect(const struct config *c, int v);

@@ -108,7 +108,8 @@ static void check_logins(const struct config *c, struct config_report *report) {
         return;
     if (kafka_sasl_mechanisms(c->sasl_mechanisms) == 0)
         report_add(report,
-                   "IGGY_KAFKA_SASL_MECHANISMS=%s must be a list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512",
+                   "IGGY_KAFKA_SASL_MECHANISMS=%s must be a list of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and "
+                   "OAUTHBEARER",
                    c->sasl_mechanisms);
     else if (c->backend != BACKEND_EMBEDDED && strstr(c->sasl_mechanisms, "SCRAM"))
         report_add(report, "IGGY_KAFKA_SASL_MECHANISMS=%s: SCRAM needs IGGY_KAFKA_BACKEND=embedded",
@@ -156,6 +157,7 @@ void config_apply_rules(struct config *c, struct config_report *report) {
     check_listeners(c, report);
     check_security(c, report);
     check_logins(c, report);
+    config_check_oauth(c, report);
     config_settle_certificates(c, report);
     check_groups(c, report);
     check_backend(c, report);
@@ -186,6 +188,8 @@ bool config_has_effect(const struct config *c, int v) {
         return c->backend == BACKEND_IGGY;
     case SASL:
         return has_logins(c) || c->texts[CONFIG_TLS_PRINCIPAL_MAPPING_RULES];
+    case OAUTH:
+        return c->texts[CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL];
     default:
         return true;
     }
@@ -227,7 +231,8 @@ void config_warnings(const struct config *c, struct config_report *report) {
     static const char *const needs[] = {[LOG] = "a backend that keeps records",
                                         [EMBEDDED] = "IGGY_KAFKA_BACKEND=embedded",
                                         [IGGY] = "IGGY_KAFKA_BACKEND=iggy",
-                                        [SASL] = "IGGY_KAFKA_SASL_ENABLED=true"};
+                                        [SASL] = "IGGY_KAFKA_SASL_ENABLED=true",
+                                        [OAUTH] = "IGGY_KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL"};
     memset(report, 0, sizeof *report);
     bool has_tls = c->iggy_listen_tls || c->http_tls;
     for (int i = 0; i < c->kafka_count; i++)

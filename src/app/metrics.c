@@ -16,6 +16,7 @@
 #include "net/budget.h"
 #include "net/listener.h"
 #include "net/tls.h"
+#include "oauth/oauth.h"
 
 /* ---- topics and groups ---- */
 
@@ -137,6 +138,8 @@ void metrics_write(const struct parts *p, const struct access_user *user, FILE *
     metric_single(to, GATEWAY "memory_used_bytes", METRIC_GAUGE, "Memory that requests and responses use.",
                   p->config->memory_budget - budget_free_bytes(p->budget));
     access_write_metrics(p->access, to);
+    if (p->oauth)
+        oauth_write_metrics(p->oauth, to);
     kafka_write_metrics(p->kafka, to);
     backend_write_metrics(p->backend, user, to);
 }

@@ -26,6 +26,7 @@
 #include "net/loop.h"
 #include "net/tls.h"
 #include "net/work.h"
+#include "oauth/oauth.h"
 #include "users/secrets.h"
 
 #define MINUTE_MS            ((int64_t)60000)
@@ -95,6 +96,33 @@ static enum status build_tls(struct parts *p) {
     enum status st = listen_tls_build(&p->listen_tls, p->config);
     p->has_wrong_file = st == ST_INVALID;
     return st;
+}
+
+static enum status build_oauth(struct parts *p) {
+    const struct config *c = p->config;
+    const struct oauth_settings settings = {
+        .rules = {.issuer = c->oauth_issuer,
+                  .audiences = c->oauth_audiences,
+                  .name_claim = c->oauth_name_claim,
+                  .skew_ms = c->oauth_skew_secs * 1000},
+        .source = c->oauth_source,
+        .ca_file = c->oauth_ca_file,
+        .refresh_ms = c->oauth_refresh_ms,
+        .age_ms_max = c->oauth_keys_age_secs * 1000,
+    };
+    char reason[OAUTH_REASON_BYTES] = "";
+
+    const enum status st = c->oauth_source ? oauth_new(&settings, &p->oauth, reason) : ST_OK;
+    p->has_wrong_file = st == ST_INVALID;
+    if (st)
+        log_line(LOG_ERROR, "app", "can't use the OAuth provider's keys", LTEXT("source", c->oauth_source),
+                 LTEXT("reason", st == ST_INVALID ? reason : status_text(st)));
+    return st;
+}
+
+static enum status start_oauth(struct parts *p) {
+    const enum status st = p->oauth ? oauth_start(p->oauth) : ST_OK;
+    return st ? build_failed(st, "can't start a thread", "for", "OAuth") : ST_OK;
 }
 
 /* ---- the backend ---- */
@@ -321,6 +349,8 @@ static enum status build_kafka(struct parts *p) {
         .login_idle_ms = c->pre_auth_timeout_secs * 1000,
         .sasl_mechanisms = c->sasl_mechanisms ? kafka_sasl_mechanisms(c->sasl_mechanisms) : 0,
         .login_lifetime_ms = c->sasl_max_reauth_secs * 1000,
+        .oauth = p->oauth,
+        .tokens_may_name_root = c->oauth_allows_superuser,
         .in_flight_max = (int32_t)c->max_in_flight,
         .instance_id = (uint16_t)c->instance_id,
         .node_id = (int32_t)c->node_id,
@@ -429,6 +459,7 @@ static enum status build_access(struct parts *p) {
     struct access_settings settings = {
         .source = &own_user,
         .ctx = (void *)(uintptr_t)bridge,
+        .own_name = iggy.username,
         .checks_max = c->max_concurrent_authentications,
         .wait_ms = c->pre_auth_timeout_secs * 1000,
         .by_gateway = c->authorization == BY_GATEWAY,
@@ -451,8 +482,8 @@ static enum status build_access(struct parts *p) {
 
 enum status parts_build(struct parts *p) {
     static enum status (*const steps[])(struct parts *) = {
-        build_threads, build_tls,         build_bridge_parts, build_backend, build_principals,
-        build_kafka,   build_iggy_server, build_users,        build_access};
+        build_threads,    build_tls,   build_oauth,       start_oauth, build_bridge_parts, build_backend,
+        build_principals, build_kafka, build_iggy_server, build_users, build_access};
     enum status st = ST_OK;
     for (size_t i = 0; i < COUNT_OF(steps) && !st; i++)
         st = steps[i](p);
@@ -461,6 +492,7 @@ enum status parts_build(struct parts *p) {
 
 void parts_release(struct parts *p) {
     kafka_free(p->kafka);
+    oauth_free(p->oauth);
     principals_free(p->principals);
     access_free(p->access);
     iggy_access_free(p->iggy_access);
@@ -502,6 +534,7 @@ static bool data_dir_is_usable(const struct config *c) {
 bool parts_check(const struct config *config) {
     struct parts p = {.config = config};
     bool good = build_tls(&p) == ST_OK;
+    good &= build_oauth(&p) == ST_OK;
     good &= build_bridge_parts(&p) == ST_OK;
     good &= data_dir_is_usable(config);
     good &= listen_check(config);

@@ -28,6 +28,7 @@
 #include "net/loop.h"
 #include "net/loop_call.h"
 #include "net/work.h"
+#include "oauth/oauth.h"
 
 #define FILE_NUMBERS_MAX  65536 /* they take 8 bytes each */
 #define OTHER_FILES_COUNT 256   /* sealed segments, the catalog, event loops */
@@ -256,6 +257,8 @@ static int wait_for_stop(struct parts *p) {
         if ((signal_number == SIGHUP || (signal_number < 0 && errno == EAGAIN)) &&
             listen_tls_reload(&p->listen_tls, p->config, signal_number == SIGHUP))
             monitor_reload_tls(p->monitor);
+        if (signal_number == SIGHUP && p->oauth)
+            oauth_reload(p->oauth);
         if (signal_number == SIGUSR1 || signal_number == SIGUSR2)
             log_line(LOG_INFO, "app", "signal ignored",
                      LTEXT("signal", signal_number == SIGUSR1 ? "SIGUSR1" : "SIGUSR2"));

@@ -302,9 +302,12 @@ static bool targets_make(struct assignment_plan *p) {
     return true;
 }
 
+/* Members with different subscriptions cost 4 bytes for each pair of member and topic. */
+#define PLAN_BYTES_MAX ((size_t)1 << 30)
+
 bool consumer_assign(struct group *g) {
     struct assignment_plan p = {.g = g};
-    arena_init(&p.arena, NULL, 0, SIZE_MAX);
+    arena_init(&p.arena, NULL, 0, PLAN_BYTES_MAX);
     bool ok = plan_make(&p);
     if (ok && consumer_assignor(g) == ASSIGNOR_RANGE)
         range(&p);

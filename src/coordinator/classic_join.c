@@ -2,7 +2,8 @@
 #include "coordinator/classic.h"
 #include "coordinator/consumer.h"
 
-#define UNCLAIMED_MS 60000 /* D11-23 */
+#define UNCLAIMED_MS  60000 /* D11-23 */
+#define UNCLAIMED_MAX 100000
 
 /* D11-20. The size limit of metadata is for each protocol, because clients send their topics once for each assignor. */
 static enum group_outcome check_request(const struct coordinator_settings *s, const struct group_join *join) {
@@ -33,9 +34,8 @@ static int64_t bytes_of(const struct group_join *join) {
 static bool take_request(struct group_member *m, const struct group_join *join) {
     if (!protocols_equal(m, join) && !protocols_set(m, join))
         return false;
-    int32_t most_ms = m->group->c->settings.rebalance_max_ms;
     int32_t rebalance_ms = join->rebalance_ms > 0 ? join->rebalance_ms : join->session_ms; /* D11-27 */
-    m->rebalance_ms = rebalance_ms < most_ms ? rebalance_ms : most_ms;
+    m->rebalance_ms = rebalance_ms_allowed(m->group, rebalance_ms);
     m->session_ms = join->session_ms;
     member_sent_set(m, bytes_of(join));
     session_restart(m);
@@ -66,7 +66,7 @@ static void unclaimed_due(struct deadline *d) {
 /* The client gets an id, and joins again with it (KIP-394). At the limit, the oldest id expires. */
 static enum group_outcome send_id(struct group *g, struct str id, struct group_join *join) {
     struct coordinator *c = g->c;
-    if (c->unclaimed_count >= c->settings.members_max)
+    if (c->unclaimed_count >= c->settings.members_max || c->unclaimed_count >= UNCLAIMED_MAX)
         unclaimed_expire(container_of(c->unclaimed.next, struct unclaimed_id, link));
     struct unclaimed_id *u = sorted_reserve(&g->unclaimed, 1) ? NULL : named_new(c, sizeof *u, id);
     if (!u)

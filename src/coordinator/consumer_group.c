@@ -231,9 +231,8 @@ static enum group_outcome take_subscription(struct group_member *m, const struct
 }
 
 static void take_times(struct group_member *m, const struct group_consumer_heartbeat *h, int32_t session_ms) {
-    int32_t most_ms = m->group->c->settings.rebalance_max_ms;
     if (h->rebalance_ms > 0)
-        m->rebalance_ms = h->rebalance_ms < most_ms ? h->rebalance_ms : most_ms;
+        m->rebalance_ms = rebalance_ms_allowed(m->group, h->rebalance_ms);
     if (m->rebalance_ms <= 0)
         m->rebalance_ms = session_ms;
     if (h->assignor.len >= 0)

@@ -5,16 +5,18 @@
 #include "base/mem.h"
 #include "base/search.h"
 
+#define EVICTIONS_MAX 64 /* for one new group; so many small groups make room for the longest id */
+
 void coordinator_settings_default(struct coordinator_settings *out) {
     *out = (struct coordinator_settings){
         .session_min_ms = 6000,
         .session_max_ms = 30 * 60 * 1000,
-        .rebalance_max_ms = 30 * 60 * 1000,
+        .rebalance_max_ms = INT32_MAX,
         .initial_delay_ms = 3000,
         .empty_keep_ms = 10 * 60 * 1000,
-        .groups_max = 1000,
-        .members_per_group_max = 1000,
-        .members_max = 10000,
+        .groups_max = 100000,
+        .members_per_group_max = INT32_MAX,
+        .members_max = INT32_MAX,
         .protocols_max = 16,
         .blob_bytes_max = 1 << 20,
         .roster_bytes_max = 32 << 20,
@@ -63,6 +65,16 @@ bool limit_refuses(const struct coordinator_settings *s, enum group_limit limit,
     if (is_exceeded && s->refused)
         s->refused(s->ctx, limit);
     return is_exceeded;
+}
+
+int32_t rebalance_ms_allowed(const struct group *g, int32_t asked_ms) {
+    const struct coordinator_settings *s = &g->c->settings;
+    if (asked_ms <= s->rebalance_max_ms)
+        return asked_ms;
+
+    if (s->reduced)
+        s->reduced(s->ctx, g->id, asked_ms, s->rebalance_max_ms);
+    return s->rebalance_max_ms;
 }
 
 void *counted_alloc(struct coordinator *c, size_t size) {
@@ -140,6 +152,19 @@ static bool group_evict(struct coordinator *c) {
     return true;
 }
 
+/* Empty groups must leave memory for members. One with an unclaimed id is about to get a member. */
+static void groups_evict_for_memory(struct coordinator *c) {
+    int evicted = 0;
+    for (size_t i = c->groups.count;
+         i-- > 0 && evicted < EVICTIONS_MAX && c->bytes > c->settings.bytes_max / 2;) {
+        struct group *g = c->groups.rows[i];
+        if (g->members.count == 0 && g->unclaimed.count == 0) {
+            group_remove(g, GROUP_UNKNOWN_MEMBER);
+            evicted++;
+        }
+    }
+}
+
 void group_emptied(struct group *g) {
     struct coordinator *c = g->c;
     g->empty_since_ms = c->now_ms;
@@ -183,6 +208,7 @@ enum group_outcome group_create(struct coordinator *c, struct str id, enum group
     struct group *old = group_find(c, id);
     if (old)
         group_remove(old, GROUP_UNKNOWN_MEMBER);
+    groups_evict_for_memory(c);
     if (limit_refuses(&c->settings, LIMIT_GROUPS,
                       c->groups.count >= (size_t)c->settings.groups_max && !group_evict(c)))
         return GROUP_NOT_AVAILABLE;

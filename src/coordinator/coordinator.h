@@ -143,6 +143,8 @@ struct coordinator_settings {
     void (*changed)(void *ctx, struct str group);
     /* A call is refused because of this setting. May be NULL. */
     void (*refused)(void *ctx, enum group_limit limit);
+    /* A member's rebalance timeout is above rebalance_max_ms. May be NULL. */
+    void (*reduced)(void *ctx, struct str group, int32_t asked_ms, int32_t used_ms);
     void *ctx; /* for all callbacks; borrowed */
 };
 

@@ -187,6 +187,9 @@ static inline bool member_is_classic(const struct group_member *m) {
 /* Returns is_exceeded, and then reports the limit to coordinator_settings.refused. */
 bool limit_refuses(const struct coordinator_settings *s, enum group_limit limit, bool is_exceeded);
 
+/* A member's rebalance timeout, at most rebalance_max_ms. Reports a reduction. */
+int32_t rebalance_ms_allowed(const struct group *g, int32_t asked_ms);
+
 /* Zeroed memory that counts towards bytes_max. NULL: over the limit, or out of memory. counted_free takes NULL. */
 void *counted_alloc(struct coordinator *c, size_t size) MUST_USE;
 void *counted_copy(struct coordinator *c, const void *from, int32_t len) MUST_USE;
@@ -211,7 +214,7 @@ void group_call_finish(struct coordinator *c, struct group_call *call, enum grou
 void group_call_wait(struct group_member *m, struct group_call *call);
 
 struct group *group_find(const struct coordinator *c, struct str id); /* NULL: none */
-/* A new group; an Empty one with the same id is removed (D11-96). At groups_max, it takes the place of another Empty group (D11-21). */
+/* A new group; an Empty one with the same id is removed (D11-96). At groups_max or half of bytes_max, it takes the place of other Empty groups (D11-21, D11-80). */
 enum group_outcome group_create(struct coordinator *c, struct str id, enum group_type type,
                                 struct group **out) MUST_USE;
 /* An Empty classic group with an unused id, regardless of groups_max. NULL: out of memory. */

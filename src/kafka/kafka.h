@@ -11,6 +11,7 @@ struct access;
 struct coordinator_settings;
 struct kafka;
 struct listener;
+struct oauth;
 struct principals;
 struct tls;
 
@@ -39,7 +40,9 @@ struct kafka_settings {
     int64_t login_idle_ms;     /* replaces idle_ms before the login */
     uint32_t sasl_mechanisms;  /* from kafka_sasl_mechanisms; 0: all */
     int64_t login_lifetime_ms; /* after this time a client must log in again; 0: never */
-    int32_t in_flight_max;     /* requests of one connection that run at the same time */
+    struct oauth *oauth;       /* checks tokens; borrowed; NULL: no OAUTHBEARER */
+    bool tokens_may_name_root;
+    int32_t in_flight_max; /* requests of one connection that run at the same time */
     uint16_t instance_id;
     int32_t node_id;  /* at least 0 */
     const char *rack; /* borrowed; NULL: none */

@@ -213,6 +213,7 @@ void request_run(struct request *r) {
     if (s->name[0] == '\0' && header.client_id.len > 0)
         snprintf(s->name, sizeof s->name, "%.*s", (int)header.client_id.len, header.client_id.ptr);
     if (!r->api || !api_is_served(r->api, r)) {
+        r->missing = missing_of_api(header.api_key);
         request_close(r, "this API is not served"); /* B-34 */
         return;
     }
@@ -241,6 +242,7 @@ static void request_finish(struct op *op) {
         session_warn(r->session, &(struct session_warning){
                                      .why = r->over_budget ? "the memory budget is used up" : r->close_reason,
                                      .setting = r->over_budget ? "IGGY_KAFKA_MEMORY_BUDGET" : NULL,
+                                     .missing = r->missing,
                                      .api = r->api ? r->api->name : "?",
                                      .version = r->version,
                                      .bytes = r->frame_bytes,

@@ -15,6 +15,7 @@
 #include "base/arena.h"
 #include "base/rbuf.h"
 #include "kafka/api.h"
+#include "kafka/missing.h"
 #include "kafka/server.h"
 #include "net/conn.h"
 #include "wire/kerr.h"
@@ -64,9 +65,10 @@ struct request {
     bool is_last;           /* the connection closes after the response */
     int16_t denial;         /* an error code of the response that means a missing right; or KERR_NONE */
     enum request_state outcome;
-    enum request_state ended; /* the outcome, until the connection's loop knows it */
-    const char *close_reason; /* with REQUEST_CLOSES */
-    struct op move;           /* from one loop to the other */
+    enum request_state ended;     /* the outcome, until the connection's loop knows it */
+    const char *close_reason;     /* with REQUEST_CLOSES */
+    enum missing_feature missing; /* the same, for an API that is not served */
+    struct op move;               /* from one loop to the other */
 };
 
 /* Responds with a struct of the API's response schema. The struct may be on the stack; what it points to must stay valid until at_end. */

@@ -112,6 +112,14 @@ static void groups_on_refusal(void *ctx, enum group_limit limit) {
                  LTEXT("setting", settings[limit]), LINT("suppressed", suppressed));
 }
 
+static void groups_on_reduction(void *ctx, struct str group, int32_t asked_ms, int32_t used_ms) {
+    (void)ctx;
+    log_line_limited(LOG_WARN, "kafka",
+                     "a member's rebalance timeout was reduced, so a long job can lose its partitions",
+                     LSTR("group", group), LINT("asked_ms", asked_ms), LINT("used_ms", used_ms),
+                     LTEXT("setting", "IGGY_KAFKA_GROUP_MAX_REBALANCE_TIMEOUT_MS"));
+}
+
 static enum status kafka_init_groups(struct kafka *k) {
     const struct kafka_settings *s = &k->settings;
     /* Some calls of the coordinator take 10 ms and more, so it should not share a loop with connections. */
@@ -133,6 +141,7 @@ static enum status kafka_init_groups(struct kafka *k) {
     settings.place = groups_place;
     settings.changed = groups_on_change;
     settings.refused = groups_on_refusal;
+    settings.reduced = groups_on_reduction;
     settings.ctx = k;
     enum status st = group_topics_new(&topics, &k->group_topics);
     if (!st)

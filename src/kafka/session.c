@@ -21,7 +21,9 @@ void session_warn(struct session *s, const struct session_warning *w) {
     _Atomic uint64_t *warned = &s->kafka->warned[cause % COUNT_OF(s->kafka->warned)];
     int64_t suppressed = 0;
     enum log_level level = LOG_DEBUG;
-    if (atomic_load(warned) != key && log_limit_pass(&limit, LOG_LIMIT_MS, &suppressed)) {
+    if (w->missing) {
+        level = missing_is_due(w->missing, str_of(s->name)) ? LOG_WARN : LOG_DEBUG;
+    } else if (atomic_load(warned) != key && log_limit_pass(&limit, LOG_LIMIT_MS, &suppressed)) {
         atomic_store(warned, key);
         level = LOG_WARN;
     }
@@ -31,6 +33,11 @@ void session_warn(struct session *s, const struct session_warning *w) {
     if (w->served.len > 0) {
         *next++ = LSTR("asked", w->asked);
         *next++ = LSTR("served", w->served);
+    }
+    if (w->missing) {
+        assert(next == more);
+        *next++ = LTEXT("feature", missing_name(w->missing));
+        *next++ = LTEXT("solution", missing_solution(w->missing));
     }
     if (w->setting)
         *next = LTEXT("setting", w->setting);

@@ -56,7 +56,8 @@ void session_advance(struct session *s);
 struct session_warning {
     const char *why;
     const char *setting; /* the one to raise; NULL: none */
-    const char *api;     /* NULL: not known */
+    enum missing_feature missing;
+    const char *api; /* NULL: not known */
     int16_t version;
     int64_t bytes;            /* size of the request */
     struct str asked, served; /* the client's choice, and the choices that it has; served empty: none */

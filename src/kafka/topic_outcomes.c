@@ -40,6 +40,18 @@ void topic_outcomes_refuse(struct topic_outcomes *o, int32_t i, int16_t code, st
     part_at(o, i)->status = ST_INVALID;
 }
 
+void topic_outcomes_refuse_missing(struct topic_outcomes *o, int32_t i, enum missing_feature feature) {
+    assert(feature == MISSING_PARTITIONS || feature == MISSING_REPLICAS);
+    missing_warn(o->request, feature);
+
+    if (feature == MISSING_PARTITIONS)
+        topic_outcomes_refuse(o, i, KERR_INVALID_PARTITIONS, ADMIN_TOO_MANY_PARTITIONS);
+    else
+        topic_outcomes_refuse(o, i, KERR_INVALID_REPLICATION_FACTOR,
+                              STR("The replication factor must be 1 or -1: this server keeps one copy. "
+                                  "ACCEPT_ANY_REPLICATION accepts any factor."));
+}
+
 void topic_outcomes_refuse_open(struct topic_outcomes *o, int16_t code, struct str message) {
     for (int32_t i = 0; i < o->count; i++)
         if (!part_at(o, i)->status)
@@ -72,6 +84,8 @@ bool topic_outcomes_look_up(struct topic_outcomes *o, int64_t deadline_ms) {
 void topic_outcomes_finish(struct topic_outcomes *o, bool validate_only) {
     for (int32_t i = 0; i < o->count; i++) {
         enum status st = part_at(o, i)->status;
+        if (st == ST_BAD_REPLICAS)
+            missing_warn(o->request, MISSING_REPLICAS);
         if (st && !o->items[i].error_code)
             topic_outcomes_refuse(o, i, kerr_of(st), admin_message(st));
     }

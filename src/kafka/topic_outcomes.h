@@ -2,6 +2,7 @@
 #ifndef KAFKA_TOPIC_OUTCOMES_H
 #define KAFKA_TOPIC_OUTCOMES_H
 
+#include "kafka/missing.h"
 #include "kafka/request.h"
 
 struct topic_outcome {
@@ -28,6 +29,9 @@ bool topic_outcomes_init(struct topic_outcomes *o, struct request *r, void *part
 
 /* Set an error, so that the backend skips the topic. */
 void topic_outcomes_refuse(struct topic_outcomes *o, int32_t i, int16_t code, struct str message);
+
+/* The same for MISSING_PARTITIONS, or MISSING_REPLICAS on the embedded log, with a warning in the log. */
+void topic_outcomes_refuse_missing(struct topic_outcomes *o, int32_t i, enum missing_feature feature);
 
 /* The same for all topics that have no error yet. */
 void topic_outcomes_refuse_open(struct topic_outcomes *o, int16_t code, struct str message);

@@ -8,7 +8,7 @@ A code block says what it is by its language:
 
 Where the text before a block says "Ctrl-C", the servers are ended like that, or only the one "in the last terminal".
 Ports are replaced by free ones, so that tests can run beside other servers.
-A document that names port 9092 has an Apache Kafka broker there.
+A document that names port 9092 has an Apache Kafka broker there, and one that names port 8080 an OAuth provider.
 """
 
 import glob
@@ -25,6 +25,7 @@ import pytest
 from tests import TESTS
 from tests.support.builds import binary
 from tests.support.deployment import deployment
+from tests.support.provider import Provider
 from tests.support.server import free_ports
 
 pytestmark = pytest.mark.needs("kafka", "iggy_python")
@@ -93,7 +94,7 @@ class Reader:
 
     def here(self, text):
         """With the ports of this test."""
-        return re.sub(r"\b(909[2-7]|8090)\b", lambda found: str(self.ports[found[0]]), text)
+        return re.sub(r"\b(909[2-7]|80[89]0)\b", lambda found: str(self.ports[found[0]]), text)
 
     def place(self, settings=None):
         return {"cwd": self.folder, "env": self.environment | (settings or {}), "stdin": subprocess.DEVNULL}
@@ -171,8 +172,19 @@ def old_cluster(document, tmp_path):
         yield kafka.bootstrap.split(":")[1]
 
 
+@pytest.fixture
+def provider(document, tmp_path_factory):
+    """The port of an OAuth provider, for a document that names one."""
+    if not any("127.0.0.1:8080" in content for _, _, content in blocks(document)):
+        yield "8080"
+        return
+    with Provider(tmp_path_factory.mktemp("provider"), ["billing"]) as running:
+        yield running.issuer.rpartition(":")[2]
+
+
 @pytest.mark.parametrize("document", DOCUMENTS)
-def test_all_commands_of(document, old_cluster, reader):
+def test_all_commands_of(document, old_cluster, provider, reader):
+    reader.ports["8080"] = provider
     reader.ports["9092"] = old_cluster
     found = blocks(document)
     for number, (before, language, content) in enumerate(found):

@@ -25,5 +25,5 @@ case $1 in
     *) echo "no such tool: $1" >&2; exit 2 ;;
 esac
 shift
-exec java ${KHEAP:--Xmx512m} -XX:+UseSerialGC -Xshare:auto -XX:TieredStopAtLevel="${JTIER:-1}" -Dkll="${KLL:-OFF}" \
+exec java ${KHEAP:--Xmx512m} ${KAFKA_OPTS:-} -XX:+UseSerialGC -Xshare:auto -XX:TieredStopAtLevel="${JTIER:-1}" -Dkll="${KLL:-OFF}" \
     -Dlog4j2.configurationFile="$PEERS/kafka/log4j2.properties" -cp "$PEERS_HOME/$libs/libs/*" "$class" "$@"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java junit python nodejs librdkafka node go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
+# PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
 # which "all" leaves out because only bench/run needs it, like bench_producer and kfake. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
 # the system packages of each part.
@@ -9,7 +9,7 @@
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
+ALL="suites node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
 BY_NAME="bench_sdk bench_producer kfake"
 case ${1:-} in -h | --help) usage ;; esac
 
@@ -20,8 +20,8 @@ wheel() { # PACKAGE==VERSION FOLDER TARGET: FOLDER of a package of PyPI becomes 
     "$H/py/bin/python" -m pip install -q --no-input --no-deps --no-compile --target "$H/tmp/$2" "$1" && mv "$H/tmp/$2/$2" "$3" && rm -r "$H/tmp/$2"
 }
 
-npm_ci() { # FOLDER: the locked packages of tests/clients/matrix/FOLDER
-    mkdir -p "$H/$1" && cp "$TESTS/clients/matrix/$1/package.json" "$TESTS/clients/matrix/$1/package-lock.json" "$H/$1/" || return 1
+npm_ci() { # FOLDER [PARENT]: the locked packages of tests/PARENT/FOLDER; the default is clients/matrix
+    mkdir -p "$H/$1" && cp "$TESTS/${2:-clients/matrix}/$1"/package{,-lock}.json "$H/$1/" || return 1
     (cd "$H/$1" && node "$H/nodejs/lib/node_modules/npm/bin/npm-cli.js" ci --no-audit --no-fund --ignore-scripts)
 }
 
@@ -95,6 +95,8 @@ do_node() {
     (cd "$package" && env -u MAKEFLAGS BUILD_LIBRDKAFKA=0 JOBS="$(nproc)" CXXFLAGS=-O0 ../../.bin/node-pre-gyp install \
         --build-from-source --nodedir="$H/nodejs")
 }
+
+do_oidc() { npm_ci oidc peers; }
 
 do_go() {
     find_go && cd "$TESTS/clients/matrix/go" || return 1
@@ -193,7 +195,7 @@ needs() { # PART: the parts that must be there first
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
         nodejs | go | kfake | iggy_python | old_confluent | old_python) echo python ;;
-        librdkafka) echo nodejs ;;
+        librdkafka | oidc) echo nodejs ;;
         node | rust | c | bench) echo librdkafka ;;
         suites) echo librdkafka go ;;
     esac
@@ -208,6 +210,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         junit | nodejs | old_confluent | old_python) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json clients/matrix/js-confluent ;;
         librdkafka) echo clients/matrix/js-confluent ;;
+        oidc) echo peers/oidc/package{,-lock}.json ;;
         go | rust | c) echo "clients/matrix/$1" ;;
         bench) echo ../bench/kbench.c ;;
         bench_sdk) echo ../bench/sdk ;;

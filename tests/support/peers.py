@@ -26,6 +26,7 @@ PARTS = {
     "connect/": "kafka",
     "iggy-py-": "iggy_python",
     "java/": "java",
+    "js/": "node",
     "kafka-python-": "old_python",
     "kafka": "kafka",
     "nodejs/": "node",

@@ -1,6 +1,7 @@
 """Drives a program of tests/clients/steady, and reports its events to a ledger."""
 
 import itertools
+import os
 import subprocess
 import threading
 from pathlib import Path
@@ -23,6 +24,7 @@ OLD_LIBRARIES = {  # only with the classic protocol
 }
 OLD_JAVA_CLASSES = f"{HOME}/steady:{HOME}/kafka39/libs/*:{HOME}/kafka/libs/*"  # the last folder adds log4j
 COMMANDS = LIBRARIES | OLD_LIBRARIES | {"java-3.9": ["java", *OPTIONS, *LOG4J, "-cp", OLD_JAVA_CLASSES, "Steady"]}
+COMMANDS["kafkajs"] = ["env", f"NODE_PATH={HOME}/js/node_modules", f"{HOME}/nodejs/bin/node", f"{TESTS}/clients/steady/kafkajs.js"]
 IDEMPOTENT = ("java", "franz-go")  # by default
 
 
@@ -30,14 +32,14 @@ class Steady(Application):
     """The topic has the library's name, unless another is given. Its partitions get a record in turn, one
     every `pause` seconds. The folder gets the program's events and its log."""
 
-    def __init__(self, library, bootstrap, folder, partitions, pause, ledger, topic=None):
+    def __init__(self, library, bootstrap, folder, partitions, pause, ledger, topic=None, variables=None):
         super().__init__(topic or library, partitions, ledger)
         self.numbers, self.closing = itertools.count(), threading.Event()
 
         with Path(folder, f"{self.topic}.log").open("wb") as log:
             pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}
             command = COMMANDS[library]
-            self.process = subprocess.Popen([*installed(command), bootstrap, self.topic], **pipes)
+            self.process = subprocess.Popen([*installed(command), bootstrap, self.topic], env=os.environ | (variables or {}), **pipes)
         self._listen(self.process, Path(folder, f"{self.topic}.events"), self._note)
         self.sender = threading.Thread(target=self._send, args=[pause])
         self.sender.start()

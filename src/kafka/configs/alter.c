@@ -72,6 +72,11 @@ static void check_node(struct alter *a, struct alter_resource *x) {
         set_outcome(x, KERR_NONE, STR_NULL);
 }
 
+static void refuse_client_metrics(const struct request *r, struct alter_resource *x) {
+    set_outcome(x, KERR_INVALID_REQUEST, STR("This server does not collect metrics of clients."));
+    missing_warn(r, MISSING_CLIENT_METRICS);
+}
+
 /* Topics and groups without an error stay open. Rights on topics are checked by the backend. */
 static void check_resource(struct alter *a, struct alter_resource *x, bool repeated,
                            const struct name_place *entries) {
@@ -95,8 +100,7 @@ static void check_resource(struct alter *a, struct alter_resource *x, bool repea
     else if (is_node)
         check_node(a, x);
     else if (x->type == RESOURCE_CLIENT_METRICS)
-        set_outcome(x, KERR_INVALID_REQUEST,
-                    admin_cannot(r, "This server does not collect metrics of clients."));
+        refuse_client_metrics(r, x);
     else if (!is_topic && !is_group)
         print_outcome(a, x, KERR_INVALID_REQUEST, "Unknown resource type %d", x->type);
     else if (x->name.len == 0)
@@ -131,6 +135,11 @@ static void prepare_group(struct alter *a, struct alter_resource *x, struct back
     enum status st = a->topics.settings_status;
     if (!st)
         st = group_configs_change(r->kafka, &r->arena, &change->before, &edits, &change->settings, &problem);
+    for (const struct config_edit *e = x->entries; st == ST_INVALID && e < x->entries + x->entries_count; e++)
+        missing_warn(r, str_begins_with(e->key, STR("share."))     ? MISSING_SHARE_GROUPS
+                        : str_begins_with(e->key, STR("streams.")) ? MISSING_STREAMS_GROUPS
+                                                                   : MISSING_NOTHING);
+
     if (st == ST_INVALID)
         set_outcome(x, KERR_INVALID_CONFIG, problem);
     else if (st || a->validate_only)
@@ -223,6 +232,16 @@ static enum status check_together(struct alter *a, const struct backend_topic *t
     return topic_rules_check(&a->request->arena, &before, &after, problem_out);
 }
 
+static void warn_of_missing(const struct alter *a, const struct alter_resource *x) {
+    struct request *r = a->request;
+    for (const struct config_edit *e = x->entries; e < x->entries + x->entries_count; e++) {
+        const struct str key = x->type == RESOURCE_TOPIC ? e->key : topic_default_name(e->key);
+        const struct backend_setting wanted = {key, e->value};
+        if (e->verb == CONFIG_SET || e->verb == CONFIG_APPEND)
+            missing_warn(r, topic_config_missing(&r->kafka->settings, &r->arena, &wanted));
+    }
+}
+
 static enum status prepare_topic(struct alter *a, int32_t i, struct str *problem_out) {
     const struct kafka *k = a->request->kafka;
     struct arena *arena = &a->request->arena;
@@ -238,6 +257,8 @@ static enum status prepare_topic(struct alter *a, int32_t i, struct str *problem
 
     enum status st = topic_configs_change(&k->settings, arena, a->shown, &edits, changes,
                                           &part->changes_count, problem_out);
+    if (st == ST_INVALID)
+        warn_of_missing(a, x);
     return st ? st : check_together(a, &a->topics.parts[i].found, part, problem_out);
 }
 
@@ -248,6 +269,8 @@ static void prepare_broker(struct alter *a, struct alter_resource *x, struct bac
     struct str problem = STR_NULL;
 
     enum status st = broker_configs_change(&scope, &a->request->arena, &edits, part, &problem);
+    if (st)
+        warn_of_missing(a, x);
     if (problem.ptr)
         set_outcome(x, st == ST_INVALID ? KERR_INVALID_REQUEST : KERR_INVALID_CONFIG, problem);
     else if (st || part->changes_count == 0)

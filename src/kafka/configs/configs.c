@@ -289,6 +289,21 @@ enum status topic_configs_check(const struct kafka_settings *settings, struct ar
     return ST_OK;
 }
 
+enum missing_feature topic_config_missing(const struct kafka_settings *settings, struct arena *a,
+                                          const struct backend_setting *wanted) {
+    const int32_t index = wanted->key.len > 0 && wanted->value.len > 0 ? topic_config_find(wanted->key) : -1;
+    if (index < 0 || !rows[index].accepted)
+        return MISSING_NOTHING;
+
+    struct str problem;
+    const struct check c = {settings, a, &rows[index], str_trimmed(wanted->value), &problem};
+    if (check_type(&c) || check_accepted(&c) != ST_INVALID)
+        return MISSING_NOTHING;
+    return c.row->rule == RULE_COMPACTION    ? MISSING_COMPACTION
+           : c.row->rule == RULE_REPLICATION ? MISSING_REPLICAS
+                                             : MISSING_TIERED_STORAGE;
+}
+
 /* ---- changes ---- */
 
 /* An entry of a list, with its place in the old list and the edit together. */

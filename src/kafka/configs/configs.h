@@ -5,6 +5,7 @@
 #ifndef KAFKA_CONFIGS_H
 #define KAFKA_CONFIGS_H
 
+#include "kafka/missing.h"
 #include "kafka/server.h"
 
 enum config_type { /* Kafka's numbers (KIP-569) */
@@ -79,6 +80,10 @@ enum status topic_configs_check(const struct kafka_settings *settings, struct ar
                                 const struct backend_setting *wanted, int32_t wanted_count,
                                 struct backend_setting *out, int32_t *out_count,
                                 struct str *problem_out) MUST_USE;
+
+/* The feature for whose lack topic_configs_check refuses this setting; otherwise MISSING_NOTHING. */
+enum missing_feature topic_config_missing(const struct kafka_settings *settings, struct arena *a,
+                                          const struct backend_setting *wanted);
 
 enum config_verb { /* Kafka's numbers (KIP-339) */
                    CONFIG_SET = 0,

@@ -139,6 +139,10 @@ struct str group_patterns_text(struct str pattern) {
 
 /* NULL: no room, or no memory. */
 static struct pattern_row *row_add(struct group_patterns *t, struct str text) {
+    if (t->rows.count >= GROUP_PATTERNS_MAX)
+        log_line_limited(LOG_WARN, "kafka",
+                         "too many different patterns of subscriptions; a further one is refused",
+                         LINT("limit", GROUP_PATTERNS_MAX));
     if (t->rows.count >= GROUP_PATTERNS_MAX || text.len <= 0 || sorted_reserve(&t->rows, 1))
         return NULL;
     struct pattern_row *row = mem_take_zeroed(1, sizeof *row + (size_t)text.len);

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "kafka/errors.h"
 #include "kafka/metrics.h"
+#include "kafka/missing.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
 #include "wire/records.h"
@@ -135,6 +136,8 @@ static void produce_on_stored(struct op *op) {
             out->log_start_offset = part->start_offset;
             if (part->status && part->reason)
                 out->error_message = str_of(part->reason);
+            if (part->status == ST_TRANSACTIONAL)
+                missing_warn(p->request, MISSING_TRANSACTIONS);
             if (part->status == ST_BAD_TIMESTAMP || part->status == ST_NO_KEY)
                 produce_name_records(p, part, out);
         }
@@ -149,8 +152,10 @@ static void produce_on_stored(struct op *op) {
 /* The error for all partitions, before any of them is checked. */
 static int16_t produce_refusal(const struct request *r) {
     const struct produce_req *in = produce_in(r);
-    if (in->transactional_id.len > 0)
+    if (in->transactional_id.len > 0) {
+        missing_warn(r, MISSING_TRANSACTIONS);
         return KERR_UNSUPPORTED_VERSION;
+    }
     bool is_known = in->acks >= -1 && in->acks <= 1;
     return is_known || request_has_stub(r) ? KERR_NONE : KERR_INVALID_REQUIRED_ACKS;
 }

@@ -22,6 +22,7 @@
 #include "kafka/fetch_turn.h"
 #include "kafka/fetch_window.h"
 #include "kafka/metrics.h"
+#include "kafka/missing.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
@@ -412,7 +413,10 @@ void fetch_handle(struct request *r) {
     f->read.zstd_allowed = r->version >= ZSTD_FROM;
     f->read.comes_back = in->max_wait_ms > 0 && in->min_bytes == 1;
     bool is_short = budget_free_bytes(r->kafka->settings.budget) < r->kafka->memory_bytes / 2;
-    f->deadline_ms = r->arrived_ms + smaller(in->max_wait_ms, is_short ? WAIT_SHORT_MS_MAX : WAIT_MS_MAX);
+    const int64_t wait_ms = smaller(in->max_wait_ms, is_short ? WAIT_SHORT_MS_MAX : WAIT_MS_MAX);
+    if (wait_ms < in->max_wait_ms)
+        missing_warn_of_cut(r, "fetch.max.wait.ms", in->max_wait_ms, wait_ms);
+    f->deadline_ms = r->arrived_ms + wait_ms;
     if (in->max_wait_ms >= WAIT_TICK_MS)
         f->deadline_ms += WAIT_TICK_MS - 1 - (f->deadline_ms - 1) % WAIT_TICK_MS;
     fetch_begin(f);

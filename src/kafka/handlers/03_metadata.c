@@ -13,6 +13,7 @@
 #include "kafka/admin.h"
 #include "kafka/brokers.h"
 #include "kafka/errors.h"
+#include "kafka/missing.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
 #include "kafka/topic_name.h"
@@ -120,6 +121,8 @@ static bool parts_add(struct metadata *m) {
             const struct backend_topics_part *part = &m->topics.parts[i];
             if (places[i].first != i || part_rank(part) != rank)
                 continue;
+            if (part->status == ST_NOT_FOUND && str_equal(part->topic, STR("__consumer_offsets")))
+                missing_warn(m->request, MISSING_OFFSETS_TOPIC);
             if (part->status)
                 m->out.topics[m->out.topics_count++] = (struct metadata_res_topic){
                     .error_code = part_error(part),

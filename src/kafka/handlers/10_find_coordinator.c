@@ -8,6 +8,7 @@
  */
 #include "backend/coordination.h"
 #include "kafka/brokers.h"
+#include "kafka/missing.h"
 #include "net/loop.h"
 #include "net/timer.h"
 
@@ -15,7 +16,7 @@
 #define TAKEOVER_WAIT_MS  4000
 #define TAKEOVER_POLL_MS  25
 
-enum key_type { KEY_GROUP = 0, KEY_TRANSACTION = 1 };
+enum key_type { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2 };
 
 static struct find_coordinator_res_coordinator coordinator_of(const struct request *r, struct str key) {
     struct broker broker;
@@ -24,9 +25,11 @@ static struct find_coordinator_res_coordinator coordinator_of(const struct reque
     if (type == KEY_TRANSACTION) {
         out.error_code = KERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         out.error_message = STR("Transactions are not supported.");
+        missing_warn(r, MISSING_TRANSACTIONS);
     } else if (type != KEY_GROUP) {
         out.error_code = KERR_INVALID_REQUEST;
         out.error_message = STR("Only groups have a coordinator here.");
+        missing_warn(r, type == KEY_SHARE ? MISSING_SHARE_GROUPS : MISSING_NOTHING);
     } else if ((out.error_code = request_refusal(r, key))) {
         out.error_message = refusal_text(out.error_code);
     } else if (!broker_of_group(r, key, &broker)) {

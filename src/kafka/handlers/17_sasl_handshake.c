@@ -14,6 +14,7 @@
 static void warn_of_mechanism(struct request *r, const struct sasl_handshake_res *out) {
     const struct str asked = sasl_handshake_in(r)->mechanism;
     const bool lacks_scram = str_begins_with(asked, STR("SCRAM-SHA-")) && !access_has_scram(r->kafka->access);
+    const bool lacks_oauth = str_equal(asked, STR("OAUTHBEARER")) && !r->kafka->settings.oauth;
     const bool is_switched_off = !lacks_scram && login_mechanism_exists(asked);
 
     struct str served = STR("");
@@ -24,7 +25,9 @@ static void warn_of_mechanism(struct request *r, const struct sasl_handshake_res
     session_warn(r->session, &(struct session_warning){
                                  .why = lacks_scram ? "SCRAM needs the embedded log: Iggy has no keys for it"
                                                     : "this SASL mechanism is not served",
-                                 .setting = is_switched_off ? "IGGY_KAFKA_SASL_MECHANISMS" : NULL,
+                                 .setting = lacks_oauth ? "IGGY_KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL"
+                                            : is_switched_off ? "IGGY_KAFKA_SASL_MECHANISMS"
+                                                              : NULL,
                                  .api = r->api->name,
                                  .version = r->version,
                                  .asked = asked,

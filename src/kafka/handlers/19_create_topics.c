@@ -53,6 +53,8 @@ static void check_configs(struct create_topics *c, int32_t i) {
     if (!st)
         st = topic_configs_check(&settings, &r->arena, asked, topic->configs_count, part->settings,
                                  &part->settings_count, &problem);
+    for (int32_t s = 0; st == ST_INVALID && s < topic->configs_count; s++)
+        missing_warn(r, topic_config_missing(&settings, &r->arena, &asked[s]));
     if (!st) {
         const struct topic_rules before = default_rules(r->kafka, c->stored);
         struct topic_rules after = before;
@@ -121,18 +123,18 @@ static void check_counts(struct create_topics *c, int32_t i) {
         topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_PARTITIONS,
                               STR("Number of partitions was set to an invalid non-positive value."));
     else if (partitions > ADMIN_PARTITIONS_MAX)
-        topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_PARTITIONS, ADMIN_TOO_MANY_PARTITIONS);
+        topic_outcomes_refuse_missing(&c->outcomes, i, MISSING_PARTITIONS);
     else if (factor == 0 || factor < -1)
         topic_outcomes_refuse(
             &c->outcomes, i, KERR_INVALID_REPLICATION_FACTOR,
             STR("Replication factor must be larger than 0, or -1 to use the default value."));
     else if (factor > 1 && !settings->replicates && !settings->accept_any_replication)
-        topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_REPLICATION_FACTOR,
-                              STR("The replication factor must be 1 or -1: this server keeps one copy. "
-                                  "ACCEPT_ANY_REPLICATION accepts any factor."));
+        topic_outcomes_refuse_missing(&c->outcomes, i, MISSING_REPLICAS);
     c->create.parts[i].partitions_count = partitions;
-    if (factor > BACKEND_REPLICAS_MAX && settings->accept_any_replication)
+    if (factor > BACKEND_REPLICAS_MAX && settings->accept_any_replication) {
+        missing_warn_of_cut(c->outcomes.request, "replication.factor", factor, BACKEND_REPLICAS_MAX);
         factor = BACKEND_REPLICAS_MAX;
+    }
     c->create.parts[i].replicas_count = factor > 0 ? factor : settings->replicates ? 0 : 1;
 }
 

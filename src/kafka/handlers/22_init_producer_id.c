@@ -9,6 +9,7 @@
 #include "backend/backend.h"
 #include "base/random.h"
 #include "kafka/errors.h"
+#include "kafka/missing.h"
 #include "kafka/request.h"
 
 #define RANDOM_BITS 47
@@ -20,6 +21,8 @@ void init_producer_id_handle(struct request *r) {
                                        .producer_epoch = -1,
                                        .ongoing_txn_producer_id = -1,
                                        .ongoing_txn_producer_epoch = -1};
+    if (in->transactional_id.len > 0)
+        missing_warn(r, MISSING_TRANSACTIONS);
     if (!out.error_code && in->transactional_id.len > 0)
         out.error_code = KERR_UNSUPPORTED_VERSION;
     else if (!out.error_code &&

@@ -133,7 +133,7 @@ static void create_partitions_on_known(struct op *op) {
         else if (part->partitions_count <= before)
             refuse_no_increase(c, i, before);
         else if (part->partitions_count > ADMIN_PARTITIONS_MAX)
-            topic_outcomes_refuse(&c->outcomes, i, KERR_INVALID_PARTITIONS, ADMIN_TOO_MANY_PARTITIONS);
+            topic_outcomes_refuse_missing(&c->outcomes, i, MISSING_PARTITIONS);
         else
             check_assignments(c, i, part->partitions_count - before);
         added += part->status ? 0 : part->partitions_count - before;

@@ -8,6 +8,7 @@
 #include "kafka/admin.h"
 #include "kafka/brokers.h"
 #include "kafka/errors.h"
+#include "kafka/missing.h"
 #include "kafka/named_topics.h"
 #include "kafka/reassign.h"
 
@@ -33,8 +34,11 @@ static int16_t change_error(struct request *r, const struct backend_topic *topic
         wanted.count == present.count || alter_partition_reassignments_in(r)->allow_replication_factor_change;
     const bool has_copies = wanted.count <= topic->copies_count || wanted.count <= topic->replicas_count ||
                             r->kafka->settings.accept_any_replication;
+    if (!brokers_are_several(r) || !has_copies)
+        missing_warn(r, has_copies ? MISSING_REASSIGNMENT : MISSING_REPLICAS);
+
     if (!brokers_are_several(r))
-        *message_out = admin_cannot(r, "This server cannot move replicas or change their number.");
+        *message_out = STR("This server cannot move replicas or change their number.");
     else if (!keeps_factor)
         *message_out = STR("The replication factor is changed, and the request does not allow that.");
     else if (!has_copies || wanted.count > BACKEND_REPLICAS_MAX)

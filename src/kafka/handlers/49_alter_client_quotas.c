@@ -1,5 +1,6 @@
 /* AlterClientQuotas, v0 and v1: there are no quotas, so removals succeed and other changes get 42 (D18-6). */
 #include "kafka/admin.h"
+#include "kafka/missing.h"
 
 static bool sets_quota(const struct alter_client_quotas_req_entry *entry) {
     for (int32_t i = 0; i < entry->ops_count; i++)
@@ -31,7 +32,8 @@ void alter_client_quotas_handle(struct request *r) {
                                                                 asked->entity_count};
         if (!refusal && sets_quota(asked)) {
             out.entries[e].error_code = KERR_INVALID_REQUEST;
-            out.entries[e].error_message = admin_cannot(r, "This server does not support quotas.");
+            out.entries[e].error_message = STR("This server does not support quotas.");
+            missing_warn(r, MISSING_QUOTAS);
         }
     }
     alter_client_quotas_reply(r, &out);

@@ -10,6 +10,7 @@
 #include "base/logging.h"
 #include "kafka/admin.h"
 #include "kafka/logins/user_admin.h"
+#include "kafka/missing.h"
 
 #define ITERATIONS_MIN 4096 /* as Kafka */
 #define ITERATIONS_MAX SCRAM_ITERATIONS
@@ -144,8 +145,8 @@ void alter_user_scram_credentials_handle(struct request *r) {
     struct str message = refusal_text(refusal);
     if (!refusal && !request_has_acls(r)) { /* D18-10 */
         refusal = KERR_UNSUPPORTED_VERSION;
-        message =
-            admin_cannot(r, "SCRAM credentials can be changed only on the embedded log, after a login.");
+        message = STR("SCRAM credentials can be changed only on the embedded log, after a login.");
+        missing_warn(r, MISSING_SCRAM);
     }
     int32_t count = in->deletions_count + in->upsertions_count;
     struct altering *a = request_array(r, struct altering, 1);

@@ -1,5 +1,7 @@
 #include "kafka/logins/login.h"
 
+#include <sys/param.h>
+
 #include "base/logging.h"
 #include "base/scram_keys.h"
 #include "kafka/session.h"
@@ -11,6 +13,7 @@ static const struct login_mechanism mechanisms[] = {
     {STR("PLAIN"), plain_on_token, 0},
     {STR("SCRAM-SHA-256"), scram_on_token, SCRAM_SHA_256},
     {STR("SCRAM-SHA-512"), scram_on_token, SCRAM_SHA_512},
+    {STR("OAUTHBEARER"), oauthbearer_on_token, 0},
 };
 
 static_assert(COUNT_OF(mechanisms) == LOGIN_MECHANISMS_MAX, "login_mechanisms returns at most all");
@@ -45,9 +48,12 @@ int32_t login_mechanisms(const struct kafka *k, const struct login_mechanism *ou
     uint32_t chosen = k->settings.sasl_mechanisms;
     bool has_scram = access_has_scram(k->access);
     int32_t count = 0;
-    for (size_t i = 0; i < COUNT_OF(mechanisms); i++)
-        if ((chosen == 0 || (chosen & 1U << i)) && (mechanisms[i].on_token == plain_on_token || has_scram))
+    for (size_t i = 0; i < COUNT_OF(mechanisms); i++) {
+        const bool is_missing = (mechanisms[i].on_token == scram_on_token && !has_scram) ||
+                                (mechanisms[i].on_token == oauthbearer_on_token && !k->settings.oauth);
+        if ((chosen == 0 || (chosen & 1U << i)) && !is_missing)
             out[count++] = &mechanisms[i];
+    }
     return count;
 }
 
@@ -117,10 +123,20 @@ void login_choose(struct request *r, const struct login_mechanism *mechanism) {
     r->session->login.state = LOGIN_TOKENS;
 }
 
-static void login_accept(struct request *r, const struct access_user *user, struct str answer) {
+bool login_may_become(const struct session *s, const struct access_user *user) {
+    const struct access_user *before = login_user(s);
+    return !before || (before->id == user->id && strcmp(before->name, user->name) == 0);
+}
+
+void login_accept(struct request *r, const struct access_user *user, struct str answer, int64_t expires_ms) {
     struct session *s = r->session;
     const struct kafka_settings *settings = &r->kafka->settings;
+    assert(login_may_become(s, user) && !s->login.is_refused);
+
     int64_t lifetime_ms = settings->login_lifetime_ms;
+    if (expires_ms)
+        lifetime_ms = MIN(MAX(expires_ms - loop_now_ms(r->loop), 1), lifetime_ms ? lifetime_ms : INT64_MAX);
+
     if (!s->login.user.access) /* otherwise it is the same user, and other requests may be reading it */
         s->login.user = *user;
     s->login.state = LOGIN_DONE;
@@ -154,12 +170,10 @@ static void login_refuse(struct request *r, const struct access_login *ended, co
 
 void login_finish(struct request *r, const struct access_login *ended, struct str answer) {
     enum status st = ended->op.status;
-    /* A connection keeps its user, because requests of this user may still be running. */
-    const struct access_user *before = login_user(r->session), *user = &ended->user;
-    if (st == ST_OK && before && (before->id != user->id || strcmp(before->name, user->name) != 0))
+    if (st == ST_OK && !login_may_become(r->session, &ended->user))
         login_refuse(r, ended, "the connection belongs to another user");
     else if (st == ST_OK)
-        login_accept(r, &ended->user, answer);
+        login_accept(r, &ended->user, answer, 0);
     else if (st == ST_LOGIN_REFUSED)
         login_refuse(r, ended, "wrong user name or password");
     else /* clients retry after a closed connection, but not after a refusal */

@@ -16,7 +16,7 @@
 
 #define LOGIN_REQUEST_BYTES_MAX 65536
 #define LOGIN_API_VERSIONS_MAX  2 /* the first may have a version that is not served */
-#define LOGIN_MECHANISMS_MAX    3
+#define LOGIN_MECHANISMS_MAX    4
 #define LOGINS_SETTING          "IGGY_KAFKA_SASL_ENABLED, or SASL_PLAINTEXT or SASL_SSL in IGGY_KAFKA_LISTENERS"
 
 struct kafka;
@@ -40,6 +40,7 @@ struct login {
     const struct login_mechanism *mechanism; /* from LOGIN_TOKENS on */
     bool has_bare_tokens;                    /* the same */
     struct login_scram *scram;               /* owned; between the two tokens of SCRAM; otherwise NULL */
+    bool is_refused;                         /* OAUTHBEARER has sent its error, and awaits the answer */
     struct access_user user;                 /* set at the first LOGIN_DONE */
     int64_t expires_ms; /* monotonic; after this time only another login is allowed; 0: never */
 };
@@ -53,7 +54,7 @@ const struct access_user *login_user(const struct session *s);
 /* Whether the request is allowed now. False: it has ended, or runs again later. Call this before the body is decoded. */
 bool login_allows(struct request *r) MUST_USE;
 
-/* Lists the mechanisms for SaslHandshake, and returns their number. SCRAM is only there if the source of users supports it. */
+/* Lists the mechanisms for SaslHandshake, and returns their number. SCRAM is only there if the source of users supports it, and OAUTHBEARER with a provider. */
 int32_t login_mechanisms(const struct kafka *k, const struct login_mechanism *out[LOGIN_MECHANISMS_MAX]);
 
 /* Whether any source of users has a mechanism of this name. */
@@ -68,6 +69,15 @@ void login_choose(struct request *r, const struct login_mechanism *mechanism);
  */
 void login_finish(struct request *r, const struct access_login *ended, struct str answer);
 
+/* Whether the connection has no user yet, or this one. It keeps its user, whose requests may still run. */
+bool login_may_become(const struct session *s, const struct access_user *user);
+
+/*
+ * Ends a SaslAuthenticate request with success. answer is as above.
+ * expires_ms  monotonic: when the credentials expire; 0: never. SASL_MAX_REAUTH_SECS may end the session earlier
+ */
+void login_accept(struct request *r, const struct access_user *user, struct str answer, int64_t expires_ms);
+
 /* ---- certificates ---- */
 
 /* Sets the user or LOGIN_CERTIFICATE, or closes the connection. Without a certificate the user is anonymous. */
@@ -80,6 +90,7 @@ void certificate_on_request(struct request *r);
 
 void plain_on_token(struct request *r);
 void scram_on_token(struct request *r);
+void oauthbearer_on_token(struct request *r);
 
 /*
  * Splits a token of PLAIN (RFC 4616): authorization id, NUL, name, NUL, password. All must be UTF-8. Name and password must not be empty, and the

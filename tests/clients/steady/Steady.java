@@ -26,7 +26,7 @@ public class Steady {
     public static void main(String[] arguments) throws IOException {
         bootstrap = arguments[0];
         topic = arguments[1];
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap);
+        var settings = settingsWith(Map.of());
         var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
 
         var in = new BufferedReader(new InputStreamReader(System.in));
@@ -45,6 +45,23 @@ public class Steady {
         System.exit(0);
     }
 
+    static Map<String, Object> settingsWith(Map<String, Object> own) {
+        var settings = new HashMap<>(own);
+        settings.put("bootstrap.servers", bootstrap);
+        String tokenUrl = System.getenv("OAUTH_TOKEN_URL"), module = "org.apache.kafka.common.security.oauthbearer";
+        if (tokenUrl == null) return settings;
+
+        System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", tokenUrl);
+        settings.putAll(Map.of("security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "OAUTHBEARER",
+                "sasl.login.callback.handler.class", module + ".OAuthBearerLoginCallbackHandler",
+                "sasl.oauthbearer.token.endpoint.url", tokenUrl,
+                "sasl.oauthbearer.client.credentials.client.id", System.getenv("OAUTH_CLIENT_ID"),
+                "sasl.oauthbearer.client.credentials.client.secret", System.getenv("OAUTH_CLIENT_SECRET"),
+                "sasl.jaas.config", module + ".OAuthBearerLoginModule required ssl.truststore.type=\"PEM\" "
+                        + "ssl.truststore.location=\"" + System.getenv("OAUTH_CA_FILE") + "\";"));
+        return settings;
+    }
+
     static void say(String format, Object... values) {
         System.out.println(format.formatted(values).replace('\n', ' '));
     }
@@ -57,8 +74,8 @@ public class Steady {
     }
 
     static void consume(String member, String group, String protocol) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "group.id", group,
-                "group.protocol", protocol, "enable.auto.commit", "false", "auto.offset.reset", "earliest");
+        var settings = settingsWith(Map.of("group.id", group, "group.protocol", protocol,
+                "enable.auto.commit", "false", "auto.offset.reset", "earliest"));
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of(topic), new ConsumerRebalanceListener() {
                 @Override public void onPartitionsAssigned(Collection<TopicPartition> places) {

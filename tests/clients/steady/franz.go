@@ -4,12 +4,15 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
 
 func must[T any](value T, err error) T {
@@ -19,7 +22,29 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func token(ctx context.Context) (oauth.Auth, error) {
+	body := strings.NewReader("grant_type=client_credentials")
+	request := must(http.NewRequestWithContext(ctx, "POST", os.Getenv("OAUTH_TOKEN_URL"), body))
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	request.SetBasicAuth(os.Getenv("OAUTH_CLIENT_ID"), os.Getenv("OAUTH_CLIENT_SECRET"))
+
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return oauth.Auth{}, err
+	}
+	defer response.Body.Close()
+
+	var granted struct {
+		Token string `json:"access_token"`
+	}
+	err = json.NewDecoder(response.Body).Decode(&granted)
+	return oauth.Auth{Token: granted.Token}, err
+}
+
 func open(options ...kgo.Opt) *kgo.Client {
+	if os.Getenv("OAUTH_TOKEN_URL") != "" {
+		options = append(options, kgo.SASL(oauth.Oauth(token)))
+	}
 	return must(kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(os.Args[1], ",")...))...))
 }
 

@@ -8,6 +8,16 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 BOOTSTRAP, TOPIC = sys.argv[1:]
 SETTINGS = {"bootstrap.servers": BOOTSTRAP}
+if "OAUTH_TOKEN_URL" in os.environ:
+    SETTINGS |= {
+        "security.protocol": "SASL_PLAINTEXT",
+        "sasl.mechanism": "OAUTHBEARER",
+        "sasl.oauthbearer.method": "oidc",
+        "sasl.oauthbearer.token.endpoint.url": os.environ["OAUTH_TOKEN_URL"],
+        "sasl.oauthbearer.client.id": os.environ["OAUTH_CLIENT_ID"],
+        "sasl.oauthbearer.client.secret": os.environ["OAUTH_CLIENT_SECRET"],
+        "https.ca.location": os.environ["OAUTH_CA_FILE"],
+    }
 members = set()
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from tests import ROOT
 from tests.operations.packages.clean_root import beside_a_source, clean_root
+from tests.operations.packages.oauth import curl_of
 
 pytestmark = pytest.mark.release("packages")
 
@@ -67,7 +68,7 @@ def test_an_archive_needs_only_what_every_linux_with_glibc_2_34_has(debian, arch
     assert max(map(int, re.findall(r"Name: GLIBCXX_3\.4\.(\d+)", facts))) <= 29  # that of gcc 11
 
     needed = set(re.findall(r"\(NEEDED\).*\[(lib.*)\]", facts)) - {library.name for library in top.glob("lib/*")}
-    assert {name.partition(".")[0] for name in needed} <= {"libc", "libm", "libstdc++", "libgcc_s", "libz"}
+    assert {name.partition(".")[0] for name in needed} <= {"libc", "libm", "libstdc++", "libgcc_s", "libz", "libresolv"}
 
 
 @pytest.mark.parametrize("arch", ARCHS)
@@ -85,6 +86,10 @@ def test_a_data_folder_moves_to_the_other_processor_after_a_kill(debian, writer,
     script = serving(f"/{writer}", write, end="kill -9 $server; wait $server || true")
     script += serving(f"/{reader}", group) + f"; /{reader} verify >&2; /{writer} verify >&2"
     assert output(debian, script).split() == ["first", *5 * [str(number) for number in range(1, 5001)]]
+
+
+def test_an_archive_brings_the_library_for_an_oauth_provider(debian):
+    assert curl_of(debian, "/x86_64").startswith("/opt/a folder/")
 
 
 def test_arm64_checks_batches_with_the_crc_instructions(debian):

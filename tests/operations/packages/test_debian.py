@@ -8,6 +8,7 @@ import pytest
 
 from tests import ROOT
 from tests.operations.packages.clean_root import beside_a_source, clean_root
+from tests.operations.packages.oauth import curl_of
 from tests.support import releases
 from tests.support.peers import need_packages
 
@@ -72,6 +73,7 @@ def test_the_image_installs_the_libraries_of_the_package(package):
 def test_the_package_serves_and_is_removed_without_touching_the_data(root):
     root.install("/new.deb")
     assert "not found" not in root.run(f"ldd /usr/bin/{NAME}*").stdout  # before kcat brings its libraries
+    assert curl_of(root, NAME).startswith("/usr/lib/")
     assert root.run("command -v cc gcc clang", check=False).stdout == ""
     assert (root.path / ENABLED).is_symlink()
     assert (root.path / f"usr/share/doc/{NAME}/docs/SECURITY.md").exists()

@@ -14,6 +14,7 @@ import pytest
 from tests import ROOT
 from tests.operations.packages.clean_root import beside_a_source, clean_root
 from tests.operations.packages.importing import assert_imports
+from tests.operations.packages.oauth import curl_of
 from tests.support.authority import Authority
 from tests.support.python_package import write_examples
 
@@ -88,6 +89,7 @@ def test_the_wheel_serves_a_record_without_a_compiler(wheel, debian):
         kill $!
         wait $!""")
     assert served.stdout == "tea\n"
+    assert curl_of(debian, "/venv/bin/iggy-gateway-kafka").startswith("/venv/")
 
     count = write_examples(debian.path / "srv")
     assert f" {count} passed" in debian.run("cd /srv && runuser -u nobody /venv/bin/pytest").stdout

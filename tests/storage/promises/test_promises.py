@@ -69,7 +69,20 @@ def test_the_settings_of_a_release_are_accepted(release, tmp_path):
     assert {settings.refusal(one) for one in configurations} == {None}
 
 
+# A higher limit accepts all that the released default did.
+RAISED_LIMITS = {
+    "GROUP_MAX_REBALANCE_TIMEOUT_MS": (1_800_000, 2**31 - 1),
+    "GROUP_MAX_GROUPS": (1000, 100_000),
+    "GROUP_MAX_SIZE": (1000, 2**31 - 1),
+    "GROUP_MAX_MEMBERS": (10_000, 2**31 - 1),
+}
+
+
 def test_the_defaults_requests_and_metrics_of_all_releases_are_served(tmp_path):
     lines = [line for one in RELEASES for line in (surface.RELEASES / f"{one}.served").read_text().splitlines()]
-    lost = set(surface.unfolded(lines)) - set(surface.facts(binary(), tmp_path))
+    served = set(surface.facts(binary(), tmp_path))
+    assert {f"default {key}={now}" for key, (_, now) in RAISED_LIMITS.items()} <= served
+
+    lost = set(surface.unfolded(lines)) - served
+    lost -= {f"default {key}={before}" for key, (before, now) in RAISED_LIMITS.items() if now > before}
     assert lines and not lost, "\n".join(sorted(lost))
