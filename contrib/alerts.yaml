@@ -36,6 +36,13 @@ groups:
         annotations:
           summary: The TLS certificate has less than 14 days left.
 
+      - alert: IggyKafkaOAuthKeysExpire
+        expr: iggy_kafka_gateway_oauth_keys_valid_seconds < 12 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The OAuth provider's keys cannot be loaded. Tokens are refused already, or within 12 hours.
+
       - alert: IggyKafkaGroupFallsBehind
         expr: >-
           iggy_kafka_gateway_group_lag_records > 10000

@@ -497,7 +497,8 @@ static enum status rights_check(struct iggy_access *a) {
         {ACTION_SEND, "send_messages", "Kafka clients cannot write records"},
         {ACTION_CREATE_TOPIC, "manage_topics", "Kafka clients cannot create, change or delete topics"},
         {ACTION_READ_USERS, "read_users",
-         "changed permissions of a user hold from the next login on, and certificates name no users"},
+         "changed permissions of a user hold from the next login on, and certificates and tokens name no "
+         "users"},
     };
     struct known_user *own;
     if (!a->stream_ids)

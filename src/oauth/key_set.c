@@ -134,6 +134,10 @@ int32_t key_set_count(const struct key_set *set) {
     return set->count;
 }
 
+bool key_set_equal(const struct key_set *a, const struct key_set *b) {
+    return json_equal(a->json, b->json);
+}
+
 /* ---- signatures ---- */
 
 static bool key_fits(const struct signing_key *key, const struct token_algorithm *algorithm) {

@@ -17,6 +17,7 @@ enum status key_set_new(struct str json, struct key_set **out) MUST_USE;
 void key_set_free(struct key_set *set); /* takes NULL */
 
 int32_t key_set_count(const struct key_set *set);
+bool key_set_equal(const struct key_set *a, const struct key_set *b); /* by their JSON */
 
 /*
  * Verifies the signature of a token that token_read has accepted. One without a key id is tried with the

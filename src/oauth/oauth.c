@@ -36,7 +36,8 @@ struct oauth {
     struct loop_call wake;
     bool has_thread;
     pthread_t thread;
-    struct log_limit warnings; /* the thread's */
+    struct log_limit warnings; /* the thread's, as the next one */
+    bool has_new_keys;         /* the last load has changed them */
 };
 
 /* ---- checks ---- */
@@ -165,6 +166,7 @@ static enum status keys_load(struct oauth *o, char reason[OAUTH_REASON_BYTES]) {
     o->loaded_ms = clock_ms();
     pthread_rwlock_unlock(&o->keys_lock);
 
+    o->has_new_keys = !old || !key_set_equal(old, keys);
     key_set_free(old);
     return ST_OK;
 }
@@ -177,7 +179,7 @@ static void log_load(struct oauth *o, bool is_loaded, bool is_news, const char *
     int64_t suppressed = 0;
 
     if (is_loaded && count > 0) {
-        if (is_news)
+        if (is_news || o->has_new_keys)
             log_line(LOG_INFO, "oauth", "loaded the provider's keys", LTEXT("source", source),
                      LINT("keys", count));
         return;

@@ -108,7 +108,9 @@ bool login_allows(struct request *r) {
     if (l->state == LOGIN_TOKENS && r->api->handle == sasl_authenticate_handle)
         return true;
     bool is_served = r->version >= r->api->version_min && r->version <= r->api->version_max;
-    if ((l->state == LOGIN_TOKENS || asks_versions) && is_served)
+    if (l->is_refused) /* some clients take the error for success, and an empty response for missing topics */
+        request_close(r, "the client goes on although its token was refused");
+    else if ((l->state == LOGIN_TOKENS || asks_versions) && is_served)
         refuse_state(r);
     else
         request_close(r, "the client has not logged in");

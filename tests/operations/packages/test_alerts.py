@@ -12,6 +12,7 @@ from tests.support.authority import Authority, files_of
 from tests.support.deployment import deployment
 from tests.support.metrics import metrics
 from tests.support.peers import need_packages
+from tests.support.tokens import key_set, oauth_settings
 from tests.support.wait import wait_until
 
 RULES = Path(TESTS).parent / "contrib/alerts.yaml"
@@ -23,6 +24,7 @@ CASES = {
     "NotReady": {"ready": ("1x28 0 0", "1x25 0x4")},
     "LogsErrors": {'log_lines_total{level="error"}': ("0 3x29", "0x28 1 1")},
     "ConnectionsNearLimit": {"connections_open": ("89x30", "91x30"), "connections_limit": ("100x30",) * 2},
+    "OAuthKeysExpire": {"oauth_keys_valid_seconds": ("82800x30", "0x30")},
     "CertificateExpires": {"tls_certificate_expiry_timestamp_seconds": ("1300000x30", "1200000x30")},
     "GroupFallsBehind": {"group_lag_records": ("90000-1000x30", "20000x30")},
     "DiskAlmostFull": {"disk_free_bytes": ("11x30", "9x30"), "disk_size_bytes": ("100x30",) * 2},
@@ -74,6 +76,9 @@ def test_real_servers_have_every_series_of_the_rules(tmp_path):
         consumer.close()
         wait_until(lambda: "group_lag_records" in metrics(server))
         served = metrics(server)
+    (tmp_path / "keys.json").write_bytes(key_set())
+    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", **oauth_settings(tmp_path / "keys.json")) as server:
+        served = metrics(server) | served
     with deployment("0.12", gateways=1) as gateways:
         served |= metrics(gateways[1])
 

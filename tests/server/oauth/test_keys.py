@@ -98,6 +98,7 @@ def test_a_new_key_is_loaded_for_its_first_token_and_a_withdrawn_one_ends(start,
     assert settled(server, other_key.sign()) == "accepted"
     assert settled(server, key.sign()) == "refused"
     server.wait_for_line("unknown or was withdrawn")
+    server.wait_for_line(LOADED, 2)
 
 
 @pytest.mark.parametrize("way", ["SIGHUP", "time"])
