@@ -34,8 +34,8 @@ static enum status load_mutual(char *a, char *b, char *c) {
 TEST(only_mechanisms_that_exist_are_accepted) {
     CHECK_EQ(load((char *[]){"--sasl-enabled", "--sasl-mechanisms=PLAIN,SCRAM-SHA-512", NULL}), ST_OK);
     CHECK_EQ(load((char *[]){"--sasl-enabled", "--sasl-mechanisms=PLAIN,GSSAPI", NULL}), ST_INVALID);
-    CHECK(reported("IGGY_KAFKA_SASL_MECHANISMS=PLAIN,GSSAPI must be a list of PLAIN, SCRAM-SHA-256 and "
-                   "SCRAM-SHA-512"));
+    CHECK(reported("IGGY_KAFKA_SASL_MECHANISMS=PLAIN,GSSAPI must be a list of PLAIN, SCRAM-SHA-256, "
+                   "SCRAM-SHA-512 and OAUTHBEARER"));
 }
 
 TEST(certificates_of_clients_are_required_requested_or_not_wanted) {

@@ -100,7 +100,7 @@ def test_other_replicas_than_the_present_ones_need_several_gateways(server, embe
 
     assert assign([1]) == (BAD_ASSIGNMENT, sentence)
     assert assign([1], resize=False) == (BAD_FACTOR, sentence)
-    assert sentence in server.log()
+    assert server.lines('feature="reassignment of partitions"')
 
 
 def test_all_gateways_describe_the_same_quorum(gateways):
