@@ -30,8 +30,7 @@ const char *token_fault_text(enum token_fault fault) {
         [TOKEN_NO_EXPIRY] = "the token has no expiry",
         [TOKEN_EXPIRED] = "the token has expired",
         [TOKEN_NOT_YET_VALID] = "the token is not yet valid",
-        [TOKEN_NO_NAME] = "the token lacks the claim with the name "
-                          "(IGGY_KAFKA_SASL_OAUTHBEARER_SUB_CLAIM_NAME), as a text of 1 to 250 bytes",
+        [TOKEN_NO_NAME] = "the token lacks the claim with the name (SUB_CLAIM_NAME) of 1 to 250 bytes",
         [TOKEN_UNKNOWN_KEY] = "the token's key is unknown or was withdrawn",
         [TOKEN_WRONG_SIGNATURE] = "the token's signature is wrong",
     };

@@ -40,12 +40,11 @@ static const char *fault_text(int fault) {
         [BEARER_MALFORMED] = "the client's message does not have the form of OAUTHBEARER",
         [BEARER_OTHER_ID] = "the authorization id is not the token's name",
         [BEARER_NO_USER] = "the token's user is disabled or deleted, or does not exist",
-        [BEARER_SUPERUSER] = "the token names the superuser, which needs "
-                             "IGGY_KAFKA_SASL_OAUTHBEARER_ALLOW_SUPERUSER",
+        [BEARER_SUPERUSER] = "the token names the superuser, without SASL_OAUTHBEARER_ALLOW_SUPERUSER",
         [BEARER_OTHER_PRINCIPAL] = "the token names another principal than the connection has",
     };
     assert(fault > TOKEN_VALID && fault < BEARER_FAULTS_END);
-    return fault < TOKEN_FAULTS_COUNT ? token_fault_text((enum token_fault)fault) : texts[fault];
+    return texts[fault] ? texts[fault] : token_fault_text((enum token_fault)fault);
 }
 
 /* Each cause has its own limit, so that one client with an old token does not hide the others. */
