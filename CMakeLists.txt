@@ -14,11 +14,11 @@ set(KGW_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize=")
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-foreach(lib libuv openssl zlib libdeflate liblz4 libzstd libxxhash sqlite3 jansson libargon2 re2 libmicrohttpd jose)
+foreach(lib libuv openssl zlib libdeflate liblz4 libzstd libxxhash sqlite3 jansson libargon2 re2 libmicrohttpd)
   pkg_check_modules(${lib} REQUIRED IMPORTED_TARGET ${lib})
 endforeach()
 find_library(SNAPPY_LIB snappy REQUIRED)
-pkg_check_modules(libcurl REQUIRED libcurl) # only its headers: src/oauth/download.h
+pkg_check_modules(oauth_headers REQUIRED jose libcurl) # not linked: src/oauth/libraries.h
 
 # The check links, because a cross compiler can see the header of another processor's library.
 include(CheckSymbolExists)
@@ -83,8 +83,8 @@ module(iggy igk_base PkgConfig::libxxhash)
 module(mapping igk_iggy igk_wire PkgConfig::libxxhash)
 module(net igk_base PkgConfig::libuv PkgConfig::openssl)
 module(http igk_net PkgConfig::libmicrohttpd)
-module(oauth igk_net PkgConfig::jose PkgConfig::jansson PkgConfig::openssl ${CMAKE_DL_LIBS})
-target_include_directories(igk_oauth SYSTEM PRIVATE ${libcurl_INCLUDE_DIRS})
+module(oauth igk_net PkgConfig::jansson PkgConfig::openssl ${CMAKE_DL_LIBS})
+target_include_directories(igk_oauth SYSTEM PUBLIC ${oauth_headers_INCLUDE_DIRS})
 module(iggy_client igk_iggy igk_net PkgConfig::openssl)
 module(store igk_base PkgConfig::sqlite3 PkgConfig::libxxhash)
 module(users igk_store igk_iggy PkgConfig::libargon2 PkgConfig::openssl)

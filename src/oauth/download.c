@@ -7,6 +7,8 @@
 #include <curl/curl.h>
 #include <openssl/x509.h>
 
+#include "oauth/libraries.h"
+
 #define CURL_LIBRARY  "libcurl.so.4"
 #define REDIRECTS_MAX 3L
 #define HTTP_OK       200
@@ -24,22 +26,15 @@ static struct {
 } curl;
 
 enum status download_setup(char reason[DOWNLOAD_REASON_BYTES]) {
-    const struct {
-        const char *name;
-        void *pointer;
-    } functions[] = {{"curl_global_init", &curl.global_init}, {"curl_easy_init", &curl.init},
-                     {"curl_easy_setopt", &curl.set},         {"curl_easy_perform", &curl.perform},
-                     {"curl_easy_getinfo", &curl.get},        {"curl_easy_cleanup", &curl.cleanup},
-                     {"curl_easy_strerror", &curl.text}};
+    const struct library_function functions[] = {
+        {"curl_global_init", &curl.global_init}, {"curl_easy_init", &curl.init},
+        {"curl_easy_setopt", &curl.set},         {"curl_easy_perform", &curl.perform},
+        {"curl_easy_getinfo", &curl.get},        {"curl_easy_cleanup", &curl.cleanup},
+        {"curl_easy_strerror", &curl.text}};
 
-    void *library = dlopen(CURL_LIBRARY, RTLD_NOW | RTLD_LOCAL);
-    for (size_t i = 0; i < COUNT_OF(functions); i++) {
-        void *function = library ? dlsym(library, functions[i].name) : NULL;
-        if (!function) {
-            (void)snprintf(reason, DOWNLOAD_REASON_BYTES, "a URL needs libcurl: %s", dlerror());
-            return ST_NOT_FOUND;
-        }
-        memcpy(functions[i].pointer, &function, sizeof function);
+    if (!library_load(CURL_LIBRARY, functions, COUNT_OF(functions))) {
+        (void)snprintf(reason, DOWNLOAD_REASON_BYTES, "a URL needs libcurl: %s", dlerror());
+        return ST_NOT_FOUND;
     }
 
     const CURLcode code = curl.global_init(CURL_GLOBAL_DEFAULT);

@@ -1,7 +1,4 @@
-/*
- * Reads one document over HTTP or HTTPS, with libcurl. That library needs twenty others, which would cost
- * every server memory and start time. So it is loaded only where a setting has a URL.
- */
+/* Reads one document over HTTP or HTTPS, with libcurl (libraries.h). */
 #ifndef OAUTH_DOWNLOAD_H
 #define OAUTH_DOWNLOAD_H
 

@@ -1,11 +1,10 @@
 #include "oauth/key_set.h"
 
 #include <jansson.h>
-#include <jose/jws.h>
-#include <jose/openssl.h>
 #include <openssl/err.h>
 
 #include "base/mem.h"
+#include "oauth/libraries.h"
 
 #define RSA_BITS_MIN 2048
 #define RSA_BITS_MAX 8192
@@ -61,21 +60,21 @@ static void ignore_error(void *user, const char *file, int line, uint64_t error,
 
 /* For one thread. NULL: no memory. */
 static jose_cfg_t *quiet_library(void) {
-    jose_cfg_t *library = jose_cfg();
+    jose_cfg_t *library = jose_library()->settings_new();
     if (library)
-        jose_cfg_set_err_func(library, ignore_error, NULL);
+        jose_library()->set_error_handler(library, ignore_error, NULL);
     return library;
 }
 
 static void library_release(jose_cfg_t *library) {
     if (library)
-        jose_cfg_decref(library);
+        jose_library()->settings_unref(library);
     ERR_clear_error(); /* a TLS connection of this thread would take these errors for its own */
 }
 
 static bool is_usable(const json_t *jwk) {
     jose_cfg_t *library = quiet_library();
-    EVP_PKEY *key = library ? jose_openssl_jwk_to_EVP_PKEY(library, jwk) : NULL;
+    EVP_PKEY *key = library ? jose_library()->import_key(library, jwk) : NULL;
     const int bits = key ? EVP_PKEY_get_bits(key) : 0;
     const bool is_rsa = key && EVP_PKEY_get_base_id(key) == EVP_PKEY_RSA;
 
@@ -150,7 +149,7 @@ static bool key_has_signed(const struct signing_key *key, const struct token *t)
     json_t *jws = json_pack("{ss# ss# ss#}", "protected", t->header.ptr, t->header.len, "payload",
                             t->claims.ptr, t->claims.len, "signature", t->signature.ptr, t->signature.len);
     jose_cfg_t *library = quiet_library();
-    const bool has_signed = jws && library && jose_jws_ver(library, jws, NULL, key->jwk, false);
+    const bool has_signed = jws && library && jose_library()->verify(library, jws, NULL, key->jwk, false);
 
     library_release(library);
     json_decref(jws);

@@ -11,6 +11,7 @@
 #include "net/loop_call.h"
 #include "net/tls.h"
 #include "oauth/key_source.h"
+#include "oauth/libraries.h"
 
 #define RETRY_MS ((int64_t)10000) /* after a failed load, unless a check asks for one */
 #define WARN_MS  ((int64_t)60000) /* between two warnings of failed loads */
@@ -256,6 +257,10 @@ bool oauth_source_is_safe(const char *source) {
 }
 
 static enum status source_prepare(struct oauth *o, char reason[OAUTH_REASON_BYTES]) {
+    if (!jose_library()) {
+        (void)snprintf(reason, OAUTH_REASON_BYTES, "the library " JOSE_LIBRARY " can't be loaded");
+        return ST_NOT_FOUND;
+    }
     if (key_source_kind(o->settings.source) == KEY_SOURCE_FILE)
         return keys_load(o, reason);
 

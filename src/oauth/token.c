@@ -4,7 +4,8 @@
 #include <sys/param.h>
 
 #include <jansson.h>
-#include <jose/b64.h>
+
+#include "oauth/libraries.h"
 
 /* Within the clock skew, a session lasts at least this long, so that a client can use it. */
 #define SESSION_MS_MIN 2000
@@ -53,7 +54,7 @@ static bool is_base64url(struct str part) {
 /* The caller owns the object. NULL: the part is no JSON object. */
 static json_t *decode_object(struct str part) {
     char bytes[TOKEN_BYTES_MAX];
-    const size_t size = jose_b64_dec_buf(part.ptr, (size_t)part.len, bytes, sizeof bytes);
+    const size_t size = jose_library()->decode(part.ptr, (size_t)part.len, bytes, sizeof bytes);
     if (size > sizeof bytes)
         return NULL;
 

@@ -1,8 +1,7 @@
 /* The limits of a token's times, and every cut. tests/server/oauth has tokens with real signatures. */
-#include <jose/b64.h>
-
 #include "oauth/key_set.h"
 #include "oauth/key_source.h"
+#include "oauth/libraries.h"
 #include "testing/test.h"
 
 #define NOW_MS     ((int64_t)1000000)
@@ -15,7 +14,7 @@ static struct str token_with(const char *times) {
     static char text[TEXT_BYTES];
     char claims[TEXT_BYTES / 2], encoded[TEXT_BYTES] = "";
     const int len = snprintf(claims, sizeof claims, "{\"iss\":\"i\",\"aud\":\"a\",\"sub\":\"n\",%s}", times);
-    CHECK(jose_b64_enc_buf(claims, (size_t)len, encoded, sizeof encoded - 1) < sizeof encoded);
+    CHECK(jose_library()->encode(claims, (size_t)len, encoded, sizeof encoded - 1) < sizeof encoded);
 
     CHECK(snprintf(text, sizeof text, "eyJhbGciOiJSUzI1NiJ9.%s.AAAA", encoded) < TEXT_BYTES);
     return str_of(text);

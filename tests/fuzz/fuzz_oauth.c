@@ -5,10 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <jose/b64.h>
-
 #include "kafka/logins/bearer.h"
 #include "oauth/key_set.h"
+#include "oauth/libraries.h"
 
 #define NOW_WALL_MS ((int64_t)1800000000000)
 #define INPUT_MAX   8192
@@ -34,7 +33,7 @@ static void check_token(struct str text, const struct key_set *keys) {
 
 static char *encode(struct str part, char *to, char end) {
     const size_t len =
-        part.len > 0 ? jose_b64_enc_buf(part.ptr, (size_t)part.len, to, (size_t)part.len * 2 + 4) : 0;
+        part.len > 0 ? jose_library()->encode(part.ptr, (size_t)part.len, to, (size_t)part.len * 2 + 4) : 0;
     to[len] = end;
     return to + len + 1;
 }

@@ -199,4 +199,4 @@ def test_without_a_provider_the_mechanism_is_not_offered(deploy):
 
     assert "JWKS_ENDPOINT_URL" in server.wait_for_line("this SASL mechanism is not served")
     with open(f"/proc/{server.pid}/maps") as libraries:
-        assert "libcurl" not in libraries.read()
+        assert not [line for line in libraries if "libcurl" in line or "libjose" in line]
