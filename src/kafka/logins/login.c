@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "base/clock.h"
 #include "base/logging.h"
 #include "base/scram_keys.h"
 #include "kafka/session.h"
@@ -137,7 +138,7 @@ void login_accept(struct request *r, const struct access_user *user, struct str 
 
     int64_t lifetime_ms = settings->login_lifetime_ms;
     if (expires_ms)
-        lifetime_ms = MIN(MAX(expires_ms - loop_now_ms(r->loop), 1), lifetime_ms ? lifetime_ms : INT64_MAX);
+        lifetime_ms = MIN(MAX(expires_ms - clock_ms(), 1), lifetime_ms ? lifetime_ms : INT64_MAX);
 
     if (!s->login.user.access) /* otherwise it is the same user, and other requests may be reading it */
         s->login.user = *user;
