@@ -5,7 +5,8 @@
 #include "base/mem.h"
 #include "base/search.h"
 
-#define EVICTIONS_MAX 64 /* for one new group; so many small groups make room for the longest id */
+/* Empty groups that one new group may evict. 64 small groups free enough memory for the longest group id. */
+#define EVICTIONS_MAX 64
 
 void coordinator_settings_default(struct coordinator_settings *out) {
     *out = (struct coordinator_settings){

@@ -34,7 +34,7 @@ bool oauth_source_is_safe(const char *source);
 
 /*
  * Reads a file of keys at once, but makes no connection. Before other threads use libcurl.
- * ST_INVALID: the reason says what is wrong with the source or the authorities; ST_NO_MEMORY.
+ * ST_INVALID: the JWKS file, the CA file or a library is unusable, and reason says why; ST_NO_MEMORY.
  */
 enum status oauth_new(const struct oauth_settings *settings, struct oauth **out,
                       char reason[OAUTH_REASON_BYTES]) MUST_USE;

@@ -1,6 +1,7 @@
 /*
  * OAUTHBEARER: a client's first message, a token, and a JWKS. The lines of an input are also a token's header
- * and claims before their encoding, and a JWKS for it. No token is accepted, because nobody has a private key.
+ * and claims before their encoding, and a JWKS for it. The corpus has no private key, so no signature
+ * may be valid.
  */
 #include <stdio.h>
 #include <stdlib.h>
