@@ -55,7 +55,6 @@ await serve({
       ...base, dr_cb: true, 'compression.type': codec, acks, 'linger.ms': 5, 'enable.idempotence': idempotent
     })
     return withClient(producer, async () => {
-      producer.setPollInterval(20)
       const positions = new Array(records.length)
       let waiting = records.length; let failed
       producer.on('delivery-report', (error, report) => {
@@ -68,6 +67,8 @@ await serve({
       for (const end = Date.now() + 15000; waiting > 0;) {
         if (Date.now() > end) throw new Failure('UNSENT', 'not all records were acknowledged')
         await sleep(5)
+        // The timer of setPollInterval also polls while disconnect frees the client in another thread, which can crash.
+        producer.poll()
       }
       if (failed) throw failed
       return positions
