@@ -19,9 +19,28 @@ BEGIN {
     print "# Sizes and times can have units: \"64MiB\", \"30s\", \"7d\". --check-config checks this file."
 }
 
+# The description of a setting ends at the first line without its indent.
+key != "" && /^      / {
+    description = description $0
+    next
+}
+
+key != "" {
+    print ""
+    print_comment(description)
+    print "#" key " = " value
+    key = description = ""
+    settings++
+}
+
 /^[A-Z]/ { group = $0 }
 
-# "  --name=KIND, IGGY_KAFKA_NAME [default]", with the description in the next line
+/^  --.*,$/ {
+    getline rest
+    $0 = $0 rest
+}
+
+# "  --name=KIND, IGGY_KAFKA_NAME [default]"
 /^  --/ && sub(/^IGGY_KAFKA_/, "", $2) {
     if (group != "")
         print "\n# ---- " group " ----"
@@ -31,12 +50,7 @@ BEGIN {
     value = NF > 2 ? substr($3, 2, length($3) - 2) : "<" $1 ">"
     if (value !~ /^(-?[0-9]+|true|false)$/)
         value = "\"" value "\""
-
-    getline description
-    print ""
-    print_comment(description)
-    print "#" tolower($2) " = " value
-    settings++
+    key = tolower($2)
 }
 
 END { exit settings == 0 }

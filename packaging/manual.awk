@@ -9,11 +9,14 @@ function escaped(text) {
     return "\\&" text
 }
 
-# Fills `lines` with the program's output, and returns their number.
+# Fills `lines` with the program's output, and returns their number. An option and its variable are one line.
 function ask(arguments, lines,    command, count, line) {
     command = "\"$PROGRAM\" " arguments
     while ((command | getline line) > 0)
-        lines[++count] = line
+        if (count && lines[count] ~ /^  --[^ ]*,$/)
+            lines[count] = lines[count] substr(line, 2)
+        else
+            lines[++count] = line
     if (close(command) != 0 || count == 0)
         exit 1
     return count
@@ -57,7 +60,7 @@ BEGIN {
     for (i = 3; i <= count && help[i] !~ /^Commands/; i++)
         print_line(help[i])
 
-    print ".SH COMMANDS\nWithout a command, the program serves. A command reads the server's settings, too."
+    print ".SH COMMANDS\nWithout a command, the program starts the server. A command reads the server's settings, too."
     while (help[++i] != "")
         print_command(help[i])
 
@@ -73,7 +76,7 @@ BEGIN {
     print ".TP\n2\nThe command line or a setting is not valid."
     print ".SH FILES\n.TP\n.I " escaped("/etc/iggy-gateway-kafka/config.toml")
     print escaped("The settings of the Debian package's service. The program reads a file only with --config.")
-    print ".TP\n.I " escaped("/var/lib/iggy-gateway-kafka") "\nThe data folder of that service."
+    print ".TP\n.I " escaped("/var/lib/iggy-gateway-kafka") "\nThe data directory of that service."
     print ".TP\n.I " escaped("iggy-gateway-kafka-import")
-    print "The command import starts this second program, which must be in the folder of the first."
+    print "The command import starts this second program, which must be in the directory of the first."
 }

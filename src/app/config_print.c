@@ -2,21 +2,44 @@
 #include "app/commands/commands.h"
 #include "app/config_impl.h"
 
+enum { HELP_COLUMNS = 100, DESCRIPTION_INDENT = 6 };
+
+static void print_description(const char *text, FILE *to) {
+    while (*text) {
+        size_t len = strlen(text);
+        if (len > HELP_COLUMNS - DESCRIPTION_INDENT) {
+            const char *blank = memrchr(text, ' ', HELP_COLUMNS - DESCRIPTION_INDENT + 1);
+            assert(blank); /* no word is as long as a line */
+            len = (size_t)(blank - text);
+        }
+
+        fprintf(to, "%*s%.*s\n", DESCRIPTION_INDENT, "", (int)len, text);
+        text += len + (text[len] == ' ');
+    }
+}
+
+/* The variable gets a line of its own if it does not fit behind the option. */
 static void print_variable(const struct variable *variable, FILE *to) {
     char option[CONFIG_NAME_BYTES];
     variable_spell(variable->name, FROM_OPTION, option);
-    fprintf(to, "  %s=%s, " CONFIG_PREFIX "%s", option, value_placeholder(&variable->type), variable->name);
-    if (variable->type.default_text)
-        fprintf(to, " [%s]", variable->type.default_text);
-    fprintf(to, "\n      %s\n", variable->help);
+    const char *usual = variable->type.default_text;
+
+    const int used = fprintf(to, "  %s=%s,", option, value_placeholder(&variable->type));
+    const size_t rest = strlen(" " CONFIG_PREFIX) + strlen(variable->name) + (usual ? strlen(usual) + 3 : 0);
+    fprintf(to, "%s" CONFIG_PREFIX "%s", (size_t)used + rest > HELP_COLUMNS ? "\n  " : " ", variable->name);
+    if (usual)
+        fprintf(to, " [%s]", usual);
+    fputc('\n', to);
+
+    print_description(variable->help, to);
 }
 
 static void print_usage(FILE *to) {
     fputs("Usage: iggy-gateway-kafka [COMMAND] [--OPTION=VALUE]...\n"
           "\n"
-          "A Kafka server. Without options it stores records in ./iggy-kafka-data.\n"
+          "A Kafka broker. Without options it stores records in ./iggy-kafka-data.\n"
           "\n"
-          "Commands (without one, the program serves)\n",
+          "Commands (without one, the program starts the server)\n",
           to);
     commands_print(NULL, to);
 }
@@ -26,15 +49,15 @@ void config_print_short_help(FILE *to) {
         enum config_variable variable;
         const char *summary;
     } usual[] = {
-        {CONFIG_DATA_DIR, "folder of the records"},
-        {CONFIG_BIND_ADDR, "address for Kafka clients"},
-        {CONFIG_ADVERTISED_HOST, "host name by which clients reach the server"},
+        {CONFIG_DATA_DIR, "data directory"},
+        {CONFIG_BIND_ADDR, "Kafka listener"},
+        {CONFIG_ADVERTISED_HOST, "host name that is advertised to clients"},
         {CONFIG_AUTO_CREATE_TOPICS, "create a topic at its first use"},
         {CONFIG_DEFAULT_PARTITIONS, "partitions of a new topic"},
-        {CONFIG_RETENTION_MS, "how long records stay: 7d; -1: no limit"},
-        {CONFIG_SASL_ENABLED, "clients must log in"},
+        {CONFIG_RETENTION_MS, "retention, such as 7d; -1: no limit"},
+        {CONFIG_SASL_ENABLED, "require SASL authentication"},
         {CONFIG_HTTP_ADDR, "console, health and metrics"},
-        {CONFIG_BACKEND, "own log, or an Iggy server"},
+        {CONFIG_BACKEND, "embedded log, or an Iggy server"},
         {CONFIG_IGGY_ADDR, "address of that server"},
     };
     print_usage(to);
@@ -69,12 +92,10 @@ void config_print_help(FILE *to) {
         "A time can have a unit, too: 500ms, 30s, 5m, 12h, 7d.\n"
         "\n"
         "  --config=FILE     read settings from this file\n"
-        "  --for-tests       use a free port and a temporary folder, print the addresses, end with the "
-        "parent\n"
+        "  --for-tests       use a free port and a temporary directory, print the port, end with the parent\n"
         "  --check-config    check the settings and the files they name, print the settings, and exit\n"
-        "  --check-live      ask the server that runs at HTTP_ADDR whether it answers, and exit with 0 or 1\n"
-        "  --check-ready     ask it whether it can serve clients, print the reason if not, and exit with 0 "
-        "or 1\n"
+        "  --check-live      check the liveness of the server at HTTP_ADDR, and exit with 0 or 1\n"
+        "  --check-ready     check its readiness, print the reason if it is not ready, and exit with 0 or 1\n"
         "  --version         print the version and exit\n"
         "  -h                print the commands and the usual settings, and exit\n"
         "  --help            print this help, or after a command the help of that command, and exit\n",
@@ -84,9 +105,9 @@ void config_print_help(FILE *to) {
 #define VARIABLE(...) print_variable(&config_variables[v++], to);
 #include "app/config.def"
 #undef VARIABLE
-    fputs("\nExit codes: 0: stopped by SIGINT or SIGTERM. 1: the server could not start. 2: a setting is not "
-          "valid.\n",
-          to);
+    fputs(
+        "\nExit codes: 0: stopped by SIGINT or SIGTERM. 1: the server failed to start. 2: invalid setting.\n",
+        to);
 }
 
 void config_print(const struct config *c, FILE *to) {

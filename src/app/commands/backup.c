@@ -115,11 +115,11 @@ static int run(const struct config *config, const struct invocation *call) {
 const struct app_command backup_command = {
     .name = "backup",
     .operand = "DIR",
-    .summary = "copy the data folder, also while the server runs",
+    .summary = "copy the data directory, also while the server runs",
     .help =
         "Copies DATA_DIR into DIR, which must be new or empty, and checks the records on the way. The copy\n"
         "has everything that was acknowledged before the command began. To restore it, stop the server,\n"
-        "and put a copy of DIR in the place of the data folder.\n\n"
+        "and put a copy of DIR in the place of the data directory.\n\n"
         "Corrupt batches and commits are named and left out. The copy is then usable, and the exit code is "
         "3.\n",
     .run = run,
@@ -127,9 +127,9 @@ const struct app_command backup_command = {
 
 const struct app_command verify_command = {
     .name = "verify",
-    .summary = "check all checksums of the data folder",
+    .summary = "check all checksums of the data directory",
     .help =
         "Reads all of DATA_DIR, also while the server runs, and changes nothing. Prints a line for each\n"
-        "damaged file, with topic, partition and offset, and then fails. --data-dir=DIR checks a backup.\n",
+        "corrupt file, with topic, partition and offset, and then fails. --data-dir=DIR checks a backup.\n",
     .run = run,
 };

@@ -84,10 +84,10 @@ static int run(const struct config *config, const struct invocation *call) {
 
 const struct app_command import_command = {
     .name = "import",
-    .summary = "copy topics and groups from another Kafka server",
+    .summary = "copy topics and groups from another Kafka cluster",
     .help =
-        "Copies topics with their settings, each committed record once, and the positions of groups. Repeat\n"
-        "it as you would rsync: while the applications still work, and once more after they have stopped.\n",
+        "Copies topics with their configuration, each committed record once, and the committed offsets of\n"
+        "consumer groups. Repeat it like rsync: while the applications run, and again after they stop.\n",
     .options =
         {
 #define IMPORT_OPTION(id, name, value, help) {name, value, help},

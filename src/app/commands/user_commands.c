@@ -255,11 +255,11 @@ static int run_delete(const struct config *config, const struct invocation *call
     return job_run(config, call, delete_user);
 }
 
-#define LOGIN_HELP "The command logs in at IGGY_LISTEN_ADDR, or with BACKEND=iggy at IGGY_ADDR.\n"
-#define LOGIN_OPTIONS                                                                              \
-    [OPTION_LOGIN] = {"--login", "NAME", "log in as this user [ROOT_USERNAME, or IGGY_USERNAME]"}, \
-    [OPTION_LOGIN_FILE] = {LOGIN_FILE_OPTION, "FILE",                                              \
-                           "the password for the login [from the settings, or a prompt]"}
+#define LOGIN_HELP "The command authenticates at IGGY_LISTEN_ADDR, or with BACKEND=iggy at IGGY_ADDR.\n"
+#define LOGIN_OPTIONS                                                                                    \
+    [OPTION_LOGIN] = {"--login", "NAME", "authenticate as this user [ROOT_USERNAME, or IGGY_USERNAME]"}, \
+    [OPTION_LOGIN_FILE] = {LOGIN_FILE_OPTION, "FILE",                                                    \
+                           "the password of that user [from the settings, or a prompt]"}
 #define NEW_FILE_OPTION \
     [OPTION_NEW_FILE] = {"--password-file", "FILE", "the new password, in the first line [a prompt]"}
 
@@ -275,7 +275,7 @@ const struct app_command users_add_command = {
     .name = "users add",
     .operand = "NAME",
     .summary = "add a user",
-    .help = "Adds a user to a running server, and shows how to grant rights.\n" LOGIN_HELP,
+    .help = "Adds a user to a running server, and shows how to grant permissions.\n" LOGIN_HELP,
     .options = {LOGIN_OPTIONS, NEW_FILE_OPTION},
     .run = run_add,
 };
@@ -283,12 +283,11 @@ const struct app_command users_add_command = {
 const struct app_command users_passwd_command = {
     .name = "users passwd",
     .operand = "NAME",
-    .summary = "set a password, also a lost root password",
-    .help =
-        "Sets the password of a user. The old password and its SCRAM keys end; open connections "
-        "stay.\n" LOGIN_HELP
-        "\nIf the root password is lost, stop the server. Without the two options for a login, the command\n"
-        "then writes to DATA_DIR. Run it as the owner of that folder, or as root.\n",
+    .summary = "set a password, also a lost superuser password",
+    .help = "Sets the password of a user. The old password and its SCRAM keys end; open connections "
+            "stay.\n" LOGIN_HELP "\nIf the superuser's password is lost, stop the server. Without the two "
+                                 "--login options, the command\n"
+            "then writes to DATA_DIR. Run it as the owner of that directory, or as root.\n",
     .options = {LOGIN_OPTIONS, NEW_FILE_OPTION,
                 [OPTION_OLD_FILE] = {"--old-password-file", "FILE",
                                      "the old password, which Apache Iggy needs [a prompt]"}},

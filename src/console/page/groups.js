@@ -27,7 +27,7 @@ const NO_NAME = "(empty name)";
 
 /** @param {{state: string | null, coordinator: number}} group */
 function stateBadge({ state, coordinator }) {
-    if (state === null) return badge(`On gateway ${coordinator}`, "");
+    if (state === null) return badge(`On broker ${coordinator}`, "");
     if (REBALANCING.includes(state)) return el("span.badge.warning", { title: state }, "Rebalancing");
     return badge(state, state === "Stable" ? "good" : "");
 }
@@ -40,7 +40,7 @@ function lagText({ lag, lag_at_least: known }) {
 
 /** In a cluster, a gateway has only a part of the groups. @param {import("./api.js").Gateway[]} gateways */
 export function clusterNotice(gateways) {
-    const text = `Only this gateway's groups are shown. Each of the ${gateways.length} gateways has its own.`;
+    const text = `Only this broker's groups are shown. Each of the ${gateways.length} brokers has its own.`;
     return gateways.length > 1 && el("p.notice", { "data-key": "cluster" }, text);
 }
 
@@ -86,8 +86,8 @@ export async function groupsView({ search, topic, sort, skip }) {
 /** @param {Group} group */
 function otherGatewayCard({ coordinator, gateways }) {
     const address = gateways.find((gateway) => gateway.node_id === coordinator)?.address ?? UNKNOWN;
-    const advice = `Open the console of gateway ${coordinator}, whose Kafka address is ${address}.`;
-    return el("section.card", {}, empty("Another gateway coordinates this group", advice));
+    const advice = `Open the console of broker ${coordinator}, whose Kafka address is ${address}.`;
+    return el("section.card", {}, empty("Another broker coordinates this group", advice));
 }
 
 /** The reason for lag that the group's state shows, or false. @param {Group} group */

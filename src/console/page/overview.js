@@ -62,7 +62,7 @@ function lagCard({ greatest_lag: groups, gateways }) {
         ? empty("No group is behind", "Consumer groups with unread records appear here.")
         : empty("Not known yet", "Lag appears when the server has read the offsets.");
     const all = link("All groups", "groups", { sort: "lag" });
-    return card("Greatest lag", [clusterNotice(gateways), groups?.length ? groupTable(groups) : none], all);
+    return card("Highest consumer lag", [clusterNotice(gateways), groups?.length ? groupTable(groups) : none], all);
 }
 
 /** @param {Overview} overview */
@@ -76,7 +76,7 @@ function serversCard({ gateways, iggy_nodes }) {
             "ul.servers",
             {},
             gateways.map(({ node_id, address, is_this }) =>
-                line(`Gateway ${node_id}`, address, is_this && gateways.length > 1 && muted("this one")),
+                line(`Broker ${node_id}`, address, is_this && gateways.length > 1 && muted("this one")),
             ),
             iggy_nodes?.map(({ address, state }) =>
                 line("Iggy node", address, badge(state, { up: "good", down: "bad", outvoted: "bad" }[state] ?? "")),
@@ -124,7 +124,7 @@ export async function overviewView() {
         totalFigures(overview),
         traffic
             ? plots(traffic)
-            : el("p.notice", {}, "Plots and sizes need the right to describe the cluster."),
+            : el("p.notice", {}, "Plots and sizes need the permission to describe the cluster."),
         el(
             "div.columns",
             {},

@@ -71,7 +71,7 @@ export function empty(title, advice, action) {
 export async function kcatCommand(options, input) {
     const { gateways, user } = await get("overview");
     const address = gateways.find((gateway) => gateway.is_this)?.address ?? "HOST:PORT";
-    return `${input ? `${input} | ` : ""}kcat -b ${address} ${options}${user ? " # add your login" : ""}`;
+    return `${input ? `${input} | ` : ""}kcat -b ${address} ${options}${user ? " # add your credentials" : ""}`;
 }
 
 /** @param {string} text */

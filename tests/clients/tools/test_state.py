@@ -118,7 +118,7 @@ def test_the_document_names_the_apis_that_are_listed(server, embedded):
     documented = set()
     for key, own, bridge in re.findall(r"^\| (\d+) \| \w+ \| \S+ \| (.*) \| (.*) \|$", DOCUMENT.read_text(), re.M):
         text = own if server is embedded or bridge.startswith("The same") else bridge
-        if not text.startswith(("Not served", "Only on a listener with logins")):
+        if not text.startswith(("Not served", "Only on a SASL listener", "Only on a listener with authentication")):
             documented.add(int(key))
 
     assert {api["key"] for api in connect(server).rq("ApiVersions", 0)["keys"]} == documented

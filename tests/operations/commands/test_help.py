@@ -32,6 +32,11 @@ def test_the_short_help_has_ten_settings_and_all_commands(run):
     assert run("help").stdout == short.stdout
 
 
+def test_no_line_of_a_help_text_is_wider_than_100_columns(run):
+    texts = [run("-h"), run("--help"), *(run(*name.split(), "--help") for name in commands_in(run("-h").stdout))]
+    assert [line for text in texts for line in text.stdout.splitlines() if len(line) > 100] == []
+
+
 def test_each_command_has_help(run):
     names = commands_in(run("-h").stdout)
     assert names[:4] == commands_in(run("users", "-h").stdout) != []

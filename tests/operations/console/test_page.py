@@ -125,7 +125,7 @@ def test_the_numbers_are_those_of_a_kafka_client(tab, shop):
     tab.open(shop.http_address)
     tab.wait(figure("Topics"), str(len(topics)))
     tab.wait(figure("Records"), f"{sum(records.values()):,}")
-    tab.wait(cells("Greatest lag", 0, 1, 3) + "[0]", ["billing", "Empty", lag])
+    tab.wait(cells("Highest consumer lag", 0, 1, 3) + "[0]", ["billing", "Empty", lag])
 
     click(tab, "billing")
     tab.wait(cells("Lag by partition", 3, 4, 5), [[f"{number:,}" for number in row] for row in lags])
@@ -325,7 +325,7 @@ def test_a_gateway_names_the_coordinator_of_a_group_and_shows_the_loss_of_iggy(t
         tab.open(other, "group?id=billing")
         tab.wait(text("main") + f".includes('{gateways[owner].bootstrap}')")
         tab.open(other, "groups")
-        tab.wait(text("main .notice") + ".includes('2 gateways')")
+        tab.wait(text("main .notice") + ".includes('2 brokers')")
 
         gateways.server.kill()
         tab.open(other)

@@ -191,9 +191,9 @@ class Checks(unittest.TestCase):
         sources = {"src/kafka/api.def": api, "src/kafka/configs/configs.def": config}
         self.plant(
             "docs/COMPATIBILITY.md",
-            "<!-- apis -->\n\n| key | API | versions | embedded log | in front of Iggy |\n| --- | --- | --- | --- | --- |\n"
+            "<!-- apis -->\n\n| key | API | versions | embedded log | Iggy backend |\n| --- | --- | --- | --- | --- |\n"
             "| 75 | DescribeAll | 0–17 | Yes. | The same. |\n\n<!-- end -->\n"
-            "<!-- settings -->\n\n| setting | embedded log | in front of Iggy |\n| --- | --- | --- |\n"
+            "<!-- settings -->\n\n| setting | embedded log | Iggy backend |\n| --- | --- | --- |\n"
             "| `a.b` | A size. | No effect. |\n\n<!-- end -->\n",
         )
         for path, text in sources.items():

@@ -75,7 +75,7 @@ class Settings:
     def __init__(self, program, folder):
         self.program, self.folder = program, folder
         self.help = subprocess.check_output([program, "--help"], env={}, text=True)
-        self.listed = re.findall(rf"^  --[a-z-]+=(\S+), {PREFIX}(\w+)(?: \[(.*)\])?", self.help, re.M)
+        self.listed = re.findall(rf"^  --[a-z-]+=(\S+),\s+{PREFIX}(\w+)(?: \[(.*)\])?", self.help, re.M)
 
         shutil.copy(Authority(folder, "root").issue().both, folder / "both.pem")
         (folder / "topics.toml").write_text('default_stream = "kafka"\n[topics.a]\nstream = "s"\ntopic = "t"\n')
