@@ -1,12 +1,18 @@
-# docker compose up                     a Kafka server that keeps its own log, on port 9093
-# docker compose --profile iggy up      also an Apache Iggy server, and a Kafka server in front of it, on port 9094
+# docker compose up                     a Kafka broker with the embedded log, on port 9093
+# docker compose --profile iggy up      also an Apache Iggy server, and a gateway to it, on port 9094
 # docker compose --profile cluster up   also three Iggy nodes, and two gateways that are one Kafka cluster, on ports 9095 and 9097
 #
+# Both profiles use Iggy 0.10.0, for which the gateway is experimental: it has not run with a real server of that release.
+#
+# Those ports are for clients on this machine. Other containers use the listener "internal": kafka:19093 or gateway:19093,
+# and gateway-1:19093 or gateway-2:19093 on the network "cluster".
+#
 # The console is at http://localhost:9096. Log in as iggy with the password iggy.
-# That of the profile iggy is on port 9196, and those of the profile cluster are on 9296 and 9396, with the same login.
+# That of the profile iggy is on port 9196, and those of the profile cluster are on 9296 and 9396, with the same user.
 #
 # Only this machine can connect, because the passwords are well known. docs/OPERATING.md says what to set for other machines.
-# The server warns of its password at each start: inside a container, it cannot see where its ports are published.
+# The server warns of its password at each start, because it cannot see where its ports are published. It also notes that
+# LISTENERS replaces the image's BIND_ADDR and ADVERTISED_HOST.
 
 services:
   kafka:
@@ -17,6 +23,8 @@ services:
     environment:
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_IGGY_LISTEN_ADDR: 0.0.0.0:8090
+      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9093,internal:PLAINTEXT://0.0.0.0:19093
+      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9093,internal://kafka:19093
       IGGY_KAFKA_ROOT_PASSWORD: iggy
     ports:
       - 127.0.0.1:9093:9093 # Kafka clients
@@ -33,11 +41,12 @@ services:
     environment:
       # Connect, Debezium and Streams need compacted topics. Iggy keeps all their records.
       IGGY_KAFKA_ACCEPT_COMPACT: "true"
-      # Connect asks for three copies of its topics, and there is one node.
+      # Connect asks for three replicas of its topics, and there is one node.
       IGGY_KAFKA_ACCEPT_ANY_REPLICATION: "true"
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_BACKEND: iggy
-      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9094
+      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9094,internal:PLAINTEXT://0.0.0.0:19093
+      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9094,internal://gateway:19093
       IGGY_KAFKA_IGGY_ADDR: iggy:8091
       IGGY_KAFKA_IGGY_PASSWORD: iggy
       # Otherwise a single Iggy server acknowledges records that are only in its memory.
@@ -83,7 +92,8 @@ services:
       IGGY_KAFKA_ACCEPT_COMPACT: "true"
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_BACKEND: iggy
-      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9095
+      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9095,internal:PLAINTEXT://0.0.0.0:19093
+      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9095,internal://gateway-1:19093
       IGGY_KAFKA_CLUSTER: "on"
       IGGY_KAFKA_IGGY_ADDR: 172.30.90.10:8090,172.30.90.11:8090,172.30.90.12:8090
       IGGY_KAFKA_IGGY_PASSWORD: iggy
@@ -106,7 +116,8 @@ services:
     <<: *gateway-1
     environment:
       <<: *cluster-settings
-      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9097
+      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9097,internal:PLAINTEXT://0.0.0.0:19093
+      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9097,internal://gateway-2:19093
       IGGY_KAFKA_NODE_ID: "2"
     ports:
       - 127.0.0.1:9097:9097

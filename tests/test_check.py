@@ -11,6 +11,7 @@ MARKS = {
     "cppcheck": [NO_BUILD, pytest.mark.idle],
     "format": [NO_BUILD],
     "lint": [NO_BUILD, pytest.mark.idle, pytest.mark.needs("librdkafka", "standin")],
+    "manifests": [NO_BUILD, pytest.mark.needs("helm")],
     "settings": [pytest.mark.build("asan"), pytest.mark.quick],
 }
 NAMES = sorted(path.name.removeprefix("check_") for path in ROOT.glob("tools/check_*"))

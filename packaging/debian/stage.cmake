@@ -4,10 +4,7 @@ set(here ${CMAKE_CURRENT_LIST_DIR})
 set(root ${CPACK_TEMPORARY_DIRECTORY})
 set(doc ${root}/usr/share/doc/${name})
 
-file(READ ${doc}/examples/config.toml config)
-string(REGEX REPLACE "#data_dir = [^\n]*" "data_dir = \"/var/lib/${name}\"" config "${config}")
-string(REGEX REPLACE "#auto_create_topics = [^\n]*" "auto_create_topics = true" config "${config}")
-file(WRITE ${root}/etc/${name}/config.toml "${config}")
+configure_file(${doc}/examples/service.toml ${root}/etc/${name}/config.toml COPYONLY)
 
 file(COPY ${here}/${name}.service DESTINATION ${root}/lib/systemd/system)
 file(COPY ${here}/copyright DESTINATION ${doc})

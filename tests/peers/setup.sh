@@ -1,7 +1,7 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
+# PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites helm, and bench_sdk,
 # which "all" leaves out because only bench/run needs it, like bench_producer and kfake. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
 # the system packages of each part.
@@ -9,7 +9,7 @@
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
+ALL="suites node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs helm python" # the longest ones start first
 BY_NAME="bench_sdk bench_producer kfake"
 case ${1:-} in -h | --help) usage ;; esac
 
@@ -97,6 +97,18 @@ do_node() {
 }
 
 do_oidc() { npm_ci oidc peers; }
+
+do_helm() { # Debian 12 has none
+    rm -rf "$H/helm"
+    if command -v micromamba; then
+        micromamba create -y -q --no-rc -r "$H/tmp/mamba" -p "$H/helm" -c conda-forge kubernetes-helm=4.2.0
+    elif command -v helm; then
+        install -D "$(command -v helm)" "$H/helm/bin/helm"
+    else
+        echo "The tests of the Helm chart need micromamba or helm in PATH."
+        return 1
+    fi
+}
 
 do_go() {
     find_go && cd "$TESTS/clients/matrix/go" || return 1
@@ -207,7 +219,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;
         python) echo requirements.txt ;;
-        junit | nodejs | old_confluent | old_python) echo /dev/null ;;
+        junit | nodejs | helm | old_confluent | old_python) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json clients/matrix/js-confluent ;;
         librdkafka) echo clients/matrix/js-confluent ;;
         oidc) echo peers/oidc/package{,-lock}.json ;;

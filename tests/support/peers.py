@@ -24,6 +24,7 @@ PARTS = {
     "bin/steady-": "steady",
     "confluent-py-": "old_confluent",
     "connect/": "kafka",
+    "helm/": "helm",
     "iggy-py-": "iggy_python",
     "java/": "java",
     "js/": "node",

@@ -49,7 +49,8 @@ def kcat(gateway, *options, lines=""):
 def test_a_group_continues_on_the_second_gateway(tmp_path):
     with ComposedNodes(tmp_path, 3) as iggy, contextlib.ExitStack() as stack:
         here = {"IGGY_ADDR": ",".join(iggy.addresses)}
-        gateways = [stack.enter_context(deployment("embedded", **settings_of(f"gateway-{node}") | here)) for node in (1, 2)]
+        settings = [{key: value for key, value in settings_of(f"gateway-{node}").items() if "LISTENERS" not in key} for node in (1, 2)]
+        gateways = [stack.enter_context(deployment("embedded", **one | here)) for one in settings]
         assert " 2 brokers:" in kcat(gateways[1], "-L")
 
         for gateway, line in zip(gateways, ("first\n", "second\n"), strict=True):

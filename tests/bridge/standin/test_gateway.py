@@ -290,7 +290,7 @@ def test_durability_and_segment_size_reach_the_server(cluster, tmp_path):
 @pytest.mark.parametrize(("service", "iggy"), [("gateway", "node"), ("gateway-2", "cluster")])
 def test_the_gateways_of_compose_accept_the_topics_of_connect_and_debezium(service, iggy):
     settings = {name: value for name, value in settings_of(service).items()
-                if name != "BACKEND" and not name.endswith(("_ADDR", "_PASSWORD"))}
+                if name != "BACKEND" and not name.endswith(("_ADDR", "_PASSWORD", "LISTENERS"))}
     with deployment(iggy, **settings) as bridge:
         check_topics_of_connect(bridge.bootstrap)
 

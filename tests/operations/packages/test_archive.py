@@ -88,6 +88,31 @@ def test_a_data_folder_moves_to_the_other_processor_after_a_kill(debian, writer,
     assert output(debian, script).split() == ["first", *5 * [str(number) for number in range(1, 5001)]]
 
 
+def test_the_readme_of_an_archive_leads_to_a_record_and_to_a_service(debian):
+    (top,) = debian.path.glob("opt/*/*-x86_64")
+    start, clients, install = re.findall(r"```sh\n(.*?)\n```", (top / "README.md").read_text(), re.S)
+    unit = dict(re.findall(r"^(\w+)=(.*)$", (top / "iggy-gateway-kafka.service").read_text(), re.M))
+    ready = "until /x86_64 --check-ready >&2; do kill -0 $!; sleep 0.1; done"
+
+    # No systemd runs here, so the function does what it would do with the unit.
+    debian.install("man-db", "systemd")
+    done = debian.run(f"""cp -r '/{top.relative_to(debian.path)}' /tmp/archive; cd /tmp/archive
+        {start} >&2 &
+        {ready}; {clients}; kill $!; wait $!
+        man -w iggy-gateway-kafka
+        systemctl() {{
+            systemd-analyze verify "/etc/systemd/system/$3.service" 2>&1
+            install -d -o {unit["User"]} /var/lib/{unit["StateDirectory"]}
+            cd {unit["WorkingDirectory"]}
+            setpriv --reuid {unit["User"]} --regid {unit["User"]} --init-groups {unit["ExecStart"]} >&2 &
+        }}
+        {install}
+        {ready}; {clients}
+        /usr/local/bin/iggy-gateway-kafka verify --config /etc/iggy-gateway-kafka/config.toml >&2
+        kill $!; wait $!""")
+    assert done.stdout == "hello\n/tmp/archive/share/man/man1/iggy-gateway-kafka.1\nhello\n"
+
+
 def test_an_archive_brings_the_library_for_an_oauth_provider(debian):
     assert curl_of(debian, "/x86_64").startswith("/opt/a folder/")
 

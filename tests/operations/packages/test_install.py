@@ -50,6 +50,11 @@ def test_the_pages_that_the_program_names_are_installed(prefix):
     assert pages and all((prefix / "share/doc" / NAME / page.decode()).exists() for page in pages)
 
 
+def test_no_link_of_the_installed_manual_is_dead(prefix):
+    assert subprocess.call([ROOT / "tools/check_manual", prefix / "share/doc" / NAME]) == 0
+    assert "(`tests/bridge/apache/README.md` in the sources)" in (prefix / f"share/doc/{NAME}/docs/COMPATIBILITY.md").read_text()
+
+
 def test_only_the_second_program_links_librdkafka(prefix):
     assert "librdkafka" not in run("ldd", prefix / "bin" / NAME).stdout
     assert "librdkafka" in run("ldd", prefix / f"bin/{NAME}-import").stdout

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from tests import ROOT
+from tests.operations.packages import pods
 from tests.support.builds import binary
 from tests.support.compose import check_topics_of_connect
 from tests.support.deployment import deployment
@@ -15,41 +16,28 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 
 MANIFESTS = list(yaml.safe_load_all((ROOT / "contrib/kubernetes.yaml").read_text()))
-SERVICE, HEADLESS, BUDGET, STATEFUL_SET = (manifest["spec"] for manifest in MANIFESTS)
+BUDGET, SERVICE, HEADLESS, STATEFUL_SET = (manifest["spec"] for manifest in MANIFESTS)
 (CONTAINER,) = STATEFUL_SET["template"]["spec"]["containers"]
 
 
 def variables_of(index):
-    """The environment that Kubernetes gives a pod in the namespace shop."""
-    fields = {"metadata.name": f"kafka-{index}", "metadata.namespace": "shop",
-              "metadata.labels['apps.kubernetes.io/pod-index']": str(index)}
-    secret = {"username": ROOT_USER, "password": ROOT_PASSWORD}
-    variables = dict(re.findall(r"(IGGY_KAFKA_\w+)=(\S+)", (ROOT / "Containerfile").read_text()))
-
-    for entry in CONTAINER["env"]:
-        if "value" in entry:
-            value = re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], entry["value"])
-        elif field := entry["valueFrom"].get("fieldRef"):
-            value = fields[field["fieldPath"]]
-        else:
-            value = secret[entry["valueFrom"]["secretKeyRef"]["key"]]
-        variables[entry["name"]] = value
-    return variables
+    return pods.variables_of(CONTAINER, f"kafka-{index}", {"iggy-login": {"username": ROOT_USER, "password": ROOT_PASSWORD}})
 
 
 def test_the_manifests_match_the_schema_of_kubernetes():
     for manifest in MANIFESTS:
         kubernetes_validate.validate(manifest, "1.37", strict=True)
     with pytest.raises(kubernetes_validate.ValidationError):
-        kubernetes_validate.validate(MANIFESTS[0] | {"spec": {"selectors": {}}}, "1.37", strict=True)
+        kubernetes_validate.validate(MANIFESTS[1] | {"spec": {"selectors": {}}}, "1.37", strict=True)
 
 
 def test_selectors_ports_and_host_names_lead_to_the_gateways():
     labels, variables = STATEFUL_SET["template"]["metadata"]["labels"], variables_of(0)
-    assert SERVICE["selector"] == HEADLESS["selector"] == labels
-    assert BUDGET["selector"] == STATEFUL_SET["selector"] == {"matchLabels": labels}
-    assert STATEFUL_SET["serviceName"] == MANIFESTS[1]["metadata"]["name"]
-    assert variables["IGGY_KAFKA_ADVERTISED_HOST"] == f"kafka-0.{STATEFUL_SET['serviceName']}.shop.svc"
+    released = {"app.kubernetes.io/name": "iggy-gateway-kafka"}  # Kubernetes refuses a change of the selector
+    assert SERVICE["selector"] == HEADLESS["selector"] == released and released.items() <= labels.items()
+    assert BUDGET["selector"] == STATEFUL_SET["selector"] == {"matchLabels": released}
+    assert STATEFUL_SET["serviceName"] == MANIFESTS[2]["metadata"]["name"]
+    assert variables["IGGY_KAFKA_ADVERTISED_HOST"] == f"kafka-0.{STATEFUL_SET['serviceName']}.shop.svc" == "kafka-0.kafka-gateways.shop.svc"
 
     addresses = {port["name"]: f"0.0.0.0:{port['containerPort']}" for port in CONTAINER["ports"]}
     assert addresses == {"kafka": variables["IGGY_KAFKA_BIND_ADDR"], "http": variables["IGGY_KAFKA_HTTP_ADDR"]}

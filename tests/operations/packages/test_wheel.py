@@ -148,6 +148,9 @@ def test_pip_installs_from_git_with_the_build_packages(tmp_path):
     commit = run("git", "rev-parse", "HEAD", cwd=ROOT)[:7]
     assert commit in run(programs / "iggy-gateway-kafka", "--version")
 
+    (server,) = tmp_path.glob("venv/lib/*/site-packages/iggy_gateway_kafka/bin/iggy-gateway-kafka")
+    assert " T main\n" in run("nm", server).replace(" t ", " T ")  # for the backtrace after a crash
+
     assert_imports(programs / "iggy-gateway-kafka", tmp_path)
 
     count = write_examples(tmp_path)

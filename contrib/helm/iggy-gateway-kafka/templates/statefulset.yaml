@@ -1,0 +1,119 @@
+{{- include "kafka.check" . }}
+{{- $v := .Values }}
+{{- $isEmbedded := eq $v.backend "embedded" }}
+{{- $scheme := $v.tls.http | ternary "HTTPS" "HTTP" }}
+{{- $volumes := $v.extraVolumes }}
+{{- $mounts := $v.extraVolumeMounts }}
+{{- range $name, $secret := dict "tls" $v.tls.secret "client-ca" $v.tls.clientCaSecret "iggy-ca" $v.iggy.tls.caSecret }}
+{{- if $secret }}
+{{- $volumes = append $volumes (dict "name" $name "secret" (dict "secretName" $secret "defaultMode" 0440)) }}
+{{- $mounts = append $mounts (dict "name" $name "mountPath" (print "/secrets/" $name) "readOnly" true) }}
+{{- end }}
+{{- end }}
+{{- if $isEmbedded }}
+{{- $mounts = append $mounts (dict "name" "data" "mountPath" "/data") }}
+{{- end }}
+{{- $annotations := deepCopy $v.podAnnotations }}
+{{- if $v.metrics.public }}
+{{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9096" "prometheus.io/scheme" (lower $scheme) }}
+{{- $annotations = merge $annotations $scrape }}
+{{- end -}}
+# The StatefulSet gives each pod a stable node id and host name.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels:
+    {{- include "kafka.labels" . | nindent 4 }}
+spec:
+  replicas: {{ include "kafka.replicas" . }}
+  serviceName: {{ include "kafka.headless" . }}
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      {{- include "kafka.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "kafka.labels" . | nindent 8 }}
+      {{- with $annotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- if not $isEmbedded }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "kafka.selector" . | nindent 14 }}
+      {{- end }}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" }}
+      {{- with get $v $key }}
+      {{ $key }}:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      containers:
+        - name: {{ $isEmbedded | ternary "broker" "gateway" }}
+          image: {{ printf "%s:%s" $v.image.repository ($v.image.tag | default .Chart.AppVersion) | quote }}
+          imagePullPolicy: {{ $v.image.pullPolicy }}
+          env:
+            {{- include "kafka.environment" . | nindent 12 }}
+          ports:
+            - {name: kafka, containerPort: 9093}
+            - {name: http, containerPort: 9096}
+            {{- if $v.external.domain }}
+            - {name: external, containerPort: 9094}
+            {{- end }}
+            {{- if $v.embedded.iggyListener }}
+            - {name: iggy, containerPort: 8090}
+            {{- end }}
+          # /live answers from the beginning of the start, so a long recovery needs no startup probe.
+          livenessProbe:
+            httpGet: {path: /live, port: http, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /ready, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            {{- toYaml $v.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          {{- with $mounts }}
+          volumeMounts:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+      {{- with $volumes }}
+      volumes:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+  {{- if $isEmbedded }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $v.embedded.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ quote $v.embedded.storage.size }}
+  {{- end }}

@@ -1,0 +1,165 @@
+"""Runs the pods of rendered manifests as processes, each on a test host with its own root directory.
+
+A pod has the image's entry point and variables, and the user, variables and volumes of its manifest. A hosts
+file stands for the cluster's DNS. Scheduling, restarts and the balancing of a Service are left out.
+"""
+
+import json
+import os
+import re
+import shlex
+import ssl
+import subprocess
+import urllib.error
+import urllib.request
+
+from tests import ROOT
+from tests.support.builds import binary
+from tests.support.network import on
+from tests.support.wait import wait_until
+
+NAMESPACE = "shop"
+CONTAINERFILE = (ROOT / "Containerfile").read_text()
+ENTRY_POINT = json.loads(re.search(r"^ENTRYPOINT (.*)", CONTAINERFILE, re.M)[1])
+SYSTEM_DIRECTORIES = [name for name in ("bin", "dev", "etc", "lib", "lib64", "proc", "sys", "usr") if os.path.exists(f"/{name}")]
+
+
+def of_kind(manifests, kind):
+    return [manifest for manifest in manifests if manifest["kind"] == kind]
+
+
+def variables_of(container, name, secrets):
+    """The environment that Kubernetes gives the pod of that name. secrets: {name: {key: text}}."""
+    fields = {"metadata.name": name, "metadata.namespace": NAMESPACE,
+              "metadata.labels['apps.kubernetes.io/pod-index']": name.rpartition("-")[2]}
+
+    own = {}
+    for entry in container["env"]:
+        if "value" in entry:
+            value = re.sub(r"\$\$|\$\((\w+)\)", lambda found: own[found[1]] if found[1] else "$", entry["value"])
+        elif field := entry["valueFrom"].get("fieldRef"):
+            value = fields[field["fieldPath"]]
+        else:
+            reference = entry["valueFrom"]["secretKeyRef"]
+            value = secrets[reference["name"]][reference["key"]]
+        assert entry["name"] not in own
+        own[entry["name"]] = value
+
+    return dict(re.findall(r"(IGGY_KAFKA_\w+)=(\S+)", CONTAINERFILE)) | own
+
+
+def kcat_with_hosts(hosts, *options, lines="", check=True):
+    """Runs kcat with that file as /etc/hosts."""
+    command = ["unshare", "--mount", "sh", "-euc", 'mount --bind "$0" /etc/hosts; exec kcat "$@"', hosts, *options]
+    done = subprocess.run(command, input=lines, capture_output=True, text=True, timeout=180, check=False)
+    assert not check or done.returncode == 0, done.stderr
+    return done
+
+
+class Pod:
+    def __init__(self, cluster, stateful_set, index):
+        self.cluster, self.name = cluster, f"{stateful_set['metadata']['name']}-{index}"
+        template = stateful_set["spec"]["template"]
+        self.spec, (self.container,) = template["spec"], template["spec"]["containers"]
+        self.labels = template["metadata"]["labels"] | {"statefulset.kubernetes.io/pod-name": self.name}
+        self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
+        self.host, self.root, self.process = cluster.network.host(self.name), cluster.folder / self.name, None
+
+        for name in (*SYSTEM_DIRECTORIES, "image"):
+            (self.root / name).mkdir(parents=True)
+        (self.root / "image" / ENTRY_POINT[0]).touch()
+        claims = [claim["metadata"]["name"] for claim in stateful_set["spec"].get("volumeClaimTemplates", [])]
+        for mount in self.container.get("volumeMounts", []):
+            self._add_volume(mount, claims)
+
+    def _add_volume(self, mount, claims):
+        """As with fsGroup, root owns a volume, and the pod has access through its group."""
+        group = self.spec["securityContext"]["fsGroup"]
+        directory = self.root / mount["mountPath"].lstrip("/")
+        directory.mkdir(parents=True)
+        os.chown(directory, 0, group)
+
+        if mount["name"] in claims:
+            (directory / "lost+found").mkdir(mode=0o700)
+            directory.chmod(0o2775)
+            return
+
+        (secret,) = (volume["secret"] for volume in self.spec["volumes"] if volume["name"] == mount["name"])
+        for key, text in self.cluster.secrets[secret["secretName"]].items():
+            (directory / key).write_text(text)
+            (directory / key).chmod(secret["defaultMode"])
+            os.chown(directory / key, 0, group)
+
+    def start(self):
+        security = self.spec["securityContext"]
+        variables = variables_of(self.container, self.name, self.cluster.secrets) | {"PATH": "/image"}
+        command = [*self.container.get("command", ENTRY_POINT), *self.container.get("args", [])]
+        script = f"""
+            for name in {" ".join(SYSTEM_DIRECTORIES)}; do mount --rbind "/$name" "$name"; done
+            mount --bind ../hosts etc/hosts
+            mount --bind {shlex.quote(binary())} image/{ENTRY_POINT[0]}
+            exec chroot --userspec={security["runAsUser"]}:{security["runAsGroup"]} --groups={security["fsGroup"]} . env -i "$@" """
+
+        words = ["unshare", "--mount", "sh", "-euc", script, "pod", *map("=".join, variables.items()), *command]
+        with on(self.host), self.root.with_suffix(".log").open("w") as log:
+            self.process = subprocess.Popen(words, cwd=self.root, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def log(self):
+        return self.root.with_suffix(".log").read_text()
+
+    def get(self, scheme, port, path, headers=None):
+        """The HTTP status, or None without a connection. As the kubelet, it accepts any certificate."""
+        assert self.process.poll() is None, self.log()
+        context = ssl.create_default_context()
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+
+        request = urllib.request.Request(f"{scheme.lower()}://{self.host.ip}:{self.ports[port]}{path}", headers=headers or {})
+        try:
+            with opener.open(request, timeout=60) as response:
+                return response.status
+        except urllib.error.URLError as error:
+            return getattr(error, "code", None)
+
+    def wait_for_probes(self):
+        for probe in "livenessProbe", "readinessProbe":
+            request = self.container[probe]["httpGet"]
+            wait_until(lambda request=request: self.get(**request) == 200, f"{probe} of {self.name}")
+
+    def stop(self):
+        self.process.terminate()
+        assert self.process.wait(self.spec["terminationGracePeriodSeconds"]) == 0, self.log()
+
+
+class Cluster:
+    """Starts all pods at once, and returns when they are ready. They end with the network."""
+
+    def __init__(self, manifests, secrets, network, folder):
+        self.secrets, self.network, self.folder = secrets, network, folder
+        (stateful_set,) = of_kind(manifests, "StatefulSet")
+        self.pods = [Pod(self, stateful_set, index) for index in range(stateful_set["spec"]["replicas"])]
+
+        names = {"localhost": "127.0.0.1"}
+        for service in of_kind(manifests, "Service"):
+            names |= self._names_of(service, stateful_set["spec"]["serviceName"])
+        (folder / "hosts").write_text("".join(f"{ip} {name}\n" for name, ip in names.items()))
+
+        for pod in self.pods:
+            pod.start()
+        for pod in self.pods:
+            pod.wait_for_probes()
+
+    def _names_of(self, service, subdomain):
+        name, spec = service["metadata"]["name"], service["spec"]
+        pods = [pod for pod in self.pods if spec["selector"].items() <= pod.labels.items()]
+        assert pods and all(pods[0].ports[port["targetPort"]] == port["port"] for port in spec["ports"])
+
+        if name == subdomain and spec["clusterIP"] == "None":
+            return {f"{pod.name}.{name}.{NAMESPACE}.svc": pod.host.ip for pod in pods}
+        if spec.get("type") == "LoadBalancer":
+            (pod,) = pods
+            return {service["metadata"]["annotations"]["external-dns.alpha.kubernetes.io/hostname"]: pod.host.ip}
+        return {f"{name}.{NAMESPACE}.svc": pods[-1].host.ip}
+
+    def kcat(self, *options, **how):
+        return kcat_with_hosts(self.folder / "hosts", *options, **how)

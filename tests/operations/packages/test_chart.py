@@ -1,0 +1,228 @@
+"""The Helm chart, judged by Helm and by Kubernetes' schema. Its pods run as processes (pods.py)."""
+
+import base64
+import json
+import re
+import subprocess
+from pathlib import Path
+
+import kubernetes_validate
+import pytest
+import yaml
+
+from tests import ROOT
+from tests.operations.packages.pods import NAMESPACE, Cluster, of_kind, variables_of
+from tests.support.deployment import deployment
+from tests.support.peers import HOME, installed
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.wait import wait_until
+
+pytestmark = pytest.mark.needs("helm")
+
+CHART = ROOT / "contrib/helm/iggy-gateway-kafka"
+BOOTSTRAP = f"kafka.{NAMESPACE}.svc:9093"
+
+EMBEDDED = {"image": {"repository": "gateway"}}
+IGGY = EMBEDDED | {"backend": "iggy", "iggy": {"addresses": ["iggy:8090"], "credentialsSecret": "user"}}
+SECURED = {
+    "tls": {"secret": "certificate", "http": True},
+    "sasl": {"enabled": True},
+    "external": {"domain": "kafka.example"},
+    "metrics": {"serviceMonitor": {"enabled": True, "credentialsSecret": "user"}},
+}
+SCHEDULED = {
+    "imagePullSecrets": [{"name": "registry"}],
+    "nodeSelector": {"disk": "ssd"},
+    "tolerations": [{"key": "kafka", "operator": "Exists"}],
+    "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}},
+    "podAnnotations": {"team": "orders"},
+    "extraVolumes": [{"name": "map", "configMap": {"name": "topics"}}],
+    "extraVolumeMounts": [{"name": "map", "mountPath": "/map"}],
+}
+FORMS = {
+    "embedded": EMBEDDED,
+    "embedded-secured": EMBEDDED | SECURED | {"embedded": {"superuserSecret": "user", "iggyListener": True, "storage": {"className": "fast"}}},
+    "iggy": IGGY,
+    "iggy-secured": IGGY | SECURED | SCHEDULED,
+}
+
+
+def helm(*words, values):
+    command = installed([f"{HOME}/helm/bin/helm", *words, f"--namespace={NAMESPACE}", "--values=-"])
+    return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
+
+
+def rendered(values):
+    done = helm("template", "kafka", CHART, values=values)
+    assert done.returncode == 0, done.stderr
+    return list(yaml.safe_load_all(done.stdout))
+
+
+@pytest.fixture
+def secrets(authority):
+    """The certificate has the names that the notes of the chart ask for."""
+    notes = helm("install", "kafka", CHART, "--dry-run=client", values=FORMS["iggy-secured"]).stdout
+    notes += helm("install", "kafka", CHART, "--dry-run=client", values=FORMS["embedded-secured"]).stdout
+    names = {name for line in re.findall(r"must be valid for (.*)\.", notes) for name in line.split(" and ")}
+
+    certificate = authority.issue(",".join(f"DNS:{name}" for name in names))
+    return {
+        "user": {"username": ROOT_USER, "password": ROOT_PASSWORD},
+        "certificate": {"tls.crt": Path(certificate.cert).read_text(), "tls.key": Path(certificate.key).read_text()},
+        "ca": {"ca.crt": Path(authority.ca).read_text()},
+    }
+
+
+def options(**settings):
+    return [word for key, value in settings.items() for word in ("-X", f"{key.replace('_', '.')}={value}")]
+
+
+def with_password(authority, password=ROOT_PASSWORD):
+    return options(security_protocol="SASL_SSL", ssl_ca_location=authority.ca, ssl_endpoint_identification_algorithm="https",
+                   sasl_mechanism="PLAIN", sasl_username=ROOT_USER, sasl_password=password)
+
+
+def write(cluster, address, *security):
+    cluster.kcat("-b", address, *security, "-P", "-t", "orders", lines="tea\n")
+
+
+def read(cluster, address, *security):
+    return cluster.kcat("-b", address, *security, "-G", "shop", "-X", "auto.offset.reset=earliest", "-c1", "orders").stdout
+
+
+def advertised(cluster, address, *security):
+    return sorted(re.findall(r"broker \d+ at (\S+)", cluster.kcat("-b", address, *security, "-L").stdout))
+
+
+def assert_the_service_monitor_can_scrape(manifests, cluster):
+    (monitor,) = (one["spec"] for one in of_kind(manifests, "ServiceMonitor"))
+    (endpoint,) = monitor["endpoints"]
+    (service,) = (one for one in of_kind(manifests, "Service") if endpoint["port"] in [port["name"] for port in one["spec"]["ports"]])
+    labels = service["metadata"]["labels"]
+    assert monitor["selector"]["matchLabels"].items() <= labels.items()
+    assert f'job="{labels[monitor["jobLabel"]]}"' in (ROOT / "contrib/alerts.yaml").read_text()
+
+    words = [cluster.secrets[part["name"]][part["key"]] for part in map(endpoint["basicAuth"].get, ("username", "password"))]
+    header = {"Authorization": f"Basic {base64.b64encode(':'.join(words).encode()).decode()}"}
+    for pod in cluster.pods:
+        assert [pod.get(endpoint["scheme"], endpoint["port"], endpoint["path"], one) for one in (None, header)] == [401, 200]
+
+
+# ---- rendering ----
+
+
+def test_the_chart_has_the_version_of_the_program():
+    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == re.search(r"kafka VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_helm_lint_and_the_schema_of_kubernetes_accept(form):
+    linted = helm("lint", "--strict", CHART, values=FORMS[form])
+    assert (linted.returncode, linted.stderr) == (0, ""), linted.stdout
+
+    manifests = [one for one in rendered(FORMS[form]) if one["kind"] != "ServiceMonitor"]  # not a kind of Kubernetes
+    for manifest in manifests:
+        kubernetes_validate.validate(manifest, "1.37", strict=True)
+    assert bool(of_kind(manifests, "PodDisruptionBudget")) == form.startswith("iggy")
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ({}, "image.repository is required"),
+        (EMBEDDED | {"replicas": 3}, "several pods need backend=iggy"),
+        (EMBEDDED | {"iggy": IGGY["iggy"]}, "the values below iggy need backend=iggy"),
+        (EMBEDDED | {"sasl": {"enabled": True}}, "sasl.enabled needs embedded.superuserSecret"),
+        (EMBEDDED | {"backend": "iggy"}, "backend=iggy needs iggy.addresses"),
+        (EMBEDDED | {"backend": "iggy"}, "backend=iggy needs iggy.credentialsSecret"),
+        (IGGY | {"embedded": {"superuserSecret": "user"}}, "need backend=embedded"),
+        (IGGY | {"iggy": IGGY["iggy"] | {"tls": {"caSecret": "ca"}}}, "needs iggy.tls.enabled=true"),
+        (IGGY | {"tls": {"clientCaSecret": "ca"}}, "need tls.secret"),
+        (IGGY | {"external": {"domain": "a.example"}, "tls": {"secret": "a"}}, "external.domain needs tls.secret, and sasl.enabled"),
+        (IGGY | {"metrics": {"serviceMonitor": {"enabled": True}}}, "needs its credentialsSecret"),
+        (IGGY | {"settings": {"NODE_ID": 1}}, "settings.NODE_ID is set by the chart"),
+        (IGGY | {"settings": {"IGGY_PASSWORD": "a"}}, "settings.IGGY_PASSWORD is set by the chart"),
+        (IGGY | {"settings": {"retention.ms": 1}}, "such as RETENTION_MS"),
+        (IGGY | {"settings": {"SASL_OAUTHBEARER_JWKS_ENDPOINT_URL": "https://a.example"}}, "needs sasl.enabled=true"),
+        (IGGY | {"replicaCount": 2}, "replicaCount"),
+        (IGGY | {"backend": "bridge"}, "backend"),
+        (IGGY | {"iggy": IGGY["iggy"] | {"addresses": ["iggy"]}}, "addresses"),
+    ],
+)
+def test_missing_and_contradicting_values_are_named(values, message):
+    done = helm("template", "kafka", CHART, values=values)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert message in done.stderr
+
+
+def test_settings_reach_the_pod_as_they_were_written():
+    texts = {"TLS_PRINCIPAL_MAPPING_RULES": 'RULE:^CN="(.*)"$/$$(POD)$1/', "BROKER_RACK": "007"}
+    settings = texts | {"RETENTION_BYTES": 1 << 40, "ACCEPT_COMPACT": False, "AUTO_CREATE_TOPICS": None}
+    (stateful_set,) = of_kind(rendered(EMBEDDED | {"settings": settings}), "StatefulSet")
+
+    variables = variables_of(stateful_set["spec"]["template"]["spec"]["containers"][0], "kafka-0", {})
+    assert [variables.get(f"IGGY_KAFKA_{name}") for name in settings] == [*texts.values(), str(1 << 40), "false", None]
+
+
+# ---- pods ----
+
+
+@pytest.mark.root
+def test_the_embedded_broker_keeps_a_record_when_its_pod_restarts(network, tmp_path):
+    cluster = Cluster(rendered(EMBEDDED | {"metrics": {"public": True}}), {}, network, tmp_path)
+    (pod,) = cluster.pods
+    write(cluster, BOOTSTRAP)
+
+    pod.stop()
+    pod.start()
+    pod.wait_for_probes()
+    assert read(cluster, BOOTSTRAP) == "tea\n"
+    assert pod.get("http", "http", "/metrics") == 200
+    assert "has no effect" not in pod.log()
+
+
+@pytest.mark.root
+def test_the_embedded_broker_serves_both_listeners_with_tls_and_sasl(network, secrets, authority, tmp_path):
+    manifests = rendered(FORMS["embedded-secured"])
+    cluster, security = Cluster(manifests, secrets, network, tmp_path), with_password(authority)
+
+    write(cluster, BOOTSTRAP, *security)
+    assert read(cluster, "kafka-0.kafka.example:9094", *security) == "tea\n"
+    assert advertised(cluster, BOOTSTRAP, *security) == [f"kafka-0.kafka-broker.{NAMESPACE}.svc:9093"]
+    assert "Invalid username or password" in cluster.kcat("-b", BOOTSTRAP, *with_password(authority, "wrong"), "-L", check=False).stderr
+
+    assert re.search(r"listening for Iggy clients.* address=0\.0\.0\.0:8090 .*tls=(on|true|yes)", cluster.pods[0].log())
+    assert_the_service_monitor_can_scrape(manifests, cluster)
+
+
+@pytest.mark.root
+def test_a_client_ca_locks_out_clients_without_a_certificate(network, secrets, authority, tmp_path):
+    cluster = Cluster(rendered(EMBEDDED | {"tls": {"secret": "certificate", "clientCaSecret": "ca"}}), secrets, network, tmp_path)
+    anonymous, own = options(security_protocol="SSL", ssl_ca_location=authority.ca), authority.issue()
+    security = anonymous + options(ssl_certificate_location=own.cert, ssl_key_location=own.key)
+
+    write(cluster, BOOTSTRAP, *security)
+    assert read(cluster, BOOTSTRAP, *security) == "tea\n"
+    assert cluster.kcat("-b", BOOTSTRAP, *anonymous, "-L", check=False).returncode != 0
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("iggy", ["0.11", pytest.param("apache", marks=pytest.mark.apache)])
+def test_three_gateways_advertise_their_own_addresses_and_survive_a_stop(iggy, network, secrets, authority, tmp_path):
+    with deployment(iggy, gateways=0, network=network, iggy_tls=authority) as servers:
+        link = {"addresses": [servers.iggy_server.iggy_address], "credentialsSecret": "user", "tls": {"enabled": True, "caSecret": "ca"}}
+        manifests = rendered(IGGY | SECURED | {"iggy": link, "settings": {"IGGY_TLS_DOMAIN": "localhost"}})
+        cluster, security = Cluster(manifests, secrets, network, tmp_path), with_password(authority)
+
+        inside = [f"kafka-{index}.kafka-gateways.{NAMESPACE}.svc:9093" for index in range(3)]
+        outside = [f"kafka-{index}.kafka.example:9094" for index in range(3)]
+        wait_until(lambda: advertised(cluster, BOOTSTRAP, *security) == inside, "three brokers")
+        wait_until(lambda: advertised(cluster, outside[0], *security) == outside, "three external addresses")
+        assert_the_service_monitor_can_scrape(manifests, cluster)
+
+        write(cluster, outside[0], *security)
+        cluster.pods[0].stop()
+        assert read(cluster, BOOTSTRAP, *security) == "tea\n"
+        for pod in cluster.pods[1:]:
+            pod.stop()
