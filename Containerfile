@@ -1,5 +1,5 @@
 # The image of the server. Build it with: docker build -f Containerfile -t iggy-gateway-kafka .
-# compose.yaml starts it, and docs/OPERATING.md says what to set for other machines.
+# compose.yaml and the Helm chart start it. docs/INSTALL.md says what to set for your own containers.
 
 FROM docker.io/library/debian:bookworm-slim AS build
 WORKDIR /source

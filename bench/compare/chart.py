@@ -8,7 +8,7 @@ from html import escape
 from .results import Results, Spread
 from .rows import START
 
-SERIES = {"log": "embedded log", "bridge": "bridge to Iggy"}
+SERIES = {"log": "embedded log", "bridge": "Iggy backend"}
 LABELS_WIDTH, PANEL_WIDTH, PANEL_GAP, MARGIN = 372, 232, 28, 16
 TOP, ROW_HEIGHT, NOTE_HEIGHT, BAR_HEIGHT = 104, 22, 16, 13
 LOWEST, HIGHEST = 0.125, 8.0  # the ends of the logarithmic axis; a bar beyond them is cut off
@@ -122,7 +122,7 @@ def picture(rows: list[Bars], about: dict[str, str], note: str) -> str:
 
     parts.append(text(MARGIN, bottom + 20, f"Commit {about['commit']}. {about['machine']}.", kind="note"))
     if "bridge" in servers:
-        parts.append(text(MARGIN, bottom + 35, f"The bridge stands {about['bridge']}.", kind="note"))
+        parts.append(text(MARGIN, bottom + 35, f"The gateway stands {about['bridge']}.", kind="note"))
 
     size = f'width="{width}" height="{height}" viewBox="0 0 {width} {height}"'
     head = [f'<svg xmlns="http://www.w3.org/2000/svg" role="img" {size}>', f"<title>{title}</title>"]

@@ -4,7 +4,7 @@ import statistics
 
 from compare.chart import SERIES, Bars, picture
 from compare.report import about_list, outcome_lines, size_table, table
-from compare.results import Bound, Result, Results, Spread
+from compare.results import Result, Results, Spread
 from compare.rows import START
 
 from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SUSTAINED
@@ -37,14 +37,12 @@ def amount(result: Result, server: str) -> str:
 
 
 def ratio_text(result: Result, server: str, peer: str) -> str:
-    """Bold is worse than the peer, and † misses a goal."""
+    """Bold is worse than the peer."""
     if not (spread := result.ratio(server, peer)):
         return ""
 
-    bounds = [bound for goal in result.goals if goal.server == server for bound in goal.bounds]
-    misses = any(isinstance(bound, Bound) and bound.peer == peer and spread.median < bound.ratio for bound in bounds)
     median = f"**{spread.median:.2f}**" if round(spread.median, 2) < 1 else f"{spread.median:.2f}"
-    return median + "†" * misses + (f" ({spread.low:.2f}-{spread.high:.2f})" if spread.low < spread.high else "")
+    return median + (f" ({spread.low:.2f}-{spread.high:.2f})" if spread.low < spread.high else "")
 
 
 def cells(result: Result, server: str) -> list[str]:

@@ -2,11 +2,11 @@
 
 A code block says what it is by its language:
 
-    sh       commands, run as they stand. A program that serves (./run, build/release/iggy-gateway-kafka) goes on in a terminal of its own
+    sh       commands, run as they stand. A program that serves (./run, iggy-gateway-kafka) goes on in a terminal of its own
     text     all that the commands of the block before it print; "..." stands for any text. Without such a block they print nothing
     others   a file; its name stands in the last `backticks` before the block, and a later command or file uses it
 
-Where the text before a block says "Ctrl-C", the servers are ended like that, or only the one "in the last terminal".
+The comment <!-- stop all --> before a block stops the servers as Ctrl-C does, and <!-- stop last --> the newest one.
 Ports are replaced by free ones, so that tests can run beside other servers.
 A document that names port 9092 has an Apache Kafka broker there, and one that names port 8080 an OAuth provider.
 """
@@ -28,19 +28,18 @@ from tests.support.deployment import deployment
 from tests.support.provider import Provider
 from tests.support.server import free_ports
 
-pytestmark = pytest.mark.needs("kafka", "iggy_python")
+pytestmark = pytest.mark.needs("kafka", "iggy_python", "helm")
 
 REPOSITORY = os.path.dirname(TESTS)
 PEERS = os.environ["PEERS_HOME"]
 IGGY_SDK = f"{PEERS}/iggy-py-0.12/lib/python{sys.version_info[0]}.{sys.version_info[1]}/site-packages"
 DOCUMENTS = ["README.md", *sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/*.md"))]
 REFERENCE = sorted(os.path.relpath(path, REPOSITORY) for path in glob.glob(f"{REPOSITORY}/docs/reference/*.md"))
-SERVES = re.compile(r"(\w+=\S+ )*(\./run|build/release/iggy-gateway-kafka)(?! [a-z])(?!.* --(build-only|check-\w+))( [^|;&]+)?")
+SERVES = re.compile(r"(\w+=\S+ )*(\./run|iggy-gateway-kafka)(?! [a-z])(?!.* --(build-only|check-\w+))( [^|;&]+)?")
 
 # Commands that are not run here, and what proves them.
 PROVED_ELSEWHERE = {
     "./test": "tools/clean_debian test",
-    "./test --all": ".ci/run",
     "./run --build-only": "tests/operations/test_smoke.py and all others need its program",
     "packaging/python/build_wheel": "tests/operations/packages/test_wheel.py",
     "pip install build/iggy_gateway_kafka-*.whl pytest kafka-python": "tests/operations/packages/test_wheel.py",
@@ -52,13 +51,14 @@ PROVED_ELSEWHERE = {
     "docker compose --profile cluster up": "tests/bridge/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",
-    "packaging/build_archive": "tests/operations/packages/test_archive.py",
+    "tools/release": "tests/operations/packages/test_release.py",
     "javac OrdersTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c OrdersTest": "tests/operations/packages/test_recipes.py",
     "go test -v orders_test.go": "tests/operations/packages/test_recipes.py",
     "node --test orders.test.mjs": "tests/operations/packages/test_recipes.py",
-    "tools/make_deb": "tests/operations/packages/test_debian.py",
-    "sudo apt install ./build/release/iggy-gateway-kafka_*.deb": "tests/operations/packages/test_debian.py",
+    "sudo apt install ./iggy-gateway-kafka_*.deb": "tests/operations/packages/test_debian.py",
     "sudo cmake --install build/release": "tests/operations/packages/test_install.py",
+    "kubectl create secret generic iggy-login --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/packages/test_chart.py has its keys",
+    "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/packages/test_chart.py has its keys",
 }
 
 
@@ -67,6 +67,10 @@ def blocks(document):
     with open(os.path.join(REPOSITORY, document), encoding="utf-8") as file:
         parts = re.split(r"^```(.*)\n((?:.*\n)*?)```$", file.read(), flags=re.M)
     return list(zip(parts[0::3], parts[1::3], parts[2::3], strict=False))
+
+
+def commands_of(block):
+    return [re.sub(r"  +#.*", "", line) for line in block.splitlines()]
 
 
 class Reader:
@@ -83,8 +87,9 @@ class Reader:
         self.environment = {key: value for key, value in os.environ.items() if not key.startswith("IGGY_KAFKA_")}
         self.environment |= {"PATH": f"{folder}/bin:{os.path.dirname(sys.executable)}:{os.environ['PATH']}", "PYTHONPATH": IGGY_SDK}
         (folder / "bin").mkdir()
-        (folder / "build/release").mkdir(parents=True)
-        (folder / "build/release/iggy-gateway-kafka").symlink_to(binary())
+        (folder / "bin/iggy-gateway-kafka").symlink_to(binary())
+        (folder / "contrib").symlink_to(f"{REPOSITORY}/contrib")
+        self.script("bin/helm", f'exec "{PEERS}/helm/bin/helm" "$@" --dry-run=client > /dev/null')
         self.script("run", f'exec "{REPOSITORY}/run" "$@"')
 
     def script(self, name, text):
@@ -95,6 +100,10 @@ class Reader:
     def here(self, text):
         """With the ports of this test."""
         return re.sub(r"\b(909[2-7]|80[89]0)\b", lambda found: str(self.ports[found[0]]), text)
+
+    def default_addresses(self):
+        defaults = {"BIND_ADDR": "127.0.0.1:9093", "IGGY_LISTEN_ADDR": "127.0.0.1:8090", "HTTP_ADDR": "127.0.0.1:9096"}
+        return {f"IGGY_KAFKA_{name}": self.here(address) for name, address in defaults.items()}
 
     def place(self, settings=None):
         return {"cwd": self.folder, "env": self.environment | (settings or {}), "stdin": subprocess.DEVNULL}
@@ -108,9 +117,7 @@ class Reader:
         for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
-        settings = {"IGGY_KAFKA_IGGY_LISTEN_ADDR": self.here("127.0.0.1:8090")} if "iggy-gateway-kafka users " in command else None
-        if "./run import " in command:
-            settings = {"IGGY_KAFKA_BIND_ADDR": self.here("127.0.0.1:9093")}
+        settings = self.default_addresses() if re.match(r"iggy-gateway-kafka (users|import|--check-ready)", command) else None
         began = time.monotonic()
         done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")
@@ -125,11 +132,11 @@ class Reader:
         return server, log
 
     def serve(self, command):
-        """Returns when the server listens. The one that is started without an address gets its own by the environment."""
-        settings = {"IGGY_KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0", "IGGY_KAFKA_HTTP_ADDR": "off"}
-        if "9094" not in command and "--config" not in command:
-            settings |= {"IGGY_KAFKA_BIND_ADDR": self.here("127.0.0.1:9093"), "IGGY_KAFKA_IGGY_LISTEN_ADDR": self.here("127.0.0.1:8090"),
-                         "IGGY_KAFKA_HTTP_ADDR": self.here("127.0.0.1:9096")}
+        """Returns when the server listens. The environment replaces the default addresses that its file does not set."""
+        file = re.search(r"--config (\S+)", command)
+        own = (self.folder / file[1]).read_text().upper().replace("LISTENERS", "BIND_ADDR") if file else ""
+        settings = {name: value for name, value in self.default_addresses().items() if name.removeprefix("IGGY_KAFKA_") not in own}
+        settings["IGGY_KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS"] = "0"
         server, log = self.start(command, settings)
         deadline = time.monotonic() + 120
         while "listening for Kafka clients" not in log.read_text():
@@ -188,12 +195,12 @@ def test_all_commands_of(document, old_cluster, provider, reader):
     reader.ports["9092"] = old_cluster
     found = blocks(document)
     for number, (before, language, content) in enumerate(found):
-        if "with Ctrl-C" in before:
+        if "<!-- stop all -->" in before:
             reader.interrupt()
-        if "Ctrl-C in the last terminal" in before:
+        if "<!-- stop last -->" in before:
             reader.interrupt(keep=len(reader.servers) - 1)
         if language == "sh":
-            printed = "".join(reader.do(command) for command in content.splitlines())
+            printed = "".join(reader.do(command) for command in commands_of(content))
             behind = found[number + 1] if number + 1 < len(found) else ("", "", "")
             shown = reader.here(behind[2]) if behind[1] == "text" else ""
             pattern = re.escape(shown).replace(re.escape("..."), ".*")
@@ -208,8 +215,20 @@ def test_all_commands_of(document, old_cluster, provider, reader):
 
 
 def test_what_is_not_run_here_stands_in_a_document():
-    commands = [line for document in DOCUMENTS for _, language, content in blocks(document) if language == "sh" for line in content.splitlines()]
+    commands = [line for document in DOCUMENTS for _, language, content in blocks(document) if language == "sh" for line in commands_of(content)]
     assert not set(PROVED_ELSEWHERE) - set(commands)
+
+
+def test_only_the_readme_and_the_installation_run_programs_of_a_clone():
+    commands = {document: "".join(content for _, language, content in blocks(document) if language == "sh") for document in DOCUMENTS}
+    assert [document for document, text in commands.items() if re.search(r"\./run|build/release", text)] == ["README.md", "docs/INSTALL.md"]
+
+
+def test_the_broker_settings_that_are_said_to_keep_their_names_do():
+    text = pathlib.Path(REPOSITORY, "docs/reference/SETTINGS.md").read_text()
+    names = re.findall(r"`([a-z.]+)`", re.search(r"keep their names.*?\n\n", text, re.S)[0])
+    options = subprocess.check_output([binary(), "--help"], text=True)
+    assert len(names) > 10 and [name for name in names if f"  --{name.replace('.', '-')}=" not in options] == []
 
 
 @pytest.mark.parametrize("name", ["TROUBLESHOOTING.md", "reference/MIGRATION_CASES.md"])

@@ -38,7 +38,7 @@ def test_the_durable_row_says_who_syncs_and_has_both_ratios():
     assert report.markdown(results).splitlines()[7:10] == [
         "| sustained, acks=all | kafka-sync, synced | 50.0 MB/s | **0.25** | 1.00 | 30 |",
         "|  | kafka, unsynced | 200 MB/s |  | 1.00 | 30 |",
-        "|  | log, synced | 100 MB/s | **0.50**; 2.00† to kafka-sync | 1.00 | 30 |",
+        "|  | log, synced | 100 MB/s | **0.50**; 2.00 to kafka-sync | 1.00 | 30 |",
     ]
 
     shapes = list(ElementTree.fromstring(report.chart(results)))

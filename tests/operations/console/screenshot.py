@@ -1,4 +1,4 @@
-"""Runs the traffic of a small shop through a new server, and saves a picture of the console's overview."""
+"""Runs the traffic of a small shop through a new server, and saves pictures of the overview and of the records."""
 
 import argparse
 import json
@@ -87,8 +87,8 @@ def trade(bootstrap, stop):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("picture", help="the PNG file to write")
-    parser.add_argument("--seconds", type=int, default=320, help="of traffic before the picture")
+    parser.add_argument("directory", help="where console.png and records.png are written")
+    parser.add_argument("--seconds", type=int, default=320, help="of traffic before the pictures")
     arguments = parser.parse_args()
 
     with Browser() as browser, deployment("embedded", HTTP_ADDR="127.0.0.1:0") as server:
@@ -102,7 +102,12 @@ def main():
             time.sleep(arguments.seconds)
             browser.wait("$$('tbody tr').length", len(GROUPS))
             browser.screen(WIDTH, "dark", browser.run("document.body.offsetHeight"), scale=1.5)
-            browser.screenshot(arguments.picture)
+            browser.screenshot(f"{arguments.directory}/console.png")
+
+            browser.screen(WIDTH, "dark", 720, scale=1.5)
+            browser.open(server.http_address, "records?topic=orders&partition=0&offset=1000&record=0-1002")
+            browser.wait("document.body.innerText.includes('trace-id') && $$('tbody tr').length > 10")
+            browser.screenshot(f"{arguments.directory}/records.png")
         finally:
             stop.set()
             shop.join()

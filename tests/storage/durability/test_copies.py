@@ -32,7 +32,7 @@ def follow_the_manual(step, folder):
     """Runs a block of "Backup and restore" as a shell runs pasted lines, without the start. Its last status."""
     chapter = Path(TESTS, "../docs/OPERATING.md").read_text().split("## Backup and restore")[1]
     block = re.findall(r"```sh\n(.*?)```", chapter, re.S)[("backup", "restore").index(step)]
-    script = block.replace("./run\n", "").replace("./run", shlex.quote(binary()))
+    script = block.replace("\niggy-gateway-kafka\n", "\n").replace("iggy-gateway-kafka", shlex.quote(binary()))
     return subprocess.run(["sh", "-c", script], cwd=folder, env={"PATH": os.environ["PATH"]}, check=False).returncode
 
 
