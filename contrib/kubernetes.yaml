@@ -6,12 +6,14 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: kafka
+  name: "kafka"
   labels:
     app.kubernetes.io/instance: kafka
     app.kubernetes.io/name: iggy-gateway-kafka
 spec:
   maxUnavailable: 1
+  # No gateway is ready while Iggy is down, which must not block the drain of a node.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: iggy-gateway-kafka
@@ -20,7 +22,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: kafka
+  name: "kafka"
   labels:
     app.kubernetes.io/instance: kafka
     app.kubernetes.io/name: iggy-gateway-kafka
@@ -51,7 +53,7 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: kafka
+  name: "kafka"
   labels:
     app.kubernetes.io/instance: kafka
     app.kubernetes.io/name: iggy-gateway-kafka

@@ -122,7 +122,7 @@ def picture(rows: list[Bars], about: dict[str, str], note: str) -> str:
 
     parts.append(text(MARGIN, bottom + 20, f"Commit {about['commit']}. {about['machine']}.", kind="note"))
     if "bridge" in servers:
-        parts.append(text(MARGIN, bottom + 35, f"The gateway stands {about['bridge']}.", kind="note"))
+        parts.append(text(MARGIN, bottom + 35, f"The gateway runs {about['bridge']}.", kind="note"))
 
     size = f'width="{width}" height="{height}" viewBox="0 0 {width} {height}"'
     head = [f'<svg xmlns="http://www.w3.org/2000/svg" role="img" {size}>', f"<title>{title}</title>"]

@@ -25,10 +25,11 @@ import pytest
 from tests import TESTS
 from tests.support.builds import binary
 from tests.support.deployment import deployment
+from tests.support.peers import need
 from tests.support.provider import Provider
 from tests.support.server import free_ports
 
-pytestmark = pytest.mark.needs("kafka", "iggy_python", "helm")
+pytestmark = pytest.mark.needs("kafka", "iggy_python")
 
 REPOSITORY = os.path.dirname(TESTS)
 PEERS = os.environ["PEERS_HOME"]
@@ -58,6 +59,7 @@ PROVED_ELSEWHERE = {
     "sudo apt install ./iggy-gateway-kafka_*.deb": "tests/operations/packages/test_debian.py",
     "sudo cmake --install build/release": "tests/operations/packages/test_install.py",
     "kubectl create secret generic iggy-login --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/packages/test_chart.py has its keys",
+    "kubectl create secret generic kafka-superuser --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/packages/test_chart.py has its keys",
     "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/packages/test_chart.py has its keys",
 }
 
@@ -114,6 +116,8 @@ class Reader:
             return ""
         if SERVES.fullmatch(command):
             return self.serve(command)
+        if command.startswith("helm "):
+            need("helm")
         for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them

@@ -1,16 +1,16 @@
 #!/bin/bash
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
-# PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites helm, and bench_sdk,
-# which "all" leaves out because only bench/run needs it, like bench_producer and kfake. Everything goes to $PEERS_HOME (default
+# PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python suites, and bench_sdk,
+# which "all" leaves out because few tests need it, like bench_producer, kfake and helm. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
 # the system packages of each part.
 # env: FORCE=1 does parts again. Logs: $PEERS_HOME/log/PART.log. Exit 1: a part failed.
 set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
-ALL="suites node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs helm python" # the longest ones start first
-BY_NAME="bench_sdk bench_producer kfake"
+ALL="suites node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
+BY_NAME="bench_sdk bench_producer kfake helm"
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -102,10 +102,10 @@ do_helm() { # Debian 12 has none
     rm -rf "$H/helm"
     if command -v micromamba; then
         micromamba create -y -q --no-rc -r "$H/tmp/mamba" -p "$H/helm" -c conda-forge kubernetes-helm=4.2.0
-    elif command -v helm; then
+    elif [[ $(helm version --short) = v4.* ]]; then
         install -D "$(command -v helm)" "$H/helm/bin/helm"
     else
-        echo "The tests of the Helm chart need micromamba or helm in PATH."
+        echo "The tests of the Helm chart need micromamba or Helm 4 in PATH."
         return 1
     fi
 }

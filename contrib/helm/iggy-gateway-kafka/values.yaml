@@ -1,25 +1,32 @@
 # The release name is the name of the bootstrap Service: after `helm install kafka`, clients connect to
-# kafka:9093. The chart creates no Secret; each value that ends with "Secret" names one of yours.
+# kafka:9093. The chart creates no Secret; each value that ends with "Secret" names one of yours. The listeners use IPv4.
+
+# A name in place of the release's, such as for a subchart.
+fullnameOverride: ""
 
 image:
   # Required: your build of Containerfile.
   repository: ""
-  # Empty: the version of the chart.
+  # Empty: the version of the chart. It can end with @DIGEST.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
 # embedded: one broker with a persistent volume. iggy: gateways that are one Kafka cluster, without volumes.
+# An upgrade cannot change it.
 backend: embedded
-# 0: one for the embedded log, and three gateways.
-replicas: 0
+# null: one for the embedded log, and three gateways.
+replicas: null
 
 embedded:
-  # Keys "username" and "password" of the superuser, read at the first start only. Required with SASL.
-  # Without it, the log of the first start has a random password for the user iggy.
+  # Required with backend=embedded: keys "username" and "password" of the superuser. Only the first start
+  # applies them; change the password with `users passwd`, and then in the Secret.
   superuserSecret: ""
   # Also serve Iggy clients, on port 8090 of the Service. They use TLS if tls.secret is set.
   iggyListener: false
+  # The pod runs without the server, for `repair`, a restore or `users passwd` with kubectl exec.
+  maintenance: false
+  # Kubernetes refuses a later change of these. To grow the volume, edit its PersistentVolumeClaim.
   storage:
     size: 20Gi
     # Empty: the default StorageClass.
@@ -57,6 +64,8 @@ external:
   domain: ""
   # Accept an external listener that lacks TLS or authentication.
   insecure: false
+  # The networks that may connect, as CIDRs. Empty: all.
+  sourceRanges: []
   annotations: {}
 
 metrics:
@@ -70,6 +79,7 @@ metrics:
     labels: {}
 
 # Further settings of the server, by their names without IGGY_KAFKA_. Do not put passwords here.
+# Quote a number with more than 15 digits.
 settings:
   AUTO_CREATE_TOPICS: true
 

@@ -286,7 +286,7 @@ const struct app_command users_passwd_command = {
     .summary = "set a password, also a lost superuser password",
     .help = "Sets the password of a user. The old password and its SCRAM keys end; open connections "
             "stay.\n" LOGIN_HELP "\nIf the superuser's password is lost, stop the server. Without the two "
-                                 "--login options, the command\n"
+            "--login options, the command\n"
             "then writes to DATA_DIR. Run it as the owner of that directory, or as root.\n",
     .options = {LOGIN_OPTIONS, NEW_FILE_OPTION,
                 [OPTION_OLD_FILE] = {"--old-password-file", "FILE",

@@ -90,19 +90,31 @@ class Pod:
             (directory / key).chmod(secret["defaultMode"])
             os.chown(directory / key, 0, group)
 
-    def start(self):
+    def _in_container(self, command):
         security = self.spec["securityContext"]
-        variables = variables_of(self.container, self.name, self.cluster.secrets) | {"PATH": "/image"}
-        command = [*self.container.get("command", ENTRY_POINT), *self.container.get("args", [])]
+        variables = variables_of(self.container, self.name, self.cluster.secrets) | {"PATH": "/image:/usr/bin"}
         script = f"""
             for name in {" ".join(SYSTEM_DIRECTORIES)}; do mount --rbind "/$name" "$name"; done
             mount --bind ../hosts etc/hosts
             mount --bind {shlex.quote(binary())} image/{ENTRY_POINT[0]}
             exec chroot --userspec={security["runAsUser"]}:{security["runAsGroup"]} --groups={security["fsGroup"]} . env -i "$@" """
+        return ["unshare", "--mount", "sh", "-euc", script, "pod", *map("=".join, variables.items()), *command]
 
-        words = ["unshare", "--mount", "sh", "-euc", script, "pod", *map("=".join, variables.items()), *command]
+    def start(self):
+        command = self._in_container([*self.container.get("command", ENTRY_POINT), *self.container.get("args", [])])
         with on(self.host), self.root.with_suffix(".log").open("w") as log:
-            self.process = subprocess.Popen(words, cwd=self.root, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(command, cwd=self.root, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def execute(self, script):
+        """The output of kubectl exec."""
+        with on(self.host):
+            return subprocess.check_output(self._in_container(["sh", "-euc", script]), cwd=self.root, text=True, timeout=180)
+
+    def upgrade(self, manifests):
+        """Replaces the container, and keeps the volumes."""
+        self.stop()
+        (self.container,) = of_kind(manifests, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"]
+        self.start()
 
     def log(self):
         return self.root.with_suffix(".log").read_text()

@@ -20,16 +20,19 @@ from tests.support.wait import wait_until
 pytestmark = pytest.mark.needs("helm")
 
 CHART = ROOT / "contrib/helm/iggy-gateway-kafka"
+USER = {"user": {"username": ROOT_USER, "password": ROOT_PASSWORD}}
 BOOTSTRAP = f"kafka.{NAMESPACE}.svc:9093"
 
-EMBEDDED = {"image": {"repository": "gateway"}}
-IGGY = EMBEDDED | {"backend": "iggy", "iggy": {"addresses": ["iggy:8090"], "credentialsSecret": "user"}}
+IMAGE = {"image": {"repository": "gateway"}}
+EMBEDDED = IMAGE | {"embedded": {"superuserSecret": "user"}}
+IGGY = IMAGE | {"backend": "iggy", "iggy": {"addresses": ["iggy:8090"], "credentialsSecret": "user"}}
 SECURED = {
     "tls": {"secret": "certificate", "http": True},
     "sasl": {"enabled": True},
     "external": {"domain": "kafka.example"},
     "metrics": {"serviceMonitor": {"enabled": True, "credentialsSecret": "user"}},
 }
+WITH_MTLS = {"tls": {"secret": "certificate", "clientCaSecret": "ca"}, "external": {"domain": "kafka.example", "sourceRanges": ["10.0.0.0/8"]}}
 SCHEDULED = {
     "imagePullSecrets": [{"name": "registry"}],
     "nodeSelector": {"disk": "ssd"},
@@ -42,7 +45,9 @@ SCHEDULED = {
 FORMS = {
     "embedded": EMBEDDED,
     "embedded-secured": EMBEDDED | SECURED | {"embedded": {"superuserSecret": "user", "iggyListener": True, "storage": {"className": "fast"}}},
+    "embedded-maintenance": IMAGE | {"embedded": {"superuserSecret": "user", "maintenance": True}},
     "iggy": IGGY,
+    "iggy-mtls-without-optional-values": IGGY | WITH_MTLS | dict.fromkeys([*SCHEDULED, "settings", "resources"]) | {"fullnameOverride": "no"},
     "iggy-secured": IGGY | SECURED | SCHEDULED,
 }
 
@@ -66,8 +71,7 @@ def secrets(authority):
     names = {name for line in re.findall(r"must be valid for (.*)\.", notes) for name in line.split(" and ")}
 
     certificate = authority.issue(",".join(f"DNS:{name}" for name in names))
-    return {
-        "user": {"username": ROOT_USER, "password": ROOT_PASSWORD},
+    return USER | {
         "certificate": {"tls.crt": Path(certificate.cert).read_text(), "tls.key": Path(certificate.key).read_text()},
         "ca": {"ca.crt": Path(authority.ca).read_text()},
     }
@@ -133,13 +137,17 @@ def test_helm_lint_and_the_schema_of_kubernetes_accept(form):
         ({}, "image.repository is required"),
         (EMBEDDED | {"replicas": 3}, "several pods need backend=iggy"),
         (EMBEDDED | {"iggy": IGGY["iggy"]}, "the values below iggy need backend=iggy"),
-        (EMBEDDED | {"sasl": {"enabled": True}}, "sasl.enabled needs embedded.superuserSecret"),
-        (EMBEDDED | {"backend": "iggy"}, "backend=iggy needs iggy.addresses"),
-        (EMBEDDED | {"backend": "iggy"}, "backend=iggy needs iggy.credentialsSecret"),
+        (IMAGE, "backend=embedded needs embedded.superuserSecret"),
+        (EMBEDDED | {"image": {"repository": "registry:5000/gateway:1"}}, "put those into image.tag"),
+        (EMBEDDED | {"tls": None}, "tls"),
+        (IMAGE | {"backend": "iggy"}, "backend=iggy needs iggy.addresses"),
+        (IMAGE | {"backend": "iggy"}, "backend=iggy needs iggy.credentialsSecret"),
         (IGGY | {"embedded": {"superuserSecret": "user"}}, "need backend=embedded"),
         (IGGY | {"iggy": IGGY["iggy"] | {"tls": {"caSecret": "ca"}}}, "needs iggy.tls.enabled=true"),
         (IGGY | {"tls": {"clientCaSecret": "ca"}}, "need tls.secret"),
         (IGGY | {"external": {"domain": "a.example"}, "tls": {"secret": "a"}}, "external.domain needs tls.secret, and sasl.enabled"),
+        (IGGY | WITH_MTLS | {"settings": {"TLS_CLIENT_AUTH": "none"}}, "for all listeners"),
+        (IGGY | WITH_MTLS | {"settings": {"TLS_CLIENT_AUTH_LISTENERS": "kafka"}}, "for all listeners"),
         (IGGY | {"metrics": {"serviceMonitor": {"enabled": True}}}, "needs its credentialsSecret"),
         (IGGY | {"settings": {"NODE_ID": 1}}, "settings.NODE_ID is set by the chart"),
         (IGGY | {"settings": {"IGGY_PASSWORD": "a"}}, "settings.IGGY_PASSWORD is set by the chart"),
@@ -156,12 +164,18 @@ def test_missing_and_contradicting_values_are_named(values, message):
     assert message in done.stderr
 
 
+def test_no_replicas_and_a_numeric_tag_are_taken_literally():
+    (stateful_set,) = of_kind(rendered(IGGY | {"replicas": 0, "image": {"repository": "registry:5000/gateway", "tag": 20301231}}), "StatefulSet")
+    assert stateful_set["spec"]["replicas"] == 0
+    assert stateful_set["spec"]["template"]["spec"]["containers"][0]["image"] == "registry:5000/gateway:20301231"
+
+
 def test_settings_reach_the_pod_as_they_were_written():
     texts = {"TLS_PRINCIPAL_MAPPING_RULES": 'RULE:^CN="(.*)"$/$$(POD)$1/', "BROKER_RACK": "007"}
     settings = texts | {"RETENTION_BYTES": 1 << 40, "ACCEPT_COMPACT": False, "AUTO_CREATE_TOPICS": None}
     (stateful_set,) = of_kind(rendered(EMBEDDED | {"settings": settings}), "StatefulSet")
 
-    variables = variables_of(stateful_set["spec"]["template"]["spec"]["containers"][0], "kafka-0", {})
+    variables = variables_of(stateful_set["spec"]["template"]["spec"]["containers"][0], "kafka-0", USER)
     assert [variables.get(f"IGGY_KAFKA_{name}") for name in settings] == [*texts.values(), str(1 << 40), "false", None]
 
 
@@ -169,17 +183,22 @@ def test_settings_reach_the_pod_as_they_were_written():
 
 
 @pytest.mark.root
-def test_the_embedded_broker_keeps_a_record_when_its_pod_restarts(network, tmp_path):
-    cluster = Cluster(rendered(EMBEDDED | {"metrics": {"public": True}}), {}, network, tmp_path)
+def test_the_embedded_broker_serves_a_record_that_was_restored_in_maintenance(network, tmp_path):
+    manifests = rendered(EMBEDDED | {"metrics": {"public": True}})
+    cluster = Cluster(manifests, USER, network, tmp_path)
     (pod,) = cluster.pods
     write(cluster, BOOTSTRAP)
+    assert ROOT_USER in pod.execute("iggy-gateway-kafka users list; iggy-gateway-kafka backup /data/backup")
 
-    pod.stop()
-    pod.start()
+    pod.upgrade(rendered(FORMS["embedded-maintenance"]))
+    restore = "rm -r /data/log; cp -a /data/backup /data/log; iggy-gateway-kafka repair --apply"
+    assert pod.execute(restore).startswith("Nothing to repair in /data/log: 1 topic")
+
+    pod.upgrade(manifests)
     pod.wait_for_probes()
     assert read(cluster, BOOTSTRAP) == "tea\n"
     assert pod.get("http", "http", "/metrics") == 200
-    assert "has no effect" not in pod.log()
+    assert not re.search("has no effect|is ignored", pod.log())
 
 
 @pytest.mark.root
@@ -198,7 +217,7 @@ def test_the_embedded_broker_serves_both_listeners_with_tls_and_sasl(network, se
 
 @pytest.mark.root
 def test_a_client_ca_locks_out_clients_without_a_certificate(network, secrets, authority, tmp_path):
-    cluster = Cluster(rendered(EMBEDDED | {"tls": {"secret": "certificate", "clientCaSecret": "ca"}}), secrets, network, tmp_path)
+    cluster = Cluster(rendered(EMBEDDED | WITH_MTLS), secrets, network, tmp_path)
     anonymous, own = options(security_protocol="SSL", ssl_ca_location=authority.ca), authority.issue()
     security = anonymous + options(ssl_certificate_location=own.cert, ssl_key_location=own.key)
 

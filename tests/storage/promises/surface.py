@@ -26,9 +26,15 @@ _TLS = {"TLS_CERT_FILE": "both.pem", "TLS_KEY_FILE": "both.pem", "TLS_CLIENT_CA_
 _PORTS = {"BIND_ADDR": ANY_PORT, "HTTP_ADDR": "off"}
 _EMBEDDED = _PORTS | {"IGGY_LISTEN_ADDR": "off"}
 _BRIDGE = _PORTS | {"BACKEND": "iggy", "IGGY_PASSWORD": "secret"}
+_OAUTH = {
+    "SASL_OAUTHBEARER_JWKS_ENDPOINT_URL": "https://127.0.0.1:1/keys",
+    "SASL_OAUTHBEARER_EXPECTED_ISSUER": "example",
+    "SASL_OAUTHBEARER_EXPECTED_AUDIENCE": "example",
+}
 BASES = [
     _EMBEDDED,
     _EMBEDDED | {"SASL_ENABLED": "true"},
+    _EMBEDDED | {"SASL_ENABLED": "true"} | _OAUTH,
     _EMBEDDED | _TLS | {"TLS_PRINCIPAL_MAPPING_RULES": "DEFAULT", "IGGY_LISTEN_ADDR": ANY_PORT},
     {"LISTENERS": f"PLAINTEXT://{ANY_PORT}", "HTTP_ADDR": "off", "IGGY_LISTEN_ADDR": "off"},
     _BRIDGE | {"IGGY_TLS_ENABLED": "true"},
@@ -48,7 +54,8 @@ EXAMPLES = {
     "TOPIC_DEFAULTS": ["max.message.bytes=2000000"],
     "FSYNC": ["acks", "always", "never", "interval:5"],
     "RETENTION_BYTES": ["-1", "1000000", "64KiB", "64MB", "1GiB", "1 gb"],
-    "SASL_MECHANISMS": ["PLAIN", "SCRAM-SHA-256,SCRAM-SHA-512"],
+    "SASL_MECHANISMS": ["PLAIN", "SCRAM-SHA-256,SCRAM-SHA-512", "OAUTHBEARER"],
+    "SASL_OAUTHBEARER_JWKS_ENDPOINT_URL": ["https://127.0.0.1:1/keys"],
     "TLS_PRINCIPAL_MAPPING_RULES": ["DEFAULT", "RULE:^CN=([^,]+).*$/$1/L,DEFAULT"],
     "TLS_CLIENT_AUTH_LISTENERS": ["kafka"],
     "TOPIC_MAP_PATH": ["topics.toml"],

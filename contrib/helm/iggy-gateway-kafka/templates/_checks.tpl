@@ -4,11 +4,13 @@
 {{- $monitor := $v.metrics.serviceMonitor }}
 {{- $errors := list }}
 
-{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,48}[a-z0-9])?$" .Release.Name) }}
-  {{- $errors = append $errors "the release name becomes a host name: use at most 50 lower-case letters, digits and hyphens, and begin with a letter" }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,48}[a-z0-9])?$" (include "kafka.name" .)) }}
+  {{- $errors = append $errors "the release name or fullnameOverride becomes a host name: use at most 50 lower-case letters, digits and hyphens, and begin with a letter" }}
 {{- end }}
 {{- if not $v.image.repository }}
   {{- $errors = append $errors "image.repository is required: build the image of Containerfile, and push it to your registry" }}
+{{- else if regexMatch "@|:[^/]*$" $v.image.repository }}
+  {{- $errors = append $errors "image.repository has a tag or a digest: put those into image.tag" }}
 {{- end }}
 
 {{- if eq $v.backend "iggy" }}
@@ -21,27 +23,27 @@
   {{- if and $v.iggy.tls.caSecret (not $v.iggy.tls.enabled) }}
     {{- $errors = append $errors "iggy.tls.caSecret needs iggy.tls.enabled=true" }}
   {{- end }}
-  {{- if or $v.embedded.superuserSecret $v.embedded.iggyListener $v.embedded.storage.className }}
+  {{- if or $v.embedded.superuserSecret $v.embedded.iggyListener $v.embedded.maintenance $v.embedded.storage.className }}
     {{- $errors = append $errors "the values below embedded need backend=embedded: Iggy has the records and users of gateways" }}
   {{- end }}
 {{- else }}
   {{- if gt (int $v.replicas) 1 }}
-    {{- $errors = append $errors "the embedded log is not replicated, so replicas must be 1; several pods need backend=iggy" }}
+    {{- $errors = append $errors "the embedded log is not replicated, so replicas can be at most 1; several pods need backend=iggy" }}
   {{- end }}
   {{- if or $v.iggy.addresses $v.iggy.credentialsSecret $v.iggy.tls.enabled $v.iggy.tls.caSecret }}
     {{- $errors = append $errors "the values below iggy need backend=iggy" }}
   {{- end }}
-  {{- if and $v.sasl.enabled (not $v.embedded.superuserSecret) }}
-    {{- $errors = append $errors "sasl.enabled needs embedded.superuserSecret, a Secret with the keys username and password" }}
+  {{- if not $v.embedded.superuserSecret }}
+    {{- $errors = append $errors "backend=embedded needs embedded.superuserSecret, a Secret with the keys username and password" }}
   {{- end }}
 {{- end }}
 
 {{- if and (or $v.tls.clientCaSecret $v.tls.http) (not $v.tls.secret) }}
   {{- $errors = append $errors "tls.clientCaSecret and tls.http need tls.secret, the server's certificate" }}
 {{- end }}
-{{- $isSecure := and $v.tls.secret (or $v.sasl.enabled $v.tls.clientCaSecret) }}
+{{- $isSecure := and $v.tls.secret (include "kafka.authenticates" .) }}
 {{- if and $v.external.domain (not $isSecure) (not $v.external.insecure) }}
-  {{- $errors = append $errors "external.domain needs tls.secret, and sasl.enabled or tls.clientCaSecret; in a trusted network, set external.insecure=true" }}
+  {{- $errors = append $errors "external.domain needs tls.secret, and sasl.enabled or tls.clientCaSecret for all listeners; in a trusted network, set external.insecure=true" }}
 {{- end }}
 {{- if and $monitor.enabled (not $v.metrics.public) (not $monitor.credentialsSecret) }}
   {{- $errors = append $errors "metrics.serviceMonitor needs its credentialsSecret, or metrics.public=true" }}

@@ -38,9 +38,7 @@
 {{- else }}
 {{- /* A restore renames the data directory, so it is not the mount point. */}}
 - {name: IGGY_KAFKA_DATA_DIR, value: /data/log}
-{{- with $v.embedded.superuserSecret }}
-{{- include "kafka.credentials" (list "ROOT" .) }}
-{{- end }}
+{{- include "kafka.credentials" (list "ROOT" $v.embedded.superuserSecret) }}
 {{- if $v.embedded.iggyListener }}
 - {name: IGGY_KAFKA_IGGY_LISTEN_ADDR, value: "0.0.0.0:8090"}
 - {name: IGGY_KAFKA_IGGY_LISTEN_TLS, value: {{ empty $v.tls.secret | not | quote }}}

@@ -1,22 +1,38 @@
+{{- define "kafka.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
 {{/* The headless Service, which gives each pod its host name. */}}
 {{- define "kafka.headless" -}}
-{{ .Release.Name }}-{{ eq .Values.backend "iggy" | ternary "gateways" "broker" }}
+{{ include "kafka.name" . }}-{{ eq .Values.backend "iggy" | ternary "gateways" "broker" }}
 {{- end }}
 
 {{- define "kafka.replicas" -}}
-{{ .Values.replicas | int | default (eq .Values.backend "iggy" | ternary 3 1) }}
+{{- $usual := eq .Values.backend "iggy" | ternary 3 1 -}}
+{{ kindIs "invalid" .Values.replicas | ternary $usual (int .Values.replicas) }}
 {{- end }}
 
 {{- define "kafka.protocol" -}}
 {{ .Values.sasl.enabled | ternary "SASL_" "" }}{{ empty .Values.tls.secret | ternary "PLAINTEXT" "SSL" }}
 {{- end }}
 
+{{/* Not empty if the clients of all listeners must authenticate. Two settings can switch mTLS off. */}}
+{{- define "kafka.authenticates" -}}
+{{- $settings := .Values.settings | default dict }}
+{{- $isWeakened := or $settings.TLS_CLIENT_AUTH_LISTENERS (eq (toString $settings.TLS_CLIENT_AUTH | trimAll " \"'" | lower) "none") }}
+{{- if or .Values.sasl.enabled (and .Values.tls.clientCaSecret (not $isWeakened)) }}true{{ end }}
+{{- end }}
+
+{{/* The name is not .Chart.Name, which an alias changes: the alerts select the job by it. */}}
+{{- define "kafka.ownLabels" -}}
+app.kubernetes.io/name: iggy-gateway-kafka
+app.kubernetes.io/instance: {{ include "kafka.name" . | quote }}
+{{- end }}
+
 {{- define "kafka.selector" -}}
-{{- $own := dict "app.kubernetes.io/name" .Chart.Name "app.kubernetes.io/instance" .Release.Name -}}
-{{ .Values.selectorLabels | default $own | toYaml }}
+{{ .Values.selectorLabels | default (include "kafka.ownLabels" . | fromYaml) | toYaml }}
 {{- end }}
 
 {{- define "kafka.labels" -}}
-{{- $own := dict "app.kubernetes.io/name" .Chart.Name "app.kubernetes.io/instance" .Release.Name -}}
-{{ merge (include "kafka.selector" . | fromYaml) $own | toYaml }}
+{{ merge (include "kafka.selector" . | fromYaml) (include "kafka.ownLabels" . | fromYaml) | toYaml }}
 {{- end }}

@@ -4,9 +4,9 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "kafka.name" . | quote }}
   labels:
-    {{- merge (deepCopy $monitor.labels) (include "kafka.labels" . | fromYaml) | toYaml | nindent 4 }}
+    {{- merge ($monitor.labels | default dict | deepCopy) (include "kafka.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   jobLabel: app.kubernetes.io/name
   selector:
@@ -23,7 +23,7 @@ spec:
       {{- if .Values.tls.http }}
       scheme: https
       tlsConfig:
-        serverName: {{ .Release.Name }}.{{ .Release.Namespace }}.svc
+        serverName: {{ include "kafka.name" . }}.{{ .Release.Namespace }}.svc
         ca:
           secret: {name: {{ quote .Values.tls.secret }}, key: ca.crt}
       {{- end }}

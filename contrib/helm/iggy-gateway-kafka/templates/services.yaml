@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "kafka.name" . | quote }}
   labels:
     {{- include "kafka.labels" . | nindent 4 }}
 spec:
@@ -35,7 +35,7 @@ spec:
     - {name: http, port: 9096, targetPort: http}
 {{- if .Values.external.domain }}
 {{- range $index := include "kafka.replicas" . | int | until }}
-{{- $pod := printf "%s-%d" $.Release.Name $index }}
+{{- $pod := printf "%s-%d" (include "kafka.name" $) $index }}
 {{- $dns := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $.Values.external.domain) }}
 ---
 apiVersion: v1
@@ -45,11 +45,14 @@ metadata:
   labels:
     {{- include "kafka.labels" $ | nindent 4 }}
   annotations:
-    {{- merge $dns $.Values.external.annotations | toYaml | nindent 4 }}
+    {{- merge $dns ($.Values.external.annotations | default dict) | toYaml | nindent 4 }}
 spec:
   type: LoadBalancer
   # ACLs and the throttling of wrong passwords need the client's own IP address.
   externalTrafficPolicy: Local
+  {{- with $.Values.external.sourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   publishNotReadyAddresses: true
   selector:
     statefulset.kubernetes.io/pod-name: {{ $pod }}

@@ -2,8 +2,9 @@
 {{- $v := .Values }}
 {{- $isEmbedded := eq $v.backend "embedded" }}
 {{- $scheme := $v.tls.http | ternary "HTTPS" "HTTP" }}
-{{- $volumes := $v.extraVolumes }}
-{{- $mounts := $v.extraVolumeMounts }}
+{{- $tag := kindIs "string" $v.image.tag | ternary $v.image.tag (toJson $v.image.tag) }}
+{{- $volumes := $v.extraVolumes | default list }}
+{{- $mounts := $v.extraVolumeMounts | default list }}
 {{- range $name, $secret := dict "tls" $v.tls.secret "client-ca" $v.tls.clientCaSecret "iggy-ca" $v.iggy.tls.caSecret }}
 {{- if $secret }}
 {{- $volumes = append $volumes (dict "name" $name "secret" (dict "secretName" $secret "defaultMode" 0440)) }}
@@ -13,7 +14,7 @@
 {{- if $isEmbedded }}
 {{- $mounts = append $mounts (dict "name" "data" "mountPath" "/data") }}
 {{- end }}
-{{- $annotations := deepCopy $v.podAnnotations }}
+{{- $annotations := $v.podAnnotations | default dict | deepCopy }}
 {{- if $v.metrics.public }}
 {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9096" "prometheus.io/scheme" (lower $scheme) }}
 {{- $annotations = merge $annotations $scrape }}
@@ -22,7 +23,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "kafka.name" . | quote }}
   labels:
     {{- include "kafka.labels" . | nindent 4 }}
 spec:
@@ -69,7 +70,7 @@ spec:
       {{- end }}
       containers:
         - name: {{ $isEmbedded | ternary "broker" "gateway" }}
-          image: {{ printf "%s:%s" $v.image.repository ($v.image.tag | default .Chart.AppVersion) | quote }}
+          image: {{ printf "%s:%s" $v.image.repository ($tag | default .Chart.AppVersion) | quote }}
           imagePullPolicy: {{ $v.image.pullPolicy }}
           env:
             {{- include "kafka.environment" . | nindent 12 }}
@@ -82,6 +83,9 @@ spec:
             {{- if $v.embedded.iggyListener }}
             - {name: iggy, containerPort: 8090}
             {{- end }}
+          {{- if $v.embedded.maintenance }}
+          command: [sh, -c, "trap 'exit 0' TERM; sleep infinity & wait"]
+          {{- else }}
           # /live answers from the beginning of the start, so a long recovery needs no startup probe.
           livenessProbe:
             httpGet: {path: /live, port: http, scheme: {{ $scheme }}}
@@ -90,8 +94,11 @@ spec:
             httpGet: {path: /ready, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- end }}
+          {{- with $v.resources }}
           resources:
-            {{- toYaml $v.resources | nindent 12 }}
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
