@@ -23,7 +23,7 @@ endif()
 install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
 install(DIRECTORY docs contrib DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
 install(FILES bench/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench COMPONENT pages)
-install(CODE "set(pages \"${CMAKE_INSTALL_DOCDIR}\")" COMPONENT pages)
+install(CODE "set(manual_dir \"${CMAKE_INSTALL_DOCDIR}\")" COMPONENT pages)
 install(SCRIPT cmake/source_links.cmake COMPONENT pages)
 
 # The server starts this program from its own folder. The two share one manual page.

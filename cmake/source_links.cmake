@@ -1,7 +1,7 @@
-# Runs after the installation of the manual, whose directory is `pages`. A link to a file that only the
+# Runs after the installation of the manual, whose directory is `manual_dir`. A link to a file that only the
 # sources have becomes text with the file's path.
-cmake_path(ABSOLUTE_PATH pages BASE_DIRECTORY "${CMAKE_INSTALL_PREFIX}")
-file(GLOB_RECURSE files "$ENV{DESTDIR}${pages}/*.md")
+cmake_path(ABSOLUTE_PATH manual_dir BASE_DIRECTORY "${CMAKE_INSTALL_PREFIX}")
+file(GLOB_RECURSE files "$ENV{DESTDIR}${manual_dir}/*.md")
 
 foreach(file IN LISTS files)
   file(READ "${file}" text)

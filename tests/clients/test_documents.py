@@ -91,6 +91,8 @@ class Reader:
         (folder / "bin").mkdir()
         (folder / "bin/iggy-gateway-kafka").symlink_to(binary())
         (folder / "contrib").symlink_to(f"{REPOSITORY}/contrib")
+        self.environment["KUBECONFIG"] = os.devnull  # no command may reach a developer's cluster
+        self.script("bin/kubectl", "echo this command belongs into PROVED_ELSEWHERE; exit 1")
         self.script("bin/helm", f'exec "{PEERS}/helm/bin/helm" "$@" --dry-run=client > /dev/null')
         self.script("run", f'exec "{REPOSITORY}/run" "$@"')
 

@@ -70,11 +70,9 @@ const struct app_command repair_command = {
     .name = "repair",
     .summary = "remove corruption while the server is stopped",
     .help =
-        "Checks DATA_DIR as verify does, and prints a plan: the corrupt or missing files, the lost offsets "
-        "and\n"
-        "their times, and the affected groups. All other records keep their offsets. Without --apply "
-        "nothing\n"
-        "is changed, and the exit code is 3 if a repair is needed. An interrupted repair can be repeated.\n",
+        "Checks DATA_DIR as verify does, and prints a plan: the corrupt or missing files, the lost offsets\n"
+        "with their times, and the affected groups. Other records keep their offsets. Without --apply\n"
+        "nothing changes, and the exit code is 3 if a repair is needed. Repeat an interrupted repair.\n",
     .options =
         {
             [OPTION_APPLY] = {"--apply", NULL,
