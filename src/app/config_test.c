@@ -841,14 +841,26 @@ TEST(a_password_can_be_the_first_line_of_a_file) {
                    "must be a readable file (No such file or directory)"));
 }
 
+/* Each line end, with the indent after it, becomes one blank. Valid until the next call. */
+static const char *unwrapped(const char *text) {
+    static char joined[64 << 10];
+    size_t len = 0;
+    CHECK(strlen(text) < sizeof joined);
+
+    for (; *text; text += *text == '\n' ? 1 + strspn(text + 1, " ") : 1)
+        joined[len++] = *text == '\n' ? ' ' : *text;
+    joined[len] = '\0';
+    return joined;
+}
+
 TEST(help_shows_every_variable_with_its_default) {
-    const char *text = printed(config_print_help);
+    const char *text = unwrapped(printed(config_print_help));
     for (int v = 0; v < CONFIG_COUNT; v++) {
         const struct variable *variable = &config_variables[v];
-        char option[CONFIG_NAME_BYTES], line[256];
+        char option[CONFIG_NAME_BYTES], line[1024];
         variable_spell(variable->name, FROM_OPTION, option);
         const char *standard = variable->type.default_text;
-        snprintf(line, sizeof line, "\n  %s=%s, IGGY_KAFKA_%s%s%s%s\n      %s\n", option,
+        snprintf(line, sizeof line, " %s=%s, IGGY_KAFKA_%s%s%s%s %s ", option,
                  value_placeholder(&variable->type), variable->name, standard ? " [" : "",
                  standard ? standard : "", standard ? "]" : "", variable->help);
         CHECK(strstr(text, line) != NULL);
