@@ -70,7 +70,7 @@ def test_the_backtrace_of_a_crash_leads_to_function_names(programs, package):
 @pytest.mark.release("packages")
 def test_helm_accepts_the_packed_chart(release):
     helm = installed([f"{HOME}/helm/bin/helm", "template", "kafka", release / f"{NAME}-{VERSION}.tgz"])
-    assert f'"gateway:{VERSION}"' in run(*helm, "--set=image.repository=gateway")
+    assert f'"gateway:{VERSION}"' in run(*helm, "--set=image.repository=gateway,embedded.superuserSecret=user")
 
 
 @pytest.mark.release("packages")

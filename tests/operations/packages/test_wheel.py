@@ -55,7 +55,7 @@ def test_the_wheel_has_the_licence_of_each_library(wheel):
     assert len(libraries) > 10
 
     for library in libraries:
-        original = re.sub(r"-[0-9a-f]{8}\.so", ".so", library)
+        original = re.sub(r"-[0-9a-f]{8}\.", ".", library)
         package = run("dpkg-query", "--search", f"*-linux-gnu/{original}").partition(":")[0]
         assert "copyright" in (licences / f"{package}.copyright").read_text().lower()
         assert package in (licences / "THIRD-PARTY.txt").read_text()
