@@ -9,6 +9,7 @@ from tests.support.joins import join_classic
 from tests.support.kwire import mktopic
 from tests.support.metrics import metrics
 from tests.support.stored_groups import store_groups
+from tests.support.wait import wait_until
 
 GROUP_ID_NOT_FOUND = 69
 SETTINGS = {"HTTP_ADDR": "127.0.0.1:0", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
@@ -43,8 +44,13 @@ def test_all_groups_are_listed(crowded):
 
 def test_the_console_has_the_lag_of_all_groups(crowded):
     server, _, names = crowded
-    groups = Api(server).get("groups", skip=len(names) - 1)["groups"]
-    assert [row["lag"] for row in groups["items"]] == ["100", "90"]
+
+    def known_lags():
+        """A measurement has 5 s, which a busy machine can miss (docs/internals/CONSOLE_API.md)."""
+        lags = [row["lag"] for row in Api(server).get("groups", skip=len(names) - 1)["groups"]["items"]]
+        return None not in lags and lags
+
+    assert wait_until(known_lags, "a complete measurement", seconds=300, pause=1) == ["100", "90"]
 
 
 def test_a_group_with_a_member_has_its_own_metrics(crowded):
