@@ -133,8 +133,8 @@ def save(name, seen, server):
         archive.add(server.data, "server/data")
 
 
-def record_cluster(release):
-    released = releases.program(release)
+def record_cluster(release, program=None):
+    released = program or releases.program(release)
     settings = {"server_settings": {"program": released}, "program": released, "ACCEPT_COMPACT": "true"}
     for generation in GENERATIONS:
         with tempfile.TemporaryDirectory() as folder:
@@ -159,4 +159,4 @@ if __name__ == "__main__":
     if sys.argv[1] == RELEASE:
         record_first()
     else:
-        record_cluster(sys.argv[1])
+        record_cluster(*sys.argv[1:])

@@ -55,10 +55,10 @@ def test_the_console_has_the_lag_of_all_groups(crowded):
 
 def test_a_group_with_a_member_has_its_own_metrics(crowded):
     server, _, names = crowded
+    wait_until(lambda: sum(metrics(server)["group_lag_records"].values()) == 90 + 100 * len(names), "all groups", seconds=300, pause=1)
     found = metrics(server)
     assert found["group_members"][(("group", "payments"),)] == 1
     assert found["group_lag_records"][("group", "payments"), ("topic", "orders")] == 90
-    assert sum(found["group_lag_records"].values()) == 90 + 100 * len(names)
 
 
 @pytest.mark.parametrize("more", [0, 2, None])

@@ -7,7 +7,7 @@ fullnameOverride: ""
 image:
   # Required: your build of Containerfile.
   repository: ""
-  # Empty: the version of the chart. It can end with @DIGEST.
+  # In quotes, as "TAG" or "TAG@DIGEST". "": the version of the chart.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -15,7 +15,7 @@ imagePullSecrets: []
 # embedded: one broker with a persistent volume. iggy: gateways that are one Kafka cluster, without volumes.
 # An upgrade cannot change it.
 backend: embedded
-# null: one for the embedded log, and three gateways.
+# null: one for the embedded log, and three gateways. 0 stops the pods, and deletes their external Services.
 replicas: null
 
 embedded:

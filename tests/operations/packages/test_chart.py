@@ -191,6 +191,7 @@ def test_the_embedded_broker_serves_a_record_that_was_restored_in_maintenance(ne
     assert ROOT_USER in pod.execute("iggy-gateway-kafka users list; iggy-gateway-kafka backup /data/backup")
 
     pod.upgrade(rendered(FORMS["embedded-maintenance"]))
+    assert not {"livenessProbe", "readinessProbe"} & set(pod.container)
     restore = "rm -r /data/log; cp -a /data/backup /data/log; iggy-gateway-kafka repair --apply"
     assert pod.execute(restore).startswith("Nothing to repair in /data/log: 1 topic")
 

@@ -10,7 +10,7 @@
 {{- if not $v.image.repository }}
   {{- $errors = append $errors "image.repository is required: build the image of Containerfile, and push it to your registry" }}
 {{- else if regexMatch "@|:[^/]*$" $v.image.repository }}
-  {{- $errors = append $errors "image.repository has a tag or a digest: put those into image.tag" }}
+  {{- $errors = append $errors "image.repository has a tag or a digest: put those into image.tag, as TAG or TAG@DIGEST" }}
 {{- end }}
 
 {{- if eq $v.backend "iggy" }}

@@ -19,7 +19,7 @@
 {{/* Not empty if the clients of all listeners must authenticate. Two settings can switch mTLS off. */}}
 {{- define "kafka.authenticates" -}}
 {{- $settings := .Values.settings | default dict }}
-{{- $isWeakened := or $settings.TLS_CLIENT_AUTH_LISTENERS (eq (toString $settings.TLS_CLIENT_AUTH | trimAll " \"'" | lower) "none") }}
+{{- $isWeakened := or (and .Values.external.domain $settings.TLS_CLIENT_AUTH_LISTENERS) (eq (toString $settings.TLS_CLIENT_AUTH | trimAll " \"'" | lower) "none") }}
 {{- if or .Values.sasl.enabled (and .Values.tls.clientCaSecret (not $isWeakened)) }}true{{ end }}
 {{- end }}
 
