@@ -55,10 +55,17 @@ def test_the_console_has_the_lag_of_all_groups(crowded):
 
 def test_a_group_with_a_member_has_its_own_metrics(crowded):
     server, _, names = crowded
-    wait_until(lambda: sum(metrics(server)["group_lag_records"].values()) == 90 + 100 * len(names), "all groups", seconds=300, pause=1)
-    found = metrics(server)
+    total = 90 + 100 * len(names)
+
+    def complete_scrape():
+        """A scrape leaves out the groups that it has not read within 5 s."""
+        found = metrics(server)
+        return sum(found["group_lag_records"].values()) >= total and found
+
+    found = wait_until(complete_scrape, "a scrape with all groups", seconds=300, pause=1)
     assert found["group_members"][(("group", "payments"),)] == 1
     assert found["group_lag_records"][("group", "payments"), ("topic", "orders")] == 90
+    assert sum(found["group_lag_records"].values()) == total
 
 
 @pytest.mark.parametrize("more", [0, 2, None])
