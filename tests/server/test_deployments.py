@@ -8,16 +8,12 @@ import pytest
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-from tests import ROOT
 from tests.support.command_line import run
-from tests.support.compose import SERVICES, TEXT, environment_of, settings_of
+from tests.support.compose import CONTAINERFILE, IMAGE, SERVICES, TEXT, environment_of, settings_of
 from tests.support.deployment import deployment
 from tests.support.server import page
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("release", "tsan")]
-
-CONTAINERFILE = (ROOT / "Containerfile").read_text()
-IMAGE = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\S+)", CONTAINERFILE))
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])

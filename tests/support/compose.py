@@ -1,4 +1,4 @@
-"""The services of compose.yaml, as far as tests need them."""
+"""The image and the services of compose.yaml, as far as tests need them."""
 
 import re
 
@@ -6,6 +6,8 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
 from tests import ROOT
 
+CONTAINERFILE = (ROOT / "Containerfile").read_text()
+IMAGE = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\S+)", CONTAINERFILE))  # the settings, without their prefix
 TEXT = (ROOT / "compose.yaml").read_text(encoding="utf-8")
 SERVICES = dict(re.findall(r"^  ([\w-]+):.*\n((?:    .*\n)+)", TEXT.partition("\nnetworks:")[0], re.M))
 

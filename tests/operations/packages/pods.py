@@ -13,13 +13,12 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from tests import ROOT
 from tests.support.builds import binary
+from tests.support.compose import CONTAINERFILE, IMAGE
 from tests.support.network import on
 from tests.support.wait import wait_until
 
 NAMESPACE = "shop"
-CONTAINERFILE = (ROOT / "Containerfile").read_text()
 ENTRY_POINT = json.loads(re.search(r"^ENTRYPOINT (.*)", CONTAINERFILE, re.M)[1])
 SYSTEM_DIRECTORIES = [name for name in ("bin", "dev", "etc", "lib", "lib64", "proc", "sys", "usr") if os.path.exists(f"/{name}")]
 
@@ -45,7 +44,7 @@ def variables_of(container, name, secrets):
         assert entry["name"] not in own
         own[entry["name"]] = value
 
-    return dict(re.findall(r"(IGGY_KAFKA_\w+)=(\S+)", CONTAINERFILE)) | own
+    return {f"IGGY_KAFKA_{key}": value for key, value in IMAGE.items()} | own
 
 
 def kcat_with_hosts(hosts, *options, lines="", check=True):
