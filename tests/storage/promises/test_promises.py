@@ -62,11 +62,11 @@ def test_every_format_that_the_program_writes_has_a_sample(tmp_path):
     assert not new, f"no sample has {new}: see tests/storage/promises/README.md"
 
 
-@pytest.mark.parametrize("release", RELEASES)
-def test_the_settings_of_a_release_are_accepted(release, tmp_path):
+def test_the_settings_of_all_releases_are_accepted(tmp_path):
     settings = surface.Settings(binary(), tmp_path)
-    configurations = json.loads((surface.RELEASES / f"{release}.json").read_bytes())
-    assert {settings.refusal(one) for one in configurations} == {None}
+    recorded = [one for release in RELEASES for one in json.loads((surface.RELEASES / f"{release}.json").read_bytes())]
+    distinct = {frozenset(one.items()): one for one in recorded}  # releases share most of their configurations
+    assert {settings.refusal(one) for one in distinct.values()} == {None}
 
 
 # A higher limit accepts all that the released default did.
