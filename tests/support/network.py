@@ -33,6 +33,13 @@ class Host(Namespace):
         waiting = [line for line in lines if re.search(r"timer:\(on,[^,]*,[1-9]", line)]
         return any(f" {host.ip}:" in line for host in receivers for line in waiting)
 
+    def discard_after_close(self, match: str) -> None:
+        """Once a process has closed a connection, this host no longer delivers its data, if it has sent a
+        packet on it that these options of iptables select."""
+        mark = f"-A OUTPUT {match} -j CONNMARK --set-mark 1"
+        discard = f"-A OUTPUT -p tcp --tcp-flags PSH PSH -m connmark --mark 1 -m owner ! --socket-exists {DROP}"
+        self.run(["iptables-restore", "--wait"], "*mangle", mark, discard, "COMMIT")
+
 
 Hosts = Host | Iterable[Host]
 Direction = tuple[Host, Host]  # sender and receiver
@@ -148,5 +155,5 @@ class Network:
 
     def dropped(self, receiver: Host) -> int:
         """The packets that the host has dropped since the last change of a fault with this receiver."""
-        lines = receiver.run(["iptables-save", "--counters"]).splitlines()
+        lines = receiver.run(["iptables-save", "--counters", "--table=filter"]).splitlines()
         return sum(int(line[1:].partition(":")[0]) for line in lines if line.endswith(DROP))

@@ -1,6 +1,7 @@
 """The test hosts and their faults."""
 
 import os
+import re
 import select
 import socket
 import subprocess
@@ -46,6 +47,25 @@ def test_a_partition_in_one_direction_is_silent_and_the_bytes_arrive_afterwards(
 
     network.heal()
     assert far.recv(9) == b"late"
+
+
+@pytest.mark.parametrize(("first", "arrives"), [(b"kept", b"late"), (b"lost", b"")])
+def test_a_host_discards_the_data_of_a_closed_connection_only_if_that_was_selected(network, ends, first, arrives):
+    (near, far), server = ends, network.host("server")
+    network.clients.discard_after_close("-m string --algo kmp --string lost")
+    near.sendall(first)
+    assert far.recv(9) == first
+
+    network.drop(network.clients, server)
+    near.sendall(b"late")
+    near.close()
+    network.heal()
+
+    def is_discarded():
+        return re.search(r"^\[[1-9].* DROP$", network.clients.run(["iptables-save", "--counters"]), re.M)
+
+    wait_until(lambda: select.select([far], [], [], 0)[0] or is_discarded(), "a retransmission")
+    assert (far.recv(9) if select.select([far], [], [], 0)[0] else b"") == arrives
 
 
 def test_a_new_connection_passes_while_the_old_ones_are_dropped(network, ends):

@@ -16,6 +16,9 @@ from tests.support.network import Network, on
 
 OLD_JAVA = "java-3.9"  # does not bootstrap again when all brokers that it knows are gone
 
+# Skips the headers of IP and TCP and the size of a request, and compares its API key with that of OffsetCommit.
+COMMITS = "-p tcp -m u32 --u32 0>>22&0x3C@12>>26&0x3C@4>>16=8"
+
 
 class History(Ordeal):
     """The stock clients have the host `applications`. The checks run on another one, which reaches all hosts."""
@@ -24,6 +27,7 @@ class History(Ordeal):
         super().__init__(gateways, pool, kind, seed)
         self.network, self.iggy_hosts = gateways.network, gateways.iggy_hosts
         self.applications = self.network.host("applications")
+        self.applications.discard_after_close(COMMITS)  # Apache Kafka stores such a late commit too (README.md)
         self.has_tls = "IGGY_TLS_CA_FILE" in gateways.settings
         self.lone, self.recreated = None, []
         self.log_starts = {node: Path(gateways[node].log_path).stat().st_size for node in NODES}
