@@ -268,6 +268,40 @@ TEST(a_client_that_leaves_during_its_login_leaves_nothing) {
 }
 
 /* A real server's replies of these three have operations of their own, all with a result section. */
+/* The smallest byte limit leaves no second read, which would hide the race. */
+TEST(a_poll_without_messages_does_not_show_one_that_was_written_meanwhile) {
+    struct rig rig;
+    struct peer writer, reader;
+    open_ready(&writer, &rig);
+    peer_open(&reader, &rig, IGGY_0_12_2, 2);
+    peer_log_in(&reader);
+    CHECK_EQ(peer_send_one(&writer, "t", 100), 0);
+
+    for (uint64_t offset = 1; offset < 5000; offset++) {
+        const struct iggy_poll_messages_deferred_req in = {
+            .poll = {.consumer = {.kind = IGGY_CONSUMER, .id = iggy_by_id(1)},
+                     .stream = iggy_by_name(STR("s")),
+                     .topic = iggy_by_name(STR("t")),
+                     .partition = {.present = true},
+                     .strategy = {IGGY_FROM_OFFSET, offset},
+                     .count = 1},
+            .min_count = 1,
+            .bytes_max = IGGY_POLL_BYTES_MIN};
+        struct iggy_poll_messages_res res;
+
+        peer_send_message(&writer, "t", 100 + offset, 3);
+        do {
+            CHECK_EQ(peer_call(&reader, IGGY_CMD_poll_messages_deferred, &in, &res), 0);
+            CHECK_EQ(res.current_offset, offset - 1 + res.messages_count);
+        } while (res.messages_count == 0);
+        CHECK(peer_read(&writer));
+    }
+
+    peer_close(&reader);
+    peer_close(&writer);
+    rig_stop(&rig);
+}
+
 TEST(replies_have_the_operations_that_real_servers_write) {
     struct rig rig;
     struct peer p;

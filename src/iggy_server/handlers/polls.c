@@ -480,6 +480,12 @@ static void poll_finish(struct poll *p, bool found) {
     }
 }
 
+/* Without messages, the end from before the read. A later one would say that the read has missed a message. */
+static uint64_t part_current_offset(const struct poll_part *part) {
+    const uint64_t end = part->cut.count > 0 ? (uint64_t)partition_end(part->partition) : part->end;
+    return part->code || end == 0 ? 0 : end - 1;
+}
+
 static void fetch_answer(struct poll *p) {
     struct command *cmd = p->cmd;
     struct iggy_fetch_section *sections = command_array(cmd, struct iggy_fetch_section, p->parts_count);
@@ -487,11 +493,10 @@ static void fetch_answer(struct poll *p) {
         return;
     for (int32_t i = 0; i < p->parts_count; i++) {
         const struct poll_part *part = &p->parts[i];
-        int64_t end = part->code ? 0 : partition_end(part->partition);
         sections[i] = (struct iggy_fetch_section){
             .partition_id = part->partition_id,
             .status = part->code,
-            .current_offset = end > 0 ? (uint64_t)end - 1 : 0,
+            .current_offset = part_current_offset(part),
             .messages_count = part->cut.count,
             .next_offset = part->cut.offset,
             .batches_bytes = (uint32_t)part->cut.bytes,
@@ -523,10 +528,9 @@ static void poll_answer(struct poll *p) {
         fetch_answer(p);
     } else {
         const struct poll_part *part = &p->parts[0];
-        int64_t end = partition_end(part->partition);
         const struct iggy_poll_messages_res answer = {
             .partition_id = part->partition_id,
-            .current_offset = end > 0 ? (uint64_t)end - 1 : 0,
+            .current_offset = part_current_offset(part),
             .messages_count = part->cut.count,
             .context = partition_context(p->cmd, part->partition_id),
         };
