@@ -267,7 +267,6 @@ TEST(a_client_that_leaves_during_its_login_leaves_nothing) {
     rig_stop(&rig);
 }
 
-/* A real server's replies of these three have operations of their own, all with a result section. */
 /* The smallest byte limit leaves no second read, which would hide the race. */
 TEST(a_poll_without_messages_does_not_show_one_that_was_written_meanwhile) {
     struct rig rig;
@@ -302,6 +301,7 @@ TEST(a_poll_without_messages_does_not_show_one_that_was_written_meanwhile) {
     rig_stop(&rig);
 }
 
+/* A real server's replies of these three have operations of their own, all with a result section. */
 TEST(replies_have_the_operations_that_real_servers_write) {
     struct rig rig;
     struct peer p;
