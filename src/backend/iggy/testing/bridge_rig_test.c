@@ -45,7 +45,7 @@ void rig_prepare(struct bridge_rig *rig, struct rig_options o) {
     };
 }
 
-void rig_begin(struct bridge_rig *rig) {
+void rig_connect(struct bridge_rig *rig) {
     char reason[512];
     enum status st = iggy_backend_new(&rig->settings, &rig->backend, reason);
     if (st)
@@ -54,8 +54,16 @@ void rig_begin(struct bridge_rig *rig) {
     rig->server.seen[IGGY_CMD_poll_messages] = 0; /* the start has looked for a cluster log */
     fake_unlock(&rig->server);
     rig->bridge = container_of(rig->backend, struct bridge, base);
+}
+
+void rig_start_loops(struct bridge_rig *rig) {
     for (int i = 0; i < rig->loops_count; i++)
         CHECK_EQ(loop_start(rig->loops[i]), ST_OK);
+}
+
+void rig_begin(struct bridge_rig *rig) {
+    rig_connect(rig);
+    rig_start_loops(rig);
 }
 
 void rig_open(struct bridge_rig *rig, struct rig_options options) {

@@ -35,8 +35,10 @@ struct bridge_rig {
 };
 
 void rig_prepare(struct bridge_rig *rig, struct rig_options options); /* all but the backend */
-void rig_begin(struct bridge_rig *rig);                               /* the backend, and the loops run */
-void rig_open(struct bridge_rig *rig, struct rig_options options);    /* both */
+void rig_connect(struct bridge_rig *rig);                             /* the backend */
+void rig_start_loops(struct bridge_rig *rig);
+void rig_begin(struct bridge_rig *rig);                            /* the backend, and the loops run */
+void rig_open(struct bridge_rig *rig, struct rig_options options); /* all three */
 void rig_stop(struct bridge_rig *rig); /* the backend, before rig_close does; its loops go on */
 void rig_close(struct bridge_rig *rig);
 

@@ -326,16 +326,18 @@ void fake_grow(struct fake_server *f, const char *topic, uint32_t partitions_cou
 }
 
 void fake_expect_waiting(struct fake_server *f, int count) {
+    const int64_t began_ms = clock_wall_ms();
     fake_lock(f);
     while (f->waiting_count != count)
-        fake_wait_for_change(f);
+        fake_wait_for_change(f, began_ms);
     fake_unlock(f);
 }
 
 void fake_expect_cancels(struct fake_server *f, int count) {
+    const int64_t began_ms = clock_wall_ms();
     fake_lock(f);
     while (f->cancels < count)
-        fake_wait_for_change(f);
+        fake_wait_for_change(f, began_ms);
     fake_unlock(f);
 }
 

@@ -17,7 +17,7 @@
 #include "iggy/tlv.h"
 #include "testing/test.h"
 
-#define PATIENCE_S 20
+#define PATIENCE_S 60
 #define ANSWER_MAX ((size_t)1 << 28)
 #define SESSION    42
 #define FRAME_MAX  ((size_t)IGGY_FRAME_BYTES_MAX)
@@ -785,15 +785,16 @@ void fake_let_go_last(struct fake_server *f) {
     fake_unlock(f);
 }
 
-void fake_wait_for_change(struct fake_server *f) {
-    struct timespec until = {.tv_sec = (time_t)(clock_wall_ms() / 1000 + PATIENCE_S)};
+void fake_wait_for_change(struct fake_server *f, int64_t began_ms) {
+    struct timespec until = {.tv_sec = (time_t)(began_ms / 1000 + PATIENCE_S)};
     CHECK(pthread_cond_timedwait(&f->changed, &f->lock, &until) != ETIMEDOUT);
 }
 
 void fake_expect(struct fake_server *f, uint32_t command, int count) {
+    const int64_t began_ms = clock_wall_ms();
     fake_lock(f);
     while (f->seen[command] < count)
-        fake_wait_for_change(f);
+        fake_wait_for_change(f, began_ms);
     fake_unlock(f);
 }
 
@@ -805,8 +806,9 @@ int fake_seen(struct fake_server *f, uint32_t command) {
 }
 
 void fake_expect_conns(struct fake_server *f, int count) {
+    const int64_t began_ms = clock_wall_ms();
     fake_lock(f);
     while (f->conns_count != count)
-        fake_wait_for_change(f);
+        fake_wait_for_change(f, began_ms);
     fake_unlock(f);
 }

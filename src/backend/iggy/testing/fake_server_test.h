@@ -183,7 +183,12 @@ void fake_decide(struct fake_server *f, int held, enum fake_fate fate, uint32_t 
 void fake_expect(struct fake_server *f, uint32_t command, int count);
 int fake_seen(struct fake_server *f, uint32_t command);
 void fake_expect_conns(struct fake_server *f, int count); /* until so many are open */
-void fake_wait_for_change(struct fake_server *f); /* with the lock held; fails the test after some time */
+
+/*
+ * With the lock held. Fails the test a minute after began_ms, a time of clock_wall_ms. The limit is for the
+ * whole wait, because the watcher's pings are changes too.
+ */
+void fake_wait_for_change(struct fake_server *f, int64_t began_ms);
 
 /* --- for fake_log_test.c --- */
 
