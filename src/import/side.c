@@ -12,6 +12,8 @@
 #define CALL_MS_MAX        30000
 #define ATTEMPT_MS         4000
 #define WRITE_MS           10000 /* for which a gateway tries to store a batch that is never sent again */
+#define DESTROY_MS         5000
+#define LATE_RESULT_MS     2000 /* after the time limit that the library was given */
 #define API_PRODUCE        0
 #define FIRST_ASK_MS       250
 #define REPEAT_PAUSE_US    50000
@@ -196,14 +198,27 @@ static void *destroy_client(void *client) {
     return NULL;
 }
 
-void side_drop(struct import_side *s, enum side_role role) {
-    /* The library can wait for ever if a call has waited for a coordinator that is down. */
+/* The library can take for ever. False: a thread is still at it after wait_ms. */
+static bool destroy_within(rd_kafka_t *client, int64_t wait_ms) {
     pthread_t thread;
-    if (s->clients[role] && role == SIDE_GROUPS &&
-        pthread_create(&thread, NULL, destroy_client, s->clients[role]) == 0)
-        pthread_detach(thread);
-    else if (s->clients[role])
-        destroy_client(s->clients[role]);
+    if (pthread_create(&thread, NULL, destroy_client, client) != 0)
+        report_fatal("no thread can be started");
+
+    const int64_t until_ms = clock_wall_ms() + wait_ms;
+    const struct timespec until = {.tv_sec = until_ms / 1000, .tv_nsec = until_ms % 1000 * 1000000};
+    if (pthread_timedjoin_np(thread, NULL, &until) == 0)
+        return true;
+
+    pthread_detach(thread);
+    return false;
+}
+
+void side_drop(struct import_side *s, enum side_role role) {
+    /* A client that has waited for a dead coordinator often never ends, so nothing waits for that kind. */
+    if (s->clients[role] && role != SIDE_WRITER)
+        destroy_within(s->clients[role], role == SIDE_GROUPS ? 0 : DESTROY_MS);
+    else if (s->clients[role] && !destroy_within(s->clients[role], DESTROY_MS + s->timeout_ms))
+        report_fatal("librdkafka does not stop its producer; the same command goes on from here");
 
     s->clients[role] = NULL;
     s->waves[role] = 0;
@@ -329,27 +344,31 @@ bool side_may_repeat(rd_kafka_resp_err_t error, int64_t deadline_ms) {
 
 /* ---- admin calls ---- */
 
-struct admin_call admin_call_begin(struct import_side *s) {
+static struct admin_call begin_call(struct import_side *s, int wait_ms) {
     rd_kafka_t *client = side_client(s, SIDE_READER);
     const struct admin_call call = {client, rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_ANY),
-                                    rd_kafka_queue_new(client), NULL};
+                                    rd_kafka_queue_new(client), NULL, wait_ms};
 
-    rd_kafka_AdminOptions_set_request_timeout(call.options, side_call_ms(s), NULL, 0);
+    rd_kafka_AdminOptions_set_request_timeout(call.options, wait_ms, NULL, 0);
     rd_kafka_AdminOptions_set_operation_timeout(call.options, side_call_ms(s), NULL, 0);
     return call;
 }
 
+struct admin_call admin_call_begin(struct import_side *s) {
+    return begin_call(s, side_call_ms(s));
+}
+
 struct admin_call admin_call_begin_attempt(struct import_side *s) {
-    const struct admin_call call = admin_call_begin(s);
-    rd_kafka_AdminOptions_set_request_timeout(call.options, side_attempt_ms(s), NULL, 0);
-    return call;
+    return begin_call(s, side_attempt_ms(s));
 }
 
 rd_kafka_resp_err_t admin_call_wait(struct admin_call *call) {
     assert(!call->result);
-    while (!call->result)
-        call->result = rd_kafka_queue_poll(call->queue, CALL_MS_MAX);
-    return rd_kafka_event_error(call->result);
+    const int64_t deadline_ms = clock_ms() + call->wait_ms + LATE_RESULT_MS;
+
+    while (!call->result && clock_ms() < deadline_ms)
+        call->result = rd_kafka_queue_poll(call->queue, LATE_RESULT_MS);
+    return call->result ? rd_kafka_event_error(call->result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
 }
 
 void admin_call_release(struct admin_call *call) {

@@ -56,7 +56,10 @@ const char *side_refused_key(const struct import_side *s);
 /* The client, created at the first use. Ends the process if its certificates or keys cannot be loaded. */
 rd_kafka_t *side_client(struct import_side *s, enum side_role role);
 
-/* Destroys a client, with all that it has not sent. A new one has no stale metadata or sequence numbers. */
+/*
+ * Destroys a client, with all that it has not sent. A new one has no stale metadata or sequence numbers. If
+ * the library hangs, a consumer is left to a thread, and a producer ends the process, as it might still send.
+ */
 void side_drop(struct import_side *s, enum side_role role);
 
 /*
@@ -106,7 +109,8 @@ struct admin_call {
     rd_kafka_t *client;
     rd_kafka_AdminOptions_t *options;
     rd_kafka_queue_t *queue;
-    rd_kafka_event_t *result; /* after admin_call_wait */
+    rd_kafka_event_t *result; /* after admin_call_wait; can be NULL if that returns an error */
+    int wait_ms;
 };
 
 struct admin_call admin_call_begin(struct import_side *s);
@@ -114,7 +118,10 @@ struct admin_call admin_call_begin(struct import_side *s);
 /* The same with the time limit of side_attempt_ms. */
 struct admin_call admin_call_begin_attempt(struct import_side *s);
 
-/* Waits for the result, also after Ctrl-C. Returns the error of the whole call. */
+/*
+ * Waits for the result, also after Ctrl-C, but not much beyond the call's time limit. Returns the error of
+ * the whole call.
+ */
 rd_kafka_resp_err_t admin_call_wait(struct admin_call *call);
 
 /* Asks for a broker's settings, and waits. *out belongs to the call, and is NULL without a result. */

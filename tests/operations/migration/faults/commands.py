@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import re
 import signal
+import subprocess
 
 from tests.support.migration import PATIENCE_S
 from tests.support.wait import wait_until
@@ -63,7 +64,13 @@ class Command:
         self.process.send_signal(signal.SIGINT)
 
     def result(self):
-        code = self.process.wait(2 * PATIENCE_S)
+        try:
+            code = self.process.wait(2 * PATIENCE_S)
+        except subprocess.TimeoutExpired:
+            self.process.send_signal(signal.SIGABRT)  # the crash report shows where it waits
+            self.process.wait(PATIENCE_S)
+            raise AssertionError(f"{self.options} hangs:\n{self.path.read_text()}") from None
+
         output = self.path.read_text()
         result = Result(code, output.splitlines())
         if self.is_killed and code == -signal.SIGKILL:

@@ -1,0 +1,35 @@
+"""librdkafka loses a result, or never finishes destroying a client. The import does not wait for ever."""
+
+import os
+
+import pytest
+
+from tests.operations.migration.test_outages import fill_orders, has_orders
+from tests.support.preload import compile_library
+
+pytestmark = pytest.mark.build("asan")
+
+
+@pytest.fixture
+def stuck(tmp_path):
+    """stuck(kind of client): the variables of an import."""
+    library = compile_library("operations/migration/stuck_library", tmp_path)
+    variables = os.environ | {"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    return lambda kind: variables | {"STUCK_CLIENT": kind}
+
+
+def test_a_copy_goes_on_without_the_result_and_the_consumer(whole, stuck):
+    fill_orders(whole.source)
+    output = whole.run(env=stuck("consumer"))
+
+    assert "the source does not list all its groups: Local: Timed out" in output
+    assert has_orders(whole)
+
+
+def test_a_producer_that_might_still_send_ends_the_import(whole, stuck):
+    fill_orders(whole.source)
+    output = whole.run("--timeout=15", code=1, env=stuck("producer"))
+    assert "error: librdkafka does not stop its producer; the same command goes on from here" in output
+
+    whole.run()
+    assert has_orders(whole)
