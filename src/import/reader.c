@@ -75,10 +75,16 @@ static void open_more(struct span_reader *reader) {
     }
 }
 
+static void *stop_fetching(void *argument) {
+    const struct open_span *open = argument;
+    rd_kafka_consume_stop(open->topic, open->span->part->index);
+    return NULL;
+}
+
 static void close_span(struct span_reader *reader, struct open_span *open) {
     assert(reader->open_count > 0);
     if (open->span->from < open->span->to)
-        rd_kafka_consume_stop(open->topic, open->span->part->index);
+        side_finish(reader->side, stop_fetching, open);
     rd_kafka_topic_destroy(open->topic);
 
     *open = reader->open[--reader->open_count];

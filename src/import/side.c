@@ -12,7 +12,7 @@
 #define CALL_MS_MAX        30000
 #define ATTEMPT_MS         4000
 #define WRITE_MS           10000 /* for which a gateway tries to store a batch that is never sent again */
-#define DESTROY_MS         5000
+#define STOP_MS            5000
 #define LATE_RESULT_MS     2000 /* after the time limit that the library was given */
 #define API_PRODUCE        0
 #define FIRST_ASK_MS       250
@@ -198,10 +198,10 @@ static void *destroy_client(void *client) {
     return NULL;
 }
 
-/* The library can take for ever. False: a thread is still at it after wait_ms. */
-static bool destroy_within(rd_kafka_t *client, int64_t wait_ms) {
+/* False: a thread is still in the call after wait_ms. */
+static bool call_within(void *(*call)(void *), void *argument, int64_t wait_ms) {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, destroy_client, client) != 0)
+    if (pthread_create(&thread, NULL, call, argument) != 0)
         report_fatal("no thread can be started");
 
     const int64_t until_ms = clock_wall_ms() + wait_ms;
@@ -213,12 +213,17 @@ static bool destroy_within(rd_kafka_t *client, int64_t wait_ms) {
     return false;
 }
 
+void side_finish(const struct import_side *s, void *(*call)(void *), void *argument) {
+    if (!call_within(call, argument, STOP_MS + s->timeout_ms))
+        report_fatal("librdkafka hangs. Run the same command again before applications use the target");
+}
+
 void side_drop(struct import_side *s, enum side_role role) {
     /* A client that has waited for a dead coordinator often never ends, so nothing waits for that kind. */
     if (s->clients[role] && role != SIDE_WRITER)
-        destroy_within(s->clients[role], role == SIDE_GROUPS ? 0 : DESTROY_MS);
-    else if (s->clients[role] && !destroy_within(s->clients[role], DESTROY_MS + s->timeout_ms))
-        report_fatal("librdkafka does not stop its producer; the same command goes on from here");
+        call_within(destroy_client, s->clients[role], role == SIDE_GROUPS ? 0 : STOP_MS);
+    else if (s->clients[role])
+        side_finish(s, destroy_client, s->clients[role]);
 
     s->clients[role] = NULL;
     s->waves[role] = 0;

@@ -57,6 +57,12 @@ const char *side_refused_key(const struct import_side *s);
 rd_kafka_t *side_client(struct import_side *s, enum side_role role);
 
 /*
+ * Runs a call of the library that has no time limit, on another thread, and waits. Ends the process if that
+ * takes 5 s longer than the side's timeout.
+ */
+void side_finish(const struct import_side *s, void *(*call)(void *), void *argument);
+
+/*
  * Destroys a client, with all that it has not sent. A new one has no stale metadata or sequence numbers. If
  * the library hangs, a consumer is left to a thread, and a producer ends the process, as it might still send.
  */

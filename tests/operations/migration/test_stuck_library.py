@@ -1,4 +1,4 @@
-"""librdkafka loses a result, or never finishes destroying a client. The import does not wait for ever."""
+"""librdkafka loses a result, or never finishes stopping something. The import does not wait for ever."""
 
 import os
 
@@ -12,10 +12,10 @@ pytestmark = pytest.mark.build("asan")
 
 @pytest.fixture
 def stuck(tmp_path):
-    """stuck(kind of client): the variables of an import."""
+    """stuck(what does not stop): the variables of an import."""
     library = compile_library("operations/migration/stuck_library", tmp_path)
     variables = os.environ | {"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"}
-    return lambda kind: variables | {"STUCK_CLIENT": kind}
+    return lambda kind: variables | {"STUCK": kind}
 
 
 def test_a_copy_goes_on_without_the_result_and_the_consumer(whole, stuck):
@@ -26,10 +26,11 @@ def test_a_copy_goes_on_without_the_result_and_the_consumer(whole, stuck):
     assert has_orders(whole)
 
 
-def test_a_producer_that_might_still_send_ends_the_import(whole, stuck):
+@pytest.mark.parametrize("kind", ["producer", "partition"])
+def test_a_hang_that_cannot_be_left_behind_ends_the_import(whole, stuck, kind):
     fill_orders(whole.source)
-    output = whole.run("--timeout=15", code=1, env=stuck("producer"))
-    assert "error: librdkafka does not stop its producer; the same command goes on from here" in output
+    output = whole.run("--timeout=15", code=1, env=stuck(kind))
+    assert "error: librdkafka hangs. Run the same command again before applications use the target" in output
 
     whole.run()
     assert has_orders(whole)
