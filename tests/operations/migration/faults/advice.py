@@ -36,6 +36,9 @@ class Operator:
             if found := re.search(r"error: topic ([\w-]+).*tombstone", line):
                 assert "anew" in output, output
                 anew.add(found[1])
+            elif found := re.search(r"error: topic ([\w-]+).* a record at offset (\d+), where it had none", line):
+                assert "anew" in output and self._is_revived(found[1], int(found[2])), output
+                anew.add(found[1])
             elif found := re.search(r"error: .*?topic ([\w-]+).*--accept-gaps", line):
                 gaps.add(found[1])
 
@@ -48,6 +51,16 @@ class Operator:
         self.accepted |= gaps
         self.counts["advice: --accept-gaps"] += len(gaps)
         return [f"--accept-gaps={'|'.join(sorted(gaps))}"] if gaps else []
+
+    def _is_revived(self, name, offset):
+        """The source's leader has this record only because it has missed the tombstone that followed."""
+        place = (name, 0)
+        written = self.applications.written[place]
+        kept = read_records(self.commands.move.source, {place: written})[place]
+
+        key = next((written[number][0] for number in kept if kept[number] == offset), None)
+        last = max((number for number in written if written[number][0] == key), default=None)
+        return key is not None and written[last][1] is None and last not in kept
 
     def _delete(self, name, output):
         """Only a lost tombstone is a reason. Otherwise a new copy would hide a fault, such as a duplicate."""
