@@ -204,10 +204,14 @@ static bool call_within(void *(*call)(void *), void *argument, int64_t wait_ms) 
     if (pthread_create(&thread, NULL, call, argument) != 0)
         report_fatal("no thread can be started");
 
-    const int64_t until_ms = clock_wall_ms() + wait_ms;
-    const struct timespec until = {.tv_sec = until_ms / 1000, .tv_nsec = until_ms % 1000 * 1000000};
-    if (pthread_timedjoin_np(thread, NULL, &until) == 0)
-        return true;
+    /* The join measures with the wall clock, and returns early when that is set forward. */
+    const int64_t deadline_ms = clock_ms() + wait_ms;
+    do {
+        const int64_t until_ms = clock_wall_ms() + (deadline_ms - clock_ms());
+        const struct timespec until = {.tv_sec = until_ms / 1000, .tv_nsec = until_ms % 1000 * 1000000};
+        if (pthread_timedjoin_np(thread, NULL, &until) == 0)
+            return true;
+    } while (clock_ms() < deadline_ms);
 
     pthread_detach(thread);
     return false;

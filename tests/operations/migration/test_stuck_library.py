@@ -4,10 +4,13 @@ import os
 
 import pytest
 
+from tests.operations.migration.sample_topics import fill, numbered
 from tests.operations.migration.test_outages import fill_orders, has_orders
 from tests.support.preload import compile_library
 
 pytestmark = pytest.mark.build("asan")
+
+TIME_TYPE = "message.timestamp.type"
 
 
 @pytest.fixture
@@ -29,8 +32,18 @@ def test_a_copy_goes_on_without_the_result_and_the_consumer(whole, stuck):
 @pytest.mark.parametrize("kind", ["producer", "partition"])
 def test_a_hang_that_cannot_be_left_behind_ends_the_import(whole, stuck, kind):
     fill_orders(whole.source)
+    fill(whole.source, "stamped", numbered(3), config={TIME_TYPE: "LogAppendTime"})
+
     output = whole.run("--timeout=15", code=1, env=stuck(kind))
     assert "error: librdkafka hangs. Run the same command again before applications use the target" in output
+    assert whole.target.config("stamped")[TIME_TYPE] == "CreateTime"
 
     whole.run()
+    assert has_orders(whole)
+    assert whole.target.config("stamped")[TIME_TYPE] == "LogAppendTime"
+
+
+def test_a_step_of_the_clock_is_no_hang(whole, stuck):
+    fill_orders(whole.source)
+    whole.run(env=stuck("clock"))
     assert has_orders(whole)

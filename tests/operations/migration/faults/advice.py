@@ -66,8 +66,13 @@ class Operator:
         """Only a lost tombstone is a reason. Otherwise a new copy would hide a fault, such as a duplicate."""
         move, place = self.commands.move, (name, 0)
         written, target = self.applications.written[place], Side(move.target.bootstrap)
-        kept = {number for side in (target, move.source) for number in read_records(side, {place: written})[place]}
-        assert any(written[number][1] is None for number in written.keys() - kept), f"no tombstone is lost:\n{output}"
+        ours, theirs = (read_records(side, {place: written})[place].keys() for side in (target, move.source))
+        assert any(written[number][1] is None for number in written.keys() - ours - theirs), f"no tombstone is lost:\n{output}"
+
+        latest = {written[number][0]: number for number in sorted(written)}
+        end = max(ours, default=0)
+        skipped = [number for number in latest.values() if number < end and number not in ours and written[number][1] is not None]
+        assert not skipped, f"the target lacks the last values {skipped}:\n{output}"
 
         target.delete(name)
         self.counts["advice: copy anew"] += 1
