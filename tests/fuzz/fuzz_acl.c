@@ -18,7 +18,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     const struct acl_client client = {STR("alice"), network.first};
     bool is_allowed = bindings_match(&set, &client, ACL_TOPIC, acl.name).allowed != 0;
-    ASSERT_ALWAYS(is_allowed == (network.bits <= ACL_HOST_BITS));
+
+    /* "::" stands for an unknown host, to which only a grant for all hosts applies. */
+    bool is_unknown = memcmp(&client.host, &(struct acl_host){0}, sizeof client.host) == 0;
+    ASSERT_ALWAYS(is_allowed == (is_unknown ? network.bits == 0 : network.bits <= ACL_HOST_BITS));
 
     bindings_release(&batch);
     bindings_release(&set);
