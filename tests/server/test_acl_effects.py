@@ -249,7 +249,8 @@ def test_the_log_names_each_change(site):
 def test_the_limit_refuses_a_whole_request_and_all_acls_survive_a_kill():
     with with_logins() as server:
         site = Site(server)
-        assert error(site.admin.rq("CreateAcls", 3, {"acls": [acl(READ, f"t{number}") for number in range(ACLS_MAX)]})) == 0
+        most = [acl(READ, f"t{number}") for number in range(ACLS_MAX)]
+        assert error(site.admin.rq("CreateAcls", 3, {"acls": most}, t=240)) == 0  # a minute with the thread sanitizer
         site.add(READ, "t1")  # exists, so it needs no room
         assert site.remove(name="t0") == [READ]
         results = site.admin.rq("CreateAcls", 3, {"acls": [acl(READ, "one"), acl(READ, "two")]})["results"]

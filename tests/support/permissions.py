@@ -65,11 +65,16 @@ def log_in(bootstrap, user, password=PASSWORD, source=None):
 
 
 def error(answer):
-    """The first error code in a response, at any depth; 0: there is none."""
-    if isinstance(answer, list):
-        return next((code for code in map(error, answer) if code), 0)
-    if isinstance(answer, dict):
-        return answer.get("err") or next((code for code in map(error, answer.values()) if code), 0)
+    """The first error code in a response, at any depth; 0: there is none. Fails if no response came."""
+    assert isinstance(answer, dict), answer
+    return _first_code(answer)
+
+
+def _first_code(field):
+    if isinstance(field, dict):
+        return field.get("err") or _first_code(list(field.values()))
+    if isinstance(field, list):
+        return next((code for code in map(_first_code, field) if code), 0)
     return 0
 
 
