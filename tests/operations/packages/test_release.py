@@ -1,5 +1,6 @@
 """tools/release: one build in all packages, with the function names that a crash report needs."""
 
+import ctypes
 import re
 import shutil
 import signal
@@ -60,7 +61,8 @@ def test_all_packages_have_the_same_build(programs):
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_backtrace_of_a_crash_leads_to_function_names(programs, package):
     with deployment("embedded", program=programs[package]) as server:
-        server.process.send_signal(signal.SIGSEGV)
+        pid = server.process.pid
+        assert ctypes.CDLL(None).tgkill(pid, pid, signal.SIGSEGV) == 0  # after kill(), any thread could take it
         server.process.wait(60)
         addresses = re.findall(rf"{NAME}\(\+(0x\w+)\)", server.log())
         server.start()
