@@ -11,7 +11,7 @@ import pytest
 from tests.support.asks import commit, commits, write
 from tests.support.authority import files_of
 from tests.support.deployment import deployment
-from tests.support.kwire import Conn, fetch_all, mktopic, topic_id
+from tests.support.kwire import CLOSED, Conn, fetch_all, mktopic, topic_id
 from tests.support.permissions import MANAGE_TOPICS, ROWS, Root, error, log_in, read_by_pattern
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
@@ -40,9 +40,8 @@ def restart_as_advised(server):
 
 
 def is_admitted(conn):
-    with contextlib.suppress(OSError):
-        return isinstance(conn.rq("ApiVersions", 0, {}), dict)
-    return False
+    answer = conn.rq("ApiVersions", 0, {})
+    return answer != CLOSED and error(answer) == 0
 
 
 def delete(conn, topic):

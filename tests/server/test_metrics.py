@@ -44,8 +44,9 @@ def test_the_duration_of_a_fetch_does_not_include_its_wait(server):
     mktopic(conn, "letters")
     part = {"p": 0, "off": 0, "max": 1 << 20}
     began = time.monotonic()
-    conn.rq("Fetch", 11, {"wait": 3000, "min": 1, "max": 1 << 20, "topics": [{"name": "letters", "parts": [part]}]})
+    answer = conn.rq("Fetch", 11, {"wait": 3000, "min": 1, "max": 1 << 20, "topics": [{"name": "letters", "parts": [part]}]})
     took = time.monotonic() - began
+    assert answer["topics"][0]["parts"][0]["err"] == 0
     assert metrics(server)["request_duration_seconds_sum"][(("api", "fetch"),)] < took - 1
 
 

@@ -15,12 +15,13 @@ from tests.clients.tls.hangup import GOOD, hang_up
 from tests.support.authority import Authority, Certificate, files_of
 from tests.support.bridge import gateway
 from tests.support.deployment import deployment
-from tests.support.kwire import Conn
+from tests.support.kwire import CLOSED, Conn
 from tests.support.permissions import log_in
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+REFUSALS = ssl.SSLError, ConnectionError  # a timeout is none
 DAY_MINUTES = 24 * 60
 STALE = "a revocation list is out of date"
 
@@ -48,9 +49,10 @@ class Visitor:
         self.context.maximum_version = version
 
     def visit(self, server):
-        with contextlib.closing(Conn(server.bootstrap, timeout=60)) as conn, contextlib.suppress(OSError):
+        with contextlib.closing(Conn(server.bootstrap, timeout=60)) as conn, contextlib.suppress(*REFUSALS):
             conn.s = self.context.wrap_socket(conn.s, server_hostname="localhost", session=self.session)
-            if isinstance(conn.rq("ApiVersions", 0, {}), dict):
+            if (answer := conn.rq("ApiVersions", 0, {})) != CLOSED:
+                assert isinstance(answer, dict), answer
                 self.session = conn.s.session
                 return "resumed" if conn.s.session_reused else "accepted"
         return "refused"

@@ -21,7 +21,7 @@ import time
 from tests import TESTS
 from tests.server.probes import probes
 from tests.support.builds import binary
-from tests.support.kwire import APIS, CLOSED, COMPRESS, SILENT, Conn, batch, encode, fetch_body, mktopic, perr, pparts, produce
+from tests.support.kwire import APIS, CLOSED, COMPRESS, Conn, batch, encode, fetch_body, mktopic, perr, pparts, produce
 
 SERVED = {"Produce": (3, 13), "Fetch": (4, 18), "ListOffsets": (1, 11), "Metadata": (0, 13), "FindCoordinator": (0, 6), "ApiVersions": (0, 5),
           "CreateTopics": (2, 7), "DeleteTopics": (1, 6), "DeleteRecords": (0, 2), "InitProducerId": (0, 5), "OffsetForLeaderEpoch": (2, 4), "DescribeConfigs": (1, 4),
@@ -381,9 +381,11 @@ def topics_that_come_and_go(trial):
                 conn.rq("DescribeConfigs", 3, {"res": [{"type": 2, "name": name}], "syn": True, "doc": True})
                 conn.rq("DescribeTopicPartitions", 0, {"topics": []})
                 conn.rq("OffsetForLeaderEpoch", 4, {"topics": [{"name": name, "parts": [{"p": 0, "epoch": 0}]}]})
-            if isinstance(answer, str):
+            if answer == CLOSED:
                 conn.close()
                 conn = trial.conn()
+            elif isinstance(answer, str):
+                raise Failure(f"a request for a topic that comes and goes: {answer}")
         conn.close()
 
     together(15, act)
@@ -464,7 +466,7 @@ def five_hundred_partitions(trial):
         raise Failure(f"500 partitions do not end at 4: {offsets}")
     together(4, lambda number: trial.conn().rq("Metadata", 9, {"topics": [{"name": "wide"}]}))
     conn.rq("DeleteTopics", 4, {"names": ["wide"]})
-    if waiting.recv() == SILENT:
+    if isinstance(waiting.recv(), str):
         raise Failure("a Fetch that waits for a topic is not answered when the topic goes")
     waiting.close()
     conn.close()
