@@ -46,7 +46,7 @@ def test_the_duration_of_a_fetch_does_not_include_its_wait(server):
     began = time.monotonic()
     answer = conn.rq("Fetch", 11, {"wait": 3000, "min": 1, "max": 1 << 20, "topics": [{"name": "letters", "parts": [part]}]})
     took = time.monotonic() - began
-    assert answer["topics"][0]["parts"][0]["err"] == 0
+    assert perr(answer)["err"] == 0
     assert metrics(server)["request_duration_seconds_sum"][(("api", "fetch"),)] < took - 1
 
 
