@@ -41,7 +41,8 @@ def restart_as_advised(server):
 
 def is_admitted(conn):
     answer = conn.rq("ApiVersions", 0, {})
-    return answer != CLOSED and error(answer) == 0
+    assert answer == CLOSED or error(answer) == 0
+    return answer != CLOSED
 
 
 def delete(conn, topic):

@@ -361,31 +361,33 @@ def topics_that_come_and_go(trial):
         for _ in range(30):
             name = source.choice(names)
             kind = number % 5
+            answers = []
             if kind == 0:
-                answer = conn.rq("CreateTopics", 5, {"topics": [{"name": name, "n": source.randrange(1, 4), "rf": 1}]})
-                conn.rq("CreatePartitions", 2, {"topics": [{"name": name, "count": source.randrange(2, 6)}]})
+                answers.append(conn.rq("CreateTopics", 5, {"topics": [{"name": name, "n": source.randrange(1, 4), "rf": 1}]}))
+                answers.append(conn.rq("CreatePartitions", 2, {"topics": [{"name": name, "count": source.randrange(2, 6)}]}))
             elif kind == 1:
                 conn.send("DeleteTopics", 4, {"names": [name]})
                 time.sleep(source.uniform(0, 0.05))
-                answer = conn.recv()
+                answers.append(conn.recv())
             elif kind == 2:
                 codec = source.choice(list(COMPRESS))
                 records = batch([(b"k", b"v" * source.choice((1, 1000, 70000)))], codec=None if codec == "none" else codec)
-                answer = produce(conn, [(name, p, records) for p in range(3)], v=9, acks=source.choice((1, -1)))
+                answers.append(produce(conn, [(name, p, records) for p in range(3)], v=9, acks=source.choice((1, -1))))
             elif kind == 3:
-                answer = conn.rq("Fetch", 11, fetch_body(11, [(name, p, 0) for p in range(3)], wait=source.choice((0, 50, 500))))
+                answers.append(conn.rq("Fetch", 11, fetch_body(11, [(name, p, 0) for p in range(3)], wait=source.choice((0, 50, 500)))))
             else:
                 times = [{"p": p, "ts": source.choice((-1, -2, -3, 0, 1 << 41))} for p in range(3)]
-                answer = conn.rq("ListOffsets", 7, {"topics": [{"name": name, "parts": times}]})
-                conn.rq("DeleteRecords", 2, {"topics": [{"name": name, "parts": [{"p": p, "off": source.choice((-1, 0, 1))} for p in range(3)]}]})
-                conn.rq("DescribeConfigs", 3, {"res": [{"type": 2, "name": name}], "syn": True, "doc": True})
-                conn.rq("DescribeTopicPartitions", 0, {"topics": []})
-                conn.rq("OffsetForLeaderEpoch", 4, {"topics": [{"name": name, "parts": [{"p": 0, "epoch": 0}]}]})
-            if answer == CLOSED:
+                answers.append(conn.rq("ListOffsets", 7, {"topics": [{"name": name, "parts": times}]}))
+                answers.append(conn.rq("DeleteRecords", 2, {"topics": [{"name": name, "parts": [{"p": p, "off": source.choice((-1, 0, 1))} for p in range(3)]}]}))
+                answers.append(conn.rq("DescribeConfigs", 3, {"res": [{"type": 2, "name": name}], "syn": True, "doc": True}))
+                answers.append(conn.rq("DescribeTopicPartitions", 0, {"topics": []}))
+                answers.append(conn.rq("OffsetForLeaderEpoch", 4, {"topics": [{"name": name, "parts": [{"p": 0, "epoch": 0}]}]}))
+
+            if wrong := [answer for answer in answers if isinstance(answer, str) and answer != CLOSED]:
+                raise Failure(f"a request for a topic that comes and goes: {wrong}")
+            if CLOSED in answers:
                 conn.close()
                 conn = trial.conn()
-            elif isinstance(answer, str):
-                raise Failure(f"a request for a topic that comes and goes: {answer}")
         conn.close()
 
     together(15, act)
