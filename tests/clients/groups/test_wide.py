@@ -63,7 +63,7 @@ def java(bootstrap, _):
     return subprocess.run([*tool, *options], stdout=subprocess.PIPE, text=True, timeout=120, check=True).stdout.split()
 
 
-# The Java client uses 8 s of processor time for so many topics.
-@pytest.mark.parametrize("consume", [librdkafka, franz_go, pytest.param(java, marks=pytest.mark.release)])
+# For so many topics the Java client uses 8 s of CPU time, and librdkafka 80 s.
+@pytest.mark.parametrize("consume", [franz_go, *(pytest.param(one, marks=pytest.mark.release) for one in (librdkafka, java))])
 def test_a_client_reads_thousands_of_topics_by_a_pattern(consume, server, tmp_path):
     assert sorted(consume(server.bootstrap, str(tmp_path))) == ENDS

@@ -23,7 +23,7 @@ from tests.support import builds, effort
 from tests.support.harness import inconclusive, schedule, tiers, wheels
 from tests.support.harness.costs import Costs
 
-WORKERS = len(os.sched_getaffinity(0)) + 1  # many tests wait most of the time
+WORKERS = len(os.sched_getaffinity(0)) + 2  # many tests wait most of the time
 PACKAGES_OF_ALL = ("browser", "cppcheck", "format", "groff", "lint-c", "lint-shell", "network", "prometheus")
 TIMEOUT_SECONDS = {"release": 7200, "apache": 2400, "idle": 7200}  # of one test; otherwise as in pytest.ini
 LEFT_TO_ALL = """\
