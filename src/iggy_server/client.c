@@ -196,7 +196,7 @@ static void client_on_reading_end(struct conn *conn) {
     c->ending = true;
     client_on_hangup(conn);
     if (c->in_flight == 0)
-        conn_close(conn);
+        conn_close_idle(conn);
 }
 
 static void client_on_closed(struct conn *conn) {

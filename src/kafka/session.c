@@ -221,7 +221,7 @@ static void session_on_reading_end(struct conn *c) {
     s->ending = true;
     session_cancel(s);
     if (s->in_flight == 0)
-        conn_close(c);
+        conn_close_idle(c);
 }
 
 static void session_on_closed(struct conn *c) {

@@ -209,6 +209,7 @@ void conn_deadline_update(struct conn *c) {
     int64_t now_ms = loop_now_ms(conn_loop(c));
     c->deadline_ms = now_ms + (wanted == CONN_IDLE   ? c->idle_ms
                                : wanted == CONN_READ ? settings->read_ms
+                               : c->draining         ? CONN_DRAIN_LINGER_MS
                                                      : settings->write_ms);
     if (wanted == CONN_READ && c->frame)
         c->deadline_ms = conn_pace_begin(&c->read_pace, c->frame_have, now_ms, settings->read_ms);
@@ -335,11 +336,19 @@ void conn_close_gently(struct conn *c) {
 void conn_drain_check(struct conn *c) {
     if (!c->draining || c->closing || c->gentle || c->busy || !list_empty(&c->writes))
         return;
+
+    /* A request that reaches a closed socket causes a reset, after which clients drop unread responses. */
+    const bool was_answered = c->sent_bytes > 0 && loop_now_ms(conn_loop(c)) - c->sent_ms < CONN_DRAIN_LINGER_MS;
     int unread = 0;
-    if (ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0)
+    if (!was_answered && ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0)
         conn_close(c);
     else
         conn_close_gently(c);
+}
+
+void conn_close_idle(struct conn *c) {
+    if (!c->draining)
+        conn_close(c);
 }
 
 void conn_drain(struct conn *c) {

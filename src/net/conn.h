@@ -142,6 +142,9 @@ void conn_set_resets(const struct conn *c, bool resets);
 /* Close at once. Queued responses complete with ST_CANCELED. on_closed is called later. May be repeated. */
 void conn_close(struct conn *c);
 
+/* For on_reading_end, if no request is open: conn_close, except in a drain, which chooses how to close. */
+void conn_close_idle(struct conn *c);
+
 /*
  * Send the queued responses and FIN, and discard input until the client's FIN or for write_ms. Closing with unread input would reset the connection,
  * and the client could lose the last response (B-60). No more frames come, and later responses complete with ST_CANCELED. May be repeated.

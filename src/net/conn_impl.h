@@ -93,6 +93,7 @@ struct conn {
     int64_t write_due_ms; /* when write_pace is checked; 0: nothing is queued */
     struct timer write_timer;
     int64_t sent_bytes; /* that the kernel has accepted since the start */
+    int64_t sent_ms;    /* when it has last accepted some */
     struct conn_pace write_pace;
 };
 
@@ -109,7 +110,11 @@ struct conn *conn_make(struct conn_home *home, int fd, const char *peer) MUST_US
 bool conn_start(struct conn *c) MUST_USE;
 void conn_open_soon(struct conn *c);
 
-/* Read no more frames, and close when all responses are sent. */
+/*
+ * Read no more frames, and close when all responses are sent. A client may not have read its last response for
+ * CONN_DRAIN_LINGER_MS, so within that time the close is gentle, and waits as long for the client (B-50).
+ */
+#define CONN_DRAIN_LINGER_MS ((int64_t)1000)
 void conn_drain(struct conn *c);
 void conn_drain_check(struct conn *c); /* after a step that may have been the last one */
 

@@ -100,8 +100,10 @@ static bool conn_send(struct conn *c) {
         conn_close_as(c, ST_IO);
         return false;
     }
-    if (n >= 0)
+    if (n >= 0) {
+        c->sent_ms = loop_now_ms(conn_loop(c));
         conn_advance(c, (size_t)n);
+    }
     c->blocked = n < (ssize_t)bytes;
     return !c->blocked;
 }
