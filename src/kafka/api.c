@@ -14,7 +14,7 @@ static void produce_unserved(struct request *r) {
 }
 
 static const struct api apis[] = {
-#define API(key_, name_, min, max, listed, unserved_, needs_, ...) \
+#define API(key_, name_, min, max, listed, unserved_, needs_, order_, ...) \
     {.name = #name_,                                               \
      .key = (key_),                                                \
      .version_min = (min),                                         \
@@ -24,7 +24,8 @@ static const struct api apis[] = {
      .response = name_##_res_schema,                               \
      .handle = name_##_handle,                                     \
      .unserved = (unserved_),                                      \
-     .needs = (needs_)},
+     .needs = (needs_), \
+     .order = (order_)},
 #include "kafka/api.def"
 #undef API
 };

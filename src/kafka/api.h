@@ -7,6 +7,13 @@
 
 struct request;
 
+/* When a request begins, in relation to the other requests of its connection (B-5). */
+enum api_order {
+    ORDER_CONCURRENT,   /* at once. Its handler or its backend keeps any order that it needs */
+    ORDER_AFTER_OTHERS, /* as ORDER_ALONE if a request of another API is open, whose effect it must show */
+    ORDER_ALONE,        /* after all earlier requests are answered; later ones wait for its response */
+};
+
 struct api {
     const char *name;
     int16_t key, version_min, version_max, listed_min;
@@ -14,6 +21,7 @@ struct api {
     void (*handle)(struct request *r);
     void (*unserved)(struct request *r); /* for other versions; the body is not decoded */
     enum right needs;                    /* checked by the handler with request_refusal */
+    enum api_order order;
 };
 
 const struct api *api_all(int32_t *count_out); /* in key order */

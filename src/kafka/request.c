@@ -171,8 +171,7 @@ static void request_start_large(struct request *r) {
     r->body = body;
     arena_release(&r->arena);
     request_init_arena(r);
-    r->session->held = true;
-    conn_pause(r->session->conn);
+    r->session->alone = r;
     if (request_has_turn(r, request_start_on_large_loop))
         request_start_on_large_loop(r);
 }
@@ -189,6 +188,40 @@ static void request_start_bare(struct request *r) {
     r->user = login_user(r->session);
     r->api = api_find(TOKEN_API_KEY);
     r->api->handle(r);
+}
+
+/* Checks the user and the version, and calls the handler. */
+static void request_begin(struct request *r) {
+    if (!login_allows(r))
+        return;
+
+    r->user = login_user(r->session);
+    if (!access_is_active(r->user))
+        request_close(r, "the user was deleted or deactivated");
+    else if (r->version < r->api->version_min || r->version > r->api->version_max)
+        r->api->unserved(r);
+    else if (request_may_be_large(r))
+        request_start_large(r);
+    else
+        request_start(&r->move);
+}
+
+/* If the connection has closed during the wait, the request counts as unread. */
+static void request_begin_alone(struct request *r) {
+    assert(r->session->alone == r);
+    if (request_has_client(r))
+        request_begin(r);
+    else
+        request_no_reply(r);
+}
+
+static bool request_runs_alone(const struct request *r) {
+    if (r->api->order != ORDER_AFTER_OTHERS)
+        return r->api->order == ORDER_ALONE;
+
+    /* An earlier request of the same API has passed this check, so only the one before r matters. */
+    const struct link *before = r->link.prev;
+    return before != &r->session->requests && container_of(before, struct request, link)->api != r->api;
 }
 
 void request_run(struct request *r) {
@@ -217,17 +250,14 @@ void request_run(struct request *r) {
         request_close(r, "this API is not served"); /* B-34 */
         return;
     }
-    if (!login_allows(r))
+
+    if (!request_runs_alone(r)) {
+        request_begin(r);
         return;
-    r->user = login_user(s);
-    if (!access_is_active(r->user))
-        request_close(r, "the user was deleted or deactivated");
-    else if (r->version < r->api->version_min || r->version > r->api->version_max)
-        r->api->unserved(r);
-    else if (request_may_be_large(r))
-        request_start_large(r);
-    else
-        request_start(&r->move);
+    }
+    s->alone = r;
+    if (request_has_turn(r, request_begin_alone))
+        request_begin(r);
 }
 
 /* ---- the end ---- */

@@ -1,7 +1,7 @@
 /*
  * One Kafka request, from its decoded body to its response.
  *
- * The requests of a connection start in the order of arrival and may run at the same time; responses leave in that order (session.c, B-5). A handler gets a
+ * The requests of a connection start in the order of arrival and may run at the same time (enum api_order); responses leave in that order (session.c, B-5). A handler gets a
  * request with a decoded body, starts operations, and ends it with exactly one of request_reply, request_no_reply and request_close, all on the request's
  * loop. That is the connection's loop. Most APIs run on another one if a request names thousands of things (kafka_settings.large_loop):
  *

@@ -86,7 +86,7 @@ void session_cancel(struct session *s) {
 
 static bool session_is_full(const struct session *s) {
     int32_t in_flight_max = s->login.state == LOGIN_DONE ? s->kafka->settings.in_flight_max : 1;
-    return s->held || s->in_flight >= in_flight_max ||
+    return s->alone || s->in_flight >= in_flight_max ||
            s->in_flight_bytes >= s->kafka->memory_bytes / CONNECTION_SHARE;
 }
 
@@ -103,7 +103,8 @@ static void session_on_written(struct op *op) {
     struct request *r = container_of(op, struct request, write.op);
     struct session *s = r->session;
     s->in_flight_bytes -= r->frame_bytes;
-    s->held = s->held && r->loop == r->conn_loop;
+    if (s->alone == r)
+        s->alone = NULL;
     request_free(r);
     s->in_flight--;
     metrics_in_flight(s->metrics, -1);
@@ -193,9 +194,9 @@ static void session_on_frame(struct conn *c, struct frame *f) {
     s->overlaps |= s->in_flight > 1 || (s->login.state == LOGIN_DONE && session_is_full(s));
     r->overlaps = s->overlaps;
     conn_set_busy(c, true);
+    request_run(r);
     if (session_is_full(s))
         conn_pause(c);
-    request_run(r);
 }
 
 /* Otherwise a client that sends many Fetches and leaves would use the connection's memory until their waits end. */

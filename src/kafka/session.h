@@ -39,7 +39,7 @@ struct session {
     bool will_close;               /* such a response waits; no later batch may pass its request (G-6) */
     bool overlaps;                 /* it has had several requests in flight */
     bool may_expect_logins;        /* librdkafka has only asked for ApiVersions, which listed no logins */
-    bool held;                     /* a request is on the large loop; later ones wait */
+    const struct request *alone;   /* later requests wait until its response is written; NULL: none */
 };
 
 extern const struct conn_protocol session_protocol; /* for the listener */

@@ -229,7 +229,7 @@ class Checks(unittest.TestCase):
         self.passes("check_rules")
 
     def test_compatibility_refuses_a_row_that_is_not_documented_as_it_is_served(self):
-        api = 'API(75, describe_all, 0, 17, 0, x, x, "Yes.", NULL)\n'
+        api = 'API(75, describe_all, 0, 17, 0, x, x, x, "Yes.", NULL)\n'
         config = '#define NONE "No effect."\nCONFIG("a.b", INT, "1", 0, 9, NULL, NULL, x, NULL, "A " "size.", NONE)\n'
         sources = {"src/kafka/api.def": api, "src/kafka/configs/configs.def": config}
         self.plant(
