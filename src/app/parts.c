@@ -352,6 +352,7 @@ static enum status build_kafka(struct parts *p) {
         .oauth = p->oauth,
         .tokens_may_name_root = c->oauth_allows_superuser,
         .in_flight_max = (int32_t)c->max_in_flight,
+        .admits_small_extras = c->sources[CONFIG_MAX_IN_FLIGHT] == FROM_DEFAULT,
         .instance_id = (uint16_t)c->instance_id,
         .node_id = (int32_t)c->node_id,
         .rack = c->broker_rack,

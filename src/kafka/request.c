@@ -16,7 +16,6 @@
 #include "wire/header.h"
 
 #define BLOCK_BYTES     4096                          /* the struct, and the first part of its arena */
-#define FIRST_BYTES     ((int64_t)BLOCK_BYTES + 1024) /* reserved at the start, also for a short response */
 #define SURE_BYTES      ((int64_t)64 * 1024) /* never refused, so a small request always gets a response */
 #define ARENA_DECODED   4                 /* times the size of the frame: limit for the decoded body (B-41) */
 #define ARENA_HANDLED   16                /* the same with what the handler needs */
@@ -27,6 +26,8 @@
 #define TOKEN_API_KEY   36
 #define SMALL_ELEMENTS  2048                 /* more may keep a loop busy for milliseconds */
 #define SMALL_BYTES     ((int64_t)64 * 1024) /* smaller requests never count as large */
+
+static_assert(REQUEST_OWN_BYTES >= BLOCK_BYTES + 1024, "a short response needs no further reservation");
 
 /* ---- memory ---- */
 
@@ -74,10 +75,10 @@ struct request *request_new(struct session *s, struct frame *f, int64_t now_ms) 
         .frame_bytes = f->size_bytes,
         .quota.take = request_count,
         .own_bytes = BLOCK_BYTES,
-        .reserved_bytes = FIRST_BYTES,
+        .reserved_bytes = REQUEST_OWN_BYTES,
     };
     request_init_arena(r);
-    budget_force(s->kafka->settings.budget, FIRST_BYTES);
+    budget_force(s->kafka->settings.budget, REQUEST_OWN_BYTES);
     return r;
 }
 
@@ -240,6 +241,7 @@ void request_run(struct request *r) {
         return;
     }
     r->api = api_find(header.api_key);
+    s->is_producing = r->api && r->api->handle == produce_handle;
     r->version = header.api_version;
     r->correlation_id = header.correlation_id;
     r->client_id = header.client_id;

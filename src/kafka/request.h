@@ -60,6 +60,7 @@ struct request {
     int64_t frame_bytes;
     int64_t own_bytes;      /* of the request and of all that quota has counted */
     int64_t reserved_bytes; /* in the memory budget; at least own_bytes */
+    int64_t extra_bytes;    /* its part of kafka.extras_bytes */
     bool over_budget;       /* quota has refused memory */
     bool is_bare;           /* a SASL token without a header, which is handled as SaslAuthenticate v0 */
     bool is_last;           /* the connection closes after the response */

@@ -27,6 +27,7 @@ struct kafka {
     struct offset_expiry *offset_expiry; /* owned; kafka/groups/offset_expiry.h; NULL: offsets never expire */
     int64_t memory_bytes;                /* of settings.budget */
     _Atomic int64_t fetch_sessions_bytes; /* of all sessions (kafka/fetch_session.h) */
+    _Atomic int64_t extras_bytes;         /* of all requests beyond in_flight_max (kafka/session.h) */
     struct budget *fetches; /* owned; records that were read for Fetches and not yet sent to the clients */
     int64_t fetches_bytes;  /* the size of that budget */
     _Atomic uint64_t sessions_opened; /* since the start */

@@ -12,6 +12,10 @@
 #define REQUEST_BYTES_MIN 8 /* of a header */
 #define CONNECTION_SHARE  8 /* one connection's requests use at most about 1/8 of the memory budget */
 
+/* Requests beyond in_flight_max: the memory of their connection's requests, and their share of the budget. */
+#define EXTRAS_CONNECTION_BYTES ((int64_t)1 << 20)
+#define EXTRAS_SHARE            32
+
 /* ---- why a connection closes ---- */
 
 void session_warn(struct session *s, const struct session_warning *w) {
@@ -84,10 +88,19 @@ void session_cancel(struct session *s) {
     }
 }
 
+static bool session_admits_extra(const struct session *s) {
+    const struct kafka *k = s->kafka;
+    return k->settings.admits_small_extras && s->is_producing &&
+           s->in_flight_bytes + s->in_flight * REQUEST_OWN_BYTES < EXTRAS_CONNECTION_BYTES &&
+           atomic_load(&k->extras_bytes) < k->memory_bytes / EXTRAS_SHARE;
+}
+
 static bool session_is_full(const struct session *s) {
-    int32_t in_flight_max = s->login.state == LOGIN_DONE ? s->kafka->settings.in_flight_max : 1;
-    return s->alone || s->in_flight >= in_flight_max ||
-           s->in_flight_bytes >= s->kafka->memory_bytes / CONNECTION_SHARE;
+    if (s->alone || s->in_flight_bytes >= s->kafka->memory_bytes / CONNECTION_SHARE)
+        return true;
+    if (s->login.state != LOGIN_DONE)
+        return s->in_flight > 0;
+    return s->in_flight >= s->kafka->settings.in_flight_max && !session_admits_extra(s);
 }
 
 static void session_free_if_done(struct session *s) {
@@ -103,6 +116,8 @@ static void session_on_written(struct op *op) {
     struct request *r = container_of(op, struct request, write.op);
     struct session *s = r->session;
     s->in_flight_bytes -= r->frame_bytes;
+    if (r->extra_bytes > 0)
+        atomic_fetch_sub(&s->kafka->extras_bytes, r->extra_bytes);
     if (s->alone == r)
         s->alone = NULL;
     request_free(r);
@@ -190,6 +205,10 @@ static void session_on_frame(struct conn *c, struct frame *f) {
     s->in_flight++;
     metrics_in_flight(s->metrics, 1);
     s->in_flight_bytes += r->frame_bytes;
+    if (s->in_flight > s->kafka->settings.in_flight_max) {
+        r->extra_bytes = r->frame_bytes + REQUEST_OWN_BYTES;
+        atomic_fetch_add(&s->kafka->extras_bytes, r->extra_bytes);
+    }
     /* Behind a full session, further requests may wait unread. */
     s->overlaps |= s->in_flight > 1 || (s->login.state == LOGIN_DONE && session_is_full(s));
     r->overlaps = s->overlaps;

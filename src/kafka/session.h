@@ -4,6 +4,9 @@
  *   frame -> request starts -> ... -> has its outcome -> all earlier requests are answered -> response is written -> request is freed
  *
  * Up to in_flight_max requests run at the same time. Then the connection is not read until the first of them is answered (B-5).
+ *
+ * librdkafka sends one Produce request for each partition, and does not wait for responses. Requests that stay
+ * in the socket cannot join a write, so with admits_small_extras, only their memory limits Produce requests.
  */
 #ifndef KAFKA_SESSION_H
 #define KAFKA_SESSION_H
@@ -27,6 +30,7 @@ struct session {
     struct link link; /* in kafka_loop.sessions */
     int32_t in_flight;
     int64_t in_flight_bytes;     /* of the frames of these requests */
+    bool is_producing;           /* the newest request is a Produce request */
     _Atomic int32_t stale_count; /* request_count_stale */
     struct login login;
     struct fetch_session fetch_session;
@@ -70,6 +74,8 @@ void session_warn(struct session *s, const struct session_warning *w);
 void session_cancel(struct session *s);
 
 /* ---- request.c, for session.c ---- */
+
+#define REQUEST_OWN_BYTES ((int64_t)5120) /* reserved for each request besides its frame */
 
 /* Takes the frame over. NULL: no memory; the frame stays the caller's. */
 struct request *request_new(struct session *s, struct frame *f, int64_t now_ms) MUST_USE;
