@@ -42,7 +42,7 @@
 /* In the order of the choices in config.def. */
 enum fetch_below_start { FETCH_ERROR, FETCH_READ };
 enum unmappable { UNMAPPABLE_STALL, UNMAPPABLE_SKIP };
-enum durability { DURABILITY_REPLICATED, DURABILITY_PERSISTED };
+enum durability { DURABILITY_REPLICATED, DURABILITY_PERSISTED, DURABILITY_BUFFERED };
 enum migrations { MIGRATES_BOTH, MIGRATES_UP, MIGRATES_DOWN };
 enum listen_versions { LISTEN_ANY, LISTEN_0_11, LISTEN_0_12 };
 
@@ -251,6 +251,7 @@ static enum status build_bridge(struct parts *p) {
         .node_id = (int32_t)c->node_id,
         .topic_defaults = c->defaults,
         .persist_topics = c->topic_durability == DURABILITY_PERSISTED,
+        .buffer_topics = c->topic_durability == DURABILITY_BUFFERED,
         .accept_any_replication = c->accept_any_replication,
         .cluster_id = c->cluster_id,
         .start_ms = IGGY_WAIT_MS,

@@ -20,6 +20,7 @@
 
 #define ANSWER_BYTES_MAX ((size_t)64 << 20)
 #define REASON_BYTES     512
+#define NAMES_BYTES_MAX  512 /* of topics in one warning */
 #define NEW_STREAM_US    ((uint64_t)10 * 1000 * 1000) /* another gateway has created it, and is still starting */
 
 struct start {
@@ -115,6 +116,26 @@ static void set_cluster(struct start *s, const struct iggy_stream *stream) {
     XXH128_canonicalFromHash((XXH128_canonical_t *)(void *)cluster->b, XXH3_128bits(in, sizeof in));
 }
 
+/* Topics of other streams, and later ones, are noticed when a producer uses them. */
+static void check_buffers(struct start *s, const struct iggy_get_stream_res *res) {
+    char names[NAMES_BYTES_MAX];
+    int len = 0;
+    int64_t count = 0;
+
+    for (uint32_t i = 0; i < res->stream.topics_count; i++) {
+        const struct str name = res->topics[i].name;
+        struct topic_facts facts;
+        topic_facts_of(s->bridge, s->server.request.version, s->stream, &res->topics[i], &facts);
+        count += facts.is_buffered;
+
+        if (facts.is_buffered && len + 1 + name.len < NAMES_BYTES_MAX)
+            len += snprintf(names + len, sizeof names - (size_t)len, "%s%.*s", len > 0 ? "," : "", name.len, name.ptr);
+    }
+
+    if (count > 0)
+        topics_warn_of_buffers(s->bridge, (struct str){names, len}, count);
+}
+
 /* The topic map must not give the name of a topic of this stream to another Iggy topic. */
 static enum status check_stream(struct start *s, const struct iggy_get_stream_res *res) {
     for (uint32_t i = 0; i < res->stream.topics_count; i++) {
@@ -131,6 +152,7 @@ static enum status check_stream(struct start *s, const struct iggy_get_stream_re
         return ST_INVALID;
     }
     set_cluster(s, &res->stream);
+    check_buffers(s, res);
     s->is_new |= res->stream.topics_count == 0 &&
                  res->stream.created_at_us > (uint64_t)clock_wall_us() - NEW_STREAM_US;
     return ST_OK;
@@ -245,9 +267,5 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
 
     if (!st)
         warn_of_meta_stream(b);
-    if (!st && !settings->persist_topics && iggy_cluster_nodes_count(settings->cluster) == 1)
-        log_line(LOG_WARN, "iggy",
-                 "a single Iggy node can lose acknowledged records when it is killed; "
-                 "TOPIC_DURABILITY=persisted prevents that for new topics");
     return st;
 }

@@ -28,6 +28,7 @@ struct iggy_backend_settings {
     struct setting_list topic_defaults; /* borrowed; with node_id, for topic_rules_set_defaults */
     int32_t node_id;
     bool persist_topics;         /* new topics are created with durability=persisted */
+    bool buffer_topics;          /* other new topics keep Iggy's thresholds for a write to its files */
     bool accept_any_replication; /* a replication factor that the server refuses is replaced by its default */
     const char *cluster_id;      /* NULL: the one that is stored on the Iggy server (cluster_id.h) */
     int64_t start_ms;            /* how long iggy_backend_new tries to reach the server */

@@ -62,6 +62,7 @@ struct bridge {
     struct iggy_backend_settings settings; /* texts owned */
     struct uuid cluster;                   /* what topic ids are derived from */
     uint32_t version;                      /* at the start */
+    _Atomic bool has_warned_of_buffers;    /* topics_warn_of_buffers */
     struct producer_ids producer_ids;
     struct seen_producers *seen_producers;    /* owned; produce/seen_producers.h */
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */

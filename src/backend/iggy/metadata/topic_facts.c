@@ -5,6 +5,7 @@
 
 #include "backend/iggy/core/abilities.h"
 #include "base/le.h"
+#include "base/logging.h"
 #include "iggy/errors.h"
 #include "iggy/tlv.h"
 
@@ -62,9 +63,10 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
     out->message_expiry_us = option_uint(t, STR("message_expiry"), &out->expiry_is_set);
     out->max_topic_size = option_uint(t, STR("max_topic_size"), &out->size_is_set);
     out->segment_size = option_uint(t, STR("segment_size"), &out->segment_is_set);
+    const uint64_t save_count = option_uint(t, STR("messages_required_to_save"), &ignored);
     out->persisted = option_is(t, STR("durability"), STR("persisted")) ||
-                     (option_uint(t, STR("enforce_fsync"), &ignored) == 1 &&
-                      option_uint(t, STR("messages_required_to_save"), &ignored) == 1);
+                     (option_uint(t, STR("enforce_fsync"), &ignored) == 1 && save_count == 1);
+    out->is_buffered = !out->persisted && save_count != 1;
 
     struct iggy_place offsets;
     topic_map_find(b->settings.topic_map, STR(OFFSETS_TOPIC), &offsets);
@@ -81,6 +83,17 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
         out->message_expiry_us = t->message_expiry_us;
         out->max_topic_size = t->max_topic_size;
     }
+}
+
+void topics_warn_of_buffers(struct bridge *b, struct str names, int64_t count) {
+    assert(count > 0);
+    if (b->settings.buffer_topics || atomic_load(&b->has_warned_of_buffers) ||
+        atomic_exchange(&b->has_warned_of_buffers, true))
+        return;
+
+    log_line(LOG_WARN, "iggy",
+             "Iggy keeps the newest records of these topics in memory, and loses them when it is killed",
+             LINT("count", count), LSTR("topics", names));
 }
 
 /* ---- permissions ---- */
@@ -246,7 +259,7 @@ static uint8_t *options_write_retention(uint8_t *at, const struct topic_rules *r
     return at;
 }
 
-/* enforce_fsync only syncs what is saved, so each message must be saved, too. */
+/* Iggy has no timer that saves a message to its file, and enforce_fsync only syncs what is saved. */
 static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
                                          const struct topic_plan *plan) {
     bool persists = b->settings.persist_topics || rules->flush_messages == 1 || rules->flush_ms == 0;
@@ -257,7 +270,7 @@ static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, co
         at = option_write(at, STR("durability"), TLV_STRING, "persisted", 9);
     if (b->settings.persist_topics && !plan->by_fsync)
         at = option_write(at, STR("consumer_offset_durability"), TLV_STRING, "persisted", 9);
-    if (plan->save_at_once || (persists && plan->by_fsync))
+    if (persists || !b->settings.buffer_topics)
         at = option_write_uint(at, STR("messages_required_to_save"), TLV_U32, 1);
     return at;
 }

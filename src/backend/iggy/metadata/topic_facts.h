@@ -19,6 +19,7 @@ struct topic_facts {
     bool expiry_is_set, size_is_set, segment_is_set; /* by a client */
     bool is_internal;                                /* OFFSETS_TOPIC */
     bool persisted;         /* messages are on stable storage before they are acknowledged */
+    bool is_buffered;       /* Iggy collects its messages in memory, for an unlimited time */
     int32_t replicas_count; /* copies of each partition */
 };
 
@@ -31,6 +32,12 @@ static inline bool facts_have_same_messages(const struct topic_facts *a, const s
 /* version: of the layout of t. stream: one of the topic map. */
 void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
                     struct topic_facts *out);
+
+/*
+ * Warns that these topics have is_buffered, unless the process has done so before or buffer_topics is set.
+ * names: of the first ones, for the log. Any thread.
+ */
+void topics_warn_of_buffers(struct bridge *b, struct str names, int64_t count);
 
 /*
  * access_may for a topic, and for a name without a topic. On a loop.
@@ -71,7 +78,6 @@ struct topic_plan {
     const struct topic_rules *defaults;     /* borrowed; NULL: bridge_rules */
     int32_t settings_count, partitions_count;
     int32_t replicas_count; /* 0: the server chooses */
-    bool save_at_once;      /* otherwise the server first collects a thousand messages in memory */
     bool by_fsync;          /* the server has the option enforce_fsync in place of durability */
 };
 
@@ -89,6 +95,7 @@ bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) MUS
  *   segment.bytes                       segment_size, the next lower one that Iggy allows
  *   cleanup.policy without delete       neither time nor size is limited (D6-14)
  *   flush.messages=1, flush.ms=0        durability=persisted, or enforce_fsync for each message
+ *   always, except with buffer_topics   messages_required_to_save=1
  *
  * Iggy has no other settings of Kafka. Where the plan has none, its defaults apply.
  */

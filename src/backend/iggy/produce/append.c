@@ -126,6 +126,9 @@ static void part_apply_rules(struct producer_part *part) {
     struct batch_limits limits = {0};
     topic_rules_limit_times(rules, wall_ms, &limits);
 
+    if (part->metadata->facts.is_buffered)
+        topics_warn_of_buffers(part->call->producer->loop->bridge, part->metadata->name, 1);
+
     part->is_too_big = part->part->records.len > rules->message_bytes_max;
     part->part->timestamp_min = limits.timestamp_min;
     part->part->timestamp_max = limits.timestamp_max;
