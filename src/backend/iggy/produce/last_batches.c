@@ -29,6 +29,15 @@ static bool attempt_is_late(const struct last_batches *l, const struct batch_att
     return a->connection < l->connection && !range_is_after(a->range, l->written) && !was_refused;
 }
 
+/* A client may put other records into the retry, so only its first sequence number counts. */
+static bool attempt_is_early(const struct last_batches *l, const struct batch_attempt *a) {
+    const struct sequence_range last = l->writer ? l->writing : l->written;
+    const uint32_t next = last.epoch == a->range.epoch ? (uint32_t)last.first + (uint32_t)last.count : 0;
+    const bool was_refused =
+        l->early.count > 0 && l->early.first == a->range.first && l->early.epoch == a->range.epoch;
+    return a->may_overtake && (uint32_t)a->range.first != (next & INT32_MAX) && !was_refused;
+}
+
 enum attempt_verdict last_batches_begin(struct last_batches *l, const struct batch_attempt *attempt,
                                         struct written_batch *first_out) {
     assert(attempt->writer && attempt->range.first >= 0 && attempt->range.count > 0);
@@ -50,6 +59,11 @@ enum attempt_verdict last_batches_begin(struct last_batches *l, const struct bat
 
     if (l->writer && (l->writer != attempt->writer || !range_is_after(attempt->range, l->writing)))
         return ATTEMPT_WAIT;
+    if (attempt_is_early(l, attempt)) {
+        if (!attempt->joins)
+            l->early = attempt->range;
+        return ATTEMPT_EARLY;
+    }
 
     l->writer = attempt->writer;
     l->writing = attempt->range;

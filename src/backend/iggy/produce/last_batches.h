@@ -3,7 +3,7 @@
  * mean for its next batch (G-22). Protocol 0.11 has no sequence numbers, so Iggy cannot recognize a retry.
  *
  * Unlike a Kafka broker, a gateway does not see all batches: another gateway may have stored some, and a write
- * can end without a result. So a gap or an old epoch is no error. No I/O and no clock. One thread at a time.
+ * can end without a result. So a gap or an old epoch is no lasting error. No I/O and no clock. One thread at a time.
  */
 #ifndef BACKEND_IGGY_LAST_BATCHES_H
 #define BACKEND_IGGY_LAST_BATCHES_H
@@ -39,6 +39,7 @@ struct last_batches {
 
     struct sequence_range late; /* of the last batch that got ATTEMPT_LATE */
     uint64_t late_connection;
+    struct sequence_range early; /* of the last batch that got ATTEMPT_EARLY; count 0: none */
 };
 
 /* A batch that is about to be written. */
@@ -47,6 +48,7 @@ struct batch_attempt {
     uint64_t connection; /* of the client; a newer one has a higher number */
     const void *writer;  /* has one write in flight at a time; not NULL */
     bool joins;          /* the batch is not the first of its write */
+    bool may_overtake;   /* earlier batches of the producer may be in flight at another gateway */
 };
 
 enum attempt_verdict {
@@ -59,6 +61,12 @@ enum attempt_verdict {
      * batch gets an error that clients retry. If it comes again on this connection, it is written.
      */
     ATTEMPT_LATE,
+
+    /*
+     * With may_overtake: the batch does not continue the last one. It gets an error that clients retry, which
+     * they do only after all earlier batches are acknowledged. Then it is written, on any connection.
+     */
+    ATTEMPT_EARLY,
 };
 
 /* first_out is set with ATTEMPT_REPEATED. A batch that joins changes nothing, except with ATTEMPT_WRITE. */

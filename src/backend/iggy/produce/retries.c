@@ -1,7 +1,7 @@
 /*
  * Retries of idempotent producers with protocol 0.11 (G-22). last_batches.h has the rule.
  *
- *   retries_may_send -+-> the batch is sent, or refused as late
+ *   retries_may_send -+-> the batch is sent, or refused as late or early
  *                     +-> lane_on_write_ended: decide again
  *                     +-> check_poll -> check_on_page -> check_end: the first offset, or decide again
  *
@@ -13,6 +13,7 @@
 #include "backend/iggy/produce/lanes.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "net/loop.h"
 
 /* Reads the batch that the first part of a lane repeats. */
 struct retry_check {
@@ -166,6 +167,8 @@ static enum attempt_verdict part_begin(struct producer_part *part, struct op *wa
     c->seen.attempt.connection = a->connection;
     c->seen.attempt.writer = part->lane;
     c->seen.attempt.joins = !wait;
+    c->seen.attempt.may_overtake = part->call->producer->loop->bridge->log != NULL;
+    c->seen.now_ms = loop_now_ms(part->call->producer->loop->loop);
     return seen_producers_begin(seen_of(part), &c->seen, wait, first_out);
 }
 
@@ -187,7 +190,7 @@ bool retries_may_send(struct lane *lane) {
         lane->is_busy = true;
     else if (verdict == ATTEMPT_REPEATED)
         check_start(part, &first);
-    else if (verdict == ATTEMPT_LATE)
+    else if (verdict != ATTEMPT_WRITE)
         part_end(part, ST_TIMED_OUT);
     return verdict == ATTEMPT_WRITE;
 }

@@ -20,6 +20,7 @@ struct seen_producer {
     struct backend_producer producer;
 
     struct last_batches last;
+    int64_t active_ms; /* of its last attempt; 0: none */
 };
 
 struct seen_producers {
@@ -27,6 +28,7 @@ struct seen_producers {
     struct sorted rows; /* struct seen_producer *, by topic, partition, id and principal; owned */
     struct link recent; /* the longest inactive first */
     uint64_t notes_count;
+    int64_t evicted_active_ms; /* active_ms of the row that was removed last */
 };
 
 static int compare_seen(const void *key, const void *row) {
@@ -94,6 +96,7 @@ static struct seen_producer *row_take(struct seen_producers *s, const struct see
     } else if (!list_empty(&s->recent)) {
         row = container_of(list_pop_head(&s->recent), struct seen_producer, link);
         assert(!row->last.writer && list_empty(&row->waits));
+        s->evicted_active_ms = row->active_ms;
         sorted_take(&s->rows, sorted_place(&s->rows, compare_seen, &row->key), 1);
     }
     if (!row)
@@ -122,6 +125,12 @@ enum attempt_verdict seen_producers_begin(struct seen_producers *s, struct seen_
     assert(!batch->row);
     pthread_mutex_lock(&s->lock);
     struct seen_producer *row = row_take(s, &batch->key);
+    const bool is_crowded = s->evicted_active_ms != 0 && batch->now_ms - s->evicted_active_ms < SEEN_ACTIVE_MS;
+    if (row) {
+        batch->attempt.may_overtake &= row->active_ms != 0 || !is_crowded;
+        row->active_ms = batch->now_ms;
+    }
+
     const enum attempt_verdict verdict =
         row ? last_batches_begin(&row->last, &batch->attempt, first_out) : ATTEMPT_WRITE;
 

@@ -15,6 +15,12 @@
  */
 #define SEEN_PRODUCERS_MAX 16384
 
+/*
+ * If the removed pair was active within this time, the table is too small for the producers. The new pair then
+ * gets no ATTEMPT_EARLY, because most batches would.
+ */
+#define SEEN_ACTIVE_MS ((int64_t)300 * 1000)
+
 struct seen_producers;
 struct seen_producer;
 
@@ -31,7 +37,8 @@ struct seen_batch {
     struct batch_attempt attempt; /* the caller sets all but the range */
     uint32_t crc;
     int64_t max_timestamp;
-    struct iggy_u128 first_id; /* the caller sets it before the write */
+    struct iggy_u128 first_id; /* the caller sets it before the write, as the next one */
+    int64_t now_ms;            /* monotonic */
     struct seen_producer *row; /* private; set while the batch counts as in flight */
 };
 
