@@ -57,6 +57,7 @@ struct iggy_request {
     struct iggy_partition_context context;
     bool once;        /* do not send it again after a loss, although it only reads */
     bool is_patient;  /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
+    bool awaits_restart; /* wait for a single server that is down, as a write with an unknown result does */
     bool at_leader;   /* a read of metadata that no follower may answer; it waits as for a primary */
     bool for_offsets; /* a send or poll of committed offsets: it does not wait behind records */
     int32_t copy;     /* 0.11: only the nth node of the cluster, from 1, may answer this read; 0: any node */

@@ -86,6 +86,7 @@ enum status target_describe(struct iggy_request *r) {
                                .copy = r->copy,
                                .once = r->once,
                                .is_patient = r->is_patient,
+                               .awaits_restart = r->awaits_restart,
                                .is_urgent = r->client->settings.rank == LOGIN_URGENT,
                                .is_fetch = r->wanted == IGGY_CMD_fetch_messages};
     if (!needs_partition(r->wanted)) {

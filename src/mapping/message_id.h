@@ -33,4 +33,10 @@ static inline struct iggy_u128 message_id_at(struct message_ids ids, uint64_t nu
     le_set64(id.b + sizeof ids.low, (ids.high + (uint64_t)time_ms) | UINT64_C(1) << 63);
     return id;
 }
+
+/* The id of the message that follows `count` messages after this one, in a batch that came from Kafka. */
+static inline struct iggy_u128 message_id_after(struct iggy_u128 id, uint64_t count) {
+    le_set64(id.b, le_get64(id.b) + count);
+    return id;
+}
 #endif

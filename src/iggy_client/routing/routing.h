@@ -221,6 +221,7 @@ struct routing_call {
     bool has_context; /* the caller has chosen the incarnation of the partition */
     bool is_fetch;    /* of several partitions, which the caller groups again after a refusal */
     bool is_patient;  /* it waits for a primary until its deadline */
+    bool awaits_restart; /* as in struct iggy_request */
     bool is_urgent;   /* a lease depends on it */
 
     bool in_doubt; /* a try may have been executed. Repeat it only with its number, in its session */

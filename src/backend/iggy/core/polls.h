@@ -21,7 +21,8 @@ struct message_page {
  * In a cluster with protocol 0.11, a page is therefore cut at the first skipped offset. If the requested offset
  * is skipped, the poll asks the other nodes; if no node has it, the poll returns the later messages.
  *
- * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.writer
+ * in  body.strategy, body.count, request.deadline_ms, request.for_offsets, request.awaits_restart,
+ *     request.writer
  */
 struct poll_request {
     struct iggy_request request;

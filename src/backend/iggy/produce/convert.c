@@ -224,3 +224,13 @@ void conversion_drop(struct producer_part *part) {
     budget_give(c->budget, c->reserved);
     mem_free(c);
 }
+
+struct iggy_u128 conversion_first_id(const struct conversion *c) {
+    struct iggy_messages_iter it;
+    struct iggy_message m;
+    iggy_messages_init(&it, &c->batch);
+
+    const enum status st = iggy_messages_next(&it, &m);
+    ASSERT_ALWAYS(st == ST_OK);
+    return m.id;
+}

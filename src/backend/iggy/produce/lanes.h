@@ -7,7 +7,8 @@
  *   convert.c   reserves memory for a batch, checks it, and turns it into Iggy's messages
  *   retries.c   keeps a batch out of the write if it is stored already, or another lane may be writing it
  *   window.c    decides how large a write is, and whether it waits for more batches
- *   send.c      joins batches into one write, and gives each its result
+ *   send.c      joins batches into one write, and gives each its result. Without a response, write_search.h
+ *               finds that
  *
  * Everything runs on the loop, except conversions of large and compressed batches.
  */
@@ -105,7 +106,7 @@ struct lane {
     int32_t partition;
     struct link parts; /* in the order of the calls */
 
-    bool is_busy;    /* with request, lookup, other_write, or a read of retries.c */
+    bool is_busy;    /* with request, lookup, other_write, or a read */
     bool is_located; /* the primary was looked for on behalf of the first part */
     struct iggy_get_partition_route_req place;
     struct iggy_request request;
@@ -114,6 +115,7 @@ struct lane {
 
     int32_t sent_count; /* the first parts, which are in the write */
     bool is_repeated;   /* the write, with a new context */
+    int64_t end_before; /* the known end of the partition when the write was sent; -1 with protocol 0.12 */
     struct topic_lookup lookup;
     struct bytes *tail; /* owned, or NULL: the frames of the write's parts after the first */
     struct iggy_send_messages_req body;
@@ -162,6 +164,9 @@ bool conversion_start(struct producer_part *part, bool is_ahead) MUST_USE;
 /* Frees part->conversion, which is NULL or at least CONVERSION_DONE. The part may be converted again. */
 void conversion_drop(struct producer_part *part);
 
+/* The id of the first message of a conversion that has succeeded. */
+struct iggy_u128 conversion_first_id(const struct conversion *c);
+
 /* ---- retries.c ---- */
 
 /* Whether the first part, which is converted, must be written now. False: it has ended, or the lane is busy. */
@@ -170,8 +175,14 @@ bool retries_may_send(struct lane *lane) MUST_USE;
 /* Whether the next converted part may be in the same write. False changes nothing. */
 bool retries_may_join(struct producer_part *part) MUST_USE;
 
-/* Call this for each part that got true above, also if it was not sent. is_stored: it has its base offset. */
-void retries_end_write(const struct producer_part *part, bool is_stored);
+enum write_result {
+    WRITE_FAILED, /* or not sent */
+    WRITE_STORED, /* the part has its base offset */
+    WRITE_UNKNOWN /* if Iggy has stored it, then at lane->end_before or later */
+};
+
+/* Call this for each part that got true above, also if it was not sent. */
+void retries_end_write(const struct producer_part *part, enum write_result result);
 
 /* ---- window.c ---- */
 

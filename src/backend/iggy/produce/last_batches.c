@@ -78,11 +78,18 @@ void last_batches_end(struct last_batches *l) {
 }
 
 void last_batches_add(struct last_batches *l, const struct written_batch *batch, uint64_t connection) {
-    l->written = batch->range;
-    if (connection > l->connection)
-        l->connection = connection;
+    if (!batch->is_in_doubt) {
+        l->written = batch->range;
+        l->connection = connection > l->connection ? connection : l->connection;
+    }
     if (batch->base_offset < 0)
         return;
+
+    const int32_t place = place_of(l, batch->range);
+    if (place >= 0) {
+        l->all[place] = *batch;
+        return;
+    }
 
     if (l->count == LAST_BATCHES_MAX)
         remove_at(l, 0);

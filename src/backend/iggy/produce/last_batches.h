@@ -18,19 +18,20 @@ struct sequence_range {
     int16_t epoch;
 };
 
-/* A batch whose write Iggy has confirmed. Iggy may have lost it since. */
+/* A batch that was sent to Iggy, and not refused. Iggy may have lost it since. */
 struct written_batch {
     struct sequence_range range;
     uint32_t crc;                   /* of Kafka's batch */
     int64_t base_offset, append_ms; /* as in the response */
     struct iggy_u128 first_id;      /* of its first message */
+    bool is_in_doubt;               /* the write has no result. If Iggy has it, then at base_offset or later */
 };
 
 /* Zeroed is empty. */
 struct last_batches {
     struct written_batch all[LAST_BATCHES_MAX]; /* the oldest first */
     int32_t count;
-    struct sequence_range written; /* of the batch that was added last */
+    struct sequence_range written; /* of the last added batch that is not in doubt */
     uint64_t connection;           /* the newest one with an added batch */
 
     const void *writer;            /* has a write in flight; only compared. NULL: none */
@@ -76,7 +77,10 @@ enum attempt_verdict last_batches_begin(struct last_batches *l, const struct bat
 /* One batch with ATTEMPT_WRITE is no longer in flight, whatever its result. */
 void last_batches_end(struct last_batches *l);
 
-/* Iggy has confirmed a batch that came on this connection. Without a base offset, no retry is recognized. */
+/*
+ * Adds a batch that came on this connection, or replaces the one with its sequence numbers. Without a base
+ * offset, no retry is recognized.
+ */
 void last_batches_add(struct last_batches *l, const struct written_batch *batch, uint64_t connection);
 
 /* Iggy does not have this batch. A later write with the same sequence numbers stays. */

@@ -3,22 +3,26 @@
  *
  *   retries_may_send -+-> the batch is sent, or refused as late or early
  *                     +-> lane_on_write_ended: decide again
- *                     +-> check_poll -> check_on_page -> check_end: the first offset, or decide again
+ *                     +-> [write_search_start] -> check_poll -> check_on_page -> check_end: the first
+ *                                                                                offset, or decide again
  *
  * A purge, a recreation of the topic or a crash of Iggy can remove a confirmed batch without a sign to the
  * gateway. So a retry is acknowledged only if Iggy still has the first message of that write at its offset.
- * Every message has its own id, and Iggy keeps or loses a write as a whole.
+ * Every message has its own id, and Iggy keeps or loses a write as a whole. If the first attempt has ended
+ * without a result, a search finds that offset (G-27).
  */
-#include "backend/iggy/core/polls.h"
 #include "backend/iggy/produce/lanes.h"
+#include "backend/iggy/produce/write_search.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "mapping/message_id.h"
 #include "net/loop.h"
 
 /* Reads the batch that the first part of a lane repeats. */
 struct retry_check {
     struct lane *lane;
     struct written_batch first;
+    struct write_search search;
     struct poll_request poll;
     int32_t read_count; /* messages that were found */
 
@@ -72,6 +76,14 @@ static bool check_take(struct retry_check *c, const struct message_page *page) {
     return c->read_count > before;
 }
 
+/* The table keeps the checksum and the ids of the first attempt, which are those of the stored messages. */
+static void check_end_doubt(const struct retry_check *c, const struct producer_part *part) {
+    struct seen_batch *seen = &part->conversion->seen;
+    seen->crc = c->first.crc;
+    seen->first_id = c->first.first_id;
+    retries_end_write(part, WRITE_STORED);
+}
+
 /* After a failure that can last, such as a missing permission to poll, the batch is written again. */
 static void check_end(struct retry_check *c, enum status st) {
     struct lane *lane = c->lane;
@@ -82,6 +94,8 @@ static void check_end(struct retry_check *c, enum status st) {
     if (!st) {
         part->part->base_offset = c->first.base_offset;
         part->part->append_ms = c->first.append_ms;
+        if (c->first.is_in_doubt)
+            check_end_doubt(c, part);
         part_end(part, ST_OK);
     } else if (st == ST_UNAVAILABLE || st == ST_NO_MEMORY) {
         part_end(part, ST_TIMED_OUT);
@@ -123,6 +137,28 @@ static void check_on_page(struct op *op) {
         check_end(c, st);
 }
 
+static void check_on_searched(struct op *op) {
+    struct retry_check *c = container_of(op, struct retry_check, search.op);
+    if (!op->status)
+        c->first.base_offset = c->search.base_offset;
+
+    if (!op->status && c->is_changed)
+        check_poll(c, c->first.range.count);
+    else
+        check_end(c, op->status);
+}
+
+static void check_search(struct retry_check *c, const struct producer_part *part) {
+    const struct written_batch *first = &c->first;
+    c->search = (struct write_search){.metadata = part->metadata,
+                                      .partition = c->lane->partition,
+                                      .last_id = message_id_after(first->first_id, (uint64_t)first->range.count - 1),
+                                      .messages_count = first->range.count,
+                                      .from_offset = first->base_offset,
+                                      .deadline_ms = part->call->append->deadline_ms};
+    write_search_start(c->lane->producer->loop, &c->search, check_on_searched);
+}
+
 static void check_start(struct producer_part *part, const struct written_batch *first) {
     struct retry_check *c = mem_take_zeroed(1, sizeof *c);
     if (!c) {
@@ -140,7 +176,10 @@ static void check_start(struct producer_part *part, const struct written_batch *
 
     part->conversion->phase = CONVERSION_SENT;
     part->lane->is_busy = true;
-    check_poll(c, 1);
+    if (first->is_in_doubt)
+        check_search(c, part);
+    else
+        check_poll(c, 1);
 }
 
 /* ---- before a write ---- */
@@ -157,13 +196,7 @@ static enum attempt_verdict part_begin(struct producer_part *part, struct op *wa
     if (!c->has_sequence || c->with_producer)
         return ATTEMPT_WRITE;
 
-    struct iggy_messages_iter it;
-    struct iggy_message m;
-    iggy_messages_init(&it, &c->batch);
-    const enum status st = iggy_messages_next(&it, &m);
-    ASSERT_ALWAYS(st == ST_OK);
-
-    c->seen.first_id = m.id;
+    c->seen.first_id = conversion_first_id(c);
     c->seen.attempt.connection = a->connection;
     c->seen.attempt.writer = part->lane;
     c->seen.attempt.joins = !wait;
@@ -202,10 +235,12 @@ bool retries_may_join(struct producer_part *part) {
 
 /* ---- after a write ---- */
 
-void retries_end_write(const struct producer_part *part, bool is_stored) {
+void retries_end_write(const struct producer_part *part, enum write_result result) {
     struct conversion *c = part->conversion;
-    if (c->has_sequence && is_stored)
+    if (c->has_sequence && result == WRITE_STORED)
         seen_producers_note(seen_of(part), &c->seen, &part->metadata->facts.id, part->part);
+    else if (result == WRITE_UNKNOWN)
+        seen_producers_doubt(seen_of(part), &c->seen, part->lane->end_before, part->part->append_ms);
     else
         seen_producers_cancel(seen_of(part), &c->seen);
 }

@@ -151,19 +151,19 @@ void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, con
                          const struct backend_append_part *part) {
     const struct sequence_range range = batch->attempt.range;
     const struct written_batch written = {range, batch->crc, part->base_offset, part->append_ms,
-                                          batch->first_id};
+                                          batch->first_id, .is_in_doubt = false};
     const int32_t last = (int32_t)(((int64_t)range.first + range.count - 1) & INT32_MAX);
     const int64_t timestamp_ms = part->append_ms >= 0 ? part->append_ms : batch->max_timestamp;
 
     pthread_mutex_lock(&s->lock);
     struct seen_producer *row = batch->row;
-    if (row) {
-        last_batches_add(&row->last, &written, batch->attempt.connection);
+    if (row)
         last_batches_end(&row->last);
-    } else {
+    else
         row = row_take(s, &batch->key);
-    }
 
+    if (row && batch->attempt.writer) /* otherwise the server recognizes retries */
+        last_batches_add(&row->last, &written, batch->attempt.connection);
     if (row) {
         row->note = ++s->notes_count;
         row->topic_id = *topic_id;
@@ -172,6 +172,18 @@ void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, con
     }
     pthread_mutex_unlock(&s->lock);
     batch->row = NULL;
+}
+
+void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset, int64_t append_ms) {
+    const struct written_batch written = {batch->attempt.range, batch->crc, from_offset, append_ms, batch->first_id, .is_in_doubt = true};
+    assert(from_offset >= 0);
+    if (!batch->row)
+        return;
+
+    pthread_mutex_lock(&s->lock);
+    last_batches_add(&batch->row->last, &written, batch->attempt.connection);
+    pthread_mutex_unlock(&s->lock);
+    seen_producers_cancel(s, batch);
 }
 
 void seen_producers_cancel(struct seen_producers *s, struct seen_batch *batch) {

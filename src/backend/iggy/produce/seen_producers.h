@@ -50,7 +50,7 @@ enum status seen_producers_new(struct seen_producers **out) MUST_USE; /* ST_NO_M
 void seen_producers_free(struct seen_producers *s);                   /* takes NULL */
 
 /*
- * last_batches_begin. After ATTEMPT_WRITE, call seen_producers_note or seen_producers_cancel.
+ * last_batches_begin. After ATTEMPT_WRITE, call seen_producers_note, _doubt or _cancel.
  * wait  of the current loop, or NULL. With ATTEMPT_WAIT it is started, and completes when that write has ended.
  *       It cannot be cancelled.
  */
@@ -61,7 +61,10 @@ enum attempt_verdict seen_producers_begin(struct seen_producers *s, struct seen_
 void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, const struct uuid *topic_id,
                          const struct backend_append_part *part);
 
-/* The batch was not written, or its outcome is unknown. No effect on a batch that is not in flight. */
+/* In place of that: the write has no result. If Iggy has the batch, then at from_offset or later. */
+void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset, int64_t append_ms);
+
+/* The batch was not written. No effect on a batch that is not in flight. */
 void seen_producers_cancel(struct seen_producers *s, struct seen_batch *batch);
 
 /* last_batches_remove. */

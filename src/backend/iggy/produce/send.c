@@ -1,15 +1,19 @@
 /*
- *   lane_send -> send_request -> send_on_answer -> send_end
+ *   lane_send -> send_request -> send_on_answer -> [no result: send_search -> send_on_searched] -> send_end
  *                    ^-- topic_look_up <--+  once, if the partition has a new history
  *
  * The router repeats all other refusals that may pass.
  */
 #include <sys/param.h>
 
+#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/produce/lanes.h"
+#include "backend/iggy/produce/write_search.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
+#include "mapping/message_id.h"
+#include "net/loop.h"
 
 /* A write has the deadline of its first part. Those that join it lose at most this much of their time. */
 #define JOINED_LOSS_MS_MAX 1000
@@ -79,6 +83,10 @@ static void send_join(struct lane *lane) {
 
 static void send_request(struct lane *lane) {
     const struct producer_part *first = lane_first(lane);
+    struct ends *ends = lane->producer->loop->bridge->ends;
+    lane->end_before =
+        protocol_has_producers(first->metadata->version) ? -1 : ends_get(ends, first->metadata, lane->partition).offset;
+
     lane->request = (struct iggy_request){.writer = lane->producer->writer,
                                           .deadline_ms = deadline_of(first),
                                           .tail = lane->tail,
@@ -120,18 +128,20 @@ static void send_split(struct lane *lane) {
     for (int32_t i = 0; i < lane->sent_count; i++, part = lane_after(lane, &part->link)) {
         part->conversion->phase = CONVERSION_DONE;
         part->conversion->goes_alone = true;
-        retries_end_write(part, false);
+        retries_end_write(part, WRITE_FAILED);
     }
     send_release(lane);
 }
 
-static void send_end(struct lane *lane, enum status st) {
-    int64_t offset = st ? -1 : iggy_request_base_offset(&lane->request);
-    if (!st) {
-        bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition,
-                        &lane->request, offset, lane->body.target.messages_count);
-        window_expect(lane);
-    }
+/* From protocol 0.12 on, the server recognizes a repeated write itself. */
+static bool send_is_in_doubt(const struct lane *lane, enum status st) {
+    return st && lane->request.may_have_landed && lane->end_before >= 0;
+}
+
+/* offset: of the first message, with ST_OK; -1: unknown. */
+static void send_end(struct lane *lane, enum status st, int64_t offset) {
+    const enum write_result result = !st ? WRITE_STORED : send_is_in_doubt(lane, st) ? WRITE_UNKNOWN : WRITE_FAILED;
+    assert(!st || offset == -1);
 
     for (int32_t i = 0; i < lane->sent_count; i++) {
         struct producer_part *part = lane_first(lane);
@@ -139,17 +149,79 @@ static void send_end(struct lane *lane, enum status st) {
         part->part->base_offset = offset;
         if (offset >= 0)
             offset += part->conversion->batch.messages_count;
-        retries_end_write(part, st == ST_OK);
+        retries_end_write(part, result);
         part_end(part, st);
     }
     send_release(lane);
 }
 
+static void send_end_confirmed(struct lane *lane) {
+    const int64_t offset = iggy_request_base_offset(&lane->request);
+    bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition, &lane->request, offset,
+                    lane->body.target.messages_count);
+    window_expect(lane);
+    send_end(lane, ST_OK, offset);
+}
+
+/* ---- a write without a result (G-27) ---- */
+
+struct send_doubt {
+    struct write_search search;
+    struct lane *lane;
+    enum status status; /* of the write */
+};
+
+/* The offset is not reported as an end: a write below the known end would prove that offsets were reused. */
+static void send_on_searched(struct op *op) {
+    struct send_doubt *d = container_of(op, struct send_doubt, search.op);
+    struct lane *lane = d->lane;
+    const enum status st = op->status ? d->status : ST_OK;
+    const int64_t offset = d->search.base_offset;
+    mem_free(d);
+
+    if (!st)
+        bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition, &lane->request, -1,
+                        lane->body.target.messages_count);
+    send_end(lane, st, offset);
+}
+
+/*
+ * The client waits for the search, also through a restart of Iggy. After an error it might send its retry to
+ * another gateway, which does not have the ids.
+ */
+static void send_search(struct lane *lane, enum status st) {
+    struct bridge_loop *l = lane->producer->loop;
+    const struct producer_part *first = lane_first(lane), *last = first;
+    const bool has_time = lane->producer->writer && loop_now_ms(l->loop) < deadline_of(first);
+    struct send_doubt *d = has_time ? mem_take_zeroed(1, sizeof *d) : NULL;
+    if (!d) {
+        send_end(lane, st, -1);
+        return;
+    }
+
+    for (int32_t i = 1; i < lane->sent_count; i++)
+        last = lane_after(lane, &last->link);
+    const struct conversion *c = last->conversion;
+
+    d->lane = lane;
+    d->status = st;
+    d->search = (struct write_search){.metadata = first->metadata,
+                                      .partition = lane->partition,
+                                      .last_id = message_id_after(conversion_first_id(c), c->batch.messages_count - 1),
+                                      .messages_count = lane->body.target.messages_count,
+                                      .from_offset = lane->end_before,
+                                      .deadline_ms = deadline_of(first),
+                                      .awaits_restart = true};
+    write_search_start(l, &d->search, send_on_searched);
+}
+
+/* ---- the response ---- */
+
 static void send_on_metadata(struct op *op) {
     struct lane *lane = container_of(op, struct lane, lookup.op);
     struct producer_part *part = lane_first(lane);
     if (op->status) {
-        send_end(lane, op->status);
+        send_end(lane, op->status, -1);
         return;
     }
 
@@ -158,7 +230,7 @@ static void send_on_metadata(struct op *op) {
     if ((uint32_t)lane->partition < part->metadata->partitions_count)
         send_request(lane);
     else
-        send_end(lane, ST_NOT_FOUND);
+        send_end(lane, ST_NOT_FOUND, -1);
 }
 
 /* The topic may be another one now, so its id and the user's permission are checked again. */
@@ -204,6 +276,10 @@ static void send_on_answer(struct op *op) {
         send_split(lane);
     else if (may_repeat && is_outdated)
         send_look_up(lane);
+    else if (send_is_in_doubt(lane, st))
+        send_search(lane, st);
+    else if (st)
+        send_end(lane, st, -1);
     else
-        send_end(lane, st);
+        send_end_confirmed(lane);
 }

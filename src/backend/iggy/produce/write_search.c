@@ -1,0 +1,159 @@
+/*
+ *   write_search_start -> scan_poll -> scan_on_page -> [confirm_poll -> confirm_on_page, for each node] -> done
+ *                             ^-------------'
+ */
+#include "backend/iggy/produce/write_search.h"
+
+#include <sys/param.h>
+
+#include "base/logging.h"
+#include "net/loop.h"
+
+#define PAGE_MESSAGES_MAX 4096
+
+/* Iggy shows a partition as empty while it loads it, and also after it has lost all messages. */
+#define LOAD_PAUSE_MS   100
+#define LOAD_PAUSES_MAX 20
+
+static void scan_on_page(struct op *op);
+static void confirm_on_page(struct op *op);
+
+static void write_search_end(struct write_search *s, enum status st) {
+    s->base_offset = st ? -1 : s->next - (s->messages_count - 1);
+    ASSERT_ALWAYS(st || s->base_offset >= s->from_offset);
+
+    iggy_request_release(&s->poll.request);
+    op_complete(&s->op, st);
+}
+
+static void write_search_poll(struct write_search *s, uint32_t count, op_fn *done) {
+    const struct iggy_place place = {s->metadata->stream, s->metadata->topic};
+    s->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)s->next};
+    s->poll.body.count = count;
+    poll_start_at(&s->poll, s->loop, &place, (uint32_t)s->partition, NULL, done);
+}
+
+/* Whether the page has the message, at `next` or later. Sets `next` to its offset, or else behind the page. */
+static bool page_has_id(const struct message_page *page, const struct iggy_u128 *id, int64_t *next) {
+    struct page_iter it = {.left = page->messages};
+    struct iggy_message m;
+
+    for (uint64_t offset; page_next(&it, &m, &offset) == ST_OK && offset < INT64_MAX;) {
+        if ((int64_t)offset < *next)
+            continue;
+
+        const bool is_found = memcmp(m.id.b, id->b, sizeof id->b) == 0;
+        *next = (int64_t)offset + !is_found;
+        if (is_found)
+            return true;
+    }
+    return false;
+}
+
+/* ---- the majority: a former primary can keep a write that the cluster has dropped ---- */
+
+static void confirm_poll(struct write_search *s) {
+    const int32_t nodes_count = poll_copies_count(s->loop);
+    if (nodes_count == 1 || s->confirmations > nodes_count / 2) {
+        write_search_end(s, ST_OK);
+    } else if (s->poll.copy >= nodes_count) {
+        write_search_end(s, ST_NOT_FOUND);
+    } else {
+        s->poll.copy++;
+        write_search_poll(s, 1, confirm_on_page);
+    }
+}
+
+/* A poll can go on to other nodes by itself. Their answers do not count for this one. */
+static void confirm_on_page(struct op *op) {
+    struct write_search *s = container_of(op, struct write_search, poll.request.op);
+    struct message_page page;
+    int64_t offset = s->next;
+
+    s->confirmations += s->poll.request.copy == s->poll.copy && poll_result(&s->poll, &page) == ST_OK &&
+                        page_has_id(&page, &s->last_id, &offset) && offset == s->next;
+    confirm_poll(s);
+}
+
+/* ---- the scan ---- */
+
+/* Usually nothing was written in between, so the first page has only one message. */
+static void scan_poll(struct write_search *s) {
+    const struct partition_metadata *partition = &s->metadata->partitions[s->partition];
+    const uint32_t count = s->pages_count == 0   ? 1
+                           : s->pages_count == 1 ? poll_count(partition, WRITE_SEARCH_PAGE_BYTES, PAGE_MESSAGES_MAX)
+                                                 : s->poll.body.count;
+
+    /* from_offset is far too low if other clients write, and this gateway has not seen the end for long. */
+    if (s->pages_count == WRITE_SEARCH_PAGES_MAX / 2)
+        s->next = MAX(s->next, s->end - (int64_t)count * (WRITE_SEARCH_PAGES_MAX / 2));
+    write_search_poll(s, count, scan_on_page);
+}
+
+static void scan_on_pause(struct timer *t) {
+    scan_poll(container_of(t, struct write_search, pause));
+}
+
+static bool scan_awaits_load(struct write_search *s, const struct message_page *page) {
+    struct loop *loop = s->loop->loop;
+    const int64_t due_ms = loop_now_ms(loop) + LOAD_PAUSE_MS;
+    const bool looks_empty = s->pages_count == 0 && page_end(page) <= 1 && s->from_offset > 1;
+
+    return looks_empty && s->pauses_count++ < LOAD_PAUSES_MAX && due_ms < s->deadline_ms && !s->loop->stopping &&
+           timer_set(loop_timers(loop), &s->pause, scan_on_pause, due_ms) == ST_OK;
+}
+
+static void scan_on_page(struct op *op) {
+    struct write_search *s = container_of(op, struct write_search, poll.request.op);
+    if (poll_reduce(&s->poll)) {
+        write_search_poll(s, s->poll.body.count, scan_on_page);
+        return;
+    }
+
+    struct message_page page;
+    const enum status st = poll_result(&s->poll, &page);
+    if (st) {
+        write_search_end(s, st);
+        return;
+    }
+
+    const int64_t asked = s->next;
+    if (page_has_id(&page, &s->last_id, &s->next)) {
+        s->poll.wants_end = false;
+        s->poll.copy = 0;
+        confirm_poll(s);
+        return;
+    }
+    if (scan_awaits_load(s, &page))
+        return;
+
+    /* Messages that are written during the search do not prolong it. */
+    if (s->pages_count++ == 0)
+        s->end = page_end(&page);
+    if (s->pages_count == WRITE_SEARCH_PAGES_MAX)
+        log_line_limited(LOG_WARN, "bridge",
+                         "the search for a write without a result has reached its limit: a retry may be stored twice",
+                         LSTR("topic", s->metadata->name), LINT("partition", s->partition));
+
+    if (s->next == asked || s->next >= s->end || s->pages_count == WRITE_SEARCH_PAGES_MAX)
+        write_search_end(s, ST_NOT_FOUND);
+    else
+        scan_poll(s);
+}
+
+void write_search_start(struct bridge_loop *l, struct write_search *s, op_fn *done) {
+    assert(s->messages_count > 0 && s->from_offset >= 0 && (uint32_t)s->partition < s->metadata->partitions_count);
+    op_init(&s->op, l->loop, done);
+    op_start(&s->op, NULL);
+
+    s->loop = l;
+    s->next = MIN(s->from_offset, INT64_MAX - s->messages_count) + s->messages_count - 1;
+    s->from_offset = s->next - (s->messages_count - 1);
+
+    /* Other reads wait for memory, which the request of this write holds. A node's replica may lag. */
+    s->poll.request.for_offsets = true;
+    s->poll.request.deadline_ms = s->deadline_ms;
+    s->poll.request.awaits_restart = s->awaits_restart;
+    s->poll.wants_end = true;
+    scan_poll(s);
+}
