@@ -288,6 +288,7 @@ struct backend_offsets {
     struct backend_call;
     struct backend_offset_part *parts;
     int32_t parts_count;
+    uint64_t connection; /* of a ListOffsets, as in backend_append (D2-54); otherwise 0 */
 };
 
 /*

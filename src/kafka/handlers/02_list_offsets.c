@@ -179,6 +179,7 @@ void list_offsets_handle(struct request *r) {
     for (int32_t t = 0; t < l->out.topics_count; t++)
         count += l->out.topics[t].partitions_count;
     l->offsets.user = r->user;
+    l->offsets.connection = r->connection;
     l->offsets.deadline_ms = r->arrived_ms + LIST_OFFSETS_WAIT_MS;
     l->offsets.parts = request_array(r, struct backend_offset_part, count < PARTS_MAX ? count : PARTS_MAX);
     if (l->offsets.parts)

@@ -13,7 +13,10 @@ enum status fetch_loop_new(struct bridge_loop *l, struct fetch_loop **out) {
 }
 
 void fetch_loop_free(struct fetch_loop *f) {
-    if (f)
-        cache_release(&f->positions);
+    if (!f)
+        return;
+
+    cache_release(&f->positions);
+    cache_release(&f->resets);
     mem_free(f);
 }

@@ -16,6 +16,7 @@ struct watch_bucket {
 struct fetch_loop {
     struct bridge_loop *loop;
     struct cache positions;                     /* positions.c */
+    struct cache resets;                        /* resets.c */
     struct watch_bucket watched[WATCH_BUCKETS]; /* watch.c */
 
     /* lookups.c */

@@ -12,7 +12,10 @@
  * A scan that has used half of its time is far behind: it halves the rest of the partition, and goes on there.
  * The greatest time is searched in the whole partition.
  */
+#include <sys/param.h>
+
 #include "backend/iggy/fetch/fetch.h"
+#include "backend/iggy/fetch/resets.h"
 #include "backend/iggy/pages/topic_polls.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -28,7 +31,13 @@
 #define SEEK_MARGIN_BYTES  ((int64_t)8 << 20)
 #define SEEK_MARGINS_BYTES ((int64_t)64 << 20)
 
-enum search_step { STEP_EDGE /* the start or the end */, STEP_ARRIVAL, STEP_HALVE, STEP_SCAN };
+enum search_step {
+    STEP_EDGE,  /* the start or the end */
+    STEP_RESET, /* in place of the end: where the new records begin (resets.h) */
+    STEP_ARRIVAL,
+    STEP_HALVE,
+    STEP_SCAN
+};
 
 struct offsets_call;
 
@@ -44,6 +53,7 @@ struct offset_search {
     int64_t low, high;       /* the offsets that are left to STEP_HALVE */
     int64_t hurry_ms;        /* monotonic: half of the time is used */
     int64_t offset, time_ms; /* the result so far; -1: none */
+    struct reset_target reset; /* of STEP_RESET */
 };
 
 struct offsets_call {
@@ -185,6 +195,17 @@ static void search_on_edge(struct offset_search *s, const struct message_page *p
     search_end(s, st);
 }
 
+static struct cache_key search_consumer(const struct offset_search *s) {
+    return consumer_key(s->metadata->name, s->call->partition, s->all->call->connection);
+}
+
+static void search_on_reset(struct offset_search *s, const struct message_page *page, int64_t end) {
+    struct page_head head;
+    s->offset = MIN(page_head(page, &head) ? head.offset : end, s->reset.offset_max);
+    resets_remove(s->all->loop->fetch, search_consumer(s));
+    search_end(s, ST_OK);
+}
+
 static void search_on_page(struct op *op) {
     struct offset_search *s = container_of(op, struct offset_search, poll.request.op);
     int64_t from = (int64_t)s->poll.body.strategy.value;
@@ -204,6 +225,8 @@ static void search_on_page(struct op *op) {
     s->end = end < s->end ? end : s->end;
     if (s->step == STEP_EDGE)
         search_on_edge(s, &page, end);
+    else if (s->step == STEP_RESET)
+        search_on_reset(s, &page, end);
     else if (s->step == STEP_ARRIVAL)
         search_halve(s, 0, page_head(&page, &head) ? head.offset : end);
     else if (s->step == STEP_HALVE)
@@ -221,7 +244,9 @@ static void search_start(struct offset_search *s) {
 
     /* All records belong to the first epoch, so each epoch ends where the log ends (D4-11). */
     s->poll.wants_end = s->call->kind == OFFSET_LATEST || s->call->kind == OFFSET_EPOCH_END;
-    if (s->poll.wants_end)
+    if (s->call->kind == OFFSET_LATEST && resets_find(l->fetch, search_consumer(s), &s->reset))
+        search_poll(s, STEP_RESET, IGGY_FROM_TIMESTAMP, (int64_t)MIN(s->reset.since_us, INT64_MAX - 1) + 1);
+    else if (s->poll.wants_end)
         search_poll(s, STEP_EDGE, IGGY_FROM_OFFSET,
                     ends_get(l->bridge->ends, s->metadata, s->call->partition).offset);
     else if (s->call->kind == OFFSET_BY_TIME)

@@ -5,18 +5,14 @@
  *
  *   read_part_find_position -> [read_part_validate -> validation_on_poll] -> read_part_keep_position
  */
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
-#include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
+#include "backend/iggy/fetch/resets.h"
 #include "backend/iggy/pages/page_loop.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
 #define POSITIONS_MAX 20000                   /* of a loop; at the limit, the oldest one is removed */
-#define RESET_US_MAX  ((int64_t)60 * 1000000) /* for which a reset is repeated */
 
 /* Of one partition of one connection. */
 struct kept_position {
@@ -44,19 +40,16 @@ static struct cache *positions_of(const struct read_part *p) {
     return &p->topic->reading->loop->fetch->positions;
 }
 
-/* The key has the name of the topic, so that a position is also found after the topic was recreated. */
 static void position_load(struct read_part *p) {
     const struct reading *r = p->topic->reading;
     const struct topic_metadata *m = p->topic->metadata;
-    const uint64_t all[] = {XXH3_64bits(m->name.ptr, (size_t)m->name.len), (uint64_t)p->call->partition,
-                            r->call->connection};
-    const XXH128_hash_t hash = XXH3_128bits(all, sizeof all);
-    p->position_key = (struct cache_key){hash.low64, hash.high64};
+    p->position_key = consumer_key(m->name, p->call->partition, r->call->connection);
     p->needs = (struct page_needs){.asked_after_us = r->arrived_us};
 
     const struct kept_position *kept = cache_find(positions_of(p), p->position_key);
     p->is_kept = (kept ? kept->position.offset : 0) == p->call->offset;
     if (!kept || !p->is_kept) {
+        resets_remove(r->loop->fetch, p->position_key);
         p->identity = partition_identity_of(m, p->call->partition);
         position_init(&p->position, p->call->offset, r->arrived_us);
         if (!kept && p->call->offset > 0)
@@ -133,10 +126,12 @@ void reading_end_resets(struct reading *r, int64_t now_us) {
         errors += p->call->status ? p->position_key.low + 1 : 0;
 
     for (const struct read_part *p = r->parts; errors != 0 && p < r->parts + r->parts_count; p++) {
-        if (p->call->status != ST_OUT_OF_RANGE || !p->position.is_reused || p->is_ahead || p->call->is_fenced)
+        if (p->call->status != ST_OUT_OF_RANGE || !p->position.is_reused || p->call->is_fenced)
             continue;
+        resets_add(r->loop->fetch, p->position_key, &p->position);
+
         struct kept_position *kept = cache_find(positions_of(p), p->position_key);
-        if (!kept)
+        if (!kept || p->is_ahead)
             continue;
 
         kept->reset_us = kept->reset_us != 0 ? kept->reset_us : now_us;

@@ -197,7 +197,10 @@ bool read_part_validate(struct read_part *p) MUST_USE;
 /* For the next Fetch. last: as in read_part_served. */
 void read_part_keep_position(struct read_part *p, const struct chunk *last);
 
-/* Clears the positions whose OFFSET_OUT_OF_RANGE need not be repeated. All parts must have their status. */
+/*
+ * Adds the resets (resets.h), and clears the positions whose OFFSET_OUT_OF_RANGE need not be repeated. All parts
+ * must have their status.
+ */
 void reading_end_resets(struct reading *r, int64_t now_us);
 
 /* ---- response.c ---- */

@@ -1,0 +1,34 @@
+/*
+ * Where a consumer continues after Iggy has reused the offsets below its position (D2-54).
+ *
+ * Only the next write proves the reuse, so OFFSET_OUT_OF_RANGE comes after that write, and a reset to the end
+ * of the log would skip it. So the connection's next ListOffsets for the end gets the first offset of the new
+ * records instead. Each loop has its own table, and everything runs on that loop.
+ */
+#ifndef BACKEND_IGGY_FETCH_RESETS_H
+#define BACKEND_IGGY_FETCH_RESETS_H
+
+#include "backend/iggy/fetch/fetch_loop.h"
+#include "backend/iggy/metadata/position.h"
+
+#define RESETS_MAX   20000                   /* of a loop; at the limit, the oldest one is removed */
+#define RESET_US_MAX ((int64_t)60 * 1000000) /* for which a reset is repeated, and waits for ListOffsets */
+
+/* The new records begin with the first message that Iggy has appended after since_us, or at offset_max. */
+struct reset_target {
+    uint64_t since_us; /* by the server's clock */
+    int64_t offset_max;
+};
+
+/* Of one partition of one connection, in this table and in that of positions. It outlasts a recreation. */
+struct cache_key consumer_key(struct str topic, int32_t partition, uint64_t connection);
+
+/* The consumer gets OFFSET_OUT_OF_RANGE for this position, which is reused. Without memory, nothing is kept. */
+void resets_add(struct fetch_loop *f, struct cache_key key, const struct position *position);
+
+/* False: the consumer has no reset of the last RESET_US_MAX. */
+bool resets_find(const struct fetch_loop *f, struct cache_key key, struct reset_target *out) MUST_USE;
+
+/* The consumer has got its target, or has fetched another offset. Later ends are the true ones. */
+void resets_remove(struct fetch_loop *f, struct cache_key key);
+#endif
