@@ -8,6 +8,8 @@
  * - Only the leader gets the members and their metadata.
  * - Earlier requests of the connection are answered first, so a member's commits are stored before its partitions go to others (D12-22).
  */
+#include "backend/coordination.h"
+#include "base/logging.h"
 #include "kafka/errors.h"
 #include "kafka/groups/answer.h"
 #include "kafka/groups/groups.h"
@@ -82,8 +84,20 @@ static void join_on_back(struct op *op) {
     join_answer(j->request, &j->out);
 }
 
+/* A worker with a new member id counts as lost, and Connect waits five minutes for its return. */
+static void join_warn_of_connect(const struct request *r, const struct join_group_req *in) {
+    const struct kafka_settings *settings = &r->kafka->settings;
+    if (str_equal(in->protocol_type, STR("connect")) && settings->replicates &&
+        !coordination_is_cluster(settings->backend->coordination))
+        log_line_limited(LOG_WARN, "kafka",
+                         "Kafka Connect needs CLUSTER=on: without it, a restart of this gateway stops tasks for five minutes",
+                         LSTR("group", in->group_id), LTEXT("setting", "IGGY_KAFKA_CLUSTER"));
+}
+
 static void join_on_turn(struct request *r) {
     const struct join_group_req *in = join_group_in(r);
+    join_warn_of_connect(r, in);
+
     struct joining *j = request_array(r, struct joining, 1);
     struct group_protocol *protocols = request_array(r, struct group_protocol, in->protocols_count);
     if (!protocols)
