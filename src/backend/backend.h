@@ -49,6 +49,12 @@ struct backend_call {
     const struct access_user *user;
     struct arena *arena; /* for results, if the call has any */
     int64_t deadline_ms;
+
+    /*
+     * For topics, create, delete, grow, configure and configure_groups. Not NULL: a part that would get ST_UNAVAILABLE is repeated
+     * until deadline_ms, or until any thread sets this flag (F-1). Borrowed until done.
+     */
+    const _Atomic bool *waits_unless;
 };
 
 /* The beginning of every part that is about a topic. */
@@ -409,10 +415,9 @@ struct backend_group_change {
     const char *reason; /* static text, or NULL */
 };
 struct backend_configure_groups {
-    struct op op;
+    struct backend_call;
     struct backend_group_change *parts;
     int32_t parts_count;
-    int64_t deadline_ms;
 };
 
 /* ---- health ---- */

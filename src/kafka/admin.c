@@ -8,7 +8,7 @@
 #include "kafka/brokers.h"
 
 #define WAIT_MS_MIN   1000
-#define WAIT_MS_MAX   30000
+#define WAIT_MS_MAX   600000
 #define LISTING_BYTES ((size_t)64 << 20)
 
 int64_t admin_deadline_ms(const struct request *r, int32_t timeout_ms) {

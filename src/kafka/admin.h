@@ -24,7 +24,7 @@ struct str admin_node_problem(struct request *r, struct str name, bool any);
 void admin_warn_of_settings(const struct request *r, struct str topic, const struct backend_setting *settings,
                             int32_t count);
 
-/* The deadline of a request with this timeout_ms: 1 s to 30 s after its arrival (D6-7). Monotonic. */
+/* The deadline of a request with this timeout_ms: 1 s to 10 minutes after its arrival (D6-7). Monotonic. */
 int64_t admin_deadline_ms(const struct request *r, int32_t timeout_ms);
 
 /* Allows 64 MiB more for a request whose response does not depend on the size of the request. */

@@ -363,6 +363,10 @@ bool request_must_end(const struct request *r) {
     return atomic_load(&r->kafka->stopping) || r->session->ending || r->session->leaving;
 }
 
+const _Atomic bool *request_end_flag(const struct request *r) {
+    return &r->session->is_canceled;
+}
+
 bool request_has_turn(struct request *r, void (*on_turn)(struct request *r)) {
     /* A request on the large loop has waited for its turn already. */
     bool first = r->loop != r->conn_loop || r->session->requests.next == &r->link;

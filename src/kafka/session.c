@@ -81,6 +81,7 @@ static void session_on_limit(struct conn *c, enum conn_limit limit, const uint8_
 /* ---- requests ---- */
 
 void session_cancel(struct session *s) {
+    atomic_store(&s->is_canceled, true);
     for (struct link *l = s->requests.next; l != &s->requests; l = l->next) {
         struct request *r = container_of(l, struct request, link);
         if (r->parked)

@@ -38,6 +38,7 @@ struct session {
     struct fetch_window fetch_window;
     char name[SESSION_NAME_BYTES]; /* client id of the first request, cut; terminated */
     bool ending;                   /* the server reads no more requests from this connection */
+    _Atomic bool is_canceled;      /* by session_cancel; any thread reads it */
     bool leaving;                  /* the client sends no more requests */
     bool closing;                  /* a response that closes the connection was reached */
     bool will_close;               /* such a response waits; no later batch may pass its request (G-6) */

@@ -331,6 +331,7 @@ void alter_start(struct alter *a) {
     a->topics.user = a->configure.user = r->user;
     a->topics.for_change = a->topics.with_settings = true;
     a->groups.deadline_ms = a->topics.deadline_ms = a->configure.deadline_ms = r->arrived_ms + ALTER_WAIT_MS;
+    a->groups.waits_unless = a->topics.waits_unless = a->configure.waits_unless = request_end_flag(r);
     a->configure.validate_only = a->validate_only;
     admin_allow_listing(r); /* each topic needs memory for all settings */
     op_start(&a->op, NULL);

@@ -123,7 +123,8 @@ void delete_topics_handle(struct request *r) {
                                         .arena = &r->arena,
                                         .parts = parts,
                                         .parts_count = count,
-                                        .deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
+                                        .waits_unless = request_end_flag(r),
+.deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
     if (!topic_outcomes_init(&d->outcomes, r, parts, sizeof *parts, count))
         return;
     if (in->timeout_ms <= 0) {

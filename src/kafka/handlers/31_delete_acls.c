@@ -9,6 +9,8 @@
 #include "kafka/handlers/user_admin.h"
 #include "kafka/logins/acl_list.h"
 
+#define WAIT_MS 30000
+
 struct deletion {
     struct acl filter;
     struct acl_list gone;
@@ -23,7 +25,7 @@ struct deleting_acls {
 };
 
 static enum status check_deadline(const struct deleting_acls *d) {
-    return clock_ms() < admin_deadline_ms(d->admin.request, INT32_MAX) ? ST_OK : ST_TIMED_OUT;
+    return clock_ms() < admin_deadline_ms(d->admin.request, WAIT_MS) ? ST_OK : ST_TIMED_OUT;
 }
 
 /* ---- stored ACLs ---- */

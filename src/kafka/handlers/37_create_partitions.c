@@ -159,7 +159,8 @@ void create_partitions_handle(struct request *r) {
                                     .parts = parts,
                                     .parts_count = count,
                                     .validate_only = in->validate_only,
-                                    .deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
+                                    .waits_unless = request_end_flag(r),
+.deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
     if (!topic_outcomes_init(&c->outcomes, r, parts, sizeof *parts, count))
         return;
     if (in->timeout_ms <= 0) {

@@ -1,9 +1,13 @@
 /* The loops of a bridge, and requests. All other files of the bridge build on these functions. */
+#include <sys/param.h>
+
 #include "backend/iggy/core/iggy_impl.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "net/loop.h"
+
+#define REPEAT_PAUSE_MS 200
 
 /* ---- loops ---- */
 
@@ -61,6 +65,19 @@ void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t 
     iggy_request_release(r);
     *r = (struct iggy_request){.deadline_ms = deadline_ms};
     bridge_call(l, r, code, body, done);
+}
+
+bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st, struct timer *pause,
+                    timer_fn *again) {
+    const int64_t now_ms = loop_now_ms(l->loop);
+    if (*st != ST_UNAVAILABLE || !call->waits_unless || atomic_load(call->waits_unless) || l->stopping)
+        return false;
+
+    if (now_ms >= call->deadline_ms) {
+        *st = ST_TIMED_OUT;
+        return false;
+    }
+    return timer_set(loop_timers(l->loop), pause, again, MIN(now_ms + REPEAT_PAUSE_MS, call->deadline_ms)) == ST_OK;
 }
 
 static enum status status_of_answer(const struct iggy_request *r, enum iggy_call_kind call) {

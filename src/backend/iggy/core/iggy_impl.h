@@ -123,6 +123,13 @@ void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t 
                          const void *body, op_fn *done);
 
 /*
+ * Whether a step of the call that has ended with *st is repeated, because of call->waits_unless. Then `again`
+ * fires after a pause. Otherwise *st is final: at the deadline of such a call, ST_UNAVAILABLE becomes ST_TIMED_OUT.
+ */
+bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st, struct timer *pause,
+                    timer_fn *again) MUST_USE;
+
+/*
  * The result of a request that has ended: its op.status, or the status for its code (mapping/error_map.h). Without an answer: ST_TIMED_OUT for a
  * send or a change that may have been made, otherwise ST_UNAVAILABLE. Logs unknown codes, at most once a second.
  */

@@ -122,7 +122,7 @@ static void create_on_metadata(struct op *op) {
     if (!op->status)
         create_set_facts(c, &c->lookup.metadata->facts);
     metadata_unref(c->lookup.metadata);
-    create_end(c, op->status);
+    create_end(c, op->status == ST_UNAVAILABLE ? ST_TIMED_OUT : op->status); /* the topic was created */
 }
 
 /* Returns false if the answer has no topic. */

@@ -151,6 +151,7 @@ struct groups_change {
     int32_t index;                    /* of the entry that has its turn */
     struct arena memory;              /* of that entry */
     struct settings_read read;
+    struct timer pause; /* before the read is repeated */
     struct settings_write record;
     int16_t indexes[]; /* the entry of each part; -1: the part has its outcome */
 };
@@ -288,9 +289,19 @@ static enum status groups_measure(struct groups_change *c) {
     return st;
 }
 
+static void groups_on_read(struct op *op);
+
+static void groups_read(struct timer *t) {
+    struct groups_change *c = container_of(t, struct groups_change, pause);
+    settings_read_start(c->loop, &c->read, SETTINGS_CURRENT, c->call->deadline_ms, groups_on_read);
+}
+
 static void groups_on_read(struct op *op) {
     struct groups_change *c = container_of(op, struct groups_change, read.op);
-    const enum status st = op->status ? op->status : groups_measure(c);
+    enum status st = op->status ? op->status : groups_measure(c);
+    if (bridge_repeats(c->loop, container_of(&c->call->op, struct backend_call, op), &st, &c->pause, groups_read))
+        return;
+
     for (int32_t i = 0; st && i < c->call->parts_count; i++)
         if (c->indexes[i] >= 0)
             part_end(c, i, st, NULL);
@@ -315,5 +326,5 @@ void iggy_configure_groups_op(struct backend *b, struct backend_configure_groups
 
     c->loop = bridge_here(bridge_of(b));
     c->call = call;
-    settings_read_start(c->loop, &c->read, SETTINGS_CURRENT, call->deadline_ms, groups_on_read);
+    groups_read(&c->pause);
 }

@@ -1,5 +1,7 @@
 #include "backend/iggy/topics/topic_changes.h"
 
+#include <sys/param.h>
+
 #include "backend/iggy/core/abilities.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -17,11 +19,21 @@ void change_look_up(struct change *c, struct topic_use use, op_fn *done) {
     topic_look_up(c->loop, &c->lookup, done);
 }
 
+static const struct backend_call *change_call(const struct change *c) {
+    return container_of(c->call, struct backend_call, op);
+}
+
+static void change_set_deadline(struct change *c) {
+    c->deadline_ms = MIN(change_call(c)->deadline_ms, loop_now_ms(c->loop->loop) + CHANGE_ATTEMPT_MS_MAX);
+}
+
 static bool change_begin_part(struct fan_out *fan, void *worker, int32_t index) {
     (void)fan;
     struct change *c = worker;
     c->part_index = index;
     c->part = (void *)((char *)c->parts + (size_t)index * c->part_bytes);
+    c->asked_topic = c->part->topic;
+    change_set_deadline(c);
 
     if (!c->part->status && loop_now_ms(c->loop->loop) >= c->deadline_ms)
         c->part->status = ST_TIMED_OUT;
@@ -42,13 +54,22 @@ static void change_end(struct fan_out *fan) {
     op_complete(call, ST_OK);
 }
 
+static void change_repeat_part(struct timer *t) {
+    struct change *c = container_of(t, struct change, pause);
+    c->part->status = ST_OK;
+    c->part->topic = c->asked_topic;
+    if (!change_begin_part(&c->first->fan, c, c->part_index))
+        fan_out_continue(&c->first->fan, c);
+}
+
 static void change_release_part(struct change *c) {
     metadata_unref(c->lookup.metadata);
     c->lookup.metadata = NULL;
     iggy_request_release(&c->request);
     c->request = (struct iggy_request){0};
     arena_release(&c->memory);
-    fan_out_continue(&c->first->fan, c);
+    if (!bridge_repeats(c->loop, change_call(c), &c->part->status, &c->pause, change_repeat_part))
+        fan_out_continue(&c->first->fan, c);
 }
 
 static void change_on_turn_ended(struct op *op) {
@@ -56,7 +77,7 @@ static void change_on_turn_ended(struct op *op) {
 }
 
 void change_end_part(struct change *c, enum status st) {
-    const bool has_expired = st == ST_UNAVAILABLE && loop_now_ms(c->loop->loop) >= c->deadline_ms;
+    const bool has_expired = st == ST_UNAVAILABLE && loop_now_ms(c->loop->loop) >= change_call(c)->deadline_ms;
     c->part->status = has_expired ? ST_TIMED_OUT : st;
 
     c->turn.is_in_doubt |= st && c->turn.claims && c->request.op.status && c->request.may_have_landed;
@@ -164,11 +185,31 @@ static struct change *change_lane(struct change *first, int32_t number) {
     return (void *)((char *)first + (size_t)number * first->kind->bytes);
 }
 
+/* False: the caller has refused all parts, so the call need not wait for anything. */
+static bool change_has_parts(const struct change *c) {
+    for (int32_t i = 0; i < c->parts_count; i++)
+        if (!((const struct backend_part *)(void *)((char *)c->parts + (size_t)i * c->part_bytes))->status)
+            return true;
+    return false;
+}
+
+static void change_on_settings(struct op *op);
+
+static void change_read_settings(struct timer *t) {
+    struct change *c = container_of(t, struct change, pause);
+    change_set_deadline(c);
+    settings_read_start(c->loop, &c->read, c->stores ? SETTINGS_CURRENT : SETTINGS_TO_APPLY, c->deadline_ms,
+                        change_on_settings);
+}
+
 /* Topics can be deleted without their settings. change_begin_part reports a deadline that has passed. */
 static void change_on_settings(struct op *op) {
     struct change *c = container_of(op, struct change, read.op);
-    if (op->status && (c->stores || c->kind->needs_settings) && loop_now_ms(op->loop) < c->deadline_ms)
-        parts_fail(c->parts, c->parts_count, c->part_bytes, op->status);
+    enum status st = c->stores || c->kind->needs_settings ? op->status : ST_OK;
+    if (change_has_parts(c) && bridge_repeats(c->loop, change_call(c), &st, &c->pause, change_read_settings))
+        return;
+    if (st && loop_now_ms(op->loop) < change_call(c)->deadline_ms)
+        parts_fail(c->parts, c->parts_count, c->part_bytes, st);
 
     c->fan = (struct fan_out){.items_count = c->parts_count, .begin = change_begin_part, .done = change_end};
     fan_out_start(&c->fan, c, c->lanes_count, c->kind->bytes);
@@ -193,6 +234,5 @@ void change_start(struct backend *b, const struct change *input) {
     for (int32_t i = 1; i < count; i++)
         *change_lane(c, i) = *c;
 
-    settings_read_start(c->loop, &c->read, c->stores ? SETTINGS_CURRENT : SETTINGS_TO_APPLY, c->deadline_ms,
-                        change_on_settings);
+    change_read_settings(&c->pause);
 }

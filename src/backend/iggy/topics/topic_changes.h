@@ -4,7 +4,8 @@
  *   change_start -> read the settings log -> kind->begin -> .. -> change_end_part -> kind->begin ..
  *
  * A call has one or more lanes. Each is a struct change, and takes one part after the other. A part that has
- * not begun at the deadline is not done (D6-7, D7-3). All functions run on the loop of the call.
+ * not begun at the deadline is not done (D6-7, D7-3). While Iggy is unavailable, a part begins again and again
+ * (bridge_repeats). All functions run on the loop of the call.
  */
 #ifndef BACKEND_IGGY_TOPIC_CHANGES_H
 #define BACKEND_IGGY_TOPIC_CHANGES_H
@@ -15,6 +16,8 @@
 
 #define CHANGE_PART_BYTES_MAX ((size_t)4 << 20) /* memory for the settings of one part */
 #define CHANGE_STORE_MS_MIN   5000 /* for the record of a change that Iggy has made, even after the deadline */
+
+#define CHANGE_ATTEMPT_MS_MAX 30000 /* for one attempt at a part, and so for its claim of a turn */
 
 #define SETTINGS_FULL "The topic settings that are stored in Iggy have reached their size limit."
 
@@ -37,7 +40,6 @@ struct change {
     void *parts;
     size_t part_bytes;
     int32_t parts_count;
-    int64_t deadline_ms;
     bool validate_only;
     bool stores;         /* the call fails if the settings log cannot be read now */
     int32_t lanes_count; /* at most; 0: one. After the start: the actual number */
@@ -47,6 +49,9 @@ struct change {
     struct fan_out fan;   /* distributes the parts to the lanes */
     int32_t part_index;
     struct backend_part *part;
+    struct str asked_topic; /* part->topic before the attempt, which may fill it in */
+    int64_t deadline_ms;    /* of the attempt; monotonic */
+    struct timer pause;     /* before the next attempt */
     struct arena memory; /* of the part */
     struct settings_read read;
     struct settings_write record;
@@ -66,15 +71,14 @@ struct change {
 /* The input fields that all calls of the backend have. */
 #define CHANGE_OF(call_)                                                       \
     .call = &(call_)->op, .user = (call_)->user, .parts = (call_)->parts,      \
-    .part_bytes = sizeof *(call_)->parts, .parts_count = (call_)->parts_count, \
-    .deadline_ms = (call_)->deadline_ms
+    .part_bytes = sizeof *(call_)->parts, .parts_count = (call_)->parts_count
 
 /* Copies the input, and completes input->call when all parts have a status. */
 void change_start(struct backend *b, const struct change *input);
 
 /*
  * Gives the current part its status, and begins the next one. After the last part, c is freed.
- * From the deadline on, ST_UNAVAILABLE becomes ST_TIMED_OUT, whichever step was waiting (D6-7).
+ * From the call's deadline on, ST_UNAVAILABLE becomes ST_TIMED_OUT, whichever step was waiting (D6-7).
  */
 void change_end_part(struct change *c, enum status st);
 

@@ -19,6 +19,7 @@ struct topics_part {
     struct backend_topics_part *part;
     struct backend_create_part *created; /* NULL: the topic was not missing */
     struct topic_lookup lookup;
+    struct timer pause; /* before the lookup is repeated */
 };
 
 /* In the call's arena. */
@@ -27,12 +28,20 @@ struct topics_job {
     struct backend_topics *call;
     struct settings_read settings;
     struct listing_lookup listing;
+    struct timer pause; /* before the settings or the listing are read again */
     struct backend_create create;
     struct op_join join; /* of the lookups and the listing */
     struct topics_part parts[];
 };
 
 static bool create_missing(struct topics_job *job);
+static void part_look_up(struct topics_part *p, int64_t newer_than_ms);
+static void topics_list(struct topics_job *job, int64_t newer_than_ms);
+static void topics_read_settings(struct timer *t);
+
+static bool topics_repeat(struct topics_job *job, enum status *st, struct timer *pause, timer_fn *again) {
+    return bridge_repeats(job->loop, container_of(&job->call->op, struct backend_call, op), st, pause, again);
+}
 
 static enum status topic_fill(struct topics_job *job, struct str name, const struct topic_facts *facts,
                               struct backend_topic *out) {
@@ -62,6 +71,12 @@ static void topics_end_one(struct topics_job *job) {
         op_complete(&job->call->op, ST_OK);
 }
 
+static void part_on_pause(struct timer *t) {
+    struct topics_part *p = container_of(t, struct topics_part, pause);
+    part_look_up(p, p->lookup.newer_than_ms);
+    topics_end_one(p->job);
+}
+
 /* While the server is unreachable, a known topic counts as existing: after an error, clients would give up its partitions. */
 static void topics_on_part(struct op *op) {
     struct topics_part *p = container_of(op, struct topics_part, lookup.op);
@@ -69,6 +84,9 @@ static void topics_on_part(struct op *op) {
     const struct topic_metadata *metadata = p->lookup.metadata;
     if (st == ST_UNAVAILABLE || st == ST_TIMED_OUT)
         metadata = metadata_cached(p->job->loop, p->part->topic, &p->part->id);
+    if (!metadata && topics_repeat(p->job, &st, &p->pause, part_on_pause))
+        return;
+
     if (metadata)
         st = facts_may(topic_use_of(p->job->call), &metadata->facts);
     if (metadata && !st)
@@ -96,13 +114,27 @@ static enum status list_fill(struct topics_job *job, const struct listing *list)
     return st;
 }
 
+static void listing_on_pause(struct timer *t) {
+    struct topics_job *job = container_of(t, struct topics_job, pause);
+    topics_list(job, job->listing.newer_than_ms);
+}
+
 static void topics_on_listing(struct op *op) {
     struct topics_job *job = container_of(op, struct topics_job, listing.op);
-    job->call->status = op->status ? op->status : list_fill(job, job->listing.listing);
+    enum status st = op->status;
+    if (topics_repeat(job, &st, &job->pause, listing_on_pause))
+        return;
+
+    job->call->status = st ? st : list_fill(job, job->listing.listing);
     if (job->call->status)
         job->call->topics_count = 0;
     listing_unref(job->listing.listing);
     topics_end_one(job);
+}
+
+static void topics_list(struct topics_job *job, int64_t newer_than_ms) {
+    job->listing = (struct listing_lookup){.newer_than_ms = newer_than_ms, .deadline_ms = job->call->deadline_ms};
+    listing_get(job->loop, &job->listing, topics_on_listing);
 }
 
 static void part_look_up(struct topics_part *p, int64_t newer_than_ms) {
@@ -134,17 +166,24 @@ static void topics_look_up(struct topics_job *job) {
     }
     if (call->all) {
         op_join_add(&job->join);
-        job->listing =
-            (struct listing_lookup){.newer_than_ms = newer_than_ms, .deadline_ms = call->deadline_ms};
-        listing_get(l, &job->listing, topics_on_listing);
+        topics_list(job, newer_than_ms);
     }
     topics_end_one(job);
 }
 
 static void topics_on_settings(struct op *op) {
     struct topics_job *job = container_of(op, struct topics_job, settings.op);
+    if (topics_repeat(job, &op->status, &job->pause, topics_read_settings))
+        return;
+
     job->call->settings_status = op->status;
     topics_look_up(job);
+}
+
+static void topics_read_settings(struct timer *t) {
+    struct topics_job *job = container_of(t, struct topics_job, pause);
+    settings_read_start(job->loop, &job->settings, job->call->with_settings ? SETTINGS_TO_SHOW : SETTINGS_TO_APPLY,
+                        job->call->deadline_ms, topics_on_settings);
 }
 
 void iggy_topics_op(struct backend *b, struct backend_topics *call) {
@@ -161,9 +200,7 @@ void iggy_topics_op(struct backend *b, struct backend_topics *call) {
     job->call = call;
 
     if (call->with_settings || (call->with_replicas && (call->all || call->parts_count > 0)))
-        settings_read_start(job->loop, &job->settings,
-                            call->with_settings ? SETTINGS_TO_SHOW : SETTINGS_TO_APPLY, call->deadline_ms,
-                            topics_on_settings);
+        topics_read_settings(&job->pause);
     else
         topics_look_up(job);
 }
