@@ -178,6 +178,12 @@ static void conn_on_read_timer(struct timer *t) {
         if (is_late)
             conn_report_limit(c, CONN_SENDS_SLOWLY, NULL);
     }
+    if (is_late && c->deadline == CONN_LINGER && c->draining) { /* a slow client may still be receiving */
+        const int64_t arrived = conn_arrived_bytes(c);
+        is_late = arrived >= c->sent_bytes || arrived <= c->write_pace.bytes;
+        c->write_pace.bytes = arrived;
+        c->deadline_ms = now_ms + CONN_DRAIN_LINGER_MS;
+    }
     if (is_late)
         conn_close_as(c, ST_TIMED_OUT);
     else
@@ -338,7 +344,8 @@ void conn_drain_check(struct conn *c) {
         return;
 
     /* A request that reaches a closed socket causes a reset, after which clients drop unread responses. */
-    const bool was_answered = c->sent_bytes > 0 && loop_now_ms(conn_loop(c)) - c->sent_ms < CONN_DRAIN_LINGER_MS;
+    const bool was_answered =
+        c->sent_bytes > 0 && loop_now_ms(conn_loop(c)) - c->sent_ms < CONN_DRAIN_LINGER_MS;
     int unread = 0;
     if (!was_answered && ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0)
         conn_close(c);

@@ -219,7 +219,7 @@ static void session_on_reading_end(struct conn *c) {
     s->ended = true;
     gate_add(&s->server->ended, 1);
     if (s->unanswered == 0)
-        conn_close(c);
+        conn_close_idle(c);
 }
 
 static void session_drop_held(struct session *s) {
