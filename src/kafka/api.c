@@ -15,16 +15,16 @@ static void produce_unserved(struct request *r) {
 
 static const struct api apis[] = {
 #define API(key_, name_, min, max, listed, unserved_, needs_, order_, ...) \
-    {.name = #name_,                                               \
-     .key = (key_),                                                \
-     .version_min = (min),                                         \
-     .version_max = (max),                                         \
-     .listed_min = (listed),                                       \
-     .request = name_##_req_schema,                                \
-     .response = name_##_res_schema,                               \
-     .handle = name_##_handle,                                     \
-     .unserved = (unserved_),                                      \
-     .needs = (needs_), \
+    {.name = #name_,                                                       \
+     .key = (key_),                                                        \
+     .version_min = (min),                                                 \
+     .version_max = (max),                                                 \
+     .listed_min = (listed),                                               \
+     .request = name_##_req_schema,                                        \
+     .response = name_##_res_schema,                                       \
+     .handle = name_##_handle,                                             \
+     .unserved = (unserved_),                                              \
+     .needs = (needs_),                                                    \
      .order = (order_)},
 #include "kafka/api.def"
 #undef API

@@ -7,7 +7,7 @@
 
 struct request;
 
-/* When a request begins, in relation to the other requests of its connection (B-5). */
+/* When a request begins, in relation to the other requests of its connection (B-15). */
 enum api_order {
     ORDER_CONCURRENT,   /* at once. Its handler or its backend keeps any order that it needs */
     ORDER_AFTER_OTHERS, /* as ORDER_ALONE if a request of another API is open, whose effect it must show */

@@ -42,7 +42,7 @@ struct kafka_settings {
     int64_t login_lifetime_ms; /* after this time a client must log in again; 0: never */
     struct oauth *oauth;       /* checks tokens; borrowed; NULL: no OAUTHBEARER */
     bool tokens_may_name_root;
-    int32_t in_flight_max; /* requests of one connection that run at the same time */
+    int32_t in_flight_max;    /* requests of one connection that run at the same time */
     bool admits_small_extras; /* small Produce requests may exceed in_flight_max (session.h) */
     uint16_t instance_id;
     int32_t node_id;  /* at least 0 */

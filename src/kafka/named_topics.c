@@ -33,7 +33,7 @@ void named_topics_find(struct request *r, const void *elements, size_t element_b
                                       .parts = parts,
                                       .parts_count = count,
                                       .waits_unless = request_end_flag(r),
-.deadline_ms = admin_deadline_ms(r, timeout_ms)};
+                                      .deadline_ms = admin_deadline_ms(r, timeout_ms)};
     op_init(&n->call.op, r->loop, named_topics_on_found);
     backend_topics(r->kafka->settings.backend, &n->call);
 }

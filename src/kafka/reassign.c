@@ -118,9 +118,13 @@ void reassign_start(struct request *r, struct reassign_topic *topics, int32_t co
                                           .with_settings = true,
                                           .parts = found,
                                           .parts_count = count,
+                                          .waits_unless = request_end_flag(r),
                                           .deadline_ms = deadline_ms};
-    job->configure = (struct backend_configure){
-        .arena = &r->arena, .parts = parts, .parts_count = count, .deadline_ms = deadline_ms};
+    job->configure = (struct backend_configure){.arena = &r->arena,
+                                                .parts = parts,
+                                                .parts_count = count,
+                                                .waits_unless = request_end_flag(r),
+                                                .deadline_ms = deadline_ms};
 
     for (int32_t i = 0; i < count; i++)
         topics[i].status = topics[i].choices_count > 0 ? ST_AGAIN : ST_OK;

@@ -15,7 +15,7 @@
 #include "wire/codec.h"
 #include "wire/header.h"
 
-#define BLOCK_BYTES     4096                          /* the struct, and the first part of its arena */
+#define BLOCK_BYTES     4096                 /* the struct, and the first part of its arena */
 #define SURE_BYTES      ((int64_t)64 * 1024) /* never refused, so a small request always gets a response */
 #define ARENA_DECODED   4                 /* times the size of the frame: limit for the decoded body (B-41) */
 #define ARENA_HANDLED   16                /* the same with what the handler needs */
@@ -193,9 +193,6 @@ static void request_start_bare(struct request *r) {
 
 /* Checks the user and the version, and calls the handler. */
 static void request_begin(struct request *r) {
-    if (!login_allows(r))
-        return;
-
     r->user = login_user(r->session);
     if (!access_is_active(r->user))
         request_close(r, "the user was deleted or deactivated");
@@ -207,9 +204,10 @@ static void request_begin(struct request *r) {
         request_start(&r->move);
 }
 
-/* If the connection has closed during the wait, the request counts as unread. */
+/* The request counts as read only now: its timeout begins, and on a closed connection it has no effect. */
 static void request_begin_alone(struct request *r) {
     assert(r->session->alone == r);
+    r->arrived_ms = loop_now_ms(r->loop);
     if (request_has_client(r))
         request_begin(r);
     else
@@ -252,6 +250,8 @@ void request_run(struct request *r) {
         request_close(r, "this API is not served"); /* B-34 */
         return;
     }
+    if (!login_allows(r))
+        return;
 
     if (!request_runs_alone(r)) {
         request_begin(r);

@@ -185,11 +185,11 @@ static int64_t deadline_of(int32_t timeout_ms) {
     return call_fake.deadline_ms - 1000;
 }
 
-TEST(a_timeout_is_read_between_one_second_and_thirty) { /* D6-7 */
+TEST(a_timeout_is_read_between_one_second_and_ten_minutes) { /* D6-7 */
     CHECK_EQ(deadline_of(1), 1000);
     CHECK_EQ(deadline_of(1001), 1001);
     CHECK_EQ(deadline_of(30000), 30000);
-    CHECK_EQ(deadline_of(INT32_MAX), 30000);
+    CHECK_EQ(deadline_of(INT32_MAX), 600000);
 }
 
 TEST(validation_writes_nothing_and_answers_as_if_it_had) { /* D6-8 */

@@ -90,7 +90,8 @@ static void join_warn_of_connect(const struct request *r, const struct join_grou
     if (str_equal(in->protocol_type, STR("connect")) && settings->replicates &&
         !coordination_is_cluster(settings->backend->coordination))
         log_line_limited(LOG_WARN, "kafka",
-                         "Kafka Connect needs CLUSTER=on: without it, a restart of this gateway stops tasks for five minutes",
+                         "Kafka Connect needs CLUSTER=on: without it, a restart of this gateway stops tasks "
+                         "for five minutes",
                          LSTR("group", in->group_id), LTEXT("setting", "IGGY_KAFKA_CLUSTER"));
 }
 

@@ -124,7 +124,7 @@ void delete_topics_handle(struct request *r) {
                                         .parts = parts,
                                         .parts_count = count,
                                         .waits_unless = request_end_flag(r),
-.deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
+                                        .deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
     if (!topic_outcomes_init(&d->outcomes, r, parts, sizeof *parts, count))
         return;
     if (in->timeout_ms <= 0) {

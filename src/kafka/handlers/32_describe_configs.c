@@ -299,7 +299,7 @@ void describe_configs_handle(struct request *r) {
                                         .parts = parts,
                                         .parts_count = count,
                                         .waits_unless = request_end_flag(r),
-.deadline_ms = r->arrived_ms + DESCRIBE_WAIT_MS};
+                                        .deadline_ms = r->arrived_ms + DESCRIBE_WAIT_MS};
     op_init(&d->topics.op, r->loop, describe_configs_on_topics);
     backend_topics(r->kafka->settings.backend, &d->topics);
 }

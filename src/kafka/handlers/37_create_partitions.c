@@ -160,7 +160,7 @@ void create_partitions_handle(struct request *r) {
                                     .parts_count = count,
                                     .validate_only = in->validate_only,
                                     .waits_unless = request_end_flag(r),
-.deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
+                                    .deadline_ms = admin_deadline_ms(r, in->timeout_ms)};
     if (!topic_outcomes_init(&c->outcomes, r, parts, sizeof *parts, count))
         return;
     if (in->timeout_ms <= 0) {

@@ -105,11 +105,17 @@ void list_config_resources_handle(struct request *r) {
 
     admin_allow_listing(r);
     *c = (struct config_resources){.request = r, .types = types_asked(r)};
-    c->topics = (struct backend_topics){
-        .user = r->user, .arena = &r->arena, .all = true, .deadline_ms = r->arrived_ms + WAIT_MS};
+    c->topics = (struct backend_topics){.user = r->user,
+                                        .arena = &r->arena,
+                                        .all = true,
+                                        .waits_unless = request_end_flag(r),
+                                        .deadline_ms = r->arrived_ms + WAIT_MS};
     op_init(&c->topics.op, r->loop, resources_answer);
-    c->settings = (struct backend_topics){
-        .user = r->user, .arena = &r->arena, .with_settings = true, .deadline_ms = c->topics.deadline_ms};
+    c->settings = (struct backend_topics){.user = r->user,
+                                          .arena = &r->arena,
+                                          .with_settings = true,
+                                          .waits_unless = request_end_flag(r),
+                                          .deadline_ms = c->topics.deadline_ms};
     op_init(&c->settings.op, r->loop, resources_list);
 
     if (refusal)

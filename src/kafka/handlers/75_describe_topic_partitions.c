@@ -142,6 +142,7 @@ void describe_topic_partitions_handle(struct request *r) {
                                         .arena = &r->arena,
                                         .all = in->topics_count == 0,
                                         .parts = parts,
+                                        .waits_unless = request_end_flag(r),
                                         .deadline_ms = r->arrived_ms + DESCRIBE_WAIT_MS};
     if (d->topics.all)
         admin_allow_listing(r);

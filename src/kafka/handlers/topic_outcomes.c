@@ -72,7 +72,7 @@ bool topic_outcomes_look_up(struct topic_outcomes *o, int64_t deadline_ms) {
                                        .parts = request_array(r, struct backend_topics_part, o->count),
                                        .parts_count = o->count,
                                        .waits_unless = request_end_flag(r),
-.deadline_ms = deadline_ms};
+                                       .deadline_ms = deadline_ms};
     for (int32_t i = 0; o->known.parts && i < o->count; i++) {
         const struct backend_part *part = part_at(o, i);
         o->known.parts[i].topic = part->topic;
