@@ -94,6 +94,7 @@ static void loop_on_router_stopped(struct op *op) {
 static void loop_on_stop(struct op *op) {
     struct bridge_loop *l = container_of(op, struct bridge_loop, stop_op);
     l->stopping = true;
+    bridge_end_pauses(l);
     producer_ids_stop(&l->bridge->producer_ids, l);
     producers_stop(l->producers);
     offsets_topic_stop(l->bridge->offsets_topic, l);
@@ -106,6 +107,7 @@ static enum status loop_build(struct bridge_loop *l, struct bridge *b, struct lo
     l->bridge = b;
     l->loop = loop;
     list_init(&l->topic_commits);
+    list_init(&l->pauses);
     const struct iggy_router_settings router = {.loop = loop,
                                                 .cluster = b->settings.cluster,
                                                 .username = b->settings.username,

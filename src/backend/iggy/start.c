@@ -20,7 +20,7 @@
 
 #define ANSWER_BYTES_MAX ((size_t)64 << 20)
 #define REASON_BYTES     512
-#define NAMES_BYTES_MAX  512 /* of topics in one warning */
+#define NAMES_BYTES_MAX  512                          /* of topics in one warning */
 #define NEW_STREAM_US    ((uint64_t)10 * 1000 * 1000) /* another gateway has created it, and is still starting */
 
 struct start {
@@ -129,7 +129,8 @@ static void check_buffers(struct start *s, const struct iggy_get_stream_res *res
         count += facts.is_buffered;
 
         if (facts.is_buffered && len + 1 + name.len < NAMES_BYTES_MAX)
-            len += snprintf(names + len, sizeof names - (size_t)len, "%s%.*s", len > 0 ? "," : "", name.len, name.ptr);
+            len += snprintf(names + len, sizeof names - (size_t)len, "%s%.*s", len > 0 ? "," : "", name.len,
+                            name.ptr);
     }
 
     if (count > 0)

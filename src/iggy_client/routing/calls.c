@@ -45,7 +45,8 @@ static bool call_pause(struct routing *r, struct routing_call *c, int64_t now_ms
 static struct routing_step step_at(struct routing *r, struct routing_call *c, enum routing_action action,
                                    int32_t node, uint64_t connected, int64_t now_ms) {
     const bool is_cut_off = r->has_failover && r->nodes[c->node].is_silent;
-    if (node == ROUTING_NO_NODE && (c->in_doubt || c->awaits_restart) && r->members_count == 0 && !is_cut_off) {
+    if (node == ROUTING_NO_NODE && (c->in_doubt || c->awaits_restart) && r->members_count == 0 &&
+        !is_cut_off) {
         c->attempts = r->attempts; /* the server may come back with the session, and end the doubt */
         call_pause(r, c, now_ms);
         return step_wait(c->pause.until_ms);

@@ -217,12 +217,12 @@ struct routing_call {
     int32_t node; /* then that of the last step */
     int32_t copy; /* as in struct iggy_request */
     bool writes;
-    bool once;        /* a read that is not repeated after a loss */
-    bool has_context; /* the caller has chosen the incarnation of the partition */
-    bool is_fetch;    /* of several partitions, which the caller groups again after a refusal */
-    bool is_patient;  /* it waits for a primary until its deadline */
+    bool once;           /* a read that is not repeated after a loss */
+    bool has_context;    /* the caller has chosen the incarnation of the partition */
+    bool is_fetch;       /* of several partitions, which the caller groups again after a refusal */
+    bool is_patient;     /* it waits for a primary until its deadline */
     bool awaits_restart; /* as in struct iggy_request */
-    bool is_urgent;   /* a lease depends on it */
+    bool is_urgent;      /* a lease depends on it */
 
     bool in_doubt; /* a try may have been executed. Repeat it only with its number, in its session */
     bool asks_nodes;

@@ -67,17 +67,42 @@ void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t 
     bridge_call(l, r, code, body, done);
 }
 
-bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st, struct timer *pause,
-                    timer_fn *again) {
+static void pause_on_time(struct timer *t) {
+    struct call_pause *pause = container_of(t, struct call_pause, timer);
+    list_remove(&pause->link);
+    pause->again(pause);
+}
+
+bool call_pause_start(struct bridge_loop *l, struct call_pause *pause, int64_t due_ms, call_pause_fn *again) {
+    if (l->stopping || timer_set(loop_timers(l->loop), &pause->timer, pause_on_time, due_ms))
+        return false;
+
+    pause->again = again;
+    list_push_tail(&l->pauses, &pause->link);
+    return true;
+}
+
+bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st,
+                    struct call_pause *pause, call_pause_fn *again) {
     const int64_t now_ms = loop_now_ms(l->loop);
-    if (*st != ST_UNAVAILABLE || !call->waits_unless || atomic_load(call->waits_unless) || l->stopping)
+    if (*st != ST_UNAVAILABLE || !call->waits_unless)
         return false;
 
     if (now_ms >= call->deadline_ms) {
         *st = ST_TIMED_OUT;
         return false;
     }
-    return timer_set(loop_timers(l->loop), pause, again, MIN(now_ms + REPEAT_PAUSE_MS, call->deadline_ms)) == ST_OK;
+    return !atomic_load(call->waits_unless) &&
+           call_pause_start(l, pause, MIN(now_ms + REPEAT_PAUSE_MS, call->deadline_ms), again);
+}
+
+void bridge_end_pauses(struct bridge_loop *l) {
+    assert(l->stopping);
+    while (!list_empty(&l->pauses)) {
+        struct timer *t = &container_of(l->pauses.next, struct call_pause, link)->timer;
+        timer_clear(loop_timers(l->loop), t);
+        pause_on_time(t);
+    }
 }
 
 static enum status status_of_answer(const struct iggy_request *r, enum iggy_call_kind call) {
@@ -96,8 +121,12 @@ static enum status status_of_answer(const struct iggy_request *r, enum iggy_call
 enum status bridge_status(const struct iggy_request *r, enum iggy_call_kind call) {
     bool changes = call == IGGY_CALL_SEND || call == IGGY_CALL_ADMIN;
     switch (r->op.status) {
-    case ST_OK:
-        return status_of_answer(r, call);
+    case ST_OK: {
+        const enum status st = status_of_answer(r, call);
+        const bool is_in_doubt = st == ST_UNAVAILABLE && call == IGGY_CALL_ADMIN && r->may_have_landed &&
+                                 iggy_command_plane(r->command) != IGGY_PLANE_READ;
+        return is_in_doubt ? ST_TIMED_OUT : st;
+    }
     case ST_TIMED_OUT:
         return changes ? ST_TIMED_OUT : ST_UNAVAILABLE;
     case ST_CANCELED:

@@ -99,6 +99,7 @@ struct bridge_loop {
     struct feed *feed;                         /* feed.h: whether topics have changed */
     struct external_offsets *external_offsets; /* external_offsets.h */
     struct link topic_commits;                 /* groups/offsets_topic.c: in the order of the calls */
+    struct link pauses;                        /* struct call_pause */
     bool stopping;                             /* no connection is made any more */
     struct op stop_op, router_stopped, reads_stopped;
 };
@@ -122,12 +123,28 @@ void bridge_call(struct bridge_loop *l, struct iggy_request *r, uint32_t code, c
 void bridge_control_call(struct bridge_loop *l, struct iggy_request *r, int64_t deadline_ms, uint32_t code,
                          const void *body, op_fn *done);
 
+/* Before a step is repeated. Zeroed memory is valid; the fields are private. */
+struct call_pause;
+typedef void call_pause_fn(struct call_pause *pause);
+struct call_pause {
+    struct timer timer;
+    struct link link; /* in bridge_loop.pauses */
+    call_pause_fn *again;
+};
+
+/* `again` runs at due_ms (monotonic), or when the loop stops. False: it is stopping, or there is no memory. */
+bool call_pause_start(struct bridge_loop *l, struct call_pause *pause, int64_t due_ms,
+                      call_pause_fn *again) MUST_USE;
+
 /*
  * Whether a step of the call that has ended with *st is repeated, because of call->waits_unless. Then `again`
- * fires after a pause. Otherwise *st is final: at the deadline of such a call, ST_UNAVAILABLE becomes ST_TIMED_OUT.
+ * runs after a pause. Otherwise *st is final: at the deadline of such a call, ST_UNAVAILABLE becomes ST_TIMED_OUT.
  */
-bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st, struct timer *pause,
-                    timer_fn *again) MUST_USE;
+bool bridge_repeats(struct bridge_loop *l, const struct backend_call *call, enum status *st,
+                    struct call_pause *pause, call_pause_fn *again) MUST_USE;
+
+/* When the loop stops: each step that pauses gets its last attempt now. */
+void bridge_end_pauses(struct bridge_loop *l);
 
 /*
  * The result of a request that has ended: its op.status, or the status for its code (mapping/error_map.h). Without an answer: ST_TIMED_OUT for a

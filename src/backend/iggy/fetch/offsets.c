@@ -49,10 +49,10 @@ struct offset_search {
     struct topic_metadata *metadata; /* a counted reference */
     struct poll_request poll;
     enum search_step step;
-    int64_t end;             /* of the partition when the search began */
-    int64_t low, high;       /* the offsets that are left to STEP_HALVE */
-    int64_t hurry_ms;        /* monotonic: half of the time is used */
-    int64_t offset, time_ms; /* the result so far; -1: none */
+    int64_t end;               /* of the partition when the search began */
+    int64_t low, high;         /* the offsets that are left to STEP_HALVE */
+    int64_t hurry_ms;          /* monotonic: half of the time is used */
+    int64_t offset, time_ms;   /* the result so far; -1: none */
     struct reset_target reset; /* of STEP_RESET */
 };
 
@@ -195,15 +195,12 @@ static void search_on_edge(struct offset_search *s, const struct message_page *p
     search_end(s, st);
 }
 
-static struct cache_key search_consumer(const struct offset_search *s) {
-    return consumer_key(s->metadata->name, s->call->partition, s->all->call->connection);
-}
-
+/* An empty page with a lower end comes from a failed read, or from a replica that lags. */
 static void search_on_reset(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
-    s->offset = MIN(page_head(page, &head) ? head.offset : end, s->reset.offset_max);
-    resets_remove(s->all->loop->fetch, search_consumer(s));
-    search_end(s, ST_OK);
+    const bool has_head = page_head(page, &head);
+    s->offset = MIN(has_head ? head.offset : end, s->reset.offset_max);
+    search_end(s, has_head || page_end(page) >= end ? ST_OK : ST_UNAVAILABLE);
 }
 
 static void search_on_page(struct op *op) {
@@ -244,7 +241,9 @@ static void search_start(struct offset_search *s) {
 
     /* All records belong to the first epoch, so each epoch ends where the log ends (D4-11). */
     s->poll.wants_end = s->call->kind == OFFSET_LATEST || s->call->kind == OFFSET_EPOCH_END;
-    if (s->call->kind == OFFSET_LATEST && resets_find(l->fetch, search_consumer(s), &s->reset))
+    const struct cache_key consumer =
+        consumer_key(s->metadata->name, s->call->partition, s->all->call->connection);
+    if (s->call->kind == OFFSET_LATEST && resets_find(l->fetch, consumer, &s->reset))
         search_poll(s, STEP_RESET, IGGY_FROM_TIMESTAMP, (int64_t)MIN(s->reset.since_us, INT64_MAX - 1) + 1);
     else if (s->poll.wants_end)
         search_poll(s, STEP_EDGE, IGGY_FROM_OFFSET,

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define POSITIONS_MAX 20000                   /* of a loop; at the limit, the oldest one is removed */
+#define POSITIONS_MAX 20000 /* of a loop; at the limit, the oldest one is removed */
 
 /* Of one partition of one connection. */
 struct kept_position {

@@ -29,7 +29,7 @@ void resets_add(struct fetch_loop *f, struct cache_key key, const struct positio
 
     /* Without a record, the time is that of another clock. So a lower end that the consumer has seen counts too. */
     kept->target.since_us = (uint64_t)(position->held_us + clock_wall_us() - kept->added_us);
-    if (position->lowest < position->offset)
+    if (position->lowest < position->offset && (position->is_lost || position->lowest > 1))
         kept->target.offset_max = position->lowest;
 }
 

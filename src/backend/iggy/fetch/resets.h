@@ -2,8 +2,8 @@
  * Where a consumer continues after Iggy has reused the offsets below its position (D2-54).
  *
  * Only the next write proves the reuse, so OFFSET_OUT_OF_RANGE comes after that write, and a reset to the end
- * of the log would skip it. So the connection's next ListOffsets for the end gets the first offset of the new
- * records instead. Each loop has its own table, and everything runs on that loop.
+ * of the log would skip it. So until the connection fetches another offset, its ListOffsets for the end gets
+ * the first offset of the new records. Each loop has its own table, and everything runs on that loop.
  */
 #ifndef BACKEND_IGGY_FETCH_RESETS_H
 #define BACKEND_IGGY_FETCH_RESETS_H
@@ -29,6 +29,6 @@ void resets_add(struct fetch_loop *f, struct cache_key key, const struct positio
 /* False: the consumer has no reset of the last RESET_US_MAX. */
 bool resets_find(const struct fetch_loop *f, struct cache_key key, struct reset_target *out) MUST_USE;
 
-/* The consumer has got its target, or has fetched another offset. Later ends are the true ones. */
+/* The consumer has fetched another offset. Later ends are the true ones. */
 void resets_remove(struct fetch_loop *f, struct cache_key key);
 #endif

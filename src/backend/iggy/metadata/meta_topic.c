@@ -13,7 +13,8 @@ struct topic_plan meta_plan_keep_all(void) {
                                                       {{"retention.bytes", 15}, {"-1", 2}},
                                                       {{"flush.messages", 14}, {"1", 1}},
                                                       {{"segment.bytes", 13}, {"1048576", 7}}};
-    return (struct topic_plan){.settings = settings, .settings_count = COUNT_OF(settings), .partitions_count = 1};
+    return (struct topic_plan){
+        .settings = settings, .settings_count = COUNT_OF(settings), .partitions_count = 1};
 }
 
 enum status meta_topic_create(const struct bridge *b, struct blocking *server, struct str name,

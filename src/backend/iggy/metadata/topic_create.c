@@ -147,7 +147,11 @@ static void create_on_answer(struct op *op) {
     enum status st = ST_OK;
     if (topic_creation_continue(&c->creation, &c->request, &st)) {
         create_request(c);
-    } else if (st || c->name.len < 0 || create_read(c)) {
+        return;
+    }
+
+    c->may_exist = !st || c->request.may_have_landed;
+    if (st || c->name.len < 0 || create_read(c)) {
         create_end(c, st);
     } else {
         c->lookup = (struct topic_lookup){

@@ -39,6 +39,7 @@ struct topic_create {
     int64_t deadline_ms;
     struct uuid id;
     int32_t replicas_count;
+    bool may_exist; /* with ST_TIMED_OUT: Iggy may have created the topic */
 
     struct topic_creation creation;
 

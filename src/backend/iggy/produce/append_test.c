@@ -806,7 +806,7 @@ TEST(a_send_without_an_answer_ends_with_the_request_and_may_have_landed) { /* D1
     rig_close(&rig);
 }
 
-TEST(a_connection_lost_in_a_send_leaves_its_outcome_open) { /* F, D1-34; 0.11 has no way to ask */
+TEST(a_connection_lost_in_a_send_leaves_its_outcome_open) { /* F, D1-34 */
     rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
     fake_add_topic(&rig.server, "kafka", "t", 1);
     fake_refuse(&rig.server, IGGY_CMD_send_messages, 0, 1);

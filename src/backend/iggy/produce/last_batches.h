@@ -24,7 +24,7 @@ struct written_batch {
     uint32_t crc;                   /* of Kafka's batch */
     int64_t base_offset, append_ms; /* as in the response */
     struct iggy_u128 first_id;      /* of its first message */
-    bool is_in_doubt;               /* the write has no result. If Iggy has it, then at base_offset or later */
+    bool is_in_doubt; /* the write has no result. If Iggy has it, then at base_offset or later */
 };
 
 /* Zeroed is empty. */
@@ -65,7 +65,7 @@ enum attempt_verdict {
 
     /*
      * With may_overtake: the batch does not continue the last one. It gets an error that clients retry, which
-     * they do only after all earlier batches are acknowledged. Then it is written, on any connection.
+     * they do only after all earlier batches are acknowledged. Then it is written, on any connection (G-29).
      */
     ATTEMPT_EARLY,
 };

@@ -10,7 +10,7 @@ static struct last_batches last;
 
 /* Asks for a batch of two records, and stores it if the verdict allows that. */
 static enum attempt_verdict offer(uint64_t connection, int16_t epoch, int32_t sequence) {
-    const struct batch_attempt attempt = {{sequence, 2, epoch}, connection, &last, false};
+    const struct batch_attempt attempt = {{sequence, 2, epoch}, connection, &last, .joins = false};
     struct written_batch batch = {.range = attempt.range};
     const enum attempt_verdict verdict = last_batches_begin(&last, &attempt, &batch);
 
@@ -37,6 +37,33 @@ TEST(a_late_batch_is_written_when_its_retry_shows_that_the_connection_is_open) {
     CHECK_EQ(offer(1, 0, 8), ATTEMPT_LATE);
     CHECK_EQ(offer(1, 0, 8), ATTEMPT_WRITE);
     CHECK_EQ(offer(1, 0, 10), ATTEMPT_WRITE);
+}
+
+static enum attempt_verdict offer_in_cluster(uint64_t connection, int16_t epoch, int32_t sequence,
+                                             int32_t count) {
+    const struct batch_attempt attempt = {{sequence, count, epoch}, connection, &last, .may_overtake = true};
+    struct written_batch batch = {.range = attempt.range};
+    const enum attempt_verdict verdict = last_batches_begin(&last, &attempt, &batch);
+
+    if (verdict == ATTEMPT_WRITE) {
+        last_batches_add(&last, &batch, connection);
+        last_batches_end(&last);
+    }
+    return verdict;
+}
+
+TEST(in_a_cluster_a_gap_is_refused_once_also_if_the_retry_has_a_new_connection_and_size) {
+    last = (struct last_batches){0};
+    CHECK_EQ(offer_in_cluster(1, 0, INT32_MAX - 2, 2), ATTEMPT_EARLY);
+    CHECK_EQ(offer_in_cluster(2, 0, INT32_MAX - 2, 3), ATTEMPT_WRITE);
+    CHECK_EQ(offer_in_cluster(2, 0, 0, 2), ATTEMPT_WRITE);
+
+    CHECK_EQ(offer_in_cluster(2, 0, 4, 2), ATTEMPT_EARLY);
+    CHECK_EQ(offer_in_cluster(2, 0, 2, 2), ATTEMPT_WRITE);
+    CHECK_EQ(offer_in_cluster(2, 0, 4, 2), ATTEMPT_WRITE);
+
+    CHECK_EQ(offer_in_cluster(2, 1, 0, 2), ATTEMPT_WRITE);
+    CHECK_EQ(offer_in_cluster(2, 2, 2, 2), ATTEMPT_EARLY);
 }
 
 /* ---- histories: the batches of closed connections arrive at any later time ---- */
@@ -82,7 +109,7 @@ static void model_end_write(struct model_connection *c, bool is_stored) {
 
 static void model_begin(struct model_connection *c) {
     const struct batch_attempt attempt = {range_of(c->next + c->writing), (uint64_t)(c - h.all) + 1, c,
-                                          c->writing > 0};
+                                          .joins = c->writing > 0};
     struct written_batch first;
     const enum attempt_verdict verdict = last_batches_begin(&last, &attempt, &first);
 

@@ -9,7 +9,7 @@
  * A purge, a recreation of the topic or a crash of Iggy can remove a confirmed batch without a sign to the
  * gateway. So a retry is acknowledged only if Iggy still has the first message of that write at its offset.
  * Every message has its own id, and Iggy keeps or loses a write as a whole. If the first attempt has ended
- * without a result, a search finds that offset (G-27).
+ * without a result, a search finds that offset (G-28).
  */
 #include "backend/iggy/produce/lanes.h"
 #include "backend/iggy/produce/write_search.h"
@@ -150,12 +150,13 @@ static void check_on_searched(struct op *op) {
 
 static void check_search(struct retry_check *c, const struct producer_part *part) {
     const struct written_batch *first = &c->first;
-    c->search = (struct write_search){.metadata = part->metadata,
-                                      .partition = c->lane->partition,
-                                      .last_id = message_id_after(first->first_id, (uint64_t)first->range.count - 1),
-                                      .messages_count = first->range.count,
-                                      .from_offset = first->base_offset,
-                                      .deadline_ms = part->call->append->deadline_ms};
+    c->search =
+        (struct write_search){.metadata = part->metadata,
+                              .partition = c->lane->partition,
+                              .last_id = message_id_after(first->first_id, (uint64_t)first->range.count - 1),
+                              .messages_count = first->range.count,
+                              .from_offset = first->base_offset,
+                              .deadline_ms = part->call->append->deadline_ms};
     write_search_start(c->lane->producer->loop, &c->search, check_on_searched);
 }
 

@@ -125,7 +125,8 @@ enum attempt_verdict seen_producers_begin(struct seen_producers *s, struct seen_
     assert(!batch->row);
     pthread_mutex_lock(&s->lock);
     struct seen_producer *row = row_take(s, &batch->key);
-    const bool is_crowded = s->evicted_active_ms != 0 && batch->now_ms - s->evicted_active_ms < SEEN_ACTIVE_MS;
+    const bool is_crowded =
+        s->evicted_active_ms != 0 && batch->now_ms - s->evicted_active_ms < SEEN_ACTIVE_MS;
     if (row) {
         batch->attempt.may_overtake &= row->active_ms != 0 || !is_crowded;
         row->active_ms = batch->now_ms;
@@ -150,8 +151,8 @@ enum attempt_verdict seen_producers_begin(struct seen_producers *s, struct seen_
 void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, const struct uuid *topic_id,
                          const struct backend_append_part *part) {
     const struct sequence_range range = batch->attempt.range;
-    const struct written_batch written = {range, batch->crc, part->base_offset, part->append_ms,
-                                          batch->first_id, .is_in_doubt = false};
+    const struct written_batch written = {range,           batch->crc,      part->base_offset,
+                                          part->append_ms, batch->first_id, .is_in_doubt = false};
     const int32_t last = (int32_t)(((int64_t)range.first + range.count - 1) & INT32_MAX);
     const int64_t timestamp_ms = part->append_ms >= 0 ? part->append_ms : batch->max_timestamp;
 
@@ -174,8 +175,10 @@ void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, con
     batch->row = NULL;
 }
 
-void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset, int64_t append_ms) {
-    const struct written_batch written = {batch->attempt.range, batch->crc, from_offset, append_ms, batch->first_id, .is_in_doubt = true};
+void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset,
+                          int64_t append_ms) {
+    const struct written_batch written = {batch->attempt.range, batch->crc,         from_offset, append_ms,
+                                          batch->first_id,      .is_in_doubt = true};
     assert(from_offset >= 0);
     if (!batch->row)
         return;

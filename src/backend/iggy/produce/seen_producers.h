@@ -62,7 +62,8 @@ void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, con
                          const struct backend_append_part *part);
 
 /* In place of that: the write has no result. If Iggy has the batch, then at from_offset or later. */
-void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset, int64_t append_ms);
+void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset,
+                          int64_t append_ms);
 
 /* The batch was not written. No effect on a batch that is not in flight. */
 void seen_producers_cancel(struct seen_producers *s, struct seen_batch *batch);

@@ -65,6 +65,27 @@ TEST(a_producer_with_a_write_in_flight_stays_at_the_limit) {
     seen_producers_free(s);
 }
 
+/* The first batch of a pair, which does not have sequence 0. */
+static enum attempt_verdict arrive(struct seen_producers *s, int64_t id, int64_t now_ms) {
+    struct written_batch first;
+    struct seen_batch b = {
+        .key.id = id, .attempt = {{5, 1, 0}, .writer = s, .may_overtake = true}, .now_ms = now_ms};
+    const enum attempt_verdict verdict = seen_producers_begin(s, &b, NULL, &first);
+    seen_producers_cancel(s, &b);
+    return verdict;
+}
+
+TEST(a_new_pair_is_not_refused_while_active_ones_are_removed) {
+    struct seen_producers *s;
+    CHECK_EQ(seen_producers_new(&s), ST_OK);
+    for (int64_t id = 0; id < SEEN_PRODUCERS_MAX; id++)
+        CHECK_EQ(arrive(s, id, 1), ATTEMPT_EARLY);
+
+    CHECK_EQ(arrive(s, SEEN_PRODUCERS_MAX, SEEN_ACTIVE_MS), ATTEMPT_WRITE);
+    CHECK_EQ(arrive(s, SEEN_PRODUCERS_MAX + 1, SEEN_ACTIVE_MS + 1), ATTEMPT_EARLY);
+    seen_producers_free(s);
+}
+
 TEST(a_batch_of_another_principal_is_no_retry) {
     struct seen_producers *s;
     struct seen_batch b;

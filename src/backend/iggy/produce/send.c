@@ -84,8 +84,9 @@ static void send_join(struct lane *lane) {
 static void send_request(struct lane *lane) {
     const struct producer_part *first = lane_first(lane);
     struct ends *ends = lane->producer->loop->bridge->ends;
-    lane->end_before =
-        protocol_has_producers(first->metadata->version) ? -1 : ends_get(ends, first->metadata, lane->partition).offset;
+    lane->end_before = protocol_has_producers(first->metadata->version)
+                           ? -1
+                           : ends_get(ends, first->metadata, lane->partition).offset;
 
     lane->request = (struct iggy_request){.writer = lane->producer->writer,
                                           .deadline_ms = deadline_of(first),
@@ -140,7 +141,9 @@ static bool send_is_in_doubt(const struct lane *lane, enum status st) {
 
 /* offset: of the first message, with ST_OK; -1: unknown. */
 static void send_end(struct lane *lane, enum status st, int64_t offset) {
-    const enum write_result result = !st ? WRITE_STORED : send_is_in_doubt(lane, st) ? WRITE_UNKNOWN : WRITE_FAILED;
+    const enum write_result result = !st                          ? WRITE_STORED
+                                     : send_is_in_doubt(lane, st) ? WRITE_UNKNOWN
+                                                                  : WRITE_FAILED;
     assert(!st || offset == -1);
 
     for (int32_t i = 0; i < lane->sent_count; i++) {
@@ -157,13 +160,13 @@ static void send_end(struct lane *lane, enum status st, int64_t offset) {
 
 static void send_end_confirmed(struct lane *lane) {
     const int64_t offset = iggy_request_base_offset(&lane->request);
-    bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition, &lane->request, offset,
-                    lane->body.target.messages_count);
+    bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition, &lane->request,
+                    offset, lane->body.target.messages_count);
     window_expect(lane);
     send_end(lane, ST_OK, offset);
 }
 
-/* ---- a write without a result (G-27) ---- */
+/* ---- a write without a result (G-28) ---- */
 
 struct send_doubt {
     struct write_search search;
@@ -180,8 +183,8 @@ static void send_on_searched(struct op *op) {
     mem_free(d);
 
     if (!st)
-        bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition, &lane->request, -1,
-                        lane->body.target.messages_count);
+        bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition,
+                        &lane->request, -1, lane->body.target.messages_count);
     send_end(lane, st, offset);
 }
 
@@ -205,13 +208,14 @@ static void send_search(struct lane *lane, enum status st) {
 
     d->lane = lane;
     d->status = st;
-    d->search = (struct write_search){.metadata = first->metadata,
-                                      .partition = lane->partition,
-                                      .last_id = message_id_after(conversion_first_id(c), c->batch.messages_count - 1),
-                                      .messages_count = lane->body.target.messages_count,
-                                      .from_offset = lane->end_before,
-                                      .deadline_ms = deadline_of(first),
-                                      .awaits_restart = true};
+    d->search = (struct write_search){
+        .metadata = first->metadata,
+        .partition = lane->partition,
+        .last_id = message_id_after(conversion_first_id(c), c->batch.messages_count - 1),
+        .messages_count = lane->body.target.messages_count,
+        .from_offset = lane->end_before,
+        .deadline_ms = deadline_of(first),
+        .awaits_restart = true};
     write_search_start(l, &d->search, send_on_searched);
 }
 

@@ -1,5 +1,5 @@
 /*
- *   write_search_start -> scan_poll -> scan_on_page -> [confirm_poll -> confirm_on_page, for each node] -> done
+ *   write_search_start -> scan_poll -> scan_on_page -> [confirm_begin -> confirm_poll for each node] -> done
  *                             ^-------------'
  */
 #include "backend/iggy/produce/write_search.h"
@@ -11,9 +11,9 @@
 
 #define PAGE_MESSAGES_MAX 4096
 
-/* Iggy shows a partition as empty while it loads it, and also after it has lost all messages. */
-#define LOAD_PAUSE_MS   100
-#define LOAD_PAUSES_MAX 20
+/* For replicas that lag, and for empty pages, which Iggy also sends after a failed read and while it loads. */
+#define PAUSE_MS   100
+#define PAUSES_MAX 20
 
 static void scan_on_page(struct op *op);
 static void confirm_on_page(struct op *op);
@@ -31,6 +31,15 @@ static void write_search_poll(struct write_search *s, uint32_t count, op_fn *don
     s->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)s->next};
     s->poll.body.count = count;
     poll_start_at(&s->poll, s->loop, &place, (uint32_t)s->partition, NULL, done);
+}
+
+/* Repeats a step after a pause. If the answer stays the same for all pauses, it counts as the truth. */
+static void write_search_pause(struct write_search *s, call_pause_fn *again) {
+    const int64_t due_ms = loop_now_ms(s->loop->loop) + PAUSE_MS;
+    if (s->pauses_count++ == PAUSES_MAX)
+        write_search_end(s, ST_NOT_FOUND);
+    else if (due_ms >= s->deadline_ms || !call_pause_start(s->loop, &s->pause, due_ms, again))
+        write_search_end(s, ST_UNAVAILABLE);
 }
 
 /* Whether the page has the message, at `next` or later. Sets `next` to its offset, or else behind the page. */
@@ -52,16 +61,25 @@ static bool page_has_id(const struct message_page *page, const struct iggy_u128 
 
 /* ---- the majority: a former primary can keep a write that the cluster has dropped ---- */
 
+static void confirm_begin(struct call_pause *pause);
+
+/* A follower shows a message only after it has learned of the commit. */
 static void confirm_poll(struct write_search *s) {
     const int32_t nodes_count = poll_copies_count(s->loop);
     if (nodes_count == 1 || s->confirmations > nodes_count / 2) {
         write_search_end(s, ST_OK);
     } else if (s->poll.copy >= nodes_count) {
-        write_search_end(s, ST_NOT_FOUND);
+        write_search_pause(s, confirm_begin);
     } else {
         s->poll.copy++;
         write_search_poll(s, 1, confirm_on_page);
     }
+}
+
+static void confirm_begin(struct call_pause *pause) {
+    struct write_search *s = container_of(pause, struct write_search, pause);
+    s->poll.copy = s->confirmations = 0;
+    confirm_poll(s);
 }
 
 /* A poll can go on to other nodes by itself. Their answers do not count for this one. */
@@ -80,9 +98,10 @@ static void confirm_on_page(struct op *op) {
 /* Usually nothing was written in between, so the first page has only one message. */
 static void scan_poll(struct write_search *s) {
     const struct partition_metadata *partition = &s->metadata->partitions[s->partition];
-    const uint32_t count = s->pages_count == 0   ? 1
-                           : s->pages_count == 1 ? poll_count(partition, WRITE_SEARCH_PAGE_BYTES, PAGE_MESSAGES_MAX)
-                                                 : s->poll.body.count;
+    const uint32_t count = s->pages_count == 0 ? 1
+                           : s->pages_count == 1
+                               ? poll_count(partition, WRITE_SEARCH_PAGE_BYTES, PAGE_MESSAGES_MAX)
+                               : s->poll.body.count;
 
     /* from_offset is far too low if other clients write, and this gateway has not seen the end for long. */
     if (s->pages_count == WRITE_SEARCH_PAGES_MAX / 2)
@@ -90,17 +109,8 @@ static void scan_poll(struct write_search *s) {
     write_search_poll(s, count, scan_on_page);
 }
 
-static void scan_on_pause(struct timer *t) {
-    scan_poll(container_of(t, struct write_search, pause));
-}
-
-static bool scan_awaits_load(struct write_search *s, const struct message_page *page) {
-    struct loop *loop = s->loop->loop;
-    const int64_t due_ms = loop_now_ms(loop) + LOAD_PAUSE_MS;
-    const bool looks_empty = s->pages_count == 0 && page_end(page) <= 1 && s->from_offset > 1;
-
-    return looks_empty && s->pauses_count++ < LOAD_PAUSES_MAX && due_ms < s->deadline_ms && !s->loop->stopping &&
-           timer_set(loop_timers(loop), &s->pause, scan_on_pause, due_ms) == ST_OK;
+static void scan_on_pause(struct call_pause *pause) {
+    scan_poll(container_of(pause, struct write_search, pause));
 }
 
 static void scan_on_page(struct op *op) {
@@ -117,23 +127,26 @@ static void scan_on_page(struct op *op) {
         return;
     }
 
-    const int64_t asked = s->next;
-    if (page_has_id(&page, &s->last_id, &s->next)) {
-        s->poll.wants_end = false;
-        s->poll.copy = 0;
-        confirm_poll(s);
+    if (page.count == 0 && page_end(&page) <= 1 && MAX(s->from_offset, s->end) > 1) {
+        write_search_pause(s, scan_on_pause);
         return;
     }
-    if (scan_awaits_load(s, &page))
+
+    const int64_t asked = s->next;
+    s->poll.wants_end = false; /* the later pages come from the same node */
+    if (page_has_id(&page, &s->last_id, &s->next)) {
+        confirm_begin(&s->pause);
         return;
+    }
 
     /* Messages that are written during the search do not prolong it. */
     if (s->pages_count++ == 0)
         s->end = page_end(&page);
     if (s->pages_count == WRITE_SEARCH_PAGES_MAX)
-        log_line_limited(LOG_WARN, "bridge",
-                         "the search for a write without a result has reached its limit: a retry may be stored twice",
-                         LSTR("topic", s->metadata->name), LINT("partition", s->partition));
+        log_line_limited(
+            LOG_WARN, "bridge",
+            "the search for a write without a result has reached its limit: a retry may be stored twice",
+            LSTR("topic", s->metadata->name), LINT("partition", s->partition));
 
     if (s->next == asked || s->next >= s->end || s->pages_count == WRITE_SEARCH_PAGES_MAX)
         write_search_end(s, ST_NOT_FOUND);
@@ -142,13 +155,14 @@ static void scan_on_page(struct op *op) {
 }
 
 void write_search_start(struct bridge_loop *l, struct write_search *s, op_fn *done) {
-    assert(s->messages_count > 0 && s->from_offset >= 0 && (uint32_t)s->partition < s->metadata->partitions_count);
+    assert(s->messages_count > 0 && s->from_offset >= 0 &&
+           (uint32_t)s->partition < s->metadata->partitions_count);
     op_init(&s->op, l->loop, done);
     op_start(&s->op, NULL);
 
     s->loop = l;
-    s->next = MIN(s->from_offset, INT64_MAX - s->messages_count) + s->messages_count - 1;
-    s->from_offset = s->next - (s->messages_count - 1);
+    s->from_offset = MIN(s->from_offset, INT64_MAX - s->messages_count);
+    s->next = s->from_offset + s->messages_count - 1;
 
     /* Other reads wait for memory, which the request of this write holds. A node's replica may lag. */
     s->poll.request.for_offsets = true;

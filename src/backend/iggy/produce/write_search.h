@@ -1,5 +1,5 @@
 /*
- * Finds out whether Iggy has stored a write whose result is unknown, with protocol 0.11 (G-27). Every message
+ * Finds out whether Iggy has stored a write whose result is unknown, with protocol 0.11 (G-28). Every message
  * has its own id, so the search reads the partition until it meets the id of the last message. The messages
  * before that one are then stored too.
  *
@@ -34,7 +34,7 @@ struct write_search {
     int64_t next, end; /* the offsets that are left to read */
     int32_t pages_count, pauses_count;
     int32_t confirmations; /* nodes that have the message at `next` */
-    struct timer pause;
+    struct call_pause pause;
 };
 
 /*

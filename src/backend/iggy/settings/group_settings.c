@@ -151,7 +151,7 @@ struct groups_change {
     int32_t index;                    /* of the entry that has its turn */
     struct arena memory;              /* of that entry */
     struct settings_read read;
-    struct timer pause; /* before the read is repeated */
+    struct call_pause pause; /* before the read is repeated */
     struct settings_write record;
     int16_t indexes[]; /* the entry of each part; -1: the part has its outcome */
 };
@@ -291,15 +291,16 @@ static enum status groups_measure(struct groups_change *c) {
 
 static void groups_on_read(struct op *op);
 
-static void groups_read(struct timer *t) {
-    struct groups_change *c = container_of(t, struct groups_change, pause);
+static void groups_read(struct call_pause *pause) {
+    struct groups_change *c = container_of(pause, struct groups_change, pause);
     settings_read_start(c->loop, &c->read, SETTINGS_CURRENT, c->call->deadline_ms, groups_on_read);
 }
 
 static void groups_on_read(struct op *op) {
     struct groups_change *c = container_of(op, struct groups_change, read.op);
     enum status st = op->status ? op->status : groups_measure(c);
-    if (bridge_repeats(c->loop, container_of(&c->call->op, struct backend_call, op), &st, &c->pause, groups_read))
+    if (bridge_repeats(c->loop, container_of(&c->call->op, struct backend_call, op), &st, &c->pause,
+                       groups_read))
         return;
 
     for (int32_t i = 0; st && i < c->call->parts_count; i++)

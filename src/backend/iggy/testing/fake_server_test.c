@@ -220,8 +220,16 @@ static void on_route(struct fake_call *c) {
 }
 
 static void on_cluster(struct fake_call *c) {
-    struct iggy_node node = {.name = STR("n"), .ip = STR("127.0.0.1"), .tcp_port = (uint16_t)c->f->port};
-    struct iggy_get_cluster_metadata_res res = {.name = STR("c"), .nodes = &node, .nodes_count = 1};
+    const bool is_alone = c->f->cluster_ports[0] == 0;
+    struct iggy_node nodes[FAKE_NODES_MAX];
+    for (int i = 0; i < FAKE_NODES_MAX; i++)
+        nodes[i] = (struct iggy_node){.name = STR("n"),
+                                      .ip = STR("127.0.0.1"),
+                                      .tcp_port = (uint16_t)(is_alone ? c->f->port : c->f->cluster_ports[i]),
+                                      .role = i > 0};
+
+    struct iggy_get_cluster_metadata_res res = {
+        .name = STR("c"), .nodes = nodes, .nodes_count = is_alone ? 1 : FAKE_NODES_MAX};
     fake_answer(c, 0, &res);
 }
 

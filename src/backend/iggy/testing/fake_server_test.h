@@ -25,6 +25,7 @@
 #define FAKE_PRODUCERS_MAX  16
 #define FAKE_REPEATS_MAX    5
 #define FAKE_USERS_MAX      8
+#define FAKE_NODES_MAX      3
 #define FAKE_CODES_MAX      700 /* of commands */
 
 struct fake_conn {
@@ -115,7 +116,8 @@ struct fake_server {
     bool ending;
     uint32_t version; /* that it speaks */
     const char *password;
-    bool shut; /* connections are closed at once */
+    int cluster_ports[FAKE_NODES_MAX]; /* of the nodes that it lists, the leader first; zeros: only itself */
+    bool shut;                         /* connections are closed at once */
     struct fake_conn conns[FAKE_CONNS_MAX];
     int serials;
     int conns_count;                     /* open now */

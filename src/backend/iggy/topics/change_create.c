@@ -100,6 +100,7 @@ static void create_on_created(struct op *op) {
     struct backend_create_part *part = (void *)c->part;
     part->id = creation_of(c)->create.id;
     part->reason = iggy_policy_reason(creation_of(c)->create.request.code);
+    c->may_have_changed = !op->status || creation_of(c)->create.may_exist;
 
     if (op->status)
         change_end_part(c, op->status);

@@ -13,6 +13,7 @@
 struct growth {
     struct change change;
     struct topic_facts before;
+    bool is_raised;      /* the size may be above that of `before`, also in the next attempt */
     enum status outcome; /* of create_partitions */
 };
 
@@ -104,7 +105,12 @@ static void grow_on_raised(struct op *op) {
 /* Checks the part against the topic that was just looked up. */
 static enum status grow_check(struct growth *g) {
     struct backend_grow_part *part = growth_part(g);
-    g->before = g->change.lookup.metadata->facts;
+    const struct topic_facts *now = &g->change.lookup.metadata->facts;
+    g->is_raised &=
+        uuid_equal(&now->id, &g->before.id) && now->partitions_count == g->before.partitions_count;
+    if (!g->is_raised)
+        g->before = *now;
+
     part->partitions_before = (int32_t)g->before.partitions_count;
     return part->partitions_count > part->partitions_before ? ST_OK : ST_INVALID;
 }
@@ -119,6 +125,7 @@ static void grow_on_found(struct op *op) {
     } else if (growth_size(g) == g->before.max_topic_size) {
         grow_add(g);
     } else {
+        g->is_raised = true;
         topic_update_size(growth_size(g), &g->change.update);
         change_send_update(&g->change, grow_on_raised);
     }

@@ -33,6 +33,7 @@ static bool change_begin_part(struct fan_out *fan, void *worker, int32_t index) 
     c->part_index = index;
     c->part = (void *)((char *)c->parts + (size_t)index * c->part_bytes);
     c->asked_topic = c->part->topic;
+    c->may_have_changed = false;
     change_set_deadline(c);
 
     if (!c->part->status && loop_now_ms(c->loop->loop) >= c->deadline_ms)
@@ -54,8 +55,8 @@ static void change_end(struct fan_out *fan) {
     op_complete(call, ST_OK);
 }
 
-static void change_repeat_part(struct timer *t) {
-    struct change *c = container_of(t, struct change, pause);
+static void change_repeat_part(struct call_pause *pause) {
+    struct change *c = container_of(pause, struct change, pause);
     c->part->status = ST_OK;
     c->part->topic = c->asked_topic;
     if (!change_begin_part(&c->first->fan, c, c->part_index))
@@ -77,8 +78,13 @@ static void change_on_turn_ended(struct op *op) {
 }
 
 void change_end_part(struct change *c, enum status st) {
-    const bool has_expired = st == ST_UNAVAILABLE && loop_now_ms(c->loop->loop) >= change_call(c)->deadline_ms;
-    c->part->status = has_expired ? ST_TIMED_OUT : st;
+    const struct backend_call *call = change_call(c);
+    const bool has_expired = loop_now_ms(c->loop->loop) >= call->deadline_ms;
+    const bool may_repeat =
+        call->waits_unless && !has_expired && !c->may_have_changed && !c->request.may_have_landed;
+    c->part->status = st == ST_UNAVAILABLE && has_expired ? ST_TIMED_OUT
+                      : st == ST_TIMED_OUT && may_repeat  ? ST_UNAVAILABLE
+                                                          : st;
 
     c->turn.is_in_doubt |= st && c->turn.claims && c->request.op.status && c->request.may_have_landed;
     if (c->turn.is_held)
@@ -152,6 +158,7 @@ enum status change_entry(struct change *c, const struct backend_change *changes,
 
 void change_store(struct change *c, op_fn *done) {
     int64_t soonest_ms = loop_now_ms(c->loop->loop) + CHANGE_STORE_MS_MIN;
+    c->may_have_changed = true;
     settings_write_start(c->loop, &c->record, c->deadline_ms > soonest_ms ? c->deadline_ms : soonest_ms,
                          done);
 }
@@ -195,8 +202,8 @@ static bool change_has_parts(const struct change *c) {
 
 static void change_on_settings(struct op *op);
 
-static void change_read_settings(struct timer *t) {
-    struct change *c = container_of(t, struct change, pause);
+static void change_read_settings(struct call_pause *pause) {
+    struct change *c = container_of(pause, struct change, pause);
     change_set_deadline(c);
     settings_read_start(c->loop, &c->read, c->stores ? SETTINGS_CURRENT : SETTINGS_TO_APPLY, c->deadline_ms,
                         change_on_settings);

@@ -49,10 +49,11 @@ struct change {
     struct fan_out fan;   /* distributes the parts to the lanes */
     int32_t part_index;
     struct backend_part *part;
-    struct str asked_topic; /* part->topic before the attempt, which may fill it in */
-    int64_t deadline_ms;    /* of the attempt; monotonic */
-    struct timer pause;     /* before the next attempt */
-    struct arena memory; /* of the part */
+    struct str asked_topic;  /* part->topic before the attempt, which may fill it in */
+    int64_t deadline_ms;     /* of the attempt; monotonic */
+    bool may_have_changed;   /* a step of the attempt other than `request` may have been executed */
+    struct call_pause pause; /* before the next attempt */
+    struct arena memory;     /* of the part */
     struct settings_read read;
     struct settings_write record;
     struct topic_lookup lookup; /* its metadata is released with the part */
@@ -69,8 +70,8 @@ struct change {
 };
 
 /* The input fields that all calls of the backend have. */
-#define CHANGE_OF(call_)                                                       \
-    .call = &(call_)->op, .user = (call_)->user, .parts = (call_)->parts,      \
+#define CHANGE_OF(call_)                                                  \
+    .call = &(call_)->op, .user = (call_)->user, .parts = (call_)->parts, \
     .part_bytes = sizeof *(call_)->parts, .parts_count = (call_)->parts_count
 
 /* Copies the input, and completes input->call when all parts have a status. */
@@ -79,6 +80,7 @@ void change_start(struct backend *b, const struct change *input);
 /*
  * Gives the current part its status, and begins the next one. After the last part, c is freed.
  * From the call's deadline on, ST_UNAVAILABLE becomes ST_TIMED_OUT, whichever step was waiting (D6-7).
+ * Before it, an attempt that has timed out without a possible effect is repeated.
  */
 void change_end_part(struct change *c, enum status st);
 

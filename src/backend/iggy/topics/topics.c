@@ -19,7 +19,7 @@ struct topics_part {
     struct backend_topics_part *part;
     struct backend_create_part *created; /* NULL: the topic was not missing */
     struct topic_lookup lookup;
-    struct timer pause; /* before the lookup is repeated */
+    struct call_pause pause; /* before the lookup is repeated */
 };
 
 /* In the call's arena. */
@@ -28,7 +28,7 @@ struct topics_job {
     struct backend_topics *call;
     struct settings_read settings;
     struct listing_lookup listing;
-    struct timer pause; /* before the settings or the listing are read again */
+    struct call_pause pause; /* before the settings or the listing are read again */
     struct backend_create create;
     struct op_join join; /* of the lookups and the listing */
     struct topics_part parts[];
@@ -37,9 +37,12 @@ struct topics_job {
 static bool create_missing(struct topics_job *job);
 static void part_look_up(struct topics_part *p, int64_t newer_than_ms);
 static void topics_list(struct topics_job *job, int64_t newer_than_ms);
-static void topics_read_settings(struct timer *t);
+static void topics_read_settings(struct call_pause *pause);
 
-static bool topics_repeat(struct topics_job *job, enum status *st, struct timer *pause, timer_fn *again) {
+static bool topics_repeat(struct topics_job *job, enum status *st, struct call_pause *pause,
+                          call_pause_fn *again) {
+    if (*st == ST_TIMED_OUT && job->call->waits_unless)
+        *st = ST_UNAVAILABLE; /* these steps only read */
     return bridge_repeats(job->loop, container_of(&job->call->op, struct backend_call, op), st, pause, again);
 }
 
@@ -71,8 +74,8 @@ static void topics_end_one(struct topics_job *job) {
         op_complete(&job->call->op, ST_OK);
 }
 
-static void part_on_pause(struct timer *t) {
-    struct topics_part *p = container_of(t, struct topics_part, pause);
+static void part_on_pause(struct call_pause *pause) {
+    struct topics_part *p = container_of(pause, struct topics_part, pause);
     part_look_up(p, p->lookup.newer_than_ms);
     topics_end_one(p->job);
 }
@@ -114,8 +117,8 @@ static enum status list_fill(struct topics_job *job, const struct listing *list)
     return st;
 }
 
-static void listing_on_pause(struct timer *t) {
-    struct topics_job *job = container_of(t, struct topics_job, pause);
+static void listing_on_pause(struct call_pause *pause) {
+    struct topics_job *job = container_of(pause, struct topics_job, pause);
     topics_list(job, job->listing.newer_than_ms);
 }
 
@@ -133,7 +136,8 @@ static void topics_on_listing(struct op *op) {
 }
 
 static void topics_list(struct topics_job *job, int64_t newer_than_ms) {
-    job->listing = (struct listing_lookup){.newer_than_ms = newer_than_ms, .deadline_ms = job->call->deadline_ms};
+    job->listing =
+        (struct listing_lookup){.newer_than_ms = newer_than_ms, .deadline_ms = job->call->deadline_ms};
     listing_get(job->loop, &job->listing, topics_on_listing);
 }
 
@@ -180,9 +184,10 @@ static void topics_on_settings(struct op *op) {
     topics_look_up(job);
 }
 
-static void topics_read_settings(struct timer *t) {
-    struct topics_job *job = container_of(t, struct topics_job, pause);
-    settings_read_start(job->loop, &job->settings, job->call->with_settings ? SETTINGS_TO_SHOW : SETTINGS_TO_APPLY,
+static void topics_read_settings(struct call_pause *pause) {
+    struct topics_job *job = container_of(pause, struct topics_job, pause);
+    settings_read_start(job->loop, &job->settings,
+                        job->call->with_settings ? SETTINGS_TO_SHOW : SETTINGS_TO_APPLY,
                         job->call->deadline_ms, topics_on_settings);
 }
 

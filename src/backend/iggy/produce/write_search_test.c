@@ -1,0 +1,215 @@
+/* G-28 */
+#include "backend/iggy/produce/write_search.h"
+
+#include "backend/iggy/testing/bridge_rig_test.h"
+#include "backend/iggy/testing/fake_log_test.h"
+#include "base/clock.h"
+#include "iggy/errors.h"
+#include "testing/test.h"
+
+#define RECORDS 3 /* of a batch */
+
+static struct bridge_rig rig;
+static struct fake_server followers[FAKE_NODES_MAX - 1];
+static uint64_t connections;
+
+static void open_with_topic(void) {
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+}
+
+/* producer_id 0: without idempotence. */
+static void attempt_begin(struct turn *turn, int64_t producer_id, int32_t sequence) {
+    const struct batch_want want = {
+        .producer_id = producer_id, .sequence = sequence, .records_count = RECORDS};
+    append_of(&rig, turn, "t", rig_batch(&rig, want));
+    turn->append.connection = connections;
+    turn->append.deadline_ms = clock_ms() + (int64_t)10 * RIG_WAIT_MS;
+    turn_begin(&rig, 0, turn, start_append);
+}
+
+/* offset -1: the result is unknown. */
+static void attempt_end(struct turn *turn, int64_t offset) {
+    turn_end(turn);
+    CHECK_EQ(turn->append.parts[0].status, offset < 0 ? ST_TIMED_OUT : ST_OK);
+    CHECK_EQ(turn->append.parts[0].base_offset, offset);
+}
+
+static void attempt(int32_t sequence, int64_t offset) {
+    struct turn turn;
+    attempt_begin(&turn, 7, sequence);
+    attempt_end(&turn, offset);
+}
+
+/* Begins a write on a new connection, which the server holds. */
+static void hold_write(struct turn *turn, int64_t producer_id) {
+    const int sends = fake_seen(&rig.server, IGGY_CMD_send_messages);
+    connections++;
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+    attempt_begin(turn, producer_id, 0);
+    fake_expect(&rig.server, IGGY_CMD_send_messages, sends + 1);
+}
+
+static void leave_in_doubt(bool is_stored) {
+    fake_lock(&rig.server);
+    rig.server.hold = 0;
+    fake_decide(&rig.server, 0, is_stored ? FAKE_UNCERTAIN : FAKE_REFUSED, IGGY_ERR_TRANSIENT_NOT_COMMITTED);
+    fake_unlock(&rig.server);
+}
+
+/* With this size, a page has one message. */
+static void claim_large_messages(void) {
+    fake_lock(&rig.server);
+    rig.server.message_bytes = WRITE_SEARCH_PAGE_BYTES;
+    fake_unlock(&rig.server);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){0});
+}
+
+TEST(a_write_without_a_result_is_acknowledged_if_iggy_has_it) {
+    const uint32_t others[] = {0, 1, 700};
+    for (size_t i = 0; i < 2 * COUNT_OF(others); i++) {
+        struct turn turn;
+        open_with_topic();
+        hold_write(&turn, i % 2 == 0 ? 7 : 0);
+        if (others[i / 2] > 0)
+            fake_write(&rig.server, "t", 0, (struct fake_messages){.count = others[i / 2]});
+
+        leave_in_doubt(true);
+        attempt_end(&turn, others[i / 2]);
+        CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 1);
+        rig_close(&rig);
+    }
+}
+
+TEST(equal_records_of_another_write_are_not_taken_for_it) {
+    struct turn turn;
+    open_with_topic();
+    hold_write(&turn, 7);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = RECORDS});
+    leave_in_doubt(false);
+    attempt_end(&turn, -1);
+
+    attempt(0, RECORDS);
+    attempt(0, RECORDS);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 2);
+    rig_close(&rig);
+}
+
+TEST(a_retry_repeats_a_search_that_has_failed) {
+    struct turn turn;
+    open_with_topic();
+    hold_write(&turn, 7);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 10});
+    fake_refuse_part(&rig.server, "t", 0, IGGY_ERR_NOT_CONNECTED);
+    leave_in_doubt(true);
+    attempt_end(&turn, -1);
+    attempt(0, -1);
+
+    fake_refuse_part(&rig.server, "t", 0, 0);
+    attempt(0, 10);
+    attempt(RECORDS, 10 + RECORDS);
+    attempt(0, 10);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 2);
+    rig_close(&rig);
+}
+
+TEST(a_write_far_behind_the_known_end_is_found_near_the_true_one) {
+    struct turn turn;
+    open_with_topic();
+    claim_large_messages();
+    hold_write(&turn, 7);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2 * WRITE_SEARCH_PAGES_MAX});
+
+    leave_in_doubt(true);
+    attempt_end(&turn, 1 + 2 * WRITE_SEARCH_PAGES_MAX);
+    rig_close(&rig);
+}
+
+TEST(the_search_ends_at_its_limit) {
+    struct turn turn;
+    open_with_topic();
+    claim_large_messages();
+    hold_write(&turn, 7);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2 * WRITE_SEARCH_PAGES_MAX});
+
+    const int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+    leave_in_doubt(false);
+    attempt_end(&turn, -1);
+
+    /* The log of settings is read too, at most twice a second while producers write. */
+    const int searched = fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls;
+    CHECK(searched >= WRITE_SEARCH_PAGES_MAX && searched <= WRITE_SEARCH_PAGES_MAX + 2);
+    rig_close(&rig);
+}
+
+TEST(a_stop_ends_the_search) {
+    struct turn turn;
+    open_with_topic();
+    hold_write(&turn, 7);
+    const int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+
+    fake_lock(&rig.server);
+    rig.server.hold = IGGY_CMD_poll_messages;
+    fake_decide(&rig.server, 0, FAKE_UNCERTAIN, IGGY_ERR_TRANSIENT_NOT_COMMITTED);
+    fake_unlock(&rig.server);
+    fake_expect(&rig.server, IGGY_CMD_poll_messages, polls + 1);
+
+    rig_stop(&rig);
+    attempt_end(&turn, -1);
+    rig_close(&rig);
+}
+
+/* ---- three nodes ---- */
+
+static void open_cluster(void) {
+    struct fake_server *nodes[FAKE_NODES_MAX] = {&rig.server, &followers[0], &followers[1]};
+    rig_prepare(&rig, (struct rig_options){.version = IGGY_0_11});
+    for (int i = 1; i < FAKE_NODES_MAX; i++)
+        fake_start(nodes[i], IGGY_0_11);
+
+    for (int i = 0; i < FAKE_NODES_MAX; i++) {
+        fake_add_topic(nodes[i], "kafka", "t", 1);
+        fake_lock(nodes[i]);
+        for (int k = 0; k < FAKE_NODES_MAX; k++)
+            nodes[i]->cluster_ports[k] = nodes[k]->port;
+        fake_unlock(nodes[i]);
+    }
+
+    rig_begin(&rig);
+    CHECK_EQ(iggy_cluster_nodes_count(rig.settings.cluster), FAKE_NODES_MAX);
+}
+
+/* The first follower stores the leader's write after `others` messages, once the search has asked it in vain. */
+static void replicate_late(int polls_before, uint32_t others) {
+    fake_expect(&followers[0], IGGY_CMD_poll_messages, polls_before + 2);
+    if (others > 0)
+        fake_write(&followers[0], "t", 0, (struct fake_messages){.count = others});
+
+    struct iggy_batch batch;
+    fake_lock(&rig.server);
+    const struct fake_stored *stored = &rig.server.stored[rig.server.stored_count - 1];
+    CHECK_EQ(iggy_batch_read((struct bytes){stored->bytes, stored->len}, true, &batch), ST_OK);
+    fake_unlock(&rig.server);
+
+    fake_lock(&followers[0]);
+    fake_store(&followers[0], fake_topic_named(&followers[0], "t"), 0, &batch);
+    fake_unlock(&followers[0]);
+}
+
+TEST(in_a_cluster_a_majority_must_have_the_write_at_one_offset) {
+    enum { ON_LEADER, AT_TWO_OFFSETS, ON_MAJORITY, CASES };
+    for (int where = 0; where < CASES; where++) {
+        struct turn turn;
+        open_cluster();
+        hold_write(&turn, 7);
+        const int polls = fake_seen(&followers[0], IGGY_CMD_poll_messages);
+        leave_in_doubt(true);
+        if (where != ON_LEADER)
+            replicate_late(polls, where == AT_TWO_OFFSETS);
+
+        attempt_end(&turn, where == ON_MAJORITY ? 0 : -1);
+        rig_close(&rig);
+        fake_stop(&followers[0]);
+        fake_stop(&followers[1]);
+    }
+}
