@@ -90,11 +90,11 @@ class Load:
         return self.ledger.verdict() + [f"a new consumer gets no further than {one}" for one in missing] + again.complaints
 
 
-def run(generation, plan, during=None, **settings):
+def run(generation, plan, during=None):
     keep = os.environ.get("KEEP")
     folder = tempfile.mkdtemp(prefix="faults-", dir=keep) if keep else None
-    with deployment(generation, folder, between=lambda address: Faults(address, SEED), **settings) as bridge:
-        ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" else Ledger()
+    with deployment(generation, folder, between=lambda address: Faults(address, SEED)) as bridge:
+        ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" and not during else Ledger()
         load = Load(bridge, "numbered", SEED, ledger)
         with checked_fetches(bridge.bootstrap, {"numbered": PARTITIONS}):
             time.sleep(0.3)
@@ -130,4 +130,4 @@ def test_a_server_that_restarts_loses_nothing_acknowledged(generation, how):
             time.sleep(rng.choice((0.0, 0.3, 1.5)))
             bridge.server.start()
 
-    run(generation, Plan(), restarts, TOPIC_DURABILITY="persisted" if generation == "apache" else "replicated")
+    run(generation, Plan(), restarts)

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.main("0.11"), pytest.mark.build("asan")]
 
 GROUP, OF_GROUP = 32, 8
 SESSION, HEARTBEAT = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
-NOT_LEADER, UNKNOWN_MEMBER, INVALID_CONFIG, POLICY_VIOLATION = 6, 25, 40, 44
+TIMED_OUT, UNKNOWN_MEMBER, INVALID_CONFIG, POLICY_VIOLATION = 7, 25, 40, 44
 BOTH = {SESSION: "50000", HEARTBEAT: "6000"}
 
 
@@ -189,6 +189,6 @@ def test_a_gateway_that_has_never_read_the_log_shows_no_settings():
         bridge.cluster.stop(2, failover=False)
 
         with another(bridge) as fresh:
-            assert own(fresh, "g") == NOT_LEADER
+            assert own(fresh, "g") == TIMED_OUT
             bridge.cluster.start(2)
             wait_until(lambda: own(fresh, "g") == BOTH, seconds=90)

@@ -85,12 +85,3 @@ def test_gateways_that_start_at_once_agree_on_a_new_cluster_id(kind):
     with deployment(kind) as both, contextlib.ExitStack() as running, ThreadPoolExecutor(3) as pool:
         (shared,) = set(pool.map(start, range(3)))
         assert shared != cluster_id(Conn(both.bootstrap, timeout=60))
-
-
-@pytest.mark.parametrize(
-    ("kind", "durability", "warns"),
-    [("node", "replicated", True), ("node", "persisted", False), ("cluster", "replicated", False)],
-)
-def test_the_start_warns_of_a_single_node_without_persisted_topics(kind, durability, warns):
-    with deployment(kind, TOPIC_DURABILITY=durability) as both:
-        assert ("can lose acknowledged records" in both.gateway.log()) == warns

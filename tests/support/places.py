@@ -41,7 +41,8 @@ def scram_login(user, password):
 
 
 @contextlib.contextmanager
-def place(name, folder):
+def place(name, folder, keeps_members=False):
+    """keeps_members: a single gateway has CLUSTER=on, as the manual requires for Connect."""
     settings = {"GROUP_INITIAL_REBALANCE_DELAY_MS": 0, "AUTO_CREATE_TOPICS": "false"}
     if name == "given":
         yield Place(name, GIVEN)
@@ -56,6 +57,6 @@ def place(name, folder):
             sasl = scram_login("worker", PASSWORD)
             yield Place(name, f"127.0.0.1:{port}", server.brokers, {"bootstrap.servers": f"127.0.0.1:{port + 1}"} | sasl)
     else:
-        gateways = 3 if name == "gateways" else None
+        gateways = 3 if name == "gateways" else 1 if keeps_members else None
         with deployment("cluster", folder, gateways=gateways, ACCEPT_COMPACT="true", **settings) as running:
-            yield Place(name, running.balancer() if gateways else running.bootstrap, running.brokers)
+            yield Place(name, running.balancer() if name == "gateways" else running.bootstrap, running.brokers)

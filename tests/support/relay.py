@@ -1,6 +1,7 @@
 """TCP relays on 127.0.0.1: the link of one gateway to all Iggy nodes, and a load balancer."""
 
 import contextlib
+import functools
 import itertools
 import queue
 import socket
@@ -109,6 +110,14 @@ class Relay:
         _shut(self.listener)
         self.cut(silent=False)
         self.flows.set()
+
+
+class Distance(Relay):
+    """A relay with this round trip."""
+
+    def __init__(self, target: str, seconds: float) -> None:
+        one_way = functools.partial(delayed, seconds=seconds / 2)
+        super().__init__([target], one_way, one_way)
 
 
 class Link:

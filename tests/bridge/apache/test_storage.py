@@ -1,4 +1,4 @@
-"""How Apache's server keeps records, where our own Iggy listener differs: it acknowledges from memory,
+"""How Apache's server keeps records, where our own Iggy listener differs: it can acknowledge from memory,
 begins at offset 0 after a purge, deletes only whole segments, and shares a size limit among partitions."""
 
 import contextlib
@@ -51,13 +51,8 @@ def warnings(bridge, text):
 # ---- a node that is killed ----
 
 
-def test_a_single_node_without_persisted_topics_gets_a_warning(bridge):
-    assert len(warnings(bridge, "TOPIC_DURABILITY")) == (len(bridge.server.nodes) == 1)
-
-
 def test_persisted_records_commits_and_the_cluster_id_outlive_a_kill(tmp_path):
     with deployment("apache", tmp_path, TOPIC_DURABILITY="persisted") as bridge:
-        assert not warnings(bridge, "TOPIC_DURABILITY")
         conn, values = connect(bridge), numbered("kept", 20)
         known_id = cluster_id(conn)
         assert mktopic(conn, "kept") == 0
@@ -125,7 +120,7 @@ def test_a_group_starts_again_after_a_purge(bridge):
 
 
 def test_a_group_starts_again_after_a_kill_has_lost_records(tmp_path):
-    with deployment("apache", tmp_path, **SETTINGS) as bridge:
+    with deployment("apache", tmp_path, TOPIC_DURABILITY="buffered", **SETTINGS) as bridge:
         conn = connect(bridge)
         assert mktopic(conn, "lost") == 0
         write(conn, "lost", numbered("old", 500))

@@ -6,7 +6,7 @@ gateway takes many commits and changes of settings, and all gateways must show t
 Release 2d23a3d creates the topics of offsets and settings with Iggy's large segments. If the current program has
 created them, the new gateways get work until they have deleted the oldest segments. They do that only while no
 old gateway writes to the topic: so first beside idle old gateways, and again before the way back.
-Release 8c11f9c creates small segments itself, and its writes do not prevent their deletion.
+Later releases create small segments themselves, and their writes do not prevent their deletion.
 """
 
 import contextlib
@@ -29,7 +29,7 @@ from tests.support.steady import Steady
 from tests.support.verifiable import Verifiable
 from tests.support.wait import wait_until
 
-RELEASE, UNTRIMMED_RELEASE = "8c11f9c", "2d23a3d"
+RELEASES, UNTRIMMED_RELEASE = ("505e5669", "8c11f9c"), "2d23a3d"
 COMMITS = 40  # for each gateway, after each step
 CHANGES = 40  # for each gateway, after each step
 KINDS = [
@@ -160,7 +160,7 @@ def start_clients(stack, gateways, name, bootstrap, tolerated):
     return clients
 
 
-@pytest.mark.parametrize(("release", "tables"), [(RELEASE, "old"), (UNTRIMMED_RELEASE, "old"), (UNTRIMMED_RELEASE, "new")])
+@pytest.mark.parametrize(("release", "tables"), [*((one, "old") for one in (*RELEASES, UNTRIMMED_RELEASE)), (UNTRIMMED_RELEASE, "new")])
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, release, tables, tmp_path):

@@ -115,8 +115,8 @@ def test_consumers_reach_an_end_above_the_last_message(unread, clients, gateways
 # ---- offsets that are used again ----
 
 
-def assert_all_are_reset(rig, kept, new):
-    """A reset to the latest offset can come before or after the write of the new records."""
+def assert_all_are_reset(rig, kept, new, skips=True):
+    """skips: a reset to the latest offset may come after the write of the new records, and miss them."""
     later = []
     while not all(one.values[-1] in later for one in rig.consumers):
         assert len(later) < 50, f"consumers get no records: {rig.consumers}"
@@ -127,7 +127,7 @@ def assert_all_are_reset(rig, kept, new):
     rig.until_each("the last record", lambda one: one.values[-1] == later[-1])
 
     # A consumer that validates its position with OffsetForLeaderEpoch goes back only to the first lost offset.
-    right = {"earliest": [kept + new + later], "latest": [later[n:] for n in range(len(later))]}
+    right = {"earliest": [kept + new + later], "latest": [later[n:] for n in range(len(later)) if skips]}
     wrong = [one for one in rig.consumers if one.values[len(OLD) :] not in [new + later, *right[one.reset]]]
     assert not wrong, str(wrong)
 
@@ -138,7 +138,7 @@ def assert_all_are_reset(rig, kept, new):
         ["lose", "purge", "recreate", "recreate_while_down"],
         WRITERS,
         NEW,
-        usual=["0.11-lose-send-many", "0.12-recreate_while_down-produce-many"],
+        usual=["0.11-lose-send-many", "0.11-purge-produce-few", "0.12-recreate_while_down-produce-many"],
     )
     + cases(["purge", "recreate", "recreate_while_down"], WRITERS, ["many"], sites=["apache", "apache+gateways"]),
 )
@@ -148,7 +148,7 @@ def test_consumers_are_reset_when_offsets_are_used_again(rig, fault, writer, amo
     rig.let_fetch()
 
     getattr(rig, writer)(NEW[amount])
-    assert_all_are_reset(rig, KEPT if fault == "lose" else [], NEW[amount])
+    assert_all_are_reset(rig, KEPT if fault == "lose" else [], NEW[amount], skips=fault == "recreate_while_down")
 
 
 @pytest.mark.parametrize(("site", "amount"), cases(NEW))
@@ -156,7 +156,7 @@ def test_consumers_are_reset_if_the_sdk_writes_before_the_gateway_reconnects(rig
     with rig.crash():
         rig.send(NEW[amount])
     rig.until_served()
-    assert_all_are_reset(rig, KEPT, NEW[amount])
+    assert_all_are_reset(rig, KEPT, NEW[amount], skips=False)
 
 
 @pytest.mark.parametrize("site", cases())

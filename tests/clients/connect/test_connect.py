@@ -15,7 +15,7 @@ INTERNAL = [f"{kind}.storage" for kind in ("config", "offset", "status")]
 
 @pytest.fixture
 def where(request, tmp_path):
-    with place(request.param, tmp_path) as found:
+    with place(request.param, tmp_path, keeps_members=True) as found:
         yield found
 
 
@@ -47,7 +47,7 @@ def test_a_standalone_worker_goes_on_where_it_was_killed(where, tmp_path):
 
 def distributed(where, folder, name, group):
     """A worker of a group. The first creates the three topics, as on a Kafka of one node."""
-    settings = {"group.id": group, "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "scheduled.rebalance.max.delay.ms": 0}
+    settings = {"group.id": group}
     settings |= {f"{kind}.topic": f"{group}-{kind.split('.')[0]}" for kind in INTERNAL}
     settings |= {f"{kind}.replication.factor": 1 for kind in INTERNAL}
     return Worker(folder, name, DISTRIBUTED, where.client, settings)

@@ -15,9 +15,12 @@ STANDALONE, DISTRIBUTED = (f"org.apache.kafka.connect.cli.Connect{kind}" for kin
 SETTINGS = {
     "key.converter": "org.apache.kafka.connect.storage.StringConverter",
     "value.converter": "org.apache.kafka.connect.storage.StringConverter",
-    "offset.flush.interval.ms": 200,
     "plugin.path": f"{HOME}/connect/plugins",
     "plugin.discovery": "service_load",
+}
+# These shorten waits that a worker has on Kafka too. tests/bridge/routine/test_programs.py runs without them.
+TIMERS = {
+    "offset.flush.interval.ms": 200,
     "consumer.session.timeout.ms": 6000,
     "consumer.heartbeat.interval.ms": 500,
     "consumer.metadata.max.age.ms": 1000,
@@ -32,12 +35,12 @@ def properties(path, settings):
 class Worker(Java):
     """One worker; `api` speaks to its REST interface."""
 
-    def __init__(self, folder, name, main, client, settings, connectors=()):
+    def __init__(self, folder, name, main, client, settings, connectors=(), timers=TIMERS):
         """client: of a Place."""
         port = free_ports()
         self.rest = f"http://127.0.0.1:{port}"
         security = {f"{part}.{key}": value for part in ("producer", "consumer", "admin") for key, value in client.items() if key != "bootstrap.servers"}
-        settings = SETTINGS | client | security | {"listeners": self.rest} | settings
+        settings = SETTINGS | timers | client | security | {"listeners": self.rest} | settings
         files = [properties(folder / f"{name}.properties", settings)]
         files += [properties(folder / f"{name}-{each['name']}.properties", each) for each in connectors]
         super().__init__(folder, name, ["connect/libs/*"], main, *files)

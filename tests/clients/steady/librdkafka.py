@@ -71,7 +71,7 @@ def consume(member, group, protocol):
 
 
 def main():
-    producer = Producer(SETTINGS)
+    producer = Producer(SETTINGS | ({"enable.idempotence": True} if "IDEMPOTENT" in os.environ else {}))
     threading.Thread(target=report_deliveries, args=[producer], daemon=True).start()
 
     for line in sys.stdin:
