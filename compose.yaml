@@ -42,6 +42,7 @@ services:
       # Connect, Debezium and Streams need compacted topics. Iggy keeps all their records.
       IGGY_KAFKA_ACCEPT_COMPACT: "true"
       # Connect asks for three replicas of its topics, and there is one node.
+      # Its distributed workers also need IGGY_KAFKA_CLUSTER: "on".
       IGGY_KAFKA_ACCEPT_ANY_REPLICATION: "true"
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_BACKEND: iggy
@@ -49,7 +50,7 @@ services:
       IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9094,internal://gateway:19093
       IGGY_KAFKA_IGGY_ADDR: iggy:8091
       IGGY_KAFKA_IGGY_PASSWORD: iggy
-      # Otherwise a single Iggy server acknowledges records that are only in its memory.
+      # Otherwise a power failure can lose acknowledged records.
       IGGY_KAFKA_TOPIC_DURABILITY: persisted
     depends_on:
       iggy:

@@ -37,7 +37,7 @@ iggy:
   addresses: []
   # Required with backend=iggy: keys "username" and "password" of the gateways' Iggy user.
   credentialsSecret: ""
-  # persisted: Iggy acknowledges the records of new topics on disk. replicated: in memory.
+  # persisted: Iggy syncs the records of new topics. replicated: it only writes them. buffered: it collects them in memory.
   durability: persisted
   tls:
     enabled: false

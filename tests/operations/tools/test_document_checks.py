@@ -39,15 +39,15 @@ def test_a_link_must_resolve(tmp_path, link):
 
 
 @pytest.mark.parametrize("more", ["word", "|word|", "```\nword\n```"])
-def test_the_manual_has_at_most_14000_words_outside_generated_tables(tmp_path, more):
-    plant(tmp_path, "README.md", "word " * 13_998)
+def test_the_manual_has_at_most_15500_words_outside_generated_tables(tmp_path, more):
+    plant(tmp_path, "README.md", "word " * 15_498)
     plant(tmp_path, "docs/A.md", "| a | b |\n| --- |---|\n<!-- apis -->\n| c | d |\n<!-- end -->\n")
     plant(tmp_path, "docs/reference/B.md", "word")
     assert not complaints("manual", tmp_path)
     assert "2 docs/A.md" in subprocess.check_output([TOOLS / "check_manual", "--counts", tmp_path], text=True)
 
     plant(tmp_path, "docs/C.md", more)
-    assert "14000 allowed" in complaints("manual", tmp_path)
+    assert "15500 allowed" in complaints("manual", tmp_path)
 
 
 @pytest.mark.parametrize(
