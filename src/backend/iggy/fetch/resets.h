@@ -9,7 +9,7 @@
 #define BACKEND_IGGY_FETCH_RESETS_H
 
 #include "backend/iggy/fetch/fetch_loop.h"
-#include "backend/iggy/metadata/position.h"
+#include "backend/iggy/metadata/ends.h"
 
 #define RESETS_MAX   20000                   /* of a loop; at the limit, the oldest one is removed */
 #define RESET_US_MAX ((int64_t)60 * 1000000) /* for which a reset is repeated, and waits for ListOffsets */
