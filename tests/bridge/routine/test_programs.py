@@ -1,17 +1,21 @@
 """Distributed Connect and Streams with their default settings, on Apache's server."""
 
 import contextlib
+import time
 
 import pytest
 
 from tests.clients.connect.workers import DISTRIBUTED, Pipe, Worker
 from tests.clients.streams.words import Words
+from tests.support.asks import LATEST
 from tests.support.deployment import deployment
 from tests.support.java import Java
+from tests.support.kwire import list_offset
 
 pytestmark = [pytest.mark.apache, pytest.mark.slow]
 
 RESUME_SECONDS = 30  # a worker that has lost its member id waits 300 s
+SESSION_SECONDS = 45  # the default of a consumer
 
 
 def start_worker(folder, name, bootstrap):
@@ -34,10 +38,21 @@ def test_both_keep_their_state_over_a_kill_of_iggy_and_a_restart_of_the_gateway(
         for connector in pipe.connectors:
             worker.create(connector)
 
+        def source_is_done():
+            with gateways.connect(1) as conn:
+                return list_offset(conn, pipe.topic, 0, LATEST)["off"] == pipe.count
+
         def work(seconds=300):
             pipe.write(100)
+            began = time.monotonic()
+            worker.until("the source", source_is_done, seconds)
+            source_seconds = time.monotonic() - began
+
+            # The consumer of a sink that stops during an outage cannot leave its group, so its session must expire.
+            worker.until("each line once", pipe.exact, seconds + SESSION_SECONDS)
+            print(f"source: {source_seconds:.0f} s, sink: {time.monotonic() - began:.0f} s")
+
             words.send(100)
-            worker.until("each line once", pipe.exact, seconds)
             counter.until("exact counts", words.exact)
             worker.until("the commits of Connect", lambda: pipe.committed(worker))
             counter.until("the commits of Streams", words.committed)
@@ -48,9 +63,9 @@ def test_both_keep_their_state_over_a_kill_of_iggy_and_a_restart_of_the_gateway(
         gateways.settle()
         work()
 
-        # A worker gives up its tasks when it has not reached the coordinator for some seconds.
+        # A worker stops its tasks when it has not reached the coordinator for some seconds, and logs an error.
         gateways.stop(1)
-        worker.until("the tasks stop", lambda: "revoking previous assignment" in worker.log())
+        worker.until("the tasks stop", lambda: "Graceful stop of task" in worker.log())
         gateways.restart(1)
         work(RESUME_SECONDS)
 
