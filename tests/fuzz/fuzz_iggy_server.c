@@ -261,6 +261,10 @@ void conn_close(struct conn *c) {
     loop_post(&c->closed);
 }
 
+void conn_close_idle(struct conn *c) {
+    conn_close(c);
+}
+
 void conn_close_gently(struct conn *c) {
     c->gentle = true;
     conn_close(c);
