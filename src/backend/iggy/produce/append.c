@@ -81,10 +81,15 @@ static void call_on_deadline(struct timer *t) {
 
 /* ---- lookups: one at a time for each connection, so that its parts enter their lanes in order ---- */
 
+static struct link *lookups_of(const struct producer *p, uint64_t connection) {
+    return &p->loop->producers->lookups[connection % LOOKUP_BUCKETS];
+}
+
 static struct producer_call *first_lookup(const struct producer *p, uint64_t connection) {
-    for (struct link *l = p->lookups.next; l != &p->lookups; l = l->next) {
+    const struct link *lookups = lookups_of(p, connection);
+    for (struct link *l = lookups->next; l != lookups; l = l->next) {
         struct producer_call *c = container_of(l, struct producer_call, lookup_link);
-        if (c->append->connection == connection)
+        if (c->producer == p && c->append->connection == connection)
             return c;
     }
     return NULL;
@@ -100,7 +105,7 @@ static void call_look_up(struct producer_call *c, int64_t newer_than_ms) {
     topic_look_up(c->producer->loop, &c->lookup, call_on_metadata);
 }
 
-/* Starts the next lookup of the connection, whose oldest call in producer->lookups is c. */
+/* Starts the next lookup of the connection, whose oldest call with a lookup is c. */
 static void lookups_continue(struct producer_call *c) {
     while (c) {
         if (c->looked_up == c->append->parts_count) {
@@ -221,7 +226,7 @@ void iggy_append_op(struct backend *backend, struct backend_append *a) {
     }
 
     list_push_tail(&p->calls, &c->link);
-    list_push_tail(&p->lookups, &c->lookup_link);
+    list_push_tail(lookups_of(p, a->connection), &c->lookup_link);
     if (first_lookup(p, a->connection) == c)
         lookups_continue(c);
 }

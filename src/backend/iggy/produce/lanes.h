@@ -48,7 +48,7 @@ struct producer_call {
     struct producer *producer;
     int64_t producer_id;
     struct link link;        /* in producer->calls */
-    struct link lookup_link; /* in producer->lookups, until all parts are in their lanes */
+    struct link lookup_link; /* in producers->lookups, until all parts are in their lanes */
     struct topic_lookup lookup;
     struct settings_read settings;
     int32_t looked_up; /* the number of parts */

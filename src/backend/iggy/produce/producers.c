@@ -23,7 +23,6 @@ static void producer_init(struct producer *p, struct bridge_loop *l, int64_t id)
     p->loop = l;
     p->id = id;
     list_init(&p->calls);
-    list_init(&p->lookups);
 }
 
 /* Other threads read the metric. */
@@ -158,6 +157,8 @@ enum status producers_new(struct bridge_loop *l, struct producers **out) {
     random_fill(&ps->record_gaps.seed, sizeof ps->record_gaps.seed);
     for (int i = 0; i < LANE_BUCKETS; i++)
         list_init(&ps->lanes[i]);
+    for (int i = 0; i < LOOKUP_BUCKETS; i++)
+        list_init(&ps->lookups[i]);
     for (int i = 0; i < PRODUCER_BUCKETS; i++)
         list_init(&ps->ids[i]);
     list_init(&ps->used);

@@ -14,6 +14,7 @@
 #define PRODUCER_NONE      (-1)             /* the id of producers without one */
 #define PRODUCER_BUCKETS   64
 #define LANE_BUCKETS       1024
+#define LOOKUP_BUCKETS     1021 /* a prime: the loops get new connections in turn */
 
 /* One session, and what goes through it. */
 struct producer {
@@ -23,8 +24,7 @@ struct producer {
     struct link id_link;        /* in producers->ids */
     struct link use_link;       /* in producers->used, or closing */
     int64_t used_ms;
-    struct link calls;   /* producer_call */
-    struct link lookups; /* producer_call.lookup_link, in the order of the calls */
+    struct link calls; /* producer_call */
     int32_t lanes_count;
 };
 
@@ -37,6 +37,10 @@ struct producers {
     int32_t count, count_max;
     struct producer shared;
     struct link lanes[LANE_BUCKETS]; /* lane.link */
+
+    /* producer_call.lookup_link, by the connection's number, and in the order of the calls. */
+    struct link lookups[LOOKUP_BUCKETS];
+
     struct sequence_gaps sequence_gaps;
     struct record_gaps record_gaps;
     struct timer sweep;
