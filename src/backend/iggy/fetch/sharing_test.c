@@ -140,7 +140,11 @@ TEST(records_that_were_read_before_a_lost_connection_are_read_again) { /* D2-45 
 
         fake_set_end(&rig.server, "t", 0, 200);
         write_now((struct fake_messages){.count = 10, .len = 1000, .letter = 'c'});
+        const int64_t troubled_ms = iggy_cluster_troubled_ms(rig.settings.cluster), lost_ms = clock_ms();
         fake_hang_up_all(&rig.server);
+        while (iggy_cluster_troubled_ms(rig.settings.cluster) == troubled_ms) /* another loop notices it */
+            CHECK(clock_ms() < lost_ms + RIG_WAIT_MS);
+
         const struct backend_read_part *p = read_at(2, 0);
         CHECK_EQ(part_records(p), 210);
         CHECK_EQ(letter_of(p, p->records_count - 1), 'c');
