@@ -259,7 +259,10 @@ static uint8_t *options_write_retention(uint8_t *at, const struct topic_rules *r
     return at;
 }
 
-/* Iggy has no timer that saves a message to its file, and enforce_fsync only syncs what is saved. */
+/*
+ * Iggy keeps messages in memory until a partition has messages_required_to_save of them, however old they are.
+ * enforce_fsync syncs only the file, so it needs that option too.
+ */
 static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
                                          const struct topic_plan *plan) {
     bool persists = b->settings.persist_topics || rules->flush_messages == 1 || rules->flush_ms == 0;

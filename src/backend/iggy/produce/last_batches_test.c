@@ -8,17 +8,22 @@
 
 static struct last_batches last;
 
-/* Asks for a batch of two records, and stores it if the verdict allows that. */
-static enum attempt_verdict offer(uint64_t connection, int16_t epoch, int32_t sequence) {
-    const struct batch_attempt attempt = {{sequence, 2, epoch}, connection, &last, .joins = false};
-    struct written_batch batch = {.range = attempt.range};
-    const enum attempt_verdict verdict = last_batches_begin(&last, &attempt, &batch);
+/* Asks for a batch, and stores it if the verdict allows that. */
+static enum attempt_verdict offer_attempt(const struct batch_attempt *attempt) {
+    struct written_batch batch = {.range = attempt->range};
+    const enum attempt_verdict verdict = last_batches_begin(&last, attempt, &batch);
 
     if (verdict == ATTEMPT_WRITE) {
-        last_batches_add(&last, &batch, connection);
+        last_batches_add(&last, &batch, attempt->connection);
         last_batches_end(&last);
     }
     return verdict;
+}
+
+/* A batch of two records. */
+static enum attempt_verdict offer(uint64_t connection, int16_t epoch, int32_t sequence) {
+    const struct batch_attempt attempt = {{sequence, 2, epoch}, connection, &last, .joins = false};
+    return offer_attempt(&attempt);
 }
 
 TEST(a_gap_or_another_epoch_is_no_retry_and_no_error) {
@@ -42,14 +47,7 @@ TEST(a_late_batch_is_written_when_its_retry_shows_that_the_connection_is_open) {
 static enum attempt_verdict offer_in_cluster(uint64_t connection, int16_t epoch, int32_t sequence,
                                              int32_t count) {
     const struct batch_attempt attempt = {{sequence, count, epoch}, connection, &last, .may_overtake = true};
-    struct written_batch batch = {.range = attempt.range};
-    const enum attempt_verdict verdict = last_batches_begin(&last, &attempt, &batch);
-
-    if (verdict == ATTEMPT_WRITE) {
-        last_batches_add(&last, &batch, connection);
-        last_batches_end(&last);
-    }
-    return verdict;
+    return offer_attempt(&attempt);
 }
 
 TEST(in_a_cluster_a_gap_is_refused_once_also_if_the_retry_has_a_new_connection_and_size) {
