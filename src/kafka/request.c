@@ -158,6 +158,7 @@ static bool request_may_be_large(const struct request *r) {
 }
 
 static void request_start_on_large_loop(struct request *r) {
+    r->arrived_ms = loop_now_ms(r->loop); /* it may have waited for its turn */
     r->loop = r->kafka->settings.large_loop;
     request_move(r, r->loop, request_start);
 }

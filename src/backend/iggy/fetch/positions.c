@@ -113,6 +113,7 @@ void read_part_keep_position(struct read_part *p, const struct chunk *last) {
         kept->needs = (struct page_needs){.continues = true, .appended_us = last->surely_us};
         kept->message_bytes = last->message_bytes;
         position_advance(&kept->position, last->next, last->newest_us, kept->served_us);
+        resets_remove(p->topic->reading->loop->fetch, p->position_key);
     }
 }
 

@@ -25,6 +25,7 @@ struct written_batch {
     int64_t base_offset, append_ms; /* as in the response */
     struct iggy_u128 first_id;      /* of its first message */
     bool is_in_doubt; /* the write has no result. If Iggy has it, then at base_offset or later */
+    int64_t sent_ms;  /* monotonic: when a write in doubt began */
 };
 
 /* Zeroed is empty. */

@@ -156,7 +156,8 @@ static void check_search(struct retry_check *c, const struct producer_part *part
                               .last_id = message_id_after(first->first_id, (uint64_t)first->range.count - 1),
                               .messages_count = first->range.count,
                               .from_offset = first->base_offset,
-                              .deadline_ms = part->call->append->deadline_ms};
+                              .deadline_ms = part->call->append->deadline_ms,
+                              .sent_ms = first->sent_ms};
     write_search_start(c->lane->producer->loop, &c->search, check_on_searched);
 }
 

@@ -33,12 +33,19 @@ static void write_search_poll(struct write_search *s, uint32_t count, op_fn *don
     poll_start_at(&s->poll, s->loop, &place, (uint32_t)s->partition, NULL, done);
 }
 
-/* Repeats a step after a pause. If the answer stays the same for all pauses, it counts as the truth. */
-static void write_search_pause(struct write_search *s, call_pause_fn *again) {
+/*
+ * Repeats a step after a pause. If the answer stays the same for all pauses, it counts as the truth. A client
+ * with a short timeout never gets so many pauses, so the age of its write counts instead.
+ * must_wait  the answer cannot count yet
+ */
+static void write_search_pause(struct write_search *s, call_pause_fn *again, bool must_wait) {
     const int64_t due_ms = loop_now_ms(s->loop->loop) + PAUSE_MS;
-    if (s->pauses_count++ == PAUSES_MAX)
+    const bool is_late = due_ms >= s->deadline_ms;
+    const bool is_old = s->sent_ms != 0 && due_ms - s->sent_ms > (int64_t)PAUSES_MAX * PAUSE_MS;
+
+    if (!must_wait && (s->pauses_count++ == PAUSES_MAX || (is_late && is_old)))
         write_search_end(s, ST_NOT_FOUND);
-    else if (due_ms >= s->deadline_ms || !call_pause_start(s->loop, &s->pause, due_ms, again))
+    else if (is_late || !call_pause_start(s->loop, &s->pause, due_ms, again))
         write_search_end(s, ST_UNAVAILABLE);
 }
 
@@ -69,7 +76,7 @@ static void confirm_poll(struct write_search *s) {
     if (nodes_count == 1 || s->confirmations > nodes_count / 2) {
         write_search_end(s, ST_OK);
     } else if (s->poll.copy >= nodes_count) {
-        write_search_pause(s, confirm_begin);
+        write_search_pause(s, confirm_begin, false);
     } else {
         s->poll.copy++;
         write_search_poll(s, 1, confirm_on_page);
@@ -113,6 +120,23 @@ static void scan_on_pause(struct call_pause *pause) {
     scan_poll(container_of(pause, struct write_search, pause));
 }
 
+/* Pauses if an empty page does not prove that the message is missing. Returns whether it has. */
+static bool scan_doubts_page(struct write_search *s, const struct message_page *page) {
+    if (page->count > 0)
+        return false;
+
+    const int64_t end = page_end(page);
+    const bool has_shrunk = end <= 1 && MAX(s->from_offset, s->end) > 1;
+    const bool may_load =
+        end <= 1 && poll_copies_count(s->loop) == 1 && !topic_is_loaded(s->loop->bridge, s->metadata);
+    const bool has_failed = end > MAX(s->next, 1);
+    if (!has_shrunk && !may_load && !has_failed)
+        return false;
+
+    write_search_pause(s, scan_on_pause, has_shrunk && may_load);
+    return true;
+}
+
 static void scan_on_page(struct op *op) {
     struct write_search *s = container_of(op, struct write_search, poll.request.op);
     if (poll_reduce(&s->poll)) {
@@ -127,10 +151,8 @@ static void scan_on_page(struct op *op) {
         return;
     }
 
-    if (page.count == 0 && page_end(&page) <= 1 && MAX(s->from_offset, s->end) > 1) {
-        write_search_pause(s, scan_on_pause);
+    if (scan_doubts_page(s, &page))
         return;
-    }
 
     const int64_t asked = s->next;
     s->poll.wants_end = false; /* the later pages come from the same node */

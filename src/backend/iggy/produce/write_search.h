@@ -24,6 +24,7 @@ struct write_search {
     int64_t messages_count;   /* at least 1 */
     int64_t from_offset;      /* the end of the partition before the write, or a lower offset */
     int64_t deadline_ms;      /* monotonic */
+    int64_t sent_ms;          /* monotonic: when the write began; 0: this is its first search */
     bool awaits_restart;      /* as in struct iggy_request */
 
     int64_t base_offset; /* out, with ST_OK: of the first message */

@@ -142,6 +142,64 @@ TEST(the_search_ends_at_its_limit) {
     rig_close(&rig);
 }
 
+/* Polls of the partition bring no messages. While Iggy loads it, they also show the end 0. */
+static void hide_messages(bool is_hidden, uint64_t shown_end) {
+    struct fake_topic *t = fake_topic_named(&rig.server, "t");
+    t->mute[0] = is_hidden;
+    t->next_offset[0] = shown_end;
+}
+
+TEST(the_search_outlasts_failed_reads_and_a_partition_that_loads) {
+    static const struct {
+        int32_t batches_before, empty_polls;
+        bool is_loading;
+    } cases[] = {{1, 3, false}, {0, 3, true}, {1, 30, true}};
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const int64_t offset = (int64_t)cases[i].batches_before * RECORDS;
+        struct turn turn;
+        open_with_topic();
+        if (offset > 0)
+            attempt(0, 0);
+        hold_write(&turn, 8);
+
+        const int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+        fake_lock(&rig.server);
+        rig.server.hold = 0;
+        fake_decide(&rig.server, 0, FAKE_UNCERTAIN, IGGY_ERR_TRANSIENT_NOT_COMMITTED);
+        hide_messages(true, cases[i].is_loading ? 0 : (uint64_t)offset + RECORDS);
+        fake_unlock(&rig.server);
+
+        fake_expect(&rig.server, IGGY_CMD_poll_messages, polls + cases[i].empty_polls);
+        fake_lock(&rig.server);
+        hide_messages(false, (uint64_t)offset + RECORDS);
+        fake_unlock(&rig.server);
+
+        attempt_end(&turn, offset);
+        rig_close(&rig);
+    }
+}
+
+TEST(a_producer_with_a_short_timeout_gets_past_a_search_without_an_answer) {
+    struct turn turn;
+    open_with_topic();
+    hold_write(&turn, 7);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 10});
+    fake_mute(&rig.server, "t", 0, true);
+    leave_in_doubt(false);
+    attempt_end(&turn, -1);
+
+    /* A busy machine can use up the time of a write. */
+    for (int tries = 0; tries < 20 && fake_seen(&rig.server, IGGY_CMD_send_messages) == 1; tries++) {
+        append_of(&rig, &turn, "t", rig_batch(&rig, (struct batch_want){.producer_id = 7, .records_count = RECORDS}));
+        turn.append.connection = connections;
+        turn.append.deadline_ms = clock_ms() + 1000;
+        turn_run(&rig, &turn, start_append);
+    }
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_send_messages), 2);
+    rig_close(&rig);
+}
+
 TEST(a_stop_ends_the_search) {
     struct turn turn;
     open_with_topic();

@@ -1,3 +1,5 @@
+#include <limits.h>
+
 #include "backend/iggy/testing/bridge_rig_test.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
@@ -206,4 +208,23 @@ TEST(more_partitions_never_lower_the_limit_of_one) { /* D8-2 */
     check_growth(IGGY_CMD_update_topic, IGGY_ERR_UNAUTHORIZED, ST_DENIED, "2000000");
     check_growth(IGGY_CMD_create_partitions, IGGY_ERR_PARTITION_RESIZE_DISABLED, ST_POLICY, "2000000");
     check_growth(IGGY_CMD_create_partitions, 0, ST_TIMED_OUT, "8000000"); /* they may still be added */
+}
+
+TEST(a_repeated_growth_keeps_a_limit_that_was_changed_between_its_attempts) {
+    static const _Atomic bool never;
+    struct backend_grow_part part = {.topic = STR("t"), .partitions_count = 8};
+    struct turn turn = {.grow = {.parts = &part, .parts_count = 1, .waits_unless = &never}};
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
+    make("t", 2, &(struct backend_setting){STR("retention.bytes"), STR("2000000")}, 1);
+
+    fake_refuse(&rig.server, IGGY_CMD_create_partitions, IGGY_ERR_NOT_CONNECTED, INT_MAX);
+    turn_begin(&rig, 0, &turn, start_grow);
+    fake_expect(&rig.server, IGGY_CMD_create_partitions, 1);
+    CHECK_EQ(configure_one("t", "retention.bytes", "-1"), ST_OK);
+    fake_refuse(&rig.server, IGGY_CMD_create_partitions, 0, 0);
+
+    turn_end(&turn);
+    CHECK_EQ(part.status, ST_OK);
+    CHECK(setting_is("t", "retention.bytes", "-1"));
+    rig_close(&rig);
 }
