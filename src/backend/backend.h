@@ -242,8 +242,8 @@ struct backend_read {
     struct backend_read_part *parts;
     int32_t parts_count;
     int64_t bytes_max, bytes, saved_bytes; /* of all parts */
-    /* A backend that stores records uncompressed may apply the topic's codec; zstd only if allowed (D2-52). */
-    bool may_compress, zstd_allowed;
+    /* A backend that stores records uncompressed may apply the topic's codec, or else gzip (D2-52). */
+    bool may_compress, has_all_codecs;
     /* The client waits for any record and then fetches again, so a record that arrives now may be left for the next read. */
     bool comes_back;
     bool is_immediate;   /* the client does not wait, and takes an empty result for the end */

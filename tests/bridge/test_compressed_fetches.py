@@ -57,11 +57,16 @@ def topic_with(conn, codec, values=EVENTS, partitions=1, **settings):
     return topic
 
 
-def read(conn, topic, offset, end, version=11, bytes_max=MIB):
+def named_for(conn, topic, version):
+    """Fetch has topic ids from version 13 on."""
+    return done(conn.rq("Metadata", 12, {"topics": [{"name": topic}]})["topics"][0])["id"] if version >= 13 else topic
+
+
+def read(conn, topic, offset, end, version=13, bytes_max=MIB):
     """The batches of all responses from the offset to the end."""
-    found = []
+    found, named = [], named_for(conn, topic, version)
     while offset < end:
-        part = done(perr(fetch(conn, [(topic, 0, offset, {"max": bytes_max})], version)))
+        part = done(perr(fetch(conn, [(named, 0, offset, {"max": bytes_max})], version)))
         got = batches(part["rec"])
         assert len(part["rec"]) <= bytes_max or [one["cnt"] for one in got] == [1]
 
@@ -111,12 +116,13 @@ def test_a_consumer_gets_about_the_bytes_that_a_zstd_producer_has_sent(conn):
     assert sum(one["size"] for one in read(conn, topic, 0, len(EVENTS))) <= 1.2 * len(sent)
 
 
-def test_versions_without_zstd_get_gzip_beside_newer_ones(bridge, conn):
-    topic, expected = topic_with(conn, "zstd", values=None), {4: "gzip", 10: "zstd", 9: "gzip", 12: "zstd"}
+@pytest.mark.parametrize("codec", ["snappy", "lz4", "zstd"])
+def test_versions_below_13_get_gzip_beside_newer_ones(bridge, conn, codec):
+    topic, expected = topic_with(conn, codec, values=None), {4: "gzip", 13: codec, 12: "gzip", 17: codec}
     with contextlib.ExitStack() as stack:
         readers = {version: stack.enter_context(connect(bridge)) for version in expected}
         for version, reader in readers.items():
-            reader.send("Fetch", version, fetch_body(version, [(topic, 0, 0)], wait=LONG_WAIT_MS))
+            reader.send("Fetch", version, fetch_body(version, [(named_for(conn, topic, version), 0, 0)], wait=LONG_WAIT_MS))
         write(conn, topic, EVENTS)
 
         for version, reader in readers.items():
@@ -202,7 +208,7 @@ def test_iggy_sends_a_backlog_once_and_partitions_take_turns(bridge, conn, min_b
 
 # ---- stock clients ----
 
-USUAL_CLIENTS = ["librdkafka-current", "franz-go", "sarama", "segmentio-kafka-go"]
+USUAL_CLIENTS = ["librdkafka-current", "franz-go", "sarama", "segmentio-kafka-go", "kafkajs"]
 OTHER_CLIENTS = [name for name in clients.DRIVERS | clients.OLD_DRIVERS if name not in USUAL_CLIENTS]
 
 
@@ -223,13 +229,10 @@ def consume(driver, conn, topic, offset, count):
 @pytest.mark.parametrize(
     "client", [*USUAL_CLIENTS, *(pytest.param(name, marks=pytest.mark.release("bridge")) for name in OTHER_CLIENTS)]
 )
-def test_a_client_reads_each_codec_that_it_has(bridge, conn, client, tmp_path):
+def test_a_client_reads_the_topics_of_all_codecs(bridge, conn, client, tmp_path):
     values = [*EVENTS, b"a" * 900_000, b"last"]
     with contextlib.closing(clients.start(client, bridge.bootstrap, tmp_path)) as driver:
-        codecs = [codec for codec in CODECS if f"codec:{codec}" in driver.can]
-        assert "gzip" in codecs
-
-        for codec in codecs:
+        for codec in ("gzip", "snappy", "lz4", "zstd"):
             topic = topic_with(conn, codec)
             write(conn, topic, values[len(EVENTS) :], codec="zstd")
             for offset in (0, 7):

@@ -45,7 +45,7 @@
 #define BYTES_MAX      ((int64_t)55 << 20) /* Kafka's fetch.max.bytes */
 #define BYTES_LEAST    ((int64_t)1 << 20)  /* tried even when memory is short */
 #define ISOLATION_MAX  1
-#define ZSTD_FROM      10
+#define CODECS_FROM    13 /* KafkaJS, kafka-python and aiokafka stay below it, and may have only gzip */
 
 /* A partition of the response. */
 struct fetch_target {
@@ -410,7 +410,7 @@ void fetch_handle(struct request *r) {
     f->answer_now |= f->read.is_immediate || f->read.parts_count == 0;
     f->read.connection = r->connection;
     f->read.may_compress = true;
-    f->read.zstd_allowed = r->version >= ZSTD_FROM;
+    f->read.has_all_codecs = r->version >= CODECS_FROM;
     f->read.comes_back = in->max_wait_ms > 0 && in->min_bytes == 1;
     bool is_short = budget_free_bytes(r->kafka->settings.budget) < r->kafka->memory_bytes / 2;
     const int64_t wait_ms = smaller(in->max_wait_ms, is_short ? WAIT_SHORT_MS_MAX : WAIT_MS_MAX);

@@ -20,7 +20,7 @@ enum codec read_topic_codec(const struct read_topic *t) {
         return CODEC_NONE;
 
     /* gzip is the only codec that clients read without a further library. */
-    return rules->codec == CODEC_ZSTD && !r->call->zstd_allowed ? CODEC_GZIP : rules->codec;
+    return rules->codec != CODEC_NONE && !r->call->has_all_codecs ? CODEC_GZIP : rules->codec;
 }
 
 static void topic_on_settings(struct op *op) {

@@ -35,7 +35,7 @@ static struct backend_read_part *reader_at(int number, int32_t partition, int64_
     struct reader *r = &readers[number];
     reader_init(r, &rig, number % 2);
     r->read.connection = (uint64_t)number + 1;
-    r->read.may_compress = r->read.zstd_allowed = true;
+    r->read.may_compress = r->read.has_all_codecs = true;
     return reader_add(r, "t", partition, offset);
 }
 
@@ -119,7 +119,7 @@ TEST(each_reader_of_a_page_gets_a_codec_that_it_can_read) {
         open_with(versions[v], "zstd");
         const struct backend_read_part *parts[] = {reader_at(0, 0, 0), reader_at(1, 0, 0),
                                                    reader_at(2, 0, 0)};
-        readers[1].read.zstd_allowed = false;
+        readers[1].read.has_all_codecs = false;
         readers[2].read.may_compress = false;
         for (int i = 0; i < 3; i++)
             reader_begin(&readers[i]);

@@ -1,0 +1,42 @@
+"""Clients without optional codecs read every topic of the bridge, as in 0.3.0 (D2-52)."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.support.asks import connect, write
+from tests.support.kwire import mktopic
+
+CODECS = ["gzip", "snappy", "lz4", "zstd"]
+WITHOUT_PACKAGES = """
+import sys
+sys.modules.update(dict.fromkeys(["snappy", "lz4", "lz4f", "lz4framed", "zstandard", "cramjam", "compression.zstd"]))
+bootstrap, *topics = sys.argv[1:]
+"""
+READERS = {
+    "kafka-python": """
+import kafka
+consumer = kafka.KafkaConsumer(*topics, bootstrap_servers=bootstrap, auto_offset_reset="earliest")
+print(sum(len(record.value) for _, record in zip(range(400), consumer)))
+""",
+    "aiokafka": """
+import asyncio, aiokafka
+async def read():
+    async with aiokafka.AIOKafkaConsumer(*topics, bootstrap_servers=bootstrap, auto_offset_reset="earliest") as consumer:
+        return sum([len((await consumer.getone()).value) for _ in range(400)])
+print(asyncio.run(read()))
+""",
+}
+
+
+@pytest.mark.parametrize("client", READERS)
+def test_a_python_client_without_further_packages_reads_all_codecs(client, deploy):
+    bridge = deploy("0.11")
+    with connect(bridge) as conn:
+        for codec in CODECS:
+            assert mktopic(conn, codec, 1, {"compression.type": codec}) == 0
+            write(conn, codec, [b"an order, " * 30] * 100)
+
+    command = [sys.executable, "-c", WITHOUT_PACKAGES + READERS[client], bridge.bootstrap, *CODECS]
+    assert int(subprocess.check_output(command, timeout=120)) == 400 * 300
