@@ -4,7 +4,8 @@ The bridge is in front of our own Iggy listener. One Python thread plays all cli
 
 OAUTHBEARER  1,000 connections authenticate at once at a new server, each with its own RS256 token from
              oidc-provider, whose keys come by HTTPS. The time lasts from the first connection to the last
-             response. The goal is 5 s.
+             response. The goal is 5 s, also with a round trip of 20 ms to Iggy, which is then the server that
+             IGGY_SERVER names, if any.
 groups       10,000 classic groups with one member each join, 500 at a time, and each member then sends a
              heartbeat. The goal for the server's peak memory is 100 MB.
 start        With --old: the time until the answer to Metadata, and the memory half a second later, without
@@ -14,6 +15,7 @@ start        With --old: the time until the answer to Metadata, and the memory h
 import argparse
 import contextlib
 import itertools
+import os
 import resource
 import statistics
 import tempfile
@@ -29,13 +31,14 @@ from tests.support.deployment import deployment
 from tests.support.kwire import Conn
 from tests.support.permissions import Root
 from tests.support.provider import Provider
+from tests.support.relay import Distance
 from tests.support.tokens import connect, first_message
 
 from .rows import chosen, show
 
 KINDS = {"log": "embedded", "bridge": "0.11"}
 USERS, CLIENTS, GROUPS, JOINS_AT_ONCE, STARTS = 20, 1000, 10_000, 500, 20
-IDLE_SECONDS = 0.5
+IDLE_SECONDS, ROUND_TRIP_SECONDS = 0.5, 0.02
 
 
 def ask_all(conns: list[Conn], api: str, version: int, bodies: list[dict]) -> list[dict]:
@@ -48,8 +51,9 @@ def ask_all(conns: list[Conn], api: str, version: int, bodies: list[dict]) -> li
     return answers
 
 
-def authenticate(kind: str, provider: Provider, tokens: list[str]) -> float:
-    with deployment(kind, iggy=True, **provider.server_settings()) as running, contextlib.ExitStack() as stack:
+def authenticate(kind: str, provider: Provider, tokens: list[str], is_distant: bool = False) -> float:
+    way = {"between": lambda address: Distance(address, ROUND_TRIP_SECONDS)} if is_distant else {}
+    with deployment(kind, iggy=True, **way, **provider.server_settings()) as running, contextlib.ExitStack() as stack:
         root = Root(running.iggy_server.iggy_address)
         for name in provider.clients:
             root.create(name)
@@ -69,6 +73,10 @@ def oauth(folder: Path, options: argparse.Namespace) -> None:
         for title, kind in KINDS.items():
             seconds = [authenticate(kind, provider, tokens) for _ in range(options.repeats)]
             show(f"OAUTHBEARER, {CLIENTS:,} clients, {title}", seconds, "s", goal=Limit(5))
+
+        kind = "apache" if "IGGY_SERVER" in os.environ else "0.11"
+        seconds = [authenticate(kind, provider, tokens, is_distant=True) for _ in range(options.repeats)]
+        show(f"OAUTHBEARER, {CLIENTS:,} clients, bridge, 20 ms", seconds, "s", goal=Limit(5))
 
 
 def join_groups(kind: str, count: int) -> float:

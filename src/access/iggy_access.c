@@ -1,6 +1,6 @@
 /*
  * user_check: connect -> get_user -> logout -> user_put
- * user_check of a certificate: get_user by name -> user_put
+ * a certificate or token: user_recall, or else user_check: get_user by name -> user_put
  * refresh, in a thread of its own: streams_read -> get_user for each known user -> user_put
  */
 #include "access/iggy_access.h"
@@ -31,10 +31,15 @@
 /* The maximum age of permissions. Clients can work for so long while the Iggy server is down. */
 #define TRUST_MS ((int64_t)600000)
 
+/* While the Iggy server answers, a login trusts a user only for so long after a read of that user. */
+#define RECALL_MS ((int64_t)1500)
+
 /* Only used_ms changes in place. A change of the user replaces the struct. */
 struct known_user {
     uint32_t id;
     uint64_t created_us;
+    char name[ACCESS_NAME_BYTES];    /* empty: deleted, or too long */
+    int64_t read_ms;                 /* monotonic: before the request that has read this */
     bool active;                     /* false: deleted or deactivated */
     struct permissions *permissions; /* owned; NULL: none */
     _Atomic int64_t used_ms;         /* monotonic: the last login or request */
@@ -44,12 +49,13 @@ struct iggy_access {
     struct iggy_access_settings settings;
     struct budget *budget; /* owned; for responses */
 
-    pthread_rwlock_t lock; /* protects the next six; held for short computations only */
+    pthread_rwlock_t lock; /* protects the next seven; held for short computations only */
     struct sorted users;   /* struct known_user, by id; owned */
     struct sorted names;   /* owned texts: the names of users that contain a dot */
     uint32_t *stream_ids;  /* owned; index: topic_map_stream_number; or NO_STREAM. NULL: not known */
     uint32_t streams_count;
     bool refreshes;       /* false: users are only read when they log in */
+    bool is_failing;      /* the Iggy server has not answered the first request of the last refresh */
     int64_t refreshed_ms; /* monotonic: when permissions were read */
 
     pthread_mutex_t finder_lock; /* protects the next two; held during a request */
@@ -122,6 +128,35 @@ static bool users_next(struct iggy_access *a, uint32_t *id, int64_t *used_ms_out
     return found;
 }
 
+/* With the lock held. The active user of that name who was read last, or NULL. */
+static struct known_user *users_find_name(const struct iggy_access *a, struct str name) {
+    struct known_user *found = NULL;
+    for (size_t i = 0; i < a->users.count; i++) {
+        struct known_user *user = a->users.rows[i];
+        if (name.len > 0 && str_equal(str_of(user->name), name) && (!found || user->read_ms > found->read_ms))
+            found = user;
+    }
+    return found && found->active ? found : NULL;
+}
+
+/* Sets the user of a proved name, if it is known. is_away: the Iggy server has just failed to answer. */
+static bool users_recall(struct iggy_access *a, struct access_login *l, bool is_away) {
+    const int64_t now_ms = clock_ms();
+    assert(l->by_certificate);
+
+    pthread_rwlock_rdlock(&a->lock);
+    struct known_user *user =
+        a->refreshes && now_ms - a->refreshed_ms < TRUST_MS ? users_find_name(a, l->name) : NULL;
+    const bool is_known = user && (is_away || a->is_failing || now_ms - user->read_ms < RECALL_MS);
+    if (is_known) {
+        atomic_store(&user->used_ms, now_ms);
+        l->user.id = user->id;
+        l->user.created_us = user->created_us;
+    }
+    pthread_rwlock_unlock(&a->lock);
+    return is_known;
+}
+
 /* ---- names with a dot: the groups of alice.dev do not belong to alice ---- */
 
 static int name_compare(const void *name, const void *row) {
@@ -157,6 +192,15 @@ static bool names_have(void *ctx, struct str name) {
 
 /* ---- requests ---- */
 
+/* False: empty, too long, or with a NUL: no user has it. */
+static bool copy_text(struct str from, char *to, size_t room) {
+    if (from.len <= 0 || (size_t)from.len >= room || memchr(from.ptr, '\0', (size_t)from.len))
+        return false;
+    memcpy(to, from.ptr, (size_t)from.len);
+    to[from.len] = '\0';
+    return true;
+}
+
 /* ST_DENIED; ST_UNAVAILABLE: no response; others as iggy_status_of. */
 static enum status ask(struct blocking *server, uint32_t command, const void *in, int64_t deadline_ms) {
     blocking_call(server, command, in, deadline_ms);
@@ -169,6 +213,7 @@ static enum status user_read(struct blocking *server, struct iggy_identifier id,
     const struct iggy_user_req in = {id};
     struct iggy_get_user_res res;
     struct arena a;
+    const int64_t read_ms = clock_ms();
     enum status st = ask(server, IGGY_CMD_get_user, &in, deadline_ms);
     if (st)
         return st;
@@ -176,12 +221,14 @@ static enum status user_read(struct blocking *server, struct iggy_identifier id,
     if (!user)
         return ST_NO_MEMORY;
     user->id = id.id;
+    user->read_ms = read_ms;
     atomic_store(&user->used_ms, clock_ms());
     arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
     st = iggy_request_decode(&server->request, &a, &res);
     if (!st && res.found) {
         user->id = res.details.user.id;
         user->created_us = res.details.user.created_at_us;
+        (void)copy_text(res.details.user.username, user->name, sizeof user->name);
         user->active = res.details.user.status == IGGY_USER_ACTIVE;
         if (res.details.has_permissions)
             st = permissions_new(&res.details.permissions, &user->permissions);
@@ -262,51 +309,11 @@ static enum status finder_open(struct iggy_access *a) {
     return st;
 }
 
-/* ST_LOGIN_REFUSED: no active user has this name. Other statuses as user_read. */
-static enum status finder_ask(struct iggy_access *a, struct str name, struct known_user **out) {
-    int64_t deadline_ms = clock_ms() + LOGIN_MS;
-    struct known_user *user = NULL;
-
-    pthread_mutex_lock(&a->finder_lock);
-    enum status st = a->has_finder ? ST_OK : finder_open(a);
-    if (!st)
-        st = user_read(&a->finder, iggy_by_name(name), deadline_ms, &user);
-    pthread_mutex_unlock(&a->finder_lock);
-    if (st)
-        return st;
-
-    if (!user->active) {
-        user_free(user);
-        return ST_LOGIN_REFUSED;
-    }
-    *out = user;
-    return ST_OK;
-}
-
-/* False: empty, too long, or with a NUL: no user has it. */
-static bool copy_text(struct str from, char *to, size_t room) {
-    if (from.len <= 0 || (size_t)from.len >= room || memchr(from.ptr, '\0', (size_t)from.len))
-        return false;
-    memcpy(to, from.ptr, (size_t)from.len);
-    to[from.len] = '\0';
-    return true;
-}
-
-static enum status user_check(void *ctx, struct access_login *l) {
-    struct iggy_access *a = ctx;
-    struct known_user *user = NULL;
-    char name[ACCESS_NAME_BYTES], password[PASSWORD_BYTES];
-    l->code = IGGY_ERR_INVALID_CREDENTIALS;
-    if (l->by_token || !copy_text(l->name, name, sizeof name) ||
-        (!l->by_certificate && !copy_text(l->password, password, sizeof password)))
-        return ST_LOGIN_REFUSED;
-    enum status st = l->by_certificate ? finder_ask(a, l->name, &user) : server_ask(a, name, password, &user);
-    explicit_bzero(password, sizeof password);
-    if (st)
-        return st;
+/* Takes ownership of user. Statuses as user_put. */
+static enum status user_admit(struct iggy_access *a, struct access_login *l, struct known_user *user) {
     l->user.id = user->id;
     l->user.created_us = user->created_us;
-    st = user_put(a, user);
+    enum status st = user_put(a, user);
     if (st)
         return st;
 
@@ -315,6 +322,53 @@ static enum status user_check(void *ctx, struct access_login *l) {
     st = names_add(&a->names, l->name);
     pthread_rwlock_unlock(&a->lock);
     return st;
+}
+
+/* With finder_lock held. ST_LOGIN_REFUSED: no active user has this name. Other statuses as user_read. */
+static enum status finder_ask(struct iggy_access *a, struct access_login *l, int64_t deadline_ms) {
+    struct known_user *user = NULL;
+    enum status st = a->has_finder ? ST_OK : finder_open(a);
+    if (!st)
+        st = user_read(&a->finder, iggy_by_name(l->name), deadline_ms, &user);
+    if (st)
+        return st;
+
+    if (!user->active) {
+        user_free(user);
+        return ST_LOGIN_REFUSED;
+    }
+    return user_admit(a, l, user);
+}
+
+/* A known user waits only briefly, and is accepted if the Iggy server does not answer. */
+static enum status proved_check(struct iggy_access *a, struct access_login *l) {
+    const int64_t deadline_ms = clock_ms() + (users_recall(a, l, true) ? CALL_MS : LOGIN_MS);
+
+    pthread_mutex_lock(&a->finder_lock);
+    const enum status st = users_recall(a, l, false) ? ST_OK : finder_ask(a, l, deadline_ms);
+    pthread_mutex_unlock(&a->finder_lock);
+    return st == ST_UNAVAILABLE && users_recall(a, l, true) ? ST_OK : st;
+}
+
+static bool user_recall(void *ctx, struct access_login *l) {
+    return l->by_certificate && users_recall(ctx, l, false);
+}
+
+static enum status user_check(void *ctx, struct access_login *l) {
+    struct iggy_access *a = ctx;
+    struct known_user *user = NULL;
+    char name[ACCESS_NAME_BYTES], password[PASSWORD_BYTES];
+    l->code = IGGY_ERR_INVALID_CREDENTIALS;
+    if (l->by_token || !copy_text(l->name, name, sizeof name))
+        return ST_LOGIN_REFUSED;
+    if (l->by_certificate)
+        return proved_check(a, l);
+    if (!copy_text(l->password, password, sizeof password))
+        return ST_LOGIN_REFUSED;
+
+    const enum status st = server_ask(a, name, password, &user);
+    explicit_bzero(password, sizeof password);
+    return st ? st : user_admit(a, l, user);
 }
 
 /* ---- permissions ---- */
@@ -389,6 +443,7 @@ static enum status user_find(void *ctx, const struct iggy_identifier *id, struct
 }
 
 const struct access_source iggy_access = {.is_remote = true,
+                                          .recall = user_recall,
                                           .check = user_check,
                                           .may = user_may,
                                           .has_user = names_have,
@@ -520,9 +575,16 @@ static enum status rights_check(struct iggy_access *a) {
     return ST_OK;
 }
 
+static void refresh_note_answer(struct iggy_access *a, enum status st) {
+    pthread_rwlock_wrlock(&a->lock);
+    a->is_failing = st == ST_UNAVAILABLE;
+    pthread_rwlock_unlock(&a->lock);
+}
+
 static void refresh(struct iggy_access *a) {
     int64_t began_ms = clock_ms();
     enum status st = streams_read(a);
+    refresh_note_answer(a, st);
     if (st == ST_DENIED)
         st = ST_OK;
     if (!st && !a->rights_checked)

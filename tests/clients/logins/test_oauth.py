@@ -1,6 +1,10 @@
 """Stock clients get their tokens from a real provider. Apache Kafka is the control."""
 
 import contextlib
+import os
+import re
+import subprocess
+import sys
 import time
 
 import pytest
@@ -8,7 +12,7 @@ import pytest
 from tests.server.oauth.refused import refused_tokens
 from tests.support.application import flow
 from tests.support.deployment import deployment
-from tests.support.kwire import Conn, mktopic
+from tests.support.kwire import Conn, batch, mktopic, perr, produce
 from tests.support.ledger import Ledger
 from tests.support.permissions import MANAGE_TOPICS, Root
 from tests.support.provider import Provider
@@ -123,3 +127,57 @@ def test_clients_work_through_three_token_lifetimes_and_a_key_rotation(kind, aut
             metrics = page(server.http_address, "/metrics")[1]
             assert total(metrics, 'logins_total{outcome="accepted"}') > total(metrics, 'connections_accepted_total{listener="kafka"}')
             assert not server.lines("refused the token")
+
+
+KAFKA_PYTHON = """
+import sys, urllib.request, base64, json, os, ssl, kafka
+from kafka.net.sasl.oauth import AbstractTokenProvider
+
+class Tokens(AbstractTokenProvider):
+    def token(self):
+        login = base64.b64encode(f"{os.environ['OAUTH_CLIENT_ID']}:{os.environ['OAUTH_CLIENT_SECRET']}".encode()).decode()
+        request = urllib.request.Request(os.environ["OAUTH_TOKEN_URL"], b"grant_type=client_credentials", {"Authorization": f"Basic {login}"})
+        return json.load(urllib.request.urlopen(request))["access_token"]
+
+for record in kafka.KafkaConsumer("news", bootstrap_servers=sys.argv[1], group_id="python", auto_offset_reset="earliest",
+                                  security_protocol="SASL_PLAINTEXT", sasl_mechanism="OAUTHBEARER", sasl_oauth_token_provider=Tokens()):
+    print(record.value.decode(), flush=True)
+"""
+
+
+@pytest.mark.parametrize("kind", [pytest.param("0.11", marks=pytest.mark.release), pytest.param("apache", marks=pytest.mark.apache)])
+def test_consumers_renew_their_tokens_while_iggy_is_stopped_for_a_lifetime(kind, authority, tmp_path):
+    libraries, seconds = ("java", "librdkafka", "kafkajs"), 30
+    with contextlib.ExitStack() as stack:
+        provider = stack.enter_context(Provider(tmp_path, [CLIENT], authority, seconds))
+        bridge = stack.enter_context(deployment(kind, **provider.server_settings()))
+        Root(bridge.server.iggy_address).create(CLIENT, MANAGE_TOPICS)
+        variables = provider.client_environment(CLIENT)
+
+        def publish(text):
+            with Conn(bridge.bootstrap) as conn:
+                accept(conn, provider.token(CLIENT))
+                wait_until(lambda: mktopic(conn, "news") in (0, 36), "the topic")
+                wait_until(lambda: perr(produce(conn, [("news", 0, batch([(None, text)]))]))["err"] == 0, "a write")
+
+        def all_read(number):
+            publish(b"%d" % number)
+            assert b"%d\n" % number in iter(python.stdout.readline, b"")
+            for library in libraries:
+                events = tmp_path / library / "news.events"
+                wait_until(lambda events=events: re.search(rf" read .* {number}$", events.read_text(), re.M), library, 240)
+
+        publish(b"0")
+        command = [sys.executable, "-c", KAFKA_PYTHON, bridge.bootstrap]
+        python = stack.enter_context(subprocess.Popen(command, env=os.environ | variables, stdout=subprocess.PIPE))
+        stack.callback(python.kill)
+        for library in libraries:
+            (tmp_path / library).mkdir()
+            steady = Steady(library, bridge.bootstrap, tmp_path / library, 1, 3600, Ledger(), "news", variables)
+            stack.enter_context(steady).join(library, "classic")
+        all_read(1)
+
+        bridge.server.stop()
+        time.sleep(seconds)  # the outage itself
+        bridge.server.start()
+        all_read(2)
