@@ -11,20 +11,18 @@
 # That of the profile iggy is on port 9196, and those of the profile cluster are on 9296 and 9396, with the same user.
 #
 # Only this machine can connect, because the passwords are well known. docs/OPERATING.md says what to set for other machines.
-# The server warns of its password at each start, because it cannot see where its ports are published. It also notes that
-# LISTENERS replaces the image's BIND_ADDR and ADVERTISED_HOST.
+# The server warns of its password at each start, because it cannot see where its ports are published.
+# TLS and SASL in an override apply to both listeners.
 
 services:
   kafka:
     build: &build
       context: .
       dockerfile: Containerfile
-    image: iggy-gateway-kafka
     environment:
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_IGGY_LISTEN_ADDR: 0.0.0.0:8090
-      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9093,internal:PLAINTEXT://0.0.0.0:19093
-      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9093,internal://kafka:19093
+      IGGY_KAFKA_INTERNAL_LISTENER: kafka:19093
       IGGY_KAFKA_ROOT_PASSWORD: iggy
     ports:
       - 127.0.0.1:9093:9093 # Kafka clients
@@ -37,7 +35,6 @@ services:
   gateway:
     profiles: [iggy]
     build: *build
-    image: iggy-gateway-kafka
     environment:
       # Connect, Debezium and Streams need compacted topics. Iggy keeps all their records.
       IGGY_KAFKA_ACCEPT_COMPACT: "true"
@@ -46,8 +43,8 @@ services:
       IGGY_KAFKA_ACCEPT_ANY_REPLICATION: "true"
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_BACKEND: iggy
-      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9094,internal:PLAINTEXT://0.0.0.0:19093
-      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9094,internal://gateway:19093
+      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9094
+      IGGY_KAFKA_INTERNAL_LISTENER: gateway:19093
       IGGY_KAFKA_IGGY_ADDR: iggy:8091
       IGGY_KAFKA_IGGY_PASSWORD: iggy
       # Otherwise a power failure can lose acknowledged records.
@@ -87,14 +84,13 @@ services:
   gateway-1: &gateway-1
     profiles: [cluster]
     build: *build
-    image: iggy-gateway-kafka
     environment: &cluster-settings
       # Connect, Debezium and Streams need compacted topics. Iggy keeps all their records.
       IGGY_KAFKA_ACCEPT_COMPACT: "true"
       IGGY_KAFKA_AUTO_CREATE_TOPICS: "true"
       IGGY_KAFKA_BACKEND: iggy
-      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9095,internal:PLAINTEXT://0.0.0.0:19093
-      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9095,internal://gateway-1:19093
+      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9095
+      IGGY_KAFKA_INTERNAL_LISTENER: gateway-1:19093
       IGGY_KAFKA_CLUSTER: "on"
       IGGY_KAFKA_IGGY_ADDR: 172.30.90.10:8090,172.30.90.11:8090,172.30.90.12:8090
       IGGY_KAFKA_IGGY_PASSWORD: iggy
@@ -117,8 +113,8 @@ services:
     <<: *gateway-1
     environment:
       <<: *cluster-settings
-      IGGY_KAFKA_LISTENERS: kafka:PLAINTEXT://0.0.0.0:9097,internal:PLAINTEXT://0.0.0.0:19093
-      IGGY_KAFKA_ADVERTISED_LISTENERS: kafka://localhost:9097,internal://gateway-2:19093
+      IGGY_KAFKA_BIND_ADDR: 0.0.0.0:9097
+      IGGY_KAFKA_INTERNAL_LISTENER: gateway-2:19093
       IGGY_KAFKA_NODE_ID: "2"
     ports:
       - 127.0.0.1:9097:9097

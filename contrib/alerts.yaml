@@ -8,7 +8,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus cannot read the metrics. Check the process, HTTP_ADDR and the login.
+          summary: Prometheus cannot read the metrics. Check the process, IGGY_KAFKA_HTTP_ADDR and the login.
 
       - alert: IggyKafkaNotReady
         expr: iggy_kafka_gateway_ready == 0
@@ -28,7 +28,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A listener uses over 90 % of its connections. Check MAX_CONNECTIONS and open files.
+          summary: A listener uses over 90 % of its connections. Check IGGY_KAFKA_MAX_CONNECTIONS and open files.
 
       - alert: IggyKafkaCertificateExpires
         expr: iggy_kafka_gateway_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400

@@ -91,7 +91,6 @@ spec:
       containers:
         - name: gateway
           image: "localhost/iggy-gateway-kafka:0.4.0"
-          imagePullPolicy: IfNotPresent
           env:
             - name: POD
               valueFrom:

@@ -1,6 +1,8 @@
 # The values from which tools/check_manifests --fix generates contrib/kubernetes.yaml.
 image:
   repository: localhost/iggy-gateway-kafka
+  # An image without a tag is then pulled at each start.
+  pullPolicy: ""
 backend: iggy
 iggy:
   addresses: ["iggy-0.iggy:8090", "iggy-1.iggy:8090", "iggy-2.iggy:8090"]

@@ -96,6 +96,9 @@ int config_argument_width(char *const *argument) {
 }
 
 enum config_action config_asked_text(char *const *argv) {
+    if (argv[1] && strcmp(argv[1], "version") == 0)
+        return CONFIG_VERSION;
+
     for (int i = 1; argv[i]; i++)
         if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "--version") == 0)
             return argv[i][2] == 'h' ? CONFIG_HELP : CONFIG_VERSION;
@@ -420,9 +423,11 @@ static void parse_backend(struct loading *l) {
     if (c->backend != BACKEND_EMBEDDED || !parse_value(l, CONFIG_DATA_DIR))
         return;
 
-    const int cause = config_find_bridge_cause(c);
+    const char *backend;
+    parse_value(l, CONFIG_SASL_ENABLED);
+    const int cause = config_find_backend_cause(c, &backend);
     if (cause >= 0)
-        loading_imply(l, CONFIG_BACKEND, "iggy", cause);
+        loading_imply(l, CONFIG_BACKEND, backend, cause);
 }
 
 /* The settings that switch features on come first: some here, and SASL_ENABLED by its place in config.def. */

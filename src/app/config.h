@@ -75,7 +75,9 @@ struct config {
     char listener_texts[2][CONFIG_LISTENERS_BYTES]; /* what the texts of kafka point into */
     char listener_addresses[CONFIG_LISTENERS_MAX][ADDRESS_TEXT_BYTES]; /* the same, after a lookup */
     char host_name[ADDRESS_TEXT_BYTES];                                /* the same, for an empty host */
-    bool skips_controller;        /* LISTENERS has Kafka's listener CONTROLLER */
+    char internal_text[CONFIG_LISTENERS_BYTES];                        /* the same, for INTERNAL_LISTENER */
+    bool is_replaced[CONFIG_COUNT]; /* the setting is of the short form, and another one overrides it */
+    bool skips_controller;          /* LISTENERS has Kafka's listener CONTROLLER */
     bool has_lone_broker;         /* BROKERS lists only this gateway, and no setting decides about CLUSTER */
     struct setting_list defaults; /* TOPIC_DEFAULTS; in the arena */
     struct arena arena;
@@ -113,6 +115,9 @@ void config_warnings(const struct config *c, struct config_report *report);
 /* Adds a warning for each variable of Apache Kafka's images that would matter, such as KAFKA_LISTENERS. */
 void config_warn_of_kafka(const struct config *c, char *const *environment, struct config_report *report);
 
+/* Adds a warning for each variable that has the name of a setting, but not its prefix. */
+void config_warn_of_prefixes(const struct config *c, char *const *environment, struct config_report *report);
+
 /* Variables of Apache's own Kafka gateway that are set and accepted, but have no effect here. */
 void config_notes(char *const *environment, struct config_report *report);
 
@@ -127,6 +132,9 @@ bool config_limits_anonymous(const struct config *c, const struct config_listene
 
 /* Whether any Kafka listener asks for a login or a certificate. c must be loaded. */
 bool config_checks_clients(const struct config *c);
+
+/* Whether OAUTHBEARER is the only way in for Kafka clients. c must be loaded. */
+bool config_takes_only_tokens(const struct config *c);
 
 /* Whether HTTP_ADDR is meant for other machines, directly or through a proxy. c must be loaded. */
 bool config_http_is_remote(const struct config *c);

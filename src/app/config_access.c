@@ -63,12 +63,12 @@ static void take_named_listeners(struct config *c, struct config_report *report)
     }
 }
 
-static void check_mapping_rules(const char *rules, struct config_report *report) {
+void config_check_mapping_rules(const struct config *c, int v, struct config_report *report) {
     const char *problem = status_text(ST_NO_MEMORY);
     struct principals *read = NULL;
 
-    if (principals_new(rules, &read, &problem))
-        report_add(report, "IGGY_KAFKA_TLS_PRINCIPAL_MAPPING_RULES: %s", problem);
+    if (principals_new(c->texts[v], &read, &problem))
+        report_add(report, CONFIG_PREFIX "%s: %s", config_variables[v].name, problem);
     principals_free(read);
 }
 
@@ -86,7 +86,7 @@ void config_settle_certificates(struct config *c, struct config_report *report) 
             c->kafka[i].asks_certificates = c->kafka[i].has_tls && c->tls_client_ca_file;
 
     if (c->tls_principal_mapping_rules && c->backend != BACKEND_STUB)
-        check_mapping_rules(c->tls_principal_mapping_rules, report);
+        config_check_mapping_rules(c, CONFIG_TLS_PRINCIPAL_MAPPING_RULES, report);
 }
 
 /* ---- warnings ---- */

@@ -20,20 +20,29 @@ static bool may_hold_log(const char *data_dir) {
     return false;
 }
 
-/* The first setting with Iggy's address or password, or -1. Templates often leave unused variables empty. */
+/* Templates often leave unused variables empty. */
+static bool has_value(const struct config *c, int v) {
+    return c->sources[v] != FROM_DEFAULT && text_clean(str_of(c->texts[v])).len > 0;
+}
+
+/* The first setting with Iggy's address or password, or -1. */
 static int find_iggy_setting(const struct config *c) {
     static const int settings[] = {CONFIG_IGGY_ADDR, CONFIG_IGGY_PASSWORD, CONFIG_IGGY_PASSWORD_FILE};
 
     for (size_t i = 0; i < COUNT_OF(settings); i++)
-        if (c->sources[settings[i]] != FROM_DEFAULT && text_clean(str_of(c->texts[settings[i]])).len > 0)
+        if (has_value(c, settings[i]))
             return settings[i];
     return -1;
 }
 
-int config_find_bridge_cause(const struct config *c) {
+int config_find_backend_cause(const struct config *c, const char **backend_out) {
     assert(c->backend == BACKEND_EMBEDDED && c->data_dir);
     if (c->sources[CONFIG_BACKEND] != FROM_DEFAULT || c->is_for_tests)
         return -1;
+
+    /* Apache's gateway then only lets Iggy check the passwords of its clients. */
+    const bool has_password = has_value(c, CONFIG_IGGY_PASSWORD) || has_value(c, CONFIG_IGGY_PASSWORD_FILE);
+    *backend_out = c->sasl_enabled && !has_password ? "stub" : "iggy";
 
     const int cause = find_iggy_setting(c);
     return cause >= 0 && !may_hold_log(c->data_dir) ? cause : -1;

@@ -24,7 +24,7 @@ bool config_is_option(const char *argument);
 /* 2: *argument is an option whose value is the next argument. Otherwise 1. */
 int config_argument_width(char *const *argument);
 
-/* The first of --help and --version, which work even if other arguments are wrong. CONFIG_RUN: neither. */
+/* The first of --help, --version and the command version, which work even if other arguments are wrong. CONFIG_RUN: neither. */
 enum config_action config_asked_text(char *const *argv);
 
 /* The part of a value that output may show: an address loses a user name and password before its @. */
@@ -59,14 +59,24 @@ void apache_settle_cluster(struct config *c, char *const *environment, struct co
 #define CONFIG_ADVICE_BYTES 192
 bool kafka_setting_advice(struct str name, enum setting_source style, char out[CONFIG_ADVICE_BYTES]);
 
+/* config_kafka.c: whether config_warn_of_kafka warns of a variable with this name. */
+bool kafka_variable_is_known(struct str name);
+
+/* config_variables.c: whether the operator has set v. A variable with the image's value does not count. */
+bool config_is_chosen(const struct config *c, int v);
+
+/* config_variables.c: adds a warning for each line of the file that a variable of the image overrides. */
+void config_warn_of_image(const struct config *c, struct config_report *report);
+
 /* config_kafka.c: reports the lines of a file that looks like Kafka's server.properties. False: it does not. */
 bool kafka_properties_report(const char *path, const char *text, struct config_report *report);
 
 /*
- * config_backend.c: the setting that chooses the bridge although BACKEND is unset, or -1. c->backend must still
- * be the embedded log, and c->data_dir must be parsed. Blocks.
+ * config_backend.c: the setting that chooses another backend although BACKEND is unset, or -1. c->backend must
+ * still be the embedded log, and c->data_dir and c->sasl_enabled must be parsed. Blocks.
+ * backend_out  the value of BACKEND that it stands for
  */
-int config_find_bridge_cause(const struct config *c);
+int config_find_backend_cause(const struct config *c, const char **backend_out);
 
 /* config_backend.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
 void config_settle_backend(struct config *c, struct config_report *report);
@@ -88,6 +98,12 @@ void config_warn_of_access(const struct config *c, struct config_report *report)
 
 /* config_oauth.c: checks the settings of OAUTHBEARER. The listeners must be settled. */
 void config_check_oauth(const struct config *c, struct config_report *report);
+
+/* config_oauth.c: adds the warnings about the switches of OAUTHBEARER. */
+void config_warn_of_oauth(const struct config *c, struct config_report *report);
+
+/* config_access.c: reports an error in the principal mapping rules of the setting v, which is set. */
+void config_check_mapping_rules(const struct config *c, int v, struct config_report *report);
 
 /* config_rules.c: whether the feature that uses this setting is on. The backend must be settled. */
 bool config_has_effect(const struct config *c, int v);

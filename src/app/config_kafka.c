@@ -55,6 +55,7 @@ static const struct broker_property {
     {"num.partitions", CONFIG_DEFAULT_PARTITIONS, NULL},
     {"offsets.retention.minutes", CONFIG_OFFSETS_RETENTION_MINUTES, NULL},
     {"sasl.enabled.mechanisms", CONFIG_SASL_MECHANISMS, NULL},
+    {"sasl.oauthbearer.allow.unverified.audience", CONFIG_SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE, NULL},
     {"sasl.oauthbearer.clock.skew.seconds", CONFIG_SASL_OAUTHBEARER_CLOCK_SKEW_SECS, NULL},
     {"sasl.oauthbearer.expected.audience", CONFIG_SASL_OAUTHBEARER_EXPECTED_AUDIENCE, NULL},
     {"sasl.oauthbearer.expected.issuer", CONFIG_SASL_OAUTHBEARER_EXPECTED_ISSUER, NULL},
@@ -112,13 +113,22 @@ static bool has_logins(const struct config *c) {
     return found;
 }
 
+/* NULL: the variable is not one of Kafka's images. */
+static const struct broker_property *variable_property(struct str name) {
+    const struct str bare = without_prefix(name, STR("KAFKA_"));
+    return bare.len == name.len ? NULL : property_find(without_prefix(bare, STR("CFG_")));
+}
+
+bool kafka_variable_is_known(struct str name) {
+    return variable_property(name) != NULL;
+}
+
 void config_warn_of_kafka(const struct config *c, char *const *environment, struct config_report *report) {
     for (; *environment; environment++) {
         const char *entry = text_clean(str_of(*environment)).ptr;
         const struct str name = {entry, (int32_t)strcspn(entry, "=")};
-        const struct str bare = without_prefix(name, STR("KAFKA_"));
-        const struct broker_property *p = property_find(without_prefix(bare, STR("CFG_")));
-        if (!p || bare.len == name.len)
+        const struct broker_property *p = variable_property(name);
+        if (!p)
             continue;
 
         char advice[CONFIG_ADVICE_BYTES];

@@ -1,5 +1,6 @@
 /*
- * The Kafka listeners: those of LISTENERS and ADVERTISED_LISTENERS, or the one of the short form (BIND_ADDR, ADVERTISED_HOST, ADVERTISED_PORT).
+ * The Kafka listeners: those of LISTENERS and ADVERTISED_LISTENERS, or the one of the short form (BIND_ADDR, ADVERTISED_HOST, ADVERTISED_PORT),
+ * to which INTERNAL_LISTENER adds a second.
  *
  *   LISTENERS=internal:PLAINTEXT://10.0.0.5:9092,SSL://0.0.0.0:9093
  *   ADVERTISED_LISTENERS=SSL://kafka.example.com:9093
@@ -16,6 +17,8 @@
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 #define CONTROLLER   "CONTROLLER"
+#define SHORT_NAME   "kafka" /* of the listener of BIND_ADDR */
+#define INTERNAL     "internal"
 #define BLANKS       " \t\r\n"
 
 static const struct {
@@ -213,6 +216,8 @@ static void advertise(struct config *c, const struct listener_entry *e, struct c
     } else {
         l->advertised_port = address_parse(e->address).port;
         l->advertised_host = cut_host(c, e->address);
+        c->is_replaced[CONFIG_ADVERTISED_HOST] |= l == c->kafka;
+        c->is_replaced[CONFIG_ADVERTISED_PORT] |= l == c->kafka;
     }
 }
 
@@ -250,11 +255,20 @@ void config_warn_of_listeners(const struct config *c, struct config_report *repo
         report_add(report,
                    "health checks and metrics are off, because another listener has their default port: "
                    "set IGGY_KAFKA_HTTP_ADDR");
+    if (c->backend == BACKEND_EMBEDDED && !config_has_iggy_listener(c) &&
+        strcmp(c->texts[CONFIG_IGGY_LISTEN_ADDR], "off") != 0)
+        report_add(report, "Iggy clients cannot connect, because another listener has their default port: "
+                           "set IGGY_KAFKA_IGGY_LISTEN_ADDR");
 
+    const bool is_long = has_text(c, CONFIG_LISTENERS);
+    if (!is_long && has_text(c, CONFIG_INTERNAL_LISTENER) && c->kafka_count == 1)
+        report_add(report, "IGGY_KAFKA_INTERNAL_LISTENER has no effect: another listener has its port");
+
+    const enum config_variable cause = is_long ? CONFIG_LISTENERS : CONFIG_ADVERTISED_LISTENERS;
     for (enum config_variable v = 0; v < CONFIG_COUNT; v++)
-        if (is_replaced_variable(c, v))
-            report_add(report, CONFIG_PREFIX "%s has no effect beside IGGY_KAFKA_LISTENERS",
-                       config_variables[v].name);
+        if (c->is_replaced[v] && config_is_chosen(c, v) && has_text(c, v))
+            report_add(report, CONFIG_PREFIX "%s has no effect beside " CONFIG_PREFIX "%s",
+                       config_variables[v].name, config_variables[cause].name);
 }
 
 /* Any other setting of the short form is an error, unless LISTENERS comes from a stronger source. */
@@ -292,35 +306,114 @@ static void check_listener(const struct config *c, const struct config_listener 
                    l->name, l->name);
 }
 
+/* ---- the internal listener (A-57) ---- */
+
+static void advertise_internal(struct config *c, struct config_listener *l) {
+    l->advertised_port = address_parse(c->internal_text).port;
+    l->advertised_host = cut_host(c, c->internal_text);
+}
+
+/* The listener gives way to those that the operator has set. */
+static void add_internal(struct config *c) {
+    const int port = address_parse(c->internal_text).port;
+    const char *const others[] = {c->bind_addr, c->http_addr,
+                                  config_has_iggy_listener(c) ? c->iggy_listen_addr : "off"};
+    assert(c->kafka_count == 1 && port > 0);
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        if (address_parse(others[i]).port == port)
+            return;
+
+    struct config_listener *l = &c->kafka[c->kafka_count++];
+    address_print(address_parse(c->bind_addr).host, port, c->listener_addresses[1], ADDRESS_TEXT_BYTES);
+    *l = c->kafka[0];
+    l->name = INTERNAL;
+    l->address = c->listener_addresses[1];
+    advertise_internal(c, l);
+}
+
+/* The listener with this name, if it cannot advertise its own address. */
+static struct config_listener *find_unadvertised(struct config *c, const char *name) {
+    struct config_listener *l = config_find_listener(c, str_of(name));
+    return l && !l->advertised_host && address_is_wildcard(l->address) ? l : NULL;
+}
+
+/* LISTENERS may change only the protocols of the two listeners, which then keep what they advertise. */
+static void keep_advertised(struct config *c) {
+    struct config_listener *first = find_unadvertised(c, SHORT_NAME),
+                           *second = find_unadvertised(c, INTERNAL);
+    if (first && c->advertised_host) {
+        first->advertised_host = c->advertised_host;
+        first->advertised_port = address_parse(c->bind_addr).port;
+        c->is_replaced[CONFIG_BIND_ADDR] = c->is_replaced[CONFIG_ADVERTISED_HOST] = false;
+    }
+    if (second) {
+        advertise_internal(c, second);
+        c->is_replaced[CONFIG_INTERNAL_LISTENER] = false;
+    }
+}
+
+/* False: it is not set, or an error was reported. */
+static bool take_internal(struct config *c, struct config_report *report) {
+    if (!has_text(c, CONFIG_INTERNAL_LISTENER))
+        return false;
+
+    snprintf(c->internal_text, sizeof c->internal_text, "%s", c->internal_listener);
+    if (is_host_and_port(c->internal_text) && !address_is_wildcard(c->internal_text) &&
+        address_parse(c->internal_text).port > 0)
+        return true;
+
+    report_add(report, "IGGY_KAFKA_INTERNAL_LISTENER must be a host that clients can reach, and a port, such "
+                       "as kafka:19093");
+    return false;
+}
+
+/* ---- both forms ---- */
+
+static void settle_short_form(struct config *c, bool has_internal, struct config_report *report) {
+    c->kafka[0] = (struct config_listener){.name = SHORT_NAME,
+                                           .address = c->bind_addr,
+                                           .advertised_host = c->advertised_host,
+                                           .advertised_port = (int)c->advertised_port,
+                                           .has_tls = c->tls_cert_file != NULL,
+                                           .has_logins = c->sasl_enabled};
+    c->kafka_count = 1;
+    if (!c->advertised_host && c->literals[CONFIG_BIND_ADDR] &&
+        strcasestr(c->literals[CONFIG_BIND_ADDR], "localhost"))
+        c->kafka[0].advertised_host = "localhost";
+    if (has_internal)
+        add_internal(c);
+
+    if (has_text(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP))
+        report_add(report, "IGGY_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP needs IGGY_KAFKA_LISTENERS");
+    if (has_text(c, CONFIG_ADVERTISED_LISTENERS) && has_internal)
+        read_entries(c, CONFIG_ADVERTISED_LISTENERS, c->listener_texts[1], report, advertise);
+    else if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
+        report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS needs IGGY_KAFKA_LISTENERS; with "
+                           "IGGY_KAFKA_BIND_ADDR, set IGGY_KAFKA_ADVERTISED_HOST");
+
+    if (!c->kafka[0].advertised_host && address_is_wildcard(c->bind_addr)) /* */
+        report_add(report,
+                   "IGGY_KAFKA_BIND_ADDR=%s listens on every address of the machine: "
+                   "IGGY_KAFKA_ADVERTISED_HOST must name the host that clients connect to",
+                   c->bind_addr);
+}
+
 void config_settle_listeners(struct config *c, struct config_report *report) {
+    const bool has_internal = take_internal(c, report);
+    (void)gethostname(c->host_name, sizeof c->host_name - 1); /* fails only for a short buffer */
     if (!has_text(c, CONFIG_LISTENERS)) {
-        c->kafka[0] = (struct config_listener){.name = "kafka",
-                                               .address = c->bind_addr,
-                                               .advertised_host = c->advertised_host,
-                                               .advertised_port = (int)c->advertised_port,
-                                               .has_tls = c->tls_cert_file != NULL,
-                                               .has_logins = c->sasl_enabled};
-        c->kafka_count = 1;
-        if (!c->advertised_host && c->literals[CONFIG_BIND_ADDR] &&
-            strcasestr(c->literals[CONFIG_BIND_ADDR], "localhost"))
-            c->kafka[0].advertised_host = "localhost";
-        if (has_text(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP))
-            report_add(report, "IGGY_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP needs IGGY_KAFKA_LISTENERS");
-        if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
-            report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS needs IGGY_KAFKA_LISTENERS; with "
-                               "IGGY_KAFKA_BIND_ADDR, set IGGY_KAFKA_ADVERTISED_HOST");
-        if (!c->advertised_host && address_is_wildcard(c->bind_addr)) /* */
-            report_add(report,
-                       "IGGY_KAFKA_BIND_ADDR=%s listens on every address of the machine: "
-                       "IGGY_KAFKA_ADVERTISED_HOST must name the host that clients connect to",
-                       c->bind_addr);
+        settle_short_form(c, has_internal, report);
         return;
     }
+
     check_short_form(c, report);
-    (void)gethostname(c->host_name, sizeof c->host_name - 1); /* fails only for a short buffer */
+    c->is_replaced[CONFIG_BIND_ADDR] = c->is_replaced[CONFIG_INTERNAL_LISTENER] = true;
+    c->is_replaced[CONFIG_ADVERTISED_HOST] = c->is_replaced[CONFIG_ADVERTISED_PORT] = true;
     read_entries(c, CONFIG_LISTENERS, c->listener_texts[0], report, add_listener);
     if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
         read_entries(c, CONFIG_ADVERTISED_LISTENERS, c->listener_texts[1], report, advertise);
+    else if (has_internal)
+        keep_advertised(c);
     if (c->kafka_count == 0 && report->count == 0)
         report_add(report, "IGGY_KAFKA_LISTENERS needs a listener for clients beside " CONTROLLER);
 

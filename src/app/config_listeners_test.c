@@ -116,7 +116,7 @@ TEST(a_wrong_listener_is_refused_with_what_is_right) {
         char listeners[400], advertised[400];
         snprintf(listeners, sizeof listeners, "--listeners=%s", rows[i].listeners);
         snprintf(advertised, sizeof advertised, "--advertised-listeners=%s", rows[i].advertised);
-        char *options[] = {listeners, advertised, NULL};
+        char *options[] = {listeners, advertised, "--iggy-listen-addr=127.0.0.1:8090", NULL};
         CHECK_EQ(load(options, NULL), ST_INVALID);
         CHECK(reported(rows[i].line));
     }
@@ -171,7 +171,7 @@ TEST(both_forms_of_listeners_together_are_refused) { /* A-42 */
     }
 }
 
-TEST(the_variable_listeners_replaces_the_variables_of_the_image_with_a_warning) { /* */
+TEST(the_variable_listeners_replaces_the_variables_of_the_short_form) { /* */
     char *environment[] = {"IGGY_KAFKA_BIND_ADDR=0.0.0.0:9093", "IGGY_KAFKA_ADVERTISED_HOST=localhost",
                            "IGGY_KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092", NULL};
     CHECK_EQ(load(NULL, environment), ST_OK);
@@ -180,6 +180,12 @@ TEST(the_variable_listeners_replaces_the_variables_of_the_image_with_a_warning) 
     CHECK(!config.kafka[0].advertised_host);
 
     config_warnings(&config, &report);
+    CHECK_EQ(report.count, 0); /* these are the image's values */
+
+    environment[0] = "IGGY_KAFKA_BIND_ADDR=0.0.0.0:9094";
+    environment[1] = "IGGY_KAFKA_ADVERTISED_HOST=broker";
+    CHECK_EQ(load(NULL, environment), ST_OK);
+    config_warnings(&config, &report);
     CHECK(reported("IGGY_KAFKA_BIND_ADDR has no effect beside IGGY_KAFKA_LISTENERS"));
     CHECK(reported("IGGY_KAFKA_ADVERTISED_HOST has no effect beside IGGY_KAFKA_LISTENERS"));
 
@@ -187,4 +193,29 @@ TEST(the_variable_listeners_replaces_the_variables_of_the_image_with_a_warning) 
     CHECK_EQ(load(option, environment), ST_INVALID);
     CHECK(reported("IGGY_KAFKA_LISTENERS and IGGY_KAFKA_BIND_ADDR cannot be set together: with "
                    "IGGY_KAFKA_LISTENERS, the addresses stand there"));
+}
+
+TEST(the_internal_listener_follows_the_first_or_gives_way) { /* */
+    char *environment[] = {"IGGY_KAFKA_INTERNAL_LISTENER=kafka:19093", NULL};
+    CHECK_EQ(load((char *[]){"--bind-addr=[::1]:9000", "--advertised-port=1", "--sasl-enabled", NULL},
+                  environment),
+             ST_OK);
+    listener_is(1, "internal", "[::1]:19093", "kafka", 19093);
+    CHECK(config.kafka[1].has_logins && !config.kafka[1].has_tls);
+
+    char *others[] = {"--bind-addr=127.0.0.1:19093", "--http-addr=127.0.0.1:19093",
+                      "--iggy-listen-addr=127.0.0.1:19093"};
+    for (size_t i = 0; i < COUNT_OF(others); i++) {
+        CHECK_EQ(load((char *[]){others[i], NULL}, environment), ST_OK);
+        config_warnings(&config, &report);
+        CHECK(config.kafka_count == 1 &&
+              reported("IGGY_KAFKA_INTERNAL_LISTENER has no effect: another listener has its port"));
+    }
+
+    char *wrong[] = {"--internal-listener=kafka", "--internal-listener=0.0.0.0:1",
+                     "--internal-listener=kafka:0"};
+    for (size_t i = 0; i < COUNT_OF(wrong); i++)
+        CHECK_EQ(load((char *[]){wrong[i], NULL}, NULL), ST_INVALID);
+    CHECK_EQ(load((char *[]){"--internal-listener=", NULL}, environment), ST_OK);
+    CHECK_EQ(config.kafka_count, 1);
 }

@@ -76,6 +76,11 @@ static size_t name_normalize(const char *name, size_t len, enum setting_source s
 bool variable_nearest(const char *name, size_t len, enum setting_source style, char *out) {
     char meant[CONFIG_NAME_BYTES];
     size_t meant_len = name_normalize(name, len, style, meant);
+    if (str_list_has(STR("PORT,HOST,ADDR,ADDRESS,LISTEN"), (struct str){meant, (int32_t)meant_len})) {
+        variable_spell(config_variables[CONFIG_BIND_ADDR].name, style, out);
+        return true;
+    }
+
     int others = style == FROM_OPTION ? (int)COUNT_OF(other_options) : 0;
     int best = 2 + (int)meant_len / 3; /* a name with a larger distance is unrelated */
     const char *found = NULL;

@@ -66,6 +66,9 @@ static void check_listeners(struct config *c, struct config_report *report) {
     for (; count < c->kafka_count; count++)
         places[count] = (struct listener_place){c->listeners && c->listeners[0] ? "LISTENERS" : "BIND_ADDR",
                                                 c->kafka[count].address};
+    for (int i = 0; i < count && config_has_iggy_listener(c) && !is_set(c, CONFIG_IGGY_LISTEN_ADDR); i++)
+        if (share_a_port(places[i].address, c->iggy_listen_addr))
+            c->iggy_listen_addr = "off";
     if (config_has_iggy_listener(c))
         places[count++] = (struct listener_place){"IGGY_LISTEN_ADDR", c->iggy_listen_addr};
     for (int i = 0; i < count && !is_set(c, CONFIG_HTTP_ADDR); i++)
@@ -240,6 +243,12 @@ void config_warnings(const struct config *c, struct config_report *report) {
         has_tls |= c->kafka[i].has_tls;
     config_warn_of_listeners(c, report);
     warn_of_forms(c, report);
+    config_warn_of_image(c, report);
+    config_warn_of_oauth(c, report);
+    if (c->backend == BACKEND_STUB && !is_set(c, CONFIG_BACKEND) && !is_set(c, CONFIG_BRIDGE_ENABLED))
+        report_add(report,
+                   "this server only authenticates clients, and stores nothing: for topics in Iggy, add "
+                   "IGGY_KAFKA_IGGY_PASSWORD; for a local log, IGGY_KAFKA_BACKEND=embedded");
     if (c->tls_cert_file && !has_tls)
         report_add(report,
                    "IGGY_KAFKA_TLS_CERT_FILE has no effect: IGGY_KAFKA_LISTENERS has no listener with "
@@ -250,7 +259,7 @@ void config_warnings(const struct config *c, struct config_report *report) {
                    "with one node in IGGY_KAFKA_BROKERS, offsets do not expire and members of groups are "
                    "not stored: for both, add IGGY_KAFKA_CLUSTER=on");
     for (int v = 0; v < CONFIG_COUNT; v++)
-        if (is_set(c, (enum config_variable)v) && !config_has_effect(c, v))
+        if (config_is_chosen(c, v) && !config_has_effect(c, v))
             report_add(report, "IGGY_KAFKA_%s has no effect without %s", config_variables[v].name,
                        v == CONFIG_OFFSETS_RETENTION_MINUTES && c->backend == BACKEND_IGGY
                            ? "IGGY_KAFKA_CLUSTER=on"

@@ -6,6 +6,11 @@
 #include "net/listener.h"
 #include "net/loop.h"
 
+bool listen_is_optional(const struct config *c, enum listen_side side) {
+    return side != LISTEN_KAFKA &&
+           c->sources[side == LISTEN_HTTP ? CONFIG_HTTP_ADDR : CONFIG_IGGY_LISTEN_ADDR] == FROM_DEFAULT;
+}
+
 void listen_failed(const struct config *c, enum listen_side side, const char *address, enum status st) {
     static const struct {
         const char *message, *solution; /* for a port in use */
@@ -19,9 +24,9 @@ void listen_failed(const struct config *c, enum listen_side side, const char *ad
     const char *reason = st == ST_IO && errno != 0 ? strerror(errno) : status_text(st);
     const char *solution =
         side == LISTEN_KAFKA && c->listeners ? "port 0 takes a free port" : texts[side].solution;
-    bool optional = side == LISTEN_HTTP && c->sources[CONFIG_HTTP_ADDR] == FROM_DEFAULT;
-    log_line(optional ? LOG_WARN : LOG_ERROR, "app", texts[side].message, LTEXT("address", address),
-             LTEXT("reason", reason), st == ST_IN_USE ? LTEXT("solution", solution) : (struct log_field){0});
+    log_line(listen_is_optional(c, side) ? LOG_WARN : LOG_ERROR, "app", texts[side].message,
+             LTEXT("address", address), LTEXT("reason", reason),
+             st == ST_IN_USE ? LTEXT("solution", solution) : (struct log_field){0});
 }
 
 static bool can_listen(const struct config *c, enum listen_side side, const char *address,

@@ -38,6 +38,7 @@ static int check(const struct config *config, struct config_report *report) {
     config_warnings(config, report);
     print_report(LOG_WARN, "warning: ", report);
     report->count = 0;
+    config_warn_of_prefixes(config, environ, report);
     config_warn_of_kafka(config, environ, report);
     print_report(LOG_WARN, "warning: ", report);
     root_user_check_settings(config, stderr);
@@ -54,6 +55,7 @@ static int run(struct config *config, struct config_report *report) {
     config_warnings(config, report);
     log_report(LOG_WARN, report);
     report->count = 0;
+    config_warn_of_prefixes(config, environ, report);
     config_warn_of_kafka(config, environ, report);
     log_report(LOG_WARN, report);
     config_notes(environ, report);
@@ -89,6 +91,8 @@ int main(int argc, char **argv) {
     } else if (config.action == CONFIG_CHECK_LIVE || config.action == CONFIG_CHECK_READY) {
         code = monitor_ask(&config, config.action == CONFIG_CHECK_LIVE ? "/live" : "/ready");
     } else if (call.command) {
+        config_warn_of_prefixes(&config, environ, &report);
+        print_report(LOG_WARN, "warning: ", &report);
         code = call.command->run(&config, &call);
     } else {
         code = run(&config, &report);

@@ -12,6 +12,7 @@
 #include "console/console.h"
 #include "http/http.h"
 #include "kafka/service/service.h"
+#include "oauth/oauth.h"
 
 #define TEXT     "text/plain; charset=utf-8"
 #define STARTING "the server is starting"
@@ -35,10 +36,12 @@ static void find_problem(const struct monitor *m, struct backend_check *out) {
     enum monitor_phase phase = atomic_load(&m->phase);
     if (phase == MONITOR_SERVING) {
         kafka_check(m->parts->kafka, out);
-        return;
+        if (out->summary || !config_takes_only_tokens(m->config) || oauth_has_had_key(m->parts->oauth))
+            return;
+        out->summary = "no key of the OAuth provider has been loaded";
+    } else {
+        *out = (struct backend_check){.summary = phase_text(m, phase)};
     }
-
-    *out = (struct backend_check){.summary = phase_text(m, phase)};
     snprintf(out->problem, sizeof out->problem, "%s", out->summary);
 }
 
@@ -77,11 +80,8 @@ static int check_login(void *user, const struct http_request *r, struct str name
         return 503;
     }
 
-    const bool may_be_rebound = console_may_be_rebound(r, password) && !http_is_scrape(r);
-    int status = may_be_rebound ? 403 : name.len >= 0 ? check_user(reader, r, name, password) : 401;
-    if (may_be_rebound)
-        fputs(CONSOLE_REBOUND_TEXT "\n", to);
-    else if (status == 429 || status == 503)
+    int status = name.len >= 0 ? check_user(reader, r, name, password) : 401;
+    if (status == 429 || status == 503)
         fputs("The login was not checked. Try again later.\n", to);
     else if (status != 200)
         fputs("This page needs the name and password of an Iggy user with the permission read_servers.\n",
@@ -163,7 +163,7 @@ enum status monitor_start(struct monitor *m, const struct config *c) {
     }
     if (st) {
         listen_failed(c, LISTEN_HTTP, c->http_addr, st);
-        return c->sources[CONFIG_HTTP_ADDR] == FROM_DEFAULT ? ST_OK : st;
+        return listen_is_optional(c, LISTEN_HTTP) ? ST_OK : st;
     }
     char bound[128];
     address_print(address_parse(c->http_addr).host, http_port(m->http), bound, sizeof bound);

@@ -307,10 +307,17 @@ static void group_settings(const struct config *c, struct coordinator_settings *
     out->bytes_max = c->group_memory;
 }
 
+/* rules: NULL if unset. */
+static enum status read_principals(const char *rules, struct principals **out) {
+    const char *problem = "";
+    const enum status st = rules ? principals_new(rules, out, &problem) : ST_OK;
+    return st ? build_failed(st, "can't read the principal mapping rules", "rules", rules) : ST_OK;
+}
+
 static enum status build_principals(struct parts *p) {
-    const char *rules = p->config->tls_principal_mapping_rules, *problem = "";
-    enum status st = rules ? principals_new(rules, &p->principals, &problem) : ST_OK;
-    return st ? build_failed(st, "can't read the rules for client certificates", "rules", rules) : ST_OK;
+    const struct config *c = p->config;
+    const enum status st = read_principals(c->tls_principal_mapping_rules, &p->principals);
+    return st || !p->oauth ? st : read_principals(c->oauth_mapping_rules, &p->token_principals);
 }
 
 static void listener_settings(const struct parts *p, struct kafka_listener_settings out[]) {
@@ -351,6 +358,7 @@ static enum status build_kafka(struct parts *p) {
         .sasl_mechanisms = c->sasl_mechanisms ? kafka_sasl_mechanisms(c->sasl_mechanisms) : 0,
         .login_lifetime_ms = c->sasl_max_reauth_secs * 1000,
         .oauth = p->oauth,
+        .token_principals = p->token_principals,
         .tokens_may_name_root = c->oauth_allows_superuser,
         .in_flight_max = (int32_t)c->max_in_flight,
         .admits_small_extras = c->sources[CONFIG_MAX_IN_FLIGHT] == FROM_DEFAULT,
@@ -414,7 +422,7 @@ static enum status build_iggy_server(struct parts *p) {
     enum status st = iggy_server_new(&settings, &p->iggy_server);
     if (st)
         listen_failed(c, LISTEN_IGGY, c->iggy_listen_addr, st);
-    return st;
+    return listen_is_optional(c, LISTEN_IGGY) ? ST_OK : st;
 }
 
 /* Comes after the steps that often fail, because it prints a generated password only once. */
@@ -496,6 +504,7 @@ void parts_release(struct parts *p) {
     kafka_free(p->kafka);
     oauth_free(p->oauth);
     principals_free(p->principals);
+    principals_free(p->token_principals);
     access_free(p->access);
     iggy_access_free(p->iggy_access);
     iggy_server_free(p->iggy_server);
@@ -537,6 +546,8 @@ bool parts_check(const struct config *config) {
     struct parts p = {.config = config};
     bool good = build_tls(&p) == ST_OK;
     good &= build_oauth(&p) == ST_OK;
+    if (p.oauth)
+        oauth_warn_of_file(p.oauth);
     good &= build_bridge_parts(&p) == ST_OK;
     good &= data_dir_is_usable(config);
     good &= listen_check(config);

@@ -28,8 +28,9 @@ struct parts {
     struct topic_map topic_map;
     struct topic_map literal_map; /* for IGGY_STREAM as it was typed */
     struct backend *backend;
-    struct principals *principals; /* NULL: certificates of clients name no users */
-    struct oauth *oauth;           /* NULL: no OAUTHBEARER */
+    struct principals *principals;       /* NULL: certificates of clients name no users */
+    struct principals *token_principals; /* NULL: the name in a token is its principal */
+    struct oauth *oauth;                 /* NULL: no OAUTHBEARER */
     struct kafka *kafka;
     struct iggy_server *iggy_server; /* NULL: Iggy clients cannot connect */
     struct users *users;             /* of the embedded log; NULL: not needed */

@@ -125,8 +125,8 @@ static void prepare_process(struct parts *p) {
 /* Prints the console's address, and kcat commands. Only for a start in a terminal: a service would fill its log. */
 static void print_first_steps(const struct parts *p) {
     const struct config *c = p->config;
-    bool commands_work = c->backend != BACKEND_STUB && c->auto_create_topics && !c->kafka[0].has_tls &&
-                         !c->kafka[0].has_logins && !config_limits_anonymous(c, &c->kafka[0]);
+    bool commands_work = c->backend != BACKEND_STUB && !c->kafka[0].has_tls && !c->kafka[0].has_logins &&
+                         !config_limits_anonymous(c, &c->kafka[0]);
     bool logs_text = c->log_format == 0;
     char address[ADDRESS_BYTES];
     int count;
@@ -138,6 +138,14 @@ static void print_first_steps(const struct parts *p) {
         return;
     const struct kafka_listener *l = kafka_listeners(p->kafka, &count);
     address_print(l->advertised_host, l->advertised_port, address, sizeof address);
+    if (!c->auto_create_topics) {
+        fprintf(
+            stderr,
+            "\nThe server listens on %s. Ctrl-C stops it.\n"
+            "Clients must create a topic before they use it, unless you start with --auto-create-topics.\n\n",
+            address);
+        return;
+    }
     fprintf(stderr,
             "\nThe server listens on %s. Ctrl-C stops it. In another terminal, try:\n\n"
             "    echo hello | kcat -b %s -P -t greetings\n"

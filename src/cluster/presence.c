@@ -61,15 +61,15 @@ static void judge_twin(struct cluster_presence *p, const struct roster_row *twin
     p->twin = r->incarnation;
 
     if (!is_admitted(p) && r->twin == self->incarnation && (r->type == FORMAT_HELLO || !is_later)) {
-        context_report(
-            p->reader.context, CLUSTER_ID_IN_USE,
-            "node id %d is in use by a live gateway of this cluster; give each gateway its own NODE_ID",
-            r->node_id);
+        context_report(p->reader.context, CLUSTER_ID_IN_USE,
+                       "node id %d is in use by a live gateway of this cluster; give each gateway its own "
+                       "IGGY_KAFKA_NODE_ID",
+                       r->node_id);
         end(p, CLUSTER_FAILED);
     } else if (is_admitted(p) && r->type == FORMAT_HELLO && is_later) {
         context_report(p->reader.context, CLUSTER_ID_TAKEN,
                        "node id %d is in use by a gateway that started while this one was silent; give each "
-                       "gateway its own NODE_ID",
+                       "gateway its own IGGY_KAFKA_NODE_ID",
                        r->node_id);
         end(p, CLUSTER_FAILED);
     }

@@ -101,8 +101,9 @@ static int visit_log_in(void *visit, const struct http_request *r, struct str na
     struct visit *v = visit;
     (void)to;
 
+    /* A web page could have sent this login, by DNS rebinding (http.h). */
     int status = 401;
-    if (console_may_be_rebound(r, password))
+    if (!r->has_safe_host && str_equal(password, STR(WELL_KNOWN_PASSWORD)))
         status = 403;
     else if (name.len >= 0)
         status = recent_logins_check(v->logins, v->kafka, r, name, password, &v->login);
@@ -112,7 +113,8 @@ static int visit_log_in(void *visit, const struct http_request *r, struct str na
     else if (status == 401)
         visit_refuse(v, status, "the console needs the name and password of a user");
     else if (status == 403)
-        visit_refuse(v, status, CONSOLE_REBOUND_TEXT);
+        visit_refuse(v, status,
+                     "this password is well known, so the URL must have localhost or an IP address");
     else if (status == 429)
         visit_refuse(v, status, ACCESS_BLOCKED_TEXT);
     else

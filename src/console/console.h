@@ -30,10 +30,6 @@ void console_stop(struct console *c);
 int console_answer(struct console *c, const char *not_ready, const struct http_request *r, const char *path,
                    const char **type_out, FILE *to);
 
-/* Whether a web page could have sent this login, by DNS rebinding (http.h) with the well-known password. */
-bool console_may_be_rebound(const struct http_request *r, struct str password);
-#define CONSOLE_REBOUND_TEXT "this password is well known, so the URL must have localhost or an IP address"
-
 /* Checks a login as the Kafka port does. Returns the HTTP status 200, 401, 429 or 503. Blocks. */
 int console_log_in(struct kafka *k, const struct http_request *r, struct str name, struct str password,
                    struct access_user *out);

@@ -18,10 +18,6 @@ static int http_status_of(enum status login) {
     return login == ST_POLICY ? 429 : 503;
 }
 
-bool console_may_be_rebound(const struct http_request *r, struct str password) {
-    return !r->has_safe_host && str_equal(password, STR(WELL_KNOWN_PASSWORD));
-}
-
 int console_log_in(struct kafka *k, const struct http_request *r, struct str name, struct str password,
                    struct access_user *out) {
     struct ask a = {

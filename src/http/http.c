@@ -65,13 +65,6 @@ static struct http_request read_request(const struct http *h, struct MHD_Connect
     return r;
 }
 
-/* A script can add the first header, but cannot change Accept-Encoding: "gzip, deflate" or "identity". */
-bool http_is_scrape(const struct http_request *r) {
-    const char *encodings = header_of(r->connection, MHD_HTTP_HEADER_ACCEPT_ENCODING);
-    return header_of(r->connection, "X-Prometheus-Scrape-Timeout-Seconds") &&
-           (!encodings || strcmp(encodings, "gzip") == 0);
-}
-
 const char *http_argument(const struct http_request *r, const char *name) {
     return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
 }

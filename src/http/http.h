@@ -23,9 +23,6 @@ struct http_request {
     struct MHD_Connection *connection;
 };
 
-/* Whether the request has the headers of a Prometheus scrape, which a web page cannot make a browser send. */
-bool http_is_scrape(const struct http_request *r);
-
 /* An argument in the URL, as in "/metrics?detail=partitions"; valid as long as the request. NULL: there is none. */
 const char *http_argument(const struct http_request *r, const char *name);
 

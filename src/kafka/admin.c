@@ -93,7 +93,7 @@ struct str admin_message(enum status st) {
         return STR("The topic is internal, or the storage behind this server does not allow its name.");
     case ST_BAD_REPLICAS:
         return STR("The replication factor must be -1, or from 1 to the number of nodes of the Iggy server. "
-                   "ACCEPT_ANY_REPLICATION accepts any factor.");
+                   "IGGY_KAFKA_ACCEPT_ANY_REPLICATION accepts any factor.");
     default:
         return str_of(status_text(st));
     }

@@ -37,10 +37,11 @@ struct kafka_settings {
     int64_t message_bytes_max; /* default of max.message.bytes; 0: Kafka's */
     int64_t batch_bytes_max;   /* of one record batch after decompression */
     int64_t idle_ms, read_ms, write_ms;
-    int64_t login_idle_ms;     /* replaces idle_ms before the login */
-    uint32_t sasl_mechanisms;  /* from kafka_sasl_mechanisms; 0: all */
-    int64_t login_lifetime_ms; /* after this time a client must log in again; 0: never */
-    struct oauth *oauth;       /* checks tokens; borrowed; NULL: no OAUTHBEARER */
+    int64_t login_idle_ms;                     /* replaces idle_ms before the login */
+    uint32_t sasl_mechanisms;                  /* from kafka_sasl_mechanisms; 0: all */
+    int64_t login_lifetime_ms;                 /* after this time a client must log in again; 0: never */
+    struct oauth *oauth;                       /* checks tokens; borrowed; NULL: no OAUTHBEARER */
+    const struct principals *token_principals; /* borrowed; NULL: the name in a token is its principal */
     bool tokens_may_name_root;
     int32_t in_flight_max;    /* requests of one connection that run at the same time */
     bool admits_small_extras; /* small Produce requests may exceed in_flight_max (session.h) */

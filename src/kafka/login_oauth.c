@@ -1,12 +1,13 @@
 /*
  * SASL OAUTHBEARER (D13-29).
  *
- *   first message -> oauth_check_token -> access_log_in_proved -> accepted
- *                           |                     |
- *                           +---- refused --------+-> the error as a challenge -> any message -> error 58
+ *   first message -> oauth_check_token -> principals_map -> access_log_in_proved -> accepted
+ *                           |                   |                   |
+ *                           +---- refused ------+-------------------+-> the error as a challenge -> any message -> error 58
  */
 #include "base/logging.h"
 #include "kafka/logins/bearer.h"
+#include "kafka/principals.h"
 #include "kafka/session.h"
 #include "net/refusals.h"
 #include "oauth/oauth.h"
@@ -22,6 +23,7 @@ static_assert(TOKEN_TEXT_BYTES == ACCESS_PRINCIPAL_BYTES, "each name fits into a
 enum bearer_fault {
     BEARER_MALFORMED = TOKEN_FAULTS_COUNT,
     BEARER_OTHER_ID,
+    BEARER_NO_RULE,
     BEARER_NO_USER,
     BEARER_SUPERUSER,
     BEARER_OTHER_PRINCIPAL,
@@ -33,14 +35,17 @@ struct bearer_login {
     struct bearer_message message;
     struct oauth_check check;
     struct access_login login;
+    char mapped[PRINCIPAL_BYTES]; /* the principal; empty without mapping rules */
 };
 
 static const char *fault_text(int fault) {
     static const char *const texts[BEARER_FAULTS_END] = {
         [BEARER_MALFORMED] = "the client's message does not have the form of OAUTHBEARER",
         [BEARER_OTHER_ID] = "the authorization id is not the token's name",
+        [BEARER_NO_RULE] = "no principal mapping rule gives a name for the token",
         [BEARER_NO_USER] = "the token's user is disabled or deleted, or does not exist",
-        [BEARER_SUPERUSER] = "the token names the superuser, without SASL_OAUTHBEARER_ALLOW_SUPERUSER",
+        [BEARER_SUPERUSER] =
+            "the token names the superuser, without IGGY_KAFKA_SASL_OAUTHBEARER_ALLOW_SUPERUSER",
         [BEARER_OTHER_PRINCIPAL] = "the token names another principal than the connection has",
     };
     assert(fault > TOKEN_VALID && fault < BEARER_FAULTS_END);
@@ -56,13 +61,14 @@ static void log_fault(const struct bearer_login *b, int fault) {
     refusals_add(session_peer(s), s->name, fault > BEARER_MALFORMED ? token->name : "", reason);
 
     int64_t suppressed = 0;
-    const struct log_field found =
-        token->found[0] ? LSTR("found", str_of(token->found)) : (struct log_field){0};
+    const struct log_field found = LSTR("found", str_of(token->found));
+    const struct log_field principal =
+        b->mapped[0] ? LSTR("principal", str_of(b->mapped)) : (struct log_field){0};
     if (log_limit_pass(&limits[fault], LOG_LIMIT_MS, &suppressed))
         log_line(LOG_WARN, "kafka", "refused the token of a Kafka client", LTEXT("reason", reason),
                  LSTR("user", str_of(token->name)), LSTR("client", str_of(s->name)),
                  LTEXT("peer", session_peer(s)), LSTR("key_id", str_of(token->key_id)),
-                 LINT("suppressed", suppressed), found);
+                 LINT("suppressed", suppressed), token->found[0] ? found : principal);
 }
 
 static void reply_failure(struct request *r, struct str message) {
@@ -106,10 +112,19 @@ static void bearer_find_user(struct bearer_login *b) {
     struct request *r = b->request;
     const struct kafka_settings *settings = &r->kafka->settings;
     const struct access_user *before = login_user(r->session);
-    const struct str name = str_of(b->check.token.name);
+    const struct str claimed = str_of(b->check.token.name);
+    const enum status st =
+        settings->token_principals ? principals_map(settings->token_principals, claimed, b->mapped) : ST_OK;
+    if (st)
+        b->mapped[0] = '\0';
+    const struct str name = settings->token_principals ? str_of(b->mapped) : claimed;
 
-    if (!bearer_acts_as(&b->message, name)) {
+    if (st == ST_NO_MEMORY) {
+        request_close(r, status_text(st));
+    } else if (!bearer_acts_as(&b->message, claimed)) {
         bearer_refuse(b, BEARER_OTHER_ID);
+    } else if (name.len == 0) {
+        bearer_refuse(b, BEARER_NO_RULE);
     } else if (before && !str_equal(str_of(before->name), name)) {
         bearer_refuse(b, BEARER_OTHER_PRINCIPAL);
     } else {

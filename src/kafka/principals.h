@@ -1,4 +1,4 @@
-/* Kafka's ssl.principal.mapping.rules: maps the subject of a client's certificate to the name of a user. */
+/* Kafka's ssl.principal.mapping.rules: maps the subject of a certificate or of a token to the name of a user. */
 #ifndef KAFKA_PRINCIPALS_H
 #define KAFKA_PRINCIPALS_H
 

@@ -78,7 +78,7 @@ static bool download_configure(struct download *d, CURL *handle, char *reason) {
     const bool is_plain = strncasecmp(d->url, "http:", strlen("http:")) == 0;
 
     return !limited && !trust(handle, d->ca_file) && !curl.set(handle, CURLOPT_URL, d->url) &&
-           !(is_plain && curl.set(handle, CURLOPT_PROXY, "")) && /* it must not leave the machine */
+           !(is_plain && curl.set(handle, CURLOPT_PROXY, "")) && /* a proxy could change the keys */
            !curl.set(handle, CURLOPT_FOLLOWLOCATION, 1L) &&
            !curl.set(handle, CURLOPT_MAXREDIRS, REDIRECTS_MAX) &&
            !curl.set(handle, CURLOPT_TIMEOUT_MS, (long)DOWNLOAD_MS_MAX) &&

@@ -1,5 +1,7 @@
 #include "oauth/key_set.h"
 
+#include <stdio.h>
+
 #include <jansson.h>
 #include <openssl/err.h>
 
@@ -29,26 +31,53 @@ static const char *member(const json_t *object, const char *name) {
     return text ? text : "";
 }
 
+/* Some providers write null for a member that they do not have. */
+static bool lacks(const json_t *object, const char *name) {
+    const json_t *value = json_object_get(object, name);
+    return !value || json_is_null(value);
+}
+
 static bool is_for_signatures(const json_t *jwk) {
     const json_t *operations = json_object_get(jwk, "key_ops");
-    bool may_verify = !operations;
+    bool may_verify = lacks(jwk, "key_ops");
     for (size_t i = 0; i < json_array_size(operations); i++) {
         const char *operation = json_string_value(json_array_get(operations, i));
         may_verify |= operation && strcmp(operation, "verify") == 0;
     }
 
-    return may_verify && (!json_object_get(jwk, "use") || strcmp(member(jwk, "use"), "sig") == 0);
+    return may_verify && (lacks(jwk, "use") || strcmp(member(jwk, "use"), "sig") == 0);
 }
 
-/* Only the public members, so that the library never has a secret key. NULL: another type of key. */
+/* A member in base64url. Some providers write padding, or plain base64. NULL: it is missing; no memory. */
+static json_t *number_of(const json_t *jwk, const char *name) {
+    struct str text = str_of(member(jwk, name));
+    while (text.len > 0 && text.ptr[text.len - 1] == '=')
+        text.len--;
+
+    char *copy = text.len > 0 ? mem_text(text) : NULL;
+    for (char *c = copy; c && *c; c++)
+        *c = (char)(*c == '+' ? '-' : *c == '/' ? '_' : *c);
+
+    json_t *number = copy ? json_string(copy) : NULL;
+    mem_free(copy);
+    return number;
+}
+
+/* Only the public members, so that the library never has a secret key. NULL: another type, or an incomplete key. */
 static json_t *public_part(const json_t *jwk) {
     const char *type = member(jwk, "kty");
-    const char *n = member(jwk, "n"), *e = member(jwk, "e"), *x = member(jwk, "x"), *y = member(jwk, "y");
+    const bool is_rsa = strcmp(type, "RSA") == 0;
+    const char *first = is_rsa ? "n" : "x", *second = is_rsa ? "e" : "y";
+    if (!is_rsa && strcmp(type, "EC") != 0)
+        return NULL;
 
-    if (strcmp(type, "RSA") == 0 && n[0] && e[0])
-        return json_pack("{ss ss ss}", "kty", type, "n", n, "e", e);
-    if (strcmp(type, "EC") == 0 && x[0] && y[0])
-        return json_pack("{ss ss ss ss}", "kty", type, "crv", member(jwk, "crv"), "x", x, "y", y);
+    json_t *part = is_rsa ? json_pack("{ss}", "kty", type)
+                          : json_pack("{ss ss}", "kty", type, "crv", member(jwk, "crv"));
+    if (json_object_set_new(part, first, number_of(jwk, first)) == 0 &&
+        json_object_set_new(part, second, number_of(jwk, second)) == 0)
+        return part;
+
+    json_decref(part);
     return NULL;
 }
 
@@ -98,14 +127,29 @@ static void key_set_add(struct key_set *set, const json_t *jwk) {
                                                    .jwk = part};
 }
 
-enum status key_set_new(struct str json, struct key_set **out) {
+/* error: NULL if the text is JSON. */
+static void describe_problem(struct str json, const json_error_t *error,
+                             char problem[KEY_SET_PROBLEM_BYTES]) {
+    if (!error)
+        (void)snprintf(problem, KEY_SET_PROBLEM_BYTES, "the JSON lacks the list \"keys\"");
+    else if (str_begins_with(json, STR("\xFF\xFE")) || str_begins_with(json, STR("\xFE\xFF")))
+        (void)snprintf(problem, KEY_SET_PROBLEM_BYTES, "the text is in UTF-16, but JSON needs UTF-8");
+    else
+        (void)snprintf(problem, KEY_SET_PROBLEM_BYTES, "line %d, column %d: %s", error->line, error->column,
+                       error->text);
+}
+
+enum status key_set_new(struct str json, struct key_set **out, char problem[KEY_SET_PROBLEM_BYTES]) {
     const size_t skipped = str_begins_with(json, STR(UTF8_MARK)) ? strlen(UTF8_MARK) : 0;
-    json_t *root = json_loadb(json.ptr + skipped, (size_t)json.len - skipped, 0, NULL);
+    json_error_t error;
+    json_t *root = json_loadb(json.ptr + skipped, (size_t)json.len - skipped, 0, &error);
     const json_t *keys = json_object_get(root, "keys");
     const size_t count = json_array_size(keys);
 
     const enum status st = !json_is_array(keys) ? ST_INVALID : count > KEY_SET_KEYS_MAX ? ST_TOO_BIG : ST_OK;
     struct key_set *set = st ? NULL : mem_take_zeroed(1, sizeof *set + count * sizeof *set->keys);
+    if (st == ST_INVALID)
+        describe_problem(json, root ? NULL : &error, problem);
     if (!set) {
         json_decref(root);
         return st ? st : ST_NO_MEMORY;

@@ -4,16 +4,17 @@
 
 #include "oauth/token.h"
 
-#define KEY_SET_BYTES_MAX (1 << 20)
-#define KEY_SET_KEYS_MAX  1000
+#define KEY_SET_BYTES_MAX     (1 << 20)
+#define KEY_SET_KEYS_MAX      1000
+#define KEY_SET_PROBLEM_BYTES 256
 
 struct key_set;
 
 /*
  * Keeps the keys for signatures: RSA with 2,048 to 8,192 bits, and ECDSA. The set may be empty.
- * ST_INVALID: the text is no JWKS; ST_TOO_BIG: it has too many keys; ST_NO_MEMORY.
+ * ST_INVALID: the text is no JWKS, and problem says why; ST_TOO_BIG: it has too many keys; ST_NO_MEMORY.
  */
-enum status key_set_new(struct str json, struct key_set **out) MUST_USE;
+enum status key_set_new(struct str json, struct key_set **out, char problem[KEY_SET_PROBLEM_BYTES]) MUST_USE;
 void key_set_free(struct key_set *set); /* takes NULL */
 
 int32_t key_set_count(const struct key_set *set);

@@ -25,7 +25,7 @@ enum key_source_kind key_source_kind(const char *source) {
 
     const bool is_local = address_is_loopback(authority) ||
                           str_equal_ignoring_case(address_parse(authority).host, STR("localhost"));
-    return secure || is_local ? KEY_SOURCE_URL : KEY_SOURCE_UNSAFE;
+    return secure || is_local ? KEY_SOURCE_URL : KEY_SOURCE_PLAIN;
 }
 
 static enum status read_file(struct download *d, char reason[DOWNLOAD_REASON_BYTES]) {
@@ -53,17 +53,20 @@ enum status key_source_load(const char *source, const char *ca_file, const _Atom
                          .is_over = is_over,
                          .text = mem_take(KEY_SET_BYTES_MAX),
                          .bytes_max = KEY_SET_BYTES_MAX};
+    char problem[KEY_SET_PROBLEM_BYTES] = "";
     enum status st = ST_NO_MEMORY;
     if (d.text)
         st = kind == KEY_SOURCE_FILE ? read_file(&d, reason) : download_run(&d, reason);
     if (!st)
-        st = key_set_new((struct str){d.text, d.bytes}, out);
+        st = key_set_new((struct str){d.text, d.bytes}, out, problem);
     mem_free(d.text);
 
     if (st == ST_INVALID)
-        (void)snprintf(reason, DOWNLOAD_REASON_BYTES,
-                       "this is no JWKS, which is a JSON object with the list \"keys\". The provider's "
-                       "/.well-known/openid-configuration names the right URL as jwks_uri");
+        (void)snprintf(
+            reason, DOWNLOAD_REASON_BYTES, "this is no JWKS: %s%s", problem,
+            kind == KEY_SOURCE_FILE
+                ? ""
+                : ". The provider's /.well-known/openid-configuration names the right URL as jwks_uri");
     else if (st != ST_UNAVAILABLE)
         (void)snprintf(reason, DOWNLOAD_REASON_BYTES, "%s", status_text(st));
     return st;

@@ -8,6 +8,7 @@
 enum key_source_kind {
     KEY_SOURCE_FILE,   /* a path, or a URL with the scheme file */
     KEY_SOURCE_URL,    /* HTTPS, or HTTP to a loopback address */
+    KEY_SOURCE_PLAIN,  /* HTTP to another address, which the operator must allow */
     KEY_SOURCE_UNSAFE, /* any other URL, and one with a user name or password */
 };
 

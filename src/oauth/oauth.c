@@ -13,7 +13,7 @@
 #include "oauth/key_source.h"
 #include "oauth/libraries.h"
 
-#define RETRY_MS ((int64_t)10000) /* after a failed load, unless a check asks for one */
+#define RETRY_MS ((int64_t)10000) /* after a load without a key, unless a check asks for one */
 #define WARN_MS  ((int64_t)60000) /* between two warnings of failed loads */
 
 static_assert(OAUTH_REASON_BYTES == DOWNLOAD_REASON_BYTES, "a reason is passed on");
@@ -33,7 +33,7 @@ struct oauth {
     int64_t begun_count, ended_count;
     int64_t succeeded_number; /* of the last load that gave keys, counted from 1 */
 
-    _Atomic bool is_over;
+    _Atomic bool has_had_key, is_over;
     struct loop_call wake;
     bool has_thread;
     pthread_t thread;
@@ -167,6 +167,8 @@ static enum status keys_load(struct oauth *o, char reason[OAUTH_REASON_BYTES]) {
     o->loaded_ms = clock_ms();
     pthread_rwlock_unlock(&o->keys_lock);
 
+    if (key_set_count(keys) > 0)
+        atomic_store(&o->has_had_key, true);
     o->has_new_keys = !old || !key_set_equal(old, keys);
     key_set_free(old);
     return ST_OK;
@@ -239,9 +241,14 @@ static void *loads_main(void *arg) {
 
         const int64_t refresh_ms = o->settings.refresh_ms;
         allowed_ms = now_ms + OAUTH_PAUSE_MS;
-        due_ms = now_ms + (load_and_wake(o) ? refresh_ms : MIN(refresh_ms, RETRY_MS));
+        const bool has_key = load_and_wake(o) && key_set_count(o->keys) > 0;
+        due_ms = now_ms + (has_key ? refresh_ms : MIN(refresh_ms, RETRY_MS));
     }
     return NULL;
+}
+
+bool oauth_has_had_key(const struct oauth *o) {
+    return atomic_load(&o->has_had_key);
 }
 
 void oauth_reload(struct oauth *o) {
@@ -251,10 +258,6 @@ void oauth_reload(struct oauth *o) {
 }
 
 /* ---- start and end ---- */
-
-bool oauth_source_is_safe(const char *source) {
-    return key_source_kind(source) != KEY_SOURCE_UNSAFE;
-}
 
 static enum status source_prepare(struct oauth *o, char reason[OAUTH_REASON_BYTES]) {
     if (!jose_library()) {
@@ -273,7 +276,8 @@ static enum status source_prepare(struct oauth *o, char reason[OAUTH_REASON_BYTE
 
 enum status oauth_new(const struct oauth_settings *settings, struct oauth **out,
                       char reason[OAUTH_REASON_BYTES]) {
-    assert(oauth_source_is_safe(settings->source) && settings->refresh_ms < settings->age_ms_max);
+    assert(key_source_kind(settings->source) != KEY_SOURCE_UNSAFE &&
+           settings->refresh_ms < settings->age_ms_max);
     struct oauth *o = mem_take_zeroed(1, sizeof *o);
     if (!o)
         return ST_NO_MEMORY;
@@ -301,6 +305,12 @@ enum status oauth_new(const struct oauth_settings *settings, struct oauth **out,
     }
     *out = o;
     return ST_OK;
+}
+
+void oauth_warn_of_file(struct oauth *o) {
+    assert(!o->has_thread);
+    if (o->keys && key_set_count(o->keys) == 0)
+        log_load(o, true, false, "");
 }
 
 enum status oauth_start(struct oauth *o) {

@@ -23,14 +23,11 @@ struct oauth;
 /* The texts are borrowed. */
 struct oauth_settings {
     struct token_rules rules;
-    const char *source;  /* of the keys; oauth_source_is_safe */
+    const char *source;  /* of the keys; not KEY_SOURCE_UNSAFE */
     const char *ca_file; /* for a URL; NULL: the authorities of the system */
     int64_t refresh_ms;  /* between two loads */
     int64_t age_ms_max;  /* the keys are unusable so long after their last load */
 };
-
-/* Whether this is a file, an HTTPS URL, or an HTTP URL of a loopback address. */
-bool oauth_source_is_safe(const char *source);
 
 /*
  * Reads a file of keys at once, but makes no connection. Before other threads use libcurl.
@@ -39,11 +36,17 @@ bool oauth_source_is_safe(const char *source);
 enum status oauth_new(const struct oauth_settings *settings, struct oauth **out,
                       char reason[OAUTH_REASON_BYTES]) MUST_USE;
 
+/* For --check-config, in place of oauth_start: logs a warning if a file of keys has no usable one. */
+void oauth_warn_of_file(struct oauth *o);
+
 /* Starts the thread. Once, before the first check. ST_NO_MEMORY. */
 enum status oauth_start(struct oauth *o) MUST_USE;
 
 /* After the last check has ended. Blocks until a download is over. Takes NULL. */
 void oauth_free(struct oauth *o);
+
+/* Whether any load so far has given a usable key. Any thread. */
+bool oauth_has_had_key(const struct oauth *o);
 
 /* Asks for a load of the keys. Any thread. */
 void oauth_reload(struct oauth *o);

@@ -31,7 +31,7 @@ const char *token_fault_text(enum token_fault fault) {
         [TOKEN_NO_EXPIRY] = "the token has no expiry",
         [TOKEN_EXPIRED] = "the token has expired",
         [TOKEN_NOT_YET_VALID] = "the token is not yet valid",
-        [TOKEN_NO_NAME] = "the token lacks the claim with the name (SUB_CLAIM_NAME) of 1 to 250 bytes",
+        [TOKEN_NO_NAME] = "the token lacks the claim with the name, of 1 to 250 bytes",
         [TOKEN_UNKNOWN_KEY] = "the token's key is unknown or was withdrawn",
         [TOKEN_WRONG_SIGNATURE] = "the token's signature is wrong",
     };
@@ -106,9 +106,9 @@ static bool is_expected(const json_t *audience, const struct token_rules *rules)
 
 static enum token_fault check_audience(const json_t *audience, const struct token_rules *rules,
                                        struct token *t) {
-    bool is_ours = is_expected(audience, rules);
-    for (size_t i = 0; i < json_array_size(audience); i++)
-        is_ours |= is_expected(json_array_get(audience, i), rules);
+    bool is_ours = !rules->audiences || is_expected(audience, rules);
+    for (size_t i = 0; !is_ours && i < json_array_size(audience); i++)
+        is_ours = is_expected(json_array_get(audience, i), rules);
 
     const json_t *first = json_is_array(audience) ? json_array_get(audience, 0) : audience;
     return is_ours ? TOKEN_VALID : fault_at(first, TOKEN_WRONG_AUDIENCE, t);

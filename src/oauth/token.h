@@ -37,7 +37,7 @@ struct token_algorithm {
 /* The texts are borrowed. */
 struct token_rules {
     const char *issuer;
-    const char *audiences; /* separated by commas; a token needs one of them */
+    const char *audiences; /* separated by commas; a token needs one of them. NULL: not checked */
     const char *name_claim;
     int64_t skew_ms; /* by which the provider's clock may differ */
 };

@@ -52,15 +52,17 @@ TEST(every_cut_before_the_signature_is_refused) {
         CHECK(token_read((struct str){whole.ptr, len}, &rules, NOW_MS, &token) != TOKEN_VALID);
 }
 
-TEST(plain_http_is_only_for_a_loopback_address) {
+TEST(plain_http_is_safe_only_for_a_loopback_address) {
     static const char *const urls[] = {"https://a", "HTTP://localhost:1/k", "http://127.0.0.2/",
                                        "http://[::1]:1"};
-    static const char *const unsafe[] = {"http://a/",        "http://localhost.a/",  "http://localhost:1@a/",
-                                         "https://",         "http://a#@localhost/", "file://host/k",
+    static const char *const plain[] = {"http://a/", "http://localhost.a/", "http://a#@localhost/"};
+    static const char *const unsafe[] = {"http://localhost:1@a/", "https://", "file://host/k",
                                          "ldap://127.0.0.1/"};
 
     for (size_t i = 0; i < COUNT_OF(urls); i++)
         CHECK_EQ(key_source_kind(urls[i]), KEY_SOURCE_URL);
+    for (size_t i = 0; i < COUNT_OF(plain); i++)
+        CHECK_EQ(key_source_kind(plain[i]), KEY_SOURCE_PLAIN);
     for (size_t i = 0; i < COUNT_OF(unsafe); i++)
         CHECK_EQ(key_source_kind(unsafe[i]), KEY_SOURCE_UNSAFE);
     CHECK_EQ(key_source_kind("file:/k"), KEY_SOURCE_FILE);
@@ -68,9 +70,10 @@ TEST(plain_http_is_only_for_a_loopback_address) {
 
 TEST_OOM(a_set_leaves_out_secret_and_broken_keys) {
     struct key_set *set = NULL;
+    char problem[KEY_SET_PROBLEM_BYTES];
     const enum status st = key_set_new(STR("{\"keys\":[{\"kty\":\"oct\",\"k\":\"AAAA\"},{\"kty\":\"RSA\"},"
                                            "{\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"AQ\",\"y\":\"AQ\"}]}"),
-                                       &set);
+                                       &set, problem);
     CHECK(st == ST_NO_MEMORY || key_set_count(set) == 0);
     key_set_free(set);
 }

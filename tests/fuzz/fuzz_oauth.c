@@ -55,7 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct key_set *keys = NULL;
     if (str_next_part(&rest, '\n', &header) && str_next_part(&rest, '\n', &claims) &&
         str_next_part(&rest, '\n', &signature) && rest.len > 0)
-        require((key_set_new(rest, &keys) == ST_OK) == (keys != NULL));
+        require((key_set_new(rest, &keys, (char[KEY_SET_PROBLEM_BYTES]){0}) == ST_OK) == (keys != NULL));
 
     static char text[INPUT_MAX * 4];
     (void)encode(signature, encode(claims, encode(header, text, '.'), '.'), '\0');

@@ -8,7 +8,8 @@ from tests.support.asks import connect, write
 from tests.support.command_line import run, serve
 from tests.support.deployment import deployment
 from tests.support.kwire import fetch_all, mktopic
-from tests.support.server import ROOT_PASSWORD
+from tests.support.permissions import log_in
+from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
 pytestmark = pytest.mark.quick
 
@@ -71,6 +72,17 @@ def test_an_address_without_a_password_is_refused_with_both_ways_out(iggy, tmp_p
     result = run("--check-config", cwd=tmp_path, IGGY_ADDR=iggy.iggy_address)
     assert result.returncode == 2
     assert re.search("IGGY_KAFKA_IGGY_PASSWORD must be set .* add IGGY_KAFKA_BACKEND=embedded", result.stderr)
+
+
+def test_sasl_and_an_address_without_a_password_only_authenticate(iggy, login, tmp_path):
+    with serve(tmp_path, SASL_ENABLED="true", IGGY_ADDR=iggy.iggy_address, IGGY_LISTEN_ADDR=None) as gateway:
+        log_in(gateway.bootstrap, ROOT_USER, ROOT_PASSWORD).close()
+        assert gateway.lines("stores nothing") and gateway.lines("backend=stub") and not list(tmp_path.iterdir())
+
+    assert backend(tmp_path, SASL_ENABLED="true", **login) == "iggy (IGGY_KAFKA_IGGY_ADDR)"
+    assert backend(tmp_path, SASL_ENABLED="true") == "embedded (default)"
+    (tmp_path / "catalog.db").touch()
+    assert backend(tmp_path, SASL_ENABLED="true", IGGY_ADDR=iggy.iggy_address, DATA_DIR=".") == "embedded (default)"
 
 
 def test_a_chosen_backend_a_server_for_tests_and_empty_values_stay(login, tmp_path):

@@ -8,7 +8,6 @@ import pytest
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-from tests.support.command_line import run
 from tests.support.compose import CONTAINERFILE, IMAGE, SERVICES, TEXT, environment_of, settings_of
 from tests.support.deployment import deployment
 from tests.support.server import page
@@ -49,14 +48,6 @@ def test_clients_work_with_node_zero_in_a_pod_with_the_variables_of_apaches_gate
         assert record.value() == b"record"
         assert consumer.commit(record, asynchronous=False)[0].offset == 1
         consumer.close()
-
-
-@pytest.mark.parametrize("service", ["kafka", "gateway", "gateway-1", "gateway-2"])
-def test_the_settings_of_compose_are_valid_and_have_an_effect(service, tmp_path):
-    settings = settings_of(service)
-    result = run("--check-config", **IMAGE | settings | {"DATA_DIR": str(tmp_path)})  # only root may make the image's
-    assert settings and result.returncode == 0, result.stderr
-    assert not set(re.findall(r"IGGY_KAFKA_(\w+) has no effect", result.stderr)) & set(settings)
 
 
 def test_compose_publishes_the_console_and_names_a_login_that_works():

@@ -73,16 +73,16 @@ def test_a_wrong_password_through_a_proxy_blocks_only_forwarded_logins(server, p
         typo.result()
 
 
-def test_under_a_host_name_the_well_known_password_opens_the_metrics_only_to_prometheus(deploy):
+def test_under_a_host_name_the_well_known_password_opens_the_metrics_but_not_the_console(deploy):
     address = deploy("embedded", ROOT_PASSWORD="iggy", HTTP_ADDR="127.0.0.1:0", HTTP_LOGIN="always").http_address
     named = {"Host": "kafka.example"}
-    scrape = named | {"X-Prometheus-Scrape-Timeout-Seconds": "10", "Accept-Encoding": "gzip"}
+    scrape = named | {"X-Prometheus-Scrape-Timeout-Seconds": "10"}
     wait_until(lambda: page(address, "/metrics", "iggy:iggy")[0] == 200)
 
-    for headers in (named, FORWARDED, scrape | {"Accept-Encoding": "gzip, deflate"}, scrape | {"Accept-Encoding": "identity"}):
-        status, text = page(address, "/metrics", "iggy:iggy", **headers)
+    for headers in (named, FORWARDED, scrape | {"Accept-Encoding": "gzip"}, scrape | {"Accept-Encoding": "zstd,gzip"}):
+        assert page(address, "/metrics", "iggy:iggy", **headers)[0] == 200
+        assert page(address, "/metrics", **headers)[0] == 401
+        status, text = page(address, "/api/v1/topics", "iggy:iggy", **headers)
         assert (status, "well known" in text) == (403, True)
 
-    assert page(address, "/metrics", "iggy:iggy", **scrape)[0] == 200
-    assert page(address, "/metrics", **scrape)[0] == 401
-    assert page(address, "/api/v1/topics", "iggy:iggy", **scrape)[0] == 403
+    assert page(address, "/metrics", "iggy:wrong", **named)[0] == 401

@@ -8,6 +8,7 @@ from tests import ROOT
 
 CONTAINERFILE = (ROOT / "Containerfile").read_text()
 IMAGE = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\S+)", CONTAINERFILE))  # the settings, without their prefix
+LISTENER_SETTINGS = ("BIND_ADDR", "ADVERTISED_HOST", "INTERNAL_LISTENER")
 TEXT = (ROOT / "compose.yaml").read_text(encoding="utf-8")
 SERVICES = dict(re.findall(r"^  ([\w-]+):.*\n((?:    .*\n)+)", TEXT.partition("\nnetworks:")[0], re.M))
 

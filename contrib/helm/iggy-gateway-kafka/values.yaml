@@ -9,6 +9,7 @@ image:
   repository: ""
   # In quotes, as "TAG" or "TAG@DIGEST". "": the version of the chart.
   tag: ""
+  # "": Kubernetes decides by the tag.
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 

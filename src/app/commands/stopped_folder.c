@@ -69,8 +69,9 @@ static int set_in_store(struct store *store, const char *name, const char *passw
     struct users *users = NULL;
     enum status st = store_each_user(store, copy_root_name, root);
     if (!st && !root[0])
-        return commands_fail(EXIT_FAILURE,
-                             "the folder has no users yet; ROOT_PASSWORD_FILE sets the first password");
+        return commands_fail(
+            EXIT_FAILURE,
+            "the folder has no users yet; IGGY_KAFKA_ROOT_PASSWORD_FILE sets the first password");
     if (!st)
         st = users_open(store, root, NULL, &users, unused);
     if (st)

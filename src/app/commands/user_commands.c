@@ -192,7 +192,7 @@ static int passwd_by_login(struct user_job *job) {
 
     printf("Changed the password of %s at %s.\n", job->name, session->address);
     if (job->config->backend == BACKEND_IGGY && strcmp(job->name, job->config->iggy_username) == 0)
-        puts("The gateway logs in as this user: change IGGY_PASSWORD, and restart the gateway.");
+        puts("The gateway logs in as this user: change IGGY_KAFKA_IGGY_PASSWORD, and restart the gateway.");
     return 0;
 }
 
@@ -232,6 +232,7 @@ static int delete_user(struct user_job *job) {
         return code;
 
     printf("Deleted the user %s at %s.\n", job->name, job->session.address);
+    puts("Tokens and certificates with this name are refused too. To end only a password, use users passwd.");
     if (job->config->backend == BACKEND_EMBEDDED)
         puts("ACLs stay, and hold for the next user with this name. kafka-acls.sh --remove removes them.");
     return 0;
@@ -298,7 +299,9 @@ const struct app_command users_delete_command = {
     .name = "users delete",
     .operand = "NAME",
     .summary = "delete a user",
-    .help = "Deletes a user of a running server. ACLs for the name stay.\n" LOGIN_HELP,
+    .help =
+        "Deletes a user of a running server. Tokens and certificates with that name are then refused too.\n"
+        "ACLs for the name stay.\n" LOGIN_HELP,
     .options = {LOGIN_OPTIONS},
     .run = run_delete,
 };

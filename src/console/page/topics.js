@@ -24,7 +24,7 @@ import {
 
 /** @typedef {import("./api.js").Topic} Topic */
 
-export const FIRST_TOPIC_ADVICE = "With ./run or AUTO_CREATE_TOPICS=true, the first record creates its topic:";
+export const FIRST_TOPIC_ADVICE = "With ./run or --auto-create-topics, the first record creates its topic:";
 
 const MAIN_SETTINGS =
     /^(cleanup\.policy|compression\.type|max\.message\.bytes|(retention|segment)\.(ms|bytes))$/;

@@ -100,10 +100,10 @@ static void note_other_rules(struct import_run *r, const struct acl_facts *facts
         if (!acl_set_covers(facts->source, ACL_GROUP, r->groups[i].name, false))
             name_line_add(&groups, r->groups[i].name);
     if (groups.count > 0)
-        report_note(
-            "--acls: without GROUP_OWNERS=prefix, iggy-gateway-kafka lets each reader of a topic use the "
-            "groups that no ACL names: %s",
-            groups.text);
+        report_note("--acls: without IGGY_KAFKA_GROUP_OWNERS=prefix, iggy-gateway-kafka lets each reader of "
+                    "a topic use the "
+                    "groups that no ACL names: %s",
+                    groups.text);
 
     for (int32_t i = 0; i < plan->wanted.count; i++)
         if (acl_is_unenforced(&plan->wanted.items[i]))

@@ -202,10 +202,10 @@ static enum status check_in_sync(const struct check *c) {
     assert(c->settings->replicas_max > 1);
     if (number_parse(c->value, &wanted) && wanted <= quorum)
         return ST_OK;
-    return refuse(
-        c,
-        "the Iggy cluster acknowledges a record when %d nodes have it; ACCEPT_ANY_REPLICATION accepts more",
-        quorum);
+    return refuse(c,
+                  "the Iggy cluster acknowledges a record when %d nodes have it; "
+                  "IGGY_KAFKA_ACCEPT_ANY_REPLICATION accepts more",
+                  quorum);
 }
 
 static enum status check_accepted(const struct check *c) {
@@ -220,10 +220,10 @@ static enum status check_accepted(const struct check *c) {
     if (row->rule == RULE_REPLICATION && s->replicas_max > 1)
         return check_in_sync(c);
     if (row->rule == RULE_COMPACTION && str_list_has(c->value, STR("compact")))
-        return refuse(c,
-                      "an Iggy server does not compact; with ACCEPT_COMPACT, such a topic keeps all records");
+        return refuse(c, "an Iggy server does not compact; with IGGY_KAFKA_ACCEPT_COMPACT, such a topic "
+                         "keeps all records");
     return refuse(c, "this server only does %s%s", row->accepted,
-                  row->rule == RULE_REPLICATION ? "; ACCEPT_ANY_REPLICATION accepts more" : "");
+                  row->rule == RULE_REPLICATION ? "; IGGY_KAFKA_ACCEPT_ANY_REPLICATION accepts more" : "");
 }
 
 enum status config_int_parse(struct arena *a, const struct backend_setting *from, int32_t *out,

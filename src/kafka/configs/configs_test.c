@@ -152,7 +152,7 @@ TEST(values_that_promise_what_is_not_done_are_refused) {
                   "Invalid value true for configuration remote.storage.enable: this server only does false");
     check_refused("min.insync.replicas", "2",
                   "Invalid value 2 for configuration min.insync.replicas: this server only does 1; "
-                  "ACCEPT_ANY_REPLICATION accepts more");
+                  "IGGY_KAFKA_ACCEPT_ANY_REPLICATION accepts more");
 }
 
 /* K6-3 */

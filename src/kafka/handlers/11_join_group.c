@@ -89,10 +89,11 @@ static void join_warn_of_connect(const struct request *r, const struct join_grou
     const struct kafka_settings *settings = &r->kafka->settings;
     if (str_equal(in->protocol_type, STR("connect")) && settings->replicates &&
         !coordination_is_cluster(settings->backend->coordination))
-        log_line_limited(LOG_WARN, "kafka",
-                         "Kafka Connect needs CLUSTER=on: without it, a restart of this gateway stops tasks "
-                         "for five minutes",
-                         LSTR("group", in->group_id), LTEXT("setting", "IGGY_KAFKA_CLUSTER"));
+        log_line_limited(
+            LOG_WARN, "kafka",
+            "Kafka Connect needs IGGY_KAFKA_CLUSTER=on: without it, a restart of this gateway stops tasks "
+            "for five minutes",
+            LSTR("group", in->group_id), LTEXT("setting", "IGGY_KAFKA_CLUSTER"));
 }
 
 static void join_on_turn(struct request *r) {

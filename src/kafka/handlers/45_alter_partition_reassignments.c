@@ -42,8 +42,8 @@ static int16_t change_error(struct request *r, const struct backend_topic *topic
     else if (!keeps_factor)
         *message_out = STR("The replication factor is changed, and the request does not allow that.");
     else if (!has_copies || wanted.count > BACKEND_REPLICAS_MAX)
-        *message_out =
-            STR("Iggy keeps fewer copies of this topic. ACCEPT_ANY_REPLICATION accepts more replicas.");
+        *message_out = STR("Iggy keeps fewer copies of this topic. IGGY_KAFKA_ACCEPT_ANY_REPLICATION accepts "
+                           "more replicas.");
     else
         return KERR_NONE;
     return keeps_factor ? KERR_INVALID_REPLICA_ASSIGNMENT : KERR_INVALID_REPLICATION_FACTOR;

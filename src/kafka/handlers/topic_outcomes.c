@@ -49,7 +49,7 @@ void topic_outcomes_refuse_missing(struct topic_outcomes *o, int32_t i, enum mis
     else
         topic_outcomes_refuse(o, i, KERR_INVALID_REPLICATION_FACTOR,
                               STR("The replication factor must be 1 or -1: this server keeps one copy. "
-                                  "ACCEPT_ANY_REPLICATION accepts any factor."));
+                                  "IGGY_KAFKA_ACCEPT_ANY_REPLICATION accepts any factor."));
 }
 
 void topic_outcomes_refuse_open(struct topic_outcomes *o, int16_t code, struct str message) {

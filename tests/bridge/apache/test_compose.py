@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from tests.support.apache import Apache, system_prefix
-from tests.support.compose import SERVICES, environment_of, settings_of
+from tests.support.compose import LISTENER_SETTINGS, SERVICES, environment_of, settings_of
 from tests.support.deployment import deployment
 
 pytestmark = pytest.mark.apache
@@ -49,7 +49,7 @@ def kcat(gateway, *options, lines=""):
 def test_a_group_continues_on_the_second_gateway(tmp_path):
     with ComposedNodes(tmp_path, 3) as iggy, contextlib.ExitStack() as stack:
         here = {"IGGY_ADDR": ",".join(iggy.addresses)}
-        settings = [{key: value for key, value in settings_of(f"gateway-{node}").items() if "LISTENERS" not in key} for node in (1, 2)]
+        settings = [{key: value for key, value in settings_of(f"gateway-{node}").items() if key not in LISTENER_SETTINGS} for node in (1, 2)]
         gateways = [stack.enter_context(deployment("embedded", **one | here)) for one in settings]
         assert " 2 brokers:" in kcat(gateways[1], "-L")
 

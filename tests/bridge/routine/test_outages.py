@@ -154,5 +154,5 @@ def test_a_connect_worker_gets_a_warning_where_members_do_not_survive_a_restart(
             join = {"group": protocol_type, "ptype": protocol_type, "protos": [{"name": "any", "meta": b""}]}
             assert conn.rq("JoinGroup", 3, join | {"session": 60_000})["err"] == 0
 
-        warnings = running.brokers[0].lines("Kafka Connect needs CLUSTER=on")
+        warnings = running.brokers[0].lines("Kafka Connect needs IGGY_KAFKA_CLUSTER=on")
         assert ['group="connect"' in line for line in warnings] == [True] * warns

@@ -159,6 +159,7 @@ class Cluster:
             pod.start()
         for pod in self.pods:
             pod.wait_for_probes()
+            assert "has no effect" not in pod.log()
 
     def _names_of(self, service, subdomain):
         name, spec = service["metadata"]["name"], service["spec"]

@@ -1,4 +1,7 @@
-"""tests/python record.py folder|backup|release NAME PROGRAM: keeps what PROGRAM stores, or accepts and serves (README.md)."""
+"""tests/python record.py folder|backup|release NAME PROGRAM: keeps what PROGRAM stores, or accepts and serves (README.md).
+
+tests/python record.py containers NAME PROGRAM: the same for compose.yaml and the chart of the checkout that has built PROGRAM.
+"""
 
 import json
 import sys
@@ -6,7 +9,10 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from tests.storage.promises import folder, surface
+from tests.operations.packages.test_chart import FORMS
+from tests.storage.promises import containers, folder, surface
+from tests.support.authority import Authority
+from tests.support.network import Network
 
 
 def without_owner(member):
@@ -40,8 +46,19 @@ def record_release(name, program, scratch):
     (surface.RELEASES / f"{name}.served").write_text("\n".join(served) + "\n")
 
 
+def record_containers(name, program, scratch):
+    def keep(suffix, cases):
+        (surface.RELEASES / f"{name}.{suffix}").write_text("[" + ",\n".join(map(json.dumps, cases)) + "]\n")
+
+    checkout = Path(program).parents[2]
+    with Network() as network:
+        keep("compose", containers.Containers(checkout, program, network, Authority(scratch, "root")).record(name))
+    if (checkout / containers.CHART).exists():
+        keep("chart", containers.record_chart(checkout, FORMS.values()))
+
+
 if __name__ == "__main__":
-    kinds = {"folder": record_folder, "backup": record_backup, "release": record_release}
+    kinds = {"folder": record_folder, "backup": record_backup, "release": record_release, "containers": record_containers}
     if len(sys.argv) != 4 or sys.argv[1] not in kinds:
         sys.exit(__doc__)
     with tempfile.TemporaryDirectory() as temporary:

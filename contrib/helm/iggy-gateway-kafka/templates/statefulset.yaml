@@ -71,7 +71,9 @@ spec:
       containers:
         - name: {{ $isEmbedded | ternary "broker" "gateway" }}
           image: {{ printf "%s:%s" $v.image.repository ($tag | default .Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ $v.image.pullPolicy }}
+          {{- with $v.image.pullPolicy }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
           env:
             {{- include "kafka.environment" . | nindent 12 }}
           ports:

@@ -27,8 +27,8 @@ void log_topic_explain(const struct bridge *b, uint32_t command, enum status st,
 
     char stream[META_STREAM_BYTES];
     meta_stream_name(b, stream);
-    snprintf(out, LOG_REASON_BYTES, "CLUSTER=on can't %s the Iggy topic %s/" LOG_TOPIC ": %s%s", uses[i].verb,
-             stream, st == ST_DENIED ? "the gateway's user needs the permission " : "",
+    snprintf(out, LOG_REASON_BYTES, "IGGY_KAFKA_CLUSTER=on can't %s the Iggy topic %s/" LOG_TOPIC ": %s%s",
+             uses[i].verb, stream, st == ST_DENIED ? "the gateway's user needs the permission " : "",
              st == ST_DENIED ? uses[i].permission : status_text(st));
 }
 

@@ -177,8 +177,9 @@ void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, con
 
 void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset,
                           int64_t append_ms) {
-    const struct written_batch written = {batch->attempt.range, batch->crc,         from_offset, append_ms,
-                                          batch->first_id,      .is_in_doubt = true, .sent_ms = batch->now_ms};
+    const struct written_batch written = {
+        batch->attempt.range,    batch->crc, from_offset, append_ms, batch->first_id, .is_in_doubt = true,
+        .sent_ms = batch->now_ms};
     assert(from_offset >= 0);
     if (!batch->row)
         return;

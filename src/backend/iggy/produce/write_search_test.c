@@ -191,7 +191,8 @@ TEST(a_producer_with_a_short_timeout_gets_past_a_search_without_an_answer) {
 
     /* A busy machine can use up the time of a write. */
     for (int tries = 0; tries < 20 && fake_seen(&rig.server, IGGY_CMD_send_messages) == 1; tries++) {
-        append_of(&rig, &turn, "t", rig_batch(&rig, (struct batch_want){.producer_id = 7, .records_count = RECORDS}));
+        append_of(&rig, &turn, "t",
+                  rig_batch(&rig, (struct batch_want){.producer_id = 7, .records_count = RECORDS}));
         turn.append.connection = connections;
         turn.append.deadline_ms = clock_ms() + 1000;
         turn_run(&rig, &turn, start_append);

@@ -106,7 +106,8 @@ static void grow_on_raised(struct op *op) {
 static enum status grow_check(struct growth *g) {
     struct backend_grow_part *part = growth_part(g);
     const struct topic_facts *now = &g->change.lookup.metadata->facts;
-    g->is_raised &= uuid_equal(&now->id, &g->before.id) && now->partitions_count == g->before.partitions_count &&
+    g->is_raised &= uuid_equal(&now->id, &g->before.id) &&
+                    now->partitions_count == g->before.partitions_count &&
                     now->max_topic_size == growth_size(g);
     if (!g->is_raised)
         g->before = *now;
