@@ -38,6 +38,16 @@ def test_a_link_must_resolve(tmp_path, link):
     assert complaints("manual", tmp_path).startswith("tests/X.md:2: ")
 
 
+@pytest.mark.parametrize("text", ["`FSYNC`", "`FSYNC=always`"])
+def test_a_setting_in_the_manual_has_its_prefix(tmp_path, text):
+    plant(tmp_path, "README.md", "`IGGY_KAFKA_FSYNC=always`, `PATH` and `settings.FSYNC`")
+    plant(tmp_path, "docs/CONFIGURATION.md", "| `IGGY_KAFKA_FSYNC` | a |")
+    assert not complaints("manual", tmp_path)
+
+    plant(tmp_path, "docs/reference/A.md", f"Set {text}.")
+    assert "docs/reference/A.md:1: write IGGY_KAFKA_FSYNC" in complaints("manual", tmp_path)
+
+
 @pytest.mark.parametrize("more", ["word", "|word|", "```\nword\n```"])
 def test_the_manual_has_at_most_15500_words_outside_generated_tables(tmp_path, more):
     plant(tmp_path, "README.md", "word " * 15_498)
