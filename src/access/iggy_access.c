@@ -34,7 +34,7 @@
 /* While the Iggy server answers, a login trusts a user only for so long after a read of that user. */
 #define RECALL_MS ((int64_t)1500)
 
-/* Only used_ms changes in place. A change of the user replaces the struct. */
+/* Only used_ms and the name change in place. Any other change of the user replaces the struct. */
 struct known_user {
     uint32_t id;
     uint64_t created_us;
@@ -137,6 +137,14 @@ static struct known_user *users_find_name(const struct iggy_access *a, struct st
             found = user;
     }
     return found && found->active ? found : NULL;
+}
+
+/* No active user has the name now. A renamed one keeps its connections, and gets its name at the next refresh. */
+static void users_forget_name(struct iggy_access *a, struct str name) {
+    pthread_rwlock_wrlock(&a->lock);
+    for (struct known_user *user; (user = users_find_name(a, name));)
+        user->name[0] = '\0';
+    pthread_rwlock_unlock(&a->lock);
 }
 
 /* Sets the user of a proved name, if it is known. is_away: the Iggy server has just failed to answer. */
@@ -335,6 +343,7 @@ static enum status finder_ask(struct iggy_access *a, struct access_login *l, int
 
     if (!user->active) {
         user_free(user);
+        users_forget_name(a, l->name);
         return ST_LOGIN_REFUSED;
     }
     return user_admit(a, l, user);
@@ -342,9 +351,9 @@ static enum status finder_ask(struct iggy_access *a, struct access_login *l, int
 
 /* A known user waits only briefly, and is accepted if the Iggy server does not answer. */
 static enum status proved_check(struct iggy_access *a, struct access_login *l) {
-    const int64_t deadline_ms = clock_ms() + (users_recall(a, l, true) ? CALL_MS : LOGIN_MS);
-
+    const int64_t began_ms = clock_ms();
     pthread_mutex_lock(&a->finder_lock);
+    const int64_t deadline_ms = users_recall(a, l, true) ? clock_ms() + CALL_MS : began_ms + LOGIN_MS;
     const enum status st = users_recall(a, l, false) ? ST_OK : finder_ask(a, l, deadline_ms);
     pthread_mutex_unlock(&a->finder_lock);
     return st == ST_UNAVAILABLE && users_recall(a, l, true) ? ST_OK : st;

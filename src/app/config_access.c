@@ -85,6 +85,9 @@ void config_settle_certificates(struct config *c, struct config_report *report) 
         for (int i = 0; i < c->kafka_count; i++)
             c->kafka[i].asks_certificates = c->kafka[i].has_tls && c->tls_client_ca_file;
 
+    if (c->kafka_count == 2 && !(c->listeners && c->listeners[0])) /* */
+        c->kafka[1].asks_certificates |= c->kafka[0].asks_certificates;
+
     if (c->tls_principal_mapping_rules && c->backend != BACKEND_STUB)
         config_check_mapping_rules(c, CONFIG_TLS_PRINCIPAL_MAPPING_RULES, report);
 }

@@ -331,25 +331,20 @@ static void add_internal(struct config *c) {
     advertise_internal(c, l);
 }
 
-/* The listener with this name, if it cannot advertise its own address. */
-static struct config_listener *find_unadvertised(struct config *c, const char *name) {
-    struct config_listener *l = config_find_listener(c, str_of(name));
-    return l && !l->advertised_host && address_is_wildcard(l->address) ? l : NULL;
-}
-
 /* LISTENERS may change only the protocols of the two listeners, which then keep what they advertise. */
 static void keep_advertised(struct config *c) {
-    struct config_listener *first = find_unadvertised(c, SHORT_NAME),
-                           *second = find_unadvertised(c, INTERNAL);
-    if (first && c->advertised_host) {
+    struct config_listener *first = config_find_listener(c, STR(SHORT_NAME));
+    struct config_listener *second = config_find_listener(c, STR(INTERNAL));
+    if (!first || !second)
+        return;
+
+    if (address_is_wildcard(first->address) && c->advertised_host) {
         first->advertised_host = c->advertised_host;
         first->advertised_port = address_parse(c->bind_addr).port;
         c->is_replaced[CONFIG_BIND_ADDR] = c->is_replaced[CONFIG_ADVERTISED_HOST] = false;
     }
-    if (second) {
+    if (address_is_wildcard(second->address))
         advertise_internal(c, second);
-        c->is_replaced[CONFIG_INTERNAL_LISTENER] = false;
-    }
 }
 
 /* False: it is not set, or an error was reported. */
@@ -407,9 +402,10 @@ void config_settle_listeners(struct config *c, struct config_report *report) {
     }
 
     check_short_form(c, report);
-    c->is_replaced[CONFIG_BIND_ADDR] = c->is_replaced[CONFIG_INTERNAL_LISTENER] = true;
+    c->is_replaced[CONFIG_BIND_ADDR] = true;
     c->is_replaced[CONFIG_ADVERTISED_HOST] = c->is_replaced[CONFIG_ADVERTISED_PORT] = true;
     read_entries(c, CONFIG_LISTENERS, c->listener_texts[0], report, add_listener);
+    c->is_replaced[CONFIG_INTERNAL_LISTENER] = !config_find_listener(c, STR(INTERNAL));
     if (has_text(c, CONFIG_ADVERTISED_LISTENERS))
         read_entries(c, CONFIG_ADVERTISED_LISTENERS, c->listener_texts[1], report, advertise);
     else if (has_internal)

@@ -44,6 +44,13 @@ static int find_meant(struct str name) {
     return -1;
 }
 
+static bool is_one_of(struct str words, struct str value) {
+    for (struct str word; str_next_part(&words, ',', &word);)
+        if (str_equal_ignoring_case(word, value))
+            return true;
+    return false;
+}
+
 /* Other programs have these names too. One of our own words as the value shows that this server is meant. */
 static bool is_foreign(const struct config *c, int v, struct str value) {
     switch (v) {
@@ -53,11 +60,11 @@ static bool is_foreign(const struct config *c, int v, struct str value) {
     case CONFIG_INSTANCE_ID:
         return true;
     case CONFIG_BACKEND:
-        return !str_list_has(STR("embedded,iggy,stub"), value);
+        return !is_one_of(STR("embedded,iggy,stub"), value);
     case CONFIG_AUTHORIZATION:
-        return !str_list_has(STR("principal,gateway"), value);
+        return !is_one_of(STR("principal,gateway"), value);
     case CONFIG_CLUSTER:
-        return !str_list_has(STR("on,off,true,false"), value);
+        return !is_one_of(STR("on,off,true,false"), value);
     case CONFIG_NODE_ID:
     case CONFIG_CLUSTER_ID:
     case CONFIG_DATA_DIR:

@@ -60,6 +60,7 @@ OVERRIDES = {
         {"LISTENERS": "kafka:SASL_PLAINTEXT://0.0.0.0:9092,internal:SASL_PLAINTEXT://0.0.0.0:19092"},
         {"LISTENERS": "kafka:SSL://0.0.0.0:{port},internal:SSL://0.0.0.0:19093", "TLS_CLIENT_AUTH_LISTENERS": "kafka"} | MTLS,
         {"LISTENERS": "SSL://0.0.0.0:{port}", "ADVERTISED_LISTENERS": "SSL://broker.example:443"} | TLS,
+        {"LISTENERS": "kafka:SASL_PLAINTEXT://:{port},internal:PLAINTEXT://:19093"},
         {"LISTENERS": "", "ADVERTISED_LISTENERS": "", "BIND_ADDR": "0.0.0.0:{port}"} | SASL,
     ],
 }

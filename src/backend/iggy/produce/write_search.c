@@ -13,6 +13,7 @@
 
 /* For replicas that lag, and for empty pages, which Iggy also sends after a failed read and while it loads. */
 #define PAUSE_MS   100
+#define PAUSES_MIN 3
 #define PAUSES_MAX 20
 
 static void scan_on_page(struct op *op);
@@ -35,7 +36,7 @@ static void write_search_poll(struct write_search *s, uint32_t count, op_fn *don
 
 /*
  * Repeats a step after a pause. If the answer stays the same for all pauses, it counts as the truth. A client
- * with a short timeout never gets so many pauses, so the age of its write counts instead.
+ * with a short timeout never gets so many pauses, so a few are enough once its write is that old.
  * must_wait  the answer cannot count yet
  */
 static void write_search_pause(struct write_search *s, call_pause_fn *again, bool must_wait) {
@@ -43,7 +44,7 @@ static void write_search_pause(struct write_search *s, call_pause_fn *again, boo
     const bool is_late = due_ms >= s->deadline_ms;
     const bool is_old = s->sent_ms != 0 && due_ms - s->sent_ms > (int64_t)PAUSES_MAX * PAUSE_MS;
 
-    if (!must_wait && (s->pauses_count++ == PAUSES_MAX || (is_late && is_old)))
+    if (!must_wait && (s->pauses_count++ == PAUSES_MAX || (is_late && is_old && s->pauses_count > PAUSES_MIN)))
         write_search_end(s, ST_NOT_FOUND);
     else if (is_late || !call_pause_start(s->loop, &s->pause, due_ms, again))
         write_search_end(s, ST_UNAVAILABLE);
