@@ -12,7 +12,7 @@
 #
 # Only this machine can connect, because the passwords are well known. docs/OPERATING.md says what to set for other machines.
 # The server warns of its password at each start, because it cannot see where its ports are published.
-# TLS and SASL in an override apply to both listeners.
+# TLS and SASL in an override apply to both Kafka listeners.
 
 services:
   kafka:

@@ -204,7 +204,9 @@ static void advertise(struct config *c, const struct listener_entry *e, struct c
     struct config_listener *l = config_find_listener(c, str_of(e->name));
     if (!l && c->skips_controller && strcasecmp(e->name, CONTROLLER) == 0)
         return;
-    if (!l) {
+    if (!l && !has_text(c, CONFIG_LISTENERS)) {
+        report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS: there is no listener %.64s; without IGGY_KAFKA_LISTENERS, their names are " SHORT_NAME " and " INTERNAL, e->name);
+    } else if (!l) {
         report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS: IGGY_KAFKA_LISTENERS has no listener %.64s",
                    e->name);
     } else if (!is_host_and_port(e->address) || address_is_wildcard(e->address)) {
@@ -276,7 +278,7 @@ static void check_short_form(const struct config *c, struct config_report *repor
     static const enum config_variable others[] = {CONFIG_BIND_ADDR, CONFIG_ADVERTISED_HOST,
                                                   CONFIG_ADVERTISED_PORT, CONFIG_SASL_ENABLED};
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        if (c->sources[others[i]] != FROM_DEFAULT && c->sources[others[i]] >= c->sources[CONFIG_LISTENERS] &&
+        if (config_is_chosen(c, others[i]) && c->sources[others[i]] >= c->sources[CONFIG_LISTENERS] &&
             !is_replaced_variable(c, others[i]))
             report_add(report,
                        "IGGY_KAFKA_LISTENERS and " CONFIG_PREFIX "%s cannot be set together: with "

@@ -27,9 +27,9 @@ void config_warn_of_image(const struct config *c, struct config_report *report) 
 
 /* ---- variables without the prefix (A-56) ---- */
 
-/* The setting that the name has after no prefix, after KAFKA_, or in another case; or -1. */
+/* The setting that the name has after no prefix, after half of ours, or in another case; or -1. */
 static int find_meant(struct str name) {
-    static const char *const prefixes[] = {"", "KAFKA_", CONFIG_PREFIX};
+    static const char *const prefixes[] = {"", "KAFKA_", "IGGY_", CONFIG_PREFIX};
 
     for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
         const int32_t len = (int32_t)strlen(prefixes[i]);
@@ -82,6 +82,9 @@ void config_warn_of_prefixes(const struct config *c, char *const *environment, s
         const struct str name = {entry, (int32_t)(end - entry)};
         const int v = *end ? find_meant(name) : -1;
         if (v < 0 || str_begins_with(name, STR(CONFIG_PREFIX)) || kafka_variable_is_known(name))
+            continue;
+
+        if (str_begins_with(name, STR("IGGY_ROOT_"))) /* of Apache's Iggy server */
             continue;
 
         const struct str value = text_clean(str_of(end + 1));

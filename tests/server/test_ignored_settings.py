@@ -25,11 +25,11 @@ def check(tmp_path):
 @pytest.mark.parametrize(
     "variable",
     ["SASL_ENABLED=true", "TOPIC_DURABILITY=persisted", "AUTO_CREATE_TOPICS=true", "CLUSTER=on", "BACKEND=iggy",
-     "KAFKA_SASL_ENABLED=true", "iggy_kafka_sasl_enabled=true", "IGGY_PASSWORD=a-secret", "ADVERTISED_HOST=broker"],
+     "KAFKA_SASL_ENABLED=true", "IGGY_SASL_ENABLED=true", "BACKEND=Stub", "iggy_kafka_sasl_enabled=true", "IGGY_PASSWORD=a-secret", "ADVERTISED_HOST=broker"],
 )
 def test_a_variable_without_its_prefix_is_named_and_not_applied(variable, check):
     name, value = variable.split("=")
-    right = "IGGY_KAFKA_" + name.upper().removeprefix("IGGY_KAFKA_").removeprefix("KAFKA_")
+    right = "IGGY_KAFKA_" + name.upper().removeprefix("IGGY_KAFKA_").removeprefix("KAFKA_").replace("IGGY_SASL", "SASL")
     done = check(OF_IMAGE | {name: value})
 
     assert done.returncode == 0 and f"{right}={value} " not in done.stdout
@@ -45,7 +45,7 @@ def test_the_start_and_the_commands_warn_too(check, monkeypatch):
 
 
 def test_variables_of_other_programs_and_copies_cause_no_warning(check):
-    others = {"LOG_LEVEL": "debug", "THREADS": "4", "CLUSTER": "eu-1", "BACKEND": "redis", "DATA_DIR": "/srv", "TLS_CERT_FILE": ""}
+    others = {"LOG_LEVEL": "debug", "THREADS": "4", "CLUSTER": "eu-1", "BACKEND": "redis", "DATA_DIR": "/srv", "TLS_CERT_FILE": "", "IGGY_ROOT_PASSWORD": "iggy"}
     assert check(others | {"FSYNC": "always", "IGGY_KAFKA_FSYNC": "always"}).stderr == ""
     assert "FSYNC has no effect: IGGY_KAFKA_FSYNC counts" in check({"FSYNC": "always", "IGGY_KAFKA_FSYNC": "never"}).stderr
 
@@ -72,3 +72,9 @@ def test_a_line_of_the_file_that_the_image_overrides_is_named(check, tmp_path):
     warnings = check(OF_IMAGE, "--check-config", f"--config={tmp_path}/own.toml").stderr
     assert "own.toml, line 1 has no effect: the variable IGGY_KAFKA_ADVERTISED_HOST=localhost overrides it" in warnings
     assert "own.toml, line 2 has no effect" in warnings
+
+
+def test_the_listeners_of_a_file_replace_the_images_address(check, tmp_path):
+    (tmp_path / "own.toml").write_text('listeners = "PLAINTEXT://127.0.0.1:0"\n')
+    done = check(OF_IMAGE, "--check-config", f"--config={tmp_path}/own.toml")
+    assert done.returncode == 0 and "IGGY_KAFKA_" not in done.stderr
