@@ -4,6 +4,7 @@
 #include "import/groups.h"
 #include "import/reader.h"
 #include "import/survey.h"
+#include "import/topic_notes.h"
 
 #define LISTED_MAX 20 /* for one partition */
 
@@ -109,9 +110,9 @@ static void check_start(struct import_run *r, struct import_part *p, const char 
     const struct accepted_span gap = {ACCEPTED_SOURCE_GAP, p->saved.progress.source_next, p->source.start};
     const bool may_have_old_keys = p->topic->source_rules.compacts && p->target.end > p->target.start;
     if (!reader && r->has_all_groups && !may_have_old_keys) {
-        report_note(
-            "topic %s: the source has deleted records before they were copied. No selected group needs them",
-            p->topic->name);
+        topic_notes_add(
+            r, p->topic->name,
+            ": the source has deleted records before they were copied. No selected group needs them");
         return;
     }
 

@@ -2,6 +2,7 @@
 
 #include "import/reader.h"
 #include "import/survey.h"
+#include "import/topic_notes.h"
 
 #define SAMPLE_OFFSETS    1000 /* the last ones of a partition */
 #define SAMPLE_PARTITIONS 3    /* of a topic */
@@ -94,7 +95,7 @@ static void estimate_topic(struct import_topic *t, const struct topic_sample *sa
                     t->name, limit, (double)largest_bytes / 1e6);
 }
 
-static void note_transactions(const struct import_run *r, const struct topic_sample *samples) {
+static void note_transactions(struct import_run *r, const struct topic_sample *samples) {
     const char *consequence = "Committed records are copied, but iggy-gateway-kafka serves no transactions";
     for (int i = 0; i < r->source_metadata->topic_cnt; i++)
         if (strcmp(r->source_metadata->topics[i].topic, "__transaction_state") == 0)
@@ -105,7 +106,7 @@ static void note_transactions(const struct import_run *r, const struct topic_sam
         const bool has_gaps =
             s->all.records_count < s->all.offsets_count && !r->topics[i].source_rules.compacts;
         if (!r->topics[i].is_stopped && (has_gaps || s->has_open_transaction))
-            report_note("topic %s has signs of transactions. %s", r->topics[i].name, consequence);
+            topic_notes_add(r, r->topics[i].name, " has signs of transactions. %s", consequence);
     }
 }
 

@@ -146,6 +146,7 @@ struct import_run {
 
     struct verdict_row row; /* of the run as a whole */
     struct other_row *other_rows;
+    struct topic_note *topic_notes; /* that are not printed yet */
     int32_t other_rows_count, deferred_count, behind_lines_count;
     int32_t errors_count; /* reported already */
 
@@ -183,8 +184,9 @@ void run_defer_part(struct import_run *r, struct import_part *p, const char *for
 /* Leaves out a topic whose row is marked or deferred. */
 void topic_skip(struct import_topic *t);
 
-/* Notes why the user cannot prove that the list "topics" or "groups" is whole. */
-void run_unproven(struct import_run *r, const char *list, const char *format, ...) RUN_FORMAT(3);
+/* Notes why the user cannot prove that the list "topics" or "groups" is whole. is_restricted: as in struct verdict_row. */
+void run_unproven(struct import_run *r, const char *list, bool is_restricted, const char *format, ...)
+    RUN_FORMAT(4);
 
 /* Adds a gap or change that the operator has chosen. It is no error, but the sides are not equal. */
 void run_accept(struct import_run *r, struct verdict_row *row, const char *format, ...) RUN_FORMAT(3);

@@ -1,4 +1,5 @@
 #include "import/setting_changes.h"
+#include "import/topic_notes.h"
 
 /* A negative retention means no limit. As an unsigned number it is above all limits. */
 static bool is_longer_retention(const struct import_topic *t, struct str key) {
@@ -23,10 +24,10 @@ void setting_changes_plan(struct import_run *r, struct import_topic *t) {
         if (!is_changed || is_longer_retention(t, key))
             t->wanted = settings_with(&r->arena, t->wanted, *own);
         if (is_changed)
-            report_note("topic %s: the target's %.*s=%.*s %s the source's %.*s", t->name, key.len, key.ptr,
-                        own->value.len, own->value.ptr,
-                        is_longer_retention(t, key) ? "stays, in place of" : "is replaced by", now.len,
-                        now.ptr);
+            topic_notes_add(r, t->name, ": the target's %.*s=%.*s %s the source's %.*s", key.len, key.ptr,
+                            own->value.len, own->value.ptr,
+                            is_longer_retention(t, key) ? "stays, in place of" : "is replaced by", now.len,
+                            now.ptr);
     }
 
     const struct topic_rules rules = settings_rules(t->wanted);
@@ -36,7 +37,7 @@ void setting_changes_plan(struct import_run *r, struct import_topic *t) {
         t->wanted = settings_with_number(&r->arena, t->wanted, STR("retention.bytes"), raised);
 }
 
-void setting_changes_note_stricter(const struct import_topic *t) {
+void setting_changes_note_stricter(struct import_run *r, const struct import_topic *t) {
     const struct topic_rules *source = &t->source_rules, *target = &t->own_rules;
     const struct {
         const char *key;
@@ -49,7 +50,8 @@ void setting_changes_note_stricter(const struct import_topic *t) {
 
     for (size_t i = 0; i < COUNT_OF(limits); i++)
         if (limits[i].target < limits[i].source)
-            report_note("topic %s: %s is %" PRId64 " on the target, and %" PRId64
-                        " on the source. Producers can be refused after the switch",
-                        t->name, limits[i].key, limits[i].target, limits[i].source);
+            topic_notes_add(r, t->name,
+                            ": %s is %" PRId64 " on the target, and %" PRId64
+                            " on the source. Producers can be refused after the switch",
+                            limits[i].key, limits[i].target, limits[i].source);
 }

@@ -11,5 +11,5 @@
 void setting_changes_plan(struct import_run *r, struct import_topic *t);
 
 /* Names the limits by which the target would refuse records that the source takes. */
-void setting_changes_note_stricter(const struct import_topic *t);
+void setting_changes_note_stricter(struct import_run *r, const struct import_topic *t);
 #endif

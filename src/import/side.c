@@ -55,7 +55,7 @@ static const char *const producers[][2] = {
     {"message.timeout.ms", "0"},
     {"batch.size", TEXT_OF(IMPORT_BATCH_BYTES)},
     {"linger.ms", "5"},
-    {"compression.type", "lz4"},
+    {"compression.level", "1"},
     {"message.max.bytes", "1000000000"},
     {"queue.buffering.max.messages", "10000000"},
     {"queue.buffering.max.kbytes", "2097151"},
@@ -163,6 +163,9 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     if (role == SIDE_WRITER) {
         set_all(conf, producers, COUNT_OF(producers));
         rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_DR);
+
+        /* A log serves batches as they were sent, and every client has gzip. Iggy stores them uncompressed. */
+        rd_kafka_conf_set(conf, "compression.type", s->storage == STORAGE_IGGY ? "none" : "gzip", NULL, 0);
     } else {
         set_all(conf, consumers, COUNT_OF(consumers));
     }

@@ -1,4 +1,5 @@
 #include "import/survey.h"
+#include "import/topic_notes.h"
 
 #include <stdlib.h>
 
@@ -101,7 +102,7 @@ static void exclude_topic(struct import_run *r, const char *name) {
                is_default ? "it belongs to the platform" : "by --topics or --exclude-topics");
 
     if (is_default)
-        report_note("topic %s belongs to the platform, and is left out. --topics='.*' includes it", name);
+        topic_notes_add(r, name, " belongs to the platform, and is left out. --topics='.*' includes it");
 }
 
 static void list_topics(struct import_run *r) {

@@ -7,6 +7,7 @@
 #include "import/settings.h"
 #include "import/survey.h"
 #include "import/topic_calls.h"
+#include "import/topic_notes.h"
 
 /* Kafka describes a new setting a moment before its log obeys it. */
 #define SETTINGS_PAUSE_US 100000
@@ -142,8 +143,8 @@ static void leave_out_refused(struct import_run *r, enum topic_action action, st
         if (!e->error) {
             accepted = e->settings;
         } else if (side_error_is_final(e->error) && !str_equal(s.key, STR(TOPIC_KEY_POLICY))) {
-            report_note("topic %s: %.*s=%.*s does not carry over: %s", t->name, s.key.len, s.key.ptr,
-                        s.value.len, s.value.ptr, e->reason);
+            topic_notes_add(r, t->name, ": %.*s=%.*s does not carry over: %s", s.key.len, s.key.ptr,
+                            s.value.len, s.value.ptr, e->reason);
             e->error = RD_KAFKA_RESP_ERR_NO_ERROR;
         }
     }
@@ -184,7 +185,7 @@ static bool apply_settings(struct import_run *r, struct topic_errands *e) {
     for (const struct topic_errand *item = e->items; item < e->items + e->count; item++) {
         set_effective(r, item->topic, item->effective);
         set_effective(r, item->topic, item->topic->own);
-        setting_changes_note_stricter(item->topic);
+        setting_changes_note_stricter(r, item->topic);
     }
     return true;
 }

@@ -64,11 +64,12 @@ void run_fail(struct import_run *r, const char *format, ...) {
     run_mark(r, &r->row, ROW_UNKNOWN, "%s", text);
 }
 
-void run_unproven(struct import_run *r, const char *list, const char *format, ...) {
+void run_unproven(struct import_run *r, const char *list, bool is_restricted, const char *format, ...) {
     FORMAT_TEXT(format);
     struct verdict_row *row = run_new_row(r, ROW_LIST, list);
     row_worsen(row, ROW_UNKNOWN, needed_text(&r->arena, text).ptr);
     row->is_unproven = true;
+    row->is_restricted = is_restricted;
 
     report_note("%s", text);
 }

@@ -9,7 +9,7 @@ struct verdict_totals {
     int64_t counts[ROW_STATES][ROW_KINDS];
     bool has[ROW_STATES];
     int64_t lag, differences_count, accepted_count;
-    bool is_unproven;
+    bool is_unproven, is_restricted;
 };
 
 const char *verdict_kind_word(enum verdict_kind kind) {
@@ -27,6 +27,7 @@ static struct verdict_totals totals_of(const struct verdict_table *table) {
     for (const struct verdict_row *row = table->rows; row < table->rows + table->rows_count; row++) {
         assert(row->lag == 0 || (row->lag > 0 && row->state >= ROW_BEHIND));
         t.is_unproven |= row->is_unproven;
+        t.is_restricted |= row->is_restricted;
         if (row->is_unproven)
             continue;
 
@@ -104,7 +105,9 @@ static void add_comparison(char *text, const struct verdict_totals *t) {
     } else if (has_failed(t) || t->has[ROW_BEHIND]) {
         add(text, "Not verified: the comparison is incomplete");
     } else {
-        add(text, t->is_unproven || t->accepted_count > 0 ? "No difference in" : "Equal:");
+        add(text, t->is_restricted ? "Not verified: the user is restricted. No difference in"
+                  : t->is_unproven || t->accepted_count > 0 ? "No difference in"
+                                                            : "Equal:");
         add_count(text, " the records of ", t->counts[ROW_COPIED][ROW_TOPIC], "topic");
         add_count(text, ", and the positions of ", t->counts[ROW_COPIED][ROW_GROUP], "group");
         if (t->accepted_count > 0)
@@ -145,7 +148,8 @@ struct import_verdict verdict_of(const struct verdict_table *table) {
     /* A single copy beside running applications always ends behind. */
     const bool must_catch_up = table->mode == IMPORT_FOLLOW || table->mode == IMPORT_VERIFY;
     struct import_verdict v = {.word = word_of(table->mode, &t),
-                               .exit_code = has_failed(&t) || (must_catch_up && t.has[ROW_BEHIND]),
+                               .exit_code = has_failed(&t) || (must_catch_up && t.has[ROW_BEHIND]) ||
+                                            (table->mode == IMPORT_VERIFY && t.is_restricted),
                                .lag = t.lag};
     add_last_line(v.last_line, table, &t);
 

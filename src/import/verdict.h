@@ -39,8 +39,9 @@ struct verdict_row {
     const char *reason;   /* for that state; may be NULL */
     const char *accepted; /* gaps and changes that the operator has chosen; NULL: none */
     int32_t errors_count;
-    bool is_deferred; /* ROW_UNKNOWN: a repetition may help */
-    bool is_unproven; /* ROW_UNKNOWN: no name is known to be missing, but the user cannot prove that */
+    bool is_deferred;   /* ROW_UNKNOWN: a repetition may help */
+    bool is_unproven;   /* ROW_UNKNOWN: no name is known to be missing, but the user cannot prove that */
+    bool is_restricted; /* is_unproven, and the source has denied this user something */
 
     int64_t lag;          /* of a partition: offsets that the target is known to lack */
     int64_t target_bytes; /* of a topic in a dry run: the estimated size of the records to copy */

@@ -52,6 +52,14 @@ TEST(a_stopped_partition_counts_in_the_lag_and_stands_in_the_status) {
                "which topics or groups to copy. Behind: 1 partition, 1 group. The lag is at least 5003.");
 }
 
+TEST(only_a_comparison_fails_for_a_restricted_user) {
+    const struct verdict_row rows[] = {
+        {.kind = ROW_TOPIC},
+        {.kind = ROW_LIST, .state = ROW_UNKNOWN, .is_unproven = true, .is_restricted = true}};
+    for (enum import_mode mode = IMPORT_COPY; mode <= IMPORT_DRY_RUN; mode++)
+        CHECK_EQ(judge(mode, rows, 2).exit_code, mode == IMPORT_VERIFY);
+}
+
 TEST(an_unproven_list_stands_in_the_last_line_of_each_mode_and_is_no_failure) {
     const struct verdict_row rows[] = {{.kind = ROW_TOPIC},
                                        {.kind = ROW_LIST, .state = ROW_UNKNOWN, .is_unproven = true}};

@@ -1,5 +1,6 @@
 #include "import/access/acl_calls.h"
 
+#include <dlfcn.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -9,8 +10,7 @@
 
 /* Of the source and of the target. */
 static struct cached_answers {
-    enum authorizer_answer authorizer;
-    enum alter_answer alter;
+    struct acl_evidence answers; /* without the lists */
     int64_t until_ms;
 } caches[2];
 
@@ -35,8 +35,16 @@ static enum authorizer_answer authorizer_of(const rd_kafka_ConfigResource_t *bro
     return !name ? AUTHORIZER_NOT_SHOWN : name[0] ? AUTHORIZER_SET : AUTHORIZER_EMPTY;
 }
 
+/* iggy-gateway-kafka says which ACLs it lists. Its releases before 0.5 do not, but their bridge has none. */
+static void take_listed_acls(const rd_kafka_ConfigResource_t *broker, struct acl_evidence *out) {
+    const char *listed = broker_setting(broker, "iggy.listed.acls");
+    out->says_all_listed = listed && strcmp(listed, "all") == 0;
+    if (listed ? strcmp(listed, "none") == 0 : broker_setting(broker, "iggy.protocol.version") != NULL)
+        out->alter = ALTER_NOT_SERVED;
+}
+
 /* Asks the broker that gets the other admin calls. */
-static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, enum authorizer_answer *out) {
+static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, struct acl_evidence *out) {
     const int32_t id = rd_kafka_controllerid(side_client(side, SIDE_READER), side_attempt_ms(side));
     if (id < 0)
         return RD_KAFKA_RESP_ERR_NOT_CONTROLLER;
@@ -44,13 +52,44 @@ static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, enum authori
     struct admin_call call = admin_call_begin_attempt(side);
     const rd_kafka_ConfigResource_t *broker = NULL;
     const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, id, &broker);
-    *out = broker ? authorizer_of(broker) : AUTHORIZER_NOT_SHOWN;
+    out->authorizer = broker ? authorizer_of(broker) : AUTHORIZER_NOT_SHOWN;
+    if (broker)
+        take_listed_acls(broker, out);
 
     admin_call_release(&call);
     return is_temporary(error) ? error : RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
-/* The filter has no wildcard: it is one ACL of an unused principal on an unused topic. */
+/* The functions are looked up, because librdkafka has them only from 2.3 on. An older one leaves *out as it is. */
+static rd_kafka_resp_err_t ask_operations(struct import_side *side, struct acl_evidence *out) {
+    rd_kafka_error_t *(*include)(rd_kafka_AdminOptions_t *, int) =
+        dlsym(RTLD_DEFAULT, "rd_kafka_AdminOptions_set_include_authorized_operations");
+    void (*describe)(rd_kafka_t *, const rd_kafka_AdminOptions_t *, rd_kafka_queue_t *) =
+        dlsym(RTLD_DEFAULT, "rd_kafka_DescribeCluster");
+    const rd_kafka_AclOperation_t *(*operations_of)(const rd_kafka_event_t *, size_t *) =
+        dlsym(RTLD_DEFAULT, "rd_kafka_DescribeCluster_result_authorized_operations");
+    if (!include || !describe || !operations_of)
+        return RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    struct admin_call call = admin_call_begin_attempt(side);
+    rd_kafka_error_destroy(include(call.options, 1));
+    describe(call.client, call.options, call.queue);
+
+    size_t count = 0;
+    const rd_kafka_resp_err_t error = admin_call_wait(&call);
+    const rd_kafka_AclOperation_t *operations = error ? NULL : operations_of(call.result, &count);
+    if (operations)
+        out->alter = ALTER_REFUSED;
+    for (size_t i = 0; operations && i < count; i++) {
+        out->may_describe |= operations[i] == RD_KAFKA_ACL_OPERATION_DESCRIBE;
+        out->alter = operations[i] == RD_KAFKA_ACL_OPERATION_ALTER ? ALTER_ALLOWED : out->alter;
+    }
+
+    admin_call_release(&call);
+    return is_temporary(error) ? error : RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* Only for the target. The filter has no wildcard: it is one ACL of an unused principal on an unused topic. */
 static rd_kafka_resp_err_t ask_alter(struct import_side *side, enum alter_answer *out) {
     struct admin_call call = admin_call_begin_attempt(side);
     rd_kafka_AclBindingFilter_t *none = needed(rd_kafka_AclBindingFilter_new(
@@ -108,41 +147,47 @@ static rd_kafka_resp_err_t ask_list(struct import_side *side, struct arena *a, s
     qsort(out->items, count, sizeof *out->items, acl_compare);
     admin_call_release(&call);
 
-    /* ask_alter finds these cases. After any other error, the list must not pass for an empty one. */
+    /* These errors leave the list unproven. After any other error, the list must not pass for an empty one. */
     const bool is_answer = error == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE ||
                            error == RD_KAFKA_RESP_ERR_SECURITY_DISABLED ||
                            error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
     return is_answer ? RD_KAFKA_RESP_ERR_NO_ERROR : error;
 }
 
-bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind, bool asks_alter,
+static struct acl_evidence evidence_of(const struct cached_answers *cache, struct acl_set listed,
+                                       const rd_kafka_metadata_t *metadata) {
+    struct acl_evidence e = cache->answers;
+    e.listed = listed;
+    e.lists_offsets_topic = listed_topic_named(metadata, "__consumer_offsets") != NULL;
+    return e;
+}
+
+bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind,
                       struct acl_evidence *out) {
     const bool is_target = side == &r->job->target;
     const rd_kafka_metadata_t *metadata = is_target ? r->target_metadata : r->source_metadata;
     struct cached_answers *cache = &caches[is_target];
+    struct acl_set listed = {NEEDED_ARRAY(&r->arena, struct acl, 0), 0};
     rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR_NO_ERROR;
 
     if (clock_ms() >= cache->until_ms) {
         *cache = (struct cached_answers){0};
-        error = ask_authorizer(side, &cache->authorizer);
+        error = ask_authorizer(side, &cache->answers);
         cache->until_ms = error ? 0 : clock_ms() + CACHE_MS;
     }
 
-    *out = (struct acl_evidence){.listed.items = NEEDED_ARRAY(&r->arena, struct acl, 0),
-                                 .authorizer = cache->authorizer,
-                                 .alter = cache->alter,
-                                 .lists_offsets_topic =
-                                     listed_topic_named(metadata, "__consumer_offsets") != NULL};
-    if (!error && out->authorizer == AUTHORIZER_EMPTY)
-        return true;
+    const bool has_acls =
+        cache->answers.authorizer != AUTHORIZER_EMPTY && cache->answers.alter != ALTER_NOT_SERVED;
+    if (!error && has_acls)
+        error = ask_list(side, &r->arena, &listed);
+    *out = evidence_of(cache, listed, metadata);
 
-    if (!error && out->alter != ALTER_NOT_SERVED)
-        error = ask_list(side, &r->arena, &out->listed);
-    if (!error && out->alter == ALTER_NOT_ASKED &&
-        (asks_alter || acl_evidence_standing(out) == ACLS_UNPROVEN))
-        error = ask_alter(side, &cache->alter);
+    const bool is_unproven = acl_evidence_standing(out) == ACLS_UNPROVEN;
+    const bool may_create = is_target && r->job->mode != IMPORT_VERIFY;
+    if (!error && has_acls && out->alter == ALTER_NOT_ASKED && (is_unproven || may_create))
+        error = is_target ? ask_alter(side, &cache->answers.alter) : ask_operations(side, &cache->answers);
+    *out = evidence_of(cache, listed, metadata);
 
-    out->alter = cache->alter;
     if (error && !import_is_interrupted)
         run_defer(r, run_new_row(r, kind, ACLS_ROW_NAME), "the %s does not list its ACLs: %s", side->name,
                   rd_kafka_err2str(error));

@@ -11,11 +11,11 @@
 #define ACLS_ROW_NAME "acls"
 
 /*
- * Lists a side's ACLs, and changes none. Sets out->alter if asks_alter is set, or if the other answers prove
- * nothing. The answers beside the list are cached for 30 s, because --follow calls this each second.
+ * Lists a side's ACLs, and changes none. Asks for out->alter if the other answers prove nothing, or if the run may
+ * create ACLs there. The answers beside the list are cached for 30 s, because --follow calls this each second.
  * kind: of the row to defer, ROW_ACLS or ROW_LIST.
  */
-bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind, bool asks_alter,
+bool acl_calls_survey(struct import_run *r, struct import_side *side, enum verdict_kind kind,
                       struct acl_evidence *out) MUST_USE;
 
 /* Creates ACLs on the target. Sets refusals_out[i] to the reason if the target refuses ACL i. */

@@ -30,13 +30,18 @@ enum acl_standing acl_evidence_standing(const struct acl_evidence *e) {
         return ACLS_NOT_SERVED;
 
     /* Alter implies Describe. Kafka lists all ACLs or none. */
-    if (e->alter == ALTER_ALLOWED || has_several_principals(e->listed) ||
-        (e->listed.count > 0 && acl_evidence_is_kafka(e)))
+    if (e->says_all_listed || e->alter == ALTER_ALLOWED || has_several_principals(e->listed) ||
+        ((e->listed.count > 0 || e->may_describe) && acl_evidence_is_kafka(e)))
         return ACLS_WHOLE;
 
     /* Iggy's permission read_servers is listed like this ACL. It shows the settings, but not all ACLs. */
     const bool may_describe = allows_describing_the_cluster(e->listed) && e->authorizer == AUTHORIZER_REFUSED;
     return may_describe ? ACLS_WHOLE : ACLS_UNPROVEN;
+}
+
+bool acl_evidence_may_be_empty(const struct acl_evidence *e) {
+    assert(acl_evidence_standing(e) == ACLS_UNPROVEN);
+    return e->authorizer == AUTHORIZER_SET && e->alter == ALTER_NOT_ASKED;
 }
 
 const char *acl_evidence_lacks(const struct acl_evidence *e) {

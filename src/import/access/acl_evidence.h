@@ -24,7 +24,10 @@ enum authorizer_answer {
     AUTHORIZER_SET,
 };
 
-/* The response to a DeleteAcls that matches no ACL. librdkafka keeps the errors of that call. */
+/*
+ * Whether the user may change ACLs. The target is asked by a DeleteAcls that matches no ACL, because librdkafka
+ * keeps the errors of that call. The source gets only requests that read.
+ */
 enum alter_answer {
     ALTER_NOT_ASKED,
     ALTER_REFUSED,
@@ -36,6 +39,8 @@ struct acl_evidence {
     struct acl_set listed; /* in the order of acl_compare */
     enum authorizer_answer authorizer;
     enum alter_answer alter;
+    bool says_all_listed;     /* by the setting iggy.listed.acls */
+    bool may_describe;        /* the cluster, by DescribeCluster */
     bool lists_offsets_topic; /* __consumer_offsets */
 };
 
@@ -50,6 +55,9 @@ enum acl_standing acl_evidence_standing(const struct acl_evidence *e);
 
 /* Whether the side shows a topic or a setting that iggy-gateway-kafka does not have. */
 bool acl_evidence_is_kafka(const struct acl_evidence *e);
+
+/* For ACLS_UNPROVEN: whether the user may be a superuser of a Kafka without any ACL. */
+bool acl_evidence_may_be_empty(const struct acl_evidence *e);
 
 /* For ACLS_UNPROVEN: the operation on the cluster that gives the proof, "Describe" or "Alter". */
 const char *acl_evidence_lacks(const struct acl_evidence *e);

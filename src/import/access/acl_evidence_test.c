@@ -30,3 +30,11 @@ TEST(iggys_read_servers_does_not_pass_for_describe_on_the_cluster) {
     CHECK_TEXT(acl_evidence_lacks(&(struct acl_evidence){.listed = {&acl, 1}}), "Alter");
     CHECK_TEXT(acl_evidence_lacks(&(struct acl_evidence){0}), "Describe");
 }
+
+TEST(reading_requests_can_prove_an_empty_list) {
+    CHECK_EQ(STANDING(.says_all_listed = true), ACLS_WHOLE);
+    CHECK_EQ(STANDING(.may_describe = true, .authorizer = AUTHORIZER_SET), ACLS_WHOLE);
+    CHECK_EQ(STANDING(.may_describe = true),
+             ACLS_UNPROVEN); /* on iggy-gateway-kafka, read_servers gives that too */
+    CHECK_EQ(STANDING(.authorizer = AUTHORIZER_SET), ACLS_UNPROVEN);
+}

@@ -34,6 +34,11 @@ static bool check_source(struct import_run *r, const struct acl_evidence *source
         run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
                     "--acls: the source serves no stored ACLs at this address. Use a listener with logins, "
                     "or leave out --acls");
+    else if (standing == ACLS_UNPROVEN && acl_evidence_may_be_empty(source))
+        run_add_row(
+            r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
+            "--acls: the source has no ACLs, or shows this user none. Check it with kafka-acls.sh --list. "
+            "Then leave out --acls, or grant Describe on the cluster");
     else if (standing == ACLS_UNPROVEN)
         run_add_row(r, ROW_ACLS, ACLS_ROW_NAME, ROW_UNKNOWN,
                     "--acls: the %s does not show all ACLs to this user. Grant it %s on the cluster",
@@ -166,7 +171,7 @@ static void await_listed(struct import_run *r, struct acl_facts facts, const str
     /* Each list stays in the arena, so the pauses grow. */
     for (int pauses = 1;; pauses *= 2) {
         struct acl_evidence target;
-        if (!acl_calls_survey(r, &r->job->target, ROW_ACLS, false, &target))
+        if (!acl_calls_survey(r, &r->job->target, ROW_ACLS, &target))
             return;
 
         facts.target = target.listed;
@@ -219,11 +224,11 @@ static void carry_over(struct import_run *r) {
     struct acl_evidence source, target;
     assert(job->copies_acls);
 
-    if (!acl_calls_survey(r, &job->source, ROW_ACLS, false, &source))
+    if (!acl_calls_survey(r, &job->source, ROW_ACLS, &source))
         return;
     if (!check_source(r, &source))
         return;
-    if (!acl_calls_survey(r, &job->target, ROW_ACLS, job->mode != IMPORT_VERIFY, &target))
+    if (!acl_calls_survey(r, &job->target, ROW_ACLS, &target))
         return;
     if (!check_target(r, &target, source.authorizer != AUTHORIZER_EMPTY))
         return;

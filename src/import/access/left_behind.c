@@ -211,7 +211,7 @@ bool left_behind_note(struct import_run *r) {
     assert(r->job->mode == IMPORT_DRY_RUN);
 
     note_replicas(r);
-    if (acl_calls_survey(r, &r->job->source, ROW_ACLS, false, &evidence))
+    if (acl_calls_survey(r, &r->job->source, ROW_ACLS, &evidence))
         note_acls(r, &evidence);
     note_users(r);
     note_group_settings(r);

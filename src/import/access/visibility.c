@@ -128,24 +128,31 @@ static void report_list(struct import_run *r, enum verdict_kind kind, struct nam
 
     if (proof == PROOF_LACKS_NAMES)
         run_unproven(
-            r, list,
+            r, list, true,
             "the user of --from-config has no permission for all %s. Those that it may not describe are left "
             "out. For a proof, grant it Describe on all %s%s, or list the names: --%s='a|b'",
             list, list, standing == ACLS_UNPROVEN ? " and on the cluster" : "", list);
+    else if (proof == PROOF_LACKS_ACLS && acl_evidence_may_be_empty(evidence))
+        run_unproven(
+            r, list, false,
+            "the source has no ACLs, or shows the user of --from-config none, and one may hide %s. For a "
+            "proof, list "
+            "the names (--%s='a|b'), load librdkafka 2.3 or newer, or add one ACL on an unused topic",
+            list, list);
     else if (proof == PROOF_LACKS_ACLS)
         run_unproven(
-            r, list,
+            r, list, evidence->authorizer == AUTHORIZER_REFUSED || evidence->alter == ALTER_REFUSED,
             "an ACL that the user of --from-config cannot list may hide %s. For a proof, grant it %s on the "
             "cluster, or list the names: --%s='a|b'",
             list, acl_evidence_lacks(evidence), list);
 }
 
-bool visibility_check(struct import_run *r) {
+static bool probe_lists(struct import_run *r) {
     struct acl_evidence evidence = {0};
     if (unlisted(r, ACL_TOPIC, &evidence).count + unlisted(r, ACL_GROUP, &evidence).count == 0)
         return true;
 
-    if (!acl_calls_survey(r, &r->job->source, ROW_LIST, false, &evidence)) {
+    if (!acl_calls_survey(r, &r->job->source, ROW_LIST, &evidence)) {
         /* A hidden group may need records that the source has deleted. */
         r->has_all_groups &= unlisted(r, ACL_GROUP, &evidence).count == 0;
         return !import_is_interrupted;
@@ -171,9 +178,61 @@ bool visibility_check(struct import_run *r) {
     }
 
     if (offsets->is_refused)
-        run_unproven(r, "groups",
+        run_unproven(r, "groups", true,
                      "the user of --from-config may not describe the topic " OFFSETS_TOPIC
                      ", so the groups of a broker "
                      "that is down would be missed. For a proof, grant it Describe on that topic");
     return !import_is_interrupted;
+}
+
+/* ---- names of --topics that the source lacks ---- */
+
+static bool is_listed(const struct import_run *r, const struct name_branch *b) {
+    const rd_kafka_metadata_t *source = r->source_metadata;
+    for (int i = 0; i < source->topic_cnt; i++) {
+        const struct str name = str_of(source->topics[i].topic);
+        if (b->tail == TAIL_NONE ? str_equal(name, b->head) : str_begins_with(name, b->head))
+            return true;
+    }
+    return false;
+}
+
+/* A hidden or deleted topic has its own error. */
+static bool has_row(const struct import_run *r, const struct name_branch *b) {
+    for (const struct other_row *other = r->other_rows; other; other = other->next)
+        if (other->row.kind == ROW_TOPIC && other->row.state >= ROW_UNKNOWN &&
+            str_begins_with(str_of(other->row.name), b->head))
+            return true;
+    return false;
+}
+
+/* A misspelled name must not pass for a copied topic. A prefix may select nothing, and --follow waits for topics. */
+static void report_unmatched(struct import_run *r) {
+    const struct name_scope scope = visibility_scope(r, ACL_TOPIC);
+    const bool may_come = r->job->mode == IMPORT_FOLLOW && !import_is_ending;
+
+    for (const struct name_branch *b = scope.included.items; b < scope.included.items + scope.included.count;
+         b++) {
+        const bool is_selected = b->tail == TAIL_NONE ? job_selects_topic(r->job, b->head.ptr)
+                                                      : name_scope_reaches(&scope, b->head);
+        if (b->head.len == 0 || !is_selected || is_listed(r, b) || has_row(r, b))
+            continue;
+
+        const char *form = b->tail == TAIL_NONE ? "named" : "that begins with";
+        if (b->tail == TAIL_ANY || may_come)
+            report_note("--topics: the source shows no topic %s %s", form, b->head.ptr);
+        else
+            run_add_row(r, ROW_TOPIC, b->head.ptr, ROW_UNKNOWN,
+                        "--topics: the source shows no topic %s %s. Correct the name, or leave it out", form,
+                        b->head.ptr);
+    }
+}
+
+bool visibility_check(struct import_run *r) {
+    if (!probe_lists(r))
+        return false;
+
+    if (r->topics_count > 0 && r->deferred_count == 0)
+        report_unmatched(r);
+    return true;
 }

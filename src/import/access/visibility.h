@@ -7,7 +7,7 @@
 
 /*
  * Comes after groups_read. A selected name that the user may not describe gets an unknown row. A list that may
- * lack other names is marked with run_unproven.
+ * lack other names is marked with run_unproven. A name in --topics that the source lacks is reported.
  */
 bool visibility_check(struct import_run *r) MUST_USE;
 

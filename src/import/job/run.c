@@ -27,6 +27,7 @@
 #include "import/resume.h"
 #include "import/retention.h"
 #include "import/survey.h"
+#include "import/topic_notes.h"
 #include "import/topics.h"
 #include "import/verify.h"
 
@@ -36,7 +37,10 @@ static bool prepare(struct import_run *r) {
 
     gaps_check_source(r);
     refused_parts_apply(r);
-    return topics_prepare(r);
+    const bool is_prepared = topics_prepare(r);
+
+    topic_notes_print(r); /* before a long copy */
+    return is_prepared;
 }
 
 static bool copy(struct import_run *r) {
@@ -74,6 +78,7 @@ void run_once(struct import_job *job, struct import_run *r) {
     if (r->is_complete && job->copies_acls)
         r->is_complete = acls_carry_over(r);
     assert(!(r->is_complete && r->trouble));
+    topic_notes_print(r);
 
     if (r->is_complete) {
         gaps_list_accepted(r);

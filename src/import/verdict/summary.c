@@ -112,7 +112,7 @@ static void print_groups(const struct import_run *r) {
         const int len = print_name(g->name);
         printf("%*s  %10d  %s\n", len < width ? width - len : 0, "", (int)g->positions_count,
                g->is_active ? "active: stop it before the last run"
-               : g->is_idle ? "stopped"
+               : g->is_idle ? "idle"
                             : "unknown: stop it before the last run");
     }
     putchar('\n');

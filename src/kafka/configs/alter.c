@@ -264,7 +264,7 @@ static enum status prepare_topic(struct alter *a, int32_t i, struct str *problem
 
 /* Sets the outcome, unless the backend has something to do. The error codes are Kafka's (D9-5). */
 static void prepare_broker(struct alter *a, struct alter_resource *x, struct backend_configure_part *part) {
-    const struct broker_scope scope = {a->request->kafka, a->stored, x->name.len == 0};
+    const struct broker_scope scope = {a->request->kafka, a->stored, x->name.len == 0, NULL};
     const struct config_edits edits = {x->entries, x->entries_count, a->replaces};
     struct str problem = STR_NULL;
 

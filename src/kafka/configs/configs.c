@@ -496,8 +496,9 @@ enum status topic_configs_show(const struct kafka *k, struct arena *a, struct se
     return ST_OK;
 }
 
-enum status server_configs_show(const struct kafka *k, const struct kafka_listener *listener, struct arena *a,
-                                struct config_entry **out, int32_t *count_out) {
+enum status server_configs_show(const struct kafka *k, const struct kafka_listener *listener,
+                                const char *listed_acls, struct arena *a, struct config_entry **out,
+                                int32_t *count_out) {
     const struct kafka_settings *s = &k->settings;
     const int8_t set = CONFIG_OF_SERVER, fixed = CONFIG_DEFAULT;
     const struct str address = arena_printf(a, "%s://%.*s:%d", listener->has_tls ? "SSL" : "PLAINTEXT",
@@ -517,6 +518,7 @@ enum status server_configs_show(const struct kafka *k, const struct kafka_listen
         {"connections.max.idle.ms", CONFIG_LONG, set, s->idle_ms, {0}},
         {"default.replication.factor", CONFIG_INT, fixed, 1, {0}},
         {"delete.topic.enable", CONFIG_BOOLEAN, fixed, s->backend->ops->controller, {0}},
+        {"iggy.listed.acls", CONFIG_STRING, fixed, 0, str_of(listed_acls ? listed_acls : "")},
         {"iggy.protocol.version", CONFIG_STRING, set, 0, str_of(backend_iggy_protocol(s->backend))},
         {"max.connections", CONFIG_INT, set, s->connections_max, {0}},
         {"node.id", CONFIG_INT, set, k->node_id, {0}},

@@ -122,7 +122,8 @@ enum status config_refuse_list(struct arena *a, const struct config_edit *edit,
 enum status config_list_edit(struct arena *a, struct str old, const struct config_edit *edit, struct str *out,
                              struct str *problem_out) MUST_USE;
 
-/* The read-only settings of this server; defaults.h has the others. ST_NO_MEMORY. */
-enum status server_configs_show(const struct kafka *k, const struct kafka_listener *listener, struct arena *a,
-                                struct config_entry **out, int32_t *count_out) MUST_USE;
+/* The read-only settings of this server; defaults.h has the others, and explains listed_acls. ST_NO_MEMORY. */
+enum status server_configs_show(const struct kafka *k, const struct kafka_listener *listener,
+                                const char *listed_acls, struct arena *a, struct config_entry **out,
+                                int32_t *count_out) MUST_USE;
 #endif

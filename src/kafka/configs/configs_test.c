@@ -298,7 +298,7 @@ TEST(what_the_server_shows_of_itself_is_in_name_order_and_true) {
     arena_init(&arena, NULL, 0, 1 << 20);
     k.settings.backend = &backend;
     k.settings.segment_bytes = 1 << 30;
-    CHECK_EQ(server_configs_show(&k, &listener, &arena, &shown, &count), ST_OK);
+    CHECK_EQ(server_configs_show(&k, &listener, "all", &arena, &shown, &count), ST_OK);
     bool found = false;
     for (int32_t i = 0; i < count; i++) {
         if (i > 0)
@@ -327,7 +327,7 @@ TEST_OOM(settings_survive_running_out_of_memory) {
     enum status st = topic_configs_show(&k, &arena, (struct setting_list){0},
                                         &(struct backend_topic){.settings_count = 0}, shown);
     CHECK(st == ST_OK || st == ST_NO_MEMORY);
-    st = server_configs_show(&k, &(struct kafka_listener){.advertised_host = STR("h")}, &arena, &server,
+    st = server_configs_show(&k, &(struct kafka_listener){.advertised_host = STR("h")}, NULL, &arena, &server,
                              &count);
     CHECK(st == ST_OK || st == ST_NO_MEMORY);
     st = topic_configs_check(&k.settings, &arena, &wanted, 1, out, &count, &problem);

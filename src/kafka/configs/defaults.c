@@ -61,7 +61,8 @@ enum status broker_configs_show(const struct broker_scope *scope, const struct k
                                 struct arena *a, struct config_entry **out, int32_t *count_out) {
     struct config_entry *fixed = NULL;
     int32_t fixed_count = 0, count = 0, shown = 0;
-    if (!scope->is_cluster && server_configs_show(scope->kafka, listener, a, &fixed, &fixed_count))
+    if (!scope->is_cluster &&
+        server_configs_show(scope->kafka, listener, scope->listed_acls, a, &fixed, &fixed_count))
         return ST_NO_MEMORY;
     struct config_entry *all = changeable(scope, a, fixed_count, &count);
     if (!all)

@@ -22,6 +22,7 @@ struct broker_scope {
     const struct kafka *kafka;
     struct setting_list stored; /* backend_defaults */
     bool is_cluster;            /* the broker "", which stands for all; otherwise this node */
+    const char *listed_acls;    /* the value of iggy.listed.acls for the client that asks; NULL: not shown */
 };
 
 /* The settings in name order. The cluster has only those that were set for it. ST_NO_MEMORY. */

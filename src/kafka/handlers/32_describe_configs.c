@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "access/access.h"
 #include "base/logging.h"
 #include "base/search.h"
 #include "kafka/admin.h"
@@ -216,6 +217,13 @@ static bool outcome_fill_logger(struct describe_configs *d, int32_t i) {
     return outcome_fill(d, i, &root, 1);
 }
 
+/* Which stored ACLs DescribeAcls shows this client. librdkafka drops the error of that request (D9-3). */
+static const char *listed_acls(struct request *r) {
+    if (!api_has_users(r) || !access_has_users(r->kafka->access))
+        return "none";
+    return right_refusal(r, RIGHT_READ_USERS, STR_NULL) ? "own" : "all";
+}
+
 /* The settings of a group or of this server. */
 static bool outcome_fill_other(struct describe_configs *d, int32_t i) {
     struct request *r = d->request;
@@ -232,7 +240,7 @@ static bool outcome_fill_other(struct describe_configs *d, int32_t i) {
             backend_group_settings(r->kafka->settings.backend, out->resource_name);
         st = group_configs_show(r->kafka, &r->arena, &own, group_configs);
     } else {
-        const struct broker_scope scope = {r->kafka, d->stored, out->resource_name.len == 0};
+        const struct broker_scope scope = {r->kafka, d->stored, out->resource_name.len == 0, listed_acls(r)};
         st = broker_configs_show(&scope, r->listener, &r->arena, &configs, &count);
     }
     if (!st)

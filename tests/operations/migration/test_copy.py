@@ -338,7 +338,7 @@ def test_a_member_goes_on_at_the_next_record_on_the_target(move, protocol):
         move.source.commit(move.name("idle"), (topic, 0, 5))
         consumer.commit(offsets=consumer.position(consumer.assignment()), asynchronous=False)
         output = move.run()
-    assert re.search(rf"{group} +1  active", output) and re.search(r"idle +1  stopped", output), output
+    assert re.search(rf"{group} +1  active", output) and re.search(r"idle +1  idle", output), output
 
     with contextlib.closing(move.target.consumer(group, **{"group.protocol": protocol})) as consumer:
         consumer.subscribe([topic])

@@ -258,7 +258,7 @@ def test_a_dry_run_shows_topics_groups_and_all_that_does_not_carry_over(move):
     output = look(move, "--dry-run")
     assert not os.listdir(os.path.dirname(move.state))
     assert re.search(rf"{plain} +2 +3000 +3\.0  to create", output), output
-    assert re.search(rf"{group} +2  stopped", output), output
+    assert re.search(rf"{group} +2  idle", output), output
     assert f"topic {plain}: min.insync.replicas=2 does not carry over" in output
     assert f"topic {mixed} has signs of transactions" in output and f"{plain} has signs" not in output
     assert "users, their passwords and quotas do not carry over" in output
@@ -363,7 +363,7 @@ def test_the_table_says_which_partitions_have_kept_their_offsets(move):
         ["cut", "7", "67", "kept in 0-2,4; changed in 3,5-6"],
         ["whole", "3", "4", "kept"],
         ["GROUP", "PARTITIONS", "ON THE SOURCE"],
-        ["group", "2", "stopped"],
+        ["group", "2", "idle"],
     ]
     assert re.fullmatch(r"Copied 71 records and set 2 positions in \d+\.\d s\.", rows[-1][0])
 

@@ -9,13 +9,15 @@ import pytest
 from confluent_kafka.admin import AclBindingFilter
 
 from tests.operations.migration.secured import WholeMove, filled, losing_requests, secured_kafka, secured_server
+from tests.operations.migration.test_acls import current_library
 from tests.operations.migration.test_refusals import assert_one_error, errors
 from tests.support.server import ROOT_USER
 
 pytestmark = pytest.mark.build("asan")
 
-DELETE_ACLS = 31
+DESCRIBE_ACLS = 29
 READS = ["allow mover read topic *", "allow mover describe_configs topic *", "allow mover describe group *"]
+RESTRICTED = "Not verified: the user is restricted"
 LISTS = "allow mover describe cluster"
 
 SOURCES = {
@@ -55,8 +57,8 @@ def copied(request, moves, tmp_path_factory):
     assert move.source.groups() == ["billing", "shop"]
 
 
-def verify(move, verdict, *options, user="mover"):
-    output = move.run("--verify", *move.user("from", user), *options, code=int(verdict == "Not "))
+def verify(move, verdict, *options, user="mover", **how):
+    output = move.run("--verify", *move.user("from", user), *options, code=int(verdict.startswith("Not ")), **how)
     assert verdict in output.splitlines()[-1], output
     return output
 
@@ -65,12 +67,37 @@ def advised(output):
     return shlex.split(re.search(r"--exclude-\w+=('.*'|[^\s,]+)", output)[0])
 
 
-@sources(*SOURCES)
+@sources("embedded", "bridge")
 def test_a_super_user_needs_no_acl_for_the_proof(copied):
     verify(copied, "Equal", user=ROOT_USER)
 
 
-@sources("embedded", "bridge", "open-kafka")
+@sources("kafka", "open-kafka")
+def test_a_kafka_without_acls_is_proven_by_a_newer_library_or_by_one_acl(copied):
+    assert "add one ACL on an unused topic" in verify(copied, "not proven", user=ROOT_USER)
+    verify(copied, "Equal", user=ROOT_USER, env=current_library())
+
+    copied.source.set_acls("allow app read topic unused")
+    verify(copied, "Equal", user=ROOT_USER)
+
+
+@sources("embedded", "kafka")
+@pytest.mark.parametrize("is_newer", [False, True])
+def test_permission_for_the_brokers_settings_is_no_proof(copied, is_newer):
+    copied.source.set_acls(*READS, "allow * describe_configs cluster", "deny * all topic pay.eu")
+    how = {"env": current_library()} if is_newer else {}
+    output = copied.run("--verify", *copied.user("from", "mover"), code=None, **how)
+    assert "Equal" not in output
+
+
+@sources("embedded", "kafka")
+def test_a_user_of_one_topic_fails_the_verification_unless_it_names_it(copied):
+    copied.source.set_acls("allow mover read topic orders", "allow mover describe_configs topic orders", "allow mover describe group shop")
+    verify(copied, RESTRICTED)
+    verify(copied, "Equal", "--topics=orders", "--groups=shop")
+
+
+@sources("embedded", "bridge")
 def test_a_client_without_a_login_gets_equal_where_no_acl_applies(copied):
     verify(copied, "Equal", user=None)
 
@@ -78,7 +105,7 @@ def test_a_client_without_a_login_gets_equal_where_no_acl_applies(copied):
 @sources("embedded", "kafka")
 def test_the_named_permission_gives_the_proof(copied):
     copied.source.set_acls(*READS)
-    assert "grant it Describe on the cluster" in verify(copied, "not proven")
+    assert "grant it Describe on the cluster" in verify(copied, RESTRICTED)
 
     copied.source.set_acls(*READS, LISTS)
     verify(copied, "Equal")
@@ -87,7 +114,8 @@ def test_the_named_permission_gives_the_proof(copied):
 @sources("embedded", "kafka")
 def test_a_list_of_names_needs_no_further_permission(copied):
     copied.source.set_acls(*READS, "deny * describe topic secret")
-    verify(copied, "Equal", r"--topics=orders|pay\.eu|missing", "--groups=shop|billing")
+    verify(copied, "Equal", r"--topics=orders|pay\.eu", "--groups=shop|billing")
+    assert_one_error(verify(copied, "Not ", "--topics=orders|paymnets", "--groups=shop"), "no topic named paymnets")
     assert_one_error(verify(copied, "Not ", "--topics=orders|secret", "--groups=shop"), "topic secret")
 
 
@@ -112,11 +140,11 @@ def test_a_denied_group_is_unknown_until_it_is_excluded(copied):
 def test_permissions_for_a_prefix_prove_a_pattern_within_it(copied):
     own = [text.replace("topic *", "topic ord*") for text in READS] + [LISTS, "allow app read topic pay*"]
     copied.source.set_acls(*own)
-    assert "the topic __consumer_offsets" in verify(copied, "not proven", "--topics=order.*")
+    assert "the topic __consumer_offsets" in verify(copied, RESTRICTED, "--topics=order.*")
 
     copied.source.set_acls(*own, "allow mover describe topic __consumer_offsets")
     verify(copied, "Equal", "--topics=order.*")
-    assert "no permission for all topics" in verify(copied, "not proven", "--topics=.*ders")
+    assert "no permission for all topics" in verify(copied, RESTRICTED, "--topics=.*ders")
 
 
 @sources("embedded")
@@ -130,7 +158,7 @@ def test_the_acl_of_an_application_closes_its_groups(copied):
 @sources("bridge")
 def test_iggys_permission_for_one_topic_is_no_proof(copied):
     copied.source.users.create("narrow", copied.source.users.rights_on("orders", (0, 1, 1, 0)))
-    assert "no permission for all topics" in verify(copied, "not proven", "--topics=ord.*", user="narrow")
+    assert "no permission for all topics" in verify(copied, RESTRICTED, "--topics=ord.*", user="narrow")
 
 
 @sources("open-kafka")
@@ -146,7 +174,7 @@ def test_the_acl_of_an_application_hides_its_topic_in_each_mode(copied, user):
 def test_a_group_behind_acls_that_cannot_be_listed_prevents_equal(copied):
     copied.source.commit("audit", ("orders", 0, 1))
     copied.source.set_acls("allow app read group audit", "allow app describe cluster")
-    assert "may hide groups" in verify(copied, "not proven")
+    assert "may hide groups" in verify(copied, RESTRICTED)
     assert_one_error(verify(copied, "Not ", "--groups=shop|audit"), "group audit", "Grant")
     assert "may not list all of them" in copied.run("--dry-run", *copied.user("from", "mover"))
     copied.source.admin.delete_consumer_groups(["audit"])["audit"].result()
@@ -154,7 +182,7 @@ def test_a_group_behind_acls_that_cannot_be_listed_prevents_equal(copied):
 
 @pytest.mark.release
 def test_a_probe_that_times_out_does_not_hold_up_the_records(tmp_path):
-    with secured_server() as source, secured_server() as target, losing_requests(source, DELETE_ACLS) as address:
+    with secured_server() as source, secured_server() as target, losing_requests(source, DESCRIBE_ACLS) as address:
         output = WholeMove(filled(source), target, tmp_path).run(f"--from={address}", "--timeout=10", code=1)
 
         assert_one_error(output, "the source does not list its ACLs")
