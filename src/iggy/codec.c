@@ -268,6 +268,12 @@ enum status iggy_decode(const struct iggy_schema *s, uint32_t version, struct by
     return !st && rbuf_left(&d.in) > 0 ? ST_TRAILING : st;
 }
 
+enum status iggy_decode_body(const struct iggy_schema *s, uint32_t version, struct bytes body,
+                             struct arena *a, void *out) {
+    const enum status st = iggy_decode(s, version, body, a, out);
+    return st == ST_TRAILING ? ST_OK : st;
+}
+
 /* ---- encode ---- */
 
 struct iggy_encoder {

@@ -20,6 +20,10 @@
 enum status iggy_decode(const struct iggy_schema *s, uint32_t version, struct bytes body, struct arena *a,
                         void *out) MUST_USE;
 
+/* The same for the body of a request or reply. As in Iggy, bytes after its end are ignored: a newer peer may append a field. */
+enum status iggy_decode_body(const struct iggy_schema *s, uint32_t version, struct bytes body,
+                             struct arena *a, void *out) MUST_USE;
+
 /*
  * Appends msg. REST fields are borrowed by out, everything else is copied. Errors as wbuf_put, ST_UNSUPPORTED, and ST_INVALID: iggy_decode would refuse
  * the body, or a list is not as long as the member that counts it.

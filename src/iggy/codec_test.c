@@ -624,3 +624,16 @@ TEST(a_page_that_no_list_has_is_refused) {
     check_refused(s, IGGY_0_12_3, "00 00 e8030000 00 00 00", ST_TRAILING);
     check_refused(s, IGGY_0_12_2, "00 00 e8030000 00 00", ST_TRAILING);
 }
+
+TEST(a_body_may_have_further_bytes_but_must_be_complete) {
+    static const uint8_t body[] = {1, 4, 1, 0, 0, 0, 1, 4, 2, 0, 0, 0, 9, 9};
+    struct iggy_topic_req out;
+    struct arena none = {0};
+
+    CHECK_EQ(
+        iggy_decode_body(iggy_topic_req_schema(), IGGY_0_11, (struct bytes){body, sizeof body}, &none, &out),
+        ST_OK);
+    CHECK_EQ(out.topic.id, 2);
+    CHECK(iggy_decode_body(iggy_topic_req_schema(), IGGY_0_11, (struct bytes){body, 11}, &none, &out) !=
+          ST_OK);
+}

@@ -262,7 +262,7 @@ static void on_login(struct iggy_session *s, const struct iggy_header *h, const 
         version_change(s, IGGY_0_11, o->code); /* the server took the request id for a checksum */
     } else if (o->code != 0) {
         session_end(s, IGGY_END_REFUSED, o->code);
-    } else if (iggy_decode(iggy_login_res_schema(), s->version, o->payload, &none, &res) ||
+    } else if (iggy_decode_body(iggy_login_res_schema(), s->version, o->payload, &none, &res) ||
                res.session == 0) {
         session_end(s, IGGY_END_BROKEN, 0);
     } else {

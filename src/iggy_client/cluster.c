@@ -156,8 +156,8 @@ bool cluster_take_nodes(struct iggy_cluster *c, int32_t node, uint32_t version, 
     int32_t unusable = 0;
     arena_init(&a, NULL, 0, NODES_BYTES_MAX);
 
-    bool is_valid = payload.len > 0 &&
-                    iggy_decode(iggy_get_cluster_metadata_res_schema(), version, payload, &a, &res) == ST_OK;
+    bool is_valid = payload.len > 0 && iggy_decode_body(iggy_get_cluster_metadata_res_schema(), version,
+                                                        payload, &a, &res) == ST_OK;
     if (is_valid) {
         int32_t count = routing_on_nodes(cluster_lock(c), node, &res, now_ms);
         unusable = count == c->unusable_count ? 0 : count;

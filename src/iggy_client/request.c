@@ -365,7 +365,7 @@ static bool request_take_route(struct iggy_request *r, const struct iggy_outcome
         return true;
 
     bool has_route = has_payload && r->action == ROUTING_ASK_ROUTE &&
-                     !iggy_decode(r->call.command->answer(), r->version, o->payload, &none, &res);
+                     !iggy_decode_body(r->call.command->answer(), r->version, o->payload, &none, &res);
     struct routing *routing = cluster_lock(cluster_of(r));
     if (has_route)
         routing_on_route(routing, r->routing.key, &res, now_of(r));
@@ -455,7 +455,7 @@ void request_on_failed(const struct iggy_event *e) {
 /* --- answers --- */
 
 enum status iggy_request_decode(const struct iggy_request *r, struct arena *a, void *out) {
-    return iggy_decode(r->command->answer(), r->version, r->payload, a, out);
+    return iggy_decode_body(r->command->answer(), r->version, r->payload, a, out);
 }
 
 int64_t iggy_request_base_offset(const struct iggy_request *r) {

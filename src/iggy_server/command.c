@@ -257,7 +257,7 @@ void command_evict(struct command *cmd, uint8_t reason) {
 static bool command_decode(struct command *cmd) {
     const struct iggy_schema *schema = cmd->type->request();
     void *in = arena_take(&cmd->arena, schema->size);
-    enum status st = in ? iggy_decode(schema, cmd->version, cmd->body, &cmd->arena, in) : ST_NO_MEMORY;
+    enum status st = in ? iggy_decode_body(schema, cmd->version, cmd->body, &cmd->arena, in) : ST_NO_MEMORY;
     if (st) {
         log_line(LOG_DEBUG, "iggy", "a body can't be read", LTEXT("command", cmd->type->name),
                  LTEXT("reason", status_text(st)));
@@ -296,17 +296,20 @@ static void command_repeat(struct command *cmd, struct dedup_answer *answer) {
         command_finish(cmd);
         return;
     }
-    const struct iggy_send_messages_res sent = {.offset_known =
-                                                    cmd->version >= IGGY_0_12_0 && answer->offset_known,
+    const struct iggy_send_messages_res sent = {.offset_known = answer->offset_known,
                                                 .confirmations = &answer->confirmation,
                                                 .confirmations_count = 1};
     command_answer(cmd, 0, cmd->type->code == IGGY_CMD_send_messages ? &sent : NULL);
 }
 
-/* Changes and sends are executed once for each request number. */
+/*
+ * Changes, and with 0.12 sends and stored offsets, are executed once for each request number. Some SDKs of 0.11
+ * give all their sends and offsets the same number.
+ */
 static bool command_is_new(struct command *cmd) {
     struct dedup_answer answer;
-    if (command_plane(cmd) == IGGY_PLANE_READ)
+    if (command_plane(cmd) == IGGY_PLANE_READ ||
+        (command_plane(cmd) == IGGY_PLANE_PARTITION && cmd->version < IGGY_0_12_0))
         return true;
     switch (dedup_begin(&cmd->session->dedup, command_plane(cmd), cmd->header.request, &answer)) {
     case DEDUP_NEW:

@@ -1,5 +1,5 @@
 /*
- * Recognizes requests that a client sends again because it got no response: a change or a send with a number that was already executed is
+ * Recognizes requests that a client sends again because it got no response: a change, or a send of protocol 0.12, with a number that was already executed is
  * answered as before and not executed twice. Each session has one struct dedup. Any thread; it has its own lock.
  */
 #ifndef IGGY_SERVER_DEDUP_H

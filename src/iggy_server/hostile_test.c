@@ -53,14 +53,15 @@ TEST(the_fatal_body_is_refused_by_every_command) {
         for (size_t i = 0; i < COUNT_OF(commands); i++)
             if (is_served(commands[i], versions[v]) && has_body(commands[i], versions[v]))
                 CHECK_EQ(status_after(&p, commands[i], (struct bytes){fatal, sizeof fatal}),
-                         IGGY_ERR_INVALID_COMMAND);
+                         commands[i] == IGGY_CMD_describe_options ? 0 /* its body is one byte */
+                                                                  : IGGY_ERR_INVALID_COMMAND);
         check_alive(&p);
         peer_close(&p);
     }
     rig_stop(&rig);
 }
 
-TEST(commands_without_a_body_take_none) {
+TEST(commands_without_a_body_ignore_one) {
     static const uint8_t one[] = {0};
     struct rig rig;
     rig_start(&rig, 0, 0);
@@ -71,8 +72,8 @@ TEST(commands_without_a_body_take_none) {
         for (size_t i = 0; i < COUNT_OF(commands); i++)
             if (is_served(commands[i], versions[v]) && !has_body(commands[i], versions[v]) &&
                 commands[i] != IGGY_CMD_ping)
-                CHECK_EQ(status_after(&p, commands[i], (struct bytes){one, sizeof one}),
-                         IGGY_ERR_INVALID_COMMAND);
+                CHECK(status_after(&p, commands[i], (struct bytes){one, sizeof one}) !=
+                      IGGY_ERR_INVALID_COMMAND);
         check_alive(&p);
         peer_close(&p);
     }

@@ -119,17 +119,17 @@ TEST(a_send_that_comes_again_is_stored_once) {
     close_ready(&p, &rig);
 }
 
-/* 0.11 gives the answer away: stored, offset unknown. */
-TEST(a_0_11_send_that_comes_again_is_answered_empty) {
+/* The SDKs of Iggy 0.9.0-edge.5 do not advance the number. */
+TEST(with_0_11_each_send_is_stored_whatever_its_number) {
     struct rig rig;
     struct peer p;
     open_ready(&p, &rig, IGGY_0_11);
     CHECK_EQ(peer_send_one(&p, "t", 50), 0);
     CHECK_EQ(offset_of_last(&p), 0);
     CHECK_EQ(peer_send_one(&p, "t", 50), 0);
-    CHECK_EQ(p.body.len, 0);
+    CHECK_EQ(offset_of_last(&p), 1);
     p.number = 60;
-    CHECK_EQ(messages_in(&p), 1);
+    CHECK_EQ(messages_in(&p), 2);
     close_ready(&p, &rig);
 }
 

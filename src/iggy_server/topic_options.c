@@ -121,7 +121,8 @@ static bool number_parse(const struct option *o, const struct tlv_entry *e, uint
     bool is_time = is(o, "message_expiry");
     bool is_size =
         is(o, "max_topic_size") || is(o, "segment_size") || is(o, "size_of_messages_required_to_save");
-    if (option_number(o, e, out))
+    const struct option any = {.kind = o->kind};
+    if (option_number(o, e, out) || (is(o, "segment_size") && option_number(&any, e, out) && *out == 0))
         return true;
     if (e->value_kind != TLV_STRING || (!is_time && !is_size))
         return false;
@@ -133,7 +134,7 @@ static bool number_parse(const struct option *o, const struct tlv_entry *e, uint
         *out = 0;
     else if (!units_parse(is_time ? time_units : size_units, text, out))
         return false;
-    return o->most == 0 || (*out >= o->least && *out <= o->most);
+    return o->most == 0 || (*out == 0 && is(o, "segment_size")) || (*out >= o->least && *out <= o->most);
 }
 
 /* ---- changing ---- */
@@ -203,6 +204,8 @@ static uint32_t option_apply(struct topic_settings *s, struct topic_patch *patch
         put_expiry(s, n);
     else if (is(o, "max_topic_size"))
         put_size(s, n, patch->partitions_count);
+    else if (is(o, "segment_size") && n == 0) /* the server's default */
+        setting_remove(s, key);
     else
         setting_put_number(s, key, n);
     return 0;

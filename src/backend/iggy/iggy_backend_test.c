@@ -99,12 +99,12 @@ TEST(a_start_that_times_out_has_a_reason) {
 }
 
 /* */
-TEST(a_topic_that_the_topic_map_hides_ends_the_start) {
-    char reason[512];
+TEST(a_topic_that_the_topic_map_hides_does_not_end_the_start) {
     rig_prepare(&rig, (struct rig_options){.mapped = "orders"});
     fake_add_topic(&rig.server, "kafka", "orders", 1);
-    CHECK_EQ(start_fails(reason), ST_INVALID);
-    CHECK(strstr(reason, "the topic map gives the name orders to another Iggy topic") != NULL);
+    rig_begin(&rig);
+    CHECK(fake_seen(&rig.server, IGGY_CMD_get_stream) > 0);
+    rig_close(&rig);
 }
 
 /* ---- topics ---- */

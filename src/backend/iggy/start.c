@@ -137,26 +137,25 @@ static void check_buffers(struct start *s, const struct iggy_get_stream_res *res
         topics_warn_of_buffers(s->bridge, (struct str){names, len}, count);
 }
 
-/* The topic map must not give the name of a topic of this stream to another Iggy topic. */
-static enum status check_stream(struct start *s, const struct iggy_get_stream_res *res) {
+/* The topic map can give the name of a topic of this stream to another Iggy topic. */
+static void warn_of_hidden(const struct start *s, const struct iggy_get_stream_res *res) {
     for (uint32_t i = 0; i < res->stream.topics_count; i++) {
         const struct iggy_place place = {s->stream, res->topics[i].name};
         struct str name;
         bool shadowed;
-        if (topic_map_name_of(s->bridge->settings.topic_map, &place, &name, &shadowed) || !shadowed)
-            continue;
-        snprintf(
-            s->reason, REASON_BYTES,
-            "the topic map gives the name %.*s to another Iggy topic, and stream %.*s has a topic of that "
-            "name, which no Kafka client could reach",
-            place.topic.len, place.topic.ptr, s->stream.len, s->stream.ptr);
-        return ST_INVALID;
+        if (!topic_map_name_of(s->bridge->settings.topic_map, &place, &name, &shadowed) && shadowed)
+            log_line(LOG_WARN, "iggy",
+                     "the topic map hides a topic from Kafka clients: its name leads to another one",
+                     LSTR("stream", s->stream), LSTR("topic", place.topic));
     }
+}
+
+static void check_stream(struct start *s, const struct iggy_get_stream_res *res) {
+    warn_of_hidden(s, res);
     set_cluster(s, &res->stream);
     check_buffers(s, res);
     s->is_new |= res->stream.topics_count == 0 &&
                  res->stream.created_at_us > (uint64_t)clock_wall_us() - NEW_STREAM_US;
-    return ST_OK;
 }
 
 /* ST_NOT_FOUND: the stream does not exist; then no reason is written. */
@@ -171,7 +170,7 @@ static enum status read_stream(struct start *s) {
     if (!st && !res.found)
         st = ST_NOT_FOUND;
     if (!st)
-        st = check_stream(s, &res);
+        check_stream(s, &res);
     else if (st != ST_NOT_FOUND)
         start_fail(s, st, "the default stream can't be read from the Iggy server at", error_of(s));
     arena_release(&a);

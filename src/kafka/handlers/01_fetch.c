@@ -286,8 +286,6 @@ static int16_t partition_refusal(const struct request *r, const struct fetch_req
         return KERR_NONE; /* the stub has one error for all */
     if (!isolation_is_known(in) || in->max_bytes < 0 || p->partition_max_bytes < 0)
         return KERR_UNKNOWN_SERVER_ERROR; /* D2-3 */
-    if (in->replica_id >= 0 || (in->replica_state && in->replica_state->replica_id >= 0))
-        return KERR_NOT_LEADER_OR_FOLLOWER; /* this server has no followers */
     if (r->version < FETCH_BY_ID_FROM && !topic_name_is_valid(topic->topic))
         return KERR_UNKNOWN_TOPIC_OR_PARTITION; /* D2-20 */
     return KERR_NONE;

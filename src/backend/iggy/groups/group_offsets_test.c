@@ -418,6 +418,20 @@ static int messages_of_offsets(void) {
     return count;
 }
 
+TEST(a_commit_that_iggy_has_forgotten_or_cannot_route_can_be_repeated) {
+    const uint32_t codes[] = {IGGY_ERR_REQUEST_TOO_OLD, IGGY_ERR_EPOCH_ROUTES_REQUIRED};
+    open_with(IGGY_0_11, 1);
+    CHECK_EQ(commit_one("g", "orders", 0, 4), ST_OK);
+
+    for (size_t i = 0; i < COUNT_OF(codes); i++) {
+        fake_refuse(&rig.server, IGGY_CMD_send_messages, codes[i], 1);
+        const enum status st = commit_one("g", "orders", 0, 5);
+        CHECK(st == ST_TIMED_OUT || st == ST_UNAVAILABLE);
+        CHECK_EQ(commit_one("g", "orders", 0, 5), ST_OK);
+    }
+    rig_close(&rig);
+}
+
 TEST(a_commit_is_one_message_in_a_topic_that_is_created_once) { /* D12-9 */
     struct backend_commit_part parts[] = {commit_part("orders", 0, 5), commit_part("b", 1, 6),
                                           commit_part("nowhere", 1, 6), commit_part("b", 2, 7)};

@@ -44,7 +44,8 @@ static void write_search_pause(struct write_search *s, call_pause_fn *again, boo
     const bool is_late = due_ms >= s->deadline_ms;
     const bool is_old = s->sent_ms != 0 && due_ms - s->sent_ms > (int64_t)PAUSES_MAX * PAUSE_MS;
 
-    if (!must_wait && (s->pauses_count++ == PAUSES_MAX || (is_late && is_old && s->pauses_count > PAUSES_MIN)))
+    if (!must_wait &&
+        (s->pauses_count++ == PAUSES_MAX || (is_late && is_old && s->pauses_count > PAUSES_MIN)))
         write_search_end(s, ST_NOT_FOUND);
     else if (is_late || !call_pause_start(s->loop, &s->pause, due_ms, again))
         write_search_end(s, ST_UNAVAILABLE);
