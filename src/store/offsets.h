@@ -48,6 +48,12 @@ enum status offsets_open(struct reserve *reserve, int64_t synced_bytes,
 void offsets_note_synced(struct offsets *o); /* sync, and say so in the file. Errors are ignored */
 void offsets_close(struct offsets *o);       /* sync and close. Takes NULL */
 
+/*
+ * At a stop: writes the file again from memory if it has become corrupt, and returns whether it had. A failure or a
+ * kill leaves the old file.
+ */
+bool offsets_mend(struct offsets *o);
+
 /* At a stop: whether every byte of the file is on stable storage. */
 bool offsets_sync_all(struct offsets *o);
 

@@ -2,6 +2,7 @@
  * Rewrites the file of committed offsets without outdated entries, while changes and reads continue. First the table is written in pieces, then the entries that were
  * added to the old file in the meantime. These correct pieces that already contained later changes.
  */
+#include <fcntl.h>
 #include <unistd.h>
 
 #include "store/core/file.h"
@@ -111,4 +112,31 @@ void offsets_rewrite(struct offsets *o) {
     o->rewriting = false;
     o->rewrite_bytes = st ? o->file.end + o->file.end / 4 : 0;
     pthread_mutex_unlock(&o->write_lock);
+}
+
+static enum status ignore_change(void *unused, const struct offsets_change *change) {
+    (void)unused, (void)change;
+    return ST_OK;
+}
+
+/* Whether a start would find all entries. It reads them from the disk, as that start may. */
+static bool file_is_whole(const struct offsets *o) {
+    struct offsets_file file = {.fd = -1};
+    struct offsets_load load = {.apply = ignore_change};
+    enum status st = file_open(o->dir_fd, OFFSETS_FILE, O_RDONLY, &file.fd);
+    if (!st) {
+        (void)posix_fadvise(file.fd, 0, 0, POSIX_FADV_DONTNEED);
+        st = offsets_file_load(&file, &load);
+    }
+
+    file_close(&file.fd);
+    return !st && file.end == o->file.end;
+}
+
+bool offsets_mend(struct offsets *o) {
+    if (o->file.fd < 0 || atomic_load(&o->closed) || file_is_whole(o))
+        return false;
+
+    offsets_rewrite(o);
+    return true;
 }

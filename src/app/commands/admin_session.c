@@ -17,8 +17,9 @@ static int find_listener(struct admin_session *s, const struct config *c) {
     struct address listener = address_parse(c->iggy_listen_addr);
     if (!config_has_iggy_listener(c))
         return commands_fail(
-            EXIT_USAGE, "this command logs in at the Iggy listener, but IGGY_KAFKA_IGGY_LISTEN_ADDR is off. Start the "
-                        "server with 127.0.0.1:8090 there, or use kafka-configs.sh --entity-type users");
+            EXIT_USAGE,
+            "this command logs in at the Iggy listener, but IGGY_KAFKA_IGGY_LISTEN_ADDR is off. Start the "
+            "server with 127.0.0.1:8090 there, or use kafka-configs.sh --entity-type users");
     if (listener.port == 0)
         return commands_fail(EXIT_USAGE,
                              "IGGY_LISTEN_ADDR has no fixed port; give --iggy-listen-addr=IP:PORT "

@@ -75,9 +75,12 @@ int inspection_prepare(const struct config *config, const struct invocation *cal
 
 void inspection_print_totals(const struct store_inspection *work, const char *result, const char *directory) {
     char size[PROGRESS_SIZE_BYTES];
-    printf("%s %s: %" PRId64 " topic%s, %" PRId64 " partition%s, %s of records.\n", result, directory,
+    printf("%s %s: %" PRId64 " topic%s, %" PRId64 " partition%s, %s of records.", result, directory,
            work->topics_count, plural(work->topics_count), work->partitions_count,
            plural(work->partitions_count), progress_size_text(work->log_bytes, size));
+    if (work->earlier_lost_count > 0)
+        printf(" Offsets in earlier gaps: %" PRId64 ".", work->earlier_lost_count);
+    putchar('\n');
 }
 
 /* Both commands; only `backup` has an operand. */

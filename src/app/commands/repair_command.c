@@ -19,6 +19,8 @@ static void print_result(const struct store_inspection *work, const struct store
            work->has_other_loss ? ", and the other losses above" : "");
     if (repair->backup_dir)
         printf(" Restored offsets: %" PRId64 ".", work->restored_count);
+    if (work->earlier_lost_count > 0)
+        printf(" Offsets in earlier gaps: %" PRId64 ".", work->earlier_lost_count);
     putchar('\n');
 
     if (repair->applies)
@@ -26,7 +28,7 @@ static void print_result(const struct store_inspection *work, const struct store
                repair->originals);
     else
         puts("Nothing was changed. Add --apply to repair.");
-    if (!repair->backup_dir && (work->lost_count > 0 || (work->has_other_loss && !repair->applies)))
+    if (!repair->backup_dir && (work->lost_count > 0 || work->has_other_loss))
         puts("--from=BACKUP restores what a backup has.");
 }
 

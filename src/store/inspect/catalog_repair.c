@@ -2,6 +2,8 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
 
 #include "store/catalog/catalog_copy.h"
 #include "store/catalog/catalog_salvage.h"
@@ -9,20 +11,27 @@
 #include "store/inspect/catalog_mend.h"
 #include "store/store_impl.h"
 
+#define MARK_BYTES 64
+
 /* ---- storing ---- */
 
+/* Among the originals, it names a catalog that was rebuilt without a backup, by its number of changes. */
+static void mark_of(const struct folder_walk *w, char out[MARK_BYTES]) {
+    snprintf(out, MARK_BYTES, "rebuilt-catalog-%" PRId64, w->catalog.found.changes_count);
+}
+
 static enum status replace_file(const struct folder_walk *w, const char *name, struct file_image content) {
-    const enum status st = repair_files_keep(w->files, name);
+    const enum status st = w->has_written_catalog ? ST_OK : repair_files_keep(w->files, name);
     return st ? st : file_replace(w->dir_fd, name, &content, 1);
 }
 
 /* The copy is written first. A repeated repair then has it, whatever became of the other files. */
-static enum status write_catalog(const struct folder_walk *w) {
+static enum status write_catalog(struct folder_walk *w) {
     uint8_t witness[CATALOG_WITNESS_BYTES], sum[CATALOG_SUM_BYTES];
     catalog_witness_encode(w->catalog.found.changes_count, witness);
     catalog_snapshot_sum(&w->catalog.image, sum);
 
-    enum status st = repair_files_keep(w->files, CATALOG_COPY_FILE);
+    enum status st = w->has_written_catalog ? ST_OK : repair_files_keep(w->files, CATALOG_COPY_FILE);
     if (!st && w->files->has_gone_back)
         st = repair_files_begin(w->files);
     if (!st && w->repair->is_paused)
@@ -40,6 +49,8 @@ static enum status write_catalog(const struct folder_walk *w) {
         st = replace_file(w, CATALOG_FILE, w->catalog.image);
     if (!st && file_exists(w->dir_fd, CATALOG_SUM_FILE))
         st = replace_file(w, CATALOG_SUM_FILE, (struct file_image){sum, sizeof sum});
+
+    w->has_written_catalog = true;
     return st;
 }
 
@@ -49,7 +60,13 @@ static enum status take_catalog(struct folder_walk *w, struct catalog *c, int64_
     const enum status st = catalog_seal_as(c, changes_count, &sealed);
     catalog_snapshot_release(&w->catalog);
     w->catalog = sealed;
-    return st || !w->files ? st : write_catalog(w);
+    if (st || !w->files)
+        return st;
+
+    char mark[MARK_BYTES];
+    mark_of(w, mark);
+    const enum status marked = w->awaits_backup ? repair_files_mark(w->files, mark) : ST_OK;
+    return marked ? marked : write_catalog(w);
 }
 
 /* ---- a corrupt catalog ---- */
@@ -71,21 +88,21 @@ static enum status read_what_is_left(int dir_fd, const char *name, struct file_i
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-static enum status read_files(const struct folder_walk *w, const struct catalog_snapshot *copy,
+static enum status read_files(const struct folder_walk *w, int dir_fd, const struct catalog_snapshot *copy,
                               struct catalog_salvage *s) {
     struct file_image wal = {0}, witness = {0};
     bool is_wal_damaged = false;
-    enum status st = read_what_is_left(w->dir_fd, CATALOG_FILE, &s->image);
+    enum status st = read_what_is_left(dir_fd, CATALOG_FILE, &s->image);
     if (!st)
-        st = read_what_is_left(w->dir_fd, CATALOG_WAL_FILE, &wal);
+        st = read_what_is_left(dir_fd, CATALOG_WAL_FILE, &wal);
     if (!st)
-        st = read_what_is_left(w->dir_fd, CATALOG_WITNESS_FILE, &witness);
+        st = read_what_is_left(dir_fd, CATALOG_WITNESS_FILE, &witness);
     s->witnessed_count = st ? -1 : catalog_witness_decode(witness.bytes, witness.len);
     if (!st)
         st = catalog_wal_apply(&wal, &s->image, &is_wal_damaged);
 
     /* A witness that has gone back itself proves nothing. */
-    if (catalog_copy_changes(w->dir_fd) > s->witnessed_count)
+    if (catalog_copy_changes(dir_fd) > s->witnessed_count)
         s->witnessed_count = -1;
 
     /* A stop leaves no log that could be lost. So a whole catalog that agrees with its copy needs no witness. */
@@ -115,8 +132,9 @@ static enum status check_backup(const struct folder_walk *w, struct catalog *own
                         "%s is a backup of another server: the cluster ids differ", w->repair->backup_dir);
 }
 
+/* earlier_count: the changes of a rebuilt catalog that this one replaces, or 0. */
 static enum status take_inexact(struct folder_walk *w, const struct catalog_salvage *s,
-                                const char *older_name) {
+                                const char *older_name, int64_t earlier_count) {
     bool has_users = false;
     enum status st = catalog_mend(s->catalog, w->repair, s->may_lack_users, &has_users);
     if (st)
@@ -125,9 +143,10 @@ static enum status take_inexact(struct folder_walk *w, const struct catalog_salv
     w->repair->is_paused = w->call->has_other_loss = true;
     walk_note(w, "rebuilt from what is left of it%s%s", s->older ? " and from " : "",
               s->older ? older_name : "");
-    if (!w->source)
-        walk_note(
-            w, "only the run that rebuilds the catalog can take names, ids, users and ACLs --from a backup");
+    w->awaits_backup = !w->source;
+    if (w->awaits_backup)
+        walk_note(w, "a repair --from a backup can still restore names, ids, users and ACLs, but only before "
+                     "the next start");
     if (s->broken_tables[0])
         walk_note(w, "lost: rows of the tables %s", s->broken_tables);
     walk_note(w, "lost: possibly changes of topics, settings, users, passwords and ACLs. Access may be wider "
@@ -138,7 +157,7 @@ static enum status take_inexact(struct folder_walk *w, const struct catalog_salv
         walk_note(w, "a certificate whose name has ACLs but no user is refused, until that user is created");
 
     st = catalog_each_topic(s->catalog, note_if_recreated, w);
-    const int64_t known_count = s->changes_count > s->witnessed_count ? s->changes_count : s->witnessed_count;
+    const int64_t known_count = MAX(MAX(s->changes_count, s->witnessed_count), earlier_count);
     return st ? st : take_catalog(w, s->catalog, known_count + 1);
 }
 
@@ -169,14 +188,14 @@ static enum status take_salvaged(struct folder_walk *w, struct catalog_salvage *
 
     report_catalog_fault(w);
     if (!s->is_exact)
-        return take_inexact(w, s, s->older == copy ? CATALOG_COPY_FILE : "the backup");
+        return take_inexact(w, s, s->older == copy ? CATALOG_COPY_FILE : "the backup", 0);
     walk_note(w, "rebuilt from rows that match its checksum; nothing is lost");
     return take_catalog(w, s->catalog, s->changes_count);
 }
 
 static enum status replace_catalog(struct folder_walk *w, const struct catalog_snapshot *copy) {
     struct catalog_salvage s = {0};
-    enum status st = read_files(w, copy, &s);
+    enum status st = read_files(w, w->dir_fd, copy, &s);
 
     if (!st && copy->catalog && copy->found.changes_count == s.witnessed_count) {
         report_catalog_fault(w);
@@ -188,6 +207,41 @@ static enum status replace_catalog(struct folder_walk *w, const struct catalog_s
 
     catalog_close(s.catalog);
     mem_free(s.image.bytes);
+    return st;
+}
+
+/* Repeats an earlier repair from its originals, now with the backup. Nothing has changed its result since. */
+static enum status rebuild_again(struct folder_walk *w, int originals_fd) {
+    struct catalog_snapshot copy;
+    const struct catalog_snapshot *backup = &w->source->catalog;
+    struct catalog_salvage s = {.older = backup};
+    const bool has_newer_copy = !catalog_copy_load(originals_fd, CATALOG_COPY_FILE, &copy) &&
+                                copy.found.changes_count >= backup->found.changes_count;
+
+    enum status st = has_newer_copy ? ST_OK : read_files(w, originals_fd, &copy, &s);
+    if (!st && !has_newer_copy)
+        st = catalog_salvage_run(&s);
+    if (!st && !has_newer_copy) {
+        walk_report(w, CATALOG_FILE ": an earlier repair has rebuilt it without a backup");
+        st = take_inexact(w, &s, "the backup", w->catalog.found.changes_count);
+    }
+
+    catalog_close(s.catalog);
+    mem_free(s.image.bytes);
+    catalog_snapshot_release(&copy);
+    return st;
+}
+
+static enum status consult_backup(struct folder_walk *w) {
+    char mark[MARK_BYTES];
+    int originals_fd = -1;
+    mark_of(w, mark);
+    enum status st = repair_files_find(w->dir_fd, mark, &originals_fd);
+    if (st)
+        return st == ST_NOT_FOUND ? ST_OK : st;
+
+    st = rebuild_again(w, originals_fd);
+    file_close(&originals_fd);
     return st;
 }
 
@@ -207,6 +261,8 @@ enum status catalog_repair_run(struct folder_walk *w) {
 
     if (!st && found)
         st = replace_catalog(w, &copy);
+    else if (!st && w->source)
+        st = consult_backup(w);
     catalog_snapshot_release(&copy);
     return walk_failed(w, st, CATALOG_FILE);
 }

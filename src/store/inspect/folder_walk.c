@@ -18,7 +18,7 @@ __attribute__((format(printf, 3, 0))) static void print_line(const struct folder
             *at = '?';
 
     w->call->damage(w->call->user, text);
-    if (w->files)
+    if (w->files && w->call->damaged_count > 0)
         repair_files_report(w->files, text);
 }
 
@@ -36,6 +36,32 @@ void walk_note(const struct folder_walk *w, const char *format, ...) {
     if (w->repair || w->target)
         print_line(w, 2, format, args);
     va_end(args);
+}
+
+bool walk_is_gap(const struct folder_walk *w, const struct batch_header *h, const uint8_t *payload) {
+    uint8_t gap[STORE_GAP_BYTES];
+    return h->payload_bytes == sizeof gap && w->call->write_gap &&
+           !w->call->write_gap(h->base_offset, (int32_t)h->records_count, gap) &&
+           memcmp(gap, payload, sizeof gap) == 0;
+}
+
+__attribute__((format(printf, 2, 3))) static void print_plain(const struct folder_walk *w, const char *format,
+                                                              ...) {
+    va_list args;
+    va_start(args, format);
+    print_line(w, 0, format, args);
+    va_end(args);
+}
+
+void walk_report_gap(const struct folder_walk *w, int64_t first, int64_t end) {
+    char stream[256];
+    if (first >= end || w->target)
+        return;
+
+    catalog_snapshot_stream_name(&w->catalog, w->topic->number.stream_id, stream, sizeof stream);
+    w->call->earlier_lost_count += end - first;
+    print_plain(w, "earlier gap: offsets %" PRId64 " to %" PRId64 " of topic %.*s, partition %d (stream %s)",
+                first, end - 1, w->topic->name.len, w->topic->name.ptr, w->partition, stream);
 }
 
 void walk_note_group(const struct folder_walk *w, const struct offset_owner *owner, const char *text,

@@ -31,8 +31,10 @@ struct folder_walk {
     uint64_t boot;
     struct stat owner;
     struct run_file run;
-    bool was_interrupted;   /* an earlier repair */
-    bool has_newer_segment; /* than the catalog */
+    bool was_interrupted;     /* an earlier repair */
+    bool awaits_backup;       /* this repair has rebuilt the catalog with losses, and without a backup */
+    bool has_written_catalog; /* so its files are no originals */
+    bool has_newer_segment;   /* than the catalog */
     struct catalog_snapshot catalog, later_catalog;
     struct backup_list list;
     struct journal_index journal;
@@ -55,6 +57,12 @@ void walk_report(const struct folder_walk *w, const char *format, ...) __attribu
 
 /* Print a consequence of the last damage. */
 void walk_note(const struct folder_walk *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Whether a batch takes the place of lost ones. */
+bool walk_is_gap(const struct folder_walk *w, const struct batch_header *h, const uint8_t *payload);
+
+/* Print and count the offsets from first to before end, which the walk's partition has lost earlier. No damage. */
+void walk_report_gap(const struct folder_walk *w, int64_t first, int64_t end);
 
 /* Print a consequence for the owner of committed offsets. Only the first WALK_GROUPS_MAX of *count are printed. */
 void walk_note_group(const struct folder_walk *w, const struct offset_owner *owner, const char *text,

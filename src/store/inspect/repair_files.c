@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/fsuid.h>
@@ -159,6 +160,41 @@ enum status repair_files_keep(const struct repair_files *f, const char *path) {
     if (!st && linkat(f->dir_fd, path, f->dir_fd, kept, 0) != 0)
         st = copy_readable(f->dir_fd, path, kept);
     return st ? st : sync_path(f->dir_fd, kept);
+}
+
+enum status repair_files_mark(const struct repair_files *f, const char *mark) {
+    char path[PATH_BYTES];
+    snprintf(path, sizeof path, "%s/%s", f->repair->originals, mark);
+
+    enum status st = sync_report(f);
+    if (!st)
+        st = file_make_empty(f->dir_fd, path);
+    return st ? st : sync_path(f->dir_fd, path);
+}
+
+struct marked_originals {
+    const char *mark;
+    char latest[NAME_MAX + 1];
+};
+
+/* The names have the time, so they sort by it. */
+static enum status consider_originals(void *search, int dir_fd, const char *name) {
+    struct marked_originals *s = search;
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", name, s->mark);
+
+    if (str_begins_with(str_of(name), STR("repair-")) && strcmp(name, s->latest) > 0 &&
+        file_exists(dir_fd, path))
+        snprintf(s->latest, sizeof s->latest, "%s", name);
+    return ST_OK;
+}
+
+enum status repair_files_find(int dir_fd, const char *mark, int *fd_out) {
+    struct marked_originals search = {.mark = mark};
+    const enum status st = file_each_name(dir_fd, ".", consider_originals, &search);
+    if (st || !search.latest[0])
+        return st ? st : ST_NOT_FOUND;
+    return file_open(dir_fd, search.latest, O_RDONLY | O_DIRECTORY, fd_out);
 }
 
 /* ---- changes ---- */

@@ -42,6 +42,12 @@ enum status repair_files_replace(struct repair_files *f, const char *path, const
 /* Move a file durably to the originals, if it exists. */
 enum status repair_files_set_aside(struct repair_files *f, const char *path) MUST_USE;
 
+/* Leave an empty file among the originals, by which a later repair finds them. */
+enum status repair_files_mark(const struct repair_files *f, const char *mark) MUST_USE;
+
+/* Open the latest directory of originals that has the mark. The caller closes *fd_out. ST_NOT_FOUND. */
+enum status repair_files_find(int dir_fd, const char *mark, int *fd_out) MUST_USE;
+
 /* Add a file to the originals, if it exists. The caller must not change it in place. */
 enum status repair_files_keep(const struct repair_files *f, const char *path) MUST_USE;
 #endif

@@ -14,10 +14,7 @@ struct log_hole {
 };
 
 static bool is_gap(const struct segment_rebuild *r, const struct salvaged_batch *b) {
-    uint8_t gap[STORE_GAP_BYTES];
-    return b->header.payload_bytes == sizeof gap &&
-           !r->walk->call->write_gap(b->header.base_offset, (int32_t)b->header.records_count, gap) &&
-           memcmp(gap, b->payload, sizeof gap) == 0;
+    return walk_is_gap(r->walk, &b->header, b->payload);
 }
 
 static enum status put(struct segment_rebuild *r, const struct salvaged_batch *b, bool may_roll) {
@@ -71,6 +68,8 @@ static enum status put_gap(struct segment_rebuild *r, const struct log_hole *hol
     enum status st = ST_OK;
     if (!hole->is_known)
         note_loss(r, end, next);
+    else if (r->prints)
+        walk_report_gap(r->walk, r->offset > r->partition->start ? r->offset : r->partition->start, end);
 
     while (!st && r->offset < end) {
         uint8_t payload[STORE_GAP_BYTES];

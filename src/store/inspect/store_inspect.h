@@ -23,13 +23,15 @@ struct store_inspection {
     void *user;
     void (*progress)(void *user, int64_t done_bytes, int64_t total_bytes); /* the total is an estimate */
 
-    /* Gets a line for each damaged file, then indented lines with the consequences. Borrowed for the call. */
+    /* Gets a line for each damaged file, then indented lines with the consequences, and one for each old gap. Borrowed for the call. */
     void (*damage)(void *user, const char *text);
-    store_gap_fn *write_gap; /* for the batches that take the place of lost ones; store_verify needs none */
+    store_gap_fn
+        *write_gap; /* for the batches that take the place of lost ones; store_verify then lists gaps */
 
     /* Results; the caller zeroes them. */
     int64_t topics_count, partitions_count, log_bytes, damaged_count;
     int64_t lost_count, restored_count; /* offsets */
+    int64_t earlier_lost_count;         /* offsets in gaps that an earlier repair or backup has left */
     bool has_other_loss;      /* of commits, of changes of the catalog, or of an unknown number of offsets */
     bool has_other_owner;     /* the copy could not be given to the owner of the data folder */
     struct store_error error; /* after any status but ST_OK */

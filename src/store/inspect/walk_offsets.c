@@ -1,4 +1,5 @@
-/* The committed offsets in a walk. A corrupt file is written again from its valid entries. */
+/* The committed offsets in a walk. A corrupt file is written again from its valid entries.
+ * A further repair can still take the lost commits from a better backup. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,6 +13,8 @@
 #include "store/offsets.h"
 #include "store/rewind.h"
 #include "store/store_impl.h"
+
+#define LOST_COMMITS_MARK "lost-commits"
 
 /* ---- commits by partition ---- */
 
@@ -63,12 +66,14 @@ int64_t walk_committed_end(const struct folder_walk *w) {
 
 struct offsets_repair {
     struct folder_walk *walk;
+    struct offset_table *valid; /* gets the valid entries; borrowed */
     struct offsets_salvage salvage;
     struct offset_table parsed; /* from corrupt entries */
     struct offset_table latest; /* set behind the last corruption, so nothing lost has replaced them */
     struct offset_table backup;
     int64_t latest_lost_bytes; /* of the salvage, when `latest` was begun */
     int64_t restored_count;
+    int64_t repaired_ms; /* wall clock: of an earlier repair */
 };
 
 static void clear_table(struct offset_table *t) {
@@ -100,7 +105,7 @@ static enum status apply_valid(void *repair, const struct offsets_change *change
     enum status st = outdate_backup(r, change);
     if (!st)
         st = offsets_apply_change(&r->latest, change);
-    return st ? st : offsets_apply_change(&r->walk->offsets, change);
+    return st ? st : offsets_apply_change(r->valid, change);
 }
 
 static enum status restore_commit(void *repair, const struct store_offset *o) {
@@ -151,24 +156,38 @@ static enum status salvage_file(struct offsets_file *f, struct offsets_salvage *
     return st || f->fd < 0 ? st : offsets_file_salvage(f, s);
 }
 
-/* Fill w->offsets from the valid entries, and from the backup. is_cut: the end of the file is missing. */
-static enum status salvage_commits(struct folder_walk *w, struct offsets_file *file, bool is_cut) {
-    struct offsets_file of_backup = {.fd = w->source ? w->source->offsets_fd : -1};
-    struct offsets_repair r = {.walk = w};
-    r.salvage = (struct offsets_salvage){.valid = {.apply = apply_valid, .user = &r},
-                                         .unchecked = {.apply = offsets_apply_change, .user = &r.parsed}};
-    struct offset_table *const tables[] = {&r.parsed, &r.latest, &r.backup};
-    for (size_t i = 0; i < COUNT_OF(tables); i++)
-        offset_table_init(tables[i], offsets_seed());
-    clear_table(&w->offsets);
+/* Fill the tables of r from a corrupt file and from the backup. Call salvage_release also after an error. */
+static enum status salvage_tables(struct offsets_repair *r, struct offsets_file *file) {
+    struct offsets_file of_backup = {.fd = r->walk->source ? r->walk->source->offsets_fd : -1};
+    r->salvage = (struct offsets_salvage){.valid = {.apply = apply_valid, .user = r},
+                                          .unchecked = {.apply = offsets_apply_change, .user = &r->parsed}};
+    offset_table_init(&r->parsed, offsets_seed());
+    offset_table_init(&r->latest, offsets_seed());
+    offset_table_init(&r->backup, offsets_seed());
 
     /* A backup has the seed of its source, until that file is rewritten. */
     enum status st = salvage_file(
-        &of_backup, &(struct offsets_salvage){.valid = {.apply = offsets_apply_change, .user = &r.backup}});
+        &of_backup, &(struct offsets_salvage){.valid = {.apply = offsets_apply_change, .user = &r->backup}});
     file->seed = of_backup.seed;
     if (!st)
-        st = salvage_file(file, &r.salvage);
-    if (is_cut || r.latest_lost_bytes != r.salvage.lost_bytes)
+        st = salvage_file(file, &r->salvage);
+    if (r->latest_lost_bytes != r->salvage.lost_bytes)
+        clear_table(&r->latest);
+    return st;
+}
+
+static void salvage_release(struct offsets_repair *r) {
+    offset_table_release(&r->parsed);
+    offset_table_release(&r->latest);
+    offset_table_release(&r->backup);
+}
+
+/* Fill w->offsets from the valid entries, and from the backup. is_cut: the end of the file is missing. */
+static enum status salvage_commits(struct folder_walk *w, struct offsets_file *file, bool is_cut) {
+    struct offsets_repair r = {.walk = w, .valid = &w->offsets};
+    clear_table(&w->offsets);
+    enum status st = salvage_tables(&r, file);
+    if (is_cut)
         clear_table(&r.latest);
 
     const bool has_loss = is_cut || r.salvage.lost_bytes > 0 || r.salvage.valid_bytes == 0;
@@ -179,8 +198,9 @@ static enum status salvage_commits(struct folder_walk *w, struct offsets_file *f
     else if (!st)
         walk_note(w, "all commits are valid");
 
-    for (size_t i = 0; i < COUNT_OF(tables); i++)
-        offset_table_release(tables[i]);
+    if (!st && has_loss && w->files)
+        st = repair_files_mark(w->files, LOST_COMMITS_MARK);
+    salvage_release(&r);
     return st;
 }
 
@@ -207,6 +227,75 @@ static enum status write_commits(struct folder_walk *w) {
 
     /* The new file is shorter, which a repeated repair must not take for a loss. */
     return !st && w->files && w->list.is_present ? backup_list_allow(dir_fd, OFFSETS_FILE) : st;
+}
+
+/* ---- a better backup, after the file was repaired ---- */
+
+/* A server may have run since the repair. Its commits stay, and those in a later backup were never lost. */
+static enum status restore_late(void *repair, const struct store_offset *o) {
+    struct offsets_repair *r = repair;
+    const struct offset_node *now = find_commit(&r->walk->offsets, o).node;
+    const bool has_partition = o->partition < catalog_snapshot_partitions_by_id(&r->walk->catalog, &o->topic);
+    if (!has_partition || o->committed_ms > r->repaired_ms || (now && now->committed_ms >= o->committed_ms))
+        return ST_OK;
+
+    const int64_t count_before = r->restored_count;
+    const enum status st = restore_commit(r, o);
+    return st || r->restored_count == count_before
+               ? st
+               : offsets_apply_change(r->valid, &(struct offsets_change){.set = *o});
+}
+
+static void note_restored_late(struct offsets_repair *r) {
+    int64_t count = 0;
+    walk_report(r->walk, OFFSETS_FILE ": the backup has committed offsets that an earlier repair has lost");
+    walk_note(r->walk, "restored from the backup: %" PRId64 " committed offsets", r->restored_count);
+
+    for (const struct offset_owner *o = r->valid->owners; o; o = o->hh.next)
+        walk_note_group(r->walk, o, "gets a commit of the backup, also if the group was deleted since",
+                        &count);
+    walk_note_more_groups(r->walk, count);
+}
+
+/* Compares the backup with the corrupt file that the earlier repair has kept. */
+static enum status restore_after_repair(struct folder_walk *w, int originals_fd) {
+    struct offset_table restored;
+    struct offsets_repair r = {.walk = w, .valid = &restored};
+    struct offsets_file original = {.fd = -1};
+    enum status st = file_written_ms(originals_fd, LOST_COMMITS_MARK, &r.repaired_ms);
+    if (!st)
+        st = file_open(originals_fd, OFFSETS_FILE, O_RDONLY, &original.fd);
+    if (st && st != ST_NOT_FOUND)
+        return st;
+
+    offset_table_init(&restored, offsets_seed());
+    st = salvage_tables(&r, &original);
+    clear_table(&restored);
+    if (r.salvage.lost_bytes == 0) /* so its end was missing */
+        clear_table(&r.latest);
+
+    if (!st)
+        st = each_commit(&r.backup, restore_late, &r);
+    if (!st && r.restored_count > 0)
+        note_restored_late(&r);
+    if (!st && r.restored_count > 0 && w->files)
+        st = write_commits(w);
+
+    salvage_release(&r);
+    offset_table_release(&restored);
+    file_close(&original.fd);
+    return st;
+}
+
+static enum status consult_backup(struct folder_walk *w) {
+    int originals_fd = -1;
+    enum status st = repair_files_find(w->dir_fd, LOST_COMMITS_MARK, &originals_fd);
+    if (st)
+        return st == ST_NOT_FOUND ? ST_OK : st;
+
+    st = restore_after_repair(w, originals_fd);
+    file_close(&originals_fd);
+    return st;
 }
 
 /* ---- the check ---- */
@@ -255,6 +344,8 @@ enum status walk_offsets(struct folder_walk *w) {
             st = write_commits(w);
     } else if (!st && w->target && file.fd >= 0) {
         st = backup_target_offsets(w->target, &file);
+    } else if (!st && w->source && w->source->offsets_fd >= 0) {
+        st = consult_backup(w);
     }
     file_close(&file.fd);
 

@@ -7,6 +7,7 @@
 #include "store/inspect/folder_walk.h"
 #include "store/inspect/missing_segments.h"
 #include "store/inspect/segment_repair.h"
+#include "store/scan.h"
 
 #define ATTEMPTS_MAX 20 /* for a partition that has more segments than can be kept open */
 
@@ -272,11 +273,33 @@ static enum status accept_segment(struct partition_walk *p) {
     return walk_is_stopped(w) ? ST_OK : file_sync(c->segment->fd);
 }
 
+/* Of the valid batches before any damage. A repair of the segment lists the gaps that remain. */
+static enum status list_gaps(const struct partition_walk *p) {
+    const struct segment_check *c = &p->check;
+    struct batch_header h;
+    const uint8_t *payload;
+    struct scan scan;
+    enum status st;
+
+    scan_init(&scan, c->segment->fd, &(struct index_point){0, c->segment->base_offset, INT64_MIN},
+              c->end.position);
+    while (!(st = scan_next(&scan, &h, &payload)))
+        if (walk_is_gap(p->walk, &h, payload))
+            walk_report_gap(p->walk, h.base_offset > p->files.start ? h.base_offset : p->files.start,
+                            batch_next_offset(&h));
+
+    scan_release(&scan);
+    return st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK
+                                                  : st; /* a server may have cut off a failed append */
+}
+
 static enum status judge_segment(struct partition_walk *p) {
     const struct segment_repair repair = {.walk = p->walk, .check = &p->check};
     enum status st = find_problem(p);
     if (!st && !p->problem[0] && p->walk->source)
         st = compare_with_backup(p, repair);
+    if (!st && p->check.may_have_gap && !p->walk->target && !(p->problem[0] && p->walk->repair))
+        st = list_gaps(p);
     if (st)
         return st;
     return p->problem[0] ? handle_problem(p, repair) : accept_segment(p);

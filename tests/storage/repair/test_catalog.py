@@ -8,7 +8,7 @@ import pytest
 
 from tests.operations.commands.inspection import fails, run, succeeds
 from tests.storage.repair.directories import RECORDS, flip, missing, overwrite, refusal, repair, served, server_on, write_batches
-from tests.support.asks import EARLIEST, commit, commits, connect, done, offset_at, setting
+from tests.support.asks import EARLIEST, commit, commits, connect, done, offset_at, offsets_of, setting
 from tests.support.kwire import mktopic
 from tests.support.metrics import metrics
 from tests.support.permissions import log_in
@@ -85,6 +85,17 @@ def test_without_any_catalog_the_topics_get_new_names(data):
     assert "adopted as topic recovered-1-1" in report and "it has no users" in report
     with server_on(data) as server:
         assert served(server, "recovered-1-1") == (set(range(RECORDS)), RECORDS)
+
+
+def test_a_second_run_takes_the_names_and_users_from_a_backup(data, with_backup):
+    for path in data.glob("catalog.*"):
+        path.unlink()
+    assert "adopted as topic recovered-1-1" in repair(data)
+
+    assert "an earlier repair has rebuilt it without a backup" in repair(data, with_backup)
+    with server_on(data) as server, connect(server) as conn:
+        assert served(server) == (set(range(RECORDS)), RECORDS) and offsets_of(conn, ["slow"]) == {"slow": 5}
+        assert sorted(one["name"] for one in conn.rq("Metadata", 9, {"topics": None})["topics"]) == ["other", "t"]
 
 
 def test_lost_acls_are_reported_until_the_operator_agrees_also_in_a_backup(data, tmp_path):

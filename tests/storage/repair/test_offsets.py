@@ -1,12 +1,15 @@
 """Corruption in offsets.log costs only the commits in those bytes."""
 
+import os
+import re
 import shutil
 
 import pytest
 
-from tests.operations.commands.inspection import run
+from tests.operations.commands.inspection import run, succeeds
 from tests.storage.repair.directories import NEEDS_REPAIR, RECORDS, flip, overwrite, refusal, repair, server_on
 from tests.support.asks import commit, connect, offsets_of
+from tests.support.peers import need_packages
 
 pytestmark = pytest.mark.repeated("asan")
 
@@ -68,3 +71,69 @@ def test_a_backup_does_not_bring_back_a_deleted_group(data, with_backup):
 
     repair(data, with_backup)
     assert committed(data, ["done", "slow"]) == {"done": RECORDS, "slow": None}
+
+
+def fill_and_back_up(server, backup):
+    with connect(server) as conn:
+        for number, group in enumerate(GROUPS):
+            commit(conn, group, "t", number + 1)
+    succeeds(server.data, "backup", backup)
+    return {group: number + 1 for number, group in enumerate(GROUPS)}
+
+
+@pytest.mark.parametrize("harm", ["zeros", "cut", "deleted"])
+def test_a_stop_writes_corrupt_commits_again_from_memory(harm, data, tmp_path):
+    path = data / "offsets.log"
+    with server_on(data) as server:
+        expected = fill_and_back_up(server, tmp_path / "nightly")
+        {"zeros": lambda: overwrite(path, 1024, bytes(1024)), "cut": lambda: os.truncate(path, 1024), "deleted": path.unlink}[harm]()
+
+    assert server.lines("the stop writes it from memory")
+    succeeds(data, "verify")
+    assert committed(data, GROUPS) == expected
+
+
+@pytest.mark.parametrize("fault", ["write:error=ENOSPC", "fdatasync:signal=KILL", "renameat:signal=KILL"])
+def test_a_full_disk_or_a_kill_in_that_rewrite_leaves_all_good_copies(fault, data, tmp_path):
+    need_packages("strace")
+    with server_on(data) as server:
+        expected = fill_and_back_up(server, tmp_path / "nightly")
+
+    # Only calls on the new file fail.
+    calls = fault.replace("write", "pwritev,pwrite64").replace("renameat", "renameat,renameat2")
+    server = server_on(data).start(["strace", "-D", "-f", "-qq", "-o", tmp_path / "trace", "-P", data / "offsets.new", "-P", "offsets.new",
+                                    f"--inject={calls}", "-E", "ASAN_OPTIONS=detect_leaks=0"])
+    overwrite(data / "offsets.log", 1024, bytes(1024))
+    server.process.expect_exit()
+    server.stop()
+    assert re.search("INJECTED|SIGKILL", (tmp_path / "trace").read_text())
+
+    repair(data, f"--from={tmp_path / 'nightly'}")
+    assert committed(data, GROUPS) == expected
+
+
+@pytest.mark.parametrize("harm", ["zeros", "deleted"])
+def test_a_second_run_takes_lost_commits_from_a_better_backup(harm, data, tmp_path):
+    with server_on(data) as server:
+        expected = fill_and_back_up(server, tmp_path / "nightly")
+    overwrite(data / "offsets.log", 1024, bytes(1024)) if harm == "zeros" else (data / "offsets.log").unlink()
+
+    assert run(data, "backup", tmp_path / "late")[0] == NEEDS_REPAIR
+    repair(data, f"--from={tmp_path / 'late'}")
+    lost = [group for group, offset in committed(data, GROUPS).items() if offset is None]
+    with server_on(data) as server, connect(server) as conn:
+        commit(conn, lost[0], "t", 0)
+
+    assert f"group {lost[1]}: gets a commit of the backup" in repair(data, f"--from={tmp_path / 'nightly'}")
+    assert committed(data, GROUPS) == expected | {lost[0]: 0}
+
+
+def test_a_backup_from_after_the_repair_brings_back_no_deleted_group(data, tmp_path):
+    flip(data / "offsets.log", 70)
+    repair(data)
+    with server_on(data) as server, connect(server) as conn:
+        commit(conn, "brief", "t", 1)
+        succeeds(data, "backup", tmp_path / "later")
+        conn.rq("DeleteGroups", 1, {"groups": ["brief"]})
+
+    assert "Nothing to repair" in succeeds(data, "repair", f"--from={tmp_path / 'later'}")
