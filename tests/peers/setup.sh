@@ -129,11 +129,11 @@ do_steady() { # with the version of franz-go that clients/matrix/go has
 cargo_build() { # FOLDER PROFILE NAME [OPTION...]: a locked program of tests/FOLDER, with these options for cargo rustc. Programs share the crates that
     # both need. The lock file has no index address in the repository: cargo says which one it uses here.
     local index at="$H/src/$3"
-    rm -rf "$at" && mkdir -p "$at" && cp -r "$TESTS/$1"/* "$at/" || return 1
+    rm -rf "$at" && mkdir -p "$at" && cp -rL "$TESTS/$1"/* "$at/" || return 1
     (cd "$at" && cargo generate-lockfile -q) || return 1
     index=$(sed -n 's/^source = //p' "$at/Cargo.lock" | sort -u | head -1)
     sed "s|^source = .*|source = $index|" "$TESTS/$1/Cargo.lock.in" > "$at/Cargo.lock" || return 1
-    (cd "$at" && CARGO_INCREMENTAL=0 cargo rustc --profile "$2" --locked --target-dir "$H/cargo" "${@:4}")
+    (cd "$at" && CARGO_INCREMENTAL=0 cargo "${COMMAND:-rustc}" --profile "$2" --locked --target-dir "$H/cargo" "${@:4}")
 }
 
 do_rust() {
@@ -142,7 +142,7 @@ do_rust() {
 }
 
 do_iggy_rust() { # not optimized: that takes a third of the time to compile, and the driver is fast enough
-    cargo_build peers/iggy dev iggy-rust -p iggy-judge && install "$H/cargo/debug/iggy-judge" "$H/bin/iggy-judge"
+    COMMAND=build cargo_build peers/iggy dev iggy-rust -p iggy-judge && install "$H"/cargo/debug/{iggy-judge,kafka-records} "$H/bin/"
 }
 
 do_standin() { cargo_build peers/iggy dev standin -p iggy-standin && install "$H/cargo/debug/iggy-standin" "$H/bin/iggy-standin"; }
@@ -245,7 +245,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kfake) echo ../bench/kfake ;;
         suites) echo clients/matrix/js-confluent clients/matrix/go/go.mod clients/matrix/go/go.sum ;;
         iggy_python) echo peers/iggy/requirements-*.txt ;;
-        iggy_rust) echo peers/iggy/{Cargo.*,judge} ;;
+        iggy_rust) echo peers/iggy/{Cargo.*,judge} ../contrib/iggy-sdk/*.rs ;;
         standin) echo peers/iggy/{Cargo.*,standin/Cargo.toml,standin/src} ;;
         steady) echo clients/steady/Steady.java clients/steady/franz.go ;;
     esac

@@ -1,0 +1,1 @@
+../../../../../../contrib/iggy-sdk/kafka-records.rs
