@@ -152,4 +152,5 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
             client.closing.set()  # its producer, so that the log has an end
         for client in clients:
             client.check_logs(bootstrap.split(",")[0])
-        assert not [line for client in clients for line in client.verdict() + client.undelivered()]
+        faults = [f"{client.topic}: {line}" for client in clients for line in client.verdict() + client.undelivered()]
+        assert not faults, faults
