@@ -205,7 +205,10 @@ static void advertise(struct config *c, const struct listener_entry *e, struct c
     if (!l && c->skips_controller && strcasecmp(e->name, CONTROLLER) == 0)
         return;
     if (!l && !has_text(c, CONFIG_LISTENERS)) {
-        report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS: there is no listener %.64s; without IGGY_KAFKA_LISTENERS, their names are " SHORT_NAME " and " INTERNAL, e->name);
+        report_add(report,
+                   "IGGY_KAFKA_ADVERTISED_LISTENERS: there is no listener %.64s; without "
+                   "IGGY_KAFKA_LISTENERS, their names are " SHORT_NAME " and " INTERNAL,
+                   e->name);
     } else if (!l) {
         report_add(report, "IGGY_KAFKA_ADVERTISED_LISTENERS: IGGY_KAFKA_LISTENERS has no listener %.64s",
                    e->name);

@@ -203,7 +203,8 @@ TEST(the_internal_listener_follows_the_first_or_gives_way) { /* A-57 */
     listener_is(1, "internal", "[::1]:19093", "kafka", 19093);
     CHECK(config.kafka[1].has_logins && !config.kafka[1].has_tls);
 
-    char *mutual[] = {"--tls-cert-file=/dev/null", "--tls-key-file=/dev/null", "--tls-client-ca-file=/dev/null", "--tls-client-auth-listeners=kafka", NULL};
+    char *mutual[] = {"--tls-cert-file=/dev/null", "--tls-key-file=/dev/null",
+                      "--tls-client-ca-file=/dev/null", "--tls-client-auth-listeners=kafka", NULL};
     CHECK_EQ(load(mutual, environment), ST_OK);
     CHECK(config.kafka[1].has_tls && config.kafka[1].asks_certificates);
 

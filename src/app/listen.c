@@ -22,9 +22,11 @@ void listen_failed(const struct config *c, enum listen_side side, const char *ad
                          "--http-addr=127.0.0.1:0 takes a free port, off takes none"},
     };
     const char *reason = st == ST_IO && errno != 0 ? strerror(errno) : status_text(st);
-    const char *solution = side == LISTEN_KAFKA && c->listeners ? "port 0 takes a free port" : texts[side].solution;
+    const char *solution =
+        side == LISTEN_KAFKA && c->listeners ? "port 0 takes a free port" : texts[side].solution;
     if (side == LISTEN_IGGY && listen_is_optional(c, side))
-        solution = "set --iggy-listen-addr: until then, Iggy clients and the users commands reach that other process";
+        solution = "set --iggy-listen-addr: until then, Iggy clients and the users commands reach that other "
+                   "process";
     log_line(listen_is_optional(c, side) ? LOG_WARN : LOG_ERROR, "app", texts[side].message,
              LTEXT("address", address), LTEXT("reason", reason),
              st == ST_IN_USE ? LTEXT("solution", solution) : (struct log_field){0});
