@@ -26,7 +26,8 @@ static bool is_served(uint32_t code, uint32_t version) {
 }
 
 static bool has_body(uint32_t code, uint32_t version) {
-    return iggy_command_by_code(code, version)->request()->field_count > 0;
+    const struct iggy_schema *request = iggy_command_by_code(code, version)->request();
+    return request->field_count > 0 && (request != iggy_list_req_schema() || version >= IGGY_0_12_3);
 }
 
 /* The answer to a body: a reply under its number. Its status. */
@@ -53,8 +54,7 @@ TEST(the_fatal_body_is_refused_by_every_command) {
         for (size_t i = 0; i < COUNT_OF(commands); i++)
             if (is_served(commands[i], versions[v]) && has_body(commands[i], versions[v]))
                 CHECK_EQ(status_after(&p, commands[i], (struct bytes){fatal, sizeof fatal}),
-                         commands[i] == IGGY_CMD_describe_options ? 0 /* its body is one byte */
-                                                                  : IGGY_ERR_INVALID_COMMAND);
+                         IGGY_ERR_INVALID_COMMAND);
         check_alive(&p);
         peer_close(&p);
     }
