@@ -49,10 +49,10 @@ void offsets_note_synced(struct offsets *o); /* sync, and say so in the file. Er
 void offsets_close(struct offsets *o);       /* sync and close. Takes NULL */
 
 /*
- * At a stop: writes the file again from memory if it has become corrupt, and returns whether it had. A failure or a
+ * At a stop: writes the file again from memory if it has become corrupt, and logs the result. A failure or a
  * kill leaves the old file.
  */
-bool offsets_mend(struct offsets *o);
+void offsets_mend(struct offsets *o);
 
 /* At a stop: whether every byte of the file is on stable storage. */
 bool offsets_sync_all(struct offsets *o);

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/logging.h"
 #include "store/core/file.h"
 #include "store/offsets.h"
 
@@ -101,12 +102,17 @@ static enum status rewrite_once(struct offsets *o) {
     return st;
 }
 
-void offsets_rewrite(struct offsets *o) {
+static enum status rewrite_with_reserve(struct offsets *o) {
     struct reserve_use use = {.reserve = o->reserve, .share = RESERVE_ALL};
     enum status st;
     do
         st = rewrite_once(o);
     while (reserve_retry(&use, st));
+    return st;
+}
+
+void offsets_rewrite(struct offsets *o) {
+    const enum status st = rewrite_with_reserve(o);
 
     pthread_mutex_lock(&o->write_lock);
     o->rewriting = false;
@@ -133,10 +139,17 @@ static bool file_is_whole(const struct offsets *o) {
     return !st && file.end == o->file.end;
 }
 
-bool offsets_mend(struct offsets *o) {
+void offsets_mend(struct offsets *o) {
     if (o->file.fd < 0 || atomic_load(&o->closed) || file_is_whole(o))
-        return false;
+        return;
 
-    offsets_rewrite(o);
-    return true;
+    const enum status st = rewrite_with_reserve(o);
+    if (st)
+        log_line(LOG_ERROR, "store",
+                 "the file of committed offsets is corrupt, and can't be written again: run repair --from a "
+                 "backup",
+                 LTEXT("cause", status_text(st)));
+    else
+        log_line(LOG_WARN, "store",
+                 "the file of committed offsets was corrupt, so the stop writes it from memory");
 }

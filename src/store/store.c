@@ -15,7 +15,6 @@
 #include <xxhash.h>
 
 #include "base/clock.h"
-#include "base/logging.h"
 #include "base/mem.h"
 #include "store/backup_list.h"
 #include "store/catalog/catalog.h"
@@ -338,9 +337,8 @@ void store_close(struct store *s) {
     }
 
     (void)!store_catalog_copy(s);
-    if (s->run.state == RUN_RUNNING && offsets_mend(s->offsets))
-        log_line(LOG_WARN, "store",
-                 "the file of committed offsets was corrupt, so the stop writes it from memory");
+    if (s->run.state == RUN_RUNNING)
+        offsets_mend(s->offsets);
     if (is_synced && s->run.state == RUN_RUNNING)
         list_files(s);
 

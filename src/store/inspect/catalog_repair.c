@@ -15,9 +15,11 @@
 
 /* ---- storing ---- */
 
-/* Among the originals, it names a catalog that was rebuilt without a backup, by its number of changes. */
+/* Among the originals, it names a catalog that was rebuilt without a backup, by its number of changes. The
+ * first start after a repair changes the epoch. */
 static void mark_of(const struct folder_walk *w, char out[MARK_BYTES]) {
-    snprintf(out, MARK_BYTES, "rebuilt-catalog-%" PRId64, w->catalog.found.changes_count);
+    snprintf(out, MARK_BYTES, "rebuilt-catalog-%" PRId64 "-%" PRId64, w->catalog.found.changes_count,
+             (int64_t)w->run.epoch);
 }
 
 static enum status replace_file(const struct folder_walk *w, const char *name, struct file_image content) {

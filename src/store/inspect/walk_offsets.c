@@ -248,7 +248,8 @@ static enum status restore_late(void *repair, const struct store_offset *o) {
 
 static void note_restored_late(struct offsets_repair *r) {
     int64_t count = 0;
-    walk_report(r->walk, OFFSETS_FILE ": the backup has committed offsets that an earlier repair has lost");
+    walk_report(r->walk,
+                OFFSETS_FILE ": the backup has committed offsets that an earlier repair can have lost");
     walk_note(r->walk, "restored from the backup: %" PRId64 " committed offsets", r->restored_count);
 
     for (const struct offset_owner *o = r->valid->owners; o; o = o->hh.next)

@@ -98,6 +98,19 @@ def test_a_second_run_takes_the_names_and_users_from_a_backup(data, with_backup)
         assert sorted(one["name"] for one in conn.rq("Metadata", 9, {"topics": None})["topics"]) == ["other", "t"]
 
 
+def test_a_second_run_leaves_a_catalog_that_a_server_has_used(data, with_backup):
+    with contextlib.closing(sqlite3.connect(data / "catalog.db")) as catalog:
+        (page,), (size,) = (catalog.execute(text).fetchone() for text in ("SELECT rootpage FROM sqlite_master WHERE name = 'topics'", "PRAGMA page_size"))
+    overwrite(data / "catalog.db", (page - 1) * size, bytes(size))
+    (data / "catalog.copy").unlink()
+    assert "only before the next start" in repair(data)
+
+    with server_on(data) as server, connect(server) as conn:
+        names = [one["name"] for one in conn.rq("Metadata", 9, {"topics": None})["topics"]]
+        commit(conn, "later", names[0], 1)
+    assert "Nothing to repair" in succeeds(data, "repair", with_backup, "--apply")
+
+
 def test_lost_acls_are_reported_until_the_operator_agrees_also_in_a_backup(data, tmp_path):
     with server_on(data, LISTENERS="SASL_PLAINTEXT://127.0.0.1:0") as server, log_in(server.bootstrap, ROOT_USER, ROOT_PASSWORD) as conn:
         deny = {"type": 2, "name": "t", "principal": "User:*", "host": "192.0.2.1", "op": 3, "perm": 2}

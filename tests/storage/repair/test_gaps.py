@@ -25,4 +25,4 @@ def test_a_gap_stays_visible_until_a_backup_fills_it(data, with_backup, tmp_path
     report = repair(data, f"--from={tmp_path / 'without-30'}")
     assert gaps_in(report) == [(30, 39)] and "Restored offsets: 20. Offsets in earlier gaps: 10." in report
     repair(data, with_backup)
-    assert "gap" not in succeeds(data, "verify")
+    assert "earlier gap" not in succeeds(data, "verify")

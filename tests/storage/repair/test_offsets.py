@@ -87,8 +87,8 @@ def test_a_stop_writes_corrupt_commits_again_from_memory(harm, data, tmp_path):
     with server_on(data) as server:
         expected = fill_and_back_up(server, tmp_path / "nightly")
         {"zeros": lambda: overwrite(path, 1024, bytes(1024)), "cut": lambda: os.truncate(path, 1024), "deleted": path.unlink}[harm]()
+        assert server.stop() == 0 and server.lines("the stop writes it from memory")
 
-    assert server.lines("the stop writes it from memory")
     succeeds(data, "verify")
     assert committed(data, GROUPS) == expected
 
@@ -104,8 +104,10 @@ def test_a_full_disk_or_a_kill_in_that_rewrite_leaves_all_good_copies(fault, dat
     server = server_on(data).start(["strace", "-D", "-f", "-qq", "-o", tmp_path / "trace", "-P", data / "offsets.new", "-P", "offsets.new",
                                     f"--inject={calls}", "-E", "ASAN_OPTIONS=detect_leaks=0"])
     overwrite(data / "offsets.log", 1024, bytes(1024))
-    server.process.expect_exit()
+    if "KILL" in fault:
+        server.process.expect_crash()
     server.stop()
+    assert "KILL" in fault or server.lines("can't be written again")
     assert re.search("INJECTED|SIGKILL", (tmp_path / "trace").read_text())
 
     repair(data, f"--from={tmp_path / 'nightly'}")
