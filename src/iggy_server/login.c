@@ -134,7 +134,7 @@ void command_log_in(struct command *cmd) {
 void command_bind_session(struct command *cmd) {
     struct iggy_bind_session_req in;
     struct client_session *session = NULL;
-    if (iggy_decode(iggy_bind_session_req_schema(), cmd->version, cmd->body, &cmd->arena, &in)) {
+    if (iggy_decode_body(iggy_bind_session_req_schema(), cmd->version, cmd->body, &cmd->arena, &in)) {
         command_refuse_early(cmd, IGGY_ERR_INVALID_COMMAND);
         return;
     }

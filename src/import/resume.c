@@ -6,6 +6,7 @@
 #include "import/compare.h"
 #include "import/gaps.h"
 #include "import/survey.h"
+#include "import/topic_notes.h"
 
 /* Requests of a killed run can still be on their way. An end counts if it stays for this time, after may_land_until_ms. */
 #define STABLE_END_US 1000000
@@ -53,7 +54,7 @@ static void forget_if_emptied(struct import_run *r, struct import_topic *t) {
     if (!had_records)
         return;
 
-    report_note("topic %s has no records on the target any more, so a copy begins anew", t->name);
+    topic_notes_add(r, t->name, " has no records on the target any more, so a copy begins anew");
     t->saved.carried = NULL;
     for (struct import_part *p = t->parts; p < t->parts + t->parts_count; p++)
         p->saved = (struct state_partition){0, COPY_PROGRESS_NEW};

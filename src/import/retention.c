@@ -1,5 +1,6 @@
 #include "import/retention.h"
 
+#include "import/topic_notes.h"
 #include "import/topics.h"
 
 #define BATCH_HEADERS_BYTES 1024                /* for the batches of one partition in one chunk */
@@ -123,9 +124,9 @@ bool retention_make_room(struct import_run *r, struct import_part *p) {
     /* The first records give the warning, but only counted bytes raise the limit. */
     const double share = (double)counted / (double)offset_max(p->source.end - p->source.start, 1);
     if (counted > 0 && (double)p->size.kept_bytes > share * (double)limit)
-        report_note("topic %s may not fit its retention.bytes on the target, where records are larger. The "
-                    "limit is raised as far as needed",
-                    t->name);
+        topic_notes_add(r, t->name,
+                        " may not fit its retention.bytes on the target, where records are larger. The "
+                        "limit is raised as far as needed");
 
     const int64_t wanted = decide_size_limit(limit, t->kept_bytes_max);
     return wanted == limit || topics_raise_limit(r, t, wanted);

@@ -155,7 +155,7 @@ int64_t record_stored_bytes(struct record_shape record, enum target_storage stor
 }
 
 int64_t record_stored_bytes_max(struct record_shape record, enum target_storage storage) {
-    /* lz4 enlarges random bytes by less than 1 in 255. */
+    /* gzip and lz4 enlarge random bytes by less than 1 in 255. */
     return storage == STORAGE_LOG ? record.size_bytes + record.size_bytes / 255
                                   : record_stored_bytes(record, storage) + IGGY_RARE_BYTES;
 }

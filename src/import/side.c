@@ -399,11 +399,13 @@ const char *broker_setting(const rd_kafka_ConfigResource_t *resource, const char
     return NULL;
 }
 
-rd_kafka_resp_err_t admin_call_describe_broker(struct admin_call *call, int32_t broker_id,
+rd_kafka_resp_err_t admin_call_describe_broker(struct admin_call *call, int32_t broker_id, const char *key,
                                                const rd_kafka_ConfigResource_t **out) {
     char name[16];
     snprintf(name, sizeof name, "%d", (int)broker_id);
     rd_kafka_ConfigResource_t *broker = needed(rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, name));
+    if (key)
+        rd_kafka_ConfigResource_set_config(broker, key, "");
     rd_kafka_DescribeConfigs(call->client, &broker, 1, call->options, call->queue);
     rd_kafka_ConfigResource_destroy(broker);
 
@@ -419,7 +421,7 @@ rd_kafka_resp_err_t side_find_storage(struct import_side *s, int32_t broker_id) 
     assert(!s->clients[SIDE_WRITER]);
     struct admin_call call = admin_call_begin_attempt(s);
     const rd_kafka_ConfigResource_t *broker = NULL;
-    const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, broker_id, &broker);
+    const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, broker_id, NULL, &broker);
 
     if (broker) {
         /* A bridge of version 0.3 shows no protocol, and of a log's settings only those that were set. */

@@ -130,8 +130,8 @@ struct admin_call admin_call_begin_attempt(struct import_side *s);
  */
 rd_kafka_resp_err_t admin_call_wait(struct admin_call *call);
 
-/* Asks for a broker's settings, and waits. *out belongs to the call, and is NULL without a result. */
-rd_kafka_resp_err_t admin_call_describe_broker(struct admin_call *call, int32_t broker_id,
+/* Asks for one setting of a broker, or with NULL for all, and waits. *out belongs to the call, and is NULL without a result. */
+rd_kafka_resp_err_t admin_call_describe_broker(struct admin_call *call, int32_t broker_id, const char *key,
                                                const rd_kafka_ConfigResource_t **out);
 
 /* Borrowed from the resource. NULL: the broker does not show this setting. */

@@ -3,8 +3,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define TEXT_BYTES 1024
-#define NAMES_MAX  3 /* that a note shows */
+#define TEXT_BYTES  1024
+#define REPEATS_MAX 3  /* topics that each get their own line */
+#define NAMES_MAX   10 /* that a note shows */
 
 struct topic_note {
     struct topic_note *next;
@@ -38,12 +39,23 @@ void topic_notes_add(struct import_run *r, const char *topic, const char *format
     note->count++;
 }
 
+static void print_once(struct import_run *r, const struct topic_note *note) {
+    const char *names = note->names[0];
+    for (int32_t i = 1; i < note->count && i < NAMES_MAX; i++)
+        names = needed((char *)arena_printf(&r->arena, "%s, %s", names, note->names[i]).ptr);
+
+    if (note->count > NAMES_MAX)
+        report_note("each of %d topics (%s and %d more)%s", (int)note->count, names,
+                    (int)(note->count - NAMES_MAX), note->text);
+    else
+        report_note("each of %d topics (%s)%s", (int)note->count, names, note->text);
+}
+
 void topic_notes_print(struct import_run *r) {
     for (const struct topic_note *note = r->topic_notes; note; note = note->next) {
-        if (note->count > NAMES_MAX)
-            report_note("each of %d topics (%s, %s, %s and %d more)%s", (int)note->count, note->names[0],
-                        note->names[1], note->names[2], (int)(note->count - NAMES_MAX), note->text);
-        for (int32_t i = 0; note->count <= NAMES_MAX && i < note->count; i++)
+        if (note->count > REPEATS_MAX)
+            print_once(r, note);
+        for (int32_t i = 0; note->count <= REPEATS_MAX && i < note->count; i++)
             report_note("topic %s%s", note->names[i], note->text);
     }
     r->topic_notes = NULL;

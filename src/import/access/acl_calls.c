@@ -7,6 +7,7 @@
 
 #define CACHE_MS      30000
 #define CREATIONS_MAX 1000 /* in one request */
+#define LISTED_KEY    "iggy.listed.acls"
 
 /* Of the source and of the target. */
 static struct cached_answers {
@@ -37,27 +38,36 @@ static enum authorizer_answer authorizer_of(const rd_kafka_ConfigResource_t *bro
 
 /* iggy-gateway-kafka says which ACLs it lists. Its releases before 0.5 do not, but their bridge has none. */
 static void take_listed_acls(const rd_kafka_ConfigResource_t *broker, struct acl_evidence *out) {
-    const char *listed = broker_setting(broker, "iggy.listed.acls");
+    const char *listed = broker_setting(broker, LISTED_KEY);
     out->says_all_listed = listed && strcmp(listed, "all") == 0;
+    out->says_own_listed = listed && strcmp(listed, "own") == 0;
     if (listed ? strcmp(listed, "none") == 0 : broker_setting(broker, "iggy.protocol.version") != NULL)
         out->alter = ALTER_NOT_SERVED;
 }
 
-/* Asks the broker that gets the other admin calls. */
-static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, struct acl_evidence *out) {
-    const int32_t id = rd_kafka_controllerid(side_client(side, SIDE_READER), side_attempt_ms(side));
-    if (id < 0)
-        return RD_KAFKA_RESP_ERR_NOT_CONTROLLER;
-
+/* key: NULL for all settings. */
+static rd_kafka_resp_err_t ask_settings(struct import_side *side, int32_t broker_id, const char *key,
+                                        struct acl_evidence *out) {
     struct admin_call call = admin_call_begin_attempt(side);
     const rd_kafka_ConfigResource_t *broker = NULL;
-    const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, id, &broker);
-    out->authorizer = broker ? authorizer_of(broker) : AUTHORIZER_NOT_SHOWN;
+    const rd_kafka_resp_err_t error = admin_call_describe_broker(&call, broker_id, key, &broker);
+    if (!key)
+        out->authorizer = broker ? authorizer_of(broker) : AUTHORIZER_NOT_SHOWN;
     if (broker)
         take_listed_acls(broker, out);
 
     admin_call_release(&call);
     return is_temporary(error) ? error : RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* Asks the broker that gets the other admin calls. iggy-gateway-kafka shows LISTED_KEY to every user. */
+static rd_kafka_resp_err_t ask_authorizer(struct import_side *side, struct acl_evidence *out) {
+    const int32_t id = rd_kafka_controllerid(side_client(side, SIDE_READER), side_attempt_ms(side));
+    if (id < 0)
+        return RD_KAFKA_RESP_ERR_NOT_CONTROLLER;
+
+    const rd_kafka_resp_err_t error = ask_settings(side, id, NULL, out);
+    return !error && out->authorizer == AUTHORIZER_REFUSED ? ask_settings(side, id, LISTED_KEY, out) : error;
 }
 
 /* The functions are looked up, because librdkafka has them only from 2.3 on. An older one leaves *out as it is. */

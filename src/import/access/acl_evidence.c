@@ -39,9 +39,13 @@ enum acl_standing acl_evidence_standing(const struct acl_evidence *e) {
     return may_describe ? ACLS_WHOLE : ACLS_UNPROVEN;
 }
 
+bool acl_evidence_is_restricted(const struct acl_evidence *e) {
+    return e->authorizer == AUTHORIZER_REFUSED || e->alter == ALTER_REFUSED || e->says_own_listed;
+}
+
 bool acl_evidence_may_be_empty(const struct acl_evidence *e) {
     assert(acl_evidence_standing(e) == ACLS_UNPROVEN);
-    return e->authorizer == AUTHORIZER_SET && e->alter == ALTER_NOT_ASKED;
+    return !acl_evidence_is_restricted(e) && e->alter == ALTER_NOT_ASKED;
 }
 
 const char *acl_evidence_lacks(const struct acl_evidence *e) {

@@ -39,9 +39,9 @@ struct acl_evidence {
     struct acl_set listed; /* in the order of acl_compare */
     enum authorizer_answer authorizer;
     enum alter_answer alter;
-    bool says_all_listed;     /* by the setting iggy.listed.acls */
-    bool may_describe;        /* the cluster, by DescribeCluster */
-    bool lists_offsets_topic; /* __consumer_offsets */
+    bool says_all_listed, says_own_listed; /* by the setting iggy.listed.acls */
+    bool may_describe;                     /* the cluster, by DescribeCluster */
+    bool lists_offsets_topic;              /* __consumer_offsets */
 };
 
 enum acl_standing {
@@ -56,7 +56,10 @@ enum acl_standing acl_evidence_standing(const struct acl_evidence *e);
 /* Whether the side shows a topic or a setting that iggy-gateway-kafka does not have. */
 bool acl_evidence_is_kafka(const struct acl_evidence *e);
 
-/* For ACLS_UNPROVEN: whether the user may be a superuser of a Kafka without any ACL. */
+/* Whether the side has refused this user a request about the cluster, or says that it would. */
+bool acl_evidence_is_restricted(const struct acl_evidence *e);
+
+/* For ACLS_UNPROVEN: whether the user may be a superuser of a side without any ACL. */
 bool acl_evidence_may_be_empty(const struct acl_evidence *e);
 
 /* For ACLS_UNPROVEN: the operation on the cluster that gives the proof, "Describe" or "Alter". */

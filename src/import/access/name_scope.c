@@ -37,7 +37,23 @@ static const char *find_outside(const char *at, const char *end, char wanted) {
     return end;
 }
 
+static const char *name_of(struct arena *a, const char *at, const char *end) {
+    char *name = NEEDED_ARRAY(a, char, end - at + 1), *next = name;
+    end -= at < end && end[-1] == '$';
+
+    for (at += at < end && *at == '^'; at < end; at++) {
+        const bool is_escaped = *at == '\\' && at + 1 < end && strchr(SPECIAL, at[1]);
+        if (!is_escaped && *at != '.' && strchr(SPECIAL, *at))
+            return NULL;
+
+        at += is_escaped;
+        *next++ = *at;
+    }
+    return name;
+}
+
 static struct name_branch branch_of(struct arena *a, const char *at, const char *end) {
+    const char *name = name_of(a, at, end);
     char *head = NEEDED_ARRAY(a, char, end - at + 1);
     int32_t len = 0;
 
@@ -55,7 +71,7 @@ static struct name_branch branch_of(struct arena *a, const char *at, const char 
     const enum branch_tail tail = rest.len == 0                ? TAIL_NONE
                                   : str_equal(rest, STR(".*")) ? TAIL_ANY
                                                                : TAIL_OTHER;
-    return (struct name_branch){{head, len}, tail};
+    return (struct name_branch){{head, len}, tail, name};
 }
 
 struct name_branches name_branches_of(struct arena *a, const char *pattern) {
@@ -68,7 +84,7 @@ struct name_branches name_branches_of(struct arena *a, const char *pattern) {
 
     /* A stray ')' closes the parenthesis that the command puts around the pattern, which removes an anchor. */
     if (find_outside(at, end, ')') < end) {
-        items[0] = (struct name_branch){STR(""), TAIL_OTHER};
+        items[0] = (struct name_branch){STR(""), TAIL_OTHER, NULL};
         return (struct name_branches){items, 1};
     }
 

@@ -17,6 +17,7 @@ enum branch_tail {
 struct name_branch {
     struct str head; /* terminated; each match begins with it */
     enum branch_tail tail;
+    const char *name; /* its text without backslashes, if dots are its only special characters; else NULL */
 };
 
 struct name_branches {

@@ -136,12 +136,12 @@ static void report_list(struct import_run *r, enum verdict_kind kind, struct nam
         run_unproven(
             r, list, false,
             "the source has no ACLs, or shows the user of --from-config none, and one may hide %s. For a "
-            "proof, list "
-            "the names (--%s='a|b'), load librdkafka 2.3 or newer, or add one ACL on an unused topic",
+            "proof, list the names (--%s='a|b'), load librdkafka 2.3 or newer, or add one ACL on an unused "
+            "topic",
             list, list);
     else if (proof == PROOF_LACKS_ACLS)
         run_unproven(
-            r, list, evidence->authorizer == AUTHORIZER_REFUSED || evidence->alter == ALTER_REFUSED,
+            r, list, acl_evidence_is_restricted(evidence),
             "an ACL that the user of --from-config cannot list may hide %s. For a proof, grant it %s on the "
             "cluster, or list the names: --%s='a|b'",
             list, acl_evidence_lacks(evidence), list);
@@ -187,11 +187,22 @@ static bool probe_lists(struct import_run *r) {
 
 /* ---- names of --topics that the source lacks ---- */
 
+/* A dot without a backslash stands for any character. */
+static bool is_like(const char *topic, const struct name_branch *b) {
+    if (b->tail == TAIL_NONE)
+        return strcmp(topic, b->name) == 0;
+
+    const char *at = b->name;
+    for (; *topic && (*at == *topic || *at == '.'); topic++)
+        at++;
+    return !*topic && !*at;
+}
+
 static bool is_listed(const struct import_run *r, const struct name_branch *b) {
     const rd_kafka_metadata_t *source = r->source_metadata;
     for (int i = 0; i < source->topic_cnt; i++) {
-        const struct str name = str_of(source->topics[i].topic);
-        if (b->tail == TAIL_NONE ? str_equal(name, b->head) : str_begins_with(name, b->head))
+        const char *topic = source->topics[i].topic;
+        if (b->name ? is_like(topic, b) : str_begins_with(str_of(topic), b->head))
             return true;
     }
     return false;
@@ -206,25 +217,26 @@ static bool has_row(const struct import_run *r, const struct name_branch *b) {
     return false;
 }
 
-/* A misspelled name must not pass for a copied topic. A prefix may select nothing, and --follow waits for topics. */
+/* A misspelled name must not pass for a copied topic. A pattern may select nothing, and --follow waits for topics. */
 static void report_unmatched(struct import_run *r) {
     const struct name_scope scope = visibility_scope(r, ACL_TOPIC);
     const bool may_come = r->job->mode == IMPORT_FOLLOW && !import_is_ending;
 
     for (const struct name_branch *b = scope.included.items; b < scope.included.items + scope.included.count;
          b++) {
-        const bool is_selected = b->tail == TAIL_NONE ? job_selects_topic(r->job, b->head.ptr)
-                                                      : name_scope_reaches(&scope, b->head);
+        const bool is_selected =
+            b->name ? job_selects_topic(r->job, b->name) : name_scope_reaches(&scope, b->head);
         if (b->head.len == 0 || !is_selected || is_listed(r, b) || has_row(r, b))
             continue;
 
-        const char *form = b->tail == TAIL_NONE ? "named" : "that begins with";
-        if (b->tail == TAIL_ANY || may_come)
-            report_note("--topics: the source shows no topic %s %s", form, b->head.ptr);
+        if (!b->name)
+            report_note("--topics: the source shows no topic that begins with %s", b->head.ptr);
+        else if (may_come)
+            report_note("--topics: the source shows no topic named %s", b->name);
         else
-            run_add_row(r, ROW_TOPIC, b->head.ptr, ROW_UNKNOWN,
-                        "--topics: the source shows no topic %s %s. Correct the name, or leave it out", form,
-                        b->head.ptr);
+            run_add_row(r, ROW_TOPIC, b->name, ROW_UNKNOWN,
+                        "--topics: the source shows no topic named %s. Correct the name, or leave it out",
+                        b->name);
     }
 }
 

@@ -263,6 +263,11 @@ static bool is_for_connection(struct str key) {
            str_begins_with(key, STR("ssl.")) || str_list_has(others, key);
 }
 
+static bool is_codec_choice(struct backend_setting s) {
+    return str_list_has(STR("compression.type, compression.codec"), s.key) &&
+           str_list_has(STR("none, gzip, snappy, lz4, zstd"), s.value);
+}
+
 struct properties_result {
     struct arena *arena;
     struct backend_setting *items, *notes;
@@ -406,7 +411,7 @@ static const char *translate(struct properties_result *r, struct setting_list al
         give(r, "ssl.certificate.pem", cert_store_wrap_pem(r->arena, s.value));
     } else if (strcmp(key, "ssl.keystore.key") == 0) {
         give(r, "ssl.key.pem", cert_store_wrap_pem(r->arena, s.value));
-    } else if (is_for_connection(s.key)) {
+    } else if (is_for_connection(s.key) || is_codec_choice(s)) {
         give(r, key, s.value);
     }
     return NULL;

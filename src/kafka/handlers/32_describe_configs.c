@@ -45,9 +45,13 @@ static int16_t resource_refusal(struct request *r, const struct describe_configs
     const struct str name = asked->resource_name;
     const bool is_topic = asked->resource_type == RESOURCE_TOPIC,
                is_group = asked->resource_type == RESOURCE_GROUP;
-    int16_t refusal = is_topic   ? KERR_NONE /* the backend checks the rights on topics */
-                      : is_group ? right_refusal(r, RIGHT_READ_GROUP_SETTINGS, name)
-                                 : right_refusal(r, RIGHT_READ_SERVER_SETTINGS, STR_NULL);
+    const struct strs *keys = &asked->configuration_keys;
+    const bool is_about_client = asked->resource_type == RESOURCE_BROKER && keys->count == 1 &&
+                                 str_equal(keys->items[0], STR("iggy.listed.acls"));
+    int16_t refusal = is_topic          ? KERR_NONE /* the backend checks the rights on topics */
+                      : is_group        ? right_refusal(r, RIGHT_READ_GROUP_SETTINGS, name)
+                      : is_about_client ? KERR_NONE
+                                        : right_refusal(r, RIGHT_READ_SERVER_SETTINGS, STR_NULL);
     if (refusal) {
         *message = refusal_text(refusal);
         return refusal;

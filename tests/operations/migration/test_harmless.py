@@ -7,6 +7,7 @@ import pytest
 
 from tests.operations.migration.secured import WholeMove, filled, secured_kafka, secured_server
 from tests.operations.migration.test_acls import current_library
+from tests.operations.migration.test_visibility import READS
 from tests.support.kafka_relay import KafkaRelay
 from tests.support.kwire import Conn, batches, fetch, perr
 from tests.support.migration import lines_with
@@ -33,9 +34,13 @@ def test_every_mode_sends_the_source_only_requests_that_read(kind, tmp_path):
     source_of = secured_server() if kind == "embedded" else secured_kafka(allows_everyone=True)
     with source_of as source, secured_server() as target, contextlib.closing(Recorder(filled(source).bootstrap)) as relay:
         move = WholeMove(source, target, tmp_path)
+        if kind == "embedded":
+            source.set_acls(*READS)
+
         for user, how in (("iggy", {}), ("mover", {}), ("mover", {"env": current_library()})):
             for mode in MODES:
-                move.run(*move.user("from", user), f"--from={relay.address}", *mode, code=None, **how)
+                output = move.run(*move.user("from", user), f"--from={relay.address}", *mode, code=None, **how)
+                assert "shows no topic" not in output
 
         with move.following(f"--from={relay.address}") as process:
             process.send_signal(signal.SIGINT)
@@ -62,4 +67,4 @@ def test_a_note_of_many_topics_is_printed_once_with_their_number(whole, deploy):
         whole.source.create(f"topic-{number:02}", config={"min.insync.replicas": "2"})
 
     (line,) = lines_with(whole.run("--dry-run"), "min.insync.replicas")
-    assert line.startswith("note: each of 12 topics (topic-00, topic-01, topic-02 and 9 more): min.insync.replicas=2 does not")
+    assert line.startswith("note: each of 12 topics (topic-00, topic-01, ") and "topic-09 and 2 more): min.insync.replicas=2 does not" in line

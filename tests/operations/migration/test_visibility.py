@@ -83,17 +83,18 @@ def test_a_kafka_without_acls_is_proven_by_a_newer_library_or_by_one_acl(copied)
 
 @sources("embedded", "kafka")
 @pytest.mark.parametrize("is_newer", [False, True])
-def test_permission_for_the_brokers_settings_is_no_proof(copied, is_newer):
+def test_permission_for_the_brokers_settings_is_no_proof(copied, is_newer, request):
     copied.source.set_acls(*READS, "allow * describe_configs cluster", "deny * all topic pay.eu")
     how = {"env": current_library()} if is_newer else {}
-    output = copied.run("--verify", *copied.user("from", "mover"), code=None, **how)
-    assert "Equal" not in output
+    can_know = is_newer or request.node.callspec.params["copied"] == "embedded"
+    output = copied.run("--verify", *copied.user("from", "mover"), code=1 if can_know else None, **how)
+    assert "Equal" not in output and "not proven" in output
 
 
 @sources("embedded", "kafka")
 def test_a_user_of_one_topic_fails_the_verification_unless_it_names_it(copied):
     copied.source.set_acls("allow mover read topic orders", "allow mover describe_configs topic orders", "allow mover describe group shop")
-    verify(copied, RESTRICTED)
+    verify(copied, RESTRICTED, r"--exclude-topics=pay\.eu", "--exclude-groups=billing")
     verify(copied, "Equal", "--topics=orders", "--groups=shop")
 
 
@@ -116,6 +117,7 @@ def test_a_list_of_names_needs_no_further_permission(copied):
     copied.source.set_acls(*READS, "deny * describe topic secret")
     verify(copied, "Equal", r"--topics=orders|pay\.eu", "--groups=shop|billing")
     assert_one_error(verify(copied, "Not ", "--topics=orders|paymnets", "--groups=shop"), "no topic named paymnets")
+    assert_one_error(verify(copied, "Not ", "--topics=pay.eu|pay.us", "--groups=billing"), "no topic named pay.us")
     assert_one_error(verify(copied, "Not ", "--topics=orders|secret", "--groups=shop"), "topic secret")
 
 
@@ -153,6 +155,17 @@ def test_the_acl_of_an_application_closes_its_groups(copied):
     output = verify(copied, "Not ")
     assert_one_error(output, "group audit*:", "Grant")
     verify(copied, "Equal", *advised(output))
+
+
+@sources("embedded")
+def test_a_pattern_that_matches_nothing_is_only_noted(copied):
+    assert "no topic that begins with tmp-" in verify(copied, "Equal", "--topics=orders|tmp-[0-9]+", "--groups=shop", user=ROOT_USER)
+
+
+@sources("bridge")
+def test_iggys_permissions_for_all_topics_are_a_proof(copied):
+    copied.source.users.create("reader", bytes(6) + b"\1" * 4 + b"\0")  # manage and read topics, poll and send
+    verify(copied, "Equal", user="reader")
 
 
 @sources("bridge")

@@ -10,7 +10,7 @@ import pytest
 from tests import ROOT, TESTS
 from tests.support.builds import binary
 from tests.support.peers import HOME
-from tests.support.server import ROOT_PASSWORD
+from tests.support.server import ROOT_PASSWORD, environment
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("kafka", "iggy_python", "iggy_rust")]
 
@@ -45,7 +45,7 @@ class Shell:
         line = re.sub("|".join(map(re.escape, self.words)), lambda found: self.words[found[0]], line)
         text = "".join(f"{one}\n" for one in lines)
         return subprocess.run(["bash", "-o", "pipefail", "-c", line], cwd=self.folder, input=text, stdout=subprocess.PIPE, text=True,
-                              timeout=600, check=True).stdout.splitlines()
+                              env=environment({}), timeout=600, check=True).stdout.splitlines()
 
 
 def kafka_producer(partitioner, address):
