@@ -9,6 +9,7 @@ import asyncio
 import os
 import sys
 import zlib
+from collections.abc import Callable
 
 from apache_iggy import HeaderKey, HeaderValue, IggyClient, Partitioning, SendMessage
 
@@ -29,6 +30,9 @@ def murmur2(key: bytes) -> int:
     return (state ^ state >> 15) & 0x7FFFFFFF
 
 
+HASHES: dict[str, Callable[[bytes], int]] = {"java": murmur2, "librdkafka": zlib.crc32}
+
+
 def message_of(key: bytes, value: bytes | None, headers: dict[str, bytes]) -> SendMessage:
     """The SDK refuses a key or a header value that does not have 1 to 255 bytes."""
     fields = {"kafka.v": b"\x01", "kafka.key": key} | {f"kafka.h.{name}": one for name, one in headers.items()}
@@ -38,7 +42,6 @@ def message_of(key: bytes, value: bytes | None, headers: dict[str, bytes]) -> Se
 
 
 async def main(url: str, topic: str, partitioner: str, *pairs: str) -> None:
-    hash_of = {"java": murmur2, "librdkafka": zlib.crc32}[partitioner]
     headers = {name: value.encode() for name, _, value in (pair.partition("=") for pair in pairs)}
 
     client = IggyClient.from_connection_string(url)
@@ -49,7 +52,7 @@ async def main(url: str, topic: str, partitioner: str, *pairs: str) -> None:
 
     for line in sys.stdin.buffer:
         key, colon, value = line.rstrip(b"\n").partition(b":")
-        partition = Partitioning.partition_id(hash_of(key) % found.partitions_count)
+        partition = Partitioning.partition_id(HASHES[partitioner](key) % found.partitions_count)
         await client.send_messages(STREAM, topic, partition, [message_of(key, value if colon else None, headers)])
 
 
