@@ -203,7 +203,8 @@ def test_partitions_over_their_limit_are_refused(iggy, version):
 def test_fetches_of_too_many_or_the_same_partitions_are_refused(iggy):
     client = Client(iggy, P12)
     assert isinstance(client.ask("fetch_messages", fetch_body(range(1000))), bytes)
-    for partitions, declared in ((range(1001), None), ((0, 0), None), ((), None), ((0,), 2**32 - 1), ((0,), 2), (range(1000), 999)):
+    assert client.ask("fetch_messages", fetch_body(range(1000), declared=999))[:4] == struct.pack("<I", 999)  # the rest is ignored
+    for partitions, declared in ((range(1001), None), ((0, 0), None), ((), None), ((0,), 2**32 - 1), ((0,), 2)):
         assert client.ask("fetch_messages", fetch_body(list(partitions), declared=declared)) == INVALID_COMMAND, (len(partitions), declared)
     for body in (fetch_body((0,), count=0), fetch_body((0,), wait_us=600_000_001), fetch_body((0,), wait_us=2**63)):
         assert client.ask("fetch_messages", body) == INVALID_COMMAND

@@ -163,7 +163,7 @@ def test_every_cut_of_every_body_is_answered(iggy, version):
 
 
 @versions
-def test_bytes_behind_a_body_are_refused(iggy, version):
+def test_bytes_behind_a_body_are_ignored_unless_they_are_malformed_options(iggy, version):
     client = Client(iggy, version)
     for command, body in of_version(version):
         if command == "send_messages" or command == "ping":
@@ -171,7 +171,7 @@ def test_bytes_behind_a_body_are_refused(iggy, version):
         frame, number = client.build(command, body + b"\x09\x09")
         outcome = answers(client, [(frame, number)])[number]
         has_options = command in ("create_user", "update_user", "create_stream", "update_stream", "create_topic", "update_topic", "update_resource")
-        assert outcome != 0 if has_options else outcome == INVALID_COMMAND, (command, outcome)
+        assert outcome != 0 if has_options else outcome != INVALID_COMMAND, (command, outcome)
     client.close()
 
 
