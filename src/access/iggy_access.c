@@ -128,7 +128,7 @@ static bool users_next(struct iggy_access *a, uint32_t *id, int64_t *used_ms_out
     return found;
 }
 
-/* With the lock held. The active user of that name who was read last, or NULL. */
+/* With the lock held. Of the users with this name, the one with the latest read_ms. NULL: none, or inactive. */
 static struct known_user *users_find_name(const struct iggy_access *a, struct str name) {
     struct known_user *found = NULL;
     for (size_t i = 0; i < a->users.count; i++) {

@@ -35,8 +35,9 @@ static void write_search_poll(struct write_search *s, uint32_t count, op_fn *don
 }
 
 /*
- * Repeats a step after a pause. If the answer stays the same for all pauses, it counts as the truth. A client
- * with a short timeout never gets so many pauses, so a few are enough once its write is that old.
+ * Repeats a step after a pause. If the answer is the same after PAUSES_MAX pauses, the write counts as not
+ * stored. A client with a short timeout reaches its deadline earlier. Then more than PAUSES_MIN pauses are
+ * enough, if the write was sent over PAUSES_MAX * PAUSE_MS ago.
  * must_wait  the answer cannot count yet
  */
 static void write_search_pause(struct write_search *s, call_pause_fn *again, bool must_wait) {
