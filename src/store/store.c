@@ -98,7 +98,8 @@ enum status end_run(struct store *s, enum run_state state) {
 }
 
 static enum status begin_run(struct store *s) {
-    s->env.has_crashed = s->run.state == RUN_CRASHED || s->run.state == RUN_BACKUP;
+    s->follows_crash = s->run.state == RUN_CRASHED;
+    s->env.has_crashed = s->follows_crash || s->run.state == RUN_BACKUP;
     s->env.epoch = run_file_next_epoch(s->run, s->env.settings.now_wall_ms());
 
     enum status st = s->run.state == RUN_NONE ? file_sync_parents(s->env.dir_fd) : ST_OK;
@@ -347,6 +348,10 @@ void store_close(struct store *s) {
     if (s->run.state == RUN_RUNNING)
         catalog_keep_wal(s->catalog);
     store_free(s);
+}
+
+bool store_follows_crash(const struct store *s) {
+    return s->follows_crash;
 }
 
 int32_t store_leftovers_removed(const struct store *s) {

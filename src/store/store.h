@@ -87,6 +87,9 @@ enum status store_catalog_copy(struct store *s) MUST_USE;
 bool store_check_pause(struct store *s);
 bool store_is_paused(const struct store *s);
 
+/* Whether the last run has ended without a clean shutdown. False for a restored backup. Any thread. */
+bool store_follows_crash(const struct store *s);
+
 /* Folders of deleted topics that store_open removed, because a crash had interrupted the deletion. */
 int32_t store_leftovers_removed(const struct store *s);
 

@@ -33,6 +33,7 @@ struct store {
     struct change_list changes;
     int64_t parts_count; /* topic_parts of all topics; under catalog_lock */
     int32_t leftovers_removed;
+    bool follows_crash;           /* store_follows_crash */
     bool accepts_loss;            /* the start has found the file accept-loss */
     bool has_gone_back;           /* the start has found a catalog that may lack changes */
     bool has_list;                /* the start has found all files that the last stop has listed */

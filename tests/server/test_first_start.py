@@ -52,3 +52,13 @@ def test_a_port_option_is_pointed_to_the_address():
 def test_version_is_a_command():
     done = run("version")
     assert (done.returncode, done.stdout) == (0, run("--version").stdout)
+
+
+def test_only_a_start_after_a_kill_warns_of_an_unclean_shutdown(deploy):
+    server = deploy("embedded")
+    warnings = [server.lines(" warn ")]
+    for end in server.kill, server.stop:
+        end()
+        warnings.append(server.start().lines(" warn "))
+
+    assert [len(lines) for lines in warnings] == [0, 1, 0] and "unclean shutdown" in warnings[1][0]

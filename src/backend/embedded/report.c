@@ -72,6 +72,8 @@ void report_conversion(const char *data_dir, int64_t from_version, int64_t to_ve
 }
 
 void report_recovery(const struct store *s) {
+    if (store_follows_crash(s))
+        log_line(LOG_WARN, "store", "recovering from an unclean shutdown");
     if (store_leftovers_removed(s) > 0)
         log_line(LOG_INFO, "store", "folders of deleted topics and partitions were removed",
                  LINT("folders", store_leftovers_removed(s)));
