@@ -8,9 +8,9 @@
 #include "base/base.h"
 
 void authorities_find(void) {
-    static const char *const files[] = {"/etc/ssl/certs/ca-certificates.crt",
-                                        "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
-                                        "/etc/ssl/cert.pem"};
+    static const char *const files[] = {
+        "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
     if (getenv("SSL_CERT_DIR") || access(X509_get_default_cert_dir(), F_OK) == 0 ||
         access(X509_get_default_cert_file(), F_OK) == 0)
         return;

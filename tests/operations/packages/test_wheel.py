@@ -60,7 +60,7 @@ def test_the_wheel_has_the_licence_of_each_library(wheel):
         assert "copyright" in (licences / f"{package}.copyright").read_text().lower()
         assert package in (licences / "THIRD-PARTY.txt").read_text()
 
-    for name in ("LICENSE", "uthash-dev.copyright", "librdkafka1.copyright", "common-licenses/LGPL-3",
+    for name in ("LICENSE", "uthash-dev.copyright", "libre2-dev.copyright", "librdkafka1.copyright", "common-licenses/LGPL-3",
                  "common-licenses/GPL-3"):
         assert (licences / name).read_text()
 
@@ -102,6 +102,8 @@ TRUST = {
         cp /authority.pem /usr/local/share/ca-certificates/test.crt; update-ca-certificates >&2""",
     "red-hat": f"""{HIDE_AUTHORITIES}; mkdir -p /etc/pki; mount -t tmpfs none /etc/pki
         install -D /authority.pem /etc/pki/tls/certs/ca-bundle.crt""",
+    "fedora-44": f"""{HIDE_AUTHORITIES}; mkdir -p /etc/pki; mount -t tmpfs none /etc/pki
+        install -D /authority.pem /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem""",
 }
 
 
