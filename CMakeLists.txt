@@ -25,6 +25,13 @@ set(ENV{PKG_CONFIG_MAXIMUM_TRAVERSE_DEPTH} 4)
 pkg_check_modules(re2 REQUIRED IMPORTED_TARGET re2)
 unset(ENV{PKG_CONFIG_MAXIMUM_TRAVERSE_DEPTH})
 
+# RE2's shared library has another package name in each release of Debian, so a package that needs it installs on
+# only one. Later versions of RE2 need Abseil, which has the same problem, so they stay shared.
+find_library(RE2_ARCHIVE libre2.a HINTS ${re2_LIBDIR} NO_DEFAULT_PATH)
+if(RE2_ARCHIVE AND NOT re2_STATIC_LIBRARIES MATCHES "absl")
+  set_target_properties(PkgConfig::re2 PROPERTIES INTERFACE_LINK_LIBRARIES ${RE2_ARCHIVE})
+endif()
+
 # These have no file for pkg-config on some systems.
 foreach(header snappy-c.h uthash.h toml++/toml.h)
   string(MAKE_C_IDENTIFIER "INCLUDE_${header}" folder)

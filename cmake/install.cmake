@@ -4,18 +4,16 @@ include(GNUInstallDirs)
 install(TARGETS iggy-gateway-kafka COMPONENT program)
 
 # The program's help comes from config.def and the table of commands, and these files from the help.
-# service.toml is config.toml with the two settings of the systemd service.
 set(packaging ${CMAKE_SOURCE_DIR}/packaging)
-add_custom_command(OUTPUT iggy-gateway-kafka.1 config.toml service.toml VERBATIM
+add_custom_command(OUTPUT iggy-gateway-kafka.1 config.toml VERBATIM
   COMMAND env PROGRAM=$<TARGET_FILE:iggy-gateway-kafka> awk -f ${packaging}/manual.awk > iggy-gateway-kafka.1
   COMMAND iggy-gateway-kafka --help | awk -f ${packaging}/config.awk > config.toml
-  COMMAND sed -e "s|^#data_dir = .*|data_dir = \"/var/lib/iggy-gateway-kafka\"|"
-    -e "s|^#auto_create_topics = .*|auto_create_topics = true|" config.toml > service.toml
   DEPENDS iggy-gateway-kafka ${packaging}/manual.awk ${packaging}/config.awk)
 if(NOT CMAKE_CROSSCOMPILING)
-  add_custom_target(manual ALL DEPENDS iggy-gateway-kafka.1 config.toml service.toml)
+  add_custom_target(manual ALL DEPENDS iggy-gateway-kafka.1 config.toml)
   install(FILES ${CMAKE_BINARY_DIR}/iggy-gateway-kafka.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
-  install(FILES ${CMAKE_BINARY_DIR}/config.toml ${CMAKE_BINARY_DIR}/service.toml contrib/alerts.yaml contrib/kubernetes.yaml
+  install(FILES ${CMAKE_BINARY_DIR}/config.toml ${packaging}/service.toml
+    contrib/alerts.yaml contrib/dashboard.json contrib/kubernetes.yaml
     DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples COMPONENT manual)
 endif()
 

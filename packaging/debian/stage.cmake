@@ -11,7 +11,7 @@ file(COPY ${here}/copyright DESTINATION ${doc})
 configure_file(${here}/../../CHANGELOG.md ${doc}/changelog COPYONLY)
 configure_file(${here}/lintian-overrides ${root}/usr/share/lintian/overrides/${name} COPYONLY)
 
-foreach(library libtomlplusplus uthash) # their headers are compiled into the program
+foreach(library libre2 libtomlplusplus uthash) # the program contains their code
   file(COPY_FILE /usr/share/doc/${library}-dev/copyright ${doc}/copyright.${library})
 endforeach()
 
