@@ -14,18 +14,22 @@ RUN tools/build release iggy-gateway-kafka \
     && strip --strip-debug build/release/iggy-gateway-kafka build/release/iggy-gateway-kafka-import
 
 FROM docker.io/library/debian:bookworm-slim
+# Group 0 can write /data, because a user id that the image does not know runs in that group.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates \
         libargon2-1 libdeflate0 libcurl4 libjansson4 libjose0 liblz4-1 libmicrohttpd12 librdkafka1 \
-        libre2-9 libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
+        libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
     && rm -rf /var/lib/apt/lists/* \
-    && useradd --system gateway \
-    && install -d -o gateway -g gateway /data
+    && useradd --system --uid 999 gateway \
+    && install -d -o gateway -g root -m 770 /data
 COPY --from=build /source/build/release/iggy-gateway-kafka /source/build/release/iggy-gateway-kafka-import /usr/local/bin/
 # Apache's Helm chart starts the program by this path.
 RUN ln -s /usr/local/bin/iggy-gateway-kafka /iggy-gateway-kafka
+COPY packaging/image/entrypoint /usr/local/bin/
+COPY packaging/image/kafka-run /etc/kafka/docker/run
 
-USER gateway
+# Kubernetes needs a number to check runAsNonRoot.
+USER 999
 VOLUME /data
 ENV IGGY_KAFKA_DATA_DIR=/data \
     IGGY_KAFKA_BIND_ADDR=0.0.0.0:9093 \
@@ -33,4 +37,4 @@ ENV IGGY_KAFKA_DATA_DIR=/data \
     IGGY_KAFKA_HTTP_ADDR=0.0.0.0:9096
 EXPOSE 9093 9096
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["iggy-gateway-kafka", "--check-ready"]
-ENTRYPOINT ["iggy-gateway-kafka"]
+ENTRYPOINT ["entrypoint"]

@@ -16,6 +16,8 @@
 
 services:
   kafka:
+    # Only this service names its image: parallel builds of one tag can fail.
+    image: iggy-gateway-kafka
     build: &build
       context: .
       dockerfile: Containerfile
