@@ -58,11 +58,15 @@ sasl:
   # All Kafka clients must authenticate. For OAuth, add the SASL_OAUTHBEARER_ settings below.
   enabled: false
 
-# A second listener on port 9094, and a LoadBalancer Service for each pod. The pod kafka-0 advertises
-# kafka-0.DOMAIN:9094, so point that name to its load balancer. ExternalDNS does so by itself.
+# A second listener on port 9094, and a Service for each pod. The pod kafka-0 advertises kafka-0.DOMAIN:9094,
+# so point that name to its load balancer. ExternalDNS does so by itself.
 external:
   # Empty: no external listener.
   domain: ""
+  # NodePort: point each name to the node of its pod. ClusterIP: for a TCP proxy of your own.
+  type: LoadBalancer
+  # With NodePort, the pod kafka-N advertises this port plus N. It must end with 0.
+  firstNodePort: 30090
   # Accept an external listener that lacks TLS or authentication.
   insecure: false
   # The networks that may connect, as CIDRs. Empty: all.
@@ -98,7 +102,20 @@ resources:
 extraVolumes: []
 extraVolumeMounts: []
 
+# OpenShift chooses the ids itself: set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+# The chart's own labels win over these.
+podLabels: {}
 podAnnotations: {}
+priorityClassName: ""
+serviceAccountName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}

@@ -45,6 +45,13 @@
 {{- if and $v.external.domain (not $isSecure) (not $v.external.insecure) }}
   {{- $errors = append $errors "external.domain needs tls.secret, and sasl.enabled or tls.clientCaSecret for all listeners; in a trusted network, set external.insecure=true" }}
 {{- end }}
+{{- $type := include "kafka.externalType" . }}
+{{- if and $v.external.sourceRanges (ne $type "LoadBalancer") }}
+  {{- $errors = append $errors "external.sourceRanges needs external.type=LoadBalancer" }}
+{{- end }}
+{{- if and (eq $type "NodePort") (gt (int $v.replicas) 10) }}
+  {{- $errors = append $errors "external.type=NodePort allows at most 10 replicas" }}
+{{- end }}
 {{- if and $monitor.enabled (not $v.metrics.public) (not $monitor.credentialsSecret) }}
   {{- $errors = append $errors "metrics.serviceMonitor needs its credentialsSecret, or metrics.public=true" }}
 {{- end }}

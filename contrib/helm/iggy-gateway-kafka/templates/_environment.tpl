@@ -47,8 +47,13 @@
 
 {{- /* The listener of BIND_ADDR is named kafka too, so both forms can run side by side during an upgrade. */}}
 {{- if $v.external.domain }}
+{{- if eq (include "kafka.externalType" .) "NodePort" }}
+- name: INDEX
+  valueFrom:
+    fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+{{- end }}
 - {name: IGGY_KAFKA_LISTENERS, value: "kafka:{{ $protocol }}://0.0.0.0:9093,external:{{ $protocol }}://0.0.0.0:9094"}
-- {name: IGGY_KAFKA_ADVERTISED_LISTENERS, value: "kafka://{{ $host }}:9093,external://$(POD).{{ $v.external.domain }}:9094"}
+- {name: IGGY_KAFKA_ADVERTISED_LISTENERS, value: "kafka://{{ $host }}:9093,external://$(POD).{{ $v.external.domain }}:{{ include "kafka.externalPort" (list . "$(INDEX)") }}"}
 {{- else }}
 - {name: IGGY_KAFKA_BIND_ADDR, value: "0.0.0.0:9093"}
 - {name: IGGY_KAFKA_ADVERTISED_HOST, value: {{ quote $host }}}

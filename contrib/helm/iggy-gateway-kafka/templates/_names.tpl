@@ -36,3 +36,33 @@ app.kubernetes.io/instance: {{ include "kafka.name" . | quote }}
 {{- define "kafka.labels" -}}
 {{ merge (include "kafka.selector" . | fromYaml) (include "kafka.ownLabels" . | fromYaml) | toYaml }}
 {{- end }}
+
+{{/* `helm upgrade --reuse-values` does not see values.yaml, so a release of chart 0.4.0 needs the defaults here. */}}
+{{- define "kafka.podSecurityContext" -}}
+{{- with .Values.podSecurityContext }}
+{{- toYaml . }}
+{{- else -}}
+fsGroup: 65532
+fsGroupChangePolicy: OnRootMismatch
+runAsGroup: 65532
+runAsNonRoot: true
+runAsUser: 65532
+seccompProfile:
+  type: RuntimeDefault
+{{- end }}
+{{- end }}
+
+{{- define "kafka.externalType" -}}
+{{ .Values.external.type | default "LoadBalancer" }}
+{{- end }}
+
+{{/* The port that outside clients use, from a list of the context and a pod's index. Kubernetes cannot add
+numbers in a variable, so the index is the last digit of a node port. */}}
+{{- define "kafka.externalPort" -}}
+{{- $external := (first .).Values.external }}
+{{- if eq (include "kafka.externalType" (first .)) "NodePort" -}}
+{{ div ($external.firstNodePort | default 30090) 10 }}{{ last . }}
+{{- else -}}
+9094
+{{- end }}
+{{- end }}

@@ -34,6 +34,7 @@ spec:
     - {name: kafka, port: 9093, targetPort: kafka}
     - {name: http, port: 9096, targetPort: http}
 {{- if .Values.external.domain }}
+{{- $type := include "kafka.externalType" . }}
 {{- range $index := include "kafka.replicas" . | int | until }}
 {{- $pod := printf "%s-%d" (include "kafka.name" $) $index }}
 {{- $dns := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $.Values.external.domain) }}
@@ -47,9 +48,11 @@ metadata:
   annotations:
     {{- merge $dns ($.Values.external.annotations | default dict) | toYaml | nindent 4 }}
 spec:
-  type: LoadBalancer
+  type: {{ $type }}
+  {{- if ne $type "ClusterIP" }}
   # ACLs and the throttling of wrong passwords need the client's own IP address.
   externalTrafficPolicy: Local
+  {{- end }}
   {{- with $.Values.external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
@@ -57,6 +60,11 @@ spec:
   selector:
     statefulset.kubernetes.io/pod-name: {{ $pod }}
   ports:
-    - {name: external, port: 9094, targetPort: external}
+    - name: external
+      port: 9094
+      targetPort: external
+      {{- if eq $type "NodePort" }}
+      nodePort: {{ include "kafka.externalPort" (list $ $index) }}
+      {{- end }}
 {{- end }}
 {{- end }}

@@ -37,7 +37,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "kafka.labels" . | nindent 8 }}
+        {{- merge (include "kafka.labels" . | fromYaml) ($v.podLabels | default dict) | toYaml | nindent 8 }}
       {{- with $annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -47,12 +47,7 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        {{- include "kafka.podSecurityContext" . | nindent 8 }}
       {{- if not $isEmbedded }}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -61,6 +56,11 @@ spec:
           labelSelector:
             matchLabels:
               {{- include "kafka.selector" . | nindent 14 }}
+      {{- end }}
+      {{- range $key := list "priorityClassName" "serviceAccountName" }}
+      {{- with get $v $key }}
+      {{ $key }}: {{ quote . }}
+      {{- end }}
       {{- end }}
       {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" }}
       {{- with get $v $key }}
