@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Name the scrape job iggy-gateway-kafka, or change the first rule.
+# Alert rules for Prometheus. Name the scrape job iggy-gateway-kafka, or change the first three rules.
 # The gateways with the same labels job and namespace count as one cluster.
 groups:
   - name: iggy-kafka-server
@@ -8,7 +8,22 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus cannot read the metrics. Check the process, IGGY_KAFKA_HTTP_ADDR and the login.
+          summary: Prometheus cannot read the metrics. Check the process, IGGY_KAFKA_HTTP_ADDR and the password, which on a gateway needs Iggy.
+
+      - alert: IggyKafkaVanished
+        expr: >-
+          count by (job, namespace) (max_over_time(up{job="iggy-gateway-kafka"}[1d]))
+          unless count by (job, namespace) (up{job="iggy-gateway-kafka"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Service discovery finds no server, but found one within the last day. Check that its pod can start.
+
+      - alert: IggyKafkaRestartsOften
+        expr: changes(process_start_time_seconds{job="iggy-gateway-kafka"}[15m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: The server has restarted at least three times in 15 minutes. Check its log and its memory limit.
 
       - alert: IggyKafkaNotReady
         expr: iggy_kafka_gateway_ready == 0

@@ -1,19 +1,12 @@
-"""contrib/alerts.yaml: promtool evaluates each rule, and real servers have the series that the rules read."""
+"""contrib/alerts.yaml: promtool evaluates each rule. In ../systems, Prometheus does so with real servers."""
 
 import json
 import re
 import subprocess
 from pathlib import Path
 
-from confluent_kafka import Consumer, TopicPartition
-
 from tests import TESTS
-from tests.support.authority import Authority, files_of
-from tests.support.deployment import deployment
-from tests.support.metrics import metrics
 from tests.support.peers import need_packages
-from tests.support.tokens import key_set, oauth_settings
-from tests.support.wait import wait_until
 
 RULES = Path(TESTS).parent / "contrib/alerts.yaml"
 PREFIX = "iggy_kafka_gateway_"
@@ -21,6 +14,8 @@ PREFIX = "iggy_kafka_gateway_"
 # alert: {series: (values of a healthy server, values that raise the alert)}, one for each of 30 minutes
 CASES = {
     "Down": {'up{job="iggy-gateway-kafka"}': ("1x28 0 0", "1x25 0x4")},
+    "Vanished": {'up{job="iggy-gateway-kafka"}': ("1x28 stale", "1x15 stale")},
+    "RestartsOften": {'process_start_time_seconds{job="iggy-gateway-kafka"}': ("0x20 1 2x8", "0x20 1 2 3x7")},
     "NotReady": {"ready": ("1x28 0 0", "1x25 0x4")},
     "LogsErrors": {'log_lines_total{level="error"}': ("0 3x29", "0x28 1 1")},
     "ConnectionsNearLimit": {"connections_open": ("89x30", "91x30"), "connections_limit": ("100x30",) * 2},
@@ -50,7 +45,7 @@ def series_of(alert, is_raised):
     namespace = alert if is_raised else f"healthy {alert}"
     for selector, values in CASES[alert].items():
         name, _, labels = selector.rstrip("}").partition("{")
-        name = name if name == "up" else PREFIX + name
+        name = name if name.startswith(("up", "process_")) else PREFIX + name
         yield {"series": f'{name}{{namespace="{namespace}",{labels}}}', "values": values[is_raised]}
 
 
@@ -64,28 +59,3 @@ def test_each_alert_fires_for_its_fault_and_not_for_a_healthy_server(tmp_path):
     (tmp_path / "tests.yaml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
     need_packages("prometheus")
     subprocess.run(["promtool", "test", "rules", tmp_path / "tests.yaml"], check=True)
-
-
-def test_real_servers_have_every_series_of_the_rules(tmp_path):
-    tls = files_of(Authority(tmp_path, "root").issue())
-    listeners = "inside:PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
-    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", LISTENERS=listeners, **tls) as server:
-        subprocess.run(["kcat", "-b", server.bootstrap, "-P", "-t", "orders"], input=b"record", check=True)
-        consumer = Consumer({"bootstrap.servers": server.bootstrap, "group.id": "shop"})
-        consumer.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False)
-        consumer.close()
-        wait_until(lambda: "group_lag_records" in metrics(server))
-        served = metrics(server)
-    (tmp_path / "keys.json").write_bytes(key_set())
-    with deployment("embedded", HTTP_ADDR="127.0.0.1:0", **oauth_settings(tmp_path / "keys.json")) as server:
-        served = metrics(server) | served
-    with deployment("0.12", gateways=1) as gateways:
-        served |= metrics(gateways[1])
-
-    selectors = re.findall(PREFIX + r'(\w+)(?:\{(\w+)="(\w+)"\})?', RULES.read_text())
-    divisions = re.findall(rf"{PREFIX}(\w+) / {PREFIX}(\w+)", RULES.read_text())
-    assert selectors and divisions
-    for name, label, value in selectors:
-        assert any(not label or (label, value) in labels for labels in served[name]), name
-    for part, whole in divisions:  # a division gives a result only for equal labels
-        assert served[part].keys() == served[whole].keys()
