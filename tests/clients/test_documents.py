@@ -25,6 +25,7 @@ import pytest
 from tests import TESTS
 from tests.support.builds import binary
 from tests.support.deployment import deployment
+from tests.support.manual import blocks, commands_of, commands_under
 from tests.support.peers import need
 from tests.support.provider import Provider
 from tests.support.server import free_ports
@@ -47,8 +48,13 @@ PROVED_ELSEWHERE = {
     'pip install "git+file://$PWD"': "tests/operations/packages/test_wheel.py",
     "pytest test_orders.py": "tests/operations/packages/test_fixture.py",
     "pytest test_servers.py": "tests/operations/packages/test_fixture.py",
-    "docker compose up": "tools/clean_debian image builds the image",
-    "docker compose --profile iggy up": "tools/clean_debian image builds the image",
+    "docker compose up": "tests/operations/systems/test_docker.py",
+    "docker compose --profile iggy up": "tests/operations/systems/test_docker.py, without Apache's image",
+    "docker compose -f compose.test.yaml up --wait": "tests/operations/systems/test_docker.py",
+    "javac ContainerTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c ContainerTest": "tests/operations/systems/test_docker.py",
+    "python3 -m pytest test_container.py": "tests/operations/systems/test_docker.py",
+    "javac -d . SpringTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c shop.SpringTest": "tests/operations/packages/test_recipes.py",
+    "pipx install kafka-python": "tests/peers/setup.sh python",
     "docker compose --profile cluster up": "tests/bridge/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",
@@ -56,23 +62,14 @@ PROVED_ELSEWHERE = {
     "javac OrdersTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c OrdersTest": "tests/operations/packages/test_recipes.py",
     "go test -v orders_test.go": "tests/operations/packages/test_recipes.py",
     "node --test orders.test.mjs": "tests/operations/packages/test_recipes.py",
-    "sudo apt install ./iggy-gateway-kafka_*.deb": "tests/operations/packages/test_debian.py",
+    "sudo apt install ./iggy-gateway-kafka_*.deb": "tests/operations/systems/test_service.py",
     "sudo cmake --install build/release": "tests/operations/packages/test_install.py",
-    "kubectl create secret generic iggy-login --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/packages/test_chart.py has its keys",
-    "kubectl create secret generic kafka-superuser --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/packages/test_chart.py has its keys",
-    "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/packages/test_chart.py has its keys",
+    "kubectl create secret generic iggy-login --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
+    "kubectl create secret generic kafka-superuser --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
+    "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/systems/test_kubernetes.py",
+    **dict.fromkeys(commands_under("docs/OPERATING.md", "In a container"), "tests/operations/systems/test_docker.py"),
+    **dict.fromkeys(commands_under("docs/KUBERNETES.md", "Backup and restore"), "tests/operations/packages/test_chart.py"),
 }
-
-
-def blocks(document):
-    """(text before it, language, content) of every code block."""
-    with open(os.path.join(REPOSITORY, document), encoding="utf-8") as file:
-        parts = re.split(r"^```(.*)\n((?:.*\n)*?)```$", file.read(), flags=re.M)
-    return list(zip(parts[0::3], parts[1::3], parts[2::3], strict=False))
-
-
-def commands_of(block):
-    return [re.sub(r"  +#.*", "", line) for line in block.splitlines()]
 
 
 class Reader:
@@ -115,6 +112,9 @@ class Reader:
     def do(self, command):
         """What a command prints. One that serves goes on."""
         if command in PROVED_ELSEWHERE:
+            return ""
+        if exported := re.fullmatch(r"export (\w+)=([\w./-]+)", command):
+            self.environment[exported[1]] = exported[2]
             return ""
         if SERVES.fullmatch(command):
             return self.serve(command)
