@@ -1,4 +1,4 @@
-"""./run, the image and the tests in new roots of Debian, with nothing installed but git."""
+"""./run and the tests in new roots of Debian, with nothing installed but git."""
 
 import subprocess
 
@@ -8,7 +8,7 @@ from tests import ROOT
 
 # The part of --release, and the arguments of tools/clean_debian.
 SYSTEMS = {
-    "12": ("clean-debian", "run image"),
+    "12": ("clean-debian", "run"),
     "13": ("clean-debian", "--debian=trixie no-apt sudo-test"),
     "testing": ("clean-debian", "--debian=testing sudo-run sudo-test"),
     "12-all": ("clean-debian-all", "all"),

@@ -2,7 +2,8 @@
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
 # PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python. The default
-# leaves out those that few tests need: suites node_confluent bench_sdk bench_producer kfake helm. Everything goes to $PEERS_HOME (default
+# leaves out those that few tests need: suites node_confluent bench_sdk bench_producer kfake helm kubernetes
+# testcontainers spring. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
 # the system packages of each part.
 # env: FORCE=1 does parts again. Logs: $PEERS_HOME/log/PART.log. Exit 1: a part failed.
@@ -11,7 +12,7 @@ set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
 ALL="node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
-BY_NAME="suites node_confluent bench_sdk bench_producer kfake helm"
+BY_NAME="suites node_confluent bench_sdk bench_producer kfake helm kubernetes testcontainers spring"
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -110,6 +111,24 @@ do_helm() { # Debian 12 has none
         echo "The tests of the Helm chart need micromamba or Helm 4 in PATH."
         return 1
     fi
+}
+
+do_kubernetes() { # the control plane and kubectl
+    rm -rf "$H/kubernetes"
+    micromamba create -y -q --no-rc -r "$H/tmp/mamba" -p "$H/kubernetes" -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16
+}
+
+maven_libraries() { # FOLDER: the jar files of its pom.xml
+    rm -rf "${H:?}/$1" && mkdir "$H/$1" && cp "$PEERS/$1/pom.xml" "$H/$1/" || return 1
+    (cd "$H/$1" && mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies -DoutputDirectory=libs)
+}
+
+do_spring() { maven_libraries spring; }
+
+do_testcontainers() { # Python's packages are for the guest of tests/operations/systems
+    maven_libraries testcontainers &&
+        "$H/py/bin/python" -m pip install -q --no-input --only-binary :all: --python-version 3.13 --no-compile \
+            --target "$H/testcontainers/python" -r "$PEERS/testcontainers/requirements.txt"
 }
 
 do_go() {
@@ -218,7 +237,8 @@ do_suites() { # what ../clients/suites runs: librdkafka's own tests, and those o
 
 needs() { # PART: the parts that must be there first
     case $1 in
-        java | junit) echo kafka ;;
+        java | junit | spring) echo kafka ;;
+        testcontainers) echo kafka python ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
         nodejs | go | kfake | iggy_python | old_confluent | old_python) echo python ;;
@@ -234,7 +254,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;
         python) echo requirements.txt ;;
-        junit | nodejs | helm | old_confluent | old_python) echo /dev/null ;;
+        junit | nodejs | helm | kubernetes | old_confluent | old_python) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json ;;
         librdkafka | node_confluent) echo clients/matrix/js-confluent ;;
         oidc) echo peers/oidc/package{,-lock}.json ;;
@@ -242,6 +262,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         bench) echo ../bench/kbench.c ;;
         bench_sdk) echo ../bench/sdk ;;
         bench_producer) echo peers/iggy/{Cargo.*,producer} ;;
+        spring | testcontainers) echo "peers/$1" ;;
         kfake) echo ../bench/kfake ;;
         suites) echo clients/matrix/js-confluent clients/matrix/go/go.mod clients/matrix/go/go.sum ;;
         iggy_python) echo peers/iggy/requirements-*.txt ;;

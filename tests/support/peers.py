@@ -31,6 +31,7 @@ PARTS = {
     "js/": "node",
     "kafka-python-": "old_python",
     "kafka": "kafka",
+    "kubernetes/": "kubernetes",
     "nodejs/": "node",
     "py/": "python",
     "steady": "steady",

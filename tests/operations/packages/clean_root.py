@@ -10,7 +10,7 @@ from pathlib import Path
 from tests import ROOT
 from tests.support.peers import need_packages
 
-CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "iggy-gateway-kafka" / "debian-12"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "iggy-gateway-kafka"
 
 # The kernel hands ELF files for ARM64 (machine 0xb7, at byte 18) to qemu. Since Linux 6.7, a user namespace
 # has such rules of its own, so those of the machine do not change.
@@ -67,25 +67,35 @@ def beside_a_source(program, commands, *options):
         wait $source"""
 
 
-def make_cache():
-    need_packages("long")
-    CACHE.parent.mkdir(parents=True, exist_ok=True)
-    with CACHE.with_suffix(".lock").open("w") as lock:
+def cached(name, make):
+    """The directory of this name in the cache. If it is missing, make(path) creates it under another name."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not CACHE.exists():
-            partial = CACHE.with_suffix(".partial")
+        if not (CACHE / name).exists():
+            need_packages("long")
+            partial = CACHE / f"{name}.partial"
             shutil.rmtree(partial, ignore_errors=True)
-            subprocess.run([ROOT / "tools/debian_root", partial], check=True)
-            CleanRoot(partial).run("apt-get clean && apt-get update", network=True)
-            partial.rename(CACHE)
+            make(partial)
+            partial.rename(CACHE / name)
+    return CACHE / name
+
+
+def debian_12():
+    """The cached root, which must not change."""
+
+    def make(path):
+        subprocess.run([ROOT / "tools/debian_root", path], check=True)
+        CleanRoot(path).run("apt-get clean && apt-get update", network=True)
+
+    return cached("debian-12", make)
 
 
 @contextmanager
 def clean_root(path):
     """A new root at `path`, which is deleted afterwards."""
-    make_cache()
     try:
-        subprocess.run(["cp", "-aT", CACHE, path], check=True)
+        subprocess.run(["cp", "-aT", debian_12(), path], check=True)
         yield CleanRoot(path)
     finally:
         subprocess.run(["rm", "-rf", "--one-file-system", path], check=True)

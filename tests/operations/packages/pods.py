@@ -8,12 +8,14 @@ import json
 import os
 import re
 import shlex
+import shutil
 import ssl
 import subprocess
 import urllib.error
 import urllib.request
 
-from tests.support.builds import binary
+from tests import ROOT
+from tests.support.builds import PROGRAM, binary
 from tests.support.compose import CONTAINERFILE, IMAGE
 from tests.support.network import on
 from tests.support.wait import wait_until
@@ -66,7 +68,8 @@ class Pod:
 
         for name in (*SYSTEM_DIRECTORIES, "image"):
             (self.root / name).mkdir(parents=True)
-        (self.root / "image" / ENTRY_POINT[0]).touch()
+        (self.root / "image" / PROGRAM).touch()
+        shutil.copy(ROOT / "packaging/image" / ENTRY_POINT[0], self.root / "image")
         claims = [claim["metadata"]["name"] for claim in stateful_set["spec"].get("volumeClaimTemplates", [])]
         for mount in self.container.get("volumeMounts", []):
             self._add_volume(mount, claims)
@@ -95,7 +98,7 @@ class Pod:
         script = f"""
             for name in {" ".join(SYSTEM_DIRECTORIES)}; do mount --rbind "/$name" "$name"; done
             mount --bind ../hosts etc/hosts
-            mount --bind {shlex.quote(binary())} image/{ENTRY_POINT[0]}
+            mount --bind {shlex.quote(binary())} image/{PROGRAM}
             exec chroot --userspec={security["runAsUser"]}:{security["runAsGroup"]} --groups={security["fsGroup"]} . env -i "$@" """
         return ["unshare", "--mount", "sh", "-euc", script, "pod", *map("=".join, variables.items()), *command]
 

@@ -1,4 +1,4 @@
-"""The Helm chart, judged by Helm and by Kubernetes' schema. Its pods run as processes (pods.py)."""
+"""The Helm chart, judged by Helm. Its pods run as processes (pods.py), and ../systems gives it to Kubernetes."""
 
 import base64
 import json
@@ -6,13 +6,14 @@ import re
 import subprocess
 from pathlib import Path
 
-import kubernetes_validate
 import pytest
 import yaml
 
 from tests import ROOT
+from tests.operations.packages.chart_values import EMBEDDED, FORMS, IGGY, IMAGE, SECURED, WITH_MTLS
 from tests.operations.packages.pods import NAMESPACE, Cluster, of_kind, variables_of
 from tests.support.deployment import deployment
+from tests.support.manual import commands_under
 from tests.support.peers import HOME, installed
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
@@ -22,34 +23,6 @@ pytestmark = pytest.mark.needs("helm")
 CHART = ROOT / "contrib/helm/iggy-gateway-kafka"
 USER = {"user": {"username": ROOT_USER, "password": ROOT_PASSWORD}}
 BOOTSTRAP = f"kafka.{NAMESPACE}.svc:9093"
-
-IMAGE = {"image": {"repository": "gateway"}}
-EMBEDDED = IMAGE | {"embedded": {"superuserSecret": "user"}}
-IGGY = IMAGE | {"backend": "iggy", "iggy": {"addresses": ["iggy:8090"], "credentialsSecret": "user"}}
-SECURED = {
-    "tls": {"secret": "certificate", "http": True},
-    "sasl": {"enabled": True},
-    "external": {"domain": "kafka.example"},
-    "metrics": {"serviceMonitor": {"enabled": True, "credentialsSecret": "user"}},
-}
-WITH_MTLS = {"tls": {"secret": "certificate", "clientCaSecret": "ca"}, "external": {"domain": "kafka.example", "sourceRanges": ["10.0.0.0/8"]}}
-SCHEDULED = {
-    "imagePullSecrets": [{"name": "registry"}],
-    "nodeSelector": {"disk": "ssd"},
-    "tolerations": [{"key": "kafka", "operator": "Exists"}],
-    "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}},
-    "podAnnotations": {"team": "orders"},
-    "extraVolumes": [{"name": "map", "configMap": {"name": "topics"}}],
-    "extraVolumeMounts": [{"name": "map", "mountPath": "/map"}],
-}
-FORMS = {
-    "embedded": EMBEDDED,
-    "embedded-secured": EMBEDDED | SECURED | {"embedded": {"superuserSecret": "user", "iggyListener": True, "storage": {"className": "fast"}}},
-    "embedded-maintenance": IMAGE | {"embedded": {"superuserSecret": "user", "maintenance": True}},
-    "iggy": IGGY,
-    "iggy-mtls-without-optional-values": IGGY | WITH_MTLS | dict.fromkeys([*SCHEDULED, "settings", "resources"]) | {"fullnameOverride": "no"},
-    "iggy-secured": IGGY | SECURED | SCHEDULED,
-}
 
 
 def helm(*words, values):
@@ -121,14 +94,10 @@ def test_the_chart_has_the_version_of_the_program():
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_helm_lint_and_the_schema_of_kubernetes_accept(form):
+def test_helm_lint_accepts(form):
     linted = helm("lint", "--strict", CHART, values=FORMS[form])
     assert (linted.returncode, linted.stderr) == (0, ""), linted.stdout
-
-    manifests = [one for one in rendered(FORMS[form]) if one["kind"] != "ServiceMonitor"]  # not a kind of Kubernetes
-    for manifest in manifests:
-        kubernetes_validate.validate(manifest, "1.37", strict=True)
-    assert bool(of_kind(manifests, "PodDisruptionBudget")) == form.startswith("iggy")
+    assert bool(of_kind(rendered(FORMS[form]), "PodDisruptionBudget")) == form.startswith("iggy")
 
 
 @pytest.mark.parametrize(
@@ -153,6 +122,9 @@ def test_helm_lint_and_the_schema_of_kubernetes_accept(form):
         (IGGY | {"settings": {"IGGY_PASSWORD": "a"}}, "settings.IGGY_PASSWORD is set by the chart"),
         (IGGY | {"settings": {"retention.ms": 1}}, "such as RETENTION_MS"),
         (IGGY | {"settings": {"SASL_OAUTHBEARER_JWKS_ENDPOINT_URL": "https://a.example"}}, "needs sasl.enabled=true"),
+        (IGGY | {"external": {"type": "NodePort", "sourceRanges": ["10.0.0.0/8"]}}, "needs external.type=LoadBalancer"),
+        (IGGY | {"external": {"type": "NodePort"}, "replicas": 11}, "at most 10 replicas"),
+        (IGGY | {"external": {"firstNodePort": 30091}}, "firstNodePort"),
         (IGGY | {"replicaCount": 2}, "replicaCount"),
         (IGGY | {"backend": "bridge"}, "backend"),
         (IGGY | {"iggy": IGGY["iggy"] | {"addresses": ["iggy"]}}, "addresses"),
@@ -179,24 +151,39 @@ def test_settings_reach_the_pod_as_they_were_written():
     assert [variables.get(f"IGGY_KAFKA_{name}") for name in settings] == [*texts.values(), str(1 << 40), "false", None]
 
 
+def test_each_pod_advertises_the_node_port_of_its_service():
+    manifests = rendered(IGGY | {"external": {"domain": "kafka.example", "insecure": True, "type": "NodePort"}})
+    (container,) = of_kind(manifests, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"]
+    services = {one["metadata"]["name"]: one["spec"]["ports"][0] for one in of_kind(manifests, "Service")}
+
+    for pod in "kafka-0", "kafka-2":
+        listeners = variables_of(container, pod, USER)["IGGY_KAFKA_ADVERTISED_LISTENERS"]
+        assert listeners.endswith(f"external://{pod}.kafka.example:{services[f'{pod}-external']['nodePort']}")
+
+
 # ---- pods ----
 
 
 @pytest.mark.root
 def test_the_embedded_broker_serves_a_record_that_was_restored_in_maintenance(network, tmp_path):
-    manifests = rendered(EMBEDDED | {"metrics": {"public": True}})
+    backup, restore = (re.search(r"sh -c '(.*)'", line)[1] for line in commands_under("docs/KUBERNETES.md", "Backup and restore") if " exec " in line)
+    ids = {"runAsUser": 1000720000, "runAsGroup": 0, "fsGroup": 1000720000}  # as on OpenShift
+    manifests = rendered(EMBEDDED | {"metrics": {"public": True}, "podSecurityContext": ids})
     cluster = Cluster(manifests, USER, network, tmp_path)
     (pod,) = cluster.pods
     write(cluster, BOOTSTRAP)
-    assert ROOT_USER in pod.execute("iggy-gateway-kafka users list; iggy-gateway-kafka backup /data/backup")
+    assert ROOT_USER in pod.execute("iggy-gateway-kafka users list")
+    pod.execute(f"({backup}) > /data/backup.tar")
+    cluster.kcat("-b", BOOTSTRAP, "-P", "-t", "orders", lines="later\n")
 
     pod.upgrade(rendered(FORMS["embedded-maintenance"]))
     assert not {"livenessProbe", "readinessProbe"} & set(pod.container)
-    restore = "rm -r /data/log; cp -a /data/backup /data/log; iggy-gateway-kafka repair --apply"
-    assert pod.execute(restore).startswith("Nothing to repair in /data/log: 1 topic")
+    pod.execute(f"({restore}) < /data/backup.tar")
+    assert pod.execute("iggy-gateway-kafka repair --apply").startswith("Nothing to repair in /data/log: 1 topic")
 
     pod.upgrade(manifests)
     pod.wait_for_probes()
+    assert cluster.kcat("-b", BOOTSTRAP, "-C", "-t", "orders", "-e").stdout == "tea\n"
     assert read(cluster, BOOTSTRAP) == "tea\n"
     assert pod.get("http", "http", "/metrics") == 200
     assert not re.search("has no effect|is ignored", pod.log())

@@ -1,9 +1,8 @@
-"""contrib/kubernetes.yaml without Kubernetes: its schema, and its variables and probes on real gateways."""
+"""contrib/kubernetes.yaml without Kubernetes: its variables and probes on real gateways."""
 
 import re
 import subprocess
 
-import kubernetes_validate
 import pytest
 import yaml
 
@@ -22,13 +21,6 @@ BUDGET, SERVICE, HEADLESS, STATEFUL_SET = (manifest["spec"] for manifest in MANI
 
 def variables_of(index):
     return pods.variables_of(CONTAINER, f"kafka-{index}", {"iggy-login": {"username": ROOT_USER, "password": ROOT_PASSWORD}})
-
-
-def test_the_manifests_match_the_schema_of_kubernetes():
-    for manifest in MANIFESTS:
-        kubernetes_validate.validate(manifest, "1.37", strict=True)
-    with pytest.raises(kubernetes_validate.ValidationError):
-        kubernetes_validate.validate(MANIFESTS[1] | {"spec": {"selectors": {}}}, "1.37", strict=True)
 
 
 def test_selectors_ports_and_host_names_lead_to_the_gateways():
