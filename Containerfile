@@ -21,7 +21,7 @@ RUN apt-get update \
         libsnappy1v5 libsqlite3-0 libssl3 libstdc++6 libuv1 libxxhash0 libzstd1 \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 999 gateway \
-    && install -d -o gateway -g root -m 770 /data
+    && install -d -o gateway -g root -m 775 /data
 COPY --from=build /source/build/release/iggy-gateway-kafka /source/build/release/iggy-gateway-kafka-import /usr/local/bin/
 # Apache's Helm chart starts the program by this path.
 RUN ln -s /usr/local/bin/iggy-gateway-kafka /iggy-gateway-kafka

@@ -87,7 +87,7 @@ enum status store_catalog_copy(struct store *s) MUST_USE;
 bool store_check_pause(struct store *s);
 bool store_is_paused(const struct store *s);
 
-/* Whether the last run has ended without a clean shutdown. False for a restored backup. Any thread. */
+/* Whether the last run had no clean shutdown, or a repair has followed it. False for a backup. Any thread. */
 bool store_follows_crash(const struct store *s);
 
 /* Folders of deleted topics that store_open removed, because a crash had interrupted the deletion. */

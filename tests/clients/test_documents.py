@@ -54,7 +54,7 @@ PROVED_ELSEWHERE = {
     "javac ContainerTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c ContainerTest": "tests/operations/systems/test_docker.py",
     "python3 -m pytest test_container.py": "tests/operations/systems/test_docker.py",
     "javac -d . SpringTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c shop.SpringTest": "tests/operations/packages/test_recipes.py",
-    "pipx install kafka-python": "tests/peers/setup.sh python",
+    "pipx install kafka-python": "tests/peers/setup.sh python installs that package with pip",
     "docker compose --profile cluster up": "tests/bridge/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",

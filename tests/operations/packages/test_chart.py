@@ -175,6 +175,7 @@ def test_the_embedded_broker_serves_a_record_that_was_restored_in_maintenance(ne
     assert ROOT_USER in pod.execute("iggy-gateway-kafka users list")
     pod.execute(f"({backup}) > /data/backup.tar")
     cluster.kcat("-b", BOOTSTRAP, "-P", "-t", "orders", lines="later\n")
+    assert pod.execute(f"({restore}) < /data/backup.tar > /dev/null || echo refused") == "refused\n"
 
     pod.upgrade(rendered(FORMS["embedded-maintenance"]))
     assert not {"livenessProbe", "readinessProbe"} & set(pod.container)

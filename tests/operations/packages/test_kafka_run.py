@@ -41,7 +41,8 @@ def settings(**variables):
 @pytest.mark.parametrize(
     ("variables", "wanted"),
     [
-        ({}, {"LISTENERS": "PLAINTEXT://0.0.0.0:9092", "ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9092", "AUTO_CREATE_TOPICS": "true"}),
+        ({}, {"BIND_ADDR": "0.0.0.0:9092", "ADVERTISED_HOST": "localhost", "LISTENERS": None, "AUTO_CREATE_TOPICS": "true"}),
+        ({"IGGY_KAFKA_BIND_ADDR": "0.0.0.0:1234", "IGGY_KAFKA_SASL_ENABLED": "true"}, {"BIND_ADDR": "0.0.0.0:1234", "LISTENERS": None}),
         ({"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka:1234,CONTROLLER://kafka:1235"}, {"LISTENERS": "PLAINTEXT://0.0.0.0:1234"}),
         ({"KAFKA_AUTO_CREATE_TOPICS_ENABLE": "false", "CLUSTER_ID": "shop"}, {"AUTO_CREATE_TOPICS": "false", "CLUSTER_ID": "shop"}),
         ({"KAFKA_LOG_RETENTION_HOURS": "2", "KAFKA_LOG_RETENTION_MINUTES": "3"}, {"RETENTION_MS": "3min"}),
@@ -57,7 +58,7 @@ def settings(**variables):
 )
 def test_variables_become_settings(variables, wanted):
     found = settings(**variables)
-    assert {name: found[name] for name in wanted} == wanted
+    assert {name: found.get(name) for name in wanted} == wanted
 
 
 def test_each_translation_is_the_one_that_the_server_advises():
@@ -79,7 +80,13 @@ def test_other_variables_are_named_without_their_values():
 
 @pytest.mark.parametrize(
     ("variables", "message"),
-    [({"KAFKA_LISTENERS": "CONTROLLER://:9093"}, "has only controllers"), ({"KAFKA_NUM_PARTITIONS": "$(exit 0)"}, "DEFAULT_PARTITIONS")],
+    [
+        ({"KAFKA_LISTENERS": "CONTROLLER://:9093"}, "has only controllers"),
+        ({"KAFKA_PROCESS_ROLES": "controller"}, "has no broker"),
+        ({"KAFKA_CONTROLLER_QUORUM_VOTERS": "1@a:9093,2@b:9093"}, "this server is one broker"),
+        ({"KAFKA_LISTENER_NAME_OUTSIDE_SSL_CLIENT_AUTH": "REQUIRED"}, "needs IGGY_KAFKA_TLS_CLIENT_CA_FILE"),
+        ({"KAFKA_NUM_PARTITIONS": "$(exit 0)"}, "DEFAULT_PARTITIONS"),
+    ],
 )
 def test_a_wrong_value_stops_the_start(variables, message):
     done = check(**variables)

@@ -164,7 +164,8 @@ def test_the_recipe_for_python_serves_a_record(guest):
 def test_the_image_has_the_commands_files_and_user_of_earlier_releases(guest):
     assert guest.run(f"docker run --rm {NAME} --version").stdout.startswith(f"{NAME} ")
     assert "is not a data folder" in guest.run(f"docker run --rm {NAME} verify", check=False).stderr
-    guest.run(f"docker run --rm --user 10001:10001 --entrypoint /{NAME} {NAME} --version")
+    gateway = "-e IGGY_KAFKA_IGGY_ADDR=127.0.0.1:8090 -e IGGY_KAFKA_IGGY_PASSWORD=iggy --user 10001:10001"
+    assert "IGGY_KAFKA_BACKEND=iggy" in guest.run(f"docker run --rm {gateway} --entrypoint /{NAME} {NAME} --check-config").stdout
 
     shown = guest.run(f"docker run --rm {NAME} sh -ec 'test -s /etc/ssl/certs/ca-certificates.crt; id'").stdout
     assert shown == "uid=999(gateway) gid=999(gateway) groups=999(gateway)\n"

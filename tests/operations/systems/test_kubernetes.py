@@ -131,6 +131,10 @@ def test_an_upgrade_of_the_released_chart_changes_only_the_image_and_can_be_roll
     cluster.run("helm rollback kafka")
     assert state() == before
 
+    context = template_of(cluster)["spec"]["securityContext"]
+    helm(cluster, f"upgrade kafka {CHART} {option} --set podSecurityContext.runAsUser=1234", values)
+    assert template_of(cluster)["spec"]["securityContext"] == context | {"runAsUser": 1234}
+
 
 @pytest.mark.parametrize("release", ["8c11f9c", "505e5669"])
 def test_the_manifests_apply_over_those_of_a_release(cluster, release):

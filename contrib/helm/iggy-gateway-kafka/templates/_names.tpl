@@ -37,19 +37,18 @@ app.kubernetes.io/instance: {{ include "kafka.name" . | quote }}
 {{ merge (include "kafka.selector" . | fromYaml) (include "kafka.ownLabels" . | fromYaml) | toYaml }}
 {{- end }}
 
-{{/* `helm upgrade --reuse-values` does not see values.yaml, so a release of chart 0.4.0 needs the defaults here. */}}
+{{/* `helm upgrade --reuse-values` of a release of chart 0.4.0 does not see values.yaml, and needs its defaults here. */}}
 {{- define "kafka.podSecurityContext" -}}
-{{- with .Values.podSecurityContext }}
-{{- toYaml . }}
-{{- else -}}
-fsGroup: 65532
-fsGroupChangePolicy: OnRootMismatch
-runAsGroup: 65532
-runAsNonRoot: true
-runAsUser: 65532
-seccompProfile:
-  type: RuntimeDefault
+{{- $given := .Values.podSecurityContext | default dict }}
+{{- $context := dict }}
+{{- if not (or $given.seccompProfile $given.fsGroupChangePolicy) }}
+  {{- $context = dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532
+    "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
 {{- end }}
+{{- range $key, $value := $given }}
+  {{- $context = kindIs "invalid" $value | ternary (omit $context $key) (set (deepCopy $context) $key $value) }}
+{{- end }}
+{{- toYaml $context }}
 {{- end }}
 
 {{- define "kafka.externalType" -}}
