@@ -158,7 +158,7 @@ def test_kills_of_the_machine_lose_no_acknowledged_record(guest):
 
     for boot in range(KILLS):
         wanted = len(acknowledged()) + RECORDS_BEFORE_KILL
-        guest.run(f"systemd-run python3 /root/producer.py {boot}")
+        guest.run(f"systemd-run --same-dir python3 producer.py {boot}")
         wait_until(lambda wanted=wanted: len(acknowledged()) >= wanted, "acknowledgements", seconds=600, pause=0.1)
         guest.kill()
         with guest.outside.open("a") as file:
