@@ -119,7 +119,10 @@ def test_the_lines_of_the_manual_back_up_and_restore_the_service(guest):
 
     install(guest)
     guest.run(f"echo kept | {WRITE}; {export}; {backup}")
-    guest.run(f"echo later | {WRITE}; systemctl stop {NAME}")
+    guest.run(f"echo later | {WRITE}; chown -R root:root backup")
+    assert "failed to get lock" in guest.run(f"{export}; {restore}", check=False).stderr
+
+    guest.run(f"systemctl stop {NAME}")
     assert guest.run(restore, check=False).returncode != 0
     guest.run(f"{export}; {restore}")
 
