@@ -112,13 +112,14 @@ static void response_header(struct command *cmd, const struct response *response
     bool is_final = cmd->version >= IGGY_0_12_0 && response->status == 0 && plane != IGGY_PLANE_READ;
     uint64_t op =
         changed ? atomic_fetch_add(&cmd->server->metadata_op, 1) + 1 : atomic_load(&cmd->server->metadata_op);
+    const uint64_t commit_us = cmd->commit_us != 0 ? cmd->commit_us : (uint64_t)clock_wall_us();
     *out = (struct iggy_header){
         .frame = {.kind = IGGY_REPLY, .cluster = committed ? cmd->server->cluster : (struct iggy_u128){{0}}},
         .reply = {.request_checksum = h->request_checksum,
                   .client = h->client,
                   .op = plane == IGGY_PLANE_METADATA || is_final ? op : 0,
                   .commit = cmd->session ? op : 0,
-                  .timestamp_us = committed ? (uint64_t)clock_wall_us() : h->timestamp_us,
+                  .timestamp_us = committed ? commit_us : h->timestamp_us,
                   .request = h->request,
                   .operation = cmd->type ? cmd->type->reply_operation : h->operation,
                   .status = response->status,

@@ -35,7 +35,8 @@ struct command {
         *waiting; /* set on the loop: cancelled when the client disconnects or the server stops; NULL: none */
     /* called on the loop before the memory is freed; NULL: nothing to do */
     void (*at_end)(struct command *cmd);
-    void *state; /* the handler's */
+    void *state;        /* the handler's */
+    uint64_t commit_us; /* wall clock, for the response; 0: the time of the response */
 
     /* For client.c, command.c and login.c. */
     struct link link;

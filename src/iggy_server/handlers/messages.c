@@ -72,6 +72,12 @@ static void send_on_stored(struct op *op) {
                                                                          : code_of_status(st));
     if (st)
         return;
+
+    /* The log has written the append time into the batch. As Apache's server, the response repeats it. */
+    struct iggy_batch stored;
+    if (!iggy_batch_read(s->part.records, true, &stored))
+        s->cmd->commit_us = stored.base_timestamp_us;
+
     const struct topic_info *info = topic_info(s->cmd->topic);
     struct iggy_confirmation confirmation = {
         .stream_id = info->stream_id,
