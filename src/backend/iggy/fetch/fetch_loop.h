@@ -20,10 +20,11 @@ struct fetch_loop {
     struct watch_bucket watched[WATCH_BUCKETS]; /* watch.c */
 
     /* lookups.c */
-    int64_t second;                    /* monotonic */
-    int32_t quiet_count, quiet_before; /* topics without new messages that were looked up in it, and before */
-    int32_t listed_count;              /* topics in the last listing */
-    int64_t list_after_ms;             /* after a listing has failed */
+    int64_t second;        /* monotonic */
+    int32_t quiet_count;   /* topics without another writer that were looked up in it */
+    int32_t quiet_before;  /* the same for the second before */
+    int32_t listed_count;  /* topics in the last listing */
+    int64_t list_after_ms; /* after a listing has failed */
 };
 
 /* Before the loops run. ST_NO_MEMORY. */

@@ -3,6 +3,8 @@
 #include <sys/param.h>
 
 #include "backend/iggy/fetch/fetch_loop.h"
+#include "backend/iggy/metadata/ends.h"
+#include "base/mem.h"
 #include "net/loop.h"
 
 /* A listing pays for this many topics, and if they are at least this share of all. */
@@ -11,6 +13,10 @@
 
 #define TRUST_MS        20000 /* a listing has only sums, so each topic is still read this often */
 #define FAILED_PAUSE_MS 10000
+
+/* A topic whose new messages a listing cannot explain is read alone for a time, which doubles with each failure. */
+#define GROWTH_PAUSE_MS_MIN (METADATA_FRESH_MS * 3 / 2)
+#define GROWTH_PAUSE_MS_MAX 10000
 
 /* Takes a reference, if the user may use the topic. */
 static bool lookup_accept(struct fresh_lookup *lookup, struct topic_metadata *m) {
@@ -26,11 +32,76 @@ static void lookup_on_topic(struct op *op) {
     op_complete(&container_of(op, struct fresh_lookup, topic.op)->op, op->status);
 }
 
+/* ---- the writes of this gateway ---- */
+
+/*
+ * Whether a listing is likely to confirm the topic. All watches share the listing of a tick (watch.c). A lookup
+ * that needs a newer one would cause a listing after each write.
+ */
+static bool topic_is_predictable(const struct topic_metadata *m, int64_t newer_than_ms, int64_t now_ms) {
+    const int64_t tick_ms = now_ms - now_ms % METADATA_FRESH_MS;
+    return m->growth == GROWTH_NONE ||
+           (m->growth == GROWTH_APPENDS && newer_than_ms < tick_ms && now_ms >= m->list_after_ms);
+}
+
+/*
+ * The number of messages that this gateway has added to a partition since the counters of m, and that a listing
+ * requested at listed_ms must include. -1: unknown. If the listing could lack one of them, a message of another
+ * writer could take its place in the sum.
+ */
+static int64_t partition_known_growth(struct ends *ends, const struct topic_metadata *m, int32_t partition,
+                                      int64_t listed_ms) {
+    const struct known_end known = ends_get(ends, m, partition);
+    const int64_t count = known.offset - metadata_end(&m->partitions[partition]);
+    if (count <= 0)
+        return 0;
+    return known.shown_us / 1000 < listed_ms && known.found_us / 1000 <= m->requested_ms ? count : -1;
+}
+
+/* If the known ends explain the listed sums, moves the counters of m to those ends. Sizes are estimates then. */
+static bool metadata_advance(struct ends *ends, struct topic_metadata *m, const struct topic_facts *listed,
+                             int64_t listed_ms) {
+    if (!uuid_equal(&listed->id, &m->facts.id) || listed->partitions_count != m->partitions_count ||
+        listed->messages_count <= m->facts.messages_count || listed->size_bytes <= m->facts.size_bytes)
+        return false;
+
+    /* Other loops can move the ends, so each is read once. */
+    int64_t *counts = mem_take_zeroed(m->partitions_count + 1, sizeof *counts);
+    const uint64_t added = listed->messages_count - m->facts.messages_count;
+    uint64_t explained = 0;
+    bool is_sure = counts != NULL;
+    for (int32_t i = 0; is_sure && i < (int32_t)m->partitions_count; i++) {
+        counts[i] = partition_known_growth(ends, m, i, listed_ms);
+        is_sure = counts[i] >= 0 && (uint64_t)counts[i] <= added - explained;
+        explained += (uint64_t)counts[i];
+    }
+    is_sure &= explained == added;
+
+    const uint64_t message_bytes = (listed->size_bytes - m->facts.size_bytes) / added;
+    for (uint32_t i = 0; is_sure && i < m->partitions_count; i++) {
+        struct partition_metadata *p = &m->partitions[i];
+        if (counts[i] == 0)
+            continue;
+
+        p->current_offset = (uint64_t)(metadata_end(p) + counts[i] - 1);
+        p->messages_count += (uint64_t)counts[i];
+        p->size_bytes += (uint64_t)counts[i] * message_bytes;
+    }
+    mem_free(counts);
+
+    if (is_sure) {
+        m->facts.messages_count = listed->messages_count;
+        m->facts.size_bytes = listed->size_bytes;
+    }
+    return is_sure;
+}
+
 /* ---- listings ---- */
 
-static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m) {
+static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m, int64_t newer_than_ms) {
     const int64_t now_ms = loop_now_ms(f->loop->loop), second = now_ms / 1000;
-    if (!m->is_quiet || now_ms - m->requested_ms > TRUST_MS || now_ms < f->list_after_ms)
+    if (!topic_is_predictable(m, newer_than_ms, now_ms) || now_ms - m->requested_ms > TRUST_MS ||
+        now_ms < f->list_after_ms)
         return false;
 
     if (second != f->second) {
@@ -45,10 +116,24 @@ static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m) {
     return count >= QUIET_TOPICS_MIN && count >= f->listed_count / LISTED_FOR_ONE_MAX;
 }
 
-static bool listing_confirms(const struct listing *list, struct topic_metadata *m) {
+static bool listing_confirms(struct ends *ends, const struct listing *list, struct topic_metadata *m) {
     const struct listed_topic *listed = listing_find(list, m->name);
-    if (!listed || !facts_have_same_messages(&listed->facts, &m->facts))
+    if (!listed || m->growth == GROWTH_UNKNOWN)
         return false;
+
+    if (!facts_have_same_messages(&listed->facts, &m->facts)) {
+        if (list->requested_ms < metadata_true_ms(m))
+            return false;
+
+        if (!metadata_advance(ends, m, &listed->facts, list->requested_ms)) {
+            m->growth = GROWTH_UNKNOWN;
+            m->list_pause_ms = MIN(MAX(2 * m->list_pause_ms, GROWTH_PAUSE_MS_MIN), GROWTH_PAUSE_MS_MAX);
+            m->list_after_ms = list->requested_ms + m->list_pause_ms;
+            return false;
+        }
+        m->growth = GROWTH_APPENDS;
+        m->list_pause_ms = 0;
+    }
 
     m->listed_ms = MAX(m->listed_ms, list->requested_ms);
     return true;
@@ -70,7 +155,7 @@ static void lookup_on_listing(struct op *op) {
         l->fetch->list_after_ms = loop_now_ms(l->loop) + FAILED_PAUSE_MS;
 
     struct topic_metadata *m = metadata_cached(l, lookup->topic.name, &lookup->topic.id);
-    if (list && m && listing_confirms(list, m) && lookup_accept(lookup, m))
+    if (list && m && listing_confirms(l->bridge->ends, list, m) && lookup_accept(lookup, m))
         op_complete(&lookup->op, ST_OK);
     else
         topic_look_up(l, &lookup->topic, lookup_on_topic);
@@ -96,7 +181,7 @@ bool fresh_look_up(struct bridge_loop *l, struct fresh_lookup *lookup, op_fn *do
     lookup->is_canceled = false;
     op_init(&lookup->op, l->loop, done);
     op_start(&lookup->op, lookup_on_cancel);
-    if (!m || is_recent || !listing_pays(l->fetch, m)) {
+    if (!m || is_recent || !listing_pays(l->fetch, m, lookup->topic.newer_than_ms)) {
         topic_look_up(l, &lookup->topic, lookup_on_topic);
         return false;
     }

@@ -1,6 +1,6 @@
 /*
- * Recent metadata for consumers. When a loop reads many topics without new messages, one listing shows that
- * their metadata are still true (D2-46). On the loop.
+ * Recent metadata for consumers. When a loop reads many topics that get no messages, or only those of this
+ * gateway, one listing shows that no other writer has added any (D2-46). On the loop.
  */
 #ifndef BACKEND_IGGY_FETCH_LOOKUPS_H
 #define BACKEND_IGGY_FETCH_LOOKUPS_H

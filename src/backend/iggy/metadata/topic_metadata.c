@@ -237,18 +237,23 @@ static void metadata_keep_first_ops(struct topic_metadata *m, const struct topic
     }
 }
 
-/* A server changes its counters one after the other. So only two equal answers show that the sums fit the ends. */
-static bool metadata_is_quiet(const struct topic_metadata *m, const struct topic_metadata *known) {
-    if (!facts_have_same_messages(&m->facts, &known->facts))
-        return false;
+/* A server changes its counters one after the other. So only two answers that agree show that the sums fit the ends. */
+static enum topic_growth metadata_growth(const struct topic_metadata *m, const struct topic_metadata *known) {
+    if (m->partitions_count != known->partitions_count)
+        return GROWTH_UNKNOWN;
 
     uint64_t messages_count = 0;
     for (uint32_t i = 0; i < m->partitions_count; i++) {
-        if (m->partitions[i].current_offset != known->partitions[i].current_offset)
-            return false;
-        messages_count += m->partitions[i].messages_count;
+        const struct partition_metadata *now = &m->partitions[i], *before = &known->partitions[i];
+        const int64_t added = metadata_end(now) - metadata_end(before);
+        if (added < 0 || now->messages_count - before->messages_count != (uint64_t)added)
+            return GROWTH_UNKNOWN;
+        messages_count += now->messages_count;
     }
-    return messages_count == m->facts.messages_count;
+
+    if (messages_count != m->facts.messages_count)
+        return GROWTH_UNKNOWN;
+    return facts_have_same_messages(&m->facts, &known->facts) ? GROWTH_NONE : GROWTH_APPENDS;
 }
 
 /* NULL: no memory. */
@@ -281,9 +286,12 @@ static struct topic_metadata *metadata_new(const struct topic_request *r,
                                                                   from->size_bytes, from->context};
     }
 
-    if (is_known)
+    if (is_known) {
         metadata_keep_first_ops(m, known);
-    m->is_quiet = is_known && metadata_is_quiet(m, known);
+        m->growth = metadata_growth(m, known);
+        m->list_after_ms = known->list_after_ms;
+        m->list_pause_ms = known->list_pause_ms;
+    }
     return m;
 }
 

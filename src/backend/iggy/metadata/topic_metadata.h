@@ -12,7 +12,17 @@ struct partition_metadata {
     struct iggy_partition_context context; /* 0.12, else zeros */
 };
 
-/* Never changes, apart from the cached rules and what fetch/lookups.c notes; a newer one replaces it in the cache. Counted. */
+/* What has happened to the messages of a topic since the metadata before. */
+enum topic_growth {
+    GROWTH_UNKNOWN,
+    GROWTH_NONE,
+    GROWTH_APPENDS /* none was removed */
+};
+
+/*
+ * Counted. A newer one replaces it in the cache. Only the cached rules change, and what fetch/lookups.c learns
+ * from listings: it also raises the counters, and the sizes of partitions are estimates then.
+ */
 struct topic_metadata {
     int32_t refs;
     struct str name;          /* Kafka's */
@@ -23,9 +33,10 @@ struct topic_metadata {
     int64_t first_seen_ms;    /* monotonic; since when the cache has this topic id */
     struct topic_rules rules; /* with rules_generation: of settings_cached_rules */
     uint64_t rules_generation;
-    bool is_quiet;          /* the metadata before it have shown the same messages */
-    int64_t listed_ms;      /* monotonic; a listing that was requested then has shown them, too; 0: none */
-    int64_t counted_second; /* in which it was last counted among the quiet topics */
+    enum topic_growth growth;
+    int64_t listed_ms; /* monotonic; a listing that was requested then has confirmed the counters; 0: none */
+    int64_t list_after_ms, list_pause_ms; /* after listings that have not confirmed the counters */
+    int64_t counted_second;               /* in which it was last counted among the quiet topics */
     uint32_t partitions_count;
     struct partition_metadata partitions[];
 };
