@@ -49,6 +49,11 @@ static bool all_zero(const uint8_t *p, size_t len) {
 
 /* ---- the batch header ---- */
 
+void iggy_batch_stamp(uint8_t *batch, uint64_t base_offset, uint64_t base_timestamp_us) {
+    le_set64(batch + AT_BASE_OFFSET, base_offset);
+    le_set64(batch + AT_BASE_TIMESTAMP, base_timestamp_us);
+}
+
 static bool producer_read(const uint8_t *p, bool allowed, struct iggy_producer *out) {
     if (all_zero(p, PRODUCER_BYTES))
         return true;

@@ -49,6 +49,9 @@ struct iggy_message {
     struct bytes payload, headers;
 };
 
+/* Sets what a server gives a batch when it stores it. The batch's checksum stays as it was. */
+void iggy_batch_stamp(uint8_t *batch, uint64_t base_offset, uint64_t base_timestamp_us);
+
 /*
  * The header of the batch at the start of in, which may hold more behind it. Checks no checksum and no message.
  *

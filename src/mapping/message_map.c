@@ -117,13 +117,15 @@ static bool value_is(const struct tlv_entry *e, const void *value, int32_t len) 
 }
 
 /* The record's own time, if the message could not have it (E-11). Early gateways wrote "epoch" for 0. */
-static enum status time_take(const struct tlv_entry *time, int64_t server_ms, struct mapped_record *out) {
+static enum status time_take(struct message_map *m, const struct tlv_entry *time, int64_t server_ms,
+                             struct mapped_record *out) {
     bool is_epoch = value_is(time, "epoch", 5);
     if (!is_epoch && (time->value_kind != TLV_I64 || time->value.len != sizeof(int64_t)))
         return ST_UNMAPPABLE;
     int64_t ms = is_epoch ? 0 : (int64_t)le_get64(time->value.ptr);
     if (ms < TIMESTAMP_NONE)
         return ST_UNMAPPABLE;
+    m->has_server_time |= ms == TIMESTAMP_NONE;
     out->timestamp_ms = ms == TIMESTAMP_NONE ? server_ms : ms;
     return ST_OK;
 }
@@ -148,7 +150,7 @@ static enum status gateway_message_read(struct message_map *m, const struct tlv_
     static const uint8_t mapping_version = MAPPING_VERSION, envelope_version = ENVELOPE_VERSION;
     const struct tlv_entry *value = &marks[VALUE];
     if (!value_is(&marks[VERSION], &mapping_version, 1) ||
-        (marks[TIME].key.ptr && time_take(&marks[TIME], server_ms, out)))
+        (marks[TIME].key.ptr && time_take(m, &marks[TIME], server_ms, out)))
         return ST_UNMAPPABLE;
     out->is_append_time = m->marks_append_times && marks[APPENDED].key.ptr;
     if (marks[ENVELOPE].key.ptr)
@@ -350,6 +352,7 @@ enum status message_map_add_rest(struct message_map *m, const struct iggy_batch 
     struct iggy_messages_iter it = *rest;
     struct iggy_message in;
     enum status st;
+    m->has_server_time |= b->origin_timestamp_us == 0;
     for (; (st = iggy_messages_next(&it, &in)) == ST_OK; *rest = it) {
         uint64_t offset = b->base_offset + in.offset_delta;
         if (b->base_offset > INT64_MAX || offset >= INT64_MAX)

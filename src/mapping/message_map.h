@@ -16,6 +16,7 @@ struct message_map {
     bool skip;
     bool begun;
     bool marks_append_times;       /* messages with LogAppendTime need a batch for each time */
+    bool has_server_time;          /* a record may have got its append time as its timestamp; init keeps it */
     struct record_header *headers; /* owned; of one record */
     size_t headers_room;
 };

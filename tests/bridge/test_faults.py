@@ -13,6 +13,7 @@ import pytest
 from tests.bridge.kinds import ONE_NODE, protocol_of
 from tests.bridge.load import DEADLINE, GRACE, Asker, Reader, Writer, create, ends_of
 from tests.support import effort
+from tests.support.bridge import gateway
 from tests.support.deployment import deployment
 from tests.support.faults import Faults, Plan
 from tests.support.fetchers import checked_fetches
@@ -79,12 +80,13 @@ class Load:
         return complaints + self.reader.complaints
 
     def judge(self):
-        """Complaints about what is stored, read anew."""
-        again = Reader(self.bridge.bootstrap, self.topic, PARTITIONS, self.ledger)
-        again.start()
-        missing = again.read_to(ends_of(self.bridge.bootstrap, self.topic, PARTITIONS), DEADLINE)
-        again.stopping = True
-        again.join(10)
+        """Complaints about what is stored. A new gateway reads it, which has no write in its cache."""
+        with gateway(self.bridge.server.iggy_address, **self.bridge.settings) as new:
+            again = Reader(new.bootstrap, self.topic, PARTITIONS, self.ledger)
+            again.start()
+            missing = again.read_to(ends_of(self.bridge.bootstrap, self.topic, PARTITIONS), DEADLINE)
+            again.stopping = True
+            again.join(10)
         again.check()
         self.reader.check()
         return self.ledger.verdict() + [f"a new consumer gets no further than {one}" for one in missing] + again.complaints

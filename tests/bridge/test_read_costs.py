@@ -7,6 +7,7 @@ import pytest
 
 from tests.bridge.kinds import APACHE, ONE_NODE
 from tests.support.asks import write
+from tests.support.bridge import gateway
 from tests.support.deployment import deployment
 from tests.support.faults import Faults
 from tests.support.kwire import Conn, batch, batches, fetch_body, mktopic, perr, pparts, produce
@@ -32,6 +33,12 @@ def start_bridge(request):
 def connections(bridge):
     with contextlib.ExitStack() as stack:
         yield lambda: stack.enter_context(contextlib.closing(Conn(bridge.bootstrap, timeout=50)))
+
+
+@pytest.fixture(name="other_gateway")
+def connection_to_another_gateway(bridge):
+    with gateway(bridge.server.iggy_address, **bridge.settings) as other, Conn(other.bootstrap, timeout=50) as conn:
+        yield conn
 
 
 def assert_at_most(limit, measure, what):
@@ -74,8 +81,9 @@ def bytes_for(bridge, action, *arguments):
 # ---- bytes ----
 
 
-def test_iggy_sends_the_newest_records_once_for_50_groups(bridge, connect):
-    writer, groups = connect(), [connect() for _ in range(50)]
+def test_iggy_sends_the_newest_records_once_for_50_groups(bridge, connect, other_gateway):
+    """A second gateway writes, because the first would not read its own writes."""
+    writer, groups = other_gateway, [connect() for _ in range(50)]
     values = [bytes([n]) * 10_000 for n in range(10)]
     assert mktopic(writer, "newest") == 0
     end = 0

@@ -11,10 +11,19 @@ void iggy_watch_op(struct backend *b, struct backend_watch *w);
 void iggy_offsets_op(struct backend *b, struct backend_offsets *o);
 struct backend_distance iggy_distance_op(struct backend *b);
 
+/* A write of this gateway that Iggy has stored. All of it is borrowed for the call. */
+struct appended {
+    struct topic_metadata *metadata;
+    int32_t partition;
+    const struct iggy_request *send;
+    struct bytes batch; /* as it was sent; send->tail continues it */
+    int64_t base;       /* the offset of the first message, from the response to send; -1: unknown */
+    int64_t count;      /* of messages */
+};
+
 /*
- * Records were appended through this gateway: wake the clients that wait for them, on every loop (D2-41).
- * Call it on a loop, before they are acknowledged. base: the offset of the first one; -1: unknown.
+ * Wakes the clients that wait for the records, on every loop (D2-41), and keeps the records for them if that
+ * saves a read (D2-55). Call it on the loop l, before the records are acknowledged.
  */
-void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
-                     const struct iggy_request *send, int64_t base, int64_t count);
+void bridge_appended(struct bridge_loop *l, const struct appended *write);
 #endif

@@ -15,32 +15,32 @@
 
 /* ---- places ---- */
 
-static struct cache_key key_of(const void *data, size_t size_bytes) {
-    const XXH128_hash_t hash = XXH3_128bits(data, size_bytes);
-    return (struct cache_key){hash.low64, hash.high64};
-}
-
-struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known) {
-    const struct reading *r = p->topic->reading;
-    const struct topic_metadata *m = p->topic->metadata;
-    const struct iggy_partition_context *context = &m->partitions[p->call->partition].context;
-    const enum codec codec = read_topic_codec(p->topic);
+struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, int32_t leader_epoch,
+                             enum codec codec) {
+    const struct iggy_partition_context *context = &m->partitions[partition].context;
     const struct {
         struct uuid topic;
         uint64_t incarnation, owner_generation;
         int32_t partition, leader_epoch;
         int64_t codec;
-    } name = {m->facts.id,        context->incarnation, context->owner_generation,
-              p->call->partition, r->leader_epoch,      codec};
+    } name = {m->facts.id, context->incarnation, context->owner_generation, partition, leader_epoch, codec};
     static_assert(sizeof name == 48, "padding would be hashed");
 
-    return (struct page_place){.key = key_of(&name, sizeof name),
-                               .codec = codec,
-                               .partition = p->call->partition,
-                               .offset = offset,
-                               .end = known->offset,
-                               .read_after_us = page_doubt_us(r->loop->bridge, known),
-                               .now_us = clock_us()};
+    const XXH128_hash_t hash = XXH3_128bits(&name, sizeof name);
+    return (struct cache_key){hash.low64, hash.high64};
+}
+
+struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known) {
+    const struct reading *r = p->topic->reading;
+    const enum codec codec = read_topic_codec(p->topic);
+    return (struct page_place){
+        .key = page_key_of(p->topic->metadata, p->call->partition, r->leader_epoch, codec),
+        .codec = codec,
+        .partition = p->call->partition,
+        .offset = offset,
+        .end = known->offset,
+        .read_after_us = page_doubt_us(r->loop->bridge, known),
+        .now_us = clock_us()};
 }
 
 void read_part_served(struct read_part *p, const struct chunk *last) {

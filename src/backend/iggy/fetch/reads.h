@@ -9,6 +9,7 @@
  *   positions.c   where the last response has left the consumer, and whether that is still valid
  *   response.c    the end of a round: chunks to records
  *   watch.c       waits for more messages
+ *   appended.c    gives the writes of this gateway to the page cache, and wakes the watches
  */
 #ifndef BACKEND_IGGY_READS_H
 #define BACKEND_IGGY_READS_H
@@ -124,6 +125,9 @@ static inline struct known_end read_part_end(const struct read_part *p) {
 
 /* ---- read.c ---- */
 
+/* The leader epoch of new chunks (D4-11). */
+int32_t page_leader_epoch(const struct backend *backend);
+
 /* Changes the state of a part. The change to PART_ANSWERED is told to the round or the watch. */
 void read_part_move(struct read_part *p, enum part_state to);
 
@@ -177,6 +181,10 @@ void read_part_fail(struct read_part *p, enum status st);
 /* A part that is asking or late gets another claim, for an answer that is asked for from now on. */
 void read_part_ask_again(struct read_part *p);
 
+/* The key of a page_place. m must have the partition. */
+struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, int32_t leader_epoch,
+                             enum codec codec);
+
 /* Of a part that exists. */
 struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known);
 
@@ -218,4 +226,10 @@ void reading_drop_records(struct reading *r);
 
 /* A late part is answered during a watch. */
 void watch_on_answer(struct watch *w);
+
+/* Whether any loop has a watch by metadata for the partition, or for one with the same hash. Any loop. */
+bool watches_exist(const struct bridge *b, struct str topic, int32_t partition);
+
+/* Wakes those watches after an append. is_end_known: it has raised the known end. Any loop. */
+void watches_wake(struct bridge *b, struct str topic, int32_t partition, bool is_end_known);
 #endif

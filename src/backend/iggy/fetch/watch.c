@@ -15,11 +15,9 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
-#include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/fetch_loop.h"
 #include "backend/iggy/fetch/reads.h"
-#include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
 
@@ -426,21 +424,20 @@ static void loop_appended_somewhere(struct bridge_loop *l, struct str name, int3
     loop_appended(l, name, partition, false);
 }
 
-void bridge_appended(struct bridge *b, const struct topic_metadata *metadata, int32_t partition,
-                     const struct iggy_request *send, int64_t base, int64_t count) {
-    const bool has_offset = base >= 0 && base <= INT64_MAX - count;
-    if (has_offset) {
-        const struct end_report report = {protocol_has_producers(send->version) ? END_MAYBE_REPEAT
-                                                                                : END_WRITE,
-                                          send->began_us, clock_us(), .end = base + count, .first = base};
-        (void)ends_report(b->ends, metadata, partition, &report);
-    }
-
-    const uint64_t hash = name_hash(metadata->name);
+bool watches_exist(const struct bridge *b, struct str topic, int32_t partition) {
+    const uint64_t hash = name_hash(topic);
     for (int i = 0; i < b->settings.loops_count; i++)
         if (atomic_load(&bucket_of(&b->per_loop[i], hash, partition)->parts_count) > 0)
-            bridge_run_on(&b->per_loop[i], has_offset ? loop_appended_at_end : loop_appended_somewhere,
-                          metadata->name, partition);
+            return true;
+    return false;
+}
+
+void watches_wake(struct bridge *b, struct str topic, int32_t partition, bool is_end_known) {
+    const uint64_t hash = name_hash(topic);
+    for (int i = 0; i < b->settings.loops_count; i++)
+        if (atomic_load(&bucket_of(&b->per_loop[i], hash, partition)->parts_count) > 0)
+            bridge_run_on(&b->per_loop[i], is_end_known ? loop_appended_at_end : loop_appended_somewhere,
+                          topic, partition);
 }
 
 /* ---- the beginning ---- */

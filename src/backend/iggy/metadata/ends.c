@@ -26,8 +26,8 @@ struct partition_end {
     int64_t stored, stored_us;   /* the highest end that a read or a write has shown, and since when */
     int64_t lower_us;            /* since then, all reads have shown less than the known end; 0: no */
     int64_t written, written_us; /* the first offset of the last END_WRITE, and when it was sent */
-    int64_t mark;                /* the offset of a message that was read, */
-    uint64_t mark_us;            /* and the server's time of it; 0: no message was read */
+    int64_t mark;                /* the offset of a message that was read or written, */
+    uint64_t mark_us;            /* and the server's time of it; 0: there is no such message */
 
     int64_t reached;             /* the highest end before a loss in this history */
     int64_t reached_us;          /* when that end was last confirmed */

@@ -7,7 +7,7 @@
  *
  *   - the topic or the partition was created again
  *   - a write got an offset that was in use before it was sent
- *   - a message is younger than one that was read at the same or a later offset
+ *   - a message is younger than one that was read or written at the same or a later offset
  *
  * This file has no I/O and no clock. Any thread.
  * Times are monotonic. Without memory, a partition is only as well known as its metadata tell.

@@ -150,6 +150,7 @@ enum status page_convert(struct page_conversion *c) {
         bytes += st == ST_OVER_BUDGET ? chunk_plain_bytes(c->chunks.all[c->chunks.count - 1]) : 0;
     }
     c->skipped_count = map.skipped_count;
+    c->has_server_time = map.has_server_time;
     message_map_release(&map);
 
     if (c->chunks.count == 0)

@@ -70,6 +70,7 @@ struct page_conversion {
     bool skip;                /* as in message_map_init */
     struct chunk_list chunks; /* out; the caller releases it */
     int64_t skipped_count;    /* out */
+    bool has_server_time;     /* out, as in message_map */
 };
 
 /*

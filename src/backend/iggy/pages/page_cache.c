@@ -7,6 +7,9 @@
 #define CHUNK_OVERHEAD_BYTES 1024    /* more than its bookkeeping, to limit the number of chunks */
 #define ALONE_US             1000000 /* after the last claim of another consumer */
 
+/* A partition's writes stop entering the cache after this many bytes, until a consumer takes a chunk. */
+#define WRITTEN_BYTES_MAX ((int64_t)4 << 20)
+
 /* ---- partitions ---- */
 
 struct cached_partition *cached_partition_take(struct page_cache *cache, struct cache_key key) {
@@ -192,6 +195,33 @@ bool page_cache_expire(struct page_cache *cache, int64_t now_us, bool *has_shrun
     return has_more;
 }
 
+/* ---- writes ---- */
+
+bool page_is_wanted(struct page_cache *cache, const struct page_place *place, bool is_watched) {
+    pthread_mutex_lock(&cache->lock);
+    const struct cached_partition *p = cache_find(&cache->partitions, place->key);
+    const bool is_wanted = (!p || p->written_bytes < WRITTEN_BYTES_MAX) &&
+                           (is_watched || cached_chunk(p, place, place->offset - 1));
+    pthread_mutex_unlock(&cache->lock);
+    return is_wanted;
+}
+
+void page_written(struct page_cache *cache, const struct page_place *place, const struct chunk_list *chunks,
+                  int64_t now_us) {
+    assert(chunks->count > 0 && chunks->all[0]->base == place->offset);
+    struct shared_read read = {.place = *place, .chunks = *chunks, .arrived_us = now_us};
+
+    pthread_mutex_lock(&cache->lock);
+    read.home = cached_partition_take(cache, place->key);
+    if (read.home && cached_chunks_store(cache, &read, now_us))
+        for (int32_t i = 0; i < chunks->count; i++)
+            read.home->written_bytes += chunk_cost(chunks->all[i]);
+
+    cached_partition_settle(cache, read.home);
+    page_cache_trim(cache, now_us);
+    pthread_mutex_unlock(&cache->lock);
+}
+
 /* ---- reading chunks ---- */
 
 /* An estimate, if the offset is inside. A batch has less than 2^31 offsets. */
@@ -216,6 +246,8 @@ bool cached_chunks_take(struct page_cache *cache, const struct cached_partition 
             return false;
 
         chunk_mark_read(cache, c);
+        if (!c->is_backlog)
+            c->home->written_bytes = 0;
         claim->room_bytes -= chunk_bytes_from(c, at->offset);
         claim->needs.appended_us = c->newest_us;
         claim->size.message_bytes = c->message_bytes;

@@ -11,6 +11,8 @@
  *              -> waits for a shared read --------------------+-> claim.op
  *              -> leads a new one -> page_request.h -> shared_reads_end
  *
+ * An acknowledged write of this gateway stands for a read of its messages (page_written).
+ *
  * This file has no I/O and no clock. Any thread, but a claim belongs to one loop. Times are monotonic.
  */
 #ifndef BACKEND_IGGY_PAGES_PAGE_CACHE_H
@@ -116,6 +118,21 @@ bool shared_read_is_wanted(struct page_cache *cache, const struct shared_read *r
  */
 struct shared_read *page_read_ahead(struct page_cache *cache, const struct page_place *from,
                                     const struct page_size *size) MUST_USE;
+
+/* ---- writes ---- */
+
+/*
+ * Whether a write at this place is worth its conversion: a consumer waits (is_watched) or has read the records
+ * before it, and consumers have taken the partition's earlier writes.
+ */
+bool page_is_wanted(struct page_cache *cache, const struct page_place *place, bool is_watched);
+
+/*
+ * Stores the chunks of a write that was sent at place->now_us and is acknowledged now. It takes its own
+ * references. Without memory it stores nothing.
+ */
+void page_written(struct page_cache *cache, const struct page_place *place, const struct chunk_list *chunks,
+                  int64_t now_us);
 
 /* ---- consumers ---- */
 

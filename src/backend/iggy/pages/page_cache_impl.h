@@ -14,6 +14,7 @@ struct cached_partition {
     uint64_t consumer;          /* of the last claim */
     int64_t claim_us, other_us; /* of that claim, and of the last one of another consumer; 0: none */
     int64_t lead_bytes;         /* of the chunks that were stored since other_us was set */
+    int64_t written_bytes;      /* of page_written, since a consumer has last taken a chunk near the end */
 };
 
 struct page_cache {

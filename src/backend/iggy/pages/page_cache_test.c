@@ -13,14 +13,20 @@ static struct page_place place_at(int64_t offset) {
     return (struct page_place){.offset = offset, .end = INT32_MAX, .now_us = NOW_US};
 }
 
-/* Iggy answers the only read of the list with one record that fills a chunk. */
-static void answer(struct link *led) {
-    struct shared_read *read = container_of(led->next, struct shared_read, request_link);
+/* One record that fills a chunk. It has no reference yet. */
+static struct chunk *chunk_of(int64_t offset) {
     struct chunk *c = mem_take_zeroed(1, sizeof *c);
     CHECK(c && !scratch_reserve(&c->batch, CHUNK_BYTES_MAX));
     c->batch.len = CHUNK_BYTES_MAX;
-    c->from = c->base = read->place.offset;
+    c->from = c->base = offset;
     c->next = c->base + 1;
+    return c;
+}
+
+/* Iggy answers the only read of the list with such a chunk. */
+static void answer(struct link *led) {
+    struct shared_read *read = container_of(led->next, struct shared_read, request_link);
+    struct chunk *c = chunk_of(read->place.offset);
     c->is_backlog = true;
 
     CHECK(chunk_list_add(&read->chunks, c));
@@ -112,5 +118,50 @@ TEST(unread_pages_keep_their_room_while_they_are_fresh) { /* D2-44 */
     CHECK(plans(&led, CHUNK_BYTES_MAX, fresh_us));
 
     answer(&led);
+    page_cache_free(cache);
+}
+
+static void write_at(int64_t offset) {
+    struct chunk_list chunks = {0};
+    const struct page_place place = place_at(offset);
+    CHECK(chunk_list_add(&chunks, chunk_of(offset)));
+    page_written(cache, &place, &chunks, NOW_US + 1);
+    chunk_list_release(&chunks);
+}
+
+static bool write_is_wanted(int64_t offset, bool is_watched) {
+    const struct page_place place = place_at(offset);
+    return page_is_wanted(cache, &place, is_watched);
+}
+
+TEST(writes_are_kept_only_while_a_consumer_takes_them) { /* D2-55 */
+    CHECK_EQ(page_cache_new(&cache), ST_OK);
+    CHECK(write_is_wanted(0, true) && !write_is_wanted(0, false));
+
+    int64_t end = 0;
+    do
+        write_at(end++);
+    while (end < CACHE_CHUNKS && write_is_wanted(end, false));
+    CHECK(end > 1 && end < CACHE_CHUNKS / 2 && !write_is_wanted(end, true));
+
+    CHECK(is_kept_after(1, 0));
+    CHECK(write_is_wanted(end, false) && !write_is_wanted(end + 1, false));
+    page_cache_free(cache);
+}
+
+TEST(a_write_is_no_proof_for_a_fetch_that_came_after_it_was_sent) { /* D2-45 */
+    struct link led;
+    list_init(&led);
+    CHECK_EQ(page_cache_new(&cache), ST_OK);
+    write_at(0);
+
+    struct page_claim earlier = {.place = place_at(0), .needs.asked_after_us = NOW_US};
+    CHECK_EQ(page_claim(cache, &earlier, &led), CLAIM_SERVED);
+    chunk_list_release(&earlier.chunks);
+
+    struct page_claim later = {.place = place_at(0), .needs.asked_after_us = NOW_US + 1};
+    CHECK_EQ(page_claim(cache, &later, &led), CLAIM_WAITS);
+    CHECK(page_leave(cache, &later, NOW_US));
+    shared_reads_end(cache, &led, NOW_US);
     page_cache_free(cache);
 }

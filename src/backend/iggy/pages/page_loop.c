@@ -10,7 +10,7 @@
 static void loop_on_expiry(struct timer *timer);
 
 /* Without memory for the timer, the end of the next request applies the limits. */
-static void expire_later(struct page_loop *f) {
+void page_loop_expire_later(struct page_loop *f) {
     struct loop *loop = f->loop->loop;
     if (f->expiry.place == 0 && !f->loop->stopping)
         (void)!timer_set(loop_timers(loop), &f->expiry, loop_on_expiry, loop_now_ms(loop) + EXPIRY_MS);
@@ -20,7 +20,7 @@ static void loop_on_expiry(struct timer *timer) {
     struct page_loop *f = container_of(timer, struct page_loop, expiry);
     bool has_shrunk = false;
     if (page_cache_expire(f->loop->bridge->pages, clock_us(), &has_shrunk))
-        expire_later(f);
+        page_loop_expire_later(f);
 
     /* The allocator would keep the size of a full cache for each loop that has filled it. */
     if (has_shrunk)
@@ -38,7 +38,7 @@ static void report_stop(struct page_loop *f) {
 void page_loop_request_ended(struct bridge_loop *l) {
     assert(l->pages->requests_count > 0);
     l->pages->requests_count--;
-    expire_later(l->pages);
+    page_loop_expire_later(l->pages);
     report_stop(l->pages);
 }
 

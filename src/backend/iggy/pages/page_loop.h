@@ -22,6 +22,9 @@ void page_loop_stop(struct page_loop *f, struct op *stopped);
 
 void page_loop_free(struct page_loop *f); /* takes NULL; any thread after the stop */
 
+/* After an addition to the page cache: the loop removes the chunks when they expire. */
+void page_loop_expire_later(struct page_loop *f);
+
 /* A request has ended, and may have added to the page cache. */
 void page_loop_request_ended(struct bridge_loop *l);
 #endif

@@ -14,11 +14,6 @@
 #include "base/mem.h"
 #include "net/loop.h"
 
-/*
- * The messages that a request converts in one iteration of its loop, usually in 0.1 to 0.5 ms. Clients ask for
- * 1 MiB of a partition by default, and the size of a poll is an estimate. A larger page goes to the work pool.
- */
-#define SLICE_BYTES_MAX   ((int64_t)1536 * 1024)
 #define AT_ONCE_BYTES_MAX ((int64_t)32 * 1024) /* converted without waiting for the next iteration */
 
 /* A smaller page has at most 200 bytes of records, which a codec hardly shortens. */

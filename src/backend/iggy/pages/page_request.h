@@ -14,6 +14,12 @@
 /* A known end that was confirmed this recently can stand for the answer of the primary. */
 #define END_FRESH_US ((int64_t)1000000)
 
+/*
+ * The messages that a request converts in one iteration of its loop, usually in 0.1 to 0.5 ms. Clients ask for
+ * 1 MiB of a partition by default, and the size of a poll is an estimate. A larger page goes to the work pool.
+ */
+#define SLICE_BYTES_MAX ((int64_t)1536 * 1024)
+
 /* How long a SHARED_WAIT waits at the server. The default limit of servers is 30 s. */
 #define LONG_WAIT_MS ((int64_t)25000)
 

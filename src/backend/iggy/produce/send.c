@@ -158,10 +158,19 @@ static void send_end(struct lane *lane, enum status st, int64_t offset) {
     send_release(lane);
 }
 
+static void send_report(const struct lane *lane, int64_t offset) {
+    const struct appended write = {.metadata = lane_first(lane)->metadata,
+                                   .partition = lane->partition,
+                                   .send = &lane->request,
+                                   .batch = lane->body.batch,
+                                   .base = offset,
+                                   .count = lane->body.target.messages_count};
+    bridge_appended(lane->producer->loop, &write);
+}
+
 static void send_end_confirmed(struct lane *lane) {
     const int64_t offset = iggy_request_base_offset(&lane->request);
-    bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition, &lane->request,
-                    offset, lane->body.target.messages_count);
+    send_report(lane, offset);
     window_expect(lane);
     send_end(lane, ST_OK, offset);
 }
@@ -183,8 +192,7 @@ static void send_on_searched(struct op *op) {
     mem_free(d);
 
     if (!st)
-        bridge_appended(lane->producer->loop->bridge, lane_first(lane)->metadata, lane->partition,
-                        &lane->request, -1, lane->body.target.messages_count);
+        send_report(lane, -1);
     send_end(lane, st, offset);
 }
 
