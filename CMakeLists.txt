@@ -162,7 +162,7 @@ endif()
 include(cmake/install.cmake)
 include(cmake/debian.cmake)
 
-add_executable(bench-members bench/members.c) # the load of bench/run --members
+add_executable(bench-members bench/members.c) # the load of tests/clients/test_members.py
 target_link_libraries(bench-members PRIVATE igk_wire PkgConfig::libuv)
 
 if(KGW_FUZZ OR KGW_SANITIZE MATCHES address)

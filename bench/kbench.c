@@ -1,13 +1,11 @@
 /*
  * A load generator on librdkafka, for comparing servers on one machine. bench/run uses it.
  *
- *   kbench create BOOTSTRAP TOPIC PARTITIONS
  *   kbench delete BOOTSTRAP TOPIC
  *   kbench produce BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS CODEC     as fast as possible: linger 5 ms, batches of 64 KiB
  *   kbench update BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS KEYS       the same with keys of 8 bytes: each once, then at random
  *   kbench consume BOOTSTRAP TOPIC PARTITIONS COUNT                     COUNT records from the beginning of all partitions
  *   kbench latency BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS RATE      from the planned send to consume, RATE records per second, linger 0
- *   kbench single BOOTSTRAP TOPIC PARTITIONS COUNT SIZE ACKS            from produce to its response, one after the other, linger 0
  *
  * Settings of librdkafka (key=value) may follow. They override those above.
  * Prints one line of key=value: n, errors, seconds, records_s, mb_s, cpu (its own CPU seconds), latencies in microseconds.
@@ -98,17 +96,11 @@ static void settings_apply(rd_kafka_conf_t *conf, const struct load *l) {
     }
 }
 
-static int admin(const struct load *l, int create) {
-    char text[256];
+static int delete_topic(const struct load *l) {
     rd_kafka_t *client = client_new(RD_KAFKA_PRODUCER, conf_new(l));
     rd_kafka_queue_t *queue = rd_kafka_queue_new(client);
-    if (create) {
-        rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(l->topic, l->partitions, 1, text, sizeof text);
-        rd_kafka_CreateTopics(client, &topic, 1, NULL, queue);
-    } else {
-        rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(l->topic);
-        rd_kafka_DeleteTopics(client, &topic, 1, NULL, queue);
-    }
+    rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(l->topic);
+    rd_kafka_DeleteTopics(client, &topic, 1, NULL, queue);
     rd_kafka_event_t *event = rd_kafka_queue_poll(queue, 15000);
     if (!event || rd_kafka_event_error(event))
         die(event ? rd_kafka_event_error_string(event) : "no answer");
@@ -282,28 +274,6 @@ static void latencies_print(int64_t *us, long count, long errors, double cpu) {
            (long long)us[count * 999 / 1000], (long long)us[count - 1], cpu);
 }
 
-static int single(const struct load *l) {
-    enum { WARM_UP = 200 };
-    struct delivered d = {0};
-    rd_kafka_t *client = producer_new(l, &d);
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(client, l->topic, NULL);
-    int64_t *us = calloc((size_t)l->count, sizeof *us), start = now_us();
-    char *value = calloc(1, l->size_bytes);
-    double cpu = 0;
-    for (long i = -WARM_UP; i < l->count; i++) {
-        if (i == 0)
-            cpu = cpu_seconds();
-        int64_t sent_us = now_us();
-        send_one(client, topic, (int)((i + WARM_UP) % l->partitions), NULL, value, l->size_bytes, 0);
-        while (d.ok + d.failed <= i + WARM_UP && now_us() - start < LIMIT_US)
-            rd_kafka_poll(client, 100);
-        if (i >= 0)
-            us[i] = now_us() - sent_us;
-    }
-    latencies_print(us, l->count, d.failed, cpu_seconds() - cpu);
-    return d.ok == l->count + WARM_UP ? 0 : 1;
-}
-
 static int latency(const struct load *l) {
     struct delivered d = {0};
     struct tail t = {
@@ -349,8 +319,7 @@ int main(int count, char **a) {
     int settings = settings_find(count, a);
     count -= settings;
     if (count < 4) {
-        fprintf(stderr,
-                "usage: kbench create|delete|produce|update|consume|latency|single BOOTSTRAP TOPIC ...\n");
+        fprintf(stderr, "usage: kbench delete|produce|update|consume|latency BOOTSTRAP TOPIC ...\n");
         return 2;
     }
     struct load l = {.bootstrap = a[2],
@@ -366,13 +335,11 @@ int main(int count, char **a) {
         l.size_bytes = (size_t)atol(a[6]);
         l.acks = a[7];
     }
-    l.one_by_one = !strcmp(a[1], "latency") || !strcmp(a[1], "single");
-    if (!strcmp(a[1], "create") || !strcmp(a[1], "delete"))
-        return admin(&l, *a[1] == 'c');
+    l.one_by_one = !strcmp(a[1], "latency");
+    if (!strcmp(a[1], "delete"))
+        return delete_topic(&l);
     if (!strcmp(a[1], "consume") && count == 6)
         return consume(&l);
-    if (!strcmp(a[1], "single") && count == 8)
-        return single(&l);
     if (count != 9)
         return 2;
     if (!strcmp(a[1], "latency")) {

@@ -1,6 +1,6 @@
 /*
  * Members of many consumer groups that only send heartbeats, each on its own connection. Measures the latency of heartbeats and the cost of members.
- * bench/run --members and tests/clients/test_members.py use it.
+ * tests/clients/test_members.py uses it.
  *
  *   members IP:PORT PROTOCOL GROUPS MEMBERS INTERVAL_MS TOPIC
  *

@@ -14,8 +14,7 @@ from .rows import NothingToMeasure, need_program
 
 options = argparse.Namespace(**json.loads(sys.argv[2]))
 try:
-    if not options.bootstrap:
-        need_program(binary())
+    need_program(binary())
     with clean_end():
         importlib.import_module(f"modes.{sys.argv[1]}").run(options)
 except (NothingToMeasure, RuntimeError, OSError, subprocess.SubprocessError) as error:

@@ -1,5 +1,4 @@
-"""10,000 members of 1,000 groups on one server, beside producers and consumers: nobody is lost, and nothing is rebalanced.
-bench/run --members measures their latency and their cost."""
+"""10,000 members of 1,000 groups on one server, beside producers and consumers: nobody is lost, and nothing is rebalanced."""
 
 import contextlib
 import subprocess
