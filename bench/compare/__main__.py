@@ -28,7 +28,7 @@ def measure(options: argparse.Namespace) -> Results:
     with clean_end() as stack:
         call = Call(stack, options, VIEWS, names, f"{repeats}, with runs of about {seconds:g} s")
         servers = Servers(stack, call.folder, options.old)
-        subjects = [subject for name in names for subject in servers.start(name)]
+        subjects = [servers.start(name) for name in names]
         rounds = Rounds(subjects, Loads(stack, call.folder, servers.authority.ca), servers.pids, seconds)
         if "kafka" in names:
             rounds.warm_up_kafka(rows, min(warm_up_seconds, 30 * len(rows)))

@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import math
-import os
 import random
 import statistics
 import subprocess
@@ -15,9 +14,8 @@ from pathlib import Path
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
 
 from tests.support import kwire
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
-from . import HOME, processes
+from . import processes
 from .followers import PATIENCE_SECONDS, Followers, Writer
 from .meter import Meter, Traffic
 from .results import Run
@@ -123,15 +121,7 @@ class Loads:
         return self.run_raw(job, "produce", self.batch_file(job.row.shape), job.row.acks, job.row.in_flight)
 
     def consume(self, job: Job) -> Run:
-        shape = job.row.shape
-        if not job.subject.reads_topics_of:
-            return self.run_raw(job, "consume", shape.stored, FETCH_BYTES)
-
-        # The SDK polls as many messages as a fetch of raw.c has room for.
-        poll_count = FETCH_BYTES * shape.records // self.batch_file(shape).stat().st_size
-        os.environ.update(IGGY_USER=ROOT_USER, IGGY_PASSWORD=ROOT_PASSWORD)
-        place = [job.subject.bootstrap, job.subject.reads_topics_of, *job.topics, shape.partitions]
-        return run_client(job, f"{HOME}/bin/sdk-bench", "reread", *place, shape.stored, poll_count, job.seconds)
+        return self.run_raw(job, "consume", job.row.shape.stored, FETCH_BYTES)
 
     # ---- Java ----
 

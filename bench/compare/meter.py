@@ -21,9 +21,8 @@ class Meter:
     def __init__(self, subject: Subject) -> None:
         self.pid, self.gateway = subject.pid, subject.gateway
         self.iggy_before = self.iggy_seconds()
-        if self.pid:
-            processes.reset_peak_memory(self.pid)
-            self.cpu_before = processes.cpu_seconds(self.pid)
+        processes.reset_peak_memory(self.pid)
+        self.cpu_before = processes.cpu_seconds(self.pid)
 
     def iggy_seconds(self) -> float:
         return processes.cpu_seconds(self.gateway.iggy_pid) if self.gateway else 0
@@ -31,8 +30,6 @@ class Meter:
     def finish(self, value: float, records: float) -> Run:
         if records == 0:
             raise RuntimeError("no record has arrived")
-        if not self.pid:
-            return Run(value, 0, 0)
 
         cpu_seconds = processes.cpu_seconds(self.pid) - self.cpu_before
         iggy_cpu_us = (self.iggy_seconds() - self.iggy_before) / records * 1e6

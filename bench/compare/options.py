@@ -2,8 +2,7 @@
 
 import argparse
 
-SERVERS = ("kafka", "kafka-sync", "kfake", "log", "limit", "bridge", "sdk", "control-log", "control-bridge", "old-log",
-           "old-bridge")
+SERVERS = ("kafka", "kafka-sync", "log", "bridge", "control-log", "control-bridge", "old-log", "old-bridge")
 
 
 def selects(only: str, title: str) -> bool:
@@ -49,6 +48,4 @@ def parse() -> argparse.Namespace:
     options.servers = options.servers or possible
     if not set(options.servers) <= set(possible):
         parser.error("old-log and old-bridge need --old")
-    if "sdk" in options.servers and "bridge" not in options.servers:
-        parser.error("sdk reads the topics of bridge, so it needs that server")
     return options

@@ -5,14 +5,14 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import asdict
 
-from .results import VERDICTS, Bound, Cap, Result, Results, Spread
+from .results import VERDICTS, Result, Results, Spread
 from .rows import MEMORY_MB_MAX, START
 
 LEGEND = """\
 Ratios are the median (and range) of the rounds. Speed above 1 is faster, also where the row measures a time.
 CPU is the server's time for each record, so below 1 is cheaper. MB is the server's peak memory."""
 
-OTHER_PEERS = {"log": ("kfake", "limit", "control-log", "old-log"), "bridge": ("sdk", "control-bridge", "old-bridge")}
+OTHER_PEERS = {"log": ("control-log", "old-log"), "bridge": ("control-bridge", "old-bridge")}
 TRAFFIC = {"iggy_requests": "requests/s", "iggy_mb": "MB/s", "iggy_excess": "bytes to base"}  # fields of Run
 
 
@@ -27,7 +27,7 @@ def median_of(spread: Spread | None) -> str:
 
 def verdicts(result: Result, server: str) -> list[str]:
     goals = [goal for goal in result.goals if goal.server == server]
-    return [f"{goal}: {verdict}" for goal in goals if (verdict := result.verdict(goal))]
+    return [f"{goal.bound}: {verdict}" for goal in goals if (verdict := result.verdict(goal))]
 
 
 def peaks_mb(results: Results) -> dict[str, float]:
@@ -49,7 +49,7 @@ def server_line(result: Result, server: str) -> str:
     costs = f"{cpu_text:>9} {cpu:>8} {mb:6.0f}" if mb else ""
 
     others = [f"  {spread} of {peer}" for peer in OTHER_PEERS.get(server, ()) if (spread := result.ratio(server, peer))]
-    return f"  {result.best(server):18} {figure(result, server):>11}  {speed:20} {costs}{''.join(others)}".rstrip()
+    return f"  {server:18} {figure(result, server):>11}  {speed:20} {costs}{''.join(others)}".rstrip()
 
 
 def traffic_line(result: Result, server: str) -> str:
@@ -102,14 +102,9 @@ def rounded(value: float) -> str:
 
 
 def mark(row: Result, server: str, **fields: object) -> str:
-    """† if the first bound of a goal has these fields, and the medians keep none of the goal's bounds."""
-
-    def is_kept(bound: Bound | Cap) -> bool:
-        found = row.judged(server, bound)
-        return found is not None and bound.verdict(found).endswith("met")
-
-    goals = [goal for goal in row.goals if goal.server == server and fields.items() <= asdict(goal.bounds[0]).items()]
-    return "" if all(any(map(is_kept, goal.bounds)) for goal in goals) else "†"
+    """† if the bound of a goal has these fields, and the median does not keep it."""
+    goals = [goal for goal in row.goals if goal.server == server and fields.items() <= asdict(goal.bound).items()]
+    return "" if all((row.verdict(goal) or "").endswith("met") for goal in goals) else "†"
 
 
 def speed_cell(row: Result, server: str) -> str:
@@ -124,19 +119,17 @@ def speed_cell(row: Result, server: str) -> str:
 
 def speed_table(rows: list[Result]) -> str:
     def line(row: Result) -> list[str]:
-        def cell(server: str, peer: str = "kafka", cpu: bool = False) -> str:
-            if spread := row.ratio(server, peer, cpu):
-                return rounded(spread.median) + mark(row, server, peer=peer, cpu=cpu)
+        def cell(server: str, cpu: bool = False) -> str:
+            if spread := row.ratio(server, "kafka", cpu):
+                return rounded(spread.median) + mark(row, server, peer="kafka", cpu=cpu)
             return "failed" if server in row.failures else ""
 
         kafka = rounded(row.median("kafka")) + (" ms" if row.is_time else "/s")
         return [row.title, kafka, speed_cell(row, "log"), cell("log", cpu=True), speed_cell(row, "bridge"),
-                cell("bridge", cpu=True), median_of(row.iggy_cpu("bridge")), cell("kfake"), cell("kafka-sync"),
-                cell("limit"), cell("bridge", "sdk"),
+                cell("bridge", cpu=True), median_of(row.iggy_cpu("bridge")), cell("kafka-sync"),
                 *(str(row.ratio(server, f"control-{server}") or "") for server in ("log", "bridge"))]
 
-    head = ["row", "Kafka", "log", "CPU", "bridge", "CPU", "Iggy's CPU", "kfake", "kafka-sync", "limit", "bridge to SDK",
-            "log to itself", "bridge to itself"]
+    head = ["row", "Kafka", "log", "CPU", "bridge", "CPU", "Iggy's CPU", "kafka-sync", "log to itself", "bridge to itself"]
     return table(head, (line(row) for row in rows if "kafka" in row.servers()))
 
 
@@ -160,7 +153,7 @@ def size_table(results: Results) -> str:
         return [server, *([f"{value:,.0f}" for value in idle] or ["", ""]), f"{peak_mb:,.0f}"]
 
     peaks = peaks_mb(results)
-    servers = [server for server in ("kafka", "kfake", "log", "bridge") if server in peaks]
+    servers = [server for server in ("kafka", "log", "bridge") if server in peaks]
     return table(["server", "start, ms", "idle, MB", "peak, MB"], (line(server, peaks[server]) for server in servers))
 
 

@@ -56,19 +56,13 @@ class Cap:
 
 @dataclass(frozen=True)
 class Goal:
-    """The server must keep one of the bounds."""
-
     server: str
-    bounds: tuple[Bound | Cap, ...]
-
-    def __str__(self) -> str:
-        return " or ".join(map(str, self.bounds))
+    bound: Bound | Cap
 
 
 @dataclass
 class Result:
-    """One row. The runs of a server are in the order of the rounds. A server with variants has an entry
-    "SERVER VARIANT" for each of them, and the best one stands for the server."""
+    """One row. The runs of a server are in the order of the rounds."""
 
     title: str
     unit: str
@@ -85,16 +79,10 @@ class Result:
         return self.is_time or self.unit.startswith("bytes")
 
     def servers(self) -> list[str]:
-        return list(dict.fromkeys(name.split()[0] for name in self.runs))
-
-    def best(self, server: str) -> str:
-        """The name of the server's fastest variant."""
-        variants = [name for name in self.runs if name.split()[0] == server]
-        choose = min if self.lower_is_better else max
-        return choose(variants, key=lambda name: statistics.median(run.value for run in self.runs[name]))
+        return list(self.runs)
 
     def runs_of(self, server: str) -> list[Run]:
-        return self.runs[self.best(server)] if server in self.servers() else []
+        return self.runs.get(server, [])
 
     def median(self, server: str) -> float:
         return statistics.median(run.value for run in self.runs_of(server))
@@ -126,12 +114,9 @@ class Result:
         return self.own(server, bound.figure) if isinstance(bound, Cap) else self.ratio(server, bound.peer, bound.cpu)
 
     def verdict(self, goal: Goal) -> str | None:
-        """The best verdict of the bounds. None if the runs do not decide, because a peer is missing."""
-        spreads = [(bound, self.judged(goal.server, bound)) for bound in goal.bounds]
-        verdicts = [bound.verdict(spread) for bound, spread in spreads if spread]
-
-        best = max(verdicts, key=VERDICTS.index, default=None)
-        return None if best == "MISSED" and len(verdicts) < len(spreads) else best
+        """None if the runs do not decide, because a server is missing."""
+        spread = self.judged(goal.server, goal.bound)
+        return goal.bound.verdict(spread) if spread else None
 
 
 @dataclass
@@ -155,8 +140,7 @@ class Results:
         results = Results(saved["about"])
         for row in saved["rows"]:
             goals = tuple(
-                Goal(goal["server"], tuple(Cap(**one) if "figure" in one else Bound(**one) for one in goal["bounds"]))
-                for goal in row["goals"]
+                Goal(goal["server"], (Cap if "most" in goal["bound"] else Bound)(**goal["bound"])) for goal in row["goals"]
             )
             runs = {name: [Run(**run) for run in runs] for name, runs in row["runs"].items()}
             results.rows.append(Result(row["title"], row["unit"], goals, runs, row["failures"]))

@@ -20,7 +20,6 @@ FAILURES = (RuntimeError, OSError, ValueError, ArithmeticError, subprocess.Subpr
 
 # The machine is quiet when the processes and the disk were busy for less than this share of a window.
 QUIET_SHARE, QUIET_WINDOW_SECONDS, QUIET_WAIT_SECONDS = 0.2, 0.04, 2
-LIMIT_VARIANTS_KEPT = 2
 WARM_UP_RUN_SECONDS = 0.7
 
 
@@ -58,17 +57,16 @@ class Rounds:
     @contextlib.contextmanager
     def topics(self, subject: Subject, shape: Shape) -> Iterator[list[str]]:
         """New topics that are deleted before their dirty pages reach the disk, or those of a backlog."""
-        owner = self.subjects[subject.reads_topics_of or subject.name]
         if shape.backlog:
-            if (owner.name, shape) not in self.backlogs:
-                self.backlogs[owner.name, shape] = self.create_topics(owner, shape)
-            yield self.backlogs[owner.name, shape]
+            if (subject.name, shape) not in self.backlogs:
+                self.backlogs[subject.name, shape] = self.create_topics(subject, shape)
+            yield self.backlogs[subject.name, shape]
             return
 
-        topics = self.create_topics(owner, shape)
+        topics = self.create_topics(subject, shape)
         yield topics
         for topic in topics:
-            owner.delete_topic(topic)
+            subject.delete_topic(topic)
 
     def delete_backlogs(self, keep: Shape | None = None) -> None:
         for name, shape in [key for key in self.backlogs if key[1] != keep]:
@@ -105,14 +103,12 @@ class Rounds:
 
     def measure(self, row: Row, repeats: int) -> Result:
         self.delete_backlogs(keep=row.shape)
-        subjects = [subject for subject in self.subjects.values() if subject.server in row.servers]
+        subjects = [subject for subject in self.subjects.values() if subject.name in row.servers]
 
-        # The figures of the first round are discarded. They only choose the variants of the limit.
+        # The figures of the first round are discarded.
         first = Result(row.title, row.unit)
         self.play_round(row, subjects, first, share=0.5)
-        variants = [name for name in first.runs if name.startswith("limit ")]
-        variants.sort(key=lambda name: first.runs[name][0].value, reverse=not first.is_time)
-        subjects = [s for s in subjects if s.name in first.runs and s.name not in variants[LIMIT_VARIANTS_KEPT:]]
+        subjects = [subject for subject in subjects if subject.name in first.runs]
 
         result = Result(row.title, row.unit, row.goals, {subject.name: [] for subject in subjects}, first.failures)
         for number in range(repeats if subjects else 0):

@@ -10,8 +10,7 @@ MEMORY_MB_MAX = {"log": 64, "bridge": 100}  # the goals for every row
 LOGS = ("log", "control-log", "old-log")
 BRIDGES = ("bridge", "control-bridge", "old-bridge")
 PLAIN = ("kafka", *LOGS, *BRIDGES)
-WITH_KFAKE = (*PLAIN, "kfake")  # it has one listener, and syncs also for acks=1
-SYNCING = (*WITH_KFAKE, "kafka-sync")
+SYNCING = (*PLAIN, "kafka-sync")
 WIDE_SERVERS = ("kafka", *LOGS)  # for 5,000 partitions, Apache Iggy's server needs over 20,000 open files
 
 
@@ -48,12 +47,7 @@ class Row:
 
 
 def at_least(ratio: float, peer: str = "kafka", server: str = "log") -> Goal:
-    return Goal(server, (Bound(peer, ratio),))
-
-
-def durable(ratio: float) -> Goal:
-    """Kafka does not sync. Where the disk forbids its speed, it is enough to be near the limit."""
-    return Goal("log", (Bound("kafka", ratio), Bound("limit", 0.9)))
+    return Goal(server, Bound(peer, ratio))
 
 
 def describe(shape: Shape) -> str:
@@ -67,25 +61,24 @@ def acks_1(shape: Shape) -> Row:
 
 
 def acks_all(shape: Shape, ratio: float = 1, *goals: Goal) -> Row:
-    return Row(f"acks=all, {describe(shape)}", "produce", shape, (*SYNCING, "limit"), (durable(ratio), *goals))
+    return Row(f"acks=all, {describe(shape)}", "produce", shape, SYNCING, (at_least(ratio), *goals))
 
 
 def cpu_at_most(ratio: float, server: str) -> Goal:
-    return Goal(server, (Bound("kafka", ratio, cpu=True),))
+    return Goal(server, Bound("kafka", ratio, cpu=True))
 
 
 def consume(shape: Shape) -> Row:
-    goals = (at_least(1.1), at_least(0.95, "sdk", "bridge"))
-    return Row(f"consume, {describe(shape)}", "consume", shape, (*WITH_KFAKE, "sdk"), goals)
+    return Row(f"consume, {describe(shape)}", "consume", shape, PLAIN, (at_least(1.1),))
 
 
 def newest(count: int, *goals: Goal) -> Row:
     title = f"newest records, {count} reader{'s' * (count > 1)}"
-    return Row(title, "readers", Shape(6, size=1024), WITH_KFAKE, goals, readers=count, length=max(1.5, count / 16))
+    return Row(title, "readers", Shape(6, size=1024), PLAIN, goals, readers=count, length=max(1.5, count / 16))
 
 
 def bytes_at_most(ratio: float, base: str) -> Goal:
-    return Goal("bridge", (Cap("iggy_excess", ratio, f"times {base}"),))
+    return Goal("bridge", Cap("iggy_excess", ratio, f"times {base}"))
 
 
 def groups(count: int, *goals: Goal) -> Row:
@@ -94,7 +87,7 @@ def groups(count: int, *goals: Goal) -> Row:
 
 
 def idle(title: str, consumers: int, topics: int, requests_max: int) -> Row:
-    goals = (Goal("bridge", (Cap("iggy_requests", requests_max, "requests/s"),)), at_least(1, "old-bridge", "bridge"))
+    goals = (Goal("bridge", Cap("iggy_requests", requests_max, "requests/s")), at_least(1, "old-bridge", "bridge"))
     shape = Shape(1, topics=topics, backlog=1)
     return Row(f"cost, idle, {title}", "idle", shape, BRIDGES, goals, unit="mean ms", readers=consumers)
 
@@ -103,7 +96,7 @@ SMALL, LARGE, SPREAD, SINGLE = Shape(1, 150, 100), Shape(6, 64, 1024), Shape(48,
 SMALL_BACKLOG, LARGE_BACKLOG = Shape(1, 150, 100, backlog=16_000), Shape(6, 64, 1024, backlog=800)
 WIDE = Shape(1000, 16, 1024, topics=5, backlog=3)  # one of our topics has at most 1,000 partitions
 
-START = Row("start", "start", Shape(1, topics=0), WITH_KFAKE, (), unit="ms", length=0.5)
+START = Row("start", "start", Shape(1, topics=0), PLAIN, (), unit="ms", length=0.5)
 
 # Neighbours with the same backlog share its topics. WIDE is last, so its partitions burden no other row.
 ROWS = (
@@ -112,7 +105,7 @@ ROWS = (
     *map(acks_all, (SMALL, LARGE, SPREAD)),
     acks_all(SINGLE, 2),
     acks_all(Shape(6, 64, 1024, "zstd"), 1, at_least(1.25, "old-bridge", "bridge")),  # for --old of 8c11f9c
-    Row("acks=all, one record at a time", "produce", Shape(1, 1, 200), (*SYNCING, "limit"), (durable(1),),
+    Row("acks=all, one record at a time", "produce", Shape(1, 1, 200), SYNCING, (at_least(1),),
         unit="p50 ms", in_flight=1, length=0.5),
     Row(f"TLS, acks=1, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1.5),), acks=1, tls=True),
     Row(f"TLS, acks=all, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1),), tls=True),

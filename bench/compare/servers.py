@@ -18,11 +18,10 @@ from tests.support.authority import Authority, files_of
 from tests.support.kwire import Conn, rnd
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server, free_ports, page
 
-from . import HOME, ROOT
-from .processes import compile_c, read_line, spawn, wait_until
+from . import ROOT
+from .processes import wait_until
 
 ADMIN_SECONDS = 120
-LIMIT_VARIANTS = ("files", "journal 1", "journal 2", "journal 4")
 
 # Kafka deletes the files of a deleted topic a minute later, which would be during another server's run.
 KAFKA_SETTINGS = """\
@@ -59,20 +58,14 @@ class Gateway:
 class Subject:
     """A server as a load sees it."""
 
-    name: str  # one of options.SERVERS, and then the variant if it has some
+    name: str  # one of options.SERVERS
     port: int
-    pid: int | None  # of the process whose CPU time and memory count
+    pid: int  # of the process whose CPU time and memory count
     tls_port: int = 0
     topic_settings: dict[str, str] = field(default_factory=dict)
-    has_topics: bool = True  # False: it accepts any topic without a CreateTopics request
     late_deletions: Path | None = None  # the folder in which deleted partitions stay for a moment
-    reads_topics_of: str | None = None  # the SDK: port is that of the Iggy server behind this subject
     gateway: Gateway | None = None
     start_another: Callable[[contextlib.ExitStack, Path], Start] | None = None  # with its data in this new folder
-
-    @property
-    def server(self) -> str:
-        return self.name.split()[0]
 
     @property
     def bootstrap(self) -> str:
@@ -94,16 +87,14 @@ class Subject:
 
     def create_topic(self, partitions: int) -> str:
         topic = rnd("bench")
-        if self.has_topics:
-            configs = [{"name": name, "value": value} for name, value in self.topic_settings.items()]
-            wanted = {"name": topic, "n": partitions, "rf": 1, "configs": configs}
-            self.ask("CreateTopics", 2, topics=[wanted], timeout=ADMIN_SECONDS * 1000)
-            wait_until("a new topic is served", lambda: min(self.ends(topic, partitions)) >= 0)
+        configs = [{"name": name, "value": value} for name, value in self.topic_settings.items()]
+        wanted = {"name": topic, "n": partitions, "rf": 1, "configs": configs}
+        self.ask("CreateTopics", 2, topics=[wanted], timeout=ADMIN_SECONDS * 1000)
+        wait_until("a new topic is served", lambda: min(self.ends(topic, partitions)) >= 0)
         return topic
 
     def delete_topic(self, topic: str) -> None:
-        if self.has_topics:
-            self.ask("DeleteTopics", 4, names=[topic], timeout=ADMIN_SECONDS * 1000)
+        self.ask("DeleteTopics", 4, names=[topic], timeout=ADMIN_SECONDS * 1000)
         if folder := self.late_deletions:
             wait_until("the files of a topic are deleted", lambda: not any(folder.glob(f"{topic}-*")))
 
@@ -133,12 +124,6 @@ def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: 
     return Start(int(ready[1]), float(ready[2]))
 
 
-def start_kfake(stack: contextlib.ExitStack, folder: Path) -> tuple[int, int]:
-    """Returns its process id and its port."""
-    process = spawn(stack, f"{HOME}/bin/kfake", folder)
-    return process.pid, port_of(read_line(process))
-
-
 def iggy_description() -> str:
     if not os.environ.get("IGGY_SERVER"):
         return "in front of our own Iggy listener, without syncs"
@@ -157,31 +142,14 @@ class Servers:
         self.certificate = self.authority.issue()
         self.pids: list[int] = []
 
-    def start(self, server: str) -> list[Subject]:
-        """The variants of one of options.SERVERS."""
-        another = functools.partial(self.start_another, server)
-        return [replace(subject, start_another=another) for subject in self.variants(server)]
-
-    def variants(self, server: str) -> list[Subject]:
-        match server:
-            case "kafka":
-                return [self.kafka]
-            case "kafka-sync":
-                return [replace(self.kafka, name=server, topic_settings={"flush.messages": "1"})]
-            case "kfake":
-                pid, port = start_kfake(self.stack, self.subfolder(server))
-                self.pids.append(pid)
-                return [Subject(server, port, pid)]
-            case "limit":
-                program = compile_c("limit", self.folder)
-                return [self.limit(program, variant) for variant in LIMIT_VARIANTS]
-            case "log" | "control-log" | "old-log":
-                return [self.ours(server)[0]]
-            case "bridge" | "control-bridge" | "old-bridge":
-                return [self.bridge(server)]
-            case _:
-                assert server == "sdk"
-                return [Subject(server, port_of(self.iggy_address), None, reads_topics_of="bridge")]
+    def start(self, name: str) -> Subject:
+        """name: one of options.SERVERS."""
+        if name.startswith("kafka"):
+            settings = {"flush.messages": "1"} if name == "kafka-sync" else {}
+            subject = replace(self.kafka, name=name, topic_settings=settings)
+        else:
+            subject = self.ours(name)[0] if name.endswith("log") else self.bridge(name)
+        return replace(subject, start_another=functools.partial(self.start_another, name))
 
     def start_another(self, server: str, stack: contextlib.ExitStack, folder: Path) -> Start:
         """With one listener and without TLS. The caller's stack ends the process."""
@@ -189,15 +157,12 @@ class Servers:
             return start_kafka(stack, folder, free_ports())
 
         began = time.monotonic()
-        if server == "kfake":
-            pid, port = start_kfake(stack, folder)
-        else:
-            settings = self.bridge_settings(folder.name) if server.endswith("bridge") else {}
-            ours = Server(str(folder), program=self.program_of(server), **settings)
-            stack.callback(lambda: ours.process and ours.kill())
-            pid, port = ours.start().pid, ours.port
+        settings = self.bridge_settings(folder.name) if server.endswith("bridge") else {}
+        ours = Server(str(folder), program=self.program_of(server), **settings)
+        stack.callback(lambda: ours.process and ours.kill())
+        pid = ours.start().pid
 
-        with contextlib.closing(Conn(f"127.0.0.1:{port}", timeout=ADMIN_SECONDS)) as conn:
+        with contextlib.closing(Conn(f"127.0.0.1:{ours.port}", timeout=ADMIN_SECONDS)) as conn:
             conn.rq("Metadata", 12, {"topics": []})
         return Start(pid, (time.monotonic() - began) * 1000)
 
@@ -232,11 +197,6 @@ class Servers:
         neighbour = functools.cache(lambda: self.ours(f"{name}-neighbour", **settings)[0])
         gateway = Gateway(server.pid, self.iggy[0], settings["IGGY_ADDR"], server.http_address, neighbour)
         return replace(subject, gateway=gateway)
-
-    def limit(self, program: Path, variant: str) -> Subject:
-        process = spawn(self.stack, program, self.folder, *variant.split())
-        self.pids.append(process.pid)
-        return Subject(f"limit {variant}", int(read_line(process)), process.pid, has_topics=False)
 
     @property
     def iggy_address(self) -> str:

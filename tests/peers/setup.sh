@@ -2,7 +2,7 @@
 # setup.sh [PART...]   install the Kafka broker and the client programs that the tests use (default: all parts)
 #
 # PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python. The default
-# leaves out those that few tests need: suites node_confluent bench_sdk kfake helm kubernetes
+# leaves out those that few tests need: suites node_confluent helm kubernetes
 # testcontainers spring. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
 # the system packages of each part.
@@ -12,7 +12,7 @@ set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
 ALL="node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
-BY_NAME="suites node_confluent bench_sdk kfake helm kubernetes testcontainers spring"
+BY_NAME="suites node_confluent helm kubernetes testcontainers spring"
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -213,13 +213,6 @@ do_c() { # one program against Debian's librdkafka (2.0.2 in Debian 12) and the 
 
 do_bench() { rdkafka_cc "$H/bin/kbench" "$TESTS/../bench/kbench.c"; }
 
-do_bench_sdk() { cargo_build ../bench/sdk release bench-sdk && cp "$H/cargo/release/sdk-bench" "$H/bin/sdk-bench"; }
-
-do_kfake() {
-    find_go && cd "$TESTS/../bench/kfake" || return 1
-    CGO_ENABLED=0 go build -mod=readonly -trimpath -buildvcs=false -o "$H/bin/kfake" .
-}
-
 do_suites() { # what ../clients/suites runs: librdkafka's own tests, and those of franz-go's kgo at the version of clients/matrix/go
     local module
     echo 'CPPFLAGS += -O0' >> "$H/src/librdkafka/Makefile.config" # the tests need no speed
@@ -236,7 +229,7 @@ needs() { # PART: the parts that must be there first
         testcontainers) echo kafka python ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
-        nodejs | go | kfake | iggy_python | old_confluent | old_python) echo python ;;
+        nodejs | go | iggy_python | old_confluent | old_python) echo python ;;
         librdkafka | node | oidc) echo nodejs ;;
         node_confluent | rust | c | bench) echo librdkafka ;;
         suites) echo librdkafka go ;;
@@ -255,9 +248,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         oidc) echo peers/oidc/package{,-lock}.json ;;
         go | rust | c) echo "clients/matrix/$1" ;;
         bench) echo ../bench/kbench.c ;;
-        bench_sdk) echo ../bench/sdk ;;
         spring | testcontainers) echo "peers/$1" ;;
-        kfake) echo ../bench/kfake ;;
         suites) echo clients/matrix/js-confluent clients/matrix/go/go.mod clients/matrix/go/go.sum ;;
         iggy_python) echo peers/iggy/requirements-*.txt ;;
         iggy_rust) echo peers/iggy/{Cargo.*,judge} ../contrib/iggy-sdk/*.rs ;;
@@ -279,7 +270,7 @@ packages() { # PART: the groups of tools/packages for it and for the parts that 
     case $1 in
         kafka) echo java ;;
         librdkafka) echo build librdkafka ;;
-        rust | iggy_rust | bench_sdk) echo build rust ;;
+        rust | iggy_rust) echo build rust ;;
     esac
     for need in $(needs "$1"); do packages "$need"; done
 }
