@@ -21,6 +21,7 @@ class Run:
     iggy_cpu_us: float = 0  # of Iggy's server, for each record
 
     more: dict[str, float] = field(default_factory=dict)  # further figures of a headline row, by their label
+    kept_up: bool = True  # with the fixed rate of its row
 
 
 @dataclass(frozen=True)
@@ -90,11 +91,19 @@ class Result:
     def memory_mb(self, server: str) -> float:
         return max((run.memory_mb for run in self.runs_of(server)), default=0)
 
+    def rounds_behind(self, server: str) -> int:
+        """The number of rounds in which the server did not keep up."""
+        return sum(not run.kept_up for run in self.runs_of(server))
+
+    def is_comparable(self, server: str, peer: str) -> bool:
+        """The figures of a server that does not keep up depend on the length of the run."""
+        return server != peer and all(name in self.runs and not self.rounds_behind(name) for name in (server, peer))
+
     def ratio(self, server: str, peer: str, cpu: bool = False) -> Spread | None:
         """Speed as a ratio to the peer in the same round: above 1 is faster, for times too. With cpu, CPU time
-        for a record: below 1 is cheaper. None if one of the two has no such figure."""
+        for a record: below 1 is cheaper. None if one of the two has no such figure, or did not keep up."""
         ours, theirs = ([run.cpu_us if cpu else run.value for run in self.runs_of(name)] for name in (server, peer))
-        if server == peer or not (ours and theirs and all(ours + theirs)):
+        if not (self.is_comparable(server, peer) and all(ours + theirs)):
             return None
 
         return Spread.of(ratios(theirs, ours) if self.lower_is_better and not cpu else ratios(ours, theirs))
@@ -114,7 +123,10 @@ class Result:
         return self.own(server, bound.figure) if isinstance(bound, Cap) else self.ratio(server, bound.peer, bound.cpu)
 
     def verdict(self, goal: Goal) -> str | None:
-        """None if the runs do not decide, because a server is missing."""
+        """None if the runs do not decide, because a server is missing or the peer did not keep up."""
+        if self.rounds_behind(goal.server):
+            return "MISSED"
+
         spread = self.judged(goal.server, goal.bound)
         return goal.bound.verdict(spread) if spread else None
 

@@ -323,7 +323,8 @@ public class Clients {
             throw new IllegalStateException(load.consumed + " records have arrived, but " + load.sent + " were sent");
         }
         return "p50=" + load.toConsumer.quantileMs(0.5) + " p99=" + load.toConsumer.quantileMs(0.99) + " p99.9="
-                + load.toConsumer.quantileMs(0.999) + " acknowledgement_p99=" + load.toAcknowledgement.quantileMs(0.99);
+                + load.toConsumer.quantileMs(0.999) + " acknowledgement_p50=" + load.toAcknowledgement.quantileMs(0.5)
+                + " acknowledgement_p99=" + load.toAcknowledgement.quantileMs(0.99);
     }
 
     private static String execute(Load load, List<String> words) throws InterruptedException {

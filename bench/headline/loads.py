@@ -14,7 +14,7 @@ from compare import processes
 from compare.meter import Meter
 from compare.results import Run
 
-from .rows import BULK, DURABLE, LATENCY, VALUE_BYTES, Row
+from .rows import BULK, DURABLE, LATENCY, MEDIAN_MS_MAX, VALUE_BYTES, Row
 from .sites import Site, Sites
 
 RECORDS_IN_MB = 1_000_000 // VALUE_BYTES
@@ -185,7 +185,9 @@ class Load:
     def latency(self) -> Run:
         with self.flow(self.new_topic(), has_consumer=True) as delays:
             run = self.window("consumed", LEAD_IN)
-        return replace(run, value=delays["p99"], more={"p50 ms": delays["p50"], "p99.9 ms": delays["p99.9"]} | run.more)
+
+        more = {"p50 ms": delays["p50"], "p99.9 ms": delays["p99.9"]} | run.more
+        return replace(run, value=delays["p99"], more=more, kept_up=delays["p50"] <= MEDIAN_MS_MAX)
 
     def cold(self) -> Run:
         """The producer has its own topic, whose files stay in the page cache."""
@@ -195,7 +197,9 @@ class Load:
 
         with self.flow(self.new_topic(), has_consumer=False) as delays:
             run = self.passes(topic, records, files)
-        return replace(run, more={"producer's p99 ms": delays["acknowledgement_p99"]} | run.more)
+
+        more = {"producer's p99 ms": delays["acknowledgement_p99"]} | run.more
+        return replace(run, more=more, kept_up=delays["acknowledgement_p50"] <= MEDIAN_MS_MAX)
 
     def read(self) -> Run:
         return self.passes(*self.backlog(WARM_RECORDS), cold_files=[])

@@ -36,10 +36,18 @@ def amount(result: Result, server: str) -> str:
     return f"{number(result.median(server))} {result.unit.removeprefix('p99 ')}"
 
 
+def lag_text(result: Result, server: str, peer: str) -> str:
+    """Stands in place of the ratio if one of the two servers did not keep up. Otherwise it is empty."""
+    if behind := result.rounds_behind(server):
+        rounds = len(result.runs_of(server))
+        return "did not keep up" + f" in {behind} of {rounds} rounds" * (behind < rounds)
+    return "Kafka did not keep up" if server in result.runs and result.rounds_behind(peer) else ""
+
+
 def ratio_text(result: Result, server: str, peer: str) -> str:
     """Bold is worse than the peer."""
     if not (spread := result.ratio(server, peer)):
-        return ""
+        return lag_text(result, server, peer)
 
     median = f"**{spread.median:.2f}**" if round(spread.median, 2) < 1 else f"{spread.median:.2f}"
     return median + (f" ({spread.low:.2f}-{spread.high:.2f})" if spread.low < spread.high else "")

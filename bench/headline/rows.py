@@ -7,6 +7,7 @@ from compare.rows import START, at_least
 
 VALUE_BYTES = 1000  # as in Clients.java. MB/s counts the values
 RATE = "MB/s"
+MEDIAN_MS_MAX = 1000  # of the delays. Above it, a server has not kept up with a fixed rate
 
 LOGS, BRIDGES = ("log", "old-log"), ("bridge", "old-bridge")
 ALL = ("kafka", *LOGS, *BRIDGES)
