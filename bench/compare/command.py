@@ -62,7 +62,7 @@ def describe(names: list[str], folder: Path, rounds: str) -> dict[str, str]:
     }
     if "IGGY_KAFKA_BIN" in os.environ:
         about["program"] = f"IGGY_KAFKA_BIN={Path(binary()).name}, which may be of another commit"
-    if any(name.endswith("bridge") for name in names):
+    if any("bridge" in name for name in names):
         about["bridge"] = iggy_description()
     return about
 

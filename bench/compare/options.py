@@ -2,7 +2,8 @@
 
 import argparse
 
-SERVERS = ("kafka", "kafka-sync", "log", "bridge", "control-log", "control-bridge", "old-log", "old-bridge")
+SERVERS = ("kafka", "kafka-sync", "log", "bridge", "bridge-sync", "control-log", "control-bridge", "old-log",
+           "old-bridge")
 
 
 def selects(only: str, title: str) -> bool:

@@ -153,7 +153,7 @@ def size_table(results: Results) -> str:
         return [server, *([f"{value:,.0f}" for value in idle] or ["", ""]), f"{peak_mb:,.0f}"]
 
     peaks = peaks_mb(results)
-    servers = [server for server in ("kafka", "log", "bridge") if server in peaks]
+    servers = [server for server in ("kafka", "log", "bridge", "bridge-sync") if server in peaks]
     return table(["server", "start, ms", "idle, MB", "peak, MB"], (line(server, peaks[server]) for server in servers))
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from .results import Bound, Cap, Goal
 
 RATE = "records/s"
-MEMORY_MB_MAX = {"log": 64, "bridge": 100}  # the goals for every row
+MEMORY_MB_MAX = {"log": 64, "bridge": 100, "bridge-sync": 100}  # the goals for every row
 
 LOGS = ("log", "control-log", "old-log")
 BRIDGES = ("bridge", "control-bridge", "old-bridge")

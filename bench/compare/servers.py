@@ -126,7 +126,7 @@ def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: 
 
 def iggy_description() -> str:
     if not os.environ.get("IGGY_SERVER"):
-        return "in front of our own Iggy listener, without syncs"
+        return "in front of our own Iggy listener, which syncs only for bridge-sync"
 
     version = subprocess.check_output([apache.program(), "--version"], text=True, env={})
     return f"in front of Apache Iggy's server {version.split()[-1]}"
@@ -135,9 +135,12 @@ def iggy_description() -> str:
 class Servers:
     """Starts each process when the first subject needs it. The stack ends them."""
 
-    def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, cleaner_ms: int = 60_000) -> None:
-        """cleaner_ms: between two checks of retention in the Iggy server."""
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, cleaner_ms: int = 60_000,
+                 is_persisted: bool = False) -> None:
+        """cleaner_ms: between two checks of retention in the Iggy server. is_persisted: Iggy syncs each write
+        to the topics of the gateways."""
         self.stack, self.folder, self.old_program, self.cleaner_ms = stack, folder, old_program, cleaner_ms
+        self.is_persisted = is_persisted
         self.authority = Authority(folder, "bench")
         self.certificate = self.authority.issue()
         self.pids: list[int] = []
@@ -189,7 +192,8 @@ class Servers:
 
     def bridge_settings(self, stream: str) -> dict[str, str]:
         login = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD}
-        return {"BACKEND": "iggy", "IGGY_ADDR": self.iggy_address, "IGGY_STREAM": stream, **login}
+        durability = {"TOPIC_DURABILITY": "persisted"} if self.is_persisted else {}
+        return {"BACKEND": "iggy", "IGGY_ADDR": self.iggy_address, "IGGY_STREAM": stream, **login, **durability}
 
     def bridge(self, name: str, **own: str) -> Subject:
         settings = self.bridge_settings(name) | own
@@ -207,7 +211,8 @@ class Servers:
         """The process id and the address of the server behind the gateways."""
         folder = self.subfolder("iggy")
         if not os.environ.get("IGGY_SERVER"):
-            server = self.launch(Server(str(folder), iggy=True, FSYNC="never", RETENTION_CHECK_MS=self.cleaner_ms))
+            fsync = "acks" if self.is_persisted else "never"
+            server = self.launch(Server(str(folder), iggy=True, FSYNC=fsync, RETENTION_CHECK_MS=self.cleaner_ms))
             return server.pid, server.iggy_address
 
         node = apache.Apache(folder, cleaner=f"{self.cleaner_ms} ms")

@@ -222,7 +222,7 @@ class Loads:
 
     def start(self, name: str) -> Run:
         """The time of a start without data, and the resident size after a while without clients."""
-        with self.sites.new_servers() as servers:
+        with self.sites.new_servers(name) as servers:
             if name.endswith("bridge"):
                 assert servers.iggy_address  # Iggy runs before the clock starts
 

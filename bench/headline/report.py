@@ -1,20 +1,20 @@
 """Headline rows as text for a terminal, as Markdown for bench/README.md, and as the chart of the README."""
 
 import statistics
+from collections.abc import Callable
 
 from compare.chart import SERIES, Bars, picture
 from compare.report import about_list, outcome_lines, size_table, table
 from compare.results import Result, Results, Spread
 from compare.rows import START
 
-from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SUSTAINED
+from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SUSTAINED, SYNCING
 
 LEGEND = """\
 A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record, which is ms for each MB.
 Disk bytes are a ratio to the bytes of the values. Figures are medians if there are several rounds."""
 
 HEAD = ["server", "result", "to Kafka", "CPU", "Iggy's CPU", "clients' CPU", "peak MB", "also"]
-SYNC_NOTES = {"kafka": "unsynced", "kafka-sync": "synced", "log": "synced"}  # in the row DURABLE
 
 # The row, its peer, its label, and who syncs before it answers.
 CHART = (
@@ -44,18 +44,27 @@ def lag_text(result: Result, server: str, peer: str) -> str:
     return "Kafka did not keep up" if server in result.runs and result.rounds_behind(peer) else ""
 
 
-def ratio_text(result: Result, server: str, peer: str) -> str:
+def spread_text(spread: Spread) -> str:
     """Bold is worse than the peer."""
-    if not (spread := result.ratio(server, peer)):
-        return lag_text(result, server, peer)
-
     median = f"**{spread.median:.2f}**" if round(spread.median, 2) < 1 else f"{spread.median:.2f}"
     return median + (f" ({spread.low:.2f}-{spread.high:.2f})" if spread.low < spread.high else "")
 
 
+def ratios_text(result: Result, server: str, ratio: Callable[[str, str], Spread | None]) -> str:
+    """To kafka, and for a server that syncs also to kafka-sync. ratio: of a server to a peer."""
+    parts = []
+    for peer in ("kafka", "kafka-sync") if server in SYNCING else ("kafka",):
+        if spread := ratio(server, peer):
+            parts.append(spread_text(spread) + " to kafka-sync" * (peer == "kafka-sync"))
+        else:
+            parts.append(lag_text(result, server, peer))
+    return "; ".join(dict.fromkeys(filter(None, parts)))
+
+
 def cells(result: Result, server: str) -> list[str]:
     """In the order of HEAD."""
-    name = f"{server}, {SYNC_NOTES[server]}" if result.title == DURABLE.title else server
+    shows_syncs = "kafka-sync" in result.runs
+    name = server + (", synced" if server in SYNCING else ", unsynced") * shows_syncs
     if server in result.failures:
         return [name, "failed", *[""] * (len(HEAD) - 2)]
 
@@ -64,14 +73,11 @@ def cells(result: Result, server: str) -> list[str]:
 
     runs = result.runs_of(server)
     more = {label: number(statistics.median(run.more.get(label, 0) for run in runs)) for label in runs[0].more}
-    ratio = ratio_text(result, server, "kafka")
-    if server == "log" and (to_synced := ratio_text(result, server, "kafka-sync")):
-        ratio = "; ".join(filter(None, [ratio, f"{to_synced} to kafka-sync"]))
 
     cpu = [median(result.own(server, "cpu_us")), median(result.own(server, "iggy_cpu_us")), more.pop("clients CPU", "")]
     figure = "p99 " * result.unit.startswith("p99") + amount(result, server)
     also = ", ".join(f"{label} {value}" for label, value in more.items())
-    return [name, figure, ratio, *cpu, f"{result.memory_mb(server):,.0f}", also]
+    return [name, figure, ratios_text(result, server, result.ratio), *cpu, f"{result.memory_mb(server):,.0f}", also]
 
 
 def row_text(result: Result) -> str:

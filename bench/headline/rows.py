@@ -11,6 +11,7 @@ MEDIAN_MS_MAX = 1000  # of the delays. Above it, a server has not kept up with a
 
 LOGS, BRIDGES = ("log", "old-log"), ("bridge", "old-bridge")
 ALL = ("kafka", *LOGS, *BRIDGES)
+SYNCING = ("kafka-sync", *LOGS, "bridge-sync")  # before they answer acks=all
 
 # Settings of the producer.
 BULK = ("batch.size=65536",)
@@ -46,8 +47,9 @@ def distant(load: str, round_trip_ms: int, *goals: Goal) -> Row:
 # A server that never syncs must keep more than the kernel leaves unwritten, or its segments never reach the disk.
 # Releases before RETENTION_CHECK_MS check retention too rarely, so these two rows have no old-log.
 SUSTAINED = Row("sustained, acks=1", "sustained", ("kafka", "log", *BRIDGES),
-                (at_least(1.2), at_least(0.9, server="bridge")), producer=("acks=1", *BULK), segments_kept=6)
-DURABLE = Row("sustained, acks=all", "sustained", ("kafka-sync", "kafka", "log"), (at_least(2.5, "kafka-sync"),),
+                (at_least(1.2), at_least(1.1, server="bridge")), producer=("acks=1", *BULK), segments_kept=6)
+DURABLE = Row("sustained, acks=all", "sustained", ("kafka-sync", "kafka", "log", "bridge-sync"),
+              (at_least(1), at_least(3, "kafka-sync"), at_least(1, "kafka-sync", "bridge-sync")),
               producer=BULK, segments_kept=2)
 
 LIGHT_LATENCY, LATENCY = latency(10), latency(50)

@@ -76,9 +76,9 @@ class Sites:
         return {0: Site(near, near, folder / "data")} | far
 
     @contextlib.contextmanager
-    def new_servers(self) -> Iterator[Servers]:
+    def new_servers(self, name: str) -> Iterator[Servers]:
         with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
-            yield Servers(stack, Path(folder), self.old_program, self.check_ms)
+            yield Servers(stack, Path(folder), self.old_program, self.check_ms, is_persisted=name == "bridge-sync")
 
     def ours(self, servers: Servers, name: str, row: Row) -> Site:
         if name.endswith("log"):
@@ -112,5 +112,5 @@ class Sites:
             if name.startswith("kafka"):
                 site = self.kafka[row.round_trip_ms]
             else:
-                site = self.ours(stack.enter_context(self.new_servers()), name, row)
+                site = self.ours(stack.enter_context(self.new_servers(name)), name, row)
             yield replace(site, near=replace(site.near, topic_settings=self.topic_settings(name, row)))
