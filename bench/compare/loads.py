@@ -49,17 +49,13 @@ class Job:
     seconds: float
 
 
-def figures_of(client: subprocess.Popen[str]) -> dict[str, float]:
-    return {key: float(value) for key, value in (word.split("=") for word in processes.read_line(client).split())}
-
-
 def follow(job: Job, client: subprocess.Popen[str]) -> Run:
     """Meters the server between the client's line "start" and its line of figures."""
     if (line := processes.read_line(client)) != "start":
         raise RuntimeError(f"a client has printed: {line}")
 
     meter = Meter(job.subject)
-    found = figures_of(client)
+    found = processes.figures_of(client)
     return meter.finish(found["records"] / found["seconds"] if job.row.unit == RATE else found["ms"], found["records"])
 
 
@@ -238,7 +234,7 @@ class Loads:
 
             traffic, meter = Traffic(job.subject), Meter(job.subject)
             print(file=client.stdin, flush=True)
-            found = figures_of(client)
+            found = processes.figures_of(client)
             run = meter.finish(found["records"] / found["seconds"], found["records"])
             traffic.stop()
             return traffic.add_to(run, found["seconds"])

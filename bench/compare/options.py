@@ -21,7 +21,7 @@ def server_names(text: str) -> list[str]:
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Those that the other modes of bench/run do not have."""
     group = parser.add_argument_group("the comparison")
-    group.add_argument("--headline", action="store_true", help="the long rows with Java's clients, instead of the short ones")
+    group.add_argument("--headline", action="store_true", help="the long rows, instead of the short ones")
     group.add_argument("--seconds", type=float, metavar="N", help="the length of a run; 1, or 60 with --headline")
     group.add_argument("--servers", type=server_names, metavar="LIST", help=f"some of {','.join(SERVERS)}")
     group.add_argument("--old", metavar="PROGRAM", help="an earlier build, which runs as old-log and old-bridge; also for --cutover")

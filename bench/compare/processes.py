@@ -17,12 +17,12 @@ SOURCES = Path(__file__).resolve().parent
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
-def compile_c(name: str, folder: Path) -> Path:
-    """NAME.c of this package, as a program in the folder."""
+def compile_c(name: str, folder: Path, sources: Path = SOURCES) -> Path:
+    """NAME.c of the sources, as a program in the folder."""
     program = folder / f"{name}-program"
     options = ["-O2", "-Wall", "-Wextra", "-pthread", "-Wl,--as-needed"]
     libraries = ["-lssl", "-lcrypto", "-lrdkafka"]
-    subprocess.run(["gcc", *options, "-o", program, SOURCES / f"{name}.c", *libraries], check=True)
+    subprocess.run(["gcc", *options, "-o", program, sources / f"{name}.c", *libraries], check=True)
     return program
 
 
@@ -32,10 +32,11 @@ def java_command(source: Path, *options: str) -> list[object]:
     return ["java", "-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", *options, *logging, "-cp", f"{HOME}/kafka/libs/*", source]
 
 
-def spawn(stack: contextlib.ExitStack, *command: object) -> subprocess.Popen[str]:
+def spawn(stack: contextlib.ExitStack, *command: object, new_session: bool = False) -> subprocess.Popen[str]:
     """A process with pipes for its input and output. The stack kills it."""
     words = [str(word) for word in command]
-    process = stack.enter_context(subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+    process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=new_session)
+    stack.enter_context(process)
     stack.callback(process.kill)
     return process
 
@@ -47,6 +48,11 @@ def read_line(process: subprocess.Popen[str]) -> str:
 
     assert isinstance(process.args, list)
     raise RuntimeError(f"{Path(process.args[0]).name} has ended with status {process.wait()}")
+
+
+def figures_of(client: subprocess.Popen[str]) -> dict[str, float]:
+    """Reads a line of key=value."""
+    return {key: float(value) for key, value in (word.split("=") for word in read_line(client).split())}
 
 
 @contextlib.contextmanager

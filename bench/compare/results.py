@@ -26,15 +26,17 @@ class Run:
 
 @dataclass(frozen=True)
 class Bound:
-    """At least this ratio to the speed of the peer; with cpu, at most this ratio to its CPU time."""
+    """At least this ratio to the speed of the peer; with cpu, at most this ratio to its CPU time; with
+    efficiency, at least this Result.efficiency."""
 
     peer: str
     ratio: float
     cpu: bool = False
+    efficiency: bool = False
 
     def __str__(self) -> str:
         ratio = f"{self.ratio:.2f}".removesuffix("0")
-        return f"CPU at most {ratio} of {self.peer}" if self.cpu else f"{ratio} of {self.peer}"
+        return f"{'CPU at most ' * self.cpu}{'CPU efficiency ' * self.efficiency}{ratio} of {self.peer}"
 
     def verdict(self, spread: Spread) -> str:
         return Limit(self.ratio, at_least=not self.cpu).verdict((spread.low, spread.median, spread.high))
@@ -44,7 +46,7 @@ class Bound:
 class Cap:
     """A figure of the server's own runs is at most this."""
 
-    figure: str  # a field of Run
+    figure: str  # a field of Run, or a label of Run.more
     most: float
     unit: str
 
@@ -108,19 +110,27 @@ class Result:
 
         return Spread.of(ratios(theirs, ours) if self.lower_is_better and not cpu else ratios(ours, theirs))
 
+    def efficiency(self, server: str, peer: str) -> Spread | None:
+        """The peer's CPU time for a record, as a ratio to that of the server and its Iggy: above 1 is better."""
+        ours, theirs = ([run.cpu_us + run.iggy_cpu_us for run in self.runs_of(name)] for name in (server, peer))
+        return Spread.of(ratios(theirs, ours)) if self.is_comparable(server, peer) and all(ours + theirs) else None
+
     def iggy_cpu(self, server: str) -> Spread | None:
         """The CPU time of the Iggy server behind a gateway, as a ratio to Kafka's."""
         ours, theirs = [run.iggy_cpu_us for run in self.runs_of(server)], [run.cpu_us for run in self.runs_of("kafka")]
         return Spread.of(ratios(ours, theirs)) if ours and theirs and all(ours + theirs) else None
 
     def own(self, server: str, figure: str) -> Spread | None:
-        """A field of the server's runs. None if it was not measured."""
-        values = [getattr(run, figure) for run in self.runs_of(server)]
-        return Spread(statistics.median(values), min(values), max(values)) if any(values) else None
+        """A field of the server's runs, or a label of their further figures. None if it was not measured."""
+        found = [vars(run) | run.more for run in self.runs_of(server)]
+        values = [figures[figure] for figures in found if figure in figures]
+        return Spread.of(values) if any(values) else None
 
     def judged(self, server: str, bound: Bound | Cap) -> Spread | None:
         """The figures that the bound limits."""
-        return self.own(server, bound.figure) if isinstance(bound, Cap) else self.ratio(server, bound.peer, bound.cpu)
+        if isinstance(bound, Cap):
+            return self.own(server, bound.figure)
+        return self.efficiency(server, bound.peer) if bound.efficiency else self.ratio(server, bound.peer, bound.cpu)
 
     def verdict(self, goal: Goal) -> str | None:
         """None if the runs do not decide, because a server is missing or the peer did not keep up."""

@@ -1,7 +1,9 @@
-"""`bench/run --headline`: long runs with Kafka's Java clients (../README.md). It builds on ../compare.
+"""`bench/run --headline`: long runs with Kafka's Java clients and librdkafka (../README.md). It builds on ../compare.
 
 rows            what is measured, and the goals
 sites           the servers of a run, and the delay in front of them
 loads           the course of a run; Clients.java has its clients
+services        the course of a run with many small services; services.c has its clients
+costs           CPU time, memory and disk bytes of a run
 report          text, Markdown, and the chart of the README
 """

@@ -16,8 +16,8 @@ from .loads import Loads
 from .rows import ROWS, Row
 from .sites import Sites
 
-# Seconds of a run, and of the warm-up.
-FULL, QUICK = (60, 30), (2, 2)
+# Seconds of a run, seconds of the warm-up, and the number of services.
+FULL, QUICK = (60, 30, 500), (2, 2, 50)
 VIEWS = Views(report.LEGEND, report.row_text, report.markdown, report.chart)
 
 
@@ -38,23 +38,30 @@ def measure_row(loads: Loads, row: Row, names: list[str], repeats: int, seconds:
 
 
 def measure(options: argparse.Namespace) -> Results:
-    seconds, warm_up_seconds = QUICK if options.quick else FULL
+    seconds, warm_up_seconds, services_count = QUICK if options.quick else FULL
     repeats, seconds = options.repeats or 1, options.seconds or seconds
 
     rows = [row for row in ROWS if selects(options.only, row.title) and set(row.servers) & set(options.servers)]
     names = [name for name in options.servers if any(name in row.servers for row in rows)]
 
-    with clean_end() as stack:
-        call = Call(stack, options, VIEWS, names, f"{repeats}, with runs of {seconds:g} s")
-        loads = Loads(stack, Sites(stack, call.folder, options.old, seconds))
+    rounds = f"{repeats}, with runs of {seconds:g} s"
+    if first_services := next((row for row in rows if row.has_services), None):
+        rounds += f" and {services_count} services"
 
-        if any(row.load not in ("start", "compressed") for row in rows):
-            if any(name.startswith("kafka") for name in names):
+    with clean_end() as stack:
+        call = Call(stack, options, VIEWS, names, rounds)
+        loads = Loads(stack, Sites(stack, call.folder, options.old, seconds), services_count)
+        has_kafka = any(name.startswith("kafka") for name in names)
+
+        if any(row.load not in ("start", "compressed") and not row.has_services for row in rows):
+            if has_kafka:
                 loads.warm_up("kafka", warm_up_seconds)
             else:
                 loads.warm_up("log" if names[0].endswith("log") else names[0], warm_up_seconds / 3)
 
         for row in rows:
+            if has_kafka and row is first_services:
+                loads.warm_up_kafka_with_services(2 * warm_up_seconds)
             call.add(measure_row(loads, row, names, repeats, seconds))
     return call.results
 

@@ -1,6 +1,7 @@
-"""The course of a run. Its clients are those of Clients.java."""
+"""The course of a run. Its clients are those of Clients.java, except in the rows of services.py."""
 
 import contextlib
+import functools
 import math
 import os
 import subprocess
@@ -11,10 +12,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from compare import processes
-from compare.meter import Meter
 from compare.results import Run
 
-from .rows import BULK, DURABLE, LATENCY, MEDIAN_MS_MAX, VALUE_BYTES, Row
+from .costs import Costs, Figures
+from .rows import BULK, DURABLE, LATENCY, MEDIAN_MS_MAX, P50, SERVICES, VALUE_BYTES, Row
+from .services import Services
 from .sites import Site, Sites
 
 RECORDS_IN_MB = 1_000_000 // VALUE_BYTES
@@ -29,7 +31,7 @@ IDLE_SECONDS = 0.5
 COLD_RECORDS, WARM_RECORDS = 50_000, 20_000
 DISTINCT_RECORDS = 50_000  # as in Clients.java. A repeated record would compress too well
 
-Figures = dict[str, float]
+WARM_UP_RECORDS_PER_SECOND = 1000  # of the services
 
 
 class Jvm:
@@ -54,35 +56,6 @@ class Jvm:
         return {key: float(value) for key, value in (word.split("=") for word in line.split())}
 
 
-class Costs:
-    """What a run costs all processes and the disk, from now on."""
-
-    def __init__(self, site: Site, jvm: Jvm) -> None:
-        self.site, self.jvm, self.meter = site, jvm, Meter(site.subject)
-        self.before = self.totals()
-
-    def totals(self) -> Figures:
-        disk = processes.disk_use(self.site.folder)
-        totals = {"clients": processes.cpu_seconds(self.jvm.process.pid), "read": disk.read_bytes, "written": disk.written_bytes}
-        if link := self.site.link:
-            totals["relay"] = processes.cpu_seconds(link.process.pid)
-        return totals
-
-    def finish(self, value: float, records: float, more: Figures | None = None, disk: str = "") -> Run:
-        """disk: "read" or "written", to show those bytes of the disk as a ratio to the values."""
-        run = self.meter.finish(value, records)
-        spent = {key: total - self.before[key] for key, total in self.totals().items()}
-
-        # One MB is proof enough. A gateway may keep all of a small backlog in its cache.
-        if self.site.link and self.site.link.carried_bytes() < min(records, RECORDS_IN_MB) * VALUE_BYTES:
-            raise RuntimeError("the records have gone around the link")
-
-        more = (more or {}) | {f"{key} CPU": spent[key] / records * 1e6 for key in ("clients", "relay") if key in spent}
-        if spent.get(disk):
-            more[f"disk bytes {disk}"] = spent[disk] / records / VALUE_BYTES
-        return replace(run, more=more)
-
-
 def drop_from_cache(files: list[Path]) -> None:
     for path in files:
         with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
@@ -97,10 +70,7 @@ class Load:
         self.stack, self.jvm, self.site, self.row, self.seconds = stack, jvm, site, row, seconds
 
     def new_topic(self) -> str:
-        topic = self.site.near.create_topic(self.row.partitions)
-        if self.site.near.late_deletions:  # the other servers are deleted as a whole
-            self.stack.callback(self.site.near.delete_topic, topic)
-        return topic
+        return self.site.new_topic(self.stack, self.row.partitions)
 
     def ask(self, command: str, topic: str, *words: object) -> Figures:
         subject = self.site.near if command == "fill" else self.site.subject
@@ -131,7 +101,7 @@ class Load:
 
         wait_for_more_than(0)
         time.sleep(self.seconds * lead_in)
-        costs, first = Costs(self.site, self.jvm), self.jvm.ask("begin")
+        costs, first = Costs(self.site, self.jvm.process), self.jvm.ask("begin")
 
         time.sleep(self.seconds)
         wait_for_more_than(first[counter])
@@ -153,7 +123,7 @@ class Load:
         """New consumers read the backlog one after the other. The clock stands between two of them."""
         self.ask("drain", topic, records, self.seconds * LEAD_IN)
         self.jvm.ask("begin")
-        costs = Costs(self.site, self.jvm)
+        costs = Costs(self.site, self.jvm.process)
 
         total: Counter[str] = Counter()
         while total["seconds"] < self.seconds:
@@ -186,7 +156,7 @@ class Load:
         with self.flow(self.new_topic(), has_consumer=True) as delays:
             run = self.window("consumed", LEAD_IN)
 
-        more = {"p50 ms": delays["p50"], "p99.9 ms": delays["p99.9"]} | run.more
+        more = {P50: delays["p50"], "p99.9 ms": delays["p99.9"]} | run.more
         return replace(run, value=delays["p99"], more=more, kept_up=delays["p50"] <= MEDIAN_MS_MAX)
 
     def cold(self) -> Run:
@@ -212,13 +182,23 @@ class Load:
         topic = self.new_topic()
         self.ask("fill", topic, DISTINCT_RECORDS, f"compression.type={self.row.codec}")
 
-        costs, found = Costs(self.site, self.jvm), self.ask("drain", topic, DISTINCT_RECORDS, "Infinity")
+        costs, found = Costs(self.site, self.jvm.process), self.ask("drain", topic, DISTINCT_RECORDS, "Infinity")
         return costs.finish(found["wire"] / found["consumed"], found["consumed"])
 
 
 class Loads:
-    def __init__(self, stack: contextlib.ExitStack, sites: Sites) -> None:
-        self.sites, self.jvm = sites, Jvm(stack)
+    def __init__(self, stack: contextlib.ExitStack, sites: Sites, services_count: int) -> None:
+        self.stack, self.sites, self.services_count = stack, sites, services_count
+        self.services_program = processes.compile_c("services", sites.folder, Path(__file__).parent)
+
+    @functools.cached_property
+    def jvm(self) -> Jvm:
+        return Jvm(self.stack)
+
+    @contextlib.contextmanager
+    def services(self, row: Row, name: str, seconds: float) -> Iterator[Services]:
+        with self.sites.open(name, row) as site, contextlib.ExitStack() as stack:
+            yield Services(stack, self.services_program, site, row, self.services_count, seconds)
 
     def start(self, name: str) -> Run:
         """The time of a start without data, and the resident size after a while without clients."""
@@ -233,6 +213,9 @@ class Loads:
     def run(self, row: Row, name: str, seconds: float) -> Run:
         if row.load == "start":
             return self.start(name)
+        if row.has_services:
+            with self.services(row, name, seconds) as services:
+                return getattr(services, row.load)()
 
         with self.sites.open(name, row) as site, contextlib.ExitStack() as stack:
             return getattr(Load(stack, self.jvm, site, row, seconds), row.load)()
@@ -244,3 +227,8 @@ class Loads:
                 load = Load(stack, self.jvm, site, row, seconds)
                 with load.flow(load.new_topic(), has_consumer=True):
                     time.sleep(seconds / 2)
+
+    def warm_up_kafka_with_services(self, seconds: float) -> None:
+        """Kafka's JVM compiles the code for groups and for many connections."""
+        with self.services(SERVICES, "kafka", seconds) as services:
+            services.send(WARM_UP_RECORDS_PER_SECOND, seconds)

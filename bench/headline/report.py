@@ -1,6 +1,5 @@
 """Headline rows as text for a terminal, as Markdown for bench/README.md, and as the chart of the README."""
 
-import statistics
 from collections.abc import Callable
 
 from compare.chart import SERIES, Bars, picture
@@ -12,9 +11,11 @@ from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SUSTA
 
 LEGEND = """\
 A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record, which is ms for each MB.
+CPU efficiency is Kafka's CPU time as a ratio to that of the server and Iggy together.
 Disk bytes are a ratio to the bytes of the values. Figures are medians if there are several rounds."""
 
 HEAD = ["server", "result", "to Kafka", "CPU", "Iggy's CPU", "clients' CPU", "peak MB", "also"]
+WITH_EFFICIENCY = [row.title for row in ROWS if row.load == "services"]
 
 # The row, its peer, its label, and who syncs before it answers.
 CHART = (
@@ -36,6 +37,10 @@ def amount(result: Result, server: str) -> str:
     return f"{number(result.median(server))} {result.unit.removeprefix('p99 ')}"
 
 
+def peers_of(server: str) -> tuple[str, ...]:
+    return ("kafka", "kafka-sync") if server in SYNCING else ("kafka",)
+
+
 def lag_text(result: Result, server: str, peer: str) -> str:
     """Stands in place of the ratio if one of the two servers did not keep up. Otherwise it is empty."""
     if behind := result.rounds_behind(server):
@@ -51,9 +56,9 @@ def spread_text(spread: Spread) -> str:
 
 
 def ratios_text(result: Result, server: str, ratio: Callable[[str, str], Spread | None]) -> str:
-    """To kafka, and for a server that syncs also to kafka-sync. ratio: of a server to a peer."""
+    """ratio: of a server to a peer."""
     parts = []
-    for peer in ("kafka", "kafka-sync") if server in SYNCING else ("kafka",):
+    for peer in peers_of(server):
         if spread := ratio(server, peer):
             parts.append(spread_text(spread) + " to kafka-sync" * (peer == "kafka-sync"))
         else:
@@ -71,8 +76,10 @@ def cells(result: Result, server: str) -> list[str]:
     def median(spread: Spread | None) -> str:
         return number(spread.median) if spread else ""
 
-    runs = result.runs_of(server)
-    more = {label: number(statistics.median(run.more.get(label, 0) for run in runs)) for label in runs[0].more}
+    labels = dict.fromkeys(label for run in result.runs_of(server) for label in run.more)
+    more = {label: median(result.own(server, label)) or "0" for label in labels}
+    if result.title in WITH_EFFICIENCY and any(result.efficiency(server, peer) for peer in peers_of(server)):
+        more = {"CPU efficiency": ratios_text(result, server, result.efficiency)} | more
 
     cpu = [median(result.own(server, "cpu_us")), median(result.own(server, "iggy_cpu_us")), more.pop("clients CPU", "")]
     figure = "p99 " * result.unit.startswith("p99") + amount(result, server)

@@ -2,12 +2,15 @@
 
 from dataclasses import dataclass
 
-from compare.results import Goal
+from compare.results import Bound, Cap, Goal
 from compare.rows import START, at_least
 
 VALUE_BYTES = 1000  # as in Clients.java. MB/s counts the values
 RATE = "MB/s"
 MEDIAN_MS_MAX = 1000  # of the delays. Above it, a server has not kept up with a fixed rate
+
+# Labels of Run.more.
+P50, REQUESTS, MISSING = "p50 ms", "requests to Iggy/record", "records missing"
 
 LOGS, BRIDGES = ("log", "old-log"), ("bridge", "old-bridge")
 ALL = ("kafka", *LOGS, *BRIDGES)
@@ -21,7 +24,7 @@ PROMPT = ("acks=1", "linger.ms=1")
 @dataclass(frozen=True)
 class Row:
     title: str
-    load: str  # a method of loads.Load, or "start"
+    load: str  # a method of loads.Load or services.Services, or "start"
     servers: tuple[str, ...]
     goals: tuple[Goal, ...] = ()
     unit: str = RATE
@@ -31,6 +34,10 @@ class Row:
     round_trip_ms: int = 0  # between the gateway and Iggy, or in front of Kafka
     segments_kept: int = 0  # by retention, in each partition; 0: all
     codec: str = ""  # of the topic and the producer
+
+    @property
+    def has_services(self) -> bool:
+        return self.load in ("services", "highest_rate")
 
 
 def latency(mb_per_second: int) -> Row:
@@ -42,6 +49,14 @@ def latency(mb_per_second: int) -> Row:
 def distant(load: str, round_trip_ms: int, *goals: Goal) -> Row:
     return Row(f"{round_trip_ms} ms away, {load}", load, ("kafka", *BRIDGES), goals, partitions=12,
                round_trip_ms=round_trip_ms, segments_kept=2 if load == "write" else 0)
+
+
+def services(title: str, servers: tuple[str, ...], *goals: Goal, round_trip_ms: int = 0) -> Row:
+    return Row(title, "services", servers, goals, "p99 ms", round_trip_ms=round_trip_ms)
+
+
+def efficiency(ratio: float, server: str) -> Goal:
+    return Goal(server, Bound("kafka", ratio, efficiency=True))
 
 
 # A server that never syncs must keep more than the kernel leaves unwritten, or its segments never reach the disk.
@@ -57,6 +72,13 @@ COLD = Row("cold backlog", "cold", ALL, producer=PROMPT, mb_per_second=10)
 FAR_READ, FAR_WRITE = (distant(load, 20, at_least(0.8, server="bridge")) for load in ("read", "write"))
 ZSTD = Row("fetch of a zstd topic", "compressed", ALL, (at_least(1 / 1.2, server="bridge"),), "bytes/record", codec="zstd")
 
+SERVICES = services("services at 500 records/s", ALL, at_least(1.6), efficiency(2.3, "log"), at_least(1, server="bridge"),
+                    efficiency(1.4, "bridge"), Goal("bridge", Cap(REQUESTS, 1.5, "requests to Iggy for a record")))
+FAR_SERVICES = services("services, 20 ms away", ("kafka", *BRIDGES), Goal("bridge", Cap(P50, 30, "ms as the median")),
+                        round_trip_ms=20)
+SYNCED_SERVICES = services("services with syncs", SYNCING)
+HIGHEST_RATE = Row("services, highest rate", "highest_rate", ("kafka-sync", *ALL, "bridge-sync"), unit="records/s")
+
 ROWS = (
     SUSTAINED,
     DURABLE,
@@ -68,5 +90,9 @@ ROWS = (
     FAR_READ,
     FAR_WRITE,
     ZSTD,
+    SERVICES,
+    FAR_SERVICES,
+    SYNCED_SERVICES,
+    HIGHEST_RATE,
     Row(START.title, "start", ALL, unit=START.unit),
 )

@@ -47,6 +47,13 @@ class Site:
     folder: Path  # has their files
     link: Link | None = None
 
+    def new_topic(self, stack: contextlib.ExitStack, partitions: int) -> str:
+        """The stack deletes a topic of Kafka. The other servers are deleted as a whole."""
+        topic = self.near.create_topic(partitions)
+        if self.near.late_deletions:
+            stack.callback(self.near.delete_topic, topic)
+        return topic
+
 
 class Sites:
     def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, seconds: float) -> None:
