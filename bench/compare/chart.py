@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from html import escape
 
 from .results import Results, Spread
@@ -32,6 +32,10 @@ class Bars:
     label: str
     ratios: dict[str, Spread | None]  # for each of SERIES
     note: str = ""  # below the label
+    remarks: dict[str, str] = field(default_factory=dict)  # in place of the bars that are missing
+
+    def shows(self, server: str) -> bool:
+        return bool(self.ratios[server] or self.remarks.get(server))
 
 
 def text(x: float, y: float, words: str, anchor: str = "start", kind: str = "label") -> str:
@@ -74,8 +78,11 @@ def panel(left: float, server: str, rows: list[Bars], row_height: int) -> Iterat
         yield text(x, TOP - 6, f"{ratio:g}×", "middle", "note")
 
     for number, row in enumerate(rows):
+        y = TOP + (number + 0.5) * row_height
         if spread := row.ratios[server]:
-            yield from bar(left, TOP + (number + 0.5) * row_height, spread)
+            yield from bar(left, y, spread)
+        elif remark := row.remarks.get(server):
+            yield text(place(left, 1) - 5, y + 4, remark, "end", "note")
 
 
 def draw(results: Results) -> str:
@@ -89,9 +96,9 @@ def draw(results: Results) -> str:
 
 
 def picture(rows: list[Bars], about: dict[str, str], note: str) -> str:
-    """Leaves out the rows without a ratio. Raises ValueError if none is left."""
-    rows = [row for row in rows if any(row.ratios.values())]
-    servers = [server for server in SERIES if any(row.ratios[server] for row in rows)]
+    """Leaves out the rows without a ratio or a remark. Raises ValueError if none is left."""
+    rows = [row for row in rows if any(map(row.shows, SERIES))]
+    servers = [server for server in SERIES if any(row.shows(server) for row in rows)]
     if not rows:
         raise ValueError("a chart needs runs of kafka, and of log or bridge")
 

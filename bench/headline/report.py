@@ -1,13 +1,15 @@
 """Headline rows as text for a terminal, as Markdown for bench/README.md, and as the chart of the README."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
 from compare.chart import SERIES, Bars, picture
 from compare.report import about_list, outcome_lines, size_table, table
 from compare.results import Result, Results, Spread
 from compare.rows import START
 
-from .rows import COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SUSTAINED, SYNCING
+from .rows import (COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SERVICES, SUSTAINED, SYNCED_SERVICES,
+                   SYNCING, Row)
 
 LEGEND = """\
 A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record, which is ms for each MB.
@@ -17,15 +19,33 @@ Disk bytes are a ratio to the bytes of the values. Figures are medians if there 
 HEAD = ["server", "result", "to Kafka", "CPU", "Iggy's CPU", "clients' CPU", "peak MB", "also"]
 WITH_EFFICIENCY = [row.title for row in ROWS if row.load == "services"]
 
-# The row, its peer, its label, and who syncs before it answers.
+
+@dataclass(frozen=True)
+class Line:
+    """Of the chart."""
+
+    row: Row
+    peer: str
+    label: str
+    syncs: str  # which side syncs before it answers
+    is_efficiency: bool = False  # the bars show CPU time instead of the row's result
+
+    def server(self, series: str) -> str:
+        is_synced = self.peer == "kafka-sync" or "bridge" not in self.row.servers
+        return "bridge-sync" if series == "bridge" and is_synced else series
+
+
 CHART = (
-    (SUSTAINED, "kafka", "Sustained with a consumer, acks=1", "No side syncs"),
-    (DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
-    (DURABLE, "kafka", "The same, acks=all, Kafka with its defaults", "Only the log syncs"),
-    (LIGHT_LATENCY, "kafka", "End-to-end p99 at 10 MB/s, acks=1", "No side syncs"),
-    (COLD, "kafka", "Cold backlog beside a producer", "No side syncs"),
-    (FAR_READ, "kafka", "Reading, 20 ms from Iggy or Kafka", "From the page cache"),
-    (FAR_WRITE, "kafka", "Writing, 20 ms from Iggy or Kafka", "No side syncs"),
+    Line(SUSTAINED, "kafka", "Sustained with a consumer, acks=1", "No side syncs"),
+    Line(DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
+    Line(DURABLE, "kafka", "The same, acks=all, Kafka with its defaults", "Only Kafka does not sync"),
+    Line(LIGHT_LATENCY, "kafka", "End-to-end p99 at 10 MB/s, acks=1", "No side syncs"),
+    Line(COLD, "kafka", "Cold backlog beside a producer", "No side syncs"),
+    Line(FAR_READ, "kafka", "Reading, 20 ms from Iggy or Kafka", "From the page cache"),
+    Line(FAR_WRITE, "kafka", "Writing, 20 ms from Iggy or Kafka", "No side syncs"),
+    Line(SERVICES, "kafka", "Many small services, end-to-end p99", "Only the log syncs"),
+    Line(SERVICES, "kafka", "The same, CPU time of server and Iggy", "Only the log syncs", is_efficiency=True),
+    Line(SYNCED_SERVICES, "kafka-sync", "The same, p99, Kafka with flush.messages=1", "Both sides sync"),
 )
 
 
@@ -41,11 +61,11 @@ def peers_of(server: str) -> tuple[str, ...]:
     return ("kafka", "kafka-sync") if server in SYNCING else ("kafka",)
 
 
-def lag_text(result: Result, server: str, peer: str) -> str:
+def lag_text(result: Result, server: str, peer: str, briefly: bool = False) -> str:
     """Stands in place of the ratio if one of the two servers did not keep up. Otherwise it is empty."""
     if behind := result.rounds_behind(server):
         rounds = len(result.runs_of(server))
-        return "did not keep up" + f" in {behind} of {rounds} rounds" * (behind < rounds)
+        return "did not keep up" + f" in {behind} of {rounds} rounds" * (behind < rounds and not briefly)
     return "Kafka did not keep up" if server in result.runs and result.rounds_behind(peer) else ""
 
 
@@ -107,13 +127,42 @@ def markdown(results: Results) -> str:
     return "\n".join(filter(None, [about_list(results.about), table(["row", *HEAD], lines), size_table(results)]))
 
 
+def bars(line: Line, result: Result) -> Bars:
+    ratio = result.efficiency if line.is_efficiency else result.ratio
+    ratios = {series: ratio(line.server(series), line.peer) for series in SERIES}
+    remarks = {series: lag_text(result, line.server(series), line.peer, briefly=True) for series in SERIES}
+
+    cpu = result.own(line.peer, "cpu_us")
+    figure = f"{number(cpu.median)} µs for a record" if line.is_efficiency and cpu else amount(result, line.peer)
+    return Bars(line.label, ratios, ". ".join(filter(None, [line.syncs, f"Kafka: {figure}"])), remarks)
+
+
+def worst_line(series: str, lines: list[Line], by_title: dict[str, Result]) -> Line | None:
+    """The first line with the lowest ratio. A server that does not keep up where Kafka does has the ratio 0."""
+    ratios = {}
+    for line in lines:
+        result, server = by_title[line.row.title], line.server(series)
+        if spread := bars(line, result).ratios[series]:
+            ratios[line] = spread.median
+        elif result.rounds_behind(server) and not result.rounds_behind(line.peer):
+            ratios[line] = 0
+    return min(ratios, key=ratios.__getitem__, default=None)
+
+
 def chart(results: Results) -> str:
-    """Raises ValueError if the results have no ratio to Kafka."""
+    """The lines of CHART, and the worst row of each backend. Raises ValueError if no server is compared with Kafka."""
     by_title = {result.title: result for result in results.rows}
 
-    rows = []
-    for row, peer, label, syncs in CHART:
-        if (result := by_title.get(row.title)) and peer in result.runs:
-            ratios = {server: result.ratio(server, peer) for server in SERIES}
-            rows.append(Bars(label, ratios, f"{syncs}. Kafka: {amount(result, peer)}"))
-    return picture(rows, results.about, "Java's clients, with keyed JSON of 1 KB. To sync is to wait for the disk before an answer.")
+    def measured(lines: Iterable[Line]) -> list[Line]:
+        return [line for line in lines if line.row.title in by_title and line.peer in by_title[line.row.title].runs]
+
+    lines = measured(CHART)
+    others = measured(Line(row, peer, f"The worst row: {row.title}", "Both sides sync" * (peer == "kafka-sync"))
+                      for row in ROWS for peer in ("kafka", "kafka-sync"))
+    for series in SERIES:
+        worst = worst_line(series, lines + others, by_title)
+        if worst and worst not in lines:
+            lines.append(worst)
+
+    note = "The services use librdkafka, the other rows Java. To sync is to wait for the disk."
+    return picture([bars(line, by_title[line.row.title]) for line in lines], results.about, note)
