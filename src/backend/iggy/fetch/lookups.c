@@ -61,13 +61,13 @@ static int64_t partition_known_growth(struct ends *ends, const struct topic_meta
 /* If the known ends explain the listed sums, moves the counters of m to those ends. Sizes are estimates then. */
 static bool metadata_advance(struct ends *ends, struct topic_metadata *m, const struct topic_facts *listed,
                              int64_t listed_ms) {
-    if (!uuid_equal(&listed->id, &m->facts.id) || listed->partitions_count != m->partitions_count ||
-        listed->messages_count <= m->facts.messages_count || listed->size_bytes <= m->facts.size_bytes)
+    const uint64_t added = listed->messages_count - MIN(listed->messages_count, m->facts.messages_count);
+    if (added == 0 || listed->size_bytes <= m->facts.size_bytes || !uuid_equal(&listed->id, &m->facts.id) ||
+        listed->partitions_count != m->partitions_count)
         return false;
 
     /* Other loops can move the ends, so each is read once. */
     int64_t *counts = mem_take_zeroed(m->partitions_count + 1, sizeof *counts);
-    const uint64_t added = listed->messages_count - m->facts.messages_count;
     uint64_t explained = 0;
     bool is_sure = counts != NULL;
     for (int32_t i = 0; is_sure && i < (int32_t)m->partitions_count; i++) {
