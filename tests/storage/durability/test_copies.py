@@ -1,19 +1,18 @@
 """Copies of a data folder: the documented backup, an incomplete copy, and a copy with the wrong permissions."""
 
 import os
-import re
 import shlex
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from tests import TESTS
 from tests.storage.durability.load import PATIENCE_S, create, stored
 from tests.storage.durability.test_disk import STORAGE_ERROR, ends_badly, produce
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
+from tests.support.manual import commands_under
 from tests.support.server import ready
 
 # Root may write every file, unless it gives up these capabilities.
@@ -29,10 +28,10 @@ def append(server, topic="t"):
 
 
 def follow_the_manual(step, folder):
-    """Runs a block of "Backup and restore" as a shell runs pasted lines, without the start. Its last status."""
-    chapter = Path(TESTS, "../docs/OPERATING.md").read_text().split("## Backup and restore")[1]
-    block = re.findall(r"```sh\n(.*?)```", chapter, re.S)[("backup", "restore").index(step)]
-    script = block.replace("\niggy-gateway-kafka\n", "\n").replace("iggy-gateway-kafka", shlex.quote(binary()))
+    """Runs the lines of a step as a shell runs pasted lines, without the start. The last status."""
+    export, backup = commands_under("docs/OPERATING.md", "Backup and restore")
+    line = {"backup": backup, "restore": commands_under("docs/OPERATING.md", "Restore")[0]}[step]
+    script = f"{export}\n{line}".replace("iggy-gateway-kafka", shlex.quote(binary()))
     return subprocess.run(["sh", "-c", script], cwd=folder, env={"PATH": os.environ["PATH"]}, check=False).returncode
 
 
