@@ -58,10 +58,10 @@ def test_the_package_serves_and_its_purge_leaves_only_the_data(root):
     root.install("kcat")
     assert root.run(beside_a_source(NAME, "kcat -b 127.0.0.1:9092 -C -t old -o beginning -e")).stdout == "tea\n"
 
-    root.install("systemd", "man-db")
+    root.run(f"apt-get purge -y {NAME}")
+    assert root.run(f"find / -xdev -name '{NAME}*'").stdout == DATA + "\n"
+
+    root.install("/new.deb", "systemd", "man-db")
     assert root.run(f"systemd-analyze verify /{UNIT} 2>&1; man --warnings {NAME} 2>&1 > /dev/null").stdout == ""
     assert root.run(f"man {NAME}-import").stdout == root.run(f"man {NAME}").stdout
     root.run(f"systemd-analyze security --offline=true --threshold=20 /{UNIT}")  # an exposure of 2.0 out of 10
-
-    root.run(f"apt-get purge -y {NAME}")
-    assert root.run(f"find / -xdev -name '{NAME}*'").stdout == DATA + "\n"
