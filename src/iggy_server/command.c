@@ -102,6 +102,10 @@ static enum iggy_plane command_plane(const struct command *cmd) {
     return cmd->type ? iggy_command_plane(cmd->type) : IGGY_PLANE_READ;
 }
 
+static uint64_t command_commit_us(const struct command *cmd) {
+    return cmd->commit_us != 0 ? cmd->commit_us : (uint64_t)clock_wall_us();
+}
+
 static void response_header(struct command *cmd, const struct response *response, struct iggy_header *out) {
     const struct iggy_request_header *h = &cmd->header;
     enum iggy_plane plane = command_plane(cmd);
@@ -112,14 +116,13 @@ static void response_header(struct command *cmd, const struct response *response
     bool is_final = cmd->version >= IGGY_0_12_0 && response->status == 0 && plane != IGGY_PLANE_READ;
     uint64_t op =
         changed ? atomic_fetch_add(&cmd->server->metadata_op, 1) + 1 : atomic_load(&cmd->server->metadata_op);
-    const uint64_t commit_us = cmd->commit_us != 0 ? cmd->commit_us : (uint64_t)clock_wall_us();
     *out = (struct iggy_header){
         .frame = {.kind = IGGY_REPLY, .cluster = committed ? cmd->server->cluster : (struct iggy_u128){{0}}},
         .reply = {.request_checksum = h->request_checksum,
                   .client = h->client,
                   .op = plane == IGGY_PLANE_METADATA || is_final ? op : 0,
                   .commit = cmd->session ? op : 0,
-                  .timestamp_us = committed ? commit_us : h->timestamp_us,
+                  .timestamp_us = committed ? command_commit_us(cmd) : h->timestamp_us,
                   .request = h->request,
                   .operation = cmd->type ? cmd->type->reply_operation : h->operation,
                   .status = response->status,
