@@ -12,11 +12,11 @@ struct partition_metadata {
     struct iggy_partition_context context; /* 0.12, else zeros */
 };
 
-/* What has happened to the messages of a topic since the metadata before. */
+/* How a topic's message counts have changed since the previous get_topic response or listing. */
 enum topic_growth {
-    GROWTH_UNKNOWN,
+    GROWTH_UNKNOWN, /* no previous response, or the counts cannot be explained */
     GROWTH_NONE,
-    GROWTH_APPENDS /* none was removed */
+    GROWTH_APPENDS /* messages were added, and none was removed */
 };
 
 /*
