@@ -212,6 +212,12 @@ static struct iggy_call *cancel_send(struct iggy_session *s, int64_t now_ms) {
     return call_send(s, &s->cancel, now_ms);
 }
 
+struct iggy_call *iggy_session_upcoming(const struct iggy_session *s) {
+    if (s->phase != IGGY_READY || s->in_flight >= s->config->in_flight_max || list_empty(&s->queued))
+        return NULL;
+    return call_of(s->queued.next);
+}
+
 struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) {
     if (s->phase == IGGY_OFFLINE || s->phase >= IGGY_ENDING)
         return NULL;
@@ -219,7 +225,7 @@ struct iggy_call *iggy_session_output(struct iggy_session *s, int64_t now_ms) {
         return call_send(s, &s->own, now_ms);
     if (s->phase == IGGY_READY && s->cancels_count > 0)
         return cancel_send(s, now_ms);
-    if (s->phase != IGGY_READY || s->in_flight >= s->config->in_flight_max || list_empty(&s->queued))
+    if (!iggy_session_upcoming(s))
         return NULL;
     struct iggy_call *c = call_of(list_pop_head(&s->queued));
     list_push_tail(&s->sent, &c->link);

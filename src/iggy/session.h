@@ -160,6 +160,9 @@ void iggy_session_cancel(struct iggy_session *s, struct iggy_call *call);
 /* A sent call ends without an event, and `heir`, which is zeroed, gets its response. */
 void iggy_session_hand_over(struct iggy_call *call, struct iggy_call *heir);
 
+/* The queued call that is sent next, if there is room for it now; else NULL. Its body may still be replaced. */
+struct iggy_call *iggy_session_upcoming(const struct iggy_session *s);
+
 /*
  * The next frame to write, in this order; NULL: none now. Copy the frames of &s->own and &s->cancel, which are valid until the next call of one of these
  * functions. A response can arrive before its request was written completely; the caller must notice that.

@@ -260,6 +260,15 @@ static enum status connection_write(struct iggy_connection *k, struct iggy_call 
     return st;
 }
 
+/* As iggy_session_output. */
+static struct iggy_call *connection_output(struct iggy_connection *k, int64_t now_ms) {
+    struct iggy_call *call = iggy_session_upcoming(&k->session);
+    while (call && !request_on_upcoming(call))
+        call = iggy_session_upcoming(&k->session);
+
+    return iggy_session_output(&k->session, now_ms);
+}
+
 /* --- time --- */
 
 static void connection_on_timer(struct timer *t);
@@ -304,7 +313,7 @@ static void connection_on_pump(struct op *op) {
     connection_note_progress(k, now_ms);
     (void)iggy_session_tick(s, now_ms);
     connection_take(k, NULL);
-    for (struct iggy_call *call; !k->leaving && (call = iggy_session_output(s, now_ms));)
+    for (struct iggy_call *call; !k->leaving && (call = connection_output(k, now_ms));)
         if (connection_write(k, call))
             connection_drop(k);
 

@@ -143,6 +143,14 @@ static void request_on_cancel(struct op *op) {
 
 /* --- a step --- */
 
+static enum status request_encode_body(struct iggy_request *r, const void *in) {
+    wbuf_init(&r->call.body, BODY_BYTES_MAX);
+    enum status st = in ? iggy_encode(r->call.command->request(), r->version, in, &r->call.body) : ST_OK;
+    for (int32_t i = 0; !st && in == r->in && i < r->tail_count; i++)
+        st = wbuf_borrow(&r->call.body, r->tail[i].ptr, (size_t)r->tail[i].len);
+    return st;
+}
+
 static enum status request_encode(struct iggy_request *r) {
     struct iggy_get_partition_route_req target;
     uint32_t code = r->wanted;
@@ -163,11 +171,28 @@ static enum status request_encode(struct iggy_request *r) {
 
     wbuf_release(&r->call.body);
     r->call = (struct iggy_call){.command = command, .context = r->context};
-    wbuf_init(&r->call.body, BODY_BYTES_MAX);
-    enum status st = in ? iggy_encode(command->request(), r->version, in, &r->call.body) : ST_OK;
-    for (int32_t i = 0; !st && in == r->in && i < r->tail_count; i++)
-        st = wbuf_borrow(&r->call.body, r->tail[i].ptr, (size_t)r->tail[i].len);
-    return st;
+    return request_encode_body(r, in);
+}
+
+bool request_on_upcoming(struct iggy_call *call) {
+    struct iggy_request *r = container_of(call, struct iggy_request, call);
+    if (!r->extend || r->action != ROUTING_SEND)
+        return true;
+
+    assert(!r->routing.in_doubt && !r->write.op.pending);
+    const bool has_changed = r->extend(r);
+    r->extend = NULL;
+    if (!has_changed)
+        return true;
+
+    wbuf_release(&call->body);
+    const enum status st = request_encode_body(r, r->in);
+    if (st) {
+        iggy_session_cancel(&r->connection->session, call);
+        r->connection = NULL;
+        request_end(r, st);
+    }
+    return !st;
 }
 
 static void request_send(struct iggy_request *r, struct iggy_connection *k, const struct routing_step *step) {

@@ -65,6 +65,12 @@ struct iggy_request {
     const struct bytes *tail;   /* tail_count pieces that continue the last field of the body */
     int32_t tail_count;
 
+    /*
+     * NULL, or called at most once, just before the first try is written. It may change the body and the
+     * tail, but not the partition, and returns whether it has. It must not start or cancel a request.
+     */
+    bool (*extend)(struct iggy_request *r);
+
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */
     bool may_have_landed;   /* the server may have executed it */
     struct bytes payload;   /* of the response, in frame: valid until iggy_request_release */

@@ -156,6 +156,77 @@ TEST(waiting_batches_are_joined_and_keep_their_offsets_and_times) { /* G-7 */
     rig_close(&rig);
 }
 
+TEST(a_batch_joins_a_write_that_leaves_it_half_of_its_time) { /* G-7 */
+    const int64_t times_ms[] = {600000, 1000000, 1300000};
+    struct turn first, turns[COUNT_OF(times_ms)];
+    queue_up((struct rig_options){0}, &first, plain, 1);
+    for (size_t i = 0; i < COUNT_OF(turns); i++) {
+        append_of(&rig, &turns[i], "t", rig_batch(&rig, plain[i]));
+        turns[i].append.deadline_ms = clock_ms() + times_ms[i];
+        turn_begin(&rig, 0, &turns[i], start_append);
+    }
+    expect_queued(4);
+
+    fake_let_go(&rig.server);
+    check_end(&first, ST_OK, 0);
+    for (int i = 0; i < (int)COUNT_OF(turns); i++)
+        check_end(&turns[i], ST_OK, i + 1);
+    CHECK_EQ(rig.server.sends[1].messages_count, 2);
+    rig_close(&rig);
+}
+
+#define CONNECTION_WRITES 128 /* in flight */
+
+/* Other partitions fill the connection. The batches for partition 0 then come one by one, each from its own client. */
+static void queue_behind_full_connection(uint32_t version, struct turn *turns, const struct batch_want *wants,
+                                         int count) {
+    rig_open(&rig, (struct rig_options){.version = version});
+    fake_add_topic(&rig.server, "kafka", "t", CONNECTION_WRITES + 1);
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, plain[0])), ST_OK);
+    fake_hold(&rig.server, IGGY_CMD_send_messages);
+
+    for (int i = 0; i < CONNECTION_WRITES + count; i++) {
+        const bool fills = i < CONNECTION_WRITES;
+        append_of(&rig, &turns[i], "t", rig_batch(&rig, fills ? plain[0] : wants[i - CONNECTION_WRITES]));
+        turns[i].append.parts[0].partition = fills ? i + 1 : 0;
+        turns[i].append.connection = (uint64_t)i + 1;
+        turn_begin(&rig, 0, &turns[i], start_append);
+
+        if (fills)
+            fake_expect(&rig.server, IGGY_CMD_send_messages, i + 2);
+        else
+            expect_queued(i + 1);
+    }
+}
+
+TEST(a_write_that_waits_for_its_connection_takes_the_batches_of_other_producers) { /* G-7 */
+    const struct batch_want wants[] = {
+        {.letter = 'x', .later_ms = 9}, {.letter = 'y'}, {.letter = 'z', .producer_id = 7}};
+    static struct turn turns[CONNECTION_WRITES + COUNT_OF(wants)];
+
+    for (int is_new = 0; is_new < 2; is_new++) {
+        queue_behind_full_connection(is_new ? IGGY_0_12_2 : IGGY_0_11, turns, wants, COUNT_OF(wants));
+        fake_let_go(&rig.server);
+        for (int i = 0; i < (int)COUNT_OF(turns); i++)
+            check_end(&turns[i], ST_OK, i < CONNECTION_WRITES ? 0 : i - CONNECTION_WRITES + 1);
+
+        struct fake_stored *joined = &rig.server.stored[CONNECTION_WRITES + 1];
+        struct iggy_batch batch;
+        struct iggy_messages_iter it;
+        struct iggy_message m;
+        CHECK_EQ(iggy_batch_read((struct bytes){joined->bytes, joined->len}, true, &batch), ST_OK);
+        CHECK_EQ(batch.messages_count, is_new ? 2 : 3); /* 0.12 checks the sequence numbers of z */
+
+        iggy_messages_init(&it, &batch);
+        for (uint32_t i = 0; i < batch.messages_count; i++) {
+            CHECK_EQ(iggy_messages_next(&it, &m), ST_OK);
+            CHECK_EQ(m.payload.ptr[0], wants[i].letter);
+            CHECK_EQ(m.timestamp_delta_us, wants[i].later_ms * 1000);
+        }
+        rig_close(&rig);
+    }
+}
+
 TEST(batches_whose_sequence_numbers_the_server_checks_are_not_joined) {
     const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_2};
     for (int v = 0; v < 2; v++) {
@@ -261,6 +332,7 @@ static void far_begin(struct turn *turns, int number, int32_t value_len, int que
     turns[number].append.deadline_ms = far_deadline_ms;
     turns[number].append.connection = 1;
     turn_begin(&rig, 0, &turns[number], start_append);
+    fake_expect(&rig.server, IGGY_CMD_send_messages, 1); /* so that no batch joins the first one */
     expect_queued(queued);
 }
 

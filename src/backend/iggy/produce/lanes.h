@@ -118,6 +118,7 @@ struct lane {
     int64_t end_before; /* the known end of the partition when the write was sent; -1 with protocol 0.12 */
     struct topic_lookup lookup;
     struct bytes *tail; /* owned, or NULL: the frames of the write's parts after the first */
+    int32_t tail_room;
     struct iggy_send_messages_req body;
 };
 

@@ -1,6 +1,6 @@
 /*
- *   lane_send -> send_request -> send_on_answer -> [no result: send_search -> send_on_searched] -> send_end
- *                    ^-- topic_look_up <--+  once, if the partition has a new history
+ *   lane_send -> send_request -> send_extend -> send_on_answer -> [no result: send_search] -> send_end
+ *                    ^-------- topic_look_up <-------+  once, if the partition has a new history
  *
  * The router repeats all other refusals that may pass.
  */
@@ -15,8 +15,11 @@
 #include "mapping/message_id.h"
 #include "net/loop.h"
 
-/* A write has the deadline of its first part. Those that join it lose at most this much of their time. */
-#define JOINED_LOSS_MS_MAX 1000
+/*
+ * A write has the deadline of its first part. Those that join it lose at most half of their time, or this much.
+ * With only a fixed limit, a lane whose writes take longer than that would fall behind for good.
+ */
+#define JOINED_LOSS_MS 1000
 
 static void send_on_answer(struct op *op);
 
@@ -29,11 +32,12 @@ static int64_t deadline_of(const struct producer_part *part) {
 static bool part_may_join(const struct producer_part *first, struct producer_part *part) {
     const struct conversion *c = part->conversion;
     int64_t loss_ms = deadline_of(part) - deadline_of(first);
+    const int64_t left_ms = deadline_of(first) - loop_now_ms(first->lane->producer->loop->loop);
 
     return c && c->phase == CONVERSION_DONE && !c->status && !c->goes_alone &&
            !first->conversion->goes_alone &&
            uuid_equal(&part->metadata->facts.id, &first->metadata->facts.id) && loss_ms >= 0 &&
-           loss_ms <= JOINED_LOSS_MS_MAX && part_refusal(part) == ST_OK;
+           loss_ms <= MAX(left_ms, JOINED_LOSS_MS) && part_refusal(part) == ST_OK;
 }
 
 /* The first parts of a lane that fit into one batch of Iggy. */
@@ -50,33 +54,51 @@ static struct join join_with(struct join j, const struct conversion *c) {
                          .latest_us = MAX(j.latest_us, c->builder.latest_timestamp_us)};
 }
 
-/* Adds further parts to the write, and writes its checksums. Without memory, the first part goes alone. */
-static void send_join(struct lane *lane) {
-    const struct producer_part *first = lane_first(lane);
-    struct producer_part *part = lane_after(lane, &first->link);
+/*
+ * Adds the parts that can join the write, which has at least the first one afterwards, and writes its
+ * checksums. Returns whether it has grown.
+ */
+static bool send_join(struct lane *lane) {
+    struct producer_part *first = lane_first(lane);
     struct iggy_batch_builder *builders[JOINED_BATCHES_MAX];
     const int64_t bytes_max =
         MIN(lane->producer->loop->bridge->settings.send_bytes_max - SEND_HEAD_BYTES_MAX, window_bytes(lane));
 
     struct join j = {.bytes = IGGY_BATCH_HEADER_BYTES, .earliest_us = UINT64_MAX};
-    j = join_with(j, first->conversion);
-    builders[0] = &first->conversion->builder;
-    lane->tail = part ? mem_take(JOINED_BATCHES_MAX * sizeof *lane->tail) : NULL;
-
-    for (; lane->tail && part && part_may_join(first, part); part = lane_after(lane, &part->link)) {
-        const struct join longer = join_with(j, part->conversion);
-        if (longer.count > JOINED_BATCHES_MAX || longer.bytes > bytes_max ||
-            longer.latest_us - longer.earliest_us > IGGY_BATCH_SPAN_US_MAX || !retries_may_join(part))
+    for (struct producer_part *part = first; part; part = lane_after(lane, &part->link)) {
+        const bool is_new = part != first && j.count >= lane->sent_count;
+        if (is_new && !part_may_join(first, part))
             break;
 
+        const struct join longer = join_with(j, part->conversion);
+        if (is_new && (longer.count > JOINED_BATCHES_MAX || longer.bytes > bytes_max ||
+                       longer.latest_us - longer.earliest_us > IGGY_BATCH_SPAN_US_MAX ||
+                       !MEM_RESERVE(lane->tail, lane->tail_room, j.count) || !retries_may_join(part)))
+            break;
+
+        if (is_new)
+            lane->tail[j.count - 1] = part->conversion->batch.frames;
         builders[j.count] = &part->conversion->builder;
-        lane->tail[j.count - 1] = part->conversion->batch.frames;
+        part->conversion->phase = CONVERSION_SENT;
         j = longer;
     }
+    if (j.count == lane->sent_count)
+        return false;
 
     lane->sent_count = j.count;
     lane->body.batch = first->conversion->bytes;
     lane->body.target.messages_count = iggy_batch_builders_join(builders, j.count);
+    return true;
+}
+
+/* The write may have waited for room in its connection. It takes the batches that have come since. */
+static bool send_extend(struct iggy_request *r) {
+    struct lane *lane = container_of(r, struct lane, request);
+    const bool has_grown = send_join(lane);
+
+    r->tail = lane->tail;
+    r->tail_count = lane->sent_count - 1;
+    return has_grown;
 }
 
 /* ---- the request ---- */
@@ -92,22 +114,22 @@ static void send_request(struct lane *lane) {
                                           .deadline_ms = deadline_of(first),
                                           .tail = lane->tail,
                                           .tail_count = lane->sent_count - 1,
+                                          .extend = lane->is_repeated ? NULL : send_extend,
                                           .context = first->metadata->partitions[lane->partition].context};
     bridge_call(lane->producer->loop, &lane->request, IGGY_CMD_send_messages, &lane->body, send_on_answer);
 }
 
 void lane_send(struct lane *lane) {
-    const struct producer_part *part = lane_first(lane);
-    assert(!lane->is_busy && part->conversion->phase == CONVERSION_DONE && !part->conversion->status);
+    assert(!lane->is_busy && lane_first(lane)->conversion->phase == CONVERSION_DONE);
+    assert(!lane_first(lane)->conversion->status);
 
     lane->body.target.stream = lane->place.stream;
     lane->body.target.topic = lane->place.topic;
     lane->body.target.partitioning =
         (struct iggy_partitioning){.kind = IGGY_PARTITION_ID, .partition_id = lane->place.partition_id};
+    lane->sent_count = 0;
     send_join(lane);
 
-    for (int32_t i = 0; i < lane->sent_count; i++, part = lane_after(lane, &part->link))
-        part->conversion->phase = CONVERSION_SENT;
     lane->is_busy = true;
     lane->is_repeated = false;
     send_request(lane);
@@ -119,6 +141,7 @@ static void send_release(struct lane *lane) {
     iggy_request_release(&lane->request);
     mem_free(lane->tail);
     lane->tail = NULL;
+    lane->tail_room = 0;
     lane->is_busy = false;
     lane_run(lane);
 }
