@@ -44,7 +44,7 @@ struct kafka_settings {
     const struct principals *token_principals; /* borrowed; NULL: the name in a token is its principal */
     bool tokens_may_name_root;
     int32_t in_flight_max;    /* requests of one connection that run at the same time */
-    bool admits_small_extras; /* small Produce requests may exceed in_flight_max (session.h) */
+    bool admits_small_extras; /* memory limits Produce requests, also beyond in_flight_max (session.h) */
     uint16_t instance_id;
     int32_t node_id;  /* at least 0 */
     const char *rack; /* borrowed; NULL: none */

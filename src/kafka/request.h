@@ -58,13 +58,14 @@ struct request {
     struct frame *frame;
     struct conn_write write;
     int64_t frame_bytes;
-    int64_t own_bytes;      /* of the request and of all that quota has counted */
-    int64_t reserved_bytes; /* in the memory budget; at least own_bytes */
-    int64_t extra_bytes;    /* its part of kafka.extras_bytes */
-    bool over_budget;       /* quota has refused memory */
-    bool is_bare;           /* a SASL token without a header, which is handled as SaslAuthenticate v0 */
-    bool is_last;           /* the connection closes after the response */
-    int16_t denial;         /* an error code of the response that means a missing right; or KERR_NONE */
+    int64_t own_bytes;       /* of the request and of all that quota has counted */
+    int64_t reserved_bytes;  /* in the memory budget; at least own_bytes */
+    int64_t extra_bytes;     /* its part of kafka.extras_bytes */
+    int64_t pipelined_bytes; /* its part of kafka.pipelined_bytes */
+    bool over_budget;        /* quota has refused memory */
+    bool is_bare;            /* a SASL token without a header, which is handled as SaslAuthenticate v0 */
+    bool is_last;            /* the connection closes after the response */
+    int16_t denial;          /* an error code of the response that means a missing right; or KERR_NONE */
     enum request_state outcome;
     enum request_state ended;     /* the outcome, until the connection's loop knows it */
     const char *close_reason;     /* with REQUEST_CLOSES */

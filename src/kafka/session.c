@@ -16,6 +16,10 @@
 #define EXTRAS_CONNECTION_BYTES ((int64_t)1 << 20)
 #define EXTRAS_SHARE            32
 
+/* Produce requests behind another request: their memory for each loop, and what a connection may always have. */
+#define PIPELINED_LOOP_BYTES       ((int64_t)16 << 20)
+#define PIPELINED_CONNECTION_BYTES ((int64_t)32 << 10)
+
 /* ---- why a connection closes ---- */
 
 void session_warn(struct session *s, const struct session_warning *w) {
@@ -89,10 +93,20 @@ void session_cancel(struct session *s) {
     }
 }
 
+static int64_t session_bytes(const struct session *s) {
+    return s->in_flight_bytes + s->in_flight * REQUEST_OWN_BYTES;
+}
+
+/* Whether the backend is so far behind the producers that a further request should wait in the socket. */
+static bool session_must_slow_down(const struct session *s) {
+    const struct kafka *k = s->kafka;
+    return k->settings.admits_small_extras && session_bytes(s) >= PIPELINED_CONNECTION_BYTES &&
+           atomic_load(&k->pipelined_bytes) >= k->settings.loops_count * PIPELINED_LOOP_BYTES;
+}
+
 static bool session_admits_extra(const struct session *s) {
     const struct kafka *k = s->kafka;
-    return k->settings.admits_small_extras && s->is_producing &&
-           s->in_flight_bytes + s->in_flight * REQUEST_OWN_BYTES < EXTRAS_CONNECTION_BYTES &&
+    return k->settings.admits_small_extras && s->is_producing && session_bytes(s) < EXTRAS_CONNECTION_BYTES &&
            atomic_load(&k->extras_bytes) < k->memory_bytes / EXTRAS_SHARE;
 }
 
@@ -119,13 +133,15 @@ static void session_on_written(struct op *op) {
     s->in_flight_bytes -= r->frame_bytes;
     if (r->extra_bytes > 0)
         atomic_fetch_sub(&s->kafka->extras_bytes, r->extra_bytes);
+    if (r->pipelined_bytes > 0)
+        atomic_fetch_sub(&s->kafka->pipelined_bytes, r->pipelined_bytes);
     if (s->alone == r)
         s->alone = NULL;
     request_free(r);
     s->in_flight--;
     metrics_in_flight(s->metrics, -1);
     if (s->conn && !s->closing) {
-        if (!session_is_full(s))
+        if (!session_is_full(s) && !(s->is_producing && session_must_slow_down(s)))
             conn_resume(s->conn);
         if (s->in_flight == 0) {
             conn_set_busy(s->conn, false);
@@ -210,12 +226,19 @@ static void session_on_frame(struct conn *c, struct frame *f) {
         r->extra_bytes = r->frame_bytes + REQUEST_OWN_BYTES;
         atomic_fetch_add(&s->kafka->extras_bytes, r->extra_bytes);
     }
+
     /* Behind a full session, further requests may wait unread. */
-    s->overlaps |= s->in_flight > 1 || (s->login.state == LOGIN_DONE && session_is_full(s));
+    const bool slows_down = session_must_slow_down(s);
+    s->overlaps |= s->in_flight > 1 || slows_down || (s->login.state == LOGIN_DONE && session_is_full(s));
     r->overlaps = s->overlaps;
     conn_set_busy(c, true);
     request_run(r);
-    if (session_is_full(s))
+
+    if (s->is_producing && s->in_flight > 1) {
+        r->pipelined_bytes = r->frame_bytes + REQUEST_OWN_BYTES;
+        atomic_fetch_add(&s->kafka->pipelined_bytes, r->pipelined_bytes);
+    }
+    if (session_is_full(s) || (s->is_producing && slows_down))
         conn_pause(c);
 }
 

@@ -68,6 +68,7 @@ struct conn {
 
     bool busy;
     bool paused;
+    bool was_paused;    /* since the last receive call into the scratch memory */
     bool has_input;     /* on_first_bytes was called */
     bool reading_ended; /* no more frames */
     bool end_reported;  /* on_reading_end was called */

@@ -1,5 +1,6 @@
 /* Input: socket -> the loop's scratch memory, or the frame's memory if much of the frame is missing -> on_frame. */
 #include <errno.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "base/mem.h"
@@ -13,6 +14,9 @@
 #define DIRECT_BYTES_MIN  ((uint32_t)8 * 1024)
 #define DIRECT_BYTES_MAX  ((uint32_t)128 * 1024) /* a receive call takes at most 0.1 ms */
 #define SMALL_FRAME_BYTES ((uint32_t)64 * 1024)  /* larger frames wait for memory in another queue */
+
+/* Of the first receive call after a pause. Another pause is likely, and then the rest stays in the stash. */
+#define RESUMED_BYTES_MAX ((size_t)8 * 1024)
 
 void frame_free(struct frame *f) {
     if (!f)
@@ -174,7 +178,7 @@ void conn_read_more(struct conn *c) {
 }
 
 void conn_pause(struct conn *c) {
-    c->paused = true;
+    c->paused = c->was_paused = true;
     conn_deadline_update(c);
 }
 
@@ -245,13 +249,17 @@ static bool conn_read_into_scratch(struct conn *c) {
     size_t old = c->stash_end - c->stash_at;
     if (old > 0)
         memcpy(scratch, c->stash + c->stash_at, old);
-    size_t n = conn_received(c, conn_recv(c, scratch + old, LOOP_SCRATCH_BYTES - old));
+
+    const size_t room = MIN(LOOP_SCRATCH_BYTES - old, c->was_paused ? RESUMED_BYTES_MAX : SIZE_MAX);
+    size_t n = conn_received(c, conn_recv(c, scratch + old, room));
     if (n == 0)
         return false;
+
+    c->was_paused = false;
     conn_stash_drop(c);
     size_t used = conn_parse(c, scratch, old + n);
     conn_stash_keep(c, scratch + used, old + n - used);
-    return old + n == LOOP_SCRATCH_BYTES;
+    return n == room;
 }
 
 void conn_read(struct conn *c) {
