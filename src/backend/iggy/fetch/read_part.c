@@ -61,8 +61,7 @@ void read_part_served(struct read_part *p, const struct chunk *last) {
                                    .fresh_us = r->fresh_us};
     if (p->is_sequential)
         page_requests_read_ahead(&terms, &next, &size);
-    if (p->is_backlog)
-        page_passed(r->loop->bridge->pages, &next, p->call->offset);
+    page_passed(r->loop->bridge->pages, &next, p->call->offset);
 }
 
 /* ---- answers ---- */

@@ -65,7 +65,6 @@ struct read_part {
     struct page_needs needs;
 
     struct bytes *records; /* owned; of the chunks of the claim */
-    bool is_backlog;       /* as the first of those */
 };
 
 /* Adjacent parts of one topic. */
@@ -82,7 +81,7 @@ struct read_topic {
     bool by_id;       /* the client has named the topic by its id */
     bool any_age;     /* metadata of any age will do */
     bool refreshed;   /* the metadata were read again in this round */
-    bool is_appended; /* this gateway has written to it during the last watch, so it still exists */
+    bool is_appended; /* it has got messages since the last round, so it still exists */
 
     struct fresh_lookup lookup;
     struct settings_read settings; /* at most once; is_looking covers it */

@@ -154,7 +154,6 @@ static const struct chunk *part_give_records(struct read_part *p) {
     struct backend_read *call = p->topic->reading->call;
     struct backend_read_part *out = p->call;
     struct chunk_list *chunks = &p->claim.chunks;
-    p->is_backlog = chunks->all[0]->is_backlog;
     p->records = mem_take((size_t)chunks->count * sizeof *p->records);
     enum status st = p->records ? ST_OK : ST_NO_MEMORY;
 

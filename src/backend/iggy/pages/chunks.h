@@ -34,6 +34,7 @@ struct chunk {
     /* The page cache's, under its lock. Times are monotonic. */
     struct cached_partition *home; /* NULL: it is not in the cache */
     struct link age, unread;
+    bool is_written;               /* it comes from page_written */
     int64_t read_us;               /* when its page has arrived */
     int64_t asked_us, answered_us; /* of the last request that has shown that Iggy has it, */
     int64_t shown_from;            /* from this offset on */

@@ -147,7 +147,10 @@ void page_passed(struct page_cache *cache, const struct page_place *place, int64
     pthread_mutex_lock(&cache->lock);
     struct cached_partition *p = cache_find(&cache->partitions, place->key);
     if (p && partition_has_one_reader(p, place->now_us)) {
-        const size_t at = place_of(p, from_offset);
+        size_t at = place_of(p, from_offset);
+        while (at > 0 && chunk_at(p, at - 1)->is_written)
+            chunk_remove(cache, chunk_at(p, --at));
+
         for (struct chunk *c; (c = chunk_at(p, at)) && c->is_backlog && c->next <= place->offset;)
             chunk_remove(cache, c);
         cached_partition_settle(cache, p);
@@ -213,9 +216,12 @@ void page_written(struct page_cache *cache, const struct page_place *place, cons
 
     pthread_mutex_lock(&cache->lock);
     read.home = cached_partition_take(cache, place->key);
-    if (read.home && cached_chunks_store(cache, &read, now_us))
-        for (int32_t i = 0; i < chunks->count; i++)
+    if (read.home && cached_chunks_store(cache, &read, now_us)) {
+        for (int32_t i = 0; i < chunks->count; i++) {
+            chunks->all[i]->is_written = true;
             read.home->written_bytes += chunk_cost(chunks->all[i]);
+        }
+    }
 
     cached_partition_settle(cache, read.home);
     page_cache_trim(cache, now_us);

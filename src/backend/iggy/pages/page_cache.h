@@ -184,7 +184,11 @@ bool page_listen(struct page_cache *cache, struct page_claim *claim, struct link
 /* Ends the wait of a claim. False: too late, so its op follows. */
 bool page_leave(struct page_cache *cache, struct page_claim *claim, int64_t now_us) MUST_USE;
 
-/* A consumer has got the records before this place. A backlog that only it reads is not kept. */
+/*
+ * A consumer has got the records from from_offset up to this place. If no other one reads the partition, a
+ * backlog is not kept, nor are the writes before from_offset. So the next writes reuse memory that is still in
+ * the processor's cache.
+ */
 void page_passed(struct page_cache *cache, const struct page_place *place, int64_t from_offset);
 
 /* The size of the records that are there from this place on, up to about bytes_max. Moves the place past them. */

@@ -149,6 +149,22 @@ TEST(writes_are_kept_only_while_a_consumer_takes_them) { /* D2-55 */
     page_cache_free(cache);
 }
 
+TEST(writes_before_the_last_response_are_kept_only_for_another_consumer) { /* D2-55 */
+    for (uint64_t consumers = 1; consumers <= 2; consumers++) {
+        CHECK_EQ(page_cache_new(&cache), ST_OK);
+        for (int64_t offset = 0; offset < 3; offset++) {
+            write_at(offset);
+            for (uint64_t consumer = 1; consumer <= consumers; consumer++)
+                CHECK(is_kept_after(consumer, offset));
+        }
+
+        struct page_place earlier = place_at(1);
+        CHECK_EQ(page_count_bytes(cache, &earlier, 1) > 0, consumers > 1);
+        CHECK(write_is_wanted(3, false));
+        page_cache_free(cache);
+    }
+}
+
 TEST(a_write_is_no_proof_for_a_fetch_that_came_after_it_was_sent) { /* D2-45 */
     struct link led;
     list_init(&led);
