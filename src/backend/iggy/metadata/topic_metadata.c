@@ -7,6 +7,7 @@
 #include "backend/iggy/metadata/topic_metadata.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -166,13 +167,21 @@ static void entry_join(struct metadata_cache *cache, struct str name, struct top
 
 static void cache_list(struct metadata_cache *cache);
 
+/* Until when the metadata are known to be true, as far as the lookup needs them. */
+static int64_t lookup_true_ms(const struct topic_lookup *lookup, const struct topic_metadata *m) {
+    if (!lookup->any_counts)
+        return m->requested_ms;
+
+    const int64_t fed_ms = feed_true_ms(lookup->loop, m->requested_ms);
+    return MAX(m->listed_ms, fed_ms);
+}
+
 static void lookup_continue(struct waiter *w) {
     struct topic_lookup *lookup = (struct topic_lookup *)w;
     struct metadata_cache *cache = w->loop->metadata;
     struct entry *e = entry_find(cache, lookup->name, &lookup->id);
     struct topic_metadata *known = e ? e->metadata : NULL;
-    if (known && waiter_accepts(w, lookup->any_counts ? feed_true_ms(w->loop, known->requested_ms)
-                                                      : known->requested_ms)) {
+    if (known && waiter_accepts(w, lookup_true_ms(lookup, known))) {
         lookup_end(lookup, known, ST_OK);
     } else if (known && lookup->any_counts && !e->request &&
                feed_wait(known->requested_ms, w, lookup_continue)) {
