@@ -36,12 +36,14 @@ static void lookup_on_topic(struct op *op) {
 
 /*
  * Whether a listing is likely to confirm the topic. All watches share the listing of a tick (watch.c). A lookup
- * that needs a newer one would cause a listing after each write.
+ * that needs a newer one would cause a listing after each write. One that cannot poll would find the message
+ * of another writer a round trip later than without the listing.
  */
-static bool topic_is_predictable(const struct topic_metadata *m, int64_t newer_than_ms, int64_t now_ms) {
+static bool topic_is_predictable(const struct topic_metadata *m, const struct fresh_lookup *lookup,
+                                 int64_t now_ms) {
     const int64_t tick_ms = now_ms - now_ms % METADATA_FRESH_MS;
-    return m->growth == GROWTH_NONE ||
-           (m->growth == GROWTH_APPENDS && newer_than_ms < tick_ms && now_ms >= m->list_after_ms);
+    return m->growth == GROWTH_NONE || (m->growth == GROWTH_APPENDS && lookup->may_poll &&
+                                        lookup->topic.newer_than_ms < tick_ms && now_ms >= m->list_after_ms);
 }
 
 /*
@@ -96,11 +98,25 @@ static bool metadata_advance(struct ends *ends, struct topic_metadata *m, const 
     return is_sure;
 }
 
+/* Whether the same topic is listed with more messages than this gateway has added since the counters of m. */
+static bool topic_has_other_writer(struct ends *ends, const struct topic_metadata *m,
+                                   const struct topic_facts *listed) {
+    if (!uuid_equal(&listed->id, &m->facts.id) || listed->partitions_count != m->partitions_count)
+        return false;
+
+    uint64_t known_count = m->facts.messages_count;
+    for (int32_t i = 0; i < (int32_t)m->partitions_count; i++) {
+        const int64_t count = partition_known_growth(ends, m, i, INT64_MAX);
+        known_count += (uint64_t)MAX(count, 0);
+    }
+    return listed->messages_count > known_count;
+}
+
 /* ---- listings ---- */
 
-static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m, int64_t newer_than_ms) {
+static bool listing_pays(struct fetch_loop *f, struct topic_metadata *m, const struct fresh_lookup *lookup) {
     const int64_t now_ms = loop_now_ms(f->loop->loop), second = now_ms / 1000;
-    if (!topic_is_predictable(m, newer_than_ms, now_ms) || now_ms - m->requested_ms > TRUST_MS ||
+    if (!topic_is_predictable(m, lookup, now_ms) || now_ms - m->requested_ms > TRUST_MS ||
         now_ms < f->list_after_ms)
         return false;
 
@@ -126,6 +142,9 @@ static bool listing_confirms(struct ends *ends, const struct listing *list, stru
             return false;
 
         if (!metadata_advance(ends, m, &listed->facts, list->requested_ms)) {
+            if (m->growth == GROWTH_APPENDS && topic_has_other_writer(ends, m, &listed->facts))
+                m->other_writer_ms = list->requested_ms;
+
             m->growth = GROWTH_UNKNOWN;
             m->list_pause_ms = MIN(MAX(2 * m->list_pause_ms, GROWTH_PAUSE_MS_MIN), GROWTH_PAUSE_MS_MAX);
             m->list_after_ms = list->requested_ms + m->list_pause_ms;
@@ -155,10 +174,15 @@ static void lookup_on_listing(struct op *op) {
         l->fetch->list_after_ms = loop_now_ms(l->loop) + FAILED_PAUSE_MS;
 
     struct topic_metadata *m = metadata_cached(l, lookup->topic.name, &lookup->topic.id);
-    if (list && m && listing_confirms(l->bridge->ends, list, m) && lookup_accept(lookup, m))
+    const bool is_confirmed = list && m && listing_confirms(l->bridge->ends, list, m);
+    const bool must_poll = list && m && lookup->may_poll && m->other_writer_ms == list->requested_ms;
+
+    if ((is_confirmed || must_poll) && lookup_accept(lookup, m)) {
+        lookup->must_poll = must_poll;
         op_complete(&lookup->op, ST_OK);
-    else
+    } else {
         topic_look_up(l, &lookup->topic, lookup_on_topic);
+    }
     listing_unref(list);
 }
 
@@ -175,13 +199,14 @@ bool fresh_look_up(struct bridge_loop *l, struct fresh_lookup *lookup, op_fn *do
     struct topic_metadata *m = metadata_cached(l, lookup->topic.name, &lookup->topic.id);
     const bool is_recent = m && metadata_true_ms(m) > lookup->topic.newer_than_ms;
     lookup->topic.metadata = NULL;
+    lookup->must_poll = false;
     if (is_recent && lookup_accept(lookup, m))
         return true;
 
     lookup->is_canceled = false;
     op_init(&lookup->op, l->loop, done);
     op_start(&lookup->op, lookup_on_cancel);
-    if (!m || is_recent || !listing_pays(l->fetch, m, lookup->topic.newer_than_ms)) {
+    if (!m || is_recent || !listing_pays(l->fetch, m, lookup)) {
         topic_look_up(l, &lookup->topic, lookup_on_topic);
         return false;
     }

@@ -9,12 +9,15 @@
 #include "backend/iggy/metadata/topic_metadata.h"
 
 /*
- * in   name, id, use, newer_than_ms and deadline_ms of `topic`
- * out  op.status and topic.metadata, as in topic_lookup. op can be cancelled
+ * in   name, id, use, newer_than_ms and deadline_ms of `topic`; may_poll
+ * out  op.status and topic.metadata, as in topic_lookup; must_poll. op can be cancelled
  */
 struct fresh_lookup {
     struct op op;
     struct topic_lookup topic;
+    bool may_poll;  /* the caller can handle must_poll */
+    bool must_poll; /* another writer has added messages, and the counters do not show in which partition */
+
     struct listing_lookup listing; /* private, as the next one */
     bool is_canceled;
 };

@@ -8,6 +8,7 @@
 #include "net/loop.h"
 
 #define OLD_METADATA_MS_MAX 30000 /* D2-51 */
+#define POLLED_PARTS_MAX    16    /* of a topic, if it is not known which of them has new messages (D2-46) */
 
 /* The wait for newer metadata, if old ones can serve. In a cluster, another node may have the messages. */
 #define METADATA_WAIT_MS         2000
@@ -60,6 +61,7 @@ bool read_topic_look_up(struct read_topic *t, const struct access_user *user, in
         lookup->use = (struct topic_use){user, ACTION_POLL};
     }
 
+    t->lookup.may_poll = r->call->comes_back && t->parts_count <= POLLED_PARTS_MAX;
     if (fresh_look_up(r->loop, &t->lookup, done)) {
         metadata_unref(t->metadata);
         t->metadata = lookup->metadata;
@@ -76,6 +78,10 @@ enum status read_topic_take_lookup(struct read_topic *t) {
         metadata_unref(t->metadata);
         t->metadata = t->lookup.topic.metadata;
     }
+
+    t->is_appended |= t->lookup.must_poll;
+    for (int32_t i = 0; t->lookup.must_poll && i < t->parts_count; i++)
+        t->parts[i].ask_anyway = true;
     return t->lookup.op.status;
 }
 

@@ -1,5 +1,6 @@
 /* Consumers share pages and requests, and get the answers that they would get alone. */
 #include "backend/iggy/fetch/reader_test.h"
+#include "backend/iggy/metadata/topic_metadata.h"
 #include "base/clock.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
@@ -278,4 +279,57 @@ TEST(one_listing_stands_for_many_quiet_topics) { /* D2-46 */
     fake_remove_topic(&rig.server, names[TOPICS - 2]);
     CHECK_EQ(reader_watch_end(&readers[0]), ST_OK);
     close_all(1);
+}
+
+static void topic_is_listed(struct bridge_loop *l, void *is_listed) {
+    const struct topic_metadata *m = metadata_cached(l, STR("t"), NULL);
+    *(bool *)is_listed = m && m->growth == GROWTH_APPENDS && m->listed_ms > m->requested_ms;
+}
+
+/* A listing has confirmed a write of the gateway to "t". Returns the end, at which reader 0 waits. */
+static int64_t wait_at_listed_topic(void) {
+    static char names[10][16];
+    open_with(IGGY_0_11);
+    reader_init(&readers[1], &rig, 0);
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        (void)snprintf(names[i], sizeof names[i], "m%zu", i);
+        fake_add_topic(&rig.server, "kafka", names[i], 1);
+        reader_add(&readers[1], names[i], 0, 0);
+    }
+    reader_run(&readers[1]);
+    reader_watch_begin(&readers[1], 1, 3 * LONG_MS);
+
+    for (int64_t end = 200;; end++) {
+        CHECK(end < 250);
+        reader_at(0, end);
+        readers[0].read.comes_back = true;
+        reader_run(&readers[0]);
+        reader_watch_begin(&readers[0], 1, LONG_MS / 2);
+        fake_expect(&rig.server, IGGY_CMD_get_topics, fake_seen(&rig.server, IGGY_CMD_get_topics) + 3);
+
+        bool is_listed = false;
+        rig_run(&rig, topic_is_listed, &is_listed);
+        if (is_listed)
+            return end;
+
+        CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.letter = 'b'})), ST_OK);
+        CHECK_EQ(reader_watch_end(&readers[0]), ST_OK);
+        reader_release(&readers[0]);
+    }
+}
+
+TEST(another_writer_of_a_listed_topic_costs_no_further_round_trip) { /* D2-46 */
+    const int64_t end = wait_at_listed_topic();
+    fake_hold(&rig.server, IGGY_CMD_get_topic);
+    write_now((struct fake_messages){.len = 100, .letter = 'c'});
+
+    CHECK_EQ(reader_watch_end(&readers[0]), ST_OK);
+    reader_run(&readers[0]);
+    CHECK_EQ(part_base(&readers[0].parts[0]), end);
+    CHECK_EQ(letter_of(&readers[0].parts[0], 0), 'c');
+
+    fake_let_go(&rig.server);
+    reader_cancel(&readers[1]);
+    CHECK_EQ(reader_watch_end(&readers[1]), ST_CANCELED);
+    close_all(2);
 }

@@ -340,7 +340,7 @@ static void watch_on_metadata(struct op *op) {
     struct watch *w = t->reading->watch;
     t->reading->pending--;
     w->lookups--;
-    if (status_ends_wait(read_topic_take_lookup(t)))
+    if (status_ends_wait(read_topic_take_lookup(t)) || t->lookup.must_poll)
         watch_end(w, ST_OK);
 
     topic_subscribe(w, t);

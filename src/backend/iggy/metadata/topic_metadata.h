@@ -36,7 +36,8 @@ struct topic_metadata {
     enum topic_growth growth;
     int64_t listed_ms; /* monotonic; a listing that was requested then has confirmed the counters; 0: none */
     int64_t list_after_ms, list_pause_ms; /* after listings that have not confirmed the counters */
-    int64_t counted_second;               /* in which it was last counted among the quiet topics */
+    int64_t other_writer_ms; /* of the listing that has first shown messages of another writer; 0: none */
+    int64_t counted_second;  /* in which it was last counted among the quiet topics */
     uint32_t partitions_count;
     struct partition_metadata partitions[];
 };

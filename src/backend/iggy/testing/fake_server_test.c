@@ -155,6 +155,7 @@ static void topic_fill(const struct fake_topic *t, struct iggy_topic *out) {
                                .options = {t->options, t->options_len}};
     for (uint32_t i = 0; i < t->partitions_count; i++)
         out->messages_count += t->next_offset[i] - t->start[i];
+    out->size_bytes = out->messages_count * IGGY_MESSAGE_HEADER_BYTES;
 }
 
 static void partitions_fill(const struct fake_topic *t, uint64_t message_bytes, struct iggy_partition *out) {
