@@ -129,7 +129,8 @@ def iggy_description() -> str:
         return "in front of our own Iggy listener, which syncs only for bridge-sync"
 
     version = subprocess.check_output([apache.program(), "--version"], text=True, env={})
-    return f"in front of Apache Iggy's server {version.split()[-1]}"
+    shards = int(os.environ.get("SHARDS", "1"))
+    return f"in front of Apache Iggy's server {version.split()[-1]}, with {shards} shard" + "s" * (shards > 1)
 
 
 class Servers:

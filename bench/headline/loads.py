@@ -43,7 +43,8 @@ class Jvm:
 
     def start(self) -> subprocess.Popen[str]:
         source = Path(__file__).with_name("Clients.java")
-        return processes.spawn(self.stack, *processes.java_command(source, "-ea:Clients"))
+        command = processes.java_command(source, "-ea:Clients")
+        return processes.spawn(self.stack, *command, new_session=True)  # for the reason in services.py
 
     def ask(self, *words: object) -> Figures:
         if self.process.poll() is not None:

@@ -12,7 +12,7 @@ from .rows import (COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SERV
                    SYNCING, Row)
 
 LEGEND = """\
-A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record, which is ms for each MB.
+A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record.
 CPU efficiency is Kafka's CPU time as a ratio to that of the server and Iggy together.
 Disk bytes are a ratio to the bytes of the values. Figures are medians if there are several rounds."""
 
@@ -66,7 +66,8 @@ def lag_text(result: Result, server: str, peer: str, briefly: bool = False) -> s
     if behind := result.rounds_behind(server):
         rounds = len(result.runs_of(server))
         return "did not keep up" + f" in {behind} of {rounds} rounds" * (behind < rounds and not briefly)
-    return "Kafka did not keep up" if server in result.runs and result.rounds_behind(peer) else ""
+    name = "Kafka" if briefly or peer == "kafka" else peer
+    return f"{name} did not keep up" if server in result.runs and result.rounds_behind(peer) else ""
 
 
 def spread_text(spread: Spread) -> str:
@@ -124,13 +125,17 @@ def markdown(results: Results) -> str:
         if result := by_title.get(row.title):
             servers = [name for name in row.servers if name in result.runs | result.failures and "old-" not in name]
             lines += [[row.title * (server == servers[0]), *cells(result, server)] for server in servers]
-    return "\n".join(filter(None, [about_list(results.about), table(["row", *HEAD], lines), size_table(results)]))
+
+    sizes = size_table(results)
+    parts = [about_list(results.about), table(["row", *HEAD], lines), sizes and "### Size and start\n", sizes]
+    return "\n".join(filter(None, parts))
 
 
 def bars(line: Line, result: Result) -> Bars:
     ratio = result.efficiency if line.is_efficiency else result.ratio
     ratios = {series: ratio(line.server(series), line.peer) for series in SERIES}
     remarks = {series: lag_text(result, line.server(series), line.peer, briefly=True) for series in SERIES}
+    remarks |= {series: "failed" for series in SERIES if line.server(series) in result.failures}
 
     cpu = result.own(line.peer, "cpu_us")
     figure = f"{number(cpu.median)} µs for a record" if line.is_efficiency and cpu else amount(result, line.peer)
@@ -138,13 +143,13 @@ def bars(line: Line, result: Result) -> Bars:
 
 
 def worst_line(series: str, lines: list[Line], by_title: dict[str, Result]) -> Line | None:
-    """The first line with the lowest ratio. A server that does not keep up where Kafka does has the ratio 0."""
+    """The first line with the lowest ratio. A server that fails, or alone does not keep up, has the ratio 0."""
     ratios = {}
     for line in lines:
         result, server = by_title[line.row.title], line.server(series)
         if spread := bars(line, result).ratios[series]:
             ratios[line] = spread.median
-        elif result.rounds_behind(server) and not result.rounds_behind(line.peer):
+        elif server in result.failures or (result.rounds_behind(server) and not result.rounds_behind(line.peer)):
             ratios[line] = 0
     return min(ratios, key=ratios.__getitem__, default=None)
 
