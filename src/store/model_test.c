@@ -321,7 +321,10 @@ TEST(readers_retention_and_dropping_beside_a_writer_see_only_whole_batches) {
         CHECK_EQ(pthread_create(&threads[i], NULL, reader, (void *)(i + 1)), 0);
     CHECK_EQ(pthread_create(&threads[READERS], NULL, retainer, NULL), 0);
     CHECK_EQ(pthread_create(&threads[READERS + 1], NULL, dropper, NULL), 0);
-    for (int i = 0; i < RACE_APPEND; i++) {
+
+    /* On a busy machine, the writer can keep the other threads from the partition's lock for a while. */
+    for (int i = 0; i < RACE_APPEND || partition_start(race.log.p) == 0; i++) {
+        CHECK(i < 100 * RACE_APPEND);
         CHECK_EQ(log_append(&race.log, 1, RACE_BYTES, i), ST_OK);
         if (i % 500 == 0)
             CHECK_EQ(partition_sync(race.log.p), ST_OK);
