@@ -51,6 +51,12 @@ struct iggy_request {
     int64_t deadline_ms; /* monotonic */
 
     /*
+     * NULL, or called at most once, just before the first try is written. It may change the body and the
+     * tail, but not the partition, and returns whether it has. It must not start or cancel a request.
+     */
+    bool (*extend)(struct iggy_request *r);
+
+    /*
      * 0.12: the partition as GetTopic has shown it. If it was created again, code is HISTORY_UNAVAILABLE.
      * Zeroed: the request gets the context of the present partition. FetchMessages has contexts in its body.
      */
@@ -64,12 +70,6 @@ struct iggy_request {
     struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
     const struct bytes *tail;   /* tail_count pieces that continue the last field of the body */
     int32_t tail_count;
-
-    /*
-     * NULL, or called at most once, just before the first try is written. It may change the body and the
-     * tail, but not the partition, and returns whether it has. It must not start or cancel a request.
-     */
-    bool (*extend)(struct iggy_request *r);
 
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */
     bool may_have_landed;   /* the server may have executed it */

@@ -297,7 +297,7 @@ static int64_t wait_at_listed_topic(void) {
         reader_add(&readers[1], names[i], 0, 0);
     }
     reader_run(&readers[1]);
-    reader_watch_begin(&readers[1], 1, 3 * LONG_MS);
+    reader_watch_begin(&readers[1], 1, (int64_t)3 * LONG_MS);
 
     for (int64_t end = 200;; end++) {
         CHECK(end < 250);
