@@ -29,9 +29,10 @@ class Line:
     label: str
     syncs: str  # which side syncs before it answers
     is_efficiency: bool = False  # the bars show CPU time instead of the row's result
+    is_persisted: bool = False  # the Iggy backend is bridge-sync, also if Kafka does not sync
 
     def server(self, series: str) -> str:
-        is_synced = self.peer == "kafka-sync" or "bridge" not in self.row.servers
+        is_synced = self.is_persisted or self.peer == "kafka-sync" or "bridge" not in self.row.servers
         return "bridge-sync" if series == "bridge" and is_synced else series
 
 
@@ -164,6 +165,9 @@ def chart(results: Results) -> str:
     lines = measured(CHART)
     others = measured(Line(row, peer, f"The worst row: {row.title}", "Both sides sync" * (peer == "kafka-sync"))
                       for row in ROWS for peer in ("kafka", "kafka-sync"))
+    others += measured(Line(row, "kafka", f"The worst row: {row.title}", "Only Kafka does not sync", is_persisted=True)
+                       for row in ROWS if "bridge-sync" in row.servers)
+
     for series in SERIES:
         worst = worst_line(series, lines + others, by_title)
         if worst and worst not in lines:
