@@ -7,7 +7,7 @@
  *
  * librdkafka sends one Produce request for each partition, and does not wait for responses. Requests that stay
  * in the socket cannot join a write, so with admits_small_extras, only their memory limits Produce requests.
- * That limit is also what slows producers down: once the pipelined requests of all connections reach it, a
+ * A second limit slows producers down: once the pipelined requests of all connections reach it, a
  * connection has one large request in flight, or a few small ones.
  */
 #ifndef KAFKA_SESSION_H

@@ -64,8 +64,8 @@ static int64_t partition_known_growth(struct ends *ends, const struct topic_meta
 static bool metadata_advance(struct ends *ends, struct topic_metadata *m, const struct topic_facts *listed,
                              int64_t listed_ms) {
     const uint64_t added = listed->messages_count - MIN(listed->messages_count, m->facts.messages_count);
-    if (added == 0 || listed->size_bytes <= m->facts.size_bytes || !uuid_equal(&listed->id, &m->facts.id) ||
-        listed->partitions_count != m->partitions_count)
+    if (added == 0 || listed->size_bytes <= m->facts.size_bytes ||
+        !facts_have_same_partitions(listed, &m->facts))
         return false;
 
     /* Other loops can move the ends, so each is read once. */
@@ -101,7 +101,7 @@ static bool metadata_advance(struct ends *ends, struct topic_metadata *m, const 
 /* Whether the same topic is listed with more messages than this gateway has added since the counters of m. */
 static bool topic_has_other_writer(struct ends *ends, const struct topic_metadata *m,
                                    const struct topic_facts *listed) {
-    if (!uuid_equal(&listed->id, &m->facts.id) || listed->partitions_count != m->partitions_count)
+    if (!facts_have_same_partitions(listed, &m->facts))
         return false;
 
     uint64_t known_count = m->facts.messages_count;

@@ -23,10 +23,15 @@ struct topic_facts {
     int32_t replicas_count; /* copies of each partition */
 };
 
+/* Whether both describe the same topic, with the same number of partitions. */
+static inline bool facts_have_same_partitions(const struct topic_facts *a, const struct topic_facts *b) {
+    return uuid_equal(&a->id, &b->id) && a->partitions_count == b->partitions_count;
+}
+
 /* Whether both are of one topic, and show no message added or removed. */
 static inline bool facts_have_same_messages(const struct topic_facts *a, const struct topic_facts *b) {
-    return uuid_equal(&a->id, &b->id) && a->partitions_count == b->partitions_count &&
-           a->messages_count == b->messages_count && a->size_bytes == b->size_bytes;
+    return facts_have_same_partitions(a, b) && a->messages_count == b->messages_count &&
+           a->size_bytes == b->size_bytes;
 }
 
 /* version: of the layout of t. stream: one of the topic map. */
