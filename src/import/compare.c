@@ -130,7 +130,7 @@ static void report_difference(struct compare_window *w, int64_t offset, const ch
                   source_offset(w, offset), what);
 
     if (w->work->purpose == COMPARE_DOUBTFUL)
-        report_note("a client has written to the target, a topic was made again, or an Iggy server with "
+        report_note("a client has written to the target, a topic was recreated, or an Iggy server with "
                     "protocol 0.11 has stored a retry twice");
     run_advise_new_copy();
 }
@@ -139,7 +139,7 @@ static void report_stray(const struct compare_window *w, int64_t offset) {
     run_stop_part(
         w->work->run, w->part,
         "the source has a record at offset %" PRId64
-        ", where it had none. Its topic was made again, or its new leader has not deleted the record yet",
+        ", where it had none. Its topic was recreated, or its new leader has not deleted the record yet",
         offset);
     run_advise_new_copy();
 }

@@ -54,7 +54,7 @@ static void forget_if_emptied(struct import_run *r, struct import_topic *t) {
     if (!had_records)
         return;
 
-    topic_notes_add(r, t->name, " has no records on the target any more, so a copy begins anew");
+    topic_notes_add(r, t->name, " has no records on the target any more, so the copy starts over");
     t->saved.carried = NULL;
     for (struct import_part *p = t->parts; p < t->parts + t->parts_count; p++)
         p->saved = (struct state_partition){0, COPY_PROGRESS_NEW};
@@ -90,7 +90,7 @@ static void check_ends(struct import_run *r, struct import_part *p) {
     if (verdict == RESUME_SOURCE_SHORTER) {
         run_stop_part(r, p,
                       "the source ends at offset %" PRId64 ", but was copied up to %" PRId64
-                      ". Its topic was made again, or has lost records",
+                      ". Its topic was recreated, or has lost records",
                       p->source.end, progress->source_next);
     } else if (!p->topic->saved.carried) {
         run_stop_topic(r, p->topic,

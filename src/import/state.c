@@ -16,8 +16,8 @@
 #define FORMAT         1
 #define BUSY_MS        10000
 #define STATEMENTS_MAX 48
-#define DAMAGED                                                                                             \
-    "it is damaged. To copy anew, remove it, delete the copied topics on the target, and run this command " \
+#define DAMAGED                                                                                              \
+    "it is damaged. To start over, remove it, delete the copied topics on the target, and run this command " \
     "again. Those topics may have the only copy of some records"
 
 static const char schema[] =
@@ -57,7 +57,7 @@ struct import_state {
 };
 
 __attribute__((noreturn)) static void give_up(const struct import_state *s) {
-    report_fatal("the state file %s: %s. No record is lost; run the command again when that is mended",
+    report_fatal("the state file %s: %s. No record is lost; run the command again when that is fixed",
                  s->path, sqlite3_errmsg(s->db));
 }
 

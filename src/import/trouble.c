@@ -132,7 +132,7 @@ bool run_repeat(struct import_run *r, const char *format, ...) {
 
 void run_advise_new_copy(void) {
     report_note(
-        "to copy such a topic anew, delete it on the target, and run this command again. That deletes "
+        "to start over with such a topic, delete it on the target, and run this command again. That deletes "
         "what applications have written there, and records that the source no longer has. To keep the topic "
         "as it is and finish the others, name it in --exclude-topics");
 }

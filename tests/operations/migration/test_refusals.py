@@ -241,7 +241,7 @@ def test_a_tombstone_that_the_cleaner_removed_before_it_was_copied_is_reported(m
 
 @pytest.mark.parametrize(
     ("words", "message"),
-    [("new", "Its topic was made again"), ("n1 n2 n3", "has another key"), ("n1 n2 n3 n4 n5", "has another key")],
+    [("new", "Its topic was recreated"), ("n1 n2 n3", "has another key"), ("n1 n2 n3 n4 n5", "has another key")],
     ids=["shorter", "as long", "longer"],
 )
 def test_a_source_topic_that_was_made_again_is_not_appended(move, words, message):
@@ -259,7 +259,7 @@ def test_a_source_topic_that_was_made_again_is_not_appended(move, words, message
     with unchanged(move):
         output = move.run(code=1)
         assert_one_error(output, message)
-        assert "made again" in output
+        assert "recreated" in output
 
     assert copy_anew(move, topic, output) == (len(words.split()), 1)
 

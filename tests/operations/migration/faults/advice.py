@@ -34,10 +34,10 @@ class Operator:
         # A lost tombstone has two ways forward. Only a new copy gives the equal keys that the judge requires.
         for line in result.lines:
             if found := re.search(r"error: topic ([\w-]+).*tombstone", line):
-                assert "anew" in output, output
+                assert "start over" in output, output
                 anew.add(found[1])
             elif found := re.search(r"error: topic ([\w-]+).* a record at offset (\d+), where it had none", line):
-                assert "anew" in output and self._is_revived(found[1], int(found[2])), output
+                assert "start over" in output and self._is_revived(found[1], int(found[2])), output
                 anew.add(found[1])
             elif found := re.search(r"error: .*?topic ([\w-]+).*--accept-gaps", line):
                 gaps.add(found[1])
