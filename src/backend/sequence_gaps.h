@@ -4,6 +4,9 @@
  * When a later batch of the partition is acknowledged, such a producer takes an earlier batch without an answer for stored, because Kafka
  * would have refused the later one. So the batches after a failed one are refused until that one is stored (G-6).
  *
+ * They get REQUEST_TIMED_OUT. After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send all unacknowledged
+ * batches with new sequence numbers, and those that are stored already would be stored twice.
+ *
  * The later batches are already in flight, or arrive soon, on the same connection of the client. On its next connection, the client sends
  * everything again that has no answer. One thread at a time.
  */

@@ -26,7 +26,11 @@
 #define END_PRIMARY_US ((int64_t)30 * 1000000)
 #define END_COPY_US    ((int64_t)300 * 1000000)
 
-/* How long an end must stand still before END_MISSING counts. */
+/*
+ * How long an end must stand still before END_MISSING counts. Consumers then get the lower end (D2-25). An
+ * empty batch for the missing offsets would skip records after a failed read, and sends kafka-go back to
+ * offset 1.
+ */
 #define END_MISSING_US ((int64_t)2 * 1000000)
 
 struct partition_identity {

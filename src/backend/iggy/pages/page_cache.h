@@ -11,6 +11,10 @@
  *              -> waits for a shared read --------------------+-> claim.op
  *              -> leads a new one -> page_request.h -> shared_reads_end
  *
+ * A backlog is kept only if another consumer has asked for the partition within the last second, and within
+ * the last 20 MiB that were read from it. Two pages are prefetched, but only one after a response of more
+ * than 10 MiB, or of more than 2 MiB with a window above 100 ms (fetch/read.c).
+ *
  * An acknowledged write of this gateway stands for a read of its messages (page_written).
  *
  * This file has no I/O and no clock. Any thread, but a claim belongs to one loop. Times are monotonic.

@@ -10,6 +10,9 @@
  *   send.c      joins batches into one write, and gives each its result. Without a response, write_search.h
  *               finds that
  *
+ * Behind a write in flight, a lane converts two batches, or more up to the size of a write, and only from
+ * spare memory. From protocol 0.12 on, a lane without a primary converts nothing.
+ *
  * Everything runs on the loop, except conversions of large and compressed batches.
  */
 #ifndef BACKEND_IGGY_LANES_H

@@ -14,7 +14,10 @@
 /* Of the names of all groups with settings, so that the settings of topics keep most of the table. */
 #define GROUP_NAMES_BYTES_MAX ((int64_t)8 << 20)
 
-/* Reads the changes of other gateways in the background, at most once a second. Any thread. */
+/*
+ * Reads the changes of other gateways in the background, at most once a second: always with CLUSTER=on,
+ * otherwise after a heartbeat or commit of a member with group.protocol=consumer. Any thread.
+ */
 void group_settings_renew(struct bridge *b);
 
 /* The settings in a stored value. A number that is missing or malformed counts as not set. */
