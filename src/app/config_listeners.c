@@ -31,8 +31,8 @@ static const struct {
 
 /* "NAME://HOST:PORT" or "NAME:PROTOCOL://HOST:PORT", cut into its parts. */
 struct listener_entry {
-    char *name, *protocol; /* protocol NULL: not given */
-    char *address;         /* "HOST:PORT" */
+    const char *name, *protocol; /* protocol NULL: not given */
+    char *address;               /* "HOST:PORT" */
 };
 
 /* Takes the next entry out of *rest, which becomes NULL after the last one. False: the text is not an entry; *text has it for the message. */
@@ -336,6 +336,18 @@ static void add_internal(struct config *c) {
     advertise_internal(c, l);
 }
 
+/* The map cannot change the protocol of these listeners, so it must agree with it. */
+static void check_protocol_map(const struct config *c, struct config_report *report) {
+    for (const struct config_listener *l = c->kafka; l < c->kafka + c->kafka_count; l++) {
+        const int p = (l->has_tls ? 1 : 0) + (l->has_logins ? 2 : 0);
+        assert(protocols[p].has_tls == l->has_tls && protocols[p].has_logins == l->has_logins);
+
+        const struct listener_entry entry = {.name = l->name, .protocol = protocols[p].name};
+        if (protocol_of(c, &entry, report) < 0)
+            return;
+    }
+}
+
 /* LISTENERS may change only the protocols of the two listeners, which then keep what they advertise. */
 static void keep_advertised(struct config *c) {
     struct config_listener *first = config_find_listener(c, STR(SHORT_NAME));
@@ -383,7 +395,9 @@ static void settle_short_form(struct config *c, bool has_internal, struct config
     if (has_internal)
         add_internal(c);
 
-    if (has_text(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP))
+    if (has_text(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP) && has_internal)
+        check_protocol_map(c, report);
+    else if (has_text(c, CONFIG_LISTENER_SECURITY_PROTOCOL_MAP))
         report_add(report, "IGGY_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP needs IGGY_KAFKA_LISTENERS");
     if (has_text(c, CONFIG_ADVERTISED_LISTENERS) && has_internal)
         read_entries(c, CONFIG_ADVERTISED_LISTENERS, c->listener_texts[1], report, advertise);
