@@ -49,7 +49,7 @@ def test_a_setting_in_the_manual_has_its_prefix(tmp_path, text):
 
 
 @pytest.mark.parametrize("more", ["word", "|word|", "```\nword\n```"])
-def test_the_manual_has_at_most_15500_words_outside_generated_tables(tmp_path, more):
+def test_the_user_pages_have_at_most_15500_words_outside_generated_tables(tmp_path, more):
     plant(tmp_path, "README.md", "word " * 15_498)
     plant(tmp_path, "docs/A.md", "| a | b |\n| --- |---|\n<!-- apis -->\n| c | d |\n<!-- end -->\n")
     plant(tmp_path, "docs/reference/B.md", "word")
@@ -58,6 +58,17 @@ def test_the_manual_has_at_most_15500_words_outside_generated_tables(tmp_path, m
 
     plant(tmp_path, "docs/C.md", more)
     assert "15500 allowed" in complaints("manual", tmp_path)
+
+
+@pytest.mark.parametrize("page", ["docs/C.md", "docs/reference/C.md", "docs/reference/more/C.md"])
+def test_the_user_pages_and_the_reference_have_at_most_31000_words_together(tmp_path, page):
+    plant(tmp_path, "README.md", "word " * 10_000)
+    plant(tmp_path, "docs/reference/A.md", "word " * 21_000 + "\n<!-- metrics -->\n| c | d |\n<!-- end -->\n")
+    plant(tmp_path, "docs/internals/B.md", "word")
+    assert not complaints("manual", tmp_path)
+
+    plant(tmp_path, page, "word")
+    assert "31001 words, 31000 allowed" in complaints("manual", tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -81,6 +92,22 @@ def test_a_warning_must_be_both_in_the_source_and_on_the_page(tmp_path, path, bo
 
     plant_code(tmp_path, path, 'log_line(LOG_INFO, "net", TEXT);')
     assert complaints("messages", tmp_path) == "".join(f"{MESSAGES}: src/ lacks `{t}`\n" for t in texts)
+
+
+@pytest.mark.parametrize(
+    ("listed", "is_enough"),
+    [
+        ("it: the disk is full", True),
+        ("it: the disk is full; nothing is lost", True),
+        ("it", False),
+        ("it: the disk is", False),
+        ("the disk is full; nothing is lost", False),
+    ],
+)
+def test_a_warning_may_be_listed_by_its_first_clauses(tmp_path, listed, is_enough):
+    plant_code(tmp_path, "net/x.c", 'log_line(LOG_WARN, "net", "it: the disk is full; nothing is lost. Fix it");')
+    plant(tmp_path, MESSAGES, f"| `{listed}` | Free some space |\n")
+    assert len(complaints("messages", tmp_path).splitlines()) == (0 if is_enough else 2)
 
 
 def test_a_warning_from_an_unknown_variable_is_refused(tmp_path):
