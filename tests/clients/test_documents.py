@@ -237,7 +237,7 @@ def test_the_broker_settings_that_are_said_to_keep_their_names_do():
     assert len(names) > 10 and [name for name in names if f"  --{name.replace('.', '-')}=" not in options] == []
 
 
-@pytest.mark.parametrize("name", ["TROUBLESHOOTING.md", "reference/MIGRATION_CASES.md"])
+@pytest.mark.parametrize("name", ["TROUBLESHOOTING.md", "reference/IMPORT.md"])
 def test_the_messages_of_the_program_are_in_its_sources(name):
     text = "".join(pathlib.Path(path).read_text() for path in glob.glob(f"{REPOSITORY}/src/**/*.[ch]", recursive=True))
     sources = re.sub(r'"\s*\n\s*"', "", text)

@@ -1,4 +1,4 @@
-/* The output of --json. docs/reference/MIGRATION_CASES.md has its format. */
+/* The output of --json. docs/reference/IMPORT.md has its format. */
 #ifndef IMPORT_TABLE_JSON_H
 #define IMPORT_TABLE_JSON_H
 

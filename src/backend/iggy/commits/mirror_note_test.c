@@ -35,7 +35,7 @@ static void mirror_write(struct note_history *h, bool crashes) {
     }
 }
 
-/* Returns whether the commit had to be imported, by the rule in docs/reference/BRIDGE_CASES.md. */
+/* Returns whether the commit had to be imported, by the rule in docs/internals/CLUSTER_LOG.md. */
 static bool commit_while_off(struct note_history *h, int64_t value) {
     bool is_known = value == h->confirmed, has_below = false, has_above = false;
     for (int32_t i = 0; i < h->unconfirmed_count; i++) {
