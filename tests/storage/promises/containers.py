@@ -62,6 +62,17 @@ OVERRIDES = {
         {"LISTENERS": "SSL://0.0.0.0:{port}", "ADVERTISED_LISTENERS": "SSL://broker.example:443"} | TLS,
         {"LISTENERS": "kafka:SASL_PLAINTEXT://:{port},internal:PLAINTEXT://:19093"},
         {"LISTENERS": "", "ADVERTISED_LISTENERS": "", "BIND_ADDR": "0.0.0.0:{port}"} | SASL,
+        {"LISTENER_SECURITY_PROTOCOL_MAP": "kafka:PLAINTEXT,internal:PLAINTEXT"},
+    ],
+    "0.5.0": [
+        {},
+        TLS,
+        SASL,
+        MTLS | SASL,
+        {"INTERNAL_LISTENER": ""},
+        {"INTERNAL_LISTENER": "other:19092"} | TLS,
+        {"ADVERTISED_LISTENERS": "internal://other:19093"} | SASL,
+        MTLS | {"TLS_CLIENT_AUTH_LISTENERS": "kafka"},
     ],
 }
 

@@ -31,10 +31,13 @@ _OAUTH = {
     "SASL_OAUTHBEARER_EXPECTED_ISSUER": "example",
     "SASL_OAUTHBEARER_EXPECTED_AUDIENCE": "example",
 }
+_PLAIN_KEYS = "http://keys.test/keys"
 BASES = [
     _EMBEDDED,
     _EMBEDDED | {"SASL_ENABLED": "true"},
     _EMBEDDED | {"SASL_ENABLED": "true"} | _OAUTH,
+    _EMBEDDED | {"SASL_ENABLED": "true"} | _OAUTH | {"SASL_OAUTHBEARER_JWKS_ENDPOINT_URL": _PLAIN_KEYS},
+    _EMBEDDED | {"SASL_ENABLED": "true"} | {key: value for key, value in _OAUTH.items() if "AUDIENCE" not in key},
     _EMBEDDED | _TLS | {"TLS_PRINCIPAL_MAPPING_RULES": "DEFAULT", "IGGY_LISTEN_ADDR": ANY_PORT},
     {"LISTENERS": f"PLAINTEXT://{ANY_PORT}", "HTTP_ADDR": "off", "IGGY_LISTEN_ADDR": "off"},
     _BRIDGE | {"IGGY_TLS_ENABLED": "true"},
@@ -47,6 +50,7 @@ EXAMPLES = {
     "BIND_ADDR": [ANY_PORT],
     "HTTP_ADDR": [ANY_PORT, "off"],
     "IGGY_LISTEN_ADDR": [ANY_PORT, "off"],
+    "INTERNAL_LISTENER": ["kafka.test:19093"],
     "IGGY_ADDR": ["127.0.0.1:8090", "localhost:8090", "[::1]:8090"],
     "LISTENERS": [f"PLAINTEXT://{ANY_PORT}", f"inner:PLAINTEXT://{ANY_PORT},SASL_PLAINTEXT://{ANY_PORT}"],
     "ADVERTISED_LISTENERS": ["PLAINTEXT://kafka.test:9092"],
@@ -56,6 +60,8 @@ EXAMPLES = {
     "RETENTION_BYTES": ["-1", "1000000", "64KiB", "64MB", "1GiB", "1 gb"],
     "SASL_MECHANISMS": ["PLAIN", "SCRAM-SHA-256,SCRAM-SHA-512", "OAUTHBEARER"],
     "SASL_OAUTHBEARER_JWKS_ENDPOINT_URL": ["https://127.0.0.1:1/keys"],
+    "SASL_OAUTHBEARER_PRINCIPAL_MAPPING_RULES": ["DEFAULT", "RULE:^system:serviceaccount:([^:]+):.*$/$1/"],
+    "SASL_OAUTHBEARER_ALLOWED_URLS": [_PLAIN_KEYS],
     "TLS_PRINCIPAL_MAPPING_RULES": ["DEFAULT", "RULE:^CN=([^,]+).*$/$1/L,DEFAULT"],
     "TLS_CLIENT_AUTH_LISTENERS": ["kafka"],
     "TOPIC_MAP_PATH": ["topics.toml"],
