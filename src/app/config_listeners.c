@@ -343,8 +343,14 @@ static void check_protocol_map(const struct config *c, struct config_report *rep
         assert(protocols[p].has_tls == l->has_tls && protocols[p].has_logins == l->has_logins);
 
         const struct listener_entry entry = {.name = l->name, .protocol = protocols[p].name};
-        if (protocol_of(c, &entry, report) < 0)
+        if (protocol_of(c, &entry, report) < 0) {
+            report_add(
+                report,
+                "without IGGY_KAFKA_LISTENERS, %s has the protocol %s, which IGGY_KAFKA_TLS_CERT_FILE and "
+                "IGGY_KAFKA_SASL_ENABLED choose: remove the map, or set IGGY_KAFKA_LISTENERS",
+                l->name, entry.protocol);
             return;
+        }
     }
 }
 

@@ -195,17 +195,23 @@ TEST(the_variable_listeners_replaces_the_variables_of_the_short_form) { /* A-42 
                    "IGGY_KAFKA_LISTENERS, the addresses stand there"));
 }
 
-TEST(a_protocol_map_beside_the_internal_listener_must_agree_with_both_listeners) { /* */
+TEST(a_protocol_map_beside_the_internal_listener_must_agree_with_both_listeners) { /* */
     char *environment[] = {"IGGY_KAFKA_INTERNAL_LISTENER=kafka:19093", NULL};
     char *plain = "--listener-security-protocol-map=CONTROLLER:SSL,kafka:PLAINTEXT,INTERNAL:PLAINTEXT";
     CHECK_EQ(load((char *[]){plain, NULL}, environment), ST_OK);
     CHECK(config.kafka_count == 2 && !config.kafka[0].has_logins && !config.kafka[1].has_logins);
 
-    CHECK(load((char *[]){plain, "--sasl-enabled", NULL}, environment) != ST_OK);
-    CHECK(report.count == 1 && strstr(report.lines[0], "MAP: kafka must have one protocol"));
+    char *sasl = "--listener-security-protocol-map=internal:SASL_PLAINTEXT";
+    char *tls = "--listener-security-protocol-map=kafka:SSL";
+    char *cert = "--tls-cert-file=/dev/null", *key = "--tls-key-file=/dev/null";
+    CHECK_EQ(load((char *[]){sasl, "--sasl-enabled", NULL}, environment), ST_OK);
+    CHECK_EQ(load((char *[]){tls, cert, key, NULL}, environment), ST_OK);
 
-    CHECK(load((char *[]){"--listener-security-protocol-map=internal:SASL_SSL", NULL}, environment) != ST_OK);
-    CHECK(report.count == 1 && strstr(report.lines[0], "MAP: internal must have one protocol"));
+    CHECK(load((char *[]){plain, cert, key, NULL}, environment) != ST_OK);
+    CHECK(report.count == 2 && strstr(report.lines[1], "kafka has the protocol SSL,"));
+
+    CHECK(load((char *[]){sasl, NULL}, environment) != ST_OK);
+    CHECK(report.count == 2 && strstr(report.lines[1], "internal has the protocol PLAINTEXT,"));
 }
 
 TEST(the_internal_listener_follows_the_first_or_gives_way) { /* */
