@@ -110,6 +110,12 @@ def test_a_warning_may_be_listed_by_its_first_clauses(tmp_path, listed, is_enoug
     assert len(complaints("messages", tmp_path).splitlines()) == (0 if is_enough else 2)
 
 
+def test_a_beginning_does_not_stand_for_two_warnings(tmp_path):
+    plant_code(tmp_path, "net/x.c", 'log_line(LOG_WARN, "net", a ? "the disk is full: wait" : "the disk is full: run");')
+    plant(tmp_path, MESSAGES, "| `the disk is full` | Wait |\n")
+    assert "lacks `the disk is full: run`" in complaints("messages", tmp_path)
+
+
 def test_a_warning_from_an_unknown_variable_is_refused(tmp_path):
     plant_code(tmp_path, "net/x.c", 'log_line(LOG_WARN, "net", text);')
     assert "warn_of_x logs a variable" in complaints("messages", tmp_path)
