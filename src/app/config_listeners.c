@@ -344,11 +344,10 @@ static void check_protocol_map(const struct config *c, struct config_report *rep
 
         const struct listener_entry entry = {.name = l->name, .protocol = protocols[p].name};
         if (protocol_of(c, &entry, report) < 0) {
-            report_add(
-                report,
-                "without IGGY_KAFKA_LISTENERS, %s has the protocol %s, which IGGY_KAFKA_TLS_CERT_FILE and "
-                "IGGY_KAFKA_SASL_ENABLED choose: remove the map, or set IGGY_KAFKA_LISTENERS",
-                l->name, entry.protocol);
+            report_add(report,
+                       "without IGGY_KAFKA_LISTENERS, the map must agree with the protocol %s, which "
+                       "IGGY_KAFKA_TLS_CERT_FILE and IGGY_KAFKA_SASL_ENABLED choose",
+                       entry.protocol);
             return;
         }
     }

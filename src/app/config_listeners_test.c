@@ -208,10 +208,10 @@ TEST(a_protocol_map_beside_the_internal_listener_must_agree_with_both_listeners)
     CHECK_EQ(load((char *[]){tls, cert, key, NULL}, environment), ST_OK);
 
     CHECK(load((char *[]){plain, cert, key, NULL}, environment) != ST_OK);
-    CHECK(report.count == 2 && strstr(report.lines[1], "kafka has the protocol SSL,"));
+    CHECK(report.count == 2 && strstr(report.lines[1], "agree with the protocol SSL,"));
 
     CHECK(load((char *[]){sasl, NULL}, environment) != ST_OK);
-    CHECK(report.count == 2 && strstr(report.lines[1], "internal has the protocol PLAINTEXT,"));
+    CHECK(report.count == 2 && strstr(report.lines[1], "agree with the protocol PLAINTEXT,"));
 }
 
 TEST(the_internal_listener_follows_the_first_or_gives_way) { /* */
