@@ -112,6 +112,7 @@ TEST(a_group_change_without_memory_changes_nothing) {
     for (int nth = 1; nth <= 2; nth++) { /* its row, and the room for it */
         const char *dir = test_dir();
         rig_open(&rig, dir, false);
+        rig_await_upkeep(&rig);
         mem_fail_at(nth);
         configured_groups_change(embedded_of(rig.backend), &call);
         mem_fail_at(0);

@@ -403,6 +403,7 @@ TEST(a_failed_write_undoes_only_its_own_batches) {
     CHECK_EQ(send_one(&rig, (struct sent){.sequence = 0}), ST_OK);
 
     struct sent all[] = {{.sequence = 2, .value_bytes = 100000}, {.sequence = 4}};
+    rig_await_upkeep(&rig);
     signal(SIGXFSZ, SIG_IGN);
     CHECK_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
     CHECK_EQ(setrlimit(RLIMIT_FSIZE, &(struct rlimit){100000, before.rlim_max}), 0);

@@ -311,6 +311,7 @@ TEST(a_batch_that_finds_no_memory_is_not_stored_and_the_next_one_is) {
     bool unharmed = false;
     open_with("lz4");
     CHECK_EQ(append_made(&m), ST_OK); /* all else that the lane needs is there then */
+    rig_await_upkeep(&rig);
     for (int64_t nth = 1, offset = 2; nth < 100 && !unharmed; nth++) {
         struct bytes batch = make(&m);
         mem_fail_at(nth);

@@ -66,6 +66,7 @@ TEST(a_failed_append_is_logged_with_its_folder_and_the_error_of_the_system) {
     CHECK_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
     small = before;
     small.rlim_cur = 8192; /* enough for the log lines */
+    rig_await_upkeep(&rig);
     signal(SIGXFSZ, SIG_IGN);
     test_stderr_begin();
     CHECK_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);

@@ -1,5 +1,8 @@
 #include "backend/embedded/rig_test.h"
 
+#include <sched.h>
+
+#include "backend/embedded/embedded_impl.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "iggy/batch.h"
@@ -7,6 +10,9 @@
 #include "net/work.h"
 #include "testing/test.h"
 #include "wire/records.h"
+
+/* Large appends take seconds of CPU time under a sanitizer, and a busy machine multiplies that. */
+#define APPEND_MS (10 * 60 * 1000)
 
 void rig_open(struct rig *rig, const char *dir, bool skip_unmappable) {
     *rig = (struct rig){0};
@@ -115,6 +121,22 @@ void rig_cancel(struct rig *rig, int loop, struct op *op) {
     turn_wait(&turn);
 }
 
+static void begin_nothing(struct backend *b, void *call) {
+    (void)b;
+    op_start(call, NULL);
+    op_complete(call, ST_OK);
+}
+
+void rig_await_upkeep(struct rig *rig) {
+    struct {
+        struct op op;
+    } call;
+    RUN(rig, nothing, &call); /* the loop has started the upkeep before this call */
+
+    while (atomic_load(&embedded_of(rig->backend)->upkeep.busy))
+        sched_yield();
+}
+
 #define BEGIN(name)                                    \
     void begin_##name(struct backend *b, void *call) { \
         backend_##name(b, call);                       \
@@ -173,7 +195,7 @@ struct backend_append append_of(struct rig *rig, struct backend_append_part *par
                                    .parts_count = count,
                                    .durable = true,
                                    .zstd_allowed = true,
-                                   .deadline_ms = clock_ms() + LONG_MS};
+                                   .deadline_ms = clock_ms() + APPEND_MS};
 }
 
 int64_t append_one(struct rig *rig, const char *topic, int32_t partition, struct bytes batch,

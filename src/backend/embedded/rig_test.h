@@ -28,6 +28,12 @@ void rig_close(struct rig *rig);
 void rig_stop(struct rig *rig);
 void rig_release(struct rig *rig);
 
+/*
+ * Waits for the end of the upkeep that follows rig_open. It allocates memory, writes files and frees shared
+ * pages, so it could meet a fault that a test has injected for its own call.
+ */
+void rig_await_upkeep(struct rig *rig);
+
 /* Runs begin(call) on a loop; the op that it starts, at `op`, posts `ended` when it is done. */
 struct turn {
     struct op begin_op, *op;

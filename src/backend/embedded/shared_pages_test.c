@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <glob.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -28,10 +27,7 @@ static struct rig rig;
 static void rig_begin(const char *dir, int32_t partitions_count) {
     rig_open(&rig, dir, false);
     make_topic(&rig, "orders", partitions_count);
-
-    /* The first upkeep, which would free the pages, must be over. */
-    while (atomic_load(&embedded_of(rig.backend)->upkeep.busy))
-        sched_yield();
+    rig_await_upkeep(&rig);
 }
 
 static void reading_run(struct reading *r, uint64_t connection, struct backend_read_part part) {
