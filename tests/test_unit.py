@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import sys
 
 import pytest
 
@@ -43,6 +44,19 @@ def ctest(folder, module):
     return subprocess.call(["ctest", "--test-dir", folder, *options])
 
 
+def run_unit_tests(capfd, command, variables=None):
+    """The failure names the failed tests and checks, because a log may be cut long before their lines."""
+    code = subprocess.call(command, env=os.environ | (variables or {}))
+    if code == 0:
+        return
+
+    out, err = capfd.readouterr()
+    sys.stdout.write(out)
+    sys.stderr.write(err)
+    causes = re.findall(r"^(?:FAILED: |SUMMARY: |\[ +(?:ERROR|LINE) +\]).*", err, re.M)
+    pytest.fail("\n".join([f"exit code {code}", *causes]), pytrace=False)
+
+
 @pytest.mark.quick
 @pytest.mark.slow
 @pytest.mark.build("asan")
@@ -62,15 +76,15 @@ def test_ctest_has_no_other_module():
 @pytest.mark.build("tsan")
 @pytest.mark.repeated("tsan")
 @pytest.mark.parametrize("module", THREADED)
-def test_tsan(module):
+def test_tsan(module, capfd):
     only = ["beside"] if module == "store" else []  # the word in the names of its few tests that start threads
-    assert subprocess.call([built(*BUILDS["tsan"]) / f"{module}_tests", *only], env=os.environ | effort.size({}, EXHAUSTIVE)) == 0
+    run_unit_tests(capfd, [built(*BUILDS["tsan"]) / f"{module}_tests", *only], effort.size({}, EXHAUSTIVE))
 
 
 @pytest.mark.release("clang")
 @pytest.mark.parametrize("module", MODULES)
-def test_clang(module):
-    assert subprocess.call([built("clang", f"{module}_tests") / f"{module}_tests"]) == 0
+def test_clang(module, capfd):
+    run_unit_tests(capfd, [built("clang", f"{module}_tests") / f"{module}_tests"])
 
 
 @pytest.mark.release("clang")
@@ -80,15 +94,15 @@ def test_clang_compiles_the_server_and_the_fuzzers():
 
 @pytest.mark.release("histories")
 @pytest.mark.parametrize("module", HISTORIES)
-def test_histories(module):
+def test_histories(module, capfd):
     name, count = HISTORIES[module]
-    assert subprocess.call([built("dev") / f"{module}_tests", name], env=os.environ | count) == 0
+    run_unit_tests(capfd, [built("dev") / f"{module}_tests", name], count)
 
 
 @pytest.mark.release("histories")
 @pytest.mark.parametrize("module", SAMPLED)
-def test_exhaustive(module):
-    assert subprocess.call([built("dev") / f"{module}_tests"], env=os.environ | EXHAUSTIVE) == 0
+def test_exhaustive(module, capfd):
+    run_unit_tests(capfd, [built("dev") / f"{module}_tests"], EXHAUSTIVE)
 
 
 @pytest.mark.release("arm64")
