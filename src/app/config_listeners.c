@@ -353,20 +353,24 @@ static void check_protocol_map(const struct config *c, struct config_report *rep
     }
 }
 
-/* LISTENERS may change only the protocols of the two listeners, which then keep what they advertise. */
+/* An override of compose.yaml may repeat the two listeners with other protocols or addresses. */
 static void keep_advertised(struct config *c) {
     struct config_listener *first = config_find_listener(c, STR(SHORT_NAME));
     struct config_listener *second = config_find_listener(c, STR(INTERNAL));
     if (!first || !second)
         return;
 
-    if (address_is_wildcard(first->address) && c->advertised_host) {
+    const bool has_wildcard = address_is_wildcard(first->address) || address_is_wildcard(second->address);
+    const bool has_other_port = address_parse(second->address).port != address_parse(c->internal_text).port;
+    if (!has_wildcard && (has_other_port || config_is_chosen(c, CONFIG_ADVERTISED_LISTENERS)))
+        return;
+
+    if (c->advertised_host) {
         first->advertised_host = c->advertised_host;
         first->advertised_port = address_parse(c->bind_addr).port;
         c->is_replaced[CONFIG_BIND_ADDR] = c->is_replaced[CONFIG_ADVERTISED_HOST] = false;
     }
-    if (address_is_wildcard(second->address))
-        advertise_internal(c, second);
+    advertise_internal(c, second);
 }
 
 /* False: it is not set, or an error was reported. */

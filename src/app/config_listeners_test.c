@@ -243,3 +243,27 @@ TEST(the_internal_listener_follows_the_first_or_gives_way) { /* A-57 */
     CHECK_EQ(load((char *[]){"--internal-listener=", NULL}, environment), ST_OK);
     CHECK_EQ(config.kafka_count, 1);
 }
+
+TEST(listeners_that_repeat_the_two_keep_what_they_advertise) { /* */
+    static const struct {
+        char *listeners, *advertised;
+        const char *first_host, *second_host;
+        int second_port;
+    } rows[] = {
+        {"--listeners=kafka:PLAINTEXT://10.0.0.5:9093,internal:PLAINTEXT://10.0.0.5:19093", NULL, "localhost",
+         "kafka", 19093},
+        {"--listeners=kafka:PLAINTEXT://10.0.0.5:9093,internal:PLAINTEXT://0.0.0.0:19092", NULL, "localhost",
+         "kafka", 19093},
+        {"--listeners=kafka:PLAINTEXT://10.0.0.5:9093,internal:PLAINTEXT://10.0.0.5:19092", NULL, "", "", 0},
+        {"--listeners=kafka:PLAINTEXT://10.0.0.5:9093,internal:PLAINTEXT://10.0.0.5:19093",
+         "--advertised-listeners=", "", "", 0},
+    };
+    char *environment[] = {"IGGY_KAFKA_INTERNAL_LISTENER=kafka:19093", "IGGY_KAFKA_ADVERTISED_HOST=localhost",
+                           NULL};
+
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        CHECK_EQ(load((char *[]){rows[i].listeners, rows[i].advertised, NULL}, environment), ST_OK);
+        listener_is(0, "kafka", "10.0.0.5:9093", rows[i].first_host, rows[i].first_host[0] ? 9093 : 0);
+        listener_is(1, "internal", config.kafka[1].address, rows[i].second_host, rows[i].second_port);
+    }
+}

@@ -63,6 +63,10 @@ OVERRIDES = {
         {"LISTENERS": "kafka:SASL_PLAINTEXT://:{port},internal:PLAINTEXT://:19093"},
         {"LISTENERS": "", "ADVERTISED_LISTENERS": "", "BIND_ADDR": "0.0.0.0:{port}"} | SASL,
         {"LISTENER_SECURITY_PROTOCOL_MAP": "kafka:PLAINTEXT,internal:PLAINTEXT"},
+        {"LISTENERS": "kafka:SASL_PLAINTEXT://{ip}:{port},internal:PLAINTEXT://{ip}:19093"},
+        {"LISTENERS": "kafka:PLAINTEXT://{ip}:9092,internal:PLAINTEXT://0.0.0.0:19093"},
+        {"LISTENERS": "kafka:PLAINTEXT://{ip}:{port},internal:PLAINTEXT://0.0.0.0:19092"},
+        {"LISTENERS": "kafka:PLAINTEXT://{ip}:{port},internal:PLAINTEXT://{ip}:19093", "ADVERTISED_LISTENERS": ""},
     ],
     "0.5.0": [
         {},
