@@ -97,6 +97,7 @@ def test_a_retry_is_stored_after_an_iggy_client_has_purged_or_recreated_the_topi
         wait_until(lambda: not iggy.read("t", 0), "the purge")
         assert send(bridge, "t") == send(bridge, "t")
         assert [record.value for record in iggy.read("t", 0)] == VALUES
+        assert 'cause="Iggy does not have it"' in bridge.gateway.wait_for_line("the batch is written again")
 
         iggy.delete_topic("t")
         iggy.create_topic("t", 1)

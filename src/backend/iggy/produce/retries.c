@@ -100,10 +100,11 @@ static void check_end(struct retry_check *c, enum status st) {
     } else if (st == ST_UNAVAILABLE || st == ST_NO_MEMORY) {
         part_end(part, ST_TIMED_OUT);
     } else {
+        const char *cause = st == ST_NOT_FOUND ? "Iggy does not have it" : status_text(st);
         log_line_limited(LOG_INFO, "bridge",
                          "the first attempt of a retry can't be read: the batch is written again",
                          LSTR("topic", lane->metadata->name), LINT("partition", lane->partition),
-                         LINT("offset", c->first.base_offset), LTEXT("cause", status_text(st)));
+                         LINT("offset", c->first.base_offset), LTEXT("cause", cause));
         seen_producers_remove(seen_of(part), &part->conversion->seen.key, &c->first);
     }
 
