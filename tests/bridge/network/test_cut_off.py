@@ -73,7 +73,8 @@ def test_a_cut_off_gateway_ends_open_requests_and_names_the_new_leader(kind, net
 @pytest.mark.root
 @pytest.mark.parametrize("kind", SINGLE_SERVERS)
 def test_a_cut_off_gateway_that_knew_no_other_one_ends_open_requests_too(kind, network, deploy, tmp_path):
-    """It cannot name the gateway that takes over. /ready tells a load balancer to send new clients there."""
+    """It cannot name the gateway that takes over. /ready tells a load balancer to send new clients there.
+    Iggy might come back with the result of the write, so the batch waits up to the gateway's own limit (G-47)."""
     gateways = deploy(kind, tmp_path, gateways=1, network=network, THREADS=1, **probes.HTTP)
     probes.create(gateways[1])
     write_with_retries(gateways[1], b"before")
@@ -83,8 +84,6 @@ def test_a_cut_off_gateway_that_knew_no_other_one_ends_open_requests_too(kind, n
         probes.send_batch(conn, b"during")
         gateways.add(2).start()
         gateways.settle()
-        if kind != "0.12":  # there it waits up to its own limit, because a resumed session tells the outcome
-            assert_response_follows_the_takeover(gateways, conn)
         assert perr(conn.recv())["err"] in RETRIED
 
     assert probes.readiness(gateways[1])[0] == 503
