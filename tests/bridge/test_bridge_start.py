@@ -105,14 +105,13 @@ def test_a_server_that_comes_later_is_taken(tmp_path):
     for folder in folders:
         os.makedirs(folder)
     server = deployment("embedded", folders[0], iggy=True)
-    server.iggy_port = free_ports()
     one = gateway(server.iggy_address, str(folders[1]), IGGY_USERNAME=ROOT_USER, IGGY_PASSWORD=ROOT_PASSWORD)
     one.settings["HTTP_ADDR"] = "127.0.0.1:0"
     one.spawn()
     while ready(one.http_address)[1] != "not ready: starting: Iggy is unreachable":
         time.sleep(0.02)
     with server.start():
-        one.port = one._listening("Kafka", time.monotonic() + SECONDS)
+        one._listening("Kafka", time.monotonic() + SECONDS)
         assert one.stop() == 0
 
 

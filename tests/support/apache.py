@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from tests.support.network import ip_of, on
-from tests.support.server import ROOT_PASSWORD, ROOT_USER
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, reserve_port
 
 APACHE_NODES = {"apache": 1, "apache-cluster": 3}  # the kinds of Bridge that have this server
 SECONDS = 90  # for a node to start or to end
@@ -51,16 +51,6 @@ def system_prefix() -> str:
     contains its default configuration as text."""
     with program().open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
         return "system." if content.find(b"\n[system.sharding]\n") >= 0 else ""
-
-
-def reserve_port(host=None):
-    """A socket that is bound and does not listen. A node can listen on its port, but the system gives the
-    port to nobody else, also while the node is down."""
-    with on(host):
-        holder = socket.socket()
-    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind((ip_of(host), 0))
-    return holder
 
 
 class Apache:

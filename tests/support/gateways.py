@@ -4,7 +4,6 @@ import contextlib
 import itertools
 import shutil
 
-from tests.support.apache import reserve_port
 from tests.support.bridge import Bridge, gateway
 from tests.support.kwire import Conn, crc32c
 from tests.support.relay import Link, Relay
@@ -82,7 +81,6 @@ class Gateways(Bridge):
 
         settings = self.settings | {"NODE_ID": node, "host": self._host(f"gateway-{node}")} | settings
         one = self.nodes[node] = gateway(",".join(addresses), self._folder(f"gateway-{node}"), **settings)
-        one.port = one.port or self.cleanup.enter_context(reserve_port()).getsockname()[1]
         return self.cleanup.push(one)
 
     def balancer(self):

@@ -11,6 +11,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+import weakref
 
 from tests import TESTS
 from tests.support import daemons
@@ -48,9 +49,15 @@ class Server:
         self.options = options
         self.settings = {"AUTO_CREATE_TOPICS": "true"} | {key: None if value is None else str(value) for key, value in settings.items()}
         self.process, self.host, self.ip = None, host, ip_of(host)
-        self.port, self.iggy_port = (KAFKA_PORT, IGGY_PORT) if host else (0, 0)
+        self.port, self.iggy_port = (KAFKA_PORT, IGGY_PORT) if host else (self._reserve(), self._reserve())
         self.iggy = iggy
         self.starts = []
+
+    def _reserve(self) -> int:
+        """A free port, which stays reserved as long as this object lives."""
+        holder = reserve_port()
+        weakref.finalize(self, holder.close)
+        return holder.getsockname()[1]
 
     @property
     def bootstrap(self):
@@ -104,7 +111,7 @@ class Server:
         return self
 
     def start(self, wrapper=(), seconds=120):
-        """Returns when it listens. A port is free for the first start and stays the same afterwards."""
+        """Returns when it listens. Each start has the same ports, except for port 0 in LISTENERS and HTTP_ADDR."""
         self.spawn(wrapper)
         deadline = time.monotonic() + seconds
         self.port = self._listening("Kafka", deadline)
@@ -243,6 +250,16 @@ class Kafka:
         subprocess.run([os.path.join(TESTS, "peers", "kafka-down.sh"), self.folder, "--wipe"], stdout=subprocess.DEVNULL)
         if self.temporary:
             shutil.rmtree(self.folder, ignore_errors=True)
+
+
+def reserve_port(host=None):
+    """A socket that is bound and does not listen. A server can listen on its port, but the system gives the
+    port to nobody else, also while the server is down."""
+    with on(host):
+        holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind((ip_of(host), 0))
+    return holder
 
 
 _port_locks = []

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from tests.support.apache import reserve_port
+from tests.support.server import reserve_port
 from tests.support.wait import wait_until
 
 

@@ -127,7 +127,6 @@ class Rig:
             assert server.stop() == 0
             cut_log(server, LOST[0].encode(), len(kept))
             self.losses.gap = gap
-            server.port = 0  # no client uses its Kafka port, so another process may have taken that
             server.start()
             yield
 

@@ -4,7 +4,6 @@ import pytest
 
 from tests.clients.groups.course import SETTINGS, course
 from tests.support.deployment import deployment
-from tests.support.server import free_ports
 
 pytestmark = pytest.mark.alone
 
@@ -19,7 +18,6 @@ def one_of_two_is_static(group):
 def test_a_restart_causes_no_rebalance(client, tmp_path):
     plans = {assignor: (client, assignor, one_of_two_is_static) for assignor in ("default", "consumer")}
     server = deployment("embedded", tmp_path, **SETTINGS)
-    server.port = free_ports()  # a consumer that reconnects could take a port of the system's range
 
     with server, course(plans, server.bootstrap, str(tmp_path)) as groups:
         groups.act()

@@ -14,12 +14,11 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer
 
-from tests.support.apache import reserve_port
 from tests.support.authority import Authority, files_of
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.permissions import PASSWORD, Root, permissions
-from tests.support.server import ROOT_PASSWORD
+from tests.support.server import ROOT_PASSWORD, reserve_port
 
 pytestmark = pytest.mark.repeated("asan")
 
@@ -235,7 +234,6 @@ def test_the_list_has_all_pages(tmp_path):
             catalog.executemany(copy, zip(names))
         Path(server.data, "accept-loss").touch()  # an edit looks like damage
 
-        server.port = server.iggy_port = 0
         assert operator_of(server.start(), tmp_path).names() == ["iggy", *names]
 
 
@@ -259,7 +257,6 @@ def test_a_lost_root_password_is_set_in_the_stopped_folder(tmp_path, end, mechan
         operator.run("passwd iggy", password="found again")
         assert {(path.stat().st_uid, path.stat().st_gid) for path in files_in(server.data)} == {owner}
 
-        server.port = server.iggy_port = 0
         server.start()
         assert Path(server.data, f"epoch-{int(end == 'kill')}.running").exists()
         assert logs_in(server, "iggy", "found again", mechanism)

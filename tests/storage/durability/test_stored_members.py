@@ -13,7 +13,7 @@ from tests.storage.durability.test_lost_end import restart, write
 from tests.support.asks import commit
 from tests.support.deployment import deployment
 from tests.support.joins import described, heartbeat, join_classic, join_consumer
-from tests.support.server import crash, free_ports
+from tests.support.server import crash
 from tests.support.wait import wait_until
 
 UNKNOWN_MEMBER = 25
@@ -22,7 +22,6 @@ UNKNOWN_MEMBER = 25
 @contextlib.contextmanager
 def running(data=None):
     server = deployment("embedded", data=data, GROUP_INITIAL_REBALANCE_DELAY_MS=0, GROUP_CONSUMER_SESSION_TIMEOUT_MS=600_000)
-    server.port = free_ports()
     with server:
         create(server.bootstrap, "t", 1)
         yield server

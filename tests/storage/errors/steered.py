@@ -48,7 +48,6 @@ class SteeredServer(Server):
         return super().spawn([*self.wrapper, "env", f"LD_PRELOAD={paths}", *variables, *wrapper])
 
     def start(self):
-        self.port = self.iggy_port = 0  # another socket may have got the earlier ones
         super().start()
         self.conn = Conn(self.bootstrap, timeout=PATIENCE_S)
         return self

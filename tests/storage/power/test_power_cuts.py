@@ -27,7 +27,6 @@ from tests.support import effort
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
-from tests.support.server import free_ports
 from tests.support.wait import wait_until
 
 SEED = effort.seed()
@@ -161,7 +160,6 @@ def test_no_group_skips_an_acknowledged_record(preload, tmp_path, seconds):
             folder = tmp_path / str(seed)
             folder.mkdir()
             machine = Machine(preload, folder, seed, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
-            machine.server.port = free_ports()  # a consumer that reconnects could take a port of the system's range
             machine.boot()
 
             with machine.server:
