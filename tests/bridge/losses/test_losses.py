@@ -147,6 +147,10 @@ def test_consumers_are_reset_when_offsets_are_used_again(rig, fault, writer, amo
     rig.until_served()
     rig.let_fetch()
 
+    # The new topic may have another leader. That gateway has not served the consumers, so D2-54 does not apply.
+    if fault == "recreate" and rig.has_cluster:
+        rig.until_each("the reset", lambda one: one.position == 0)
+
     getattr(rig, writer)(NEW[amount])
     assert_all_are_reset(rig, KEPT if fault == "lose" else [], NEW[amount], skips=fault == "recreate_while_down")
 
