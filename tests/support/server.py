@@ -111,7 +111,7 @@ class Server:
         return self
 
     def start(self, wrapper=(), seconds=120):
-        """Returns when it listens. Each start has the same ports, except for port 0 in LISTENERS and HTTP_ADDR."""
+        """Returns when it listens. Each start has the same ports, unless a setting or an option asks for port 0."""
         self.spawn(wrapper)
         deadline = time.monotonic() + seconds
         self.port = self._listening("Kafka", deadline)
