@@ -111,7 +111,7 @@ def test_a_server_that_comes_later_is_taken(tmp_path):
     while ready(one.http_address)[1] != "not ready: starting: Iggy is unreachable":
         time.sleep(0.02)
     with server.start():
-        one._listening("Kafka", time.monotonic() + SECONDS)
+        one.wait_for_line("listening for Kafka clients")
         assert one.stop() == 0
 
 
