@@ -228,7 +228,7 @@ static void session_on_frame(struct conn *c, struct frame *f) {
     }
 
     /* Behind a full session, further requests may wait unread. */
-    const bool slows_down = session_must_slow_down(s);
+    bool slows_down = session_must_slow_down(s);
     s->overlaps |= s->in_flight > 1 || slows_down || (s->login.state == LOGIN_DONE && session_is_full(s));
     r->overlaps = s->overlaps;
     conn_set_busy(c, true);
@@ -237,6 +237,7 @@ static void session_on_frame(struct conn *c, struct frame *f) {
     if (s->is_producing && s->in_flight > 1) {
         r->pipelined_bytes = r->frame_bytes + REQUEST_OWN_BYTES;
         atomic_fetch_add(&s->kafka->pipelined_bytes, r->pipelined_bytes);
+        slows_down = session_must_slow_down(s); /* this request may have reached the limit */
     }
     if (session_is_full(s) || (s->is_producing && slows_down))
         conn_pause(c);

@@ -46,15 +46,19 @@ def test_requests_wait_in_their_sockets_and_are_stored_in_order(kind, size, coun
 
         for producer in producers:
             producer.list_topics("t", PATIENCE)
-        for producer, own in zip(producers, values, strict=True):
-            for value in own:
-                producer.produce("t", value, on_delivery=lambda error, _: error and errors.append(error))
 
-        def has_settled():
+        def in_flight():
             seen.append(metrics(bridge.gateway)["requests_in_flight"][()])
-            return seen[-1] >= 0.9 * admitted and seen[-5:] == 5 * seen[-1:]
+            return seen[-1]
 
-        wait_until(has_settled, "the gateway stops reading")
+        # The worst case: the producers keep level, so each has requests in flight and requests left at the limit.
+        for number in range(count):
+            for producer, own in zip(producers, values, strict=True):
+                producer.produce("t", own[number], on_delivery=lambda error, _: error and errors.append(error))
+            sent = (number + 1) * PRODUCERS
+            wait_until(lambda sent=sent: in_flight() >= min(sent, 0.9 * admitted), "the gateway reads up to its limit")
+
+        wait_until(lambda: 5 * [in_flight()] == seen[-5:], "the gateway stops reading")
         assert max(seen) <= admitted + (always + 1) * PRODUCERS < count * PRODUCERS
 
         bridge.proxy.stands = False
