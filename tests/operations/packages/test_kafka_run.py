@@ -98,6 +98,7 @@ def test_the_line_for_testcontainers_follows_the_listeners_and_no_controller_is_
     wrapper = ["env", f"PATH={path()}", *map("=".join, LISTENERS.items()), "sh", "-c", f'exec "{SCRIPT}" >&2']
     with Server(str(tmp_path), HTTP_ADDR=None, BIND_ADDR=None, AUTO_CREATE_TOPICS=None).spawn(wrapper) as server:
         wait_until(lambda: server.lines("Transitioning from RECOVERY to RUNNING"), server.log)
+        wait_until(lambda: {"PLAINTEXT", "TC-0"} <= set(server.listeners()), server.log)  # it logs them after it is ready
         listeners = server.listeners()
         assert set(listeners) == {"PLAINTEXT", "TC-0"}
 

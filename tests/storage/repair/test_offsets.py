@@ -10,6 +10,7 @@ from tests.operations.commands.inspection import run, succeeds
 from tests.storage.repair.directories import NEEDS_REPAIR, RECORDS, flip, overwrite, refusal, repair, server_on
 from tests.support.asks import commit, connect, offsets_of
 from tests.support.peers import need_packages
+from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.repeated("asan")
 
@@ -108,7 +109,7 @@ def test_a_full_disk_or_a_kill_in_that_rewrite_leaves_all_good_copies(fault, dat
         server.process.expect_crash()
     server.stop()
     assert "KILL" in fault or server.lines("can't be written again")
-    assert re.search("INJECTED|SIGKILL", (tmp_path / "trace").read_text())
+    wait_until(lambda: re.search("INJECTED|SIGKILL", (tmp_path / "trace").read_text()), "strace reports the fault")
 
     repair(data, f"--from={tmp_path / 'nightly'}")
     assert committed(data, GROUPS) == expected
