@@ -64,7 +64,7 @@ class Trial:
         conn = self.conn()
         error = mktopic(conn, name, partitions, settings)
         conn.close()
-        if error:
+        if error not in (0, 36):  # TOPIC_ALREADY_EXISTS, when a phase is repeated
             raise Failure(f"a topic can't be created: {error}")
 
     def raw(self, *chunks, reset=False, read_bytes=0):
