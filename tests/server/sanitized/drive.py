@@ -315,7 +315,8 @@ def clients_that_vanish(trial):
     trial.topic("vanish", 1)
     conn = trial.conn()
     for _ in range(2):
-        produce(conn, [("vanish", 0, batch([(None, b"v" * (1 << 20))]))])
+        if error := perr(produce(conn, [("vanish", 0, batch([(None, b"v" * 1_000_000)]))]))["err"]:
+            raise Failure(f"a large batch is refused: {error}")
     conn.close()
     store = framed(header("Produce", 7) + encode("Produce", 7, {"acks": -1, "timeout": 5000, "topics": [
         {"name": "vanish", "parts": [{"p": 0, "rec": batch([(None, b"w" * 30000)], codec=codec)}]}]})) if (codec := "gzip") else b""
@@ -513,12 +514,15 @@ def drive(server, seed):
             if time.monotonic() > ends:
                 raise Failure(f"some of the clients beside never came to an end: {crowd.rounds}")
             time.sleep(0.1)
-        for phase in (topics_that_come_and_go, clients_that_vanish):
-            threading.Thread(target=again_and_again, args=(phase, trial), daemon=True).start()
+        load = [threading.Thread(target=again_and_again, args=(phase, trial), daemon=True) for phase in (topics_that_come_and_go, clients_that_vanish)]
+        for thread in load:
+            thread.start()
         time.sleep(1)
         end_by_signal(server, "SIGTERM under load")
         print(f"{time.monotonic() - began:5.1f} s  SIGTERM under load; beside the phases {crowd.rounds}", flush=True)
     trial.over = True
+    for thread in load:
+        thread.join()
     server.start(seconds=ANSWER_SECS)
     trial.check("a start on what is there")
     conn = trial.conn()
