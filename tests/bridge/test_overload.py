@@ -33,14 +33,16 @@ class Stall(Relay):
 
 
 def most_in_flight(gateway, at_least):
-    """Waits until the gateway stops reading. It avoids promtool, because a stall of 15 s ends the connection to Iggy (G-23)."""
+    """The most requests in flight until the gateway stops reading.
+
+    metrics() would be too slow: it runs promtool, and a stall of 15 s ends the connection to Iggy (G-23)."""
     address, seen = gateway.http_address, []
 
     def has_settled():
         seen.append(int(re.search(r"_requests_in_flight (\d+)$", page(address, "/metrics")[1], re.MULTILINE)[1]))
-        return seen[-1] >= at_least and seen[-10:] == 10 * seen[-1:]
+        return seen[-1] >= at_least and seen[-20:] == 20 * seen[-1:]
 
-    wait_until(has_settled, lambda: f"the gateway stops reading: {seen[-10:]}", pause=0.05)
+    wait_until(has_settled, lambda: f"the gateway stops reading: {seen[-20:]}", pause=0.05)
     return max(seen)
 
 

@@ -10,7 +10,7 @@ import pytest
 from tests import ROOT
 from tests.support.builds import binary
 from tests.support.compose import IMAGE
-from tests.support.server import Server
+from tests.support.server import Server, ready
 from tests.support.wait import wait_until
 
 SCRIPT = ROOT / "packaging/image/kafka-run"
@@ -98,6 +98,8 @@ def test_the_line_for_testcontainers_follows_the_listeners_and_no_controller_is_
     wrapper = ["env", f"PATH={path()}", *map("=".join, LISTENERS.items()), "sh", "-c", f'exec "{SCRIPT}" >&2']
     with Server(str(tmp_path), HTTP_ADDR=None, BIND_ADDR=None, AUTO_CREATE_TOPICS=None).spawn(wrapper) as server:
         wait_until(lambda: server.lines("Transitioning from RECOVERY to RUNNING"), server.log)
+        assert ready(server.http_address)[0] == 200
+
         wait_until(lambda: {"PLAINTEXT", "TC-0"} <= set(server.listeners()), server.log)  # it logs them after it is ready
         listeners = server.listeners()
         assert set(listeners) == {"PLAINTEXT", "TC-0"}
