@@ -64,7 +64,7 @@ class Trial:
         conn = self.conn()
         error = mktopic(conn, name, partitions, settings)
         conn.close()
-        if error not in (0, 36):  # TOPIC_ALREADY_EXISTS, when a phase is repeated
+        if error:
             raise Failure(f"a topic can't be created: {error}")
 
     def raw(self, *chunks, reset=False, read_bytes=0):
@@ -311,8 +311,12 @@ def random_bytes(trial):
 
 
 def clients_that_vanish(trial):
-    """In the middle of a request and in the middle of an answer, with many requests under way."""
     trial.topic("vanish", 1)
+    vanish_from_the_topic(trial)
+
+
+def vanish_from_the_topic(trial):
+    """In the middle of a request and in the middle of an answer, with many requests under way."""
     conn = trial.conn()
     for _ in range(2):
         if error := perr(produce(conn, [("vanish", 0, batch([(None, b"v" * 1_000_000)]))]))["err"]:
@@ -514,7 +518,7 @@ def drive(server, seed):
             if time.monotonic() > ends:
                 raise Failure(f"some of the clients beside never came to an end: {crowd.rounds}")
             time.sleep(0.1)
-        load = [threading.Thread(target=again_and_again, args=(phase, trial), daemon=True) for phase in (topics_that_come_and_go, clients_that_vanish)]
+        load = [threading.Thread(target=again_and_again, args=(phase, trial), daemon=True) for phase in (topics_that_come_and_go, vanish_from_the_topic)]
         for thread in load:
             thread.start()
         time.sleep(1)
