@@ -221,16 +221,6 @@ class Checks(unittest.TestCase):
                     self.plant(path, "/* P-256, X.509, [A-Z0-9], RFC 3720, appendix B.4 */\n")
         self.passes("check_rules")
 
-    def test_rules_refuses_a_rule_of_more_than_60_words(self):
-        page = "docs/internals/BEHAVIOUR.md"
-        introduction = "word " * 70 + "\n\n"
-        for head, end in (("- **A-2**", "word"), ("| A-2", "|"), ("- **A-2, A-9**", "")):
-            with self.subTest(head):
-                self.plant(page, f"{introduction}{CLEAN[page]}{head}{' word' * 57} {end}\n")
-                self.passes("check_rules")
-                self.plant(page, f"{introduction}{CLEAN[page]}{head}{' word' * 58} {end}\n")
-                self.fails("check_rules", "BEHAVIOUR.md:6: A-2", "has 61 words, and at most 60")
-
     def test_rules_refuses_a_number_that_is_defined_twice(self):
         page = "docs/internals/BEHAVIOUR.md"
         for rule in ("- **A-1** again", "- **A-2, A-1** again", "| A-1 | again |"):

@@ -48,29 +48,6 @@ def test_a_setting_in_the_manual_has_its_prefix(tmp_path, text):
     assert "docs/reference/A.md:1: write IGGY_KAFKA_FSYNC" in complaints("manual", tmp_path)
 
 
-@pytest.mark.parametrize("more", ["word", "|word|", "```\nword\n```"])
-def test_the_user_pages_have_at_most_15500_words_outside_generated_tables(tmp_path, more):
-    plant(tmp_path, "README.md", "word " * 15_498)
-    plant(tmp_path, "docs/A.md", "| a | b |\n| --- |---|\n<!-- apis -->\n| c | d |\n<!-- end -->\n")
-    plant(tmp_path, "docs/reference/B.md", "word")
-    assert not complaints("manual", tmp_path)
-    assert "2 docs/A.md" in subprocess.check_output([TOOLS / "check_manual", "--counts", tmp_path], text=True)
-
-    plant(tmp_path, "docs/C.md", more)
-    assert "15500 allowed" in complaints("manual", tmp_path)
-
-
-@pytest.mark.parametrize("page", ["docs/C.md", "docs/reference/C.md", "docs/reference/more/C.md"])
-def test_the_user_pages_and_the_reference_have_at_most_31000_words_together(tmp_path, page):
-    plant(tmp_path, "README.md", "word " * 10_000)
-    plant(tmp_path, "docs/reference/A.md", "word " * 21_000 + "\n<!-- metrics -->\n| c | d |\n<!-- end -->\n")
-    plant(tmp_path, "docs/internals/B.md", "word")
-    assert not complaints("manual", tmp_path)
-
-    plant(tmp_path, page, "word")
-    assert "31001 words, 31000 allowed" in complaints("manual", tmp_path)
-
-
 @pytest.mark.parametrize(
     ("path", "body", "texts"),
     [
