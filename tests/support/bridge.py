@@ -1,13 +1,16 @@
 """A gateway in front of an Iggy server of ours: two processes, and what may stand between them."""
 
+import contextlib
 import functools
 import os
 import shutil
 import tempfile
+from collections.abc import Iterator
 
 from tests.support.apache import APACHE_NODES, Apache
 from tests.support.authority import files_of
 from tests.support.faults import Faults
+from tests.support.losses import Losses
 from tests.support.network import Host
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 from tests.support.standin import Standin
@@ -21,10 +24,11 @@ class Bridge:
     """`server` holds the records and lets in Iggy clients of one generation, or of one of PINNED, only; `gateway` serves Kafka clients from it.
     between is made with the server's address and has an `address` of its own (faults.py), or is None. Settings are the gateway's.
     With one of STANDINS, `cluster` is the stand-in between the two, and an invalid request fails the test.
-    network: each gateway has a `host` of this Network, and Iggy's nodes have `iggy_hosts`. iggy_tls: an Authority, for TLS to Iggy."""
+    network: each gateway has a `host` of this Network, and Iggy's nodes have `iggy_hosts`. iggy_tls: an Authority, for TLS to Iggy.
+    crash_rules: the proxy `losses` stands directly in front of the server, for kill_iggy()."""
 
-    def __init__(self, generation, folder=None, between=None, server_settings=None, network=None, iggy_tls=None, **settings):
-        assert not ((network or iggy_tls) and (between or generation in PINNED)), "a proxy has no host and no TLS"
+    def __init__(self, generation, folder=None, between=None, server_settings=None, network=None, iggy_tls=None, crash_rules=False, **settings):
+        assert not ((network or iggy_tls) and (between or crash_rules or generation in PINNED)), "a proxy has no host and no TLS"
         nodes = (STANDINS | APACHE_NODES).get(generation, 1)
         self.network = network
         self.iggy_hosts = [network.host(f"iggy-{node}") for node in range(nodes)] if network else []
@@ -40,6 +44,7 @@ class Bridge:
             generation, access = "0.12", {}
         self.server = iggy_server(generation, self._folder("server"), **access, **(server_settings or {}))
         self.between, self.proxy = between, None
+        self.has_crash_rules, self.losses = crash_rules, None
         self.settings = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD} | settings
         if iggy_tls:
             self.settings |= {"IGGY_TLS_ENABLED": "true", "IGGY_TLS_CA_FILE": iggy_tls.ca, "IGGY_TLS_DOMAIN": "localhost"}
@@ -49,9 +54,46 @@ class Bridge:
         return self.network.host(name) if self.network else None
 
     def _start_proxy(self) -> None:
-        self.proxy = self.between(self.server.iggy_address)
-        if self.network:
+        if self.has_crash_rules:
+            self.losses = self.proxy = Losses(self.server.iggy_address)
+        if self.between:
+            self.proxy = self.between(self.losses.address if self.losses else self.server.iggy_address)
+        if self.between and self.network:
             self.network.watchers.append(functools.partial(self.proxy.follow, self.network))
+
+    def _close_proxy(self) -> None:
+        with contextlib.ExitStack() as stack:
+            for proxy in dict.fromkeys(filter(None, (self.losses, self.proxy))):
+                stack.callback(proxy.close)
+
+    @contextlib.contextmanager
+    def iggy_outage(self) -> Iterator[None]:
+        """With crash_rules: no gateway reaches the single node during the block, in which the server restarts."""
+        standin = self.proxy if isinstance(self.proxy, Standin) else None
+        if standin:
+            assert len(standin.addresses) == 1, "the crash rules are those of a single node"
+            standin.stop(0, failover=False)
+
+        with self.losses.outage():
+            yield
+
+        if standin:
+            standin.end_sessions()
+            standin.start(0)
+
+    @contextlib.contextmanager
+    def iggy_killed(self, is_synced: bool = False) -> Iterator[None]:
+        """With crash_rules: Iggy is down during the block, and then starts as Losses.recover() says."""
+        with self.iggy_outage():
+            self.server.kill()
+            yield
+            self.server.start()
+            self.losses.recover(is_synced)
+
+    def kill_iggy(self, is_synced: bool = False) -> None:
+        """The same, and Iggy starts again at once."""
+        with self.iggy_killed(is_synced):
+            pass
 
     def _folder(self, name):
         path = os.path.join(self.folder, name)
@@ -77,14 +119,12 @@ class Bridge:
     def start(self):
         self.server.start()
         try:
-            if self.between:
-                self._start_proxy()
+            self._start_proxy()
             address = self.proxy.address if self.proxy else self.server.iggy_address
             self.gateway = gateway(address, self._folder("gateway"), host=self._host("gateway"), **self.settings).start()
         except BaseException:
             self.server.kill()
-            if self.proxy:
-                self.proxy.close()
+            self._close_proxy()
             raise
         return self
 
@@ -97,8 +137,7 @@ class Bridge:
             self.gateway.__exit__(*error)
         finally:
             try:
-                if self.proxy:
-                    self.proxy.close()
+                self._close_proxy()
             finally:
                 self.server.__exit__(*error)
         if self.temporary:

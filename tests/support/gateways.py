@@ -60,9 +60,8 @@ class Gateways(Bridge):
             if self.temporary:
                 self.cleanup.callback(shutil.rmtree, self.folder, ignore_errors=True)
             self.cleanup.enter_context(self.server)
-            if self.between:
-                self._start_proxy()
-                self.cleanup.callback(self.proxy.close)
+            self.cleanup.callback(self._close_proxy)
+            self._start_proxy()
 
             for node in range(1, self.count + 1):
                 self.add(node).start()

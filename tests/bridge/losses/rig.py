@@ -9,9 +9,8 @@ from tests.support import kwire, sdk
 from tests.support.asks import LATEST, connect
 from tests.support.deployment import deployment
 from tests.support.direct import Direct
-from tests.support.losses import Losses, cut_log
+from tests.support.losses import cut_log
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
-from tests.support.standin import Standin
 from tests.support.wait import wait_until
 
 
@@ -32,23 +31,14 @@ class Rig:
         self.stack, self.folder, self.kind, self.has_cluster = stack, folder, kind, bool(gateways)
         self.consumers, self.runs = [], []
 
-        server = "0.12" if kind == "node" else kind
-        self.protocol = protocol_of(server)
-        settings |= {"between": self._between, "AUTO_CREATE_TOPICS": "false"}
-        self.bridge = stack.enter_context(deployment(server, folder, gateways=gateways, **settings))
+        self.protocol = "0.12" if kind == "node" else protocol_of(kind)
+        settings |= {"crash_rules": True, "TOPIC_DURABILITY": "replicated", "AUTO_CREATE_TOPICS": "false"}
+        self.bridge = stack.enter_context(deployment(kind, folder, gateways=gateways, **settings))
         stack.callback(lambda: print(*(one.log()[-3000:] for one in self.bridge.brokers), sep="\n"))
 
         with connect(self.bridge.gateway) as conn:
             assert kwire.mktopic(conn, TOPIC) == kwire.mktopic(conn, "probe") == 0
         assert (self.produce(KEPT), self.produce(LOST)) == (0, len(KEPT))
-
-    def _between(self, address):
-        self.losses = Losses(address)
-        if self.kind != "node":
-            return self.losses
-
-        self.stack.callback(self.losses.close)
-        return Standin(self.losses.address, nodes=1)
 
     # ---- consumers ----
 
@@ -117,22 +107,19 @@ class Rig:
     # ---- faults ----
 
     @contextlib.contextmanager
-    def crash(self, gap=None, kept=KEPT):
-        """During the block Iggy runs again, but the gateways do not reach it yet."""
-        server, standin = self.bridge.server, self.kind == "node" and self.bridge.proxy
-        if standin:
-            standin.stop(0, failover=False)
-
-        with self.losses.outage():
+    def crash(self, gap_at=None, kept=KEPT):
+        """During the block Iggy runs again, but the gateways do not reach it yet. gap_at: the partition shows
+        this end, and continues behind a gap. Otherwise it uses the lost offsets again, as Iggy 0.9.0-edge.5 does."""
+        server, losses = self.bridge.server, self.bridge.losses
+        with self.bridge.iggy_outage():
             assert server.stop() == 0
             cut_log(server, LOST[0].encode(), len(kept))
-            self.losses.gap = gap
             server.start()
-            yield
 
-        if standin:
-            standin.end_sessions()
-            standin.start(0)
+            if gap_at:
+                losses.recover(is_synced=True)
+                losses.partition(TOPIC, 0).end_at_crash = gap_at
+            yield
 
     def lose(self):
         with self.crash():

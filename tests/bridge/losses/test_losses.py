@@ -10,14 +10,12 @@ import time
 
 import pytest
 
-from tests.bridge.losses.consumers import TOPIC, Java, Librdkafka, Raw
+from tests.bridge.losses.consumers import Java, Librdkafka, Raw
 from tests.bridge.losses.rig import KEPT, NAMES, OLD, Rig, numbered
 from tests.support import effort, sdk
-from tests.support.losses import Gap
+from tests.support.losses import FIRST
 
-FIRST = 65_537
-GAP = Gap(TOPIC, len(KEPT), end=len(KEPT), first=FIRST)
-HIGH_END = Gap(TOPIC, len(KEPT), end=len(KEPT) + 3, first=FIRST)
+GAP, HIGH_END = len(KEPT), len(KEPT) + 3  # the end that Iggy shows before a gap
 NEW = {"few": numbered("new", 2), "many": numbered("new", 20)}  # many pass the consumers' position
 WRITERS = ("produce", "send")
 SITES = ("0.11", "0.11+gateways", "0.12", "0.12+gateways", "node")
@@ -65,7 +63,7 @@ def test_iggy_s_sdk_sees_the_loss_and_the_gap(unread):
     with unread.crash(GAP):
         unread.send(NEW["few"])
 
-    with unread.sdk(unread.losses.address) as client:
+    with unread.sdk(unread.bridge.losses.address) as client:
         for start, offsets in (6, [6, FIRST, FIRST + 1]), (12, [FIRST, FIRST + 1]), (FIRST + 2, []):
             found = client.poll(**NAMES, partition=0, consumer="c", how="offset", value=start, count=10)
             assert sdk.offsets(found) == offsets
