@@ -65,6 +65,10 @@ class Standin:
     def set_leader(self, node):
         self._do("set_leader", node=node)
 
+    def default_factor(self, factor: int) -> None:
+        """The replication factor of new topics that name none, instead of the number of nodes."""
+        self._do("default_factor", factor=factor)
+
     def primary(self, topic, partition, stream="kafka"):
         return self._do("primary", stream=stream, topic=topic, partition=partition)
 
@@ -74,6 +78,10 @@ class Standin:
     def move_all(self):
         """Every partition that a request has named gets the next node as its primary."""
         self._do("move_all")
+
+    def set_default_factor(self, factor: int) -> None:
+        """For the topics that are created from now on without a replication factor."""
+        self._do("default_factor", factor=factor)
 
     def stop(self, node, failover=True):
         """Closes the node's connections and its port. failover: other nodes take over its roles, if they

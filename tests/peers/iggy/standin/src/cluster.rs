@@ -79,8 +79,12 @@ pub struct Cluster {
     pub leader: usize,
     pub electing: bool,
     pub groups: HashMap<Key, Group>,
-    /// The replication factors that clients have chosen, by id and creation time of the topic.
+    /// The replication factors that clients or `default_factor` have chosen, by id and creation time of the topic.
     pub factors: HashMap<(u32, u64), u32>,
+    /// `cluster.default_replication_factor`. Without it, every node has a copy.
+    pub default_factor: Option<u32>,
+    /// For new topics. Without it, every node has a replica.
+    pub default_factor: Option<u32>,
 }
 
 impl Cluster {

@@ -85,8 +85,10 @@ async fn with_session(call: &Call<'_>, code: u32, body: Body) -> Outcome {
         (_, GET_CLUSTER_METADATA_CODE) => {
             call.reply(call.world.cluster.borrow().roster(call.connection.place).to_bytes())
         }
+        (_, DESCRIBE_OPTIONS_CODE) => metadata::options(call).await,
         (_, GET_TOPIC_CODE) => metadata::topic(call).await,
         (_, GET_TOPICS_CODE) => metadata::topics(call).await,
+        (_, DESCRIBE_OPTIONS_CODE) => metadata::options(call).await,
         (_, LOGOUT_USER_CODE) => sessions::log_out(call).await,
         _ if call.header.operation == Operation::NonReplicated => call.forward().await,
         (body, _) => metadata::change(call, body).await,
