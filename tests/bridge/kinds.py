@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.apache import APACHE_NODES
+from tests.support.apache import APACHE_NODES, version
 from tests.support.bridge import GENERATIONS
 
 APACHE = [pytest.param(kind, marks=pytest.mark.apache(build="asan")) for kind in APACHE_NODES]
@@ -11,4 +11,4 @@ ONE_NODE = [*GENERATIONS, APACHE[0]]  # for a proxy: a cluster would tell the ga
 
 
 def protocol_of(kind):
-    return "0.11" if kind in APACHE_NODES else kind
+    return version().generation if kind in APACHE_NODES else kind

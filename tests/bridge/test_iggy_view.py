@@ -20,6 +20,8 @@ from tests.support.sdk import SDKS, Client, message, offsets, payloads
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
+pytestmark = pytest.mark.protocol_0_11
+
 VALUE = b'{"order": 17}'
 UNSORTED = [(b"ce_type", b"paid"), (b"ce_id", b"7")]
 MANY = [(b"%03d" % number, b"v" * 255) for number in range(400, 0, -1)]

@@ -111,7 +111,7 @@ def test_a_fetch_that_waits_outlives_the_server(bridge, conn):
     make(conn)
     assert send(conn)["err"] == 0
     waiting = Conn(bridge.bootstrap, timeout=CALL)
-    for node in bridge.server.nodes if bridge.is_cluster else ():  # a follower of Iggy 0.9 serves a record before it stores it
+    for node in bridge.server.nodes if bridge.is_cluster and bridge.generation == "0.11" else ():  # a follower of Iggy 0.9 serves a record before it stores it
         partition = bridge.server.folder / f"data-{node}/streams/0/topics/0/partitions/0"
         wait_until(lambda: any(file.stat().st_size for file in partition.glob("*.log")), "each node has stored the record", CALL)
     ask_fetch(waiting, 1, 4000)
@@ -156,6 +156,7 @@ def root(bridge):
     return client
 
 
+@pytest.mark.protocol_0_11
 def test_a_topic_deleted_by_an_iggy_client_ends_what_waits_for_it(bridge, conn):
     make(conn)
     assert send(conn)["err"] == 0
@@ -172,6 +173,7 @@ def test_a_topic_deleted_by_an_iggy_client_ends_what_waits_for_it(bridge, conn):
     waiting.close()
 
 
+@pytest.mark.protocol_0_11
 def test_a_topic_made_anew_is_another_one(bridge, conn):
     make(conn)
     for _ in range(3):
@@ -239,6 +241,7 @@ def user(bridge, conn):
         yield one
 
 
+@pytest.mark.protocol_0_11
 def test_a_user_without_permissions_is_told_29(bridge, user):
     conn = Conn(user.bootstrap, timeout=20)
     assert metadata(conn) == 0
@@ -258,6 +261,7 @@ def test_a_user_without_permissions_is_told_29(bridge, user):
     conn.close()
 
 
+@pytest.mark.protocol_0_11
 def test_a_user_who_may_not_see_the_stream_can_t_start_a_gateway(bridge, conn, tmp_path):
     make(conn)
     iggy = root(bridge)
@@ -269,6 +273,7 @@ def test_a_user_who_may_not_see_the_stream_can_t_start_a_gateway(bridge, conn, t
     assert "can't start the bridge" in last and "stream" in last and "Unauthorized" in last and "nobody-secret" not in one.log(), last
 
 
+@pytest.mark.protocol_0_11
 def test_permissions_that_are_taken_away_count_at_once(bridge, conn):
     make(conn)
     iggy = root(bridge)

@@ -2,7 +2,7 @@
 import pytest
 from confluent_kafka import Producer
 
-from tests.bridge.kinds import APACHE
+from tests.bridge.kinds import APACHE, protocol_of
 from tests.support.asks import commit, write
 from tests.support.bridge import GENERATIONS
 from tests.support.deployment import deployment
@@ -65,7 +65,7 @@ def test_the_lag_of_all_groups_costs_one_pass(kind):
 
         wait_until(lambda: scrape()[1] == expected)
         before, after = scrape()[0], scrape()[0]
-        for_each_topic = 4 if kind == GENERATIONS[-1] else 1  # its size, its groups, two offsets
+        for_each_topic = 4 if protocol_of(kind) == GENERATIONS[-1] else 1  # its size, its groups, two offsets
         assert after - before <= for_each_topic * count + 10
 
 

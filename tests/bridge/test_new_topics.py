@@ -40,6 +40,7 @@ def settings(bootstrap, topic):
     return {name: entry.value for name, entry in shown.items() if not entry.is_default}
 
 
+@pytest.mark.protocol_0_11
 def test_a_topic_that_was_created_automatically_has_the_settings_of_the_gateway(bridge):
     producer = confluent_kafka.Producer({"bootstrap.servers": bridge.bootstrap, "log_level": 0})
     producer.produce("automatic", b"x")

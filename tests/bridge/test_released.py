@@ -105,6 +105,7 @@ def test_a_recorded_envelope_of_unsorted_headers_is_read_beside_the_new_form(tmp
 
 
 @pytest.mark.parametrize("kind", [*LISTENERS[:2], APACHE[0]])
+@pytest.mark.protocol_0_11
 def test_8c11f9c_and_this_program_read_each_others_unsorted_headers_in_order(kind, tmp_path):
     old, sdk = releases.program("8c11f9c"), f"python-{protocol_of(kind)}"
     with deployment(kind, tmp_path, program=old) as bridge:
@@ -157,6 +158,7 @@ def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tm
 
 
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=pytest.mark.release("upgrades")), *APACHE])
+@pytest.mark.protocol_0_11
 def test_a_gateway_that_cannot_store_the_cluster_id_keeps_it(program, kind):
     """Its user may not create the stream for the id. Later it gets a user who may."""
     with deployment(kind, IGGY_STREAM="other") as bridge:

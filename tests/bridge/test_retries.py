@@ -47,6 +47,7 @@ def stored(bridge, topic):
     return [value for _, value in read_log(bridge.bootstrap, topic, 0)]
 
 
+@pytest.mark.protocol_0_11
 def test_a_retry_of_the_last_five_batches_gets_the_first_offset_and_time(bridge):
     with connect(bridge) as conn:
         mktopic(conn, "five", cfg={"message.timestamp.type": "LogAppendTime"})
@@ -57,6 +58,7 @@ def test_a_retry_of_the_last_five_batches_gets_the_first_offset_and_time(bridge)
     assert not [line for line in bridge.gateway.lines("has lost records") if "five" in str(line)]
 
 
+@pytest.mark.protocol_0_11
 def test_a_retry_may_have_new_timestamps_and_another_codec(bridge):
     create(bridge.bootstrap, "rebuilt", 1)
     values = [b"%d" % number for number in range(300)]
@@ -65,6 +67,7 @@ def test_a_retry_may_have_new_timestamps_and_another_codec(bridge):
     assert stored(bridge, "rebuilt") == values
 
 
+@pytest.mark.protocol_0_11
 def test_other_records_or_another_epoch_with_the_same_sequence_are_stored(bridge):
     create(bridge.bootstrap, "other", 1)
     others = [VALUES[0], b"debit 30"]
@@ -74,6 +77,7 @@ def test_other_records_or_another_epoch_with_the_same_sequence_are_stored(bridge
     assert stored(bridge, "other") == VALUES + others + others
 
 
+@pytest.mark.protocol_0_11
 def test_a_batch_that_is_read_late_from_an_old_connection_is_not_stored_again(bridge):
     create(bridge.bootstrap, "late", 1)
     with connect(bridge) as old:
@@ -87,6 +91,7 @@ def test_a_batch_that_is_read_late_from_an_old_connection_is_not_stored_again(br
 
 
 @pytest.mark.parametrize("kind", ["0.11", APACHE[0]])
+@pytest.mark.protocol_0_11
 def test_a_retry_is_stored_after_an_iggy_client_has_purged_or_recreated_the_topic(kind):
     with deployment(kind) as bridge:
         iggy = Direct(bridge.server.iggy_address)

@@ -20,7 +20,7 @@ from tests.support.permissions import Root
 from tests.support.wait import wait_until
 from tests.support.wire import ident
 
-pytestmark = [pytest.mark.build("asan"), pytest.mark.spread]
+pytestmark = [pytest.mark.build("asan"), pytest.mark.spread, pytest.mark.protocol_0_11]
 
 POLL, TOPIC, LISTING = 100, 300, 301  # codes of src/iggy/commands.def
 SEND, PURGE = 160, 135  # operations

@@ -209,6 +209,7 @@ def test_defaults_apply_on_every_gateway_and_their_retention_to_new_topics(one, 
 
 @pytest.mark.parametrize("kind", ["0.11", APACHE[0]])
 @pytest.mark.needs("iggy_python")
+@pytest.mark.protocol_0_11
 def test_iggy_clients_change_retention_and_the_log(kind):
     with deployment(kind) as bridge, iggy_client(bridge) as iggy:
         admin = Admin(bridge.gateway)
@@ -234,6 +235,7 @@ def test_iggy_clients_change_retention_and_the_log(kind):
 
 
 @pytest.mark.parametrize("kind", ["any", APACHE[0]])
+@pytest.mark.protocol_0_11
 def test_a_gateway_that_may_not_store_settings_derives_them_and_its_topics_keep_their_meaning(kind):
     compacted = ENDLESS | {"cleanup.policy": "compact"}
     with deployment(kind, IGGY_STREAM="other", **ACCEPTS) as bridge, iggy_client(bridge) as iggy:
@@ -302,6 +304,7 @@ def test_a_gateway_that_starts_without_the_log_stores_no_record_until_it_has_rea
 
 
 @pytest.mark.parametrize("kind", APACHE)
+@pytest.mark.real_iggy("apache-cluster")
 def test_settings_outlive_the_kill_of_a_node(kind):
     with deployment(kind) as bridge:
         admin = Admin(bridge.gateway)

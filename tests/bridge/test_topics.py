@@ -27,6 +27,7 @@ def describe(conn, topic):
 
 
 @pytest.mark.parametrize("kind", ["0.11", *APACHE])
+@pytest.mark.protocol_0_11
 def test_clients_can_only_read_the_topic_of_offsets(kind):
     with deployment(kind, AUTO_CREATE_TOPICS="true") as both:
         conn = Conn(both.bootstrap, timeout=60)

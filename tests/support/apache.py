@@ -1,20 +1,35 @@
 """Apache Iggy's own server, as one node or as a cluster. IGGY_SERVER names its program."""
 
+import contextlib
 import functools
+import json
 import mmap
 import os
 import re
 import signal
 import socket
+import struct
 import subprocess
+import tempfile
 import time
 from pathlib import Path
+from typing import NamedTuple
 
+from tests import TESTS
+from tests.support import builds, peers, wire
 from tests.support.network import ip_of, on
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, reserve_port
+from tests.support.wait import wait_until
 
 APACHE_NODES = {"apache": 1, "apache-cluster": 3}  # the kinds of Bridge that have this server
 SECONDS = 90  # for a node to start or to end
+STANDIN = TESTS / "bridge/apache/standin-server"
+VERSION_VARIABLE = "TESTS_IGGY_VERSION"  # passes the result of version() to child processes
+
+INCOMPATIBLE_PROTOCOL = 14  # the reason of an eviction
+NEWEST_PROTOCOL_AT = 144  # in the header of that eviction
+RELEASE_AT = 16  # in the reply to a login
+TRANSIENT = (57, 58)
 
 CONFIG = """\
 http.enabled = false
@@ -24,7 +39,7 @@ telemetry.enabled = false
 tcp.address = "{address}"
 {system}path = "data-{node}"
 {system}logging.file_enabled = false
-{system}sharding = {{ cpu_allocation = {shards}, pin_cores = false, inbox_capacity = {inbox} }}
+{system}sharding = {{ cpu_allocation = {shards}, pin_cores = false{inbox} }}
 data_maintenance.messages.interval = "{cleaner}"
 cluster.enabled = {clustered}
 """
@@ -45,6 +60,57 @@ def program():
     return path.resolve()
 
 
+def is_given() -> bool:
+    return bool(os.environ.get("IGGY_SERVER"))
+
+
+def is_standin() -> bool:
+    return is_given() and program() == STANDIN.resolve()
+
+
+class Version(NamedTuple):
+    protocol: str  # such as 0.12.2
+    release: str  # such as 0.9.0. Empty unless the protocol is 0.11, because a refusal does not name it
+
+    @property
+    def generation(self) -> str:
+        """One of bridge.GENERATIONS. A later protocol counts as the newest of them."""
+        return "0.11" if self.protocol.startswith("0.11.") else "0.12"
+
+
+def ask_version(address: str) -> Version | None:
+    """From the reply to a login with protocol 0.11, or from its refusal. None: the server is still starting."""
+    with contextlib.closing(wire.Connection(address, SECONDS)) as connection:
+        try:
+            release, _ = wire.short_text(connection.login(ROOT_USER, ROOT_PASSWORD), RELEASE_AT)
+            packed = connection.version
+        except wire.Refusal as refusal:
+            if refusal.code in TRANSIENT:
+                return None
+            if (refusal.how, refusal.code) != ("eviction", INCOMPATIBLE_PROTOCOL):
+                raise RuntimeError(f"the server refuses the login, and names no protocol: {refusal}") from None
+            release, (packed,) = "", struct.unpack_from("<I", connection.last, NEWEST_PROTOCOL_AT)
+
+    return Version(f"{packed >> 20}.{packed >> 10 & 1023}.{packed & 1023}", release)
+
+
+def version() -> Version:
+    """The first call of a run starts a node, and asks it."""
+    if VERSION_VARIABLE not in os.environ:
+        with tempfile.TemporaryDirectory(prefix="iggy-version-") as folder, Apache(folder) as server:
+            found = wait_until(lambda: ask_version(server.iggy_address), "a login", SECONDS)
+            server.stop()
+        os.environ[VERSION_VARIABLE] = json.dumps(found)
+
+    return Version(*json.loads(os.environ[VERSION_VARIABLE]))
+
+
+def _standin_environment() -> dict[str, str]:
+    """Installs and builds first, because the start of a node has a time limit."""
+    peers.need("standin")
+    return {**os.environ, "IGGY_KAFKA_BIN": os.environ.get("IGGY_KAFKA_BIN") or builds.program("release")}
+
+
 @functools.cache
 def system_prefix() -> str:
     """Iggy 0.9.0 has moved the keys of the table `system` to the top, and refuses the old ones. Each program
@@ -59,9 +125,10 @@ class Apache:
     hosts: a Host of network.py for each node. tls: an Authority; clients then need TLS, and trust `ca`."""
 
     def __init__(self, folder, nodes=1, cleaner="1 m", hosts=(), tls=None):
+        assert not (is_standin() and (tls or len(hosts) > 1)), "TLS or several hosts need the marker real_iggy"
         self.hosts = hosts or [None] * nodes
         self.ca, self.certificate = (tls.ca, tls.issue()) if tls else (None, None)
-        self.inbox = 1024  # messages that can wait in a node; the server's default
+        self.inbox = 1024  # messages that can wait in a node; only for 0.9.0-edge.5, whose default this is
         self.program, self.folder, self.nodes, self.cleaner = program(), Path(folder), range(nodes), cleaner
         self.processes = {}
         self.away = set(self.nodes)  # not started, or ended or paused by the test
@@ -78,7 +145,8 @@ class Apache:
             node=node,
             system=system_prefix(),
             shards=int(os.environ.get("SHARDS", "1")),
-            cleaner=self.cleaner, inbox=self.inbox,
+            cleaner=self.cleaner,
+            inbox=f", inbox_capacity = {self.inbox}" if system_prefix() else "",  # 0.9.0 has 65,536
             clustered="true" if len(self.nodes) > 1 else "false",
         )
         if self.certificate:
@@ -99,6 +167,9 @@ class Apache:
             "IGGY_ROOT_PASSWORD": ROOT_PASSWORD,
             "NO_COLOR": "1",
         }
+        if is_standin():
+            environment = _standin_environment() | environment
+
         with (self.folder / f"node-{node}.log").open("ab") as log, on(self.hosts[node]):
             command = [self.program, f"--replica-id={node}"]
             return subprocess.Popen(command, stdout=log, stderr=log, cwd=self.folder, env=environment)
@@ -138,6 +209,7 @@ class Apache:
         return self
 
     def _signal(self, nodes, number):
+        assert not (is_standin() and 0 < len(nodes) < len(self.nodes)), "a fault of one node needs the marker real_iggy"
         nodes = nodes or list(self.processes)
         self.away = self.away - set(nodes) if number == signal.SIGCONT else self.away | set(nodes)
         for node in nodes:

@@ -51,12 +51,14 @@ def delayed(source: socket.socket, seconds: float) -> Iterator[bytes]:
 
 class Relay:
     """Listens on `address` at once. Each connection goes to the next of the targets that accepts it.
-    replies: yields the bytes for the client from the target's socket. requests: the other direction."""
+    replies: yields the bytes for the client from the target's socket. requests: the other direction.
+    address: where it listens, instead of a free port."""
 
-    def __init__(self, targets, replies=_pieces, requests=_pieces):
+    def __init__(self, targets, replies=_pieces, requests=_pieces, address="127.0.0.1:0"):
         self.ports, self.replies, self.requests = [port_of(target) for target in targets], replies, requests
-        self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        ip = address.rpartition(":")[0]
+        self.listener = socket.create_server((ip, port_of(address)), backlog=256)
+        self.address = f"{ip}:{self.listener.getsockname()[1]}"
         self.sockets, self.refuses = set(), False
         self.flows = threading.Event()
         self.flows.set()

@@ -10,7 +10,7 @@ from tests.support.apache import Apache, system_prefix
 from tests.support.compose import LISTENER_SETTINGS, SERVICES, environment_of, settings_of
 from tests.support.deployment import deployment
 
-pytestmark = pytest.mark.apache
+pytestmark = [pytest.mark.apache, pytest.mark.real_iggy]
 
 
 class ComposedNodes(Apache):

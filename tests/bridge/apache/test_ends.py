@@ -11,7 +11,7 @@ from tests.support.kwire import batch, list_offset, mktopic, perr, produce
 from tests.support.ledger import Ledger
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.apache
+pytestmark = [pytest.mark.apache, pytest.mark.protocol_0_11]
 
 ELECTION_IS_OVER = re.compile(r'plane="metadata".* view=[1-9].* status="normal"')
 

@@ -17,7 +17,7 @@ from tests.bridge.apache.traffic import TOPIC, say
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.apache
+pytestmark = [pytest.mark.apache, pytest.mark.protocol_0_11]
 
 LOGIN = {
     "security.protocol": "SASL_PLAINTEXT",

@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer
 
-from tests.support.apache import APACHE_NODES
+from tests.support.apache import APACHE_NODES, version
 from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, try_commit, write
 from tests.support.deployment import deployment
-from tests.support.kwire import Conn, batch, fetch_all, list_offset, mktopic, perr, produce
+from tests.support.kwire import Conn, batch, batches, fetch, fetch_all, list_offset, mktopic, perr, produce
+from tests.support.losses import FIRST
 from tests.support.metrics import metrics
 from tests.support.permissions import Root
 from tests.support.sdk import Client
@@ -25,7 +26,7 @@ pytestmark = pytest.mark.apache
 SECONDS = 90
 MIB = 1 << 20
 SMALL_SEGMENTS = {"segment.bytes": str(MIB)}
-COORDINATOR_LOAD_IN_PROGRESS, INVALID_TOPIC, INVALID_REPLICATION_FACTOR = 14, 17, 38
+OFFSET_OUT_OF_RANGE, COORDINATOR_LOAD_IN_PROGRESS, INVALID_TOPIC, INVALID_REPLICATION_FACTOR = 1, 14, 17, 38
 SETTINGS = {"HTTP_ADDR": "127.0.0.1:0", "GROUP_INITIAL_REBALANCE_DELAY_MS": 0}
 
 
@@ -84,11 +85,14 @@ def test_the_cluster_id_outlives_a_kill_with_default_settings(tmp_path):
 # ---- a commit beyond the end ----
 
 
-def group_starts_again(bridge, topic):
-    """The group has committed 500, and the partition has lost its records. The group reads all new ones."""
+def group_starts_again(bridge, topic, first_offsets=(0,)):
+    """The group has committed 500, and the partition has lost its records. The group reads all new ones: after a
+    reset if they begin at offset 0, and otherwise without one."""
     conn, values, found = connect(bridge), numbered("new", 100), []
-    assert write(conn, topic, values) == 0
-    settings = {"bootstrap.servers": bridge.bootstrap, "group.id": topic, "auto.offset.reset": "earliest"}
+    first = write(conn, topic, values)
+    assert first in first_offsets
+    reset = "earliest" if first == 0 else "error"
+    settings = {"bootstrap.servers": bridge.bootstrap, "group.id": topic, "auto.offset.reset": reset}
 
     with contextlib.closing(Consumer(settings)) as consumer:
 
@@ -100,10 +104,12 @@ def group_starts_again(bridge, topic):
         wait_until(has_all, "the group reads the new records", SECONDS)
 
     assert found == values
-    assert warnings(bridge, f'topic="{topic}" partition=0'), bridge.gateway.log()
-    assert metrics(bridge.gateway)["fetches_beyond_end_total"][("topic", topic), ("partition", "0")] > 0
+    if first == 0:
+        assert warnings(bridge, f'topic="{topic}" partition=0'), bridge.gateway.log()
+        assert metrics(bridge.gateway)["fetches_beyond_end_total"][("topic", topic), ("partition", "0")] > 0
 
 
+@pytest.mark.protocol_0_11
 def test_a_group_starts_again_after_a_purge(bridge):
     conn = connect(bridge)
     assert mktopic(conn, "purged") == 0
@@ -133,7 +139,7 @@ def test_a_group_starts_again_after_a_kill_has_lost_records(tmp_path):
             return error == 0
 
         wait_until(committed, "the commit", SECONDS)
-        group_starts_again(bridge, "lost")
+        group_starts_again(bridge, "lost", (0, FIRST))  # since 0.9.0, Iggy continues behind its reserved offsets
 
 
 # ---- copies ----
@@ -175,7 +181,17 @@ def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
     assert offset_at(conn, "expiring", LATEST) == 24
     assert write(conn, "expiring", [b"next"]) == 24
 
+    # Where Iggy can reserve offsets, a consumer at offset 0 gets the first record (D2-23).
+    wait_until(lambda: list_offset(conn, "expiring", 0, EARLIEST)["off"] == 24, "the last full segment expires", SECONDS)
+    at_0, overtaken = (perr(fetch(conn, [("expiring", 0, offset)], wait=5000)) for offset in (0, 10))
+    assert overtaken["err"] == OFFSET_OUT_OF_RANGE
+    if len(bridge.server.nodes) == 1 and version().generation == "0.11":
+        assert (at_0["err"], [one.off for found in batches(at_0["rec"]) for one in found["recs"]]) == (0, [24])
+    else:
+        assert at_0["err"] == OFFSET_OUT_OF_RANGE
 
+
+@pytest.mark.protocol_0_11
 def test_the_expiry_that_apaches_gateway_stores_for_retention_0_reads_back(bridge):
     conn = connect(bridge)
     assert mktopic(conn, "creates-the-stream") == 0
@@ -221,6 +237,7 @@ def test_a_search_by_time_uses_the_producer_s_clock(bridge, ahead_ms):
 # ---- the topic with the commits ----
 
 
+@pytest.mark.protocol_0_11
 def test_clients_can_neither_write_nor_delete_the_topic_of_commits(bridge):
     conn, name = connect(bridge), "__kafka_offsets"
     assert mktopic(conn, "read") == 0
@@ -239,6 +256,7 @@ def test_clients_can_neither_write_nor_delete_the_topic_of_commits(bridge):
 # ---- a copy in the wrong order ----
 
 
+@pytest.mark.protocol_0_11
 def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path):
     """A node that catches up can leave such a file. Here each node has two other batches swapped."""
     values = [b"ordered %02d" % number for number in range(20)]

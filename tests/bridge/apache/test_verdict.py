@@ -15,7 +15,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import TimedOut, wait_until
 from tests.support.wire import Connection, Refusal, Silence, to_partition
 
-pytestmark = [pytest.mark.apache, pytest.mark.root, pytest.mark.needs("iggy_python")]
+pytestmark = [pytest.mark.apache, pytest.mark.root, pytest.mark.needs("iggy_python"), pytest.mark.protocol_0_11]
 
 ELECTION_SECONDS = 15  # asking for its end needs a login, which in an election can block all logins
 

@@ -8,6 +8,7 @@ import contextlib
 import pytest
 
 from tests.bridge.cluster.test_leaders import PARTITIONS, topic_on_all_nodes
+from tests.bridge.kinds import protocol_of
 from tests.support.application import PROTOCOLS, flow
 from tests.support.asks import write
 from tests.support.clients import start as start_driver
@@ -29,7 +30,7 @@ def start(library, kind, gateways):
     with gateways.connect(1) as conn:
         topic = topic_on_all_nodes(conn, library)
 
-    is_once = kind == "cluster" and library in IDEMPOTENT
+    is_once = protocol_of(kind) != "0.11" and library in IDEMPOTENT
     ledger = Ledger(REREAD, *(() if is_once else AT_LEAST_ONCE))
     return Steady(library, gateways.bootstrap, gateways.folder, PARTITIONS, 0.2, ledger, topic)
 

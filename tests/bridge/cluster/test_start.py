@@ -88,6 +88,7 @@ def test_a_paused_gateway_ends_if_another_has_taken_its_node_id():
         assert ready(second.http_address)[0] == 200
 
 
+@pytest.mark.protocol_0_11
 def test_a_missing_permission_is_named(gateways, iggy):
     if not iggy.streams():
         iggy.create_stream(name="kafka")
@@ -185,6 +186,7 @@ def test_a_signal_ends_a_start_that_waits_for_the_log():
 
 
 @pytest.mark.parametrize("kind", [pytest.param("any", marks=SANITIZED_ONLY), APACHE])
+@pytest.mark.protocol_0_11
 def test_a_deleted_log_is_reported_and_the_next_start_creates_it(kind):
     with deployment(kind, gateways=1) as gateways:
         with contextlib.closing(Client("python-0.11", gateways.server.iggy_address)) as iggy:

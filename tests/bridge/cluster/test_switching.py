@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from tests.bridge.kinds import protocol_of
 from tests.support.asks import commit, offsets_of
 from tests.support.deployment import deployment
 from tests.support.kwire import mktopic, perr
@@ -23,7 +24,7 @@ class Switch:
 
     def __init__(self, kind, gateways):
         self.gateways = gateways
-        self.mirror_write = b"kafka.cg." if kind == "cluster" else b"__kafka_offsets"
+        self.mirror_write = b"__kafka_offsets" if protocol_of(kind) == "0.11" else b"kafka.cg."
         plain = gateways.add(OFF)
         del plain.settings["CLUSTER"]
         plain.program = OFF_PROGRAM

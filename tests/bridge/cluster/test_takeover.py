@@ -158,6 +158,7 @@ def test_a_partition_without_a_primary_does_not_hold_up_the_others():
 
 
 @pytest.mark.parametrize("kind", [LONG[0], APACHE])
+@pytest.mark.protocol_0_11
 def test_iggy_trims_a_busy_slot_and_an_idle_group_in_it_stays(kind):
     cleaner = {"cleaner": "1 s"} if "apache" in kind else {}
     with deployment(kind, gateways=1, server_settings=cleaner, **SETTINGS) as gateways, gateways.connect(1) as conn:

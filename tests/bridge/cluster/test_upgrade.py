@@ -163,6 +163,7 @@ def start_clients(stack, gateways, name, bootstrap, tolerated):
 @pytest.mark.parametrize(("release", "tables"), [*((one, "old") for one in (*RELEASES, UNTRIMMED_RELEASE)), (UNTRIMMED_RELEASE, "new")])
 @pytest.mark.parametrize("cluster", ["on", "off"])
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.protocol_0_11
 def test_a_rolling_upgrade_and_the_way_back_lose_no_record_commit_or_setting(kind, cluster, release, tables, tmp_path):
     old, is_cluster = releases.program(release), cluster == "on"
     has_small_segments = tables == "new" or release != UNTRIMMED_RELEASE

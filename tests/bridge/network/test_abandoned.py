@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.bridge.kinds import protocol_of
 from tests.bridge.network import probes
 from tests.bridge.network.probes import SINGLE_SERVERS, TOPIC, commit_error, eventually, write_error, write_with_retries
 from tests.support.application import RETRIED
@@ -68,7 +69,7 @@ def test_an_abandoned_commit_does_not_replace_a_later_one(kind, network, deploy,
     for offset in 5, 10:
         eventually(lambda offset=offset: commit_error(gateway, "shop", offset) == 0, "a commit")
 
-    network.drop(gateway.host, bridge.iggy_hosts, STORE_OFFSET if kind == "0.12" else SEND_MESSAGES)
+    network.drop(gateway.host, bridge.iggy_hosts, STORE_OFFSET if protocol_of(kind) == "0.12" else SEND_MESSAGES)
     assert commit_error(gateway, "shop", 20) in NOT_SERVED
     with overtaking(network, bridge):
         eventually(lambda: commit_error(gateway, "shop", 90) == 0, "a commit after the cut")

@@ -34,6 +34,7 @@ def direct(bridge):
 
 @pytest.mark.parametrize("durability", [None, "buffered"])
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.protocol_0_11
 def test_iggy_saves_each_message_of_a_new_topic_unless_it_is_buffered(kind, durability):
     with deployment(kind, TOPIC_DURABILITY=durability) as bridge, connect(bridge) as conn, direct(bridge) as iggy:
         assert mktopic(conn, "t") == 0
@@ -46,6 +47,7 @@ def test_iggy_saves_each_message_of_a_new_topic_unless_it_is_buffered(kind, dura
 
 @pytest.mark.apache
 @pytest.mark.parametrize("kind", ["apache", "apache-cluster"])
+@pytest.mark.protocol_0_11("apache-cluster")  # on 0.10, only `persisted` survives the kill of a quorum
 def test_a_quiet_topic_survives_a_kill(kind):
     values = [b"schema %d" % number for number in range(20)]
     with deployment(kind) as bridge:
@@ -62,6 +64,7 @@ def test_a_quiet_topic_survives_a_kill(kind):
 
 
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.protocol_0_11
 def test_a_gateway_warns_once_of_topics_that_iggy_keeps_in_memory(kind):
     with deployment(kind) as bridge, direct(bridge) as iggy:
         for topic in "orders", "payments":

@@ -13,7 +13,7 @@ from tests.support.metrics import metrics
 from tests.support.relay import Relay, _frames
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.build("asan")
+pytestmark = [pytest.mark.build("asan"), pytest.mark.protocol_0_11]
 
 KINDS = ["0.11", APACHE[0]]
 SEND, REPLY_OPERATION = 160, 208  # Iggy's operation, and its place in the header of a reply

@@ -135,6 +135,7 @@ def assert_sdk_reads(iggy, topic, partition, records):
 
 
 @pytest.mark.apache
+@pytest.mark.protocol_0_11
 def test_every_kind_of_topic_arrives_in_apaches_iggy_and_its_sdk_reads_it(all_kinds, tmp_path):
     with deployment("apache", tmp_path, **BRIDGE) as one:
         move = all_kinds(Side(one.bootstrap))

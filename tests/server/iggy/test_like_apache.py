@@ -25,6 +25,7 @@ def client(bridge):
         yield made
 
 
+@pytest.mark.protocol_0_11
 def test_bytes_after_a_body_are_ignored(bridge, client):
     """Iggy's Node SDK appends a number of partitions."""
     with Conn(bridge.bootstrap) as conn:
@@ -34,6 +35,7 @@ def test_bytes_after_a_body_are_ignored(bridge, client):
     assert not client.read(GET_TOPIC, ident("kafka") + ident("orders"))
 
 
+@pytest.mark.protocol_0_11
 def test_the_segment_size_0_is_the_default(client):
     option = b"\2" + struct.pack("<I", 12) + b"segment_size" + b"\x0c" + struct.pack("<IQ", 8, 0)
     client.call(CREATE_TOPIC, ident("kafka") + struct.pack("<I", 1) + name("orders") + option)

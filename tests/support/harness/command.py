@@ -19,8 +19,8 @@ from pathlib import Path
 import pytest
 
 from tests import ROOT, TESTS
-from tests.support import builds, effort
-from tests.support.harness import inconclusive, schedule, tiers, wheels
+from tests.support import builds, effort, wire
+from tests.support.harness import inconclusive, schedule, tiers, versions, wheels
 from tests.support.harness.costs import Costs
 
 WORKERS = len(os.sched_getaffinity(0)) + 2  # many tests wait most of the time
@@ -42,6 +42,7 @@ def parse(arguments):
         "apache": "the bridge in front of Apache Iggy's server, whose program IGGY_SERVER names",
     }.items():
         choice.add_argument(f"--{tier}", dest="tier", action="store_const", const=tier, help=text)
+    parser.add_argument("--any-version", action="store_true", help="with --apache: only the tests for any version of Iggy")
     parser.add_argument("--list", action="store_true", help="print the names of the tests instead")
     parser.add_argument("--seed", type=int, help="repeats the choices of a test that has printed this seed")
     parser.add_argument("--minutes", type=float, help="the time of --long, or of apache.cluster.faults")
@@ -54,6 +55,8 @@ def parse(arguments):
             words[at] = f"--minutes={words[at]}"
     options = parser.parse_intermixed_args(words)
 
+    if options.any_version and options.tier != "apache":
+        parser.error("--any-version needs --apache")
     if options.minutes is not None and not 0 < options.minutes < 1e6:
         parser.error("the minutes must be a positive number")
     for name in options.names:
@@ -141,6 +144,8 @@ def pytest_command(tier, part, patterns, tests, phase, options):
 
     values = {"part": part, "seed": options.seed, "minutes": options.minutes}
     command += [f"--{key}={value}" for key, value in values.items() if value is not None]
+    if options.any_version:
+        command += ["--any-version"]
 
     timeout = TIMEOUT_SECONDS.get(phase) or TIMEOUT_SECONDS.get(tier)
     if tier == "long" or (tier == "apache" and options.minutes):
@@ -209,6 +214,11 @@ def find_iggy_server():
         sys.exit("IGGY_SERVER must be the path of Apache Iggy's program iggy-server (tests/bridge/apache/README.md)")
     os.environ["IGGY_SERVER"] = str(program)
 
+    try:
+        print(versions.headline(), flush=True)
+    except (RuntimeError, OSError, wire.Silence) as error:
+        sys.exit(f"./test: FAILED: the version of IGGY_SERVER is unknown: {str(error) or 'no reply'}")
+
 
 def main(scratch):
     options, costs = parse(sys.argv[1:]), Costs(scratch)
@@ -218,14 +228,17 @@ def main(scratch):
     if options.list:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # the reader may stop early
         for (_, part), (_, tests) in steps.items():
-            print("\n".join(f"{part + ': ' if part else ''}{tiers.name(*test)}" for test in tests.items()))
+            listed = [one for one in tests.items() if not (options.any_version and versions.reason_against(one[0], True))]
+            print("\n".join(f"{part + ': ' if part else ''}{tiers.name(*test)}" for test in listed))
         return 0
 
+    not_run = ""
     if ("apache", None) in steps:
         find_iggy_server()
+        not_run = versions.leave_out(steps["apache", None][1], options.any_version)
 
     with costs.phase("installation"):
-        not_run = wheels.leave_out(steps)
+        not_run += wheels.leave_out(steps)
 
     results = {"FAILED": [], "INCONCLUSIVE": [], "passed": []}
     for (tier, part), (patterns, tests) in steps.items():

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from tests.support import builds, effort, peers
-from tests.support.harness import schedule, tiers, wheels
+from tests.support import apache, builds, effort, peers
+from tests.support.harness import schedule, tiers, versions, wheels
 
 GIVEN_PROGRAM = os.environ.get("IGGY_KAFKA_BIN")
 RUN = pytest.StashKey[tiers.Run]()
@@ -19,6 +19,7 @@ def pytest_addoption(parser):
     add("--tier", choices=tiers.TIERS, default="all", help="default: all")
     add("--part", help="only this part of the tier release")
     add("--name", action="append", default=[], help="only tests whose name or path has this regular expression")
+    add("--any-version", action="store_true", help="only the tests of the tier apache that run on any version")
     add("--phase", choices=schedule.PHASES, help="only the tests that ./test runs in this phase")
     add("--workers", type=int, default=1, help="the number of workers that share the time budget")
     add("--seed", type=int, help="repeats the choices of a test that has printed this seed")
@@ -33,6 +34,12 @@ def pytest_configure(config):
         effort.choose(config.option.tier, config.option.seed, random.randrange(1_000_000))
     os.environ["ASAN_OPTIONS"] = "quarantine_size_mb=16:verify_asan_link_order=0"  # tests preload libraries
     os.environ["TSAN_OPTIONS"] = "halt_on_error=1"
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionstart(session):
+    if session.config.option.tier == "apache" and apache.is_given():
+        apache.version()  # the workers inherit it
 
 
 def share_time(config, items):
@@ -50,6 +57,8 @@ def pytest_collection_modifyitems(config, items):
     options = config.option
     for item in items:
         found = tiers.selected(item, options.tier, options.part, options.name)
+        if found and options.tier == "apache" and versions.reason_against(item, options.any_version):
+            continue
         if found and not wheels.is_left_out(item, options.tier):
             item.stash[RUN] = found[0]
 
@@ -87,7 +96,8 @@ def pytest_runtest_setup(item):
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item, nextitem):
     """A client that nobody has closed must not connect to the servers of the next file."""
-    result = yield
+    with versions.guarded(item):
+        result = yield
     if nextitem and nextitem.path != item.path:
         gc.collect()
     return result
@@ -111,6 +121,9 @@ def pytest_make_collect_report():
 
 
 def pytest_terminal_summary(terminalreporter, exitstatus):
+    options = terminalreporter.config.option
+    if options.tier == "apache" and apache.is_given() and not options.phase:  # ./test prints it itself
+        terminalreporter.write_line(versions.headline())
     if exitstatus == pytest.ExitCode.TESTS_FAILED:
         terminalreporter.write_line(f"Tests that draw a seed had --seed={effort.seed()}")
 

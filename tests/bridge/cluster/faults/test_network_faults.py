@@ -48,5 +48,6 @@ def test_a_history_on_a_single_server(tmp_path, seed, authority):
 @pytest.mark.alone  # on a busy machine the nodes hold elections, which can block a partition before any fault
 @pytest.mark.needs("iggy_python")
 @seeds(10)
+@pytest.mark.protocol_0_11
 def test_a_history_on_apaches_nodes(tmp_path, seed, authority):
     play("apache-cluster", tmp_path, seed, authority)

@@ -53,6 +53,7 @@ def test_many_faults(tmp_path, seconds):
 @pytest.mark.apache
 @pytest.mark.history
 @pytest.mark.needs("iggy_python")
+@pytest.mark.protocol_0_11
 def test_twenty_minutes_on_apaches_nodes(tmp_path, pytestconfig):
     endure("apache-cluster", tmp_path, 60 * (pytestconfig.option.minutes or 20))
 
