@@ -24,6 +24,10 @@ install(FILES bench/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench COMPONEN
 install(CODE "set(manual_dir \"${CMAKE_INSTALL_DOCDIR}\")" COMPONENT pages)
 install(SCRIPT cmake/source_links.cmake COMPONENT pages)
 
+# This script has its own component, because the wheel has it as a module.
+install(PROGRAMS ${packaging}/python/iggy_gateway_kafka/check.py TYPE BIN RENAME iggy-gateway-kafka-check COMPONENT check)
+install(FILES ${packaging}/iggy-gateway-kafka-check.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT manual)
+
 # The server starts this program from its own folder. The two share one manual page.
 if(TARGET iggy-gateway-kafka-import)
   install(TARGETS iggy-gateway-kafka-import COMPONENT program)

@@ -79,4 +79,6 @@ BEGIN {
     print ".TP\n.I " escaped("/var/lib/iggy-gateway-kafka") "\nThe data directory of that service."
     print ".TP\n.I " escaped("iggy-gateway-kafka-import")
     print "The command import starts this second program, which must be in the directory of the first."
+    print ".TP\n.I " escaped("iggy-gateway-kafka-check")
+    print escaped("This script checks that a running gateway keeps records and committed offsets. See its --help.")
 }

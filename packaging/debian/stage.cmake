@@ -17,6 +17,7 @@ endforeach()
 
 file(GLOB pages ${root}/usr/share/man/man1/*)
 file(GLOB programs ${root}/usr/bin/*)
+list(REMOVE_ITEM programs ${root}/usr/bin/${name}-check) # a script
 execute_process(COMMAND gzip -9n ${doc}/changelog ${pages} COMMAND_ERROR_IS_FATAL ANY)
 execute_process(COMMAND strip --strip-debug ${programs} COMMAND_ERROR_IS_FATAL ANY)
 execute_process(COMMAND chmod -R u=rwX,go=rX,g-s ${root} COMMAND_ERROR_IS_FATAL ANY) # for any umask

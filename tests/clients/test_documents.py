@@ -67,6 +67,7 @@ PROVED_ELSEWHERE = {
     "kubectl create secret generic iggy-login --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
     "kubectl create secret generic kafka-superuser --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
     "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/systems/test_kubernetes.py",
+    **dict.fromkeys(commands_under("docs/CHECK.md", "With a kill"), "tests/operations/test_installation_check.py, with a mock of docker"),
     **dict.fromkeys(commands_under("docs/OPERATING.md", "In a container"), "tests/operations/systems/test_docker.py"),
     **dict.fromkeys(commands_under("docs/KUBERNETES.md", "Backup and restore"), "tests/operations/packages/test_chart.py"),
 }
@@ -87,6 +88,7 @@ class Reader:
         self.environment |= {"PATH": f"{folder}/bin:{os.path.dirname(sys.executable)}:{os.environ['PATH']}", "PYTHONPATH": IGGY_SDK}
         (folder / "bin").mkdir()
         (folder / "bin/iggy-gateway-kafka").symlink_to(binary())
+        (folder / "bin/iggy-gateway-kafka-check").symlink_to(f"{REPOSITORY}/packaging/python/iggy_gateway_kafka/check.py")
         (folder / "contrib").symlink_to(f"{REPOSITORY}/contrib")
         self.environment["KUBECONFIG"] = os.devnull  # no command may reach a developer's cluster
         self.script("bin/kubectl", "echo this command belongs into PROVED_ELSEWHERE; exit 1")

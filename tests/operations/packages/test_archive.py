@@ -57,13 +57,14 @@ def test_an_archive_has_the_manual_and_the_licences(archives, arch):
     with tarfile.open(archives[arch]) as archive:
         names = {name.removeprefix(archives[arch].name.removesuffix(".tar.gz")) for name in archive.getnames()}
     assert {"/licenses/LICENSE", "/licenses/THIRD-PARTY.txt", "/licenses/libssl3.copyright",
-            "/share/doc/iggy-gateway-kafka/docs/SECURITY.md"} <= names
+            "/share/doc/iggy-gateway-kafka/docs/SECURITY.md", "/bin/iggy-gateway-kafka-check"} <= names
 
 
 @pytest.mark.parametrize("arch", ARCHS)
 def test_an_archive_needs_only_what_every_linux_with_glibc_2_34_has(debian, arch):
     (top,) = debian.path.glob(f"opt/*/*-{arch}")
-    facts = subprocess.check_output(["readelf", "-dVW", *top.glob("bin/*"), *top.glob("lib/*")], text=True)
+    programs = set(top.glob("bin/*")) - {top / "bin/iggy-gateway-kafka-check"}
+    facts = subprocess.check_output(["readelf", "-dVW", *programs, *top.glob("lib/*")], text=True)
     assert max(map(int, re.findall(r"Name: GLIBC_2\.(\d+)", facts))) <= 34
     assert max(map(int, re.findall(r"Name: GLIBCXX_3\.4\.(\d+)", facts))) <= 29  # that of gcc 11
 

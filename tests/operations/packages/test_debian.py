@@ -48,7 +48,7 @@ def test_the_image_installs_the_libraries_of_the_package(package):
 
 def test_the_package_serves_and_its_purge_leaves_only_the_data(root):
     root.install("/new.deb")
-    assert "not found" not in root.run(f"ldd /usr/bin/{NAME}*").stdout  # before kcat brings its libraries
+    assert "not found" not in root.run(f"ldd /usr/bin/{NAME} /usr/bin/{NAME}-import").stdout  # before kcat brings its libraries
     assert curl_of(root, NAME).startswith("/usr/lib/")
     assert root.run("command -v cc gcc clang", check=False).stdout == ""
     assert (root.path / ENABLED).is_symlink()
@@ -57,6 +57,9 @@ def test_the_package_serves_and_its_purge_leaves_only_the_data(root):
 
     root.install("kcat")
     assert root.run(beside_a_source(NAME, "kcat -b 127.0.0.1:9092 -C -t old -o beginning -e")).stdout == "tea\n"
+
+    root.install("python3-confluent-kafka")
+    assert "result  passed" in root.run(beside_a_source(NAME, f"{NAME}-check --bootstrap-server 127.0.0.1:9092")).stdout
 
     root.run(f"apt-get purge -y {NAME}")
     assert root.run(f"find / -xdev -name '{NAME}*'").stdout == DATA + "\n"

@@ -38,6 +38,7 @@ def test_the_installed_program_has_the_newest_version_of_the_changelog(prefix):
     version = re.search(r"\n## (\d\S+)", (ROOT / "CHANGELOG.md").read_text())[1]
     printed = run(prefix / "bin" / NAME, "--version").stdout
     assert re.fullmatch(rf"{NAME} {version}: .* \(commit ([0-9a-f]{{7,}}|unknown)\)\n", printed)
+    assert run(prefix / f"bin/{NAME}-check", "--version").stdout == f"{NAME}-check {version}\n"
 
 
 def test_the_installed_program_imports_a_record_also_through_a_link(prefix, tmp_path):
@@ -68,7 +69,7 @@ def test_a_build_with_an_old_librdkafka_serves_and_says_what_the_import_needs(tm
     subprocess.run(["cmake", "--preset=release", "--fresh", "-B", build], cwd=ROOT, env=variables, check=True)
     subprocess.run(["cmake", "--build", build], env=variables, check=True)
     run("cmake", "--install", build, "--prefix", tmp_path)
-    assert list(program.parent.iterdir()) == [program]
+    assert sorted(program.parent.iterdir()) == [program, program.with_name(f"{NAME}-check")]
 
     with deployment("embedded", program=program) as server:
         side = Side(server.bootstrap)

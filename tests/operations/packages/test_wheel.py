@@ -75,6 +75,7 @@ def test_the_wheel_serves_a_record_without_a_compiler(wheel, debian):
     shutil.copy(wheel, debian.path)
     debian.run(f"/venv/bin/pip install /{wheel.name} pytest kafka-python")
     assert wheel.name.split("-")[1] in debian.run("/venv/bin/iggy-gateway-kafka --version").stdout
+    assert wheel.name.split("-")[1] in debian.run("/venv/bin/iggy-gateway-kafka-check --version").stdout
 
     # Python, git and kcat bring some of the same libraries, which must not hide a gap in the wheel.
     loaded = debian.run("ldd /venv/lib/*/site-packages/iggy_gateway_kafka/bin/*").stdout
