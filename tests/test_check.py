@@ -10,7 +10,7 @@ from tests import ROOT, TESTS
 NO_BUILD = pytest.mark.build(None)
 MARKS = {
     "cppcheck": [NO_BUILD, pytest.mark.idle],
-    "lint": [NO_BUILD, pytest.mark.idle, pytest.mark.needs("librdkafka", "standin")],
+    "lint": [NO_BUILD, pytest.mark.idle, pytest.mark.needs("librdkafka", "standin", "actionlint")],
     "manifests": [NO_BUILD, pytest.mark.needs("helm")],
     "settings": [pytest.mark.build("asan"), pytest.mark.quick],
 }

@@ -3,7 +3,7 @@
 #
 # PART = kafka java junit python nodejs librdkafka node oidc go rust c bench iggy_python iggy_rust standin steady old_confluent old_python. The default
 # leaves out those that few tests need: suites node_confluent helm kubernetes
-# testcontainers spring. Everything goes to $PEERS_HOME (default
+# testcontainers spring actionlint. Everything goes to $PEERS_HOME (default
 # ~/.cache/iggy-gateway-kafka/peers, about 2 GB). A part whose inputs did not change is skipped. tools/setup installs
 # the system packages of each part.
 # env: FORCE=1 does parts again. Logs: $PEERS_HOME/log/PART.log. Exit 1: a part failed.
@@ -12,7 +12,7 @@ set -u -o pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 H=$PEERS_HOME
 ALL="node oidc iggy_rust standin rust go kafka java junit steady iggy_python old_confluent old_python c bench librdkafka nodejs python" # the longest ones start first
-BY_NAME="suites node_confluent helm kubernetes testcontainers spring"
+BY_NAME="suites node_confluent helm kubernetes testcontainers spring actionlint"
 case ${1:-} in -h | --help) usage ;; esac
 
 say() { printf '%s [%s] %s\n' "$(date +%T)" "$1" "$2"; }
@@ -110,6 +110,15 @@ do_helm() { # Debian 12 has none
     else
         echo "The tests of the Helm chart need micromamba or Helm 4 in PATH."
         return 1
+    fi
+}
+
+do_actionlint() { # Debian 12 has none. Without micromamba, Go compiles it
+    rm -rf "$H/actionlint"
+    if command -v micromamba; then
+        micromamba create -y -q --no-rc -r "$H/tmp/mamba-actionlint" -p "$H/actionlint" -c conda-forge actionlint=1.7.12
+    else
+        find_go && CGO_ENABLED=0 GOBIN="$H/actionlint/bin" go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
     fi
 }
 
@@ -229,7 +238,7 @@ needs() { # PART: the parts that must be there first
         testcontainers) echo kafka python ;;
         standin) echo iggy_rust ;;
         steady) echo kafka go ;;
-        nodejs | go | iggy_python | old_confluent | old_python) echo python ;;
+        nodejs | go | actionlint | iggy_python | old_confluent | old_python) echo python ;;
         librdkafka | node | oidc) echo nodejs ;;
         node_confluent | rust | c | bench) echo librdkafka ;;
         suites) echo librdkafka go ;;
@@ -242,7 +251,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         kafka) echo "$poms" ;;
         java) echo "$poms" clients/matrix/java clients/streams/WordCount.java ;;
         python) echo requirements.txt ;;
-        junit | nodejs | helm | kubernetes | old_confluent | old_python) echo /dev/null ;;
+        junit | nodejs | helm | kubernetes | actionlint | old_confluent | old_python) echo /dev/null ;;
         node) echo clients/matrix/js/package.json clients/matrix/js/package-lock.json ;;
         librdkafka | node_confluent) echo clients/matrix/js-confluent ;;
         oidc) echo peers/oidc/package{,-lock}.json ;;

@@ -13,6 +13,7 @@ pytestmark = [pytest.mark.tool("tools", ".clang-tidy", "ruff.toml"), pytest.mark
 
 CHECK = ROOT / "tools/check_lint"
 CRATE = {"tests/crate/Cargo.toml": '[package]\nname = "planted"\nversion = "0.1.0"\nedition = "2024"\n'}
+WORKFLOW = "on: push\njobs:\n  x:\n    runs-on: ubuntu-24.04\n    steps:\n      - run: ls "
 
 # path: (a clean text, a faulty one, the rule that it breaks)
 LINTED = {
@@ -21,6 +22,7 @@ LINTED = {
     "src/x.cc": ("bool x(int a) { return a < 1; }\n", "bool x(int a) { return a < a; }\n", "misc-redundant"),
     "tests/x.py": ("print(1)\n", "import os\n", "F401"),
     "tests/script": ('#!/bin/sh\nls "$1"\n', "#!/bin/sh\nls $1\n", "SC2086"),
+    ".github/workflows/x.yaml": (WORKFLOW + ".\n", WORKFLOW + "${{ matrix.missing }}\n", "[expression]"),
     "tests/x.mjs": ("console.log(1);\n", "console.log(missing);\n", "no-undef"),
     "tests/crate/src/main.rs": ("fn main() {}\n", "fn main() { return; }\n", "needless_return"),
 }

@@ -1,0 +1,64 @@
+name: test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+  # The image "edge" changes without a commit here.
+  schedule:
+    - cron: "17 4 * * 1"
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    # The tests are written for Debian 12. --init reaps the processes that they kill.
+    container:
+      image: debian:12
+      options: --init
+    steps:
+      - name: Install git, so that the checkout has its history
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: ./test
+
+  check:
+    name: a kill of Iggy ${{ matrix.iggy }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        iggy: ["0.9.0", "0.10.0", edge]
+    env:
+      COMPOSE_FILE: compose.yaml:.github/compose.check.yaml
+      COMPOSE_PROFILES: iggy
+      IGGY_TAG: ${{ matrix.iggy }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install the Kafka client
+        run: |
+          python3 -m venv build/check
+          build/check/bin/pip install --constraint tests/requirements.txt confluent-kafka
+      - name: Start Iggy and the gateway
+        run: docker compose up --build --wait gateway
+      - name: Check
+        run: >-
+          build/check/bin/python packaging/python/iggy_gateway_kafka/check.py
+          --bootstrap-server 127.0.0.1:9094 --timeout 180
+          --kill-command 'docker compose kill iggy && docker compose start iggy'
+      - name: Show the logs, with Iggy's version
+        if: always()
+        run: docker compose logs --no-color gateway iggy
