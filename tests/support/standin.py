@@ -65,10 +65,6 @@ class Standin:
     def set_leader(self, node):
         self._do("set_leader", node=node)
 
-    def default_factor(self, factor: int) -> None:
-        """The replication factor of new topics that name none, instead of the number of nodes."""
-        self._do("default_factor", factor=factor)
-
     def primary(self, topic, partition, stream="kafka"):
         return self._do("primary", stream=stream, topic=topic, partition=partition)
 

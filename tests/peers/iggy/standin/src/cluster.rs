@@ -83,8 +83,6 @@ pub struct Cluster {
     pub factors: HashMap<(u32, u64), u32>,
     /// `cluster.default_replication_factor`. Without it, every node has a copy.
     pub default_factor: Option<u32>,
-    /// For new topics. Without it, every node has a replica.
-    pub default_factor: Option<u32>,
 }
 
 impl Cluster {

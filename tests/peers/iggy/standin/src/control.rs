@@ -84,7 +84,6 @@ fn change_cluster(world: &World, command: &Command) {
     let mut cluster = world.cluster.borrow_mut();
     match command.text("do") {
         "set_leader" => cluster.leader = command.place(),
-        "default_factor" => cluster.default_factor = Some(command.number("factor") as u32),
         "move_all" => cluster.move_all(1),
         "default_factor" => cluster.default_factor = Some(command.number("factor") as u32),
         "election" => cluster.electing = command.flag("on"),

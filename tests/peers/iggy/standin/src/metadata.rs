@@ -9,7 +9,6 @@ use iggy_binary_protocol::requests::topics::CreateTopicRequest;
 use iggy_binary_protocol::responses::messages::PartitionRouteResponse;
 use iggy_binary_protocol::responses::streams::TopicHeader;
 use iggy_binary_protocol::responses::system::DescribeOptionsResponse;
-use iggy_binary_protocol::responses::system::DescribeOptionsResponse;
 use iggy_binary_protocol::responses::topics::{GetTopicResponse, GetTopicsResponse};
 use iggy_binary_protocol::{
     WireDecode, WireEncode, WireIdentifier, WireOptions, WireUserHeaderEntry, encode_user_headers,
@@ -93,19 +92,6 @@ pub async fn topics(call: &Call<'_>) -> Outcome {
 }
 
 pub async fn options(call: &Call<'_>) -> Outcome {
-    let mut reply = call.forward().await?;
-    let mut found: DescribeOptionsResponse = reply.decode();
-
-    let cluster = call.world.cluster.borrow();
-    let factor = cluster.default_factor.unwrap_or(cluster.nodes.len() as u32);
-    for option in found.entries.iter_mut().filter(|option| option.key.as_str().as_bytes() == FACTOR) {
-        option.default_value = factor.to_le_bytes().to_vec().into();
-    }
-    reply.body = found.to_bytes();
-    Ok(reply)
-}
-
-pub async fn options(call: &Call<'_>) -> Outcome {
     let mut found: DescribeOptionsResponse = call.forward().await?.decode();
 
     let cluster = call.world.cluster.borrow();
@@ -129,7 +115,6 @@ pub async fn route(call: &Call<'_>, request: &GetPartitionRouteRequest) -> Outco
 async fn create_topic(call: &Call<'_>, mut request: CreateTopicRequest) -> Outcome {
     let chosen = request.options.iter().find(|entry| entry.key == FACTOR);
     let factor = chosen.map(|entry| entry.value.try_into().map_or(0, u32::from_le_bytes));
-    let factor = factor.or(call.world.cluster.borrow().default_factor);
     if factor.is_some_and(|factor| factor == 0 || factor as usize > call.world.cluster.borrow().nodes.len()) {
         return Err(IggyError::InvalidReplicationFactor.into());
     }
