@@ -265,20 +265,6 @@ static struct iggy_client_settings client_settings(const struct iggy_access *a) 
 
 /* ---- logins ---- */
 
-/* Whether the name or password was wrong. Other refusals are problems of the server. */
-static bool is_about_credentials(uint32_t refusal) {
-    static const uint32_t codes[] = {0,                        /* cannot be sent */
-                                     IGGY_ERR_UNAUTHENTICATED, /* the user is inactive */
-                                     IGGY_ERR_INVALID_CREDENTIALS,
-                                     IGGY_ERR_INVALID_USERNAME,
-                                     IGGY_ERR_INVALID_PASSWORD,
-                                     IGGY_ERR_USER_INACTIVE};
-    for (size_t i = 0; i < COUNT_OF(codes); i++)
-        if (codes[i] == refusal)
-            return true;
-    return false;
-}
-
 /* Logs in, and reads the session's user. With external authentication that user can have another name. */
 static enum status server_ask(struct iggy_access *a, const char *name, const char *password,
                               struct known_user **out) {
@@ -292,7 +278,7 @@ static enum status server_ask(struct iggy_access *a, const char *name, const cha
     enum status st = blocking_open(&server, &client);
     if (!st)
         st = blocking_connect(&server, deadline_ms);
-    if (st == ST_LOGIN_REFUSED && !is_about_credentials(server.refusal))
+    if (st == ST_REFUSED)
         st = ST_UNAVAILABLE;
     if (!st)
         st = user_read(&server, iggy_by_id(server.user_id), deadline_ms, out);

@@ -1,6 +1,7 @@
 /* session.h explains the phases. A call moves from queued to sent, and then to the caller. */
 #include "iggy/session.h"
 
+#include <stdio.h>
 #include <sys/param.h>
 
 #include "base/le.h"
@@ -275,6 +276,8 @@ static void on_login(struct iggy_session *s, const struct iggy_header *h, const 
         s->identity.session = res.session;
         s->identity.user_id = res.user_id;
         s->identity.cluster = h->frame.cluster;
+        snprintf(s->server_version, sizeof s->server_version, "%.*s", res.server_version.len,
+                 res.server_version.ptr);
         /* The login follows all earlier changes. A server with new storage counts from the start again. */
         s->numbers->watermark = h->reply.commit;
         s->phase = IGGY_LISTING;
@@ -307,6 +310,9 @@ static bool on_own(struct iggy_session *s, const struct iggy_header *h, const st
 static void on_eviction(struct iggy_session *s, const struct iggy_eviction_header *e) {
     uint32_t code = iggy_error_of_eviction(e->reason);
     bool login = s->phase == IGGY_LOGGING_IN;
+    s->accepted_min = e->protocol_min;
+    s->accepted_max = e->protocol_max;
+
     if (e->reason == IGGY_EVICTED_INCOMPATIBLE_PROTOCOL)
         version_change(s, version_within(e->protocol_min, e->protocol_max), code);
     else if (login && e->reason == IGGY_EVICTED_MALFORMED_LOGIN)

@@ -89,7 +89,8 @@ struct iggy_event {
     struct iggy_reply_header header;
 };
 
-#define IGGY_SESSION_CANCELS_MAX 64 /* deferred requests of one client at a server */
+#define IGGY_SESSION_CANCELS_MAX  64 /* deferred requests of one client at a server */
+#define IGGY_SERVER_VERSION_BYTES 64
 
 /* The result of a login. With 0.12, further connections to any node can use it. Zeroed: none. */
 struct iggy_identity {
@@ -123,6 +124,8 @@ struct iggy_session {
     bool end_due;     /* the event is still to come */
     enum iggy_end end;
     uint32_t end_code;
+    uint32_t accepted_min, accepted_max; /* the protocols that the server's refusal names; 0: none */
+    char server_version[IGGY_SERVER_VERSION_BYTES]; /* of this connection's login, cut to fit; "": none */
 };
 
 #define IGGY_SESSION_RANDOM_BYTES 64

@@ -26,13 +26,17 @@ struct blocking {
     uint32_t user_id;
     struct iggy_u128 cluster;
     char failed[IGGY_FAILURE_BYTES]; /* why there is no connection; "": there is one */
-    uint32_t refusal; /* with ST_LOGIN_REFUSED: Iggy's code; 0: the name or password cannot be sent */
 };
 
 /* settings: loop is filled in; texts are borrowed. Call blocking_close also after a failure. ST_NO_MEMORY */
 enum status blocking_open(struct blocking *b, const struct iggy_client_settings *settings) MUST_USE;
 
-/* Statuses as of a request, and ST_INVALID: the server's certificate is not good. deadline_ms: monotonic, as below. */
+/*
+ * Statuses as of a request. deadline_ms: monotonic, as below.
+ * ST_LOGIN_REFUSED  the name or password is wrong
+ * ST_REFUSED        the server refuses the login for another reason, such as the protocol
+ * ST_INVALID        the server's certificate is not good
+ */
 enum status blocking_connect(struct blocking *b, int64_t deadline_ms) MUST_USE;
 
 /* One request; in: as iggy_client_call. It connects if need be. Afterwards b->request has the answer, or the reason why there is none. */

@@ -24,11 +24,12 @@
 struct iggy_cluster {
     struct tls *tls;
     const char *tls_name;
-    pthread_mutex_t lock; /* protects the next four */
+    pthread_mutex_t lock; /* protects the next five */
     struct routing routing;
     struct round_trip round_trips[ROUTING_NODES_MAX];
     char failure[IGGY_FAILURE_BYTES];
-    int32_t unusable_count; /* nodes of the last list */
+    int32_t unusable_count;                                             /* nodes of the last list */
+    char server_versions[ROUTING_NODES_MAX][IGGY_SERVER_VERSION_BYTES]; /* of each node's last login */
     _Atomic int64_t troubled_ms, round_trip_us;
     char addresses[];
 };
@@ -90,6 +91,10 @@ static inline void cluster_unlock(struct iggy_cluster *c) {
 }
 
 struct iggy_address cluster_address(struct iggy_cluster *c, int32_t node);
+
+/* A login at a node has named the server's version. Logs each version once, and warns of an upgrade. */
+void cluster_take_server_version(struct iggy_cluster *c, int32_t node, const char *version,
+                                 const char *protocol);
 
 /* The response of a node to GetClusterMetadata. False: it is empty or malformed. */
 bool cluster_take_nodes(struct iggy_cluster *c, int32_t node, uint32_t version, struct bytes payload,

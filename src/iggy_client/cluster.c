@@ -149,6 +149,27 @@ struct iggy_address cluster_address(struct iggy_cluster *c, int32_t node) {
     return address;
 }
 
+void cluster_take_server_version(struct iggy_cluster *c, int32_t node, const char *version,
+                                 const char *protocol) {
+    assert(node >= 0 && node < ROUTING_NODES_MAX && version[0]);
+    const struct iggy_address address = cluster_lock(c)->nodes[node].address;
+    bool is_new = true, is_first = true;
+    for (int32_t i = 0; i < ROUTING_NODES_MAX; i++) {
+        is_new &= strcmp(c->server_versions[i], version) != 0;
+        is_first &= !c->server_versions[i][0];
+    }
+    snprintf(c->server_versions[node], sizeof c->server_versions[node], "%s", version);
+    cluster_unlock(c);
+
+    if (is_new)
+        log_line(LOG_INFO, "iggy", "the Iggy server's version", LSTR("version", str_of(version)),
+                 LTEXT("protocol", protocol), LTEXT("host", address.host), LINT("port", address.port));
+    if (is_new && !is_first)
+        log_line(LOG_WARN, "iggy",
+                 "Iggy runs another version now; if it has a new data directory, restart all gateways and "
+                 "then their clients");
+}
+
 bool cluster_take_nodes(struct iggy_cluster *c, int32_t node, uint32_t version, struct bytes payload,
                         int64_t now_ms) {
     struct iggy_get_cluster_metadata_res res;

@@ -108,11 +108,34 @@ static void connection_report(const struct iggy_connection *k, enum routing_resu
                          LTEXT("reason", why));
 }
 
+struct protocol_name {
+    char text[16];
+};
+
+static struct protocol_name protocol_name_of(uint32_t version) {
+    struct protocol_name name;
+    snprintf(name.text, sizeof name.text, "%u.%u.%u", version >> 20, version >> 10 & 1023, version & 1023);
+    return name;
+}
+
+static void explain_protocols(const struct iggy_session *s, char out[IGGY_FAILURE_BYTES]) {
+    const bool is_range = s->accepted_min != s->accepted_max;
+    snprintf(
+        out, IGGY_FAILURE_BYTES,
+        "IncompatibleProtocolVersion: the server accepts protocol %s%s%s, and this program speaks %s to %s",
+        protocol_name_of(s->accepted_min).text, is_range ? " to " : "",
+        is_range ? protocol_name_of(s->accepted_max).text : "", protocol_name_of(IGGY_0_11).text,
+        protocol_name_of(IGGY_NEWEST).text);
+}
+
 static void connection_report_refusal(const struct iggy_connection *k, uint32_t code) {
     struct iggy_client *c = k->client;
     char why[IGGY_FAILURE_BYTES];
-    snprintf(why, sizeof why, "the login was refused: %s",
-             code ? iggy_error_name(code) : "the user's name or password is not one that can be sent");
+    if (code == IGGY_ERR_INCOMPATIBLE_PROTOCOL_VERSION && k->session.accepted_max != 0)
+        explain_protocols(&k->session, why);
+    else
+        snprintf(why, sizeof why, "the login was refused: %s",
+                 code ? iggy_error_name(code) : "the user's name or password is not one that can be sent");
 
     c->refusal = code;
     c->refused_ms = loop_now_ms(loop_of(k)) + REFUSED_MS;
@@ -175,6 +198,9 @@ static void connection_on_ready(struct iggy_connection *k, struct bytes nodes) {
                        loop_now_ms(loop_of(k)));
     log_line(LOG_DEBUG, "iggy", "connected", LTEXT("peer", conn_peer(k->conn)),
              LINT("protocol", k->session.version));
+    if (!c->settings.quiet && k->session.server_version[0])
+        cluster_take_server_version(c->settings.cluster, k->attempt.node, k->session.server_version,
+                                    protocol_name_of(k->session.version).text);
 
     if ((c->ever_ready & bit_of(k)) && c->settings.metrics)
         counter_add(&c->settings.metrics->reconnects, 1);

@@ -12,7 +12,7 @@
  * Connect, log in and check the default stream, before any client can connect (A-34). Blocks, at most for start_ms while the server does not answer.
  * Copies texts.
  * reason_out  on failure: one sentence with the address and the cause, never the password
- * ST_LOGIN_REFUSED; ST_UNAVAILABLE; ST_TIMED_OUT; ST_INVALID: the server's certificate, its version, or the topic map; ST_DENIED: the user may not
+ * ST_LOGIN_REFUSED; ST_UNAVAILABLE; ST_TIMED_OUT; ST_REFUSED: the server's version; ST_INVALID: its certificate, or the topic map; ST_DENIED: the user may not
  * create the stream; ST_CANCELED: start_pause has ended the start; ST_NO_MEMORY
  */
 enum status iggy_backend_new(const struct iggy_backend_settings *settings, struct backend **out,
