@@ -85,6 +85,7 @@ async fn with_session(call: &Call<'_>, code: u32, body: Body) -> Outcome {
         (_, GET_CLUSTER_METADATA_CODE) => {
             call.reply(call.world.cluster.borrow().roster(call.connection.place).to_bytes())
         }
+        (_, GET_STREAM_CODE) => metadata::stream(call).await,
         (_, GET_TOPIC_CODE) => metadata::topic(call).await,
         (_, GET_TOPICS_CODE) => metadata::topics(call).await,
         (_, DESCRIBE_OPTIONS_CODE) => metadata::options(call).await,

@@ -7,7 +7,7 @@ use iggy_binary_protocol::requests::messages::GetPartitionRouteRequest;
 use iggy_binary_protocol::requests::system::{ResourceTarget, UpdateResourceRequest};
 use iggy_binary_protocol::requests::topics::CreateTopicRequest;
 use iggy_binary_protocol::responses::messages::PartitionRouteResponse;
-use iggy_binary_protocol::responses::streams::TopicHeader;
+use iggy_binary_protocol::responses::streams::{GetStreamResponse, TopicHeader};
 use iggy_binary_protocol::responses::system::DescribeOptionsResponse;
 use iggy_binary_protocol::responses::topics::{GetTopicResponse, GetTopicsResponse};
 use iggy_binary_protocol::{
@@ -86,6 +86,20 @@ pub async fn topics(call: &Call<'_>) -> Outcome {
 
     for topic in &mut found.topics {
         show_factor(&cluster, topic);
+    }
+    reply.body = found.to_bytes();
+    Ok(reply)
+}
+
+pub async fn stream(call: &Call<'_>) -> Outcome {
+    let mut reply = call.forward().await?;
+    if reply.body.is_empty() {
+        return Ok(reply);
+    }
+
+    let mut found: GetStreamResponse = reply.decode();
+    for topic in &mut found.topics {
+        show_factor(&call.world.cluster.borrow(), topic);
     }
     reply.body = found.to_bytes();
     Ok(reply)
