@@ -5,11 +5,11 @@ Iggy's SDK writes with "send", and a gateway with "produce".
 """
 
 import contextlib
-import itertools
 import time
 
 import pytest
 
+from tests.bridge.losses.cases import SITES, cases
 from tests.bridge.losses.consumers import Java, Librdkafka, Raw
 from tests.bridge.losses.rig import KEPT, NAMES, OLD, Rig, numbered
 from tests.support import effort, sdk
@@ -18,20 +18,6 @@ from tests.support.losses import FIRST
 GAP, HIGH_END = len(KEPT), len(KEPT) + 3  # the end that Iggy shows before a gap
 NEW = {"few": numbered("new", 2), "many": numbered("new", 20)}  # many pass the consumers' position
 WRITERS = ("produce", "send")
-SITES = ("0.11", "0.11+gateways", "0.12", "0.12+gateways", "node")
-
-
-def cases(*choices, usual=(), sites=SITES):
-    """All combinations run in --release, and the usual ones also in --all."""
-    combinations = {"-".join(one): one for one in itertools.product(sites, *choices)}
-    assert combinations.keys() >= set(usual)
-
-    def mark(name):
-        if name.startswith("apache"):
-            return pytest.mark.apache
-        return pytest.mark.repeated("release") if name in usual else pytest.mark.release
-
-    return [pytest.param(*one, id=name, marks=mark(name)) for name, one in combinations.items()]
 
 
 @pytest.fixture
