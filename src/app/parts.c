@@ -40,9 +40,7 @@
 #define STUB_CLUSTER_ID      "iggy-gateway-kafka" /* the stub cannot store a random one */
 
 /* In the order of the choices in config.def. */
-enum fetch_below_start { FETCH_ERROR, FETCH_READ };
 enum unmappable { UNMAPPABLE_STALL, UNMAPPABLE_SKIP };
-enum durability { DURABILITY_REPLICATED, DURABILITY_PERSISTED, DURABILITY_BUFFERED };
 enum migrations { MIGRATES_BOTH, MIGRATES_UP, MIGRATES_DOWN };
 enum listen_versions { LISTEN_ANY, LISTEN_0_11, LISTEN_0_12 };
 
@@ -243,15 +241,14 @@ static enum status build_bridge(struct parts *p) {
         .produce_sessions = (int32_t)c->produce_sessions,
         .produce_session_idle_ms = c->produce_session_idle_secs * 1000,
         .beyond_end_ms = c->fetch_beyond_end_wait_ms,
-        .read_below_start = c->fetch_below_start == FETCH_READ,
+        .below_start = (enum below_start)c->fetch_below_start,
         .accept_compact = c->accept_compact,
         .skip_unmappable = c->unmappable == UNMAPPABLE_SKIP,
         .retention_ms = c->retention_ms,
         .retention_bytes = c->retention_bytes,
         .node_id = (int32_t)c->node_id,
         .topic_defaults = c->defaults,
-        .persist_topics = c->topic_durability == DURABILITY_PERSISTED,
-        .buffer_topics = c->topic_durability == DURABILITY_BUFFERED,
+        .durability = (enum topic_durability)c->topic_durability,
         .accept_any_replication = c->accept_any_replication,
         .cluster_id = c->cluster_id,
         .start_ms = IGGY_WAIT_MS,

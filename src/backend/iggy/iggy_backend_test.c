@@ -562,7 +562,7 @@ TEST(new_topics_use_the_gateways_settings_by_default) {
     rig_prepare(&rig, (struct rig_options){0});
     rig.settings.retention_ms = 8000;
     rig.settings.retention_bytes = 5000000000;
-    rig.settings.persist_topics = true;
+    rig.settings.durability = DURABILITY_PERSISTED;
     rig_begin(&rig);
     struct backend_topics_part made = part_of("made");
     struct turn turn = {

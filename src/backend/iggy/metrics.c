@@ -31,12 +31,13 @@ static void write_nodes(const struct bridge *b, FILE *to) {
 
 void iggy_write_metrics(const struct backend *backend, const struct access_user *user, FILE *to) {
     const struct bridge *b = container_of(backend, const struct bridge, base);
-    int64_t reconnects = 0, sessions = 0, in_doubt = 0;
+    int64_t reconnects = 0, sessions = 0, in_doubt = 0, below_start = 0;
     for (int i = 0; i < b->settings.loops_count; i++) {
         const struct bridge_metrics *m = &b->per_loop[i].metrics;
         reconnects += counter_get(&m->clients.reconnects);
         sessions += counter_get(&m->produce_sessions);
         in_doubt += counter_get(&m->sends_in_doubt);
+        below_start += counter_get(&m->fetches_below_start);
     }
 
     write_durations(b, to);
@@ -55,4 +56,8 @@ void iggy_write_metrics(const struct backend *backend, const struct access_user 
         to, GATEWAY "produce_sends_in_doubt_total", METRIC_COUNTER,
         "Sends of records whose result is unknown, because the connection was lost or the time was up.",
         in_doubt);
+    metric_single(to, GATEWAY "fetches_below_start_total", METRIC_COUNTER,
+                  "Reads below the start of a partition that got its first record, because a crash of Iggy "
+                  "may have skipped offsets.",
+                  below_start);
 }

@@ -116,25 +116,39 @@ static void set_cluster(struct start *s, const struct iggy_stream *stream) {
     XXH128_canonicalFromHash((XXH128_canonical_t *)(void *)cluster->b, XXH3_128bits(in, sizeof in));
 }
 
-/* Topics of other streams, and later ones, are noticed when a producer uses them. */
-static void check_buffers(struct start *s, const struct iggy_get_stream_res *res) {
+/* A number of topics, and as many of their names as fit. */
+struct topic_tally {
+    int64_t count;
     char names[NAMES_BYTES_MAX];
-    int len = 0;
-    int64_t count = 0;
+};
+
+static void tally_add(struct topic_tally *t, struct str name) {
+    const size_t len = strlen(t->names);
+    t->count++;
+    if (len + 1 + (size_t)name.len < sizeof t->names)
+        snprintf(t->names + len, sizeof t->names - len, "%s%.*s", len > 0 ? "," : "", name.len, name.ptr);
+}
+
+/* Buffered topics of other streams, and later ones, are noticed when a producer uses them. */
+static void check_durability(struct start *s, const struct iggy_get_stream_res *res) {
+    const uint32_t version = s->server.request.version;
+    struct topic_tally records = {0}, offsets = {0};
 
     for (uint32_t i = 0; i < res->stream.topics_count; i++) {
-        const struct str name = res->topics[i].name;
-        struct topic_facts facts;
-        topic_facts_of(s->bridge, s->server.request.version, s->stream, &res->topics[i], &facts);
-        count += facts.is_buffered;
-
-        if (facts.is_buffered && len + 1 + name.len < NAMES_BYTES_MAX)
-            len += snprintf(names + len, sizeof names - (size_t)len, "%s%.*s", len > 0 ? "," : "", name.len,
-                            name.ptr);
+        struct topic_facts f;
+        topic_facts_of(s->bridge, version, s->stream, &res->topics[i], &f);
+        if (f.is_buffered)
+            tally_add(&records, res->topics[i].name);
+        else if (protocol_has_external_groups(version) && f.replicas_count == 1 && !f.persists_offsets &&
+                 !f.is_internal)
+            tally_add(&offsets, res->topics[i].name);
     }
 
-    if (count > 0)
-        topics_warn_of_buffers(s->bridge, (struct str){names, len}, count);
+    if (records.count > 0)
+        topics_warn_of_buffers(s->bridge, str_of(records.names), records.count);
+    if (offsets.count > 0 && s->bridge->settings.durability != DURABILITY_BUFFERED)
+        log_line(LOG_WARN, "iggy", "a crash of Iggy can lose the committed offsets of these topics",
+                 LINT("count", offsets.count), LSTR("topics", str_of(offsets.names)));
 }
 
 /* The topic map can give the name of a topic of this stream to another Iggy topic. */
@@ -153,7 +167,7 @@ static void warn_of_hidden(const struct start *s, const struct iggy_get_stream_r
 static void check_stream(struct start *s, const struct iggy_get_stream_res *res) {
     warn_of_hidden(s, res);
     set_cluster(s, &res->stream);
-    check_buffers(s, res);
+    check_durability(s, res);
     s->is_new |= res->stream.topics_count == 0 &&
                  res->stream.created_at_us > (uint64_t)clock_wall_us() - NEW_STREAM_US;
 }
@@ -237,6 +251,13 @@ static void warn_of_meta_stream(const struct bridge *b) {
                      LSTR("stream", stream));
 }
 
+static void warn_of_durability(const struct bridge *b) {
+    if (b->settings.durability == DURABILITY_REPLICATED && protocol_loses_unsynced(b->version))
+        log_line(LOG_WARN, "iggy",
+                 "with IGGY_KAFKA_TOPIC_DURABILITY=replicated, a kill of this Iggy server loses acknowledged "
+                 "records of new topics with one replica; remove the setting");
+}
+
 enum status bridge_connect(struct bridge *b, char reason_out[512]) {
     const struct iggy_backend_settings *settings = &b->settings;
     struct start s = {.bridge = b,
@@ -265,7 +286,9 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
         find_epoch(&s);
     blocking_close(&s.server);
 
-    if (!st)
+    if (!st) {
         warn_of_meta_stream(b);
+        warn_of_durability(b);
+    }
     return st;
 }

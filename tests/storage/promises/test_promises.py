@@ -83,13 +83,17 @@ RAISED_LIMITS = {
     "GROUP_MAX_MEMBERS": (10_000, 2**31 - 1),
 }
 
+# The released default lost or skipped records after a kill of Iggy. It keeps its meaning where it is set.
+CORRECTED_DEFAULTS = {"TOPIC_DURABILITY": ("replicated", "auto"), "FETCH_BELOW_START": ("error", "auto")}
+
 
 @pytest.mark.main
 def test_the_defaults_requests_and_metrics_of_all_releases_are_served(tmp_path):
     lines = [line for one in RELEASES for line in (surface.RELEASES / f"{one}.served").read_text().splitlines()]
     served = set(surface.facts(binary(), tmp_path))
-    assert {f"default {key}={now}" for key, (_, now) in RAISED_LIMITS.items()} <= served
+    assert {f"default {key}={now}" for key, (_, now) in (RAISED_LIMITS | CORRECTED_DEFAULTS).items()} <= served
 
     lost = set(surface.unfolded(lines)) - served
     lost -= {f"default {key}={before}" for key, (before, now) in RAISED_LIMITS.items() if now > before}
+    lost -= {f"default {key}={before}" for key, (before, _) in CORRECTED_DEFAULTS.items()}
     assert lines and not lost, "\n".join(sorted(lost))

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "backend/iggy/core/polls.h"
+#include "backend/iggy/metadata/topic_create.h"
 #include "base/logging.h"
 #include "cluster/cluster.h"
 
@@ -102,6 +103,10 @@ enum status log_topic_find(const struct bridge *b, struct blocking *server, int6
                  stream, CLUSTER_PARTITIONS, CLUSTER_PARTITIONS * (CLUSTER_RETAINED_BYTES >> 20));
         return ST_INVALID;
     }
+    if (topic_lacks_failover(b, facts.replicas_count))
+        log_line(LOG_WARN, "cluster",
+                 "the cluster log has too few replicas; the failure of one Iggy node can stop all groups",
+                 LINT("factor", facts.replicas_count));
     if (!facts.persisted)
         log_line(LOG_WARN, "cluster",
                  "the cluster log lacks durability=persisted; a crash of Iggy can lose the last commits",

@@ -7,6 +7,7 @@
  * An import that was interrupted can be repeated.
  */
 #include "backend/iggy/commits/commits_impl.h"
+#include "backend/iggy/groups/external_offsets.h"
 #include "backend/iggy/groups/group_offsets.h"
 #include "base/clock.h"
 #include "base/logging.h"
@@ -85,6 +86,26 @@ static void import_end(struct commits_import *im, enum status st) {
 
 static void slot_advance(struct commits_import *im, enum status st);
 
+/*
+ * Iggy's own offsets have no time, so a lost commit looks like a rewind or a deletion. A rewind only repeats
+ * records, but a deletion can skip them. So the log wins against a deletion where one kill can cause the loss.
+ */
+static int64_t rewind_judge(const struct import_group *g, struct str group, struct str topic,
+                            int32_t partition, int64_t logged, int64_t mirrored) {
+    assert(mirrored < logged);
+    const struct listed_topic *t = listing_find(g->import->topics.listing, topic);
+    if (!external_offsets_supported(g->import->commits->loop, group) || !t || t->facts.persists_offsets)
+        return mirrored;
+
+    const int64_t value = mirrored == NO_OFFSET && t->facts.replicas_count == 1 ? logged : mirrored;
+    log_line_limited(
+        LOG_WARN, "cluster",
+        "the mirror lacks a commit: it was changed without CLUSTER, or a crash of Iggy has lost it",
+        LSTR("group", group), LSTR("topic", topic), LINT("partition", partition), LINT("before", logged),
+        LINT("now", value));
+    return value;
+}
+
 static void partition_compare(struct import_group *g, struct str group, struct entry_key key,
                               struct str topic, int64_t mirrored) {
     const struct cluster_log *log = g->import->commits->log;
@@ -96,6 +117,8 @@ static void partition_compare(struct import_group *g, struct str group, struct e
             value = note_import(&note, logged, mirrored, g->changed_wall_ms, clock_wall_ms());
     if (mirrored == NO_OFFSET && g->may_be_wiped)
         value = logged;
+    if (value < logged)
+        value = rewind_judge(g, group, topic, key.partition, logged, value);
 
     /* The offset comes first: with the new note alone, a repeated import would keep the old offset. */
     const struct commit_entry e = {key, .logged = {value, clock_wall_ms(), -1, topic, STR("")}};

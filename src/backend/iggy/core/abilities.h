@@ -39,6 +39,19 @@ static inline bool protocol_always_has_durability(uint32_t version) {
     return version >= IGGY_0_12_0;
 }
 
+/*
+ * A kill cuts a replica back to its last sync, so only durability=persisted or other replicas protect a record.
+ * Otherwise a replica keeps what it has written to its files.
+ */
+static inline bool protocol_loses_unsynced(uint32_t version) {
+    return version >= IGGY_0_12_0;
+}
+
+/* A persisted partition continues at its end after a kill. Otherwise every single replica can skip offsets. */
+static inline bool protocol_restores_persisted_end(uint32_t version) {
+    return version >= IGGY_0_12_2;
+}
+
 /* The primary of a partition answers its polls. Otherwise a replica may answer, which can lag. */
 static inline bool protocol_polls_at_primary(uint32_t version) {
     return version >= IGGY_0_12_0;

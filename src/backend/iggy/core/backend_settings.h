@@ -11,6 +11,10 @@ struct iggy_cluster;
 
 #define IGGY_START_PAUSE_MS 1000
 
+/* TOPIC_DURABILITY (D6-20) and FETCH_BELOW_START (D2-24), in the order of the choices in app/config.def. */
+enum topic_durability { DURABILITY_REPLICATED, DURABILITY_PERSISTED, DURABILITY_BUFFERED, DURABILITY_AUTO };
+enum below_start { BELOW_START_ERROR, BELOW_START_READ, BELOW_START_AUTO };
+
 struct iggy_backend_settings {
     struct iggy_cluster *cluster; /* borrowed */
     const char *username, *password;
@@ -20,15 +24,14 @@ struct iggy_backend_settings {
     int32_t produce_sessions; /* connections for one producer each; 0: the producers of a loop share one */
     int64_t produce_session_idle_ms;
     int64_t beyond_end_ms; /* until a read beyond the end is out of range (D2-26) */
-    bool read_below_start; /* a read before the start of the log begins at the start (FETCH_BELOW_START) */
+    enum below_start below_start;
     bool skip_unmappable;
     bool accept_compact; /* a topic without limits and without stored settings counts as compacted (D6-14) */
     /* Defaults of new topics. -1: the Iggy server's default. Bytes are for one partition. */
     int64_t retention_ms, retention_bytes;
     struct setting_list topic_defaults; /* borrowed; with node_id, for topic_rules_set_defaults */
     int32_t node_id;
-    bool persist_topics;         /* new topics are created with durability=persisted */
-    bool buffer_topics;          /* other new topics keep Iggy's thresholds for a write to its files */
+    enum topic_durability durability; /* of new topics */
     bool accept_any_replication; /* a replication factor that the server refuses is replaced by its default */
     const char *cluster_id;      /* NULL: the one that is stored on the Iggy server (cluster_id.h) */
     int64_t start_ms;            /* how long iggy_backend_new tries to reach the server */

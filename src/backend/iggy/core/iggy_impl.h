@@ -84,6 +84,7 @@ struct bridge_metrics {
     struct iggy_client_metrics clients;
     struct counter produce_sessions; /* connections for one producer each, now */
     struct counter sends_in_doubt;
+    struct counter fetches_below_start;
 };
 
 struct bridge_loop {

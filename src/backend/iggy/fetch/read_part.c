@@ -1,6 +1,6 @@
 /*
  *   read_part_claim -> [part_on_answer] -> part_answer
- *          ^-------------------+ after a probe, an answer that is too old, or a move of the primary
+ *          ^-------------------+ after a probe, an answer that is too old, a move of the primary, or a gap at the start
  */
 #include <sys/param.h>
 
@@ -9,6 +9,7 @@
 
 #include "backend/iggy/fetch/reads.h"
 #include "base/clock.h"
+#include "base/logging.h"
 #include "net/loop.h"
 
 #define TRIES_MAX 6 /* claims of a part in one round */
@@ -43,13 +44,36 @@ struct page_place read_part_place(const struct read_part *p, int64_t offset, con
         .now_us = clock_us()};
 }
 
+/* The offsets may have had records that were deleted, and the consumer gets no error. */
+static void part_report_gap(const struct read_part *p) {
+    counter_add(&p->topic->reading->loop->metrics.fetches_below_start, 1);
+    log_line_limited(LOG_WARN, "bridge",
+                     "a consumer below the start of a partition continues at the first record",
+                     LSTR("topic", p->topic->metadata->name), LINT("partition", p->call->partition),
+                     LINT("offset", p->call->offset), LINT("start", p->position.read_from));
+}
+
+/* The cause can be a crash's gap here too, and a reset to the end then skips stored records. */
+static void part_report_reset(const struct read_part *p) {
+    const struct topic_metadata *m = p->topic->metadata;
+    if (m->facts.may_skip_offsets && p->start > p->call->offset && p->call->offset >= 0)
+        log_line_limited(LOG_WARN, "bridge",
+                         "a consumer below the start of a partition gets OFFSET_OUT_OF_RANGE",
+                         LSTR("topic", m->name), LINT("partition", p->call->partition),
+                         LINT("offset", p->call->offset), LINT("start", p->start));
+}
+
 void read_part_served(struct read_part *p, const struct chunk *last) {
     struct read_topic *t = p->topic;
     struct reading *r = t->reading;
     if (p->has_position)
         read_part_keep_position(p, last);
+    if (p->has_position && p->status == ST_OUT_OF_RANGE)
+        part_report_reset(p);
     if (!last)
         return;
+    if (p->position.read_from > p->call->offset)
+        part_report_gap(p);
 
     const struct known_end known = read_part_end(p);
     const struct page_place next = read_part_place(p, last->next, &known);
@@ -89,12 +113,32 @@ void read_part_fail(struct read_part *p, enum status st) {
     part_answer(p, &(struct page_outcome){.status = st, .end = -1});
 }
 
+/*
+ * A gap that a crash has left before the first message looks like retention (D2-79). This is decided for each
+ * consumer, because a shared page from offset 0 would also answer those that retention has overtaken.
+ */
+static bool part_may_move_to_start(const struct read_part *p) {
+    const struct topic_facts *facts = &p->topic->metadata->facts;
+    return p->topic->reading->loop->bridge->settings.below_start == BELOW_START_AUTO &&
+           facts->may_skip_offsets && !p->position.is_reused &&
+           (p->call->offset == 0 || !facts_have_retention(facts));
+}
+
 /* The outcome of a shared read. */
 static void part_conclude(struct read_part *p, bool is_open) {
     struct read_topic *t = p->topic;
     struct page_outcome outcome = p->claim.outcome;
     const bool has_chunks = p->claim.chunks.count > 0;
-    const bool may_mend = !has_chunks && (outcome.has_moved || (outcome.is_outdated && !t->refreshed));
+
+    const bool moves_to_start = !has_chunks && outcome.status == ST_OUT_OF_RANGE &&
+                                outcome.start > p->position.read_from && part_may_move_to_start(p);
+    if (moves_to_start) {
+        p->position.read_from = outcome.start;
+        outcome.status = ST_UNAVAILABLE; /* if no try is left */
+    }
+
+    const bool may_mend =
+        !has_chunks && (moves_to_start || outcome.has_moved || (outcome.is_outdated && !t->refreshed));
     if (p->tries < TRIES_MAX && (is_open || may_mend)) {
         p->is_outdated = outcome.is_outdated && !has_chunks;
         p->is_due = true;

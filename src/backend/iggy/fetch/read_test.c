@@ -88,7 +88,7 @@ TEST(an_offset_below_the_oldest_message_is_out_of_range_unless_it_is_to_be_read)
     for (size_t v = 0; v < COUNT_OF(versions); v++)
         for (int below = 0; below <= 1; below++) {
             rig_prepare(&rig, (struct rig_options){.version = versions[v]});
-            rig.settings.read_below_start = below;
+            rig.settings.below_start = below ? BELOW_START_READ : BELOW_START_ERROR;
             rig_begin(&rig);
             fake_add_topic(&rig.server, "kafka", "t", 1);
             fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 9, .letter = 'a'});

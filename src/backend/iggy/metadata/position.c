@@ -27,8 +27,10 @@ void position_advance(struct position *p, int64_t next, uint64_t appended_us, in
 
 int64_t position_take_answer(struct position *p, const struct position_answer *answer) {
     assert(!answer->is_ahead || !answer->has_records);
-    if (answer->is_ahead)
+    if (answer->is_ahead) {
         p->valid_us = 0;
+        p->read_from = p->offset;
+    }
     if (answer->is_ahead && answer->is_exact && answer->end < p->lowest) {
         p->lowest = answer->end;
         p->lowest_us = answer->asked_us;

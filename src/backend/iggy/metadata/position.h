@@ -15,7 +15,7 @@
 
 struct position {
     int64_t offset;
-    int64_t read_from;    /* the offset, or the first message if all before it were lost */
+    int64_t read_from;    /* the offset, or the first message if a crash may have left a gap before it */
     int64_t held_us;      /* the consumer had the offset by then */
     uint64_t appended_us; /* its last record was appended by then; 0: it has got none from this gateway */
     bool is_reused;

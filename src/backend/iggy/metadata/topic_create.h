@@ -13,7 +13,7 @@ struct topic_creation {
 
     const struct bridge *bridge; /* the rest is private */
     struct topic_plan *plan;
-    bool has_tried_stream;
+    bool has_tried_stream, has_asked_defaults;
     struct iggy_create_stream_req stream;
 };
 
@@ -52,4 +52,7 @@ void topic_create_start(struct bridge_loop *l, struct topic_create *c, op_fn *do
 
 /* Whether a replication factor is accepted; 0: the server chooses. */
 bool topic_may_have_replicas(const struct bridge *b, int32_t count);
+
+/* Whether a topic has no quorum without one of its replicas, although Iggy has further nodes. Any thread. */
+bool topic_lacks_failover(const struct bridge *b, int32_t replicas_count);
 #endif

@@ -50,6 +50,26 @@ static bool option_is(const struct iggy_topic *t, struct str key, struct str val
            str_equal((struct str){(const char *)e.value.ptr, e.value.len}, value);
 }
 
+static void facts_set_durability(struct topic_facts *f, const struct bridge *b, uint32_t version,
+                                 const struct iggy_topic *t) {
+    assert(f->replicas_count >= 1);
+    bool ignored;
+    const bool saves_each = option_uint(t, STR("messages_required_to_save"), &ignored) == 1;
+    f->persisted = option_is(t, STR("durability"), STR("persisted")) ||
+                   (option_uint(t, STR("enforce_fsync"), &ignored) == 1 && saves_each);
+    f->persists_offsets = option_is(t, STR("consumer_offset_durability"), STR("persisted"));
+
+    /* Releases up to 0.5.0 persist a topic only on request, and give it other options. */
+    f->is_persisted_by_default = f->persisted && b->settings.durability == DURABILITY_AUTO &&
+                                 protocol_loses_unsynced(version) && f->replicas_count == 1 && !saves_each &&
+                                 f->persists_offsets;
+
+    f->is_buffered =
+        !f->persisted && (protocol_loses_unsynced(version) ? f->replicas_count == 1 : !saves_each);
+    f->may_skip_offsets =
+        f->replicas_count == 1 && !(f->persisted && protocol_restores_persisted_end(version));
+}
+
 void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
                     struct topic_facts *out) {
     *out = (struct topic_facts){.id = derive_id(&b->cluster, stream, t),
@@ -63,10 +83,6 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
     out->message_expiry_us = option_uint(t, STR("message_expiry"), &out->expiry_is_set);
     out->max_topic_size = option_uint(t, STR("max_topic_size"), &out->size_is_set);
     out->segment_size = option_uint(t, STR("segment_size"), &out->segment_is_set);
-    const uint64_t save_count = option_uint(t, STR("messages_required_to_save"), &ignored);
-    out->persisted = option_is(t, STR("durability"), STR("persisted")) ||
-                     (option_uint(t, STR("enforce_fsync"), &ignored) == 1 && save_count == 1);
-    out->is_buffered = !out->persisted && save_count != 1;
 
     struct iggy_place offsets;
     topic_map_find(b->settings.topic_map, STR(OFFSETS_TOPIC), &offsets);
@@ -77,6 +93,8 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
                             ? (uint64_t)iggy_cluster_nodes_count(b->settings.cluster)
                             : option_uint(t, STR("replication_factor"), &ignored);
     out->replicas_count = replicas >= 1 && replicas <= BACKEND_REPLICAS_MAX ? (int32_t)replicas : 1;
+    facts_set_durability(out, b, version, t);
+
     out->expiry_is_set &= out->message_expiry_us != 0;
     out->size_is_set &= out->max_topic_size != 0;
     if (!protocol_has_retention_options(version)) {
@@ -87,7 +105,7 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
 
 void topics_warn_of_buffers(struct bridge *b, struct str names, int64_t count) {
     assert(count > 0);
-    if (b->settings.buffer_topics || atomic_load(&b->has_warned_of_buffers) ||
+    if (b->settings.durability == DURABILITY_BUFFERED || atomic_load(&b->has_warned_of_buffers) ||
         atomic_exchange(&b->has_warned_of_buffers, true))
         return;
 
@@ -165,7 +183,7 @@ enum status topic_facts_settings(const struct topic_facts *f, bool accept_compac
     if (!st && f->segment_size != 0)
         st = setting_add(out, f->segment_is_set && !is_derived, a, STR("segment.bytes"), f->segment_size);
     if (!st && f->persisted)
-        st = setting_add(out, true, a, STR("flush.messages"), 1);
+        st = setting_add(out, !f->is_persisted_by_default, a, STR("flush.messages"), 1);
     if (!st && accept_compact && is_unlimited(f))
         out->settings[out->settings_count++] =
             (struct backend_setting){STR("cleanup.policy"), STR("compact")};
@@ -259,21 +277,38 @@ static uint8_t *options_write_retention(uint8_t *at, const struct topic_rules *r
     return at;
 }
 
+/* A number of replicas that is not known counts as 1. */
+static bool plan_persists(const struct topic_plan *plan, const struct bridge *b, uint32_t version) {
+    if (b->settings.durability != DURABILITY_AUTO)
+        return b->settings.durability == DURABILITY_PERSISTED;
+
+    const bool has_others = plan->replicas_count > 0 ? plan->replicas_count > 1 : plan->replicates_by_default;
+    return protocol_loses_unsynced(version) && !has_others;
+}
+
 /*
  * Iggy keeps messages in memory until a partition has messages_required_to_save of them, however old they are.
- * enforce_fsync syncs only the file, so it needs that option too.
+ * enforce_fsync syncs only the file, so it needs that option too. Where a kill loses what is not synced, the
+ * option protects nothing, and is sent only on request.
  */
 static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
                                          const struct topic_plan *plan) {
-    bool persists = b->settings.persist_topics || rules->flush_messages == 1 || rules->flush_ms == 0;
+    const uint32_t version = iggy_cluster_version(b->settings.cluster);
+    const bool persists =
+        plan_persists(plan, b, version) || rules->flush_messages == 1 || rules->flush_ms == 0;
 
-    if (persists && plan->by_fsync)
+    /* With only one of the two durabilities, a restarted cluster needs all replicas to elect a primary. */
+    if (persists && plan->by_fsync) {
         at = option_write(at, STR("enforce_fsync"), TLV_BOOL, &(uint8_t){1}, 1);
-    else if (persists)
+    } else if (persists) {
         at = option_write(at, STR("durability"), TLV_STRING, "persisted", 9);
-    if (b->settings.persist_topics && !plan->by_fsync)
         at = option_write(at, STR("consumer_offset_durability"), TLV_STRING, "persisted", 9);
-    if (persists || !b->settings.buffer_topics)
+    }
+
+    const bool saves_each = protocol_loses_unsynced(version)
+                                ? !persists && b->settings.durability == DURABILITY_REPLICATED
+                                : persists || b->settings.durability != DURABILITY_BUFFERED;
+    if (saves_each)
         at = option_write_uint(at, STR("messages_required_to_save"), TLV_U32, 1);
     return at;
 }

@@ -18,9 +18,12 @@ struct topic_facts {
     uint64_t segment_size;                           /* 0: unknown */
     bool expiry_is_set, size_is_set, segment_is_set; /* by a client */
     bool is_internal;                                /* OFFSETS_TOPIC */
-    bool persisted;         /* messages are on stable storage before they are acknowledged */
-    bool is_buffered;       /* Iggy collects its messages in memory, for an unlimited time */
-    int32_t replicas_count; /* copies of each partition */
+    bool persisted;               /* messages are on stable storage before they are acknowledged */
+    bool persists_offsets;        /* the same for the offsets that Iggy stores for groups */
+    bool is_persisted_by_default; /* it has the options that TOPIC_DURABILITY=auto gives it */
+    bool is_buffered;             /* a kill of Iggy can lose acknowledged messages, however old they are */
+    bool may_skip_offsets;        /* after a kill, Iggy continues behind the offsets that it has reserved */
+    int32_t replicas_count;       /* copies of each partition */
 };
 
 /* Whether both describe the same topic, with the same number of partitions. */
@@ -34,12 +37,18 @@ static inline bool facts_have_same_messages(const struct topic_facts *a, const s
            a->size_bytes == b->size_bytes;
 }
 
+/* Whether Iggy deletes messages of the topic by their age or size. Its own defaults are unlimited. */
+static inline bool facts_have_retention(const struct topic_facts *f) {
+    return (f->message_expiry_us != 0 && f->message_expiry_us != IGGY_NEVER) ||
+           (f->max_topic_size != 0 && f->max_topic_size != IGGY_NEVER);
+}
+
 /* version: of the layout of t. stream: one of the topic map. */
 void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream, const struct iggy_topic *t,
                     struct topic_facts *out);
 
 /*
- * Warns that these topics have is_buffered, unless the process has done so before or buffer_topics is set.
+ * Warns that these topics have is_buffered, unless the process has done so before or the user has chosen that.
  * names: of the first ones, for the log. Any thread.
  */
 void topics_warn_of_buffers(struct bridge *b, struct str names, int64_t count);
@@ -82,8 +91,9 @@ struct topic_plan {
     const struct backend_setting *settings; /* Kafka's; borrowed */
     const struct topic_rules *defaults;     /* borrowed; NULL: bridge_rules */
     int32_t settings_count, partitions_count;
-    int32_t replicas_count; /* 0: the server chooses */
-    bool by_fsync;          /* the server has the option enforce_fsync in place of durability */
+    int32_t replicas_count;     /* 0: the server chooses */
+    bool replicates_by_default; /* the server has shown that it chooses more than one replica */
+    bool by_fsync;              /* the server has the option enforce_fsync in place of durability */
 };
 
 /*
@@ -100,7 +110,7 @@ bool topic_plan_adapt(struct topic_plan *plan, const struct iggy_request *r) MUS
  *   segment.bytes                       segment_size, the next lower one that Iggy allows
  *   cleanup.policy without delete       neither time nor size is limited (D6-14)
  *   flush.messages=1, flush.ms=0        durability=persisted, or enforce_fsync for each message
- *   always, except with buffer_topics   messages_required_to_save=1
+ *   otherwise                           what TOPIC_DURABILITY needs on this server (D6-20, D6-22)
  *
  * Iggy has no other settings of Kafka. Where the plan has none, its defaults apply.
  */

@@ -13,6 +13,10 @@
 #include "base/clock.h"
 #include "net/loop.h"
 
+static bool request_ignores_start(const struct page_request *r) {
+    return r->loop->bridge->settings.below_start == BELOW_START_READ;
+}
+
 /* Takes the end that a page shows. Returns that end. */
 static int64_t part_take_end(struct request_part *p, const struct message_page *page) {
     p->end = page_report(p->request->loop->bridge, p->request->metadata, p->partition, page);
@@ -45,7 +49,7 @@ void request_part_answer(struct request_part *p, const struct message_page *page
         return;
     }
 
-    if (head.offset > p->offset && !r->loop->bridge->settings.read_below_start)
+    if (head.offset > p->offset && !request_ignores_start(r))
         p->question = ASK_START;
 }
 
@@ -102,7 +106,7 @@ static void part_on_start(struct request_part *p, const struct message_page *pag
     p->start = has_start ? head.offset : -1;
     if (!has_start && !has_messages)
         p->question = ASK_COUNT;
-    else if (has_start && p->offset < head.offset && !p->request->loop->bridge->settings.read_below_start)
+    else if (has_start && p->offset < head.offset && !request_ignores_start(p->request))
         p->status = ST_OUT_OF_RANGE;
     else if (!has_messages && p->offset > p->start && p->offset < p->shown_end)
         p->question = ASK_LAST;
@@ -167,7 +171,7 @@ static void request_on_counts(struct op *op) {
         else if ((uint32_t)p->partition >= m->partitions_count ||
                  !metadata_has_expired(&m->partitions[p->partition], p->offset + 1))
             p->status = ST_UNAVAILABLE;
-        else if (!r->loop->bridge->settings.read_below_start)
+        else if (!request_ignores_start(r))
             p->status = ST_OUT_OF_RANGE;
         else
             p->has_expired = true;

@@ -70,7 +70,8 @@ struct page_size {
 struct page_outcome {
     enum status status;
     int64_t end;       /* with ST_OK: the known end */
-    bool has_expired;  /* with read_below_start: no message is left from the offset to the end */
+    int64_t start;     /* the offset of the first message, if that was asked for; -1: it has none */
+    bool has_expired;  /* with BELOW_START_READ: no message is left from the offset to the end */
     bool is_left_out;  /* other partitions may have taken its room in the response */
     bool is_ahead;     /* the server has shown an end below the offset, */
     int64_t shown_end; /* which is this one */

@@ -63,7 +63,6 @@ struct request_part {
 
     bool settled; /* status is final, or the server has answered */
     enum read_question question;
-    int64_t start; /* from ASK_START on: the offset of the first message; -1: none */
     struct message_page page;
     struct frame *frame; /* owned: of a page that was polled */
     struct poll_request poll;

@@ -166,7 +166,7 @@ static bool has_option(const char *topic, const char *key) {
 
 TEST(a_persisted_topic_gets_the_options_that_the_server_has) { /* D6-11 */
     rig_prepare(&rig, (struct rig_options){.version = IGGY_0_11});
-    rig.settings.persist_topics = true;
+    rig.settings.durability = DURABILITY_PERSISTED;
     rig_begin(&rig);
     make("stable", 1, NULL, 0);
     CHECK(has_option("stable", "consumer_offset_durability") && !has_option("stable", "enforce_fsync"));

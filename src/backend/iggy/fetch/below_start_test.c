@@ -1,0 +1,78 @@
+/* FETCH_BELOW_START=auto (D2-79). */
+#include "backend/iggy/fetch/reader_test.h"
+#include "testing/test.h"
+
+#define START 65537
+
+static struct bridge_rig rig;
+
+static const uint32_t versions[] = {IGGY_0_12_2, IGGY_0_12_0, IGGY_0_11};
+
+/* The topic "t" has two messages from START on. key NULL: it has no setting. */
+static void open_with_gap(uint32_t version, int32_t replicas_count, const char *key, const char *value) {
+    rig_prepare(&rig, (struct rig_options){.version = version});
+    rig.settings.below_start = BELOW_START_AUTO;
+    rig_begin(&rig);
+
+    struct backend_setting setting = {key ? str_of(key) : STR_NULL, key ? str_of(value) : STR_NULL};
+    struct backend_create_part part = {.topic = STR("t"),
+                                       .partitions_count = 1,
+                                       .replicas_count = replicas_count,
+                                       .settings = &setting,
+                                       .settings_count = key != NULL};
+    struct turn turn = {.create = {.parts = &part, .parts_count = 1}};
+    turn_run(&rig, &turn, start_create);
+    CHECK_EQ(part.status, ST_OK);
+
+    fake_set_end(&rig.server, "t", 0, START);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2, .letter = 'a'});
+}
+
+static void check_at(int64_t offset, enum status st) {
+    const struct counter *counter = &rig.bridge->per_loop[0].metrics.fetches_below_start;
+    const int64_t count_before = counter_get(counter);
+
+    const struct part_found found = read_one(&rig, "t", 0, offset);
+    CHECK_EQ(found.status, st);
+    CHECK_EQ(found.base, st ? -1 : START);
+    CHECK_EQ(counter_get(counter) - count_before, !st && offset < START);
+}
+
+TEST(without_retention_every_offset_below_the_start_gets_the_first_record) {
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with_gap(versions[v], 1, NULL, NULL);
+        check_at(0, ST_OK);
+        check_at(900, ST_OK);
+        check_at(START, ST_OK);
+        check_at(-1, ST_OUT_OF_RANGE);
+        rig_close(&rig);
+    }
+}
+
+/* The page that offset 0 has got is in the cache when the second consumer asks. */
+TEST(with_retention_only_offset_0_gets_the_first_record) {
+    const char *const keys[] = {"retention.ms", "retention.bytes"};
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        for (size_t k = 0; k < COUNT_OF(keys); k++) {
+            open_with_gap(versions[v], 1, keys[k], "5000000");
+            check_at(0, ST_OK);
+            check_at(900, ST_OUT_OF_RANGE);
+            check_at(0, ST_OK);
+            rig_close(&rig);
+        }
+    }
+}
+
+TEST(a_partition_with_several_replicas_has_no_gap_at_its_start) {
+    open_with_gap(IGGY_0_12_2, 3, NULL, NULL);
+    check_at(0, ST_OUT_OF_RANGE);
+    rig_close(&rig);
+}
+
+TEST(a_persisted_partition_has_a_gap_at_its_start_only_before_iggy_0_10) {
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with_gap(versions[v], 1, "flush.messages", "1");
+        check_at(0, versions[v] == IGGY_0_12_2 ? ST_OUT_OF_RANGE : ST_OK);
+        rig_close(&rig);
+    }
+}
