@@ -12,6 +12,7 @@ struct open_span {
     const struct read_span *span;
     rd_kafka_topic_t *topic; /* owned */
     bool is_at_end;          /* its last record has been returned */
+    int64_t next;            /* the offset of the next record, unless there is a gap */
 };
 
 struct span_reader {
@@ -69,7 +70,7 @@ static void open_more(struct span_reader *reader) {
         struct open_span *open = &reader->open[reader->open_count++];
         *open = (struct open_span){span,
                                    needed(rd_kafka_topic_new(reader->client, span->part->topic->name, NULL)),
-                                   span->from >= span->to};
+                                   span->from >= span->to, span->from};
         if (!open->is_at_end)
             rd_kafka_consume_start_queue(open->topic, span->part->index, span->from, reader->queue);
     }
@@ -174,6 +175,27 @@ static void on_error(struct span_reader *reader, struct import_part *p, rd_kafka
                    p->topic->name, (int)p->index, reason);
 }
 
+/*
+ * A gateway can answer an offset below the start with the first record, and no error (D2-24, D2-79). So only
+ * the start tells deleted records from a gap. Other servers have too many gaps to ask at each one.
+ * False: the run has ended.
+ */
+static bool check_gap(struct span_reader *reader, const struct open_span *open) {
+    struct import_side *side = reader->side;
+    if (side->storage == STORAGE_LOG || (side->storage == STORAGE_UNKNOWN && open->next > 0))
+        return true;
+
+    const struct import_part *p = open->span->part;
+    int64_t start = 0, end = 0;
+    rd_kafka_resp_err_t error = rd_kafka_query_watermark_offsets(reader->client, p->topic->name, p->index,
+                                                                 &start, &end, side_attempt_ms(side));
+    if (!error && start > open->next)
+        error = RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE;
+
+    return !error || run_repeat(reader->run, "the %s does not send the topic %s, partition %d: %s",
+                                side->name, p->topic->name, (int)p->index, rd_kafka_err2str(error));
+}
+
 /* True: it is a record of the span. A span can end in offsets without records, which only the EOF shows. */
 static bool take_message(struct span_reader *reader, struct open_span *open, rd_kafka_message_t *message,
                          struct read_event *out) {
@@ -186,6 +208,10 @@ static bool take_message(struct span_reader *reader, struct open_span *open, rd_
         on_error(reader, span->part, message->err, rd_kafka_message_errstr(message));
         return false;
     }
+
+    if (message->offset > open->next && open->next < span->to && !check_gap(reader, open))
+        return false;
+    open->next = message->offset + 1;
 
     rd_kafka_headers_t *headers = NULL;
     const rd_kafka_resp_err_t error = rd_kafka_message_headers(message, &headers);

@@ -34,7 +34,7 @@ struct import_side {
     int32_t failed_runs_count; /* in a row, up to a few */
     uint64_t coordinators;     /* a hash of the brokers that served groups at the last listing */
 
-    /* Of the target, from side_find_storage. */
+    /* From side_find_storage. */
     enum target_storage storage;
     bool may_resend; /* it recognizes a batch that it has stored already */
 

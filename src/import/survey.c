@@ -182,12 +182,18 @@ static void check_missing_topics(struct import_run *r) {
                 t->topic);
 }
 
-static bool find_storage(struct import_run *r) {
-    const rd_kafka_metadata_t *target = r->target_metadata;
+static rd_kafka_resp_err_t ask_for_storage(struct import_side *side, const rd_kafka_metadata_t *metadata) {
     rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR_BROKER_NOT_AVAILABLE;
-    for (int i = 0; error && i < target->broker_cnt && !import_is_interrupted; i++)
-        error = side_find_storage(&r->job->target, target->brokers[i].id);
+    for (int i = 0; error && i < metadata->broker_cnt && !import_is_interrupted; i++)
+        error = side_find_storage(side, metadata->brokers[i].id);
+    return error;
+}
 
+/* A source of unknown storage can be copied too. */
+static bool find_storage(struct import_run *r) {
+    (void)ask_for_storage(&r->job->source, r->source_metadata);
+
+    const rd_kafka_resp_err_t error = ask_for_storage(&r->job->target, r->target_metadata);
     return !error || run_repeat(r, "the target does not describe its brokers: %s", rd_kafka_err2str(error));
 }
 
