@@ -36,7 +36,8 @@ struct import_side {
 
     /* From side_find_storage. */
     enum target_storage storage;
-    bool may_resend; /* it recognizes a batch that it has stored already */
+    bool may_resend;   /* it recognizes a batch that it has stored already */
+    bool is_described; /* of the source: that call has succeeded, or was refused */
 
     /* Produce requests of the writer, unless may_resend. The library's threads set the first three. */
     _Atomic int64_t open_count, ended_count;

@@ -189,10 +189,7 @@ static rd_kafka_resp_err_t ask_for_storage(struct import_side *side, const rd_ka
     return error;
 }
 
-/* A source of unknown storage can be copied too. */
 static bool find_storage(struct import_run *r) {
-    (void)ask_for_storage(&r->job->source, r->source_metadata);
-
     const rd_kafka_resp_err_t error = ask_for_storage(&r->job->target, r->target_metadata);
     return !error || run_repeat(r, "the target does not describe its brokers: %s", rd_kafka_err2str(error));
 }
@@ -217,6 +214,9 @@ bool survey_topics(struct import_run *r) {
         return false;
     }
 
+    /* A source of unknown storage can be copied too. */
+    if (!job->source.is_described)
+        job->source.is_described = !ask_for_storage(&job->source, r->source_metadata);
     if (!job->has_answered && !find_storage(r))
         return false;
     if (job_writes(job))

@@ -9,7 +9,7 @@ from confluent_kafka import TopicPartition
 from tests.bridge.standin.raw import Raw
 from tests.bridge.standin.rig import Rig
 from tests.bridge.test_bridge_start import refused
-from tests.operations.migration.sample_topics import fill, numbered, own_config, write
+from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
 from tests.support.direct import STRING
 from tests.support.faults import HEADER, REGISTER, REPLY, Faults, Link
 from tests.support.migration import Move, Side
@@ -87,6 +87,18 @@ def test_a_topic_that_persists_only_its_records_gets_a_warning(deploy):
 def test_the_setting_replicated_gets_a_warning_with_iggy_0_10(deploy, kind, durability, warnings):
     bridge = deploy(kind, TOPIC_DURABILITY=durability)
     assert len(bridge.gateway.lines("with IGGY_KAFKA_TOPIC_DURABILITY=replicated")) == warnings
+
+
+def test_a_later_flush_setting_gets_a_warning_and_leaves_the_topic_at_risk(deploy):
+    bridge = deploy("0.12", TOPIC_DURABILITY="replicated", LOG_LEVEL="debug")
+    side = Side(bridge.bootstrap)
+    side.create("orders")
+    alter(side, "orders", {"flush.messages": "1"})
+    assert 'topic="orders"' in bridge.gateway.wait_for_line("cannot persist an existing topic")
+
+    assert bridge.gateway.stop() == 0
+    (line,) = bridge.gateway.start().lines("a topic is at risk")
+    assert 'topic="orders"' in line
 
 
 def test_a_reset_behind_a_gap_gets_a_warning(deploy):

@@ -116,13 +116,15 @@ static void set_cluster(struct start *s, const struct iggy_stream *stream) {
     XXH128_canonicalFromHash((XXH128_canonical_t *)(void *)cluster->b, XXH3_128bits(in, sizeof in));
 }
 
-/* A number of topics, and as many of their names as fit. */
+/* The topics that are at risk, and as many of their names as fit. */
 struct topic_tally {
     int64_t count;
     char names[NAMES_BYTES_MAX];
 };
 
 static void tally_add(struct topic_tally *t, struct str name) {
+    log_line(LOG_DEBUG, "iggy", "a topic is at risk", LSTR("topic", name));
+
     const size_t len = strlen(t->names);
     t->count++;
     if (len + 1 + (size_t)name.len < sizeof t->names)

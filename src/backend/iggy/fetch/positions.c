@@ -74,7 +74,10 @@ void read_part_find_position(struct read_part *p) {
     p->has_position = true;
 
     const struct partition_identity now = partition_identity_of(p->topic->metadata, p->call->partition);
-    p->position.is_reused |= p->position.offset > 0 && partition_was_replaced(&p->identity, &now);
+    if (partition_was_replaced(&p->identity, &now)) {
+        p->position.is_reused |= p->position.offset > 0;
+        p->position.read_from = p->position.offset;
+    }
     p->identity = now;
 }
 

@@ -262,7 +262,7 @@ void read_part_claim(struct read_part *p, struct link *led) {
     claim->place = read_part_place(p, offset, &known);
     if (claim->chunks.count > 0 && memcmp(&p->key, &claim->place.key, sizeof p->key) != 0) {
         chunk_list_release(&claim->chunks); /* of an earlier incarnation */
-        claim->place.offset = p->call->offset;
+        claim->place.offset = p->position.read_from = p->call->offset;
     }
     p->key = claim->place.key;
     p->is_due = p->is_outdated = false;

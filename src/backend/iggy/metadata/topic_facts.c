@@ -294,8 +294,7 @@ static bool plan_persists(const struct topic_plan *plan, const struct bridge *b,
 static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
                                          const struct topic_plan *plan) {
     const uint32_t version = iggy_cluster_version(b->settings.cluster);
-    const bool persists =
-        plan_persists(plan, b, version) || rules->flush_messages == 1 || rules->flush_ms == 0;
+    const bool persists = plan_persists(plan, b, version) || rules_ask_for_sync(rules);
 
     /* With only one of the two durabilities, a restarted cluster needs all replicas to elect a primary. */
     if (persists && plan->by_fsync) {

@@ -73,6 +73,11 @@ enum status name_may(const struct bridge *b, struct topic_use use, struct str na
 /* The rules of a topic without any settings or defaults. Sizes and times of records have no limit. */
 struct topic_rules bridge_rules(const struct bridge *b);
 
+/* Whether these rules make a new topic persisted (D6-19). */
+static inline bool rules_ask_for_sync(const struct topic_rules *rules) {
+    return rules->flush_messages == 1 || rules->flush_ms == 0;
+}
+
 /* Whether Iggy's limit is the one that results from these rules. */
 bool topic_expiry_follows(const struct topic_facts *f, const struct topic_rules *rules);
 bool topic_size_follows(const struct topic_facts *f, const struct topic_rules *rules);

@@ -9,6 +9,7 @@
  */
 #include "backend/iggy/topics/topic_changes.h"
 #include "backend/iggy/topics/topics.h"
+#include "base/logging.h"
 #include "net/loop.h"
 
 #define TOO_SMALL                                                                                     \
@@ -87,6 +88,13 @@ static enum status configure_plan(struct change *c) {
     topic_rules_set_all(&changes.before, changes.shown);
     topic_rules_set_all(&changes.after, entry.settings);
     topic_update_write(&m->facts, m->version, &changes, &c->update);
+
+    if (!c->validate_only && !m->facts.persisted && rules_ask_for_sync(&changes.after) &&
+        !rules_ask_for_sync(&changes.before))
+        log_line_limited(
+            LOG_WARN, "iggy",
+            "Iggy cannot persist an existing topic, so flush.messages and flush.ms have no effect",
+            LSTR("topic", m->name));
 
     st = settings_note_limits(&entry.settings, &changes.after, &c->update, &c->memory);
     return st ? st : configure_prepare_record(c, entry);
