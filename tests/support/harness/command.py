@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 
 from tests import ROOT, TESTS
-from tests.support import builds, effort, wire
+from tests.support import builds, effort
 from tests.support.harness import inconclusive, schedule, tiers, versions, wheels
 from tests.support.harness.costs import Costs
 
@@ -213,11 +213,7 @@ def find_iggy_server():
     if not program.is_file():
         sys.exit("IGGY_SERVER must be the path of Apache Iggy's program iggy-server (tests/bridge/apache/README.md)")
     os.environ["IGGY_SERVER"] = str(program)
-
-    try:
-        print(versions.headline(), flush=True)
-    except (RuntimeError, OSError, wire.Silence) as error:
-        sys.exit(f"./test: FAILED: the version of IGGY_SERVER is unknown: {str(error) or 'no reply'}")
+    print(versions.headline(), flush=True)
 
 
 def main(scratch):
@@ -261,5 +257,7 @@ if __name__ == "__main__":
             sys.exit(main(Path(folder)))
     except subprocess.CalledProcessError as error:
         sys.exit(f"./test: FAILED: {' '.join(map(str, error.cmd))}")
+    except pytest.UsageError as error:
+        sys.exit(f"./test: FAILED: {error}")
     except KeyboardInterrupt:
         sys.exit(130)

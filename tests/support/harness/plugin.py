@@ -39,7 +39,7 @@ def pytest_configure(config):
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionstart(session):
     if session.config.option.tier == "apache" and apache.is_given():
-        apache.version()  # the workers inherit it
+        versions.headline()  # asks the server, so that the workers inherit its version
 
 
 def share_time(config, items):

@@ -13,6 +13,7 @@ import pytest
 
 from tests.support import apache, sdk, wire
 from tests.support.harness import tiers
+from tests.support.wait import TimedOut
 
 OTHER_PROTOCOL = "they need an Iggy client or the rules of protocol 0.11, and {}"
 NOT_REAL = "the stand-in lacks the separate nodes, the storage and the variables of Apache's server"
@@ -34,7 +35,12 @@ def reason_against(item: pytest.Item, any_version: bool) -> str | None:
 
 
 def headline() -> str:
-    version = apache.version()
+    """Raises pytest.UsageError if the server does not name its protocol."""
+    try:
+        version = apache.version()
+    except (RuntimeError, OSError, TimedOut, wire.Silence) as error:
+        raise pytest.UsageError(f"the version of IGGY_SERVER is unknown: {str(error) or 'no reply'}") from None
+
     server = "the stand-in" if apache.is_standin() else f"Iggy {version.release}".strip()
     return f"IGGY_SERVER is {server} with protocol {version.protocol}"
 
