@@ -83,12 +83,13 @@ class Bridge:
 
     @contextlib.contextmanager
     def iggy_killed(self, is_synced: bool = False) -> Iterator[None]:
-        """With crash_rules: Iggy is down during the block, and then starts as Losses.recover() says."""
-        with self.iggy_outage():
+        """Iggy is down during the block. With crash_rules, it then starts as Losses.recover() describes."""
+        with self.iggy_outage() if self.losses else contextlib.nullcontext():
             self.server.kill()
             yield
             self.server.start()
-            self.losses.recover(is_synced)
+            if self.losses:
+                self.losses.recover(is_synced)
 
     def kill_iggy(self, is_synced: bool = False) -> None:
         """The same, and Iggy starts again at once."""

@@ -7,18 +7,21 @@ import time
 
 from tests.bridge.cluster.faults.blows import EXTRA
 from tests.bridge.cluster.faults.ordeal import deck, say
+from tests.bridge.kinds import protocol_of
 from tests.support.application import PATIENCE, flow
 from tests.support.deployment import deployment
 from tests.support.kafka_cluster import KafkaCluster
 from tests.support.kwire import Conn
-from tests.support.ledger import AT_LEAST_ONCE, REREAD, Ledger
+from tests.support.ledger import AT_LEAST_ONCE, GAP, REREAD, Ledger
 from tests.support.relay import Distance
+from tests.support.standin import Standin
 from tests.support.steady import IDEMPOTENT, Steady
 
 CLIENTS = ("java", "java-3.9", "franz-go", "librdkafka-idempotent", "librdkafka")
 PARTITIONS = 6
 PAUSE_SECONDS = 0.005  # between two records of a client, so at 20 ms a write is always in flight
 DOWN_SECONDS_MAX = 3
+WITH_CRASH_RULES = ("0.11", "0.12", "node")
 
 
 class Gateway:
@@ -42,19 +45,19 @@ class Gateway:
         gateway.start()
 
     def restart_iggy(self, _go_on):
-        self.servers.server.stop()
-        self.stay_down()
-        self.servers.server.start()
+        with self.servers.iggy_outage() if isinstance(self.servers.proxy, Standin) else contextlib.nullcontext():
+            self.servers.server.stop()
+            self.stay_down()
+            self.servers.server.start()
 
     def kill_iggy(self, _go_on):
         """The reset of a connection can destroy the responses that are under way. The relay always does."""
-        relay = self.servers.proxy
+        relay = isinstance(self.servers.proxy, Distance) and self.servers.proxy
         if relay:
             relay.cut(silent=False)
-        self.servers.server.kill()
-        self.stay_down()
+        with self.servers.iggy_killed():
+            self.stay_down()
 
-        self.servers.server.start()
         if relay:
             relay.mend()
 
@@ -103,14 +106,17 @@ class Control(Gateway):
         self.servers.elect_preferred()
 
 
-def start_client(name, bootstrap, folder):
+def create_topic(name, bootstrap):
     with Conn(bootstrap.split(",")[0]) as conn:
         creation = {"topics": [{"name": name, "n": PARTITIONS, "rf": -1}], "timeout": 60_000}
         assert conn.rq("CreateTopics", 4, creation)["topics"][0]["err"] == 0
 
+
+def start_client(name, bootstrap, folder, has_gaps):
+    """has_gaps: a kill can leave unused offsets. The ledger still finds each record that a group skips."""
     library = name.removesuffix("-idempotent")
     is_idempotent = library != name or name.startswith(IDEMPOTENT)
-    ledger = Ledger(REREAD, *(() if is_idempotent else AT_LEAST_ONCE))
+    ledger = Ledger(REREAD, *(() if is_idempotent else AT_LEAST_ONCE), *([GAP] if has_gaps else []))
     variables = {"IDEMPOTENT": "1"} if library != name else {}
     return Steady(library, bootstrap, folder, PARTITIONS, PAUSE_SECONDS, ledger, name, variables)
 
@@ -120,7 +126,8 @@ def servers_of(kind, folder, is_cluster, round_trip_ms):
         return KafkaCluster(folder), Control
 
     between = (lambda address: Distance(address, round_trip_ms / 1000)) if round_trip_ms else None
-    servers = deployment(kind, folder, gateways=3 if is_cluster else None, between=between, AUTO_CREATE_TOPICS=None)
+    settings = {"between": between, "crash_rules": kind in WITH_CRASH_RULES, "AUTO_CREATE_TOPICS": None}
+    servers = deployment(kind, folder, gateways=3 if is_cluster else None, **settings)
     return servers, Cluster if is_cluster else Gateway
 
 
@@ -132,7 +139,13 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
 
     with servers, contextlib.ExitStack() as stack:
         run, bootstrap = make(servers, chance), servers.bootstrap
-        clients = [stack.enter_context(start_client(name, bootstrap, folder)) for name in names]
+        for name in names:
+            create_topic(name, bootstrap)
+        if kind in WITH_CRASH_RULES:
+            servers.kill_iggy()  # later kills meet no empty partition
+
+        has_gaps = protocol_of(kind) == "0.11"
+        clients = [stack.enter_context(start_client(name, bootstrap, folder, has_gaps)) for name in names]
         stack.callback(lambda: print(dict(counts), *clients, sep="\n"))
         for client in clients:
             client.join(f"{client.topic}-readers", "classic")

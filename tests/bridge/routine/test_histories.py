@@ -7,7 +7,8 @@ from tests.support import effort
 
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
 
-SIZES = [pytest.param("0.11", 8, marks=pytest.mark.release), pytest.param("apache", 25, marks=pytest.mark.apache)]
+SIZES = [pytest.param(kind, 8, marks=pytest.mark.release) for kind in ("0.11", "0.12")]
+SIZES += [pytest.param("apache", 25, marks=pytest.mark.apache)]
 
 
 def test_each_event_once(tmp_path):
@@ -20,6 +21,12 @@ def test_each_event_once(tmp_path):
 @pytest.mark.parametrize(("kind", "count"), SIZES)
 def test_many_events(kind, count, gateways, round_trip_ms, tmp_path):
     play(kind, tmp_path, effort.seed(), count, is_cluster=gateways == "cluster", round_trip_ms=round_trip_ms)
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("gateways", ["cluster", "single"])
+def test_many_events_on_the_stand_in(gateways, tmp_path):
+    play("node", tmp_path, effort.seed(), 8, is_cluster=gateways == "cluster")
 
 
 @pytest.mark.release

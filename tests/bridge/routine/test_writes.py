@@ -9,6 +9,7 @@ from tests.support.application import read_log
 from tests.support.asks import connect, done
 from tests.support.deployment import deployment
 from tests.support.kwire import batch, mktopic, perr
+from tests.support.losses import FIRST
 from tests.support.metrics import metrics
 from tests.support.relay import Relay, _frames
 from tests.support.wait import wait_until
@@ -78,15 +79,27 @@ def hiding(kind, **settings):
 @pytest.mark.parametrize("numbers", [{"pid": 7, "epoch": 0, "seq": 1}, {}], ids=["idempotent", "plain"])
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_write_is_acknowledged_after_the_kill_of_iggy_that_has_lost_its_result(kind, numbers):
-    with hiding(kind) as bridge, connect(bridge) as conn:
+    with hiding(kind, crash_rules=kind == "0.11") as bridge, connect(bridge) as conn:
         send(conn, b"second", **numbers)
         wait_until(lambda: bridge.proxy.hidden, "the write")
-        bridge.server.kill()
-        bridge.proxy.lose()
+        with bridge.iggy_killed():
+            bridge.proxy.lose()
 
-        bridge.server.start()
         bridge.proxy.mend()
         assert done(perr(conn.response()))["base"] == 1
+        assert stored(bridge.bootstrap) == [b"first", b"second"]
+
+
+def test_a_write_without_a_result_is_found_behind_a_gap():
+    with hiding("0.11", crash_rules=True) as bridge, connect(bridge) as conn:
+        bridge.kill_iggy()
+        send(conn, b"second", pid=7, epoch=0, seq=1)
+        wait_until(lambda: bridge.proxy.hidden, "the write")
+        with bridge.iggy_killed():
+            bridge.proxy.lose()
+
+        bridge.proxy.mend()
+        assert done(perr(conn.response()))["base"] == FIRST
         assert stored(bridge.bootstrap) == [b"first", b"second"]
 
 
