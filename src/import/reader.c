@@ -7,6 +7,7 @@
 #define WAIT_MS              2
 #define VERSION_WITH_BACKOFF 0x02020000
 #define LEADER_CHECK_MS      2000 /* of silence */
+#define GAP_CHECKS_MAX       100  /* of a reader, at a server that may or may not be a gateway */
 
 struct open_span {
     const struct read_span *span;
@@ -30,6 +31,7 @@ struct span_reader {
     int64_t progress_ms; /* 0: a message has come since the last wait */
     int64_t checked_ms;  /* when the leaders were last looked up, or the silence began */
     bool may_have_paused;
+    int32_t gap_checks_count;
 };
 
 struct span_reader *span_reader_new(struct import_run *r, struct import_side *side,
@@ -182,8 +184,9 @@ static void on_error(struct span_reader *reader, struct import_part *p, rd_kafka
  */
 static bool check_gap(struct span_reader *reader, const struct open_span *open) {
     struct import_side *side = reader->side;
-    if (side->storage == STORAGE_LOG || (side->storage == STORAGE_UNKNOWN && open->next > 0))
+    if (side->storage == STORAGE_LOG || reader->gap_checks_count == GAP_CHECKS_MAX)
         return true;
+    reader->gap_checks_count += side->storage == STORAGE_UNKNOWN;
 
     const struct import_part *p = open->span->part;
     int64_t start = 0, end = 0;

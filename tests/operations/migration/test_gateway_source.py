@@ -11,6 +11,7 @@ from tests.support.migration import Move, Side, lines_with
 pytestmark = pytest.mark.build("asan")
 
 FETCH = b"\0\1"
+BROKER, CLUSTER_AUTHORIZATION_FAILED = 4, 31
 
 
 class BeforeFetch(KafkaRelay):
@@ -27,8 +28,14 @@ class BeforeFetch(KafkaRelay):
             yield frame
 
 
-@pytest.mark.parametrize("copied", [0, 5])
-def test_records_that_are_deleted_during_the_copy_stop_their_partition(deploy, embedded, tmp_path, copied):
+def deny_brokers(response):
+    for resource in response["res"]:
+        if resource["type"] == BROKER:
+            resource.update(err=CLUSTER_AUTHORIZATION_FAILED, configs=[])
+
+
+@pytest.mark.parametrize(("copied", "is_restricted"), [(0, False), (5, False), (5, True)])
+def test_records_that_are_deleted_during_the_copy_stop_their_partition(deploy, embedded, tmp_path, copied, is_restricted):
     bridge = deploy("0.11")
     move = Move(Side(bridge.bootstrap), embedded, tmp_path)
     topic = move.name("orders")
@@ -39,6 +46,8 @@ def test_records_that_are_deleted_during_the_copy_stop_their_partition(deploy, e
     write(move.source, topic, numbered(10, first=copied))
     iggy = Side(bridge.server.bootstrap)
     with contextlib.closing(BeforeFetch(bridge.bootstrap, lambda: trim(iggy, topic, 0, copied + 3))) as relay:
+        if is_restricted:
+            relay.on("DescribeConfigs", deny_brokers)
         output = move.run(f"--from={relay.address}", code=1)
 
     assert lines_with(output, f"the source has deleted the offsets {copied} to {copied + 2}"), output
