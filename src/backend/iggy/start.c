@@ -23,6 +23,12 @@
 #define NAMES_BYTES_MAX  512                          /* of topics in one warning */
 #define NEW_STREAM_US    ((uint64_t)10 * 1000 * 1000) /* another gateway has created it, and is still starting */
 
+/* The topics that are at risk, and as many of their names as fit. */
+struct topic_tally {
+    int64_t count;
+    char names[NAMES_BYTES_MAX];
+};
+
 struct start {
     struct bridge *bridge;
     struct blocking server;
@@ -30,6 +36,7 @@ struct start {
     struct str stream; /* the default stream */
     bool is_new;       /* no gateway has served clients from it */
     char *reason;      /* REASON_BYTES */
+    struct topic_tally records_at_risk, offsets_at_risk;
 };
 
 /* Writes the reason, as one sentence. Returns st. */
@@ -116,12 +123,6 @@ static void set_cluster(struct start *s, const struct iggy_stream *stream) {
     XXH128_canonicalFromHash((XXH128_canonical_t *)(void *)cluster->b, XXH3_128bits(in, sizeof in));
 }
 
-/* The topics that are at risk, and as many of their names as fit. */
-struct topic_tally {
-    int64_t count;
-    char names[NAMES_BYTES_MAX];
-};
-
 static void tally_add(struct topic_tally *t, struct str name) {
     log_line(LOG_DEBUG, "iggy", "a topic is at risk", LSTR("topic", name));
 
@@ -131,26 +132,23 @@ static void tally_add(struct topic_tally *t, struct str name) {
         snprintf(t->names + len, sizeof t->names - len, "%s%.*s", len > 0 ? "," : "", name.len, name.ptr);
 }
 
-/* Buffered topics of other streams, and later ones, are noticed when a producer uses them. */
-static void check_durability(struct start *s, const struct iggy_get_stream_res *res) {
+static void tally_stream(struct start *s, struct str stream, const struct iggy_get_stream_res *res) {
     const uint32_t version = s->server.request.version;
-    struct topic_tally records = {0}, offsets = {0};
-
     for (uint32_t i = 0; i < res->stream.topics_count; i++) {
+        const struct iggy_place place = {stream, res->topics[i].name};
+        struct str name;
+        bool shadowed;
+        if (!topic_map_name_of(s->bridge->settings.topic_map, &place, &name, &shadowed))
+            continue;
+
         struct topic_facts f;
-        topic_facts_of(s->bridge, version, s->stream, &res->topics[i], &f);
+        topic_facts_of(s->bridge, version, stream, &res->topics[i], &f);
         if (f.is_buffered)
-            tally_add(&records, res->topics[i].name);
+            tally_add(&s->records_at_risk, name);
         else if (protocol_has_external_groups(version) && f.replicas_count == 1 && !f.persists_offsets &&
                  !f.is_internal)
-            tally_add(&offsets, res->topics[i].name);
+            tally_add(&s->offsets_at_risk, name);
     }
-
-    if (records.count > 0)
-        topics_warn_of_buffers(s->bridge, str_of(records.names), records.count);
-    if (offsets.count > 0 && s->bridge->settings.durability != DURABILITY_BUFFERED)
-        log_line(LOG_WARN, "iggy", "a crash of Iggy can lose the committed offsets of these topics",
-                 LINT("count", offsets.count), LSTR("topics", str_of(offsets.names)));
 }
 
 /* The topic map can give the name of a topic of this stream to another Iggy topic. */
@@ -169,22 +167,28 @@ static void warn_of_hidden(const struct start *s, const struct iggy_get_stream_r
 static void check_stream(struct start *s, const struct iggy_get_stream_res *res) {
     warn_of_hidden(s, res);
     set_cluster(s, &res->stream);
-    check_durability(s, res);
+    s->records_at_risk = s->offsets_at_risk = (struct topic_tally){0};
+    tally_stream(s, s->stream, res);
     s->is_new |= res->stream.topics_count == 0 &&
                  res->stream.created_at_us > (uint64_t)clock_wall_us() - NEW_STREAM_US;
 }
 
+/* out is valid until the next request. */
+static enum status get_stream(struct start *s, struct str stream, struct arena *a,
+                              struct iggy_get_stream_res *out) {
+    const struct iggy_stream_req in = {.stream = iggy_by_name(stream)};
+    enum status st = call(s, IGGY_CMD_get_stream, &in);
+    if (!st)
+        st = iggy_request_decode(&s->server.request, a, out);
+    return !st && !out->found ? ST_NOT_FOUND : st;
+}
+
 /* ST_NOT_FOUND: the stream does not exist; then no reason is written. */
 static enum status read_stream(struct start *s) {
-    const struct iggy_stream_req in = {.stream = iggy_by_name(s->stream)};
     struct iggy_get_stream_res res = {.found = false};
     struct arena a;
-    enum status st = call(s, IGGY_CMD_get_stream, &in);
     arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
-    if (!st)
-        st = iggy_request_decode(&s->server.request, &a, &res);
-    if (!st && !res.found)
-        st = ST_NOT_FOUND;
+    const enum status st = get_stream(s, s->stream, &a, &res);
     if (!st)
         check_stream(s, &res);
     else if (st != ST_NOT_FOUND)
@@ -253,7 +257,28 @@ static void warn_of_meta_stream(const struct bridge *b) {
                      LSTR("stream", stream));
 }
 
-static void warn_of_durability(const struct bridge *b) {
+/* A buffered topic that cannot be read now, or is created later, is noticed when a producer uses it. */
+static void tally_other_streams(struct start *s) {
+    struct str stream;
+    for (size_t at = 0; topic_map_next_stream(s->bridge->settings.topic_map, &at, &stream);) {
+        struct iggy_get_stream_res res = {.found = false};
+        struct arena a;
+        arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
+        if (!str_equal(stream, s->stream) && !get_stream(s, stream, &a, &res))
+            tally_stream(s, stream, &res);
+        arena_release(&a);
+    }
+}
+
+static void warn_of_durability(struct start *s) {
+    struct bridge *b = s->bridge;
+    tally_other_streams(s);
+
+    if (s->records_at_risk.count > 0)
+        topics_warn_of_buffers(b, str_of(s->records_at_risk.names), s->records_at_risk.count);
+    if (s->offsets_at_risk.count > 0)
+        log_line(LOG_WARN, "iggy", "a crash of Iggy can lose the committed offsets of these topics",
+                 LINT("count", s->offsets_at_risk.count), LSTR("topics", str_of(s->offsets_at_risk.names)));
     if (b->settings.durability == DURABILITY_REPLICATED && protocol_loses_unsynced(b->version))
         log_line(LOG_WARN, "iggy",
                  "with IGGY_KAFKA_TOPIC_DURABILITY=replicated, a kill of this Iggy server loses acknowledged "
@@ -286,11 +311,11 @@ enum status bridge_connect(struct bridge *b, char reason_out[512]) {
     }
     if (!st && !settings->has_cluster_log)
         find_epoch(&s);
+    if (!st && settings->durability != DURABILITY_BUFFERED)
+        warn_of_durability(&s);
     blocking_close(&s.server);
 
-    if (!st) {
+    if (!st)
         warn_of_meta_stream(b);
-        warn_of_durability(b);
-    }
     return st;
 }
