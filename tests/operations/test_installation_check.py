@@ -79,8 +79,11 @@ def assert_nothing_is_left(bridge: Bridge) -> None:
     admin = AdminClient({"bootstrap.servers": bridge.bootstrap, "log_level": 0})
     wait_until(lambda: NAME not in "".join(admin.list_topics(timeout=60).topics), "the topic's deletion")
 
-    groups = admin.list_consumer_groups().result(60)
-    assert not groups.valid and not groups.errors
+    def complete_listing() -> Any:
+        groups = admin.list_consumer_groups().result(60)
+        return not groups.errors and groups
+
+    assert not wait_until(complete_listing, "the coordinators", pause=0.2).valid
 
 
 def check_with_kill(bridge: Bridge) -> Report:
@@ -139,6 +142,7 @@ def test_apaches_server_passes_with_a_kill(deploy: Deploy) -> None:
 
 
 @pytest.mark.apache
+@pytest.mark.real_iggy
 def test_a_buffered_topic_fails_on_apaches_server(deploy: Deploy) -> None:
     report = check_with_kill(deploy("apache", TOPIC_DURABILITY="buffered"))
     assert LOST in report.failures and "buffered" in report.text
