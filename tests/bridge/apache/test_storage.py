@@ -10,6 +10,7 @@ import pytest
 from confluent_kafka import Consumer
 
 from tests.support.apache import APACHE_NODES, version
+from tests.support.application import RETRIED
 from tests.support.asks import EARLIEST, LATEST, cluster_id, commit, commits, offset_at, setting, try_commit, write
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, batches, fetch, fetch_all, list_offset, mktopic, perr, produce
@@ -172,6 +173,17 @@ def wait_for_deletion(conn, topic):
     wait_until(lambda: list_offset(conn, topic, 0, EARLIEST)["off"] >= 20, f"{topic} expires", SECONDS)
 
 
+def fetch_deleted(conn, topic, offset):
+    """(error, offsets) of the first response that lacks this record. Each node deletes its copy at its own time."""
+
+    def result():
+        part = perr(fetch(conn, [(topic, 0, offset)], wait=5000))
+        offsets = [one.off for found in batches(part["rec"] or b"") for one in found["recs"]]
+        return part["err"] not in RETRIED and offset not in offsets and (part["err"], offsets)
+
+    return wait_until(result, f"no copy has offset {offset}", SECONDS, pause=0.5)
+
+
 def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
     conn = connect(bridge)
     fill(conn, "expiring", {"retention.ms": "3000"})
@@ -183,12 +195,9 @@ def test_records_expire_in_segments_of_the_size_that_the_client_chose(bridge):
 
     # Where Iggy can reserve offsets, a consumer at offset 0 gets the first record (D2-23).
     wait_until(lambda: list_offset(conn, "expiring", 0, EARLIEST)["off"] == 24, "the last full segment expires", SECONDS)
-    at_0, overtaken = (perr(fetch(conn, [("expiring", 0, offset)], wait=5000)) for offset in (0, 10))
-    assert overtaken["err"] == OFFSET_OUT_OF_RANGE
-    if len(bridge.server.nodes) == 1 and version().generation == "0.11":
-        assert (at_0["err"], [one.off for found in batches(at_0["rec"]) for one in found["recs"]]) == (0, [24])
-    else:
-        assert at_0["err"] == OFFSET_OUT_OF_RANGE
+    can_reserve = len(bridge.server.nodes) == 1 and version().generation == "0.11"
+    assert fetch_deleted(conn, "expiring", 0) == ((0, [24]) if can_reserve else (OFFSET_OUT_OF_RANGE, []))
+    assert fetch_deleted(conn, "expiring", 10) == (OFFSET_OUT_OF_RANGE, [])
 
 
 @pytest.mark.protocol_0_11
