@@ -245,7 +245,7 @@ def test_a_failing_command_is_reported_apart_from_its_output(deploy: Deploy) -> 
 @RELEASE
 def test_a_hanging_command_is_ended_with_its_children(deploy: Deploy) -> None:
     bridge = deploy("0.12")
-    report = check(bridge.bootstrap, "--timeout=15", "--kill-command=sleep 600 & echo $!; wait")
+    report = check(bridge.bootstrap, "--timeout=30", "--kill-command=sleep 600 & echo $!; wait")
 
     assert report.status == 3 and "Iggy may be down: the time limit has passed" in report.text
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
@@ -265,7 +265,8 @@ def test_a_signal_leaves_nothing(deploy: Deploy, name: str) -> None:
 @RELEASE
 def test_the_topic_and_the_group_are_named_if_iggy_stays_down(deploy: Deploy) -> None:
     bridge = deploy("0.12")
-    report = check(bridge.bootstrap, "--timeout=15", action=lambda _: bridge.server.kill())
+    report = check(bridge.bootstrap, "--timeout=30", action=lambda _: bridge.server.kill())
 
     assert report.status == 3 and not report.failures
     assert re.findall(rf"could not delete the (\w+) {NAME}-\w+", report.text) == ["topic", "group"]
+    assert "Check that --kill-command has started Iggy again" in report.text

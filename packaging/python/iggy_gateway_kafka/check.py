@@ -115,7 +115,7 @@ class Check:
         self.step = "connect"
         self.deadline = time.monotonic() + options.timeout
         self.signal_number = 0
-        self.has_failed = self.has_group = False
+        self.has_failed = self.has_group = self.awaits_restart = False
         self.creation: Future[Any] | None = None
 
         # Clients stay open until the exit: the end of a producer's session can make Iggy sync its partitions.
@@ -279,6 +279,7 @@ class Check:
                     os.write(sys.stderr.fileno(), os.pread(output.fileno(), 4096, 0))
                 raise
 
+        self.awaits_restart = True
         say("kill", "the command has succeeded")
 
     def verdict(self, claim: str, fault: str, advice: str) -> None:
@@ -316,6 +317,7 @@ class Check:
         producer = self.new_producer()
         late = [self.produce(producer, partition, 2 * RECORDS) for partition in PARTITIONS]
         newest = set().union(*late)
+        self.awaits_restart = False
 
         fresh = self.new_consumer(kafka.OFFSET_BEGINNING, *PARTITIONS)
         stored = self.consume(fresh, newest)
@@ -401,6 +403,8 @@ def report(check: Check) -> int:
         is_complete = True
     except (Incomplete, kafka.KafkaException, OSError) as error:
         say("ERROR", f"could not {check.step}: {reason_of(error)}")
+        if check.awaits_restart:
+            say("", "Check that --kill-command has started Iggy again. If Iggy starts slowly, raise --timeout.")
     finally:
         signal_number = check.signal_number
         is_complete &= check.clean_up()
