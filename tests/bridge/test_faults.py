@@ -13,11 +13,11 @@ import pytest
 from tests.bridge.kinds import ONE_NODE, protocol_of
 from tests.bridge.load import DEADLINE, GRACE, Asker, Reader, Writer, create, ends_of
 from tests.support import effort
-from tests.support.bridge import gateway
+from tests.support.bridge import GENERATIONS, gateway
 from tests.support.deployment import deployment
 from tests.support.faults import Faults, Plan
 from tests.support.fetchers import checked_fetches
-from tests.support.ledger import AT_LEAST_ONCE, Ledger
+from tests.support.ledger import AT_LEAST_ONCE, GAP, Ledger
 
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("asan", "release")]
 
@@ -81,7 +81,8 @@ class Load:
 
     def judge(self):
         """Complaints about what is stored. A new gateway reads it, which has no write in its cache."""
-        with gateway(self.bridge.server.iggy_address, **self.bridge.settings) as new:
+        address = self.bridge.losses.address if self.bridge.losses else self.bridge.server.iggy_address
+        with gateway(address, **self.bridge.settings) as new:
             again = Reader(new.bootstrap, self.topic, PARTITIONS, self.ledger)
             again.start()
             missing = again.read_to(ends_of(self.bridge.bootstrap, self.topic, PARTITIONS), DEADLINE)
@@ -92,11 +93,14 @@ class Load:
         return self.ledger.verdict() + [f"a new consumer gets no further than {one}" for one in missing] + again.complaints
 
 
-def run(generation, plan, during=None):
+def run(generation, plan, during=None, kills=False):
     keep = os.environ.get("KEEP")
     folder = tempfile.mkdtemp(prefix="faults-", dir=keep) if keep else None
-    with deployment(generation, folder, between=lambda address: Faults(address, SEED)) as bridge:
+    relay = {"crash_rules": True} if kills and generation in GENERATIONS else {"between": lambda address: Faults(address, SEED)}
+    with deployment(generation, folder, **relay) as bridge:
         ledger = Ledger(*AT_LEAST_ONCE) if protocol_of(generation) == "0.11" and not during else Ledger()
+        if kills and protocol_of(generation) == "0.11":
+            ledger.tolerate([GAP], None)
         load = Load(bridge, "numbered", SEED, ledger)
         with checked_fetches(bridge.bootstrap, {"numbered": PARTITIONS}):
             time.sleep(0.3)
@@ -128,8 +132,13 @@ def test_a_server_that_restarts_loses_nothing_acknowledged(generation, how):
         end = time.monotonic() + SECONDS
         while time.monotonic() < end:
             time.sleep(rng.uniform(0.5, 2.0))
-            bridge.server.kill() if how == "kill" else bridge.server.stop()
-            time.sleep(rng.choice((0.0, 0.3, 1.5)))
-            bridge.server.start()
+            down_seconds = rng.choice((0.0, 0.3, 1.5))
+            if how == "kill":
+                with bridge.iggy_killed():
+                    time.sleep(down_seconds)
+            else:
+                bridge.server.stop()
+                time.sleep(down_seconds)
+                bridge.server.start()
 
-    run(generation, Plan(), restarts)
+    run(generation, Plan(), restarts, kills=how == "kill")

@@ -100,14 +100,13 @@ def test_members_continue_after_each_kind_of_failure(kind):
 
 @pytest.mark.parametrize("kind", [*LONG, pytest.param("apache", marks=pytest.mark.apache)])
 def test_members_outlive_a_crash_of_iggy_and_a_stop_does_not_wait_for_it(kind):
-    with deployment(kind, gateways=2, **SETTINGS) as gateways:
+    with deployment(kind, gateways=2, crash_rules=kind != "apache", **SETTINGS) as gateways:
         members = join_everywhere(gateways)
-        gateways.server.kill()
-        gateways.stop(2)
-        assert "Iggy has not confirmed the stop" in gateways[2].log()
-        wait_until(lambda: gateways.owner(members[1][0].group) == 2, "the gateway drops its groups", SECONDS)
+        with gateways.iggy_killed():
+            gateways.stop(2)
+            assert "Iggy has not confirmed the stop" in gateways[2].log()
+            wait_until(lambda: gateways.owner(members[1][0].group) == 2, "the gateway drops its groups", SECONDS)
 
-        gateways.server.start()
         go_on(gateways, members, 2)
 
 
