@@ -127,6 +127,10 @@ class Standin:
         """The partition skips `size` offsets before its next message. No send may be running."""
         self._do("gap", stream=stream, topic=topic, partition=partition, size=size)
 
+    def keep_producers(self) -> None:
+        """For a listener with earlier data: producers continue their sequences, as after a restart of Iggy."""
+        self._do("keep_producers")
+
     def forget_producers(self):
         self._do("forget_producers")
 

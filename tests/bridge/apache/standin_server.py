@@ -84,9 +84,13 @@ def serve(node: int, addresses: list[str]) -> None:
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 
     listener = Server(os.getcwd(), f"data-{node}", iggy=True, IGGY_LISTEN_VERSIONS="0.12", FSYNC="never")
+    is_restart = Path(listener.data).exists()
     rules = crash_rules if len(addresses) == 1 else contextlib.nullcontext
+
     with listener.start(ENDS_WITH_PARENT), rules(listener.iggy_address) as upstream:
         standin = Standin(upstream, len(addresses))
+        if is_restart:
+            standin.keep_producers()
         relays = start_relays(standin, addresses)
 
         while not stopping.wait(CHECK_SECONDS):

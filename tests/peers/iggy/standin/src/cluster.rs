@@ -83,6 +83,8 @@ pub struct Cluster {
     pub factors: HashMap<(u32, u64), u32>,
     /// `cluster.default_replication_factor`. Without it, every node has a copy.
     pub default_factor: Option<u32>,
+    /// The listener has producers from before this process, so it alone judges their sequences.
+    pub has_earlier_producers: bool,
 }
 
 impl Cluster {

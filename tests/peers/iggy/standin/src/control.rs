@@ -93,6 +93,7 @@ fn change_cluster(world: &World, command: &Command) {
             node.frontier = Frontier::new(command.flag("on"));
         }
         "cut" => cluster.nodes.iter_mut().for_each(|node| node.cuts += 1),
+        "keep_producers" => cluster.has_earlier_producers = true,
         "forget_producers" => cluster.groups.values_mut().for_each(|group| group.producers.clear()),
         other => panic!("no command {other}"),
     }

@@ -32,6 +32,7 @@ async fn append(call: &Call<'_>, key: Key, producer: Option<BatchProducer>) -> O
     // iggy_common, `IggyError::ProducerUnknown`.
     if let Some(producer) = producer
         && producer.base_sequence() != 0
+        && !call.world.cluster.borrow().has_earlier_producers
         && !call.world.cluster.borrow_mut().group(key).producers.contains(&producer.producer_id())
     {
         return Err(IggyError::ProducerUnknown.into());
