@@ -13,7 +13,7 @@ def cases(*choices: Iterable[str], usual: Iterable[str] = (), sites: Iterable[st
     combinations = {"-".join(one): one for one in itertools.product(sites, *choices)}
     assert combinations.keys() >= set(usual)
 
-    def mark(name: str) -> pytest.MarkDecorator:
+    def mark(name: str) -> pytest.MarkDecorator | list[pytest.MarkDecorator]:
         if name.startswith("apache"):
             return [pytest.mark.apache, pytest.mark.protocol_0_11]
         return pytest.mark.repeated("release") if name in usual else pytest.mark.release

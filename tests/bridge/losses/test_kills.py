@@ -180,6 +180,7 @@ def test_a_stopped_group_gets_all_new_records_after_the_loss_of_all_old_ones(sit
     with bridge_with_gaps(site) as bridge:
         produce(bridge, "lost", 10)
         commit(bridge, dict.fromkeys(PARTITIONS, 4))
+        wait_until(lambda: not any(metrics(one)["cluster_unmirrored_groups"][()] for one in bridge.brokers))
 
         bridge.kill_iggy()
         new = produce(bridge, "new", 100)
@@ -187,6 +188,7 @@ def test_a_stopped_group_gets_all_new_records_after_the_loss_of_all_old_ones(sit
 
         with member_of(bridge) as member:
             assert member.read_to(ends_of(new)) == new
+        assert any(one.lines("the mirror lacks a commit") for one in bridge.brokers)
 
 
 @pytest.mark.parametrize("site", cases(sites=["0.11", "0.12"], usual=["0.11"]))
