@@ -40,7 +40,7 @@ pytestmark = [mark.apache, mark.alone]
 def test_marked(case): pass
 
 def test_wrong_wire(): wire.Connection("no address")
-def test_wrong_sdk(): sdk.Client("no SDK", "no address")
+def test_wrong_sdk(): sdk.Client("python-0.11", "no address")
 """
 
 Run = Callable[..., subprocess.CompletedProcess[str]]
@@ -94,7 +94,7 @@ def test_the_last_lines_name_a_newer_protocol_and_the_tests_that_did_not_run(run
     assert done.stdout.splitlines()[-6:-1] == [
         "NOT RUN, because they need an Iggy client or the rules of protocol 0.11, and the server has 0.12.2:",
         "  1 of tests/test_sample.py",
-        "NOT RUN, because the stand-in lacks the separate nodes, the storage and the variables of Apache's server:",
+        "NOT RUN, because the stand-in lacks the separate nodes, storage, TLS and variables of Apache's server:",
         "  1 of tests/test_sample.py",
         "IGGY_SERVER is the stand-in with protocol 0.12.2",
     ]

@@ -69,6 +69,7 @@ def kafka_consumer(address, count):
         *(pytest.param("apache", one, "python", marks=pytest.mark.apache) for one in ("java", "librdkafka")),
     ],
 )
+@pytest.mark.protocol_0_11
 def test_each_key_has_its_records_once_and_in_order(kind, partitioner, language, kafka, deploy, tmp_path):
     target = deploy(kind, iggy=True, GROUP_INITIAL_REBALANCE_DELAY_MS=0)
     shell = Shell(tmp_path, kafka, target, partitioner, language)

@@ -4,6 +4,7 @@ A test runs on any version unless it has the marker `protocol_0_11`. Without tha
 clients fail it on every server, so a missing marker also shows on a server with protocol 0.11."""
 
 import contextlib
+import subprocess
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Iterator
@@ -16,7 +17,7 @@ from tests.support.harness import tiers
 from tests.support.wait import TimedOut
 
 OTHER_PROTOCOL = "they need an Iggy client or the rules of protocol 0.11, and {}"
-NOT_REAL = "the stand-in lacks the separate nodes, the storage and the variables of Apache's server"
+NOT_REAL = "the stand-in lacks the separate nodes, storage, TLS and variables of Apache's server"
 
 
 def _has(item: pytest.Item, marker: str) -> bool:
@@ -71,8 +72,15 @@ def _refuse(*_arguments: Any, **_named: Any) -> NoReturn:
 @contextlib.contextmanager
 def guarded(item: pytest.Item) -> Iterator[None]:
     """Surrounds a test and its fixtures."""
+    spawn = subprocess.Popen.__init__
+
+    def spawn_without_sdk(process: Any, args: Any, *more: Any, **options: Any) -> None:
+        if any(command[0] in str(args) for command in sdk.SDKS.values()):
+            _refuse()
+        spawn(process, args, *more, **options)
+
     with pytest.MonkeyPatch.context() as patch:
         if item.get_closest_marker("apache") and not _has(item, "protocol_0_11"):
             patch.setattr(wire.Connection, "__init__", _refuse)
-            patch.setattr(sdk.Client, "__init__", _refuse)
+            patch.setattr(subprocess.Popen, "__init__", spawn_without_sdk)
         yield
