@@ -46,8 +46,9 @@ def holds(log, offset, records):
 
 
 class Partition:
-    def __init__(self, topic, number):
+    def __init__(self, topic, number, moves_to_start=False):
         self.topic, self.number = topic, number
+        self.moves_to_start = moves_to_start  # an offset below the start gets the first record (D2-79)
         self.log = []  # what a consumer may read now, without gaps
         self.older = []  # the logs that were replaced since settle()
         self.end_settled = 0  # the end at settle()
@@ -112,7 +113,7 @@ class Partition:
         allowed = {NOT_LEADER} if self.is_troubled else set()
         if self.is_shaken:
             allowed |= {OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNKNOWN_ID, DENIED}
-        if read.offset < self.start:
+        if read.offset < self.start and not self.moves_to_start:
             allowed.add(OUT_OF_RANGE)
         if read.offset > self.end:
             allowed.add(OUT_OF_RANGE)
@@ -126,13 +127,17 @@ class Partition:
             self.beyond.discard(read.consumer)
             self.outdated[read.consumer] = read.offset
 
+    def _comes_from(self, log, read):
+        first = max(read.offset, log[0].offset) if log and self.moves_to_start else read.offset
+        return holds(log, first, read.records)
+
     def _check_records(self, read):
         if read.records:
             may_be_old = read.overlaps or read.offset >= self.ahead_from
             logs = [self.log, *self.older] if may_be_old else [self.log]
-            is_old = any(holds(log, read.offset, read.records) for log in self.older)
+            is_old = any(self._comes_from(log, read) for log in self.older)
             verdict = "records that Iggy no longer returns" if is_old else "wrong records"
-            assert any(holds(log, read.offset, read.records) for log in logs), f"{verdict}: {self}: {read}"
+            assert any(self._comes_from(log, read) for log in logs), f"{verdict}: {self}: {read}"
         elif read.is_decisive and not (self.is_shaken or self.is_troubled):
             assert self._end_min(read) <= read.offset <= self.end, f"no records and no error: {self}: {read}"
 

@@ -39,6 +39,9 @@ BRIDGES = {
     "apache": ("apache", None),
 }
 
+# The topics for which Iggy may reserve offsets. None has retention.
+RESERVING = {"0.11": PARTITIONS, "0.12": ["by-iggy"], "cluster": [], "apache": PARTITIONS}
+
 
 class Story:
     """Changes Iggy while the audience reads. After each change, the partitions are read directly."""
@@ -48,7 +51,9 @@ class Story:
         self.numbers = itertools.count()
         self.direct = Direct(bridge.server.iggy_address)
         self.admin = log_in(bridge.bootstrap, ROOT_USER, ROOT_PASSWORD)
-        self.partitions = [Partition(topic, n) for topic, count in PARTITIONS.items() for n in range(count)]
+        self.partitions = [
+            Partition(topic, n, topic in RESERVING[kind]) for topic, count in PARTITIONS.items() for n in range(count)
+        ]
 
         self.direct.create("reader", permissions(everywhere=True))
         conns = [log_in(bridge.bootstrap, ROOT_USER, ROOT_PASSWORD) for _ in range(CONSUMERS)]
