@@ -63,6 +63,27 @@ TEST(with_retention_only_offset_0_gets_the_first_record) {
     }
 }
 
+TEST(a_cached_page_is_cut_at_the_start_and_at_the_consumers_limit) {
+    static struct reader reader;
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with_gap(versions[v], 1, NULL, NULL);
+        check_at(START, ST_OK);
+
+        for (int64_t start = START; start < START + 2; start++) {
+            fake_trim(&rig.server, "t", 0, (uint64_t)start);
+            reader_init(&reader, &rig, 0);
+            struct backend_read_part *part = reader_add(&reader, "t", 0, 0);
+            part->bytes_max = 1;
+
+            reader_run(&reader);
+            CHECK_EQ(part_base(part), start);
+            CHECK_EQ(part_records(part), 1);
+            reader_release(&reader);
+        }
+        rig_close(&rig);
+    }
+}
+
 TEST(a_partition_with_several_replicas_has_no_gap_at_its_start) {
     open_with_gap(IGGY_0_12_2, 3, NULL, NULL);
     check_at(0, ST_OUT_OF_RANGE);

@@ -157,7 +157,9 @@ static const struct chunk *part_give_records(struct read_part *p) {
     p->records = mem_take((size_t)chunks->count * sizeof *p->records);
     enum status st = p->records ? ST_OK : ST_NO_MEMORY;
 
-    int64_t offset = out->offset;
+    /* A cached chunk can begin before the start to which the consumer has moved (D2-79). */
+    int64_t offset = MAX(p->position.read_from, chunks->all[0]->from);
+    assert(p->has_position && offset >= out->offset);
     for (int32_t i = 0; !st && i < chunks->count; i++) {
         const int64_t next = chunks->all[i]->next;
         st = part_fit(p, i, offset, MIN(call->bytes_max - call->bytes, out->bytes_max - out->bytes));
