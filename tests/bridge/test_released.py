@@ -122,6 +122,7 @@ def test_8c11f9c_and_this_program_read_each_others_unsorted_headers_in_order(kin
 
 
 @pytest.mark.parametrize("kind", [*LISTENERS, *APACHE])
+@pytest.mark.protocol_0_11  # the release sends requests without the context that Iggy 0.10 requires
 def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
     with deployment(kind, tmp_path, program=program) as bridge:
         store(bridge.bootstrap)
@@ -136,6 +137,7 @@ def test_an_upgrade_and_the_way_back_change_nothing(program, kind, tmp_path):
 
 
 @pytest.mark.parametrize("kind", [*LISTENERS[:2], *APACHE])
+@pytest.mark.protocol_0_11  # the release sends requests without the context that Iggy 0.10 requires
 def test_a_compacted_topic_of_the_release_stays_without_limits(program, kind, tmp_path):
     """The release shows Iggy's own limits, and reads records with LogAppendTime."""
     changes = {"retention.ms": "1", "message.timestamp.type": "LogAppendTime"}
