@@ -147,9 +147,10 @@ def test_the_turn_of_a_paused_gateway_expires_and_it_adds_nothing_when_it_wakes(
     with deployment(kind) as bridge, behind_a_proxy(bridge) as (holder, proxy):
         admin = Admin(bridge.gateway)
         admin.create("t", {})
-        held = hold_the_turn(holder, proxy, 2000)
 
-        holder.gateway.pause()
+        # A pause between the check of the deadline and the write would delay a request, which Iggy cannot fence.
+        proxy.before_refusal = holder.gateway.pause
+        held = hold_the_turn(holder, proxy, 2000)
         try:
             wait_until(lambda: grow(admin, "t", 6, timeout_ms=1) != TIMED_OUT, "the claim expires", SECONDS)
             assert has_partitions(admin, "t", 6)

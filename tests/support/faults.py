@@ -60,6 +60,7 @@ class Faults:
         self.silent_from = 0.0  # when the next connection falls silent
         self.lost_operation = None  # lose_answer
         self.refused_operation = None  # requests with this operation are answered 58
+        self.before_refusal = None  # called once, while the client waits for the next such answer
         self.errors = []  # of the rules, which would otherwise look like a cut connection
         self.loop = asyncio.new_event_loop()
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
@@ -220,6 +221,9 @@ class Link:
             self.faults.commands[struct.unpack_from("<I", frame, 196)[0]] += 1
         (number,) = struct.unpack_from("<Q", frame, 168)
         if frame[176] == self.faults.refused_operation:
+            if action := self.faults.before_refusal:
+                self.faults.before_refusal = None
+                action()
             self._count("58")
             self.client.write(_reply(frame, number, NOT_TAKEN))
             return None
