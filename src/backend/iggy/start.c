@@ -257,7 +257,7 @@ static void warn_of_meta_stream(const struct bridge *b) {
                      LSTR("stream", stream));
 }
 
-/* A buffered topic that cannot be read now, or is created later, is noticed when a producer uses it. */
+/* An unreadable stream is skipped. A write to its topics warns only if no other topic has had the warning. */
 static void tally_other_streams(struct start *s) {
     struct str stream;
     for (size_t at = 0; topic_map_next_stream(s->bridge->settings.topic_map, &at, &stream);) {

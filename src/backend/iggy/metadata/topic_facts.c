@@ -288,8 +288,8 @@ static bool plan_persists(const struct topic_plan *plan, const struct bridge *b,
 
 /*
  * Iggy keeps messages in memory until a partition has messages_required_to_save of them, however old they are.
- * enforce_fsync syncs only the file, so it needs that option too. Where a kill loses what is not synced, the
- * option protects nothing, and is sent only on request.
+ * enforce_fsync syncs only the file, so it needs that option too. Iggy 0.10 loses unsynced messages despite
+ * messages_required_to_save, so it gets the option only with TOPIC_DURABILITY=replicated.
  */
 static uint8_t *options_write_durability(uint8_t *at, const struct bridge *b, const struct topic_rules *rules,
                                          const struct topic_plan *plan) {

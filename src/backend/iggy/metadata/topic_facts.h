@@ -48,7 +48,8 @@ void topic_facts_of(const struct bridge *b, uint32_t version, struct str stream,
                     struct topic_facts *out);
 
 /*
- * Warns that these topics have is_buffered, unless the process has done so before or the user has chosen that.
+ * Warns that these topics have is_buffered, unless the process has done so before or
+ * TOPIC_DURABILITY is buffered.
  * names: of the first ones, for the log. Any thread.
  */
 void topics_warn_of_buffers(struct bridge *b, struct str names, int64_t count);
