@@ -248,3 +248,11 @@ def test_the_messages_of_the_program_are_in_its_sources(name):
     messages = [message for row in "".join(tables).splitlines() for message in re.findall("`(.+?)`", row.split(" | ")[0])]
     assert len(messages) > 10
     assert [message for message in messages if message not in sources] == []
+
+
+def test_the_blocks_of_a_numbered_list_are_read(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("## Steps\n\n1. Run:\n\n   ```sh\n   one\n   ```\n\n10. Save:\n\n    ```yaml\n    a:\n\n      b: 1\n    ```\n\n```sh\ntwo\n```\n")
+
+    assert [block[1:] for block in blocks(page)] == [("sh", "one\n"), ("yaml", "a:\n\n  b: 1\n"), ("sh", "two\n")]
+    assert commands_under(page, "Steps") == ["one", "two"]

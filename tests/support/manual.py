@@ -6,8 +6,10 @@ from tests import ROOT
 
 
 def _blocks_of(text):
-    parts = re.split(r"^```(.*)\n((?:.*\n)*?)```$", text, flags=re.M)
-    return list(zip(parts[0::3], parts[1::3], parts[2::3], strict=False))
+    """A block in a list item loses the indentation of its fence."""
+    parts = re.split(r"^( *)```(.*)\n((?:.*\n)*?)\1```$", text, flags=re.M)
+    found = zip(parts[0::4], parts[1::4], parts[2::4], parts[3::4], strict=False)
+    return [(before, language, re.sub(f"(?m)^{indent}", "", content)) for before, indent, language, content in found]
 
 
 def blocks(document):
