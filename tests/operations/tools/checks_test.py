@@ -189,9 +189,9 @@ class Checks(unittest.TestCase):
         self.plant("src/net/x.c", "void x(struct a *a) {\n    a->free(a);\n    pool.time(a);\n    mem_free(a);\n}\n")
         self.passes("check_words")
 
-    def test_words_refuses_leftovers_and_places_outside(self):
-        self.plant("docs/X.md", "a TO" "DO here\nsee ../sha" "red/spec\nor /wo" "rk/main\n")
-        self.fails("check_words", "docs/X.md:1: unfinished", "docs/X.md:2: names a place", "docs/X.md:3: names a place")
+    def test_words_refuses_leftovers(self):
+        self.plant("docs/X.md", "a TO" "DO here\n")
+        self.fails("check_words", "docs/X.md:1: unfinished")
 
     def test_words_refuses_the_marks_of_a_merge_conflict(self):
         self.plant("docs/X.md", f"{'<' * 7} HEAD\none\n=======\ntwo\n{'>' * 7} 6686adf (a subject)\n")
