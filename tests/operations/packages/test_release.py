@@ -89,6 +89,7 @@ def test_no_link_of_the_archive_is_dead(programs):
         ("CHANGELOG.md", "## Unreleased\n## 1.2.3 - 2030-01-01\n", 'must be "## 1.2.3 - YYYY-MM-DD"'),
         ("CHANGELOG.md", "## 1.2.3\n", 'must be "## 1.2.3 - YYYY-MM-DD"'),
         (f"contrib/helm/{NAME}/Chart.yaml", "version: 1.2.3\nappVersion: 1.2.2\n", "must be 1.2.3"),
+        ("Containerfile", 'LABEL org.opencontainers.image.version="1.2.2"\n', "Containerfile must be 1.2.3"),
         ("src.c", "", "commit them"),
         ("build/release-1.2.3/old.deb", "", "is not empty"),
     ],
@@ -104,6 +105,7 @@ def test_a_tree_that_is_not_ready_is_refused_before_the_build(tmp_path, file, te
         "CMakeLists.txt": f"project({NAME} VERSION 1.2.3 LANGUAGES C)\n",
         "CHANGELOG.md": "## 1.2.3 - 2030-01-01\n",
         f"contrib/helm/{NAME}/Chart.yaml": "version: 1.2.3\nappVersion: 1.2.3\n",
+        "Containerfile": 'LABEL org.opencontainers.image.version="1.2.3"\n',
         "tools/release": (ROOT / "tools/release").read_text(),
     })
     for words in ["init"], ["add", "."], ["commit", "-m", "first"]:
