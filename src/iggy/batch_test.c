@@ -187,8 +187,8 @@ TEST(recorded_batches_are_read_and_made_again_byte_for_byte) {
     gzFile file = gzopen(TESTS_DIR "/golden/iggy_batches.jsonl.gz", "rb");
     CHECK(file != NULL);
     static char line[64 * 1024];
-    int rows = 0;
-    for (; gzgets(file, line, sizeof line); rows++) {
+    bool seen[2][2] = {0}; /* by producer and sent */
+    while (gzgets(file, line, sizeof line)) {
         json_t *row = json_loads(line, 0, NULL);
         CHECK(row != NULL);
         bool producer = json_is_true(json_object_get(row, "producer")),
@@ -198,13 +198,15 @@ TEST(recorded_batches_are_read_and_made_again_byte_for_byte) {
         CHECK_EQ(iggy_batch_read(recorded, producer, &b), ST_OK);
         CHECK_EQ(b.size_bytes, recorded.len);
         CHECK_EQ(iggy_batch_check(&b, sent), ST_OK);
+        seen[producer][sent] = true;
         rebuild(&b, recorded);
         for_each_prefix_and_flip(recorded, producer, sent);
         mem_free((void *)(uintptr_t)recorded.ptr);
         json_decref(row);
     }
-    gzclose(file);
-    CHECK_EQ(rows, 28);
+    CHECK(gzeof(file));
+    CHECK_EQ(gzclose(file), Z_OK);
+    CHECK(seen[0][0] && seen[0][1] && seen[1][0] && seen[1][1]);
 }
 
 TEST(a_sent_batch_leaves_the_servers_fields_zero_and_counts_from_0) {

@@ -12,7 +12,6 @@
 #include "iggy/login.h"
 #include "testing/test.h"
 
-#define FRAMES          337
 #define FRAME_BYTES_MAX ((size_t)8 * 1024)
 #define ARENA_BYTES     ((size_t)64 * 1024)
 #define ASKED_MAX       512
@@ -124,7 +123,9 @@ static int each_frame(void (*check)(const struct frame *)) {
         json_decref(row);
         count++;
     }
-    gzclose(file);
+    CHECK(gzeof(file));
+    CHECK_EQ(gzclose(file), Z_OK);
+    CHECK(count > 0);
     current = NULL;
     return count;
 }
@@ -183,8 +184,8 @@ static void check_recoded(const struct frame *f) {
 
 TEST(every_recorded_frame_decodes_and_encodes_to_its_bytes) {
     bodies = 0;
-    CHECK_EQ(each_frame(check_recoded), FRAMES);
-    CHECK(bodies > FRAMES * 9 / 10);
+    const int frames = each_frame(check_recoded);
+    CHECK(bodies > frames * 9 / 10);
 }
 
 static void check_section(const struct frame *f) {
@@ -205,7 +206,7 @@ static void check_section(const struct frame *f) {
 }
 
 TEST(every_recorded_result_section_is_written_as_it_was) {
-    CHECK_EQ(each_frame(check_section), FRAMES);
+    each_frame(check_section);
 }
 
 static void check_frame_cuts(const struct frame *f) {
@@ -223,7 +224,7 @@ static void check_frame_cuts(const struct frame *f) {
 }
 
 TEST(every_cut_of_a_recorded_frame_is_refused) {
-    CHECK_EQ(each_frame(check_frame_cuts), FRAMES);
+    each_frame(check_frame_cuts);
 }
 
 /* A body that ends with a list or bytes to its end has prefixes that are bodies; those mean just that prefix. */
@@ -237,7 +238,7 @@ static void check_body_cuts(const struct frame *f) {
 }
 
 TEST(a_cut_of_a_recorded_body_is_refused_or_is_a_body_of_its_own) {
-    CHECK_EQ(each_frame(check_body_cuts), FRAMES);
+    each_frame(check_body_cuts);
 }
 
 static void check_one_byte_more(const struct frame *f) {
@@ -254,7 +255,7 @@ static void check_one_byte_more(const struct frame *f) {
 }
 
 TEST(a_byte_behind_a_recorded_body_is_not_lost) {
-    CHECK_EQ(each_frame(check_one_byte_more), FRAMES);
+    each_frame(check_one_byte_more);
 }
 
 /* Sends and reads leave the checksum zero, metadata requests and logins of 0.11 carry the body's. */
@@ -264,8 +265,11 @@ static void check_checksum(const struct frame *f) {
 }
 
 TEST(recorded_0_11_requests_carry_the_checksum_of_their_body) {
-    CHECK_EQ(each_frame(check_checksum), FRAMES);
+    each_frame(check_checksum);
 }
+
+static const uint32_t protocols[] = {IGGY_0_11, IGGY_0_12_0, IGGY_0_12_2};
+static int logins[COUNT_OF(protocols)];
 
 static void check_login(const struct frame *f) {
     if (f->header.frame.kind != IGGY_REQUEST || f->header.request.operation != IGGY_OP_REGISTER)
@@ -275,11 +279,12 @@ static void check_login(const struct frame *f) {
     FRAME_CHECK(!login.by_token);
     FRAME_CHECK(login.protocol == f->version);
     FRAME_CHECK(str_equal(login.password.username, STR("iggy")));
-    bodies++;
+    for (size_t i = 0; i < COUNT_OF(protocols); i++)
+        logins[i] += login.protocol == protocols[i];
 }
 
 TEST(every_recorded_login_is_read_as_one_with_a_password) {
-    bodies = 0;
-    CHECK_EQ(each_frame(check_login), FRAMES);
-    CHECK(bodies >= 10);
+    each_frame(check_login);
+    for (size_t i = 0; i < COUNT_OF(protocols); i++)
+        CHECK(logins[i] > 0);
 }

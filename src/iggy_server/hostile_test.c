@@ -146,15 +146,17 @@ static int check_recorded(struct peer *p) {
     gzFile file = gzopen(TESTS_DIR "/golden/iggy.jsonl.gz", "rb");
     int count = 0;
     CHECK(file);
-    for (; gzgets(file, line, sizeof line); count++) {
+    while (gzgets(file, line, sizeof line)) {
         json_t *row = json_loads(line, 0, NULL);
         CHECK(row);
         uint32_t version = (uint32_t)json_integer_value(json_object_get(row, "version"));
+        count += version == p->version;
         if (version == p->version)
             check_frame(p, bytes_of_hex(json_string_value(json_object_get(row, "hex")), bytes));
         json_decref(row);
     }
-    gzclose(file);
+    CHECK(gzeof(file));
+    CHECK_EQ(gzclose(file), Z_OK);
     return count;
 }
 
@@ -165,7 +167,7 @@ TEST(every_cut_of_a_recorded_body_is_answered) {
         struct peer p;
         peer_open(&p, &rig, versions[v], 1);
         peer_log_in(&p);
-        CHECK(check_recorded(&p) > 300);
+        CHECK(check_recorded(&p) > 0);
         peer_close(&p);
     }
     rig_stop(&rig);

@@ -537,7 +537,9 @@ TEST(batches_of_kafkas_own_client_come_back_with_the_same_records) {
         struct batch_report report;
         struct iggy_batch b;
         batch_assign((uint8_t *)(uintptr_t)batch.ptr, 0, -1);
-        if (batch_check(batch, &wide, &scratch, &report) == ST_OK) {
+        const bool is_plain = json_is_false(json_object_get(row, "isTransactional"));
+        CHECK_EQ(batch_check(batch, &wide, &scratch, &report) == ST_OK, is_plain);
+        if (is_plain) {
             CHECK_EQ(to_iggy(&report.batch, true, &b), ST_OK);
             stored(&b, 1000);
             CHECK_EQ(batch_records(&report.batch, 1 << 30, &scratch, &body), ST_OK);
@@ -548,8 +550,9 @@ TEST(batches_of_kafkas_own_client_come_back_with_the_same_records) {
         mem_free((void *)(uintptr_t)batch.ptr);
         json_decref(row);
     }
-    gzclose(file);
-    CHECK_EQ(mapped, 35); /* the others are transactional, or control batches */
+    CHECK(gzeof(file));
+    CHECK_EQ(gzclose(file), Z_OK);
+    CHECK(mapped > 0);
 }
 
 TEST(a_thousand_records_take_one_allocation_each_way) {

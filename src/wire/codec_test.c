@@ -1,3 +1,5 @@
+#include <glob.h>
+
 #include "wire/codec.h"
 
 #include "testing/test.h"
@@ -350,7 +352,11 @@ TEST(a_key_has_a_request_and_a_response_of_the_same_versions_or_neither) {
         CHECK_EQ(req->versions.last, res->versions.last);
         CHECK_EQ(req->flexible_from, res->flexible_from);
     }
-    CHECK_EQ(found, 48);
+
+    glob_t files; /* a file that all.def lacks, or two files with one key, would leave a difference */
+    CHECK_EQ(glob(TESTS_DIR "/../src/wire/messages/[0-9]*.def", 0, NULL, &files), 0);
+    CHECK_EQ(found, files.gl_pathc);
+    globfree(&files);
 }
 
 static void check_rows(const struct schema *s) {

@@ -56,8 +56,8 @@ static const char *text_in(const json_t *object, const char *name) {
     return json_string_value(json_object_get(object, name));
 }
 
-/* Runs check on each body (bodies) or each header (else); gives how many there were. */
-static int each_row(bool bodies, void (*check)(const struct row *)) {
+/* Runs check on each body (bodies) or each header (else). */
+static void each_row(bool bodies, void (*check)(const struct row *)) {
     static uint8_t body[ROW_BYTES_MAX], alt[ROW_BYTES_MAX];
     static char line[2 * ROW_BYTES_MAX];
     gzFile file = gzopen(TESTS_DIR "/golden/kafka.jsonl.gz", "rb");
@@ -87,9 +87,10 @@ static int each_row(bool bodies, void (*check)(const struct row *)) {
         }
         json_decref(root);
     }
-    gzclose(file);
+    CHECK(gzeof(file));
+    CHECK_EQ(gzclose(file), Z_OK);
     current = NULL;
-    return count;
+    CHECK(count > 0);
 }
 
 static struct arena body_arena(void) {
@@ -382,7 +383,7 @@ static void check_decode(const struct row *row) {
 }
 
 TEST(every_golden_body_decodes_to_its_values) {
-    CHECK_EQ(each_row(true, check_decode), 2955);
+    each_row(true, check_decode);
 }
 
 static void check_encode_from(const struct row *row, struct bytes body) {
@@ -409,7 +410,7 @@ static void check_encode(const struct row *row) {
 }
 
 TEST(every_golden_body_encodes_to_its_bytes) {
-    CHECK_EQ(each_row(true, check_encode), 2955);
+    each_row(true, check_encode);
 }
 
 static void check_cuts(const struct row *row) {
@@ -424,7 +425,7 @@ static void check_cuts(const struct row *row) {
 }
 
 TEST(every_cut_of_a_golden_body_is_refused) {
-    CHECK_EQ(each_row(true, check_cuts), 2955);
+    each_row(true, check_cuts);
 }
 
 static void check_one_byte_more(const struct row *row) {
@@ -443,7 +444,7 @@ static void check_one_byte_more(const struct row *row) {
 
 /* B-40 */
 TEST(a_byte_after_a_golden_body_is_left_over) {
-    CHECK_EQ(each_row(true, check_one_byte_more), 2955);
+    each_row(true, check_one_byte_more);
 }
 
 static int seen[2][128][32];
@@ -455,14 +456,30 @@ static void count_row(const struct row *row) {
 
 TEST(golden_bodies_cover_exactly_the_versions_of_the_tables) {
     memset(seen, 0, sizeof seen);
-    CHECK_EQ(each_row(true, count_row), 2955);
+    each_row(true, count_row);
     for (int16_t key = 0; key < 128; key++)
         for (int dir = 0; dir < 2; dir++) {
             const struct schema *s = dir ? kmsg_response(key) : kmsg_request(key);
-            for (int16_t version = 0; version < 32; version++)
-                CHECK_EQ(s && s->versions.first <= version && version <= s->versions.last,
-                         seen[dir][key][version] > 0);
+            for (int16_t version = 0; version < 32; version++) {
+                const bool is_described = s && s->versions.first <= version && version <= s->versions.last;
+                if (is_described != (seen[dir][key][version] > 0))
+                    fail_msg("key %d v%d: run tests/python tests/golden/record_kafka.py", key, version);
+            }
         }
+}
+
+static void count_header(const struct row *row) {
+    ROW_CHECK(row->version >= 0 && row->version < 32);
+    seen[strcmp(row->api, "ResponseHeaderData") == 0][0][row->version]++;
+}
+
+TEST(golden_headers_cover_the_plain_and_the_flexible_versions) {
+    memset(seen, 0, sizeof seen);
+    each_row(false, count_header);
+
+    const int *requests = seen[0][0], *responses = seen[1][0];
+    CHECK(requests[1] > 0 && requests[2] > 0);
+    CHECK(responses[0] > 0 && responses[1] > 0);
 }
 
 /* ---- defaults ---- */
@@ -524,7 +541,7 @@ static void check_request_header(const struct row *row) {
 }
 
 TEST(every_golden_request_header_decodes_and_every_cut_is_refused) {
-    CHECK_EQ(each_row(false, check_request_header), 26);
+    each_row(false, check_request_header);
 }
 
 /* Heartbeat (key 12) has a plain header below v4 and one with tagged fields from there. */
@@ -543,5 +560,5 @@ static void check_response_header(const struct row *row) {
 }
 
 TEST(every_golden_response_header_is_what_we_write) {
-    CHECK_EQ(each_row(false, check_response_header), 26);
+    each_row(false, check_response_header);
 }

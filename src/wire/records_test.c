@@ -103,17 +103,20 @@ static void for_each_golden(void (*body)(const struct golden *g)) {
     gzFile file = gzopen(TESTS_DIR "/golden/records.jsonl.gz", "rb");
     CHECK(file != NULL);
     static char line[256 * 1024];
-    int rows = 0;
-    for (; gzgets(file, line, sizeof line); rows++) {
+    json_t *codecs = json_object(); /* a set of names */
+    while (gzgets(file, line, sizeof line)) {
         struct golden g = {.row = json_loads(line, 0, NULL)};
         CHECK(g.row != NULL);
         g.batch = bytes_of_hex(json_object_get(g.row, "hex"));
+        json_object_set(codecs, json_string_value(json_object_get(g.row, "compression")), json_true());
         body(&g);
         mem_free((void *)(uintptr_t)g.batch.ptr);
         json_decref(g.row);
     }
-    gzclose(file);
-    CHECK_EQ(rows, 60);
+    CHECK(gzeof(file));
+    CHECK_EQ(gzclose(file), Z_OK);
+    CHECK_EQ(json_object_size(codecs), CODEC_ZSTD + 1);
+    json_decref(codecs);
 }
 
 static int64_t number(const json_t *object, const char *name) {
