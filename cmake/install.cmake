@@ -18,7 +18,7 @@ if(NOT CMAKE_CROSSCOMPILING)
 endif()
 
 # The pages keep their places, so that their links to each other work.
-install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
+install(FILES README.md CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
 install(DIRECTORY docs contrib DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT pages)
 install(FILES bench/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench COMPONENT pages)
 install(CODE "set(manual_dir \"${CMAKE_INSTALL_DOCDIR}\")" COMPONENT pages)
