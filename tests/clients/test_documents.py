@@ -64,12 +64,16 @@ PROVED_ELSEWHERE = {
     "node --test orders.test.mjs": "tests/operations/packages/test_recipes.py",
     "sudo apt install ./iggy-gateway-kafka_*.deb": "tests/operations/systems/test_service.py",
     "sudo cmake --install build/release": "tests/operations/packages/test_install.py",
-    "kubectl create secret generic iggy-login --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
+    "kubectl create secret generic iggy-login --from-literal=username=USER --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
     "kubectl create secret generic kafka-superuser --from-literal=username=iggy --from-literal=password=PASSWORD": "tests/operations/systems/test_kubernetes.py",
     "kubectl create secret tls kafka-tls --cert=cert.pem --key=key.pem": "tests/operations/systems/test_kubernetes.py",
     **dict.fromkeys(commands_under("docs/CHECK.md", "With a kill"), "tests/operations/test_installation_check.py, with a mock of docker"),
-    **dict.fromkeys(commands_under("docs/OPERATING.md", "In a container"), "tests/operations/systems/test_docker.py"),
+    **dict.fromkeys(commands_under("docs/OPERATING.md", "Back up a container"), "tests/operations/systems/test_docker.py"),
+    **dict.fromkeys(commands_under("docs/OPERATING.md", "Restore a container"), "tests/operations/systems/test_docker.py"),
+    **dict.fromkeys(commands_under("docs/OPERATING.md", "Repair a container"), "tests/storage/durability/test_procedures.py, with a mock of docker"),
     **dict.fromkeys(commands_under("docs/KUBERNETES.md", "Backup and restore"), "tests/operations/packages/test_chart.py"),
+    **dict.fromkeys(commands_under("docs/KUBERNETES.md", "Restore"), "tests/operations/packages/test_chart.py and systems/test_kubernetes.py"),
+    **dict.fromkeys(commands_under("docs/KUBERNETES.md", "Repair"), "tests/storage/durability/test_procedures.py, with a mock of kubectl"),
 }
 
 
@@ -125,7 +129,7 @@ class Reader:
         for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
-        settings = self.default_addresses() if re.match(r"iggy-gateway-kafka (users|import|--check-ready)", command) else None
+        settings = self.default_addresses() if re.search(r"(?m)^iggy-gateway-kafka (users|import|--check-ready)", command) else None
         began = time.monotonic()
         done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")
@@ -244,7 +248,7 @@ def test_the_messages_of_the_program_are_in_its_sources(name):
     text = "".join(pathlib.Path(path).read_text() for path in glob.glob(f"{REPOSITORY}/src/**/*.[ch]", recursive=True))
     sources = re.sub(r'"\s*\n\s*"', "", text)
     document = pathlib.Path(REPOSITORY, "docs", name).read_text()
-    tables = re.findall(r"^\| message of the (?:server|import) .*\n\|.*\n((?:\|.*\n)+)", document, re.M)
+    tables = re.findall(r"^\| message of the (?:broker|import) .*\n\|.*\n((?:\|.*\n)+)", document, re.M)
     messages = [message for row in "".join(tables).splitlines() for message in re.findall("`(.+?)`", row.split(" | ")[0])]
     assert len(messages) > 10
     assert [message for message in messages if message not in sources] == []

@@ -18,7 +18,8 @@ def blocks(document):
 
 
 def commands_of(block):
-    return [re.sub(r"  +#.*", "", line) for line in block.splitlines()]
+    """A command continues after a line that ends with &&, and to the end of a script that begins with -ec '."""
+    return re.findall(r"^(?:.*&&\n|.* -ec '\n[^']*)*.+", re.sub(r"  +#.*", "", block), re.M)
 
 
 def commands_under(document, heading):

@@ -166,20 +166,21 @@ def test_each_pod_advertises_the_node_port_of_its_service():
 
 @pytest.mark.root
 def test_the_embedded_broker_serves_a_record_that_was_restored_in_maintenance(network, tmp_path):
-    backup, restore = (re.search(r"sh -c '(.*)'", line)[1] for line in commands_under("docs/KUBERNETES.md", "Backup and restore") if " exec " in line)
+    commands = commands_under("docs/KUBERNETES.md", "Backup and restore") + commands_under("docs/KUBERNETES.md", "Restore")
+    backup, restore = ("cd /data; " + re.sub(r"kubectl exec .*? -- ", "", command) for command in commands if " exec " in command)
     ids = {"runAsUser": 1000720000, "runAsGroup": 0, "fsGroup": 1000720000}  # as on OpenShift
     manifests = rendered(EMBEDDED | {"metrics": {"public": True}, "podSecurityContext": ids})
     cluster = Cluster(manifests, USER, network, tmp_path)
     (pod,) = cluster.pods
     write(cluster, BOOTSTRAP)
     assert ROOT_USER in pod.execute("iggy-gateway-kafka users list")
-    pod.execute(f"({backup}) > /data/backup.tar")
+    pod.execute(backup)
     cluster.kcat("-b", BOOTSTRAP, "-P", "-t", "orders", lines="later\n")
-    assert pod.execute(f"({restore}) < /data/backup.tar > /dev/null || echo refused") == "refused\n"
+    assert pod.execute(f"({restore}) > /dev/null || echo refused") == "refused\n"
 
     pod.upgrade(rendered(FORMS["embedded-maintenance"]))
     assert not {"livenessProbe", "readinessProbe"} & set(pod.container)
-    pod.execute(f"({restore}) < /data/backup.tar")
+    pod.execute(restore)
     assert pod.execute("iggy-gateway-kafka repair --apply").startswith("Nothing to repair in /data/log: 1 topic")
 
     pod.upgrade(manifests)

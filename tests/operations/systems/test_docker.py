@@ -98,7 +98,8 @@ def assert_another_container_imports(guest, network, address):
 
 
 def test_compose_serves_a_record_and_restores_it_with_the_lines_of_the_manual(guest):
-    backup, restore = commands_under("docs/OPERATING.md", "In a container")
+    (backup,) = commands_under("docs/OPERATING.md", "Back up a container")
+    restore = "\n".join(commands_under("docs/OPERATING.md", "Restore a container"))
     guest.run(f"{commands_under('docs/INSTALL.md', 'Docker')[0]} --wait")
     write(guest, 9093, "kept")
     assert_another_container_imports(guest, "root_default", "kafka:19093")

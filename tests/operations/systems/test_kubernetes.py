@@ -62,7 +62,7 @@ def test_the_manuals_broker_gets_its_pod_enters_maintenance_and_keeps_its_volume
     assert_the_secrets_exist(cluster, pods_of(cluster, 1)["kafka-0"])
     serving = template_of(cluster)
 
-    enter, leave = (line.partition(" && ")[0] for line in commands_under(PAGE, "Backup and restore") if line.startswith("helm"))
+    enter, leave = (line for line in commands_under(PAGE, "Restore") if line.startswith("helm"))
     cluster.run(enter)
     wait_until(lambda: "command" in pods_of(cluster, 1)["kafka-0"]["spec"]["containers"][0], "the pod without a server", pause=0.2)
     cluster.run(leave)

@@ -113,12 +113,12 @@ def test_the_service_serves_reloads_restarts_and_is_removed_without_its_data(gue
 
 
 def test_the_lines_of_the_manual_back_up_and_restore_the_service(guest):
-    export, backup = commands_under("docs/OPERATING.md", "Backup and restore")
+    export, set_aside, backup = commands_under("docs/OPERATING.md", "Backup and restore")
     export = export.replace("iggy-kafka-data", DATA)
     restore = commands_under("docs/OPERATING.md", "Restore")[0]
 
     install(guest)
-    guest.run(f"echo kept | {WRITE}; {export}; {backup}")
+    guest.run(f"echo kept | {WRITE}; {export}; {set_aside}; {backup}")
     guest.run(f"echo later | {WRITE}; chown -R root:root backup")
     assert "failed to get lock" in guest.run(f"{export}; {restore}", check=False).stderr
 

@@ -29,8 +29,8 @@ def append(server, topic="t"):
 
 def follow_the_manual(step, folder):
     """Runs the lines of a step as a shell runs pasted lines, without the start. The last status."""
-    export, backup = commands_under("docs/OPERATING.md", "Backup and restore")
-    line = {"backup": backup, "restore": commands_under("docs/OPERATING.md", "Restore")[0]}[step]
+    export, *backup = commands_under("docs/OPERATING.md", "Backup and restore")
+    line = {"backup": "\n".join(backup), "restore": commands_under("docs/OPERATING.md", "Restore")[0]}[step]
     script = f"{export}\n{line}".replace("iggy-gateway-kafka", shlex.quote(binary()))
     return subprocess.run(["sh", "-c", script], cwd=folder, env={"PATH": os.environ["PATH"]}, check=False).returncode
 
