@@ -1,5 +1,6 @@
 """The archives for x86-64 and ARM64, in a clean Debian 12 on x86-64. ARM64 runs under qemu-user."""
 
+import json
 import re
 import shutil
 import subprocess
@@ -11,6 +12,7 @@ import pytest
 from tests import ROOT
 from tests.operations.packages.clean_root import beside_a_source, clean_root
 from tests.operations.packages.oauth import curl_of
+from tests.support.peers import need_packages
 
 pytestmark = pytest.mark.release("packages")
 
@@ -20,6 +22,9 @@ KCAT = "timeout 120 kcat -b 127.0.0.1:9093"
 
 @pytest.fixture(scope="module")
 def archives(tmp_path_factory):
+    # Installing a library for ARM64 can upgrade the native one, which must not happen between the builds.
+    need_packages("arm64")
+
     command = [ROOT / "packaging/build_archive", tmp_path_factory.mktemp("archives"), "--arch"]
     return {arch: Path(subprocess.check_output([*command, arch], text=True).strip()) for arch in ARCHS}
 
@@ -58,6 +63,23 @@ def test_an_archive_has_the_manual_and_the_licences(archives, arch):
         names = {name.removeprefix(archives[arch].name.removesuffix(".tar.gz")) for name in archive.getnames()}
     assert {"/licenses/LICENSE", "/licenses/THIRD-PARTY.txt", "/licenses/libssl3.copyright",
             "/share/doc/iggy-gateway-kafka/docs/SECURITY.md", "/bin/iggy-gateway-kafka-check"} <= names
+
+
+@pytest.mark.parametrize("arch", ARCHS)
+def test_the_sbom_of_an_archive_has_its_version_and_each_library(archives, arch):
+    top = archives[arch].name.removesuffix(".tar.gz")
+    with tarfile.open(archives[arch]) as archive:
+        sbom = json.load(archive.extractfile(f"{top}/licenses/sbom.cdx.json"))
+        licensed = {Path(name).stem for name in archive.getnames() if name.endswith(".copyright")}
+
+    own, libraries = sbom["metadata"]["component"], sbom["components"]
+    assert sbom["bomFormat"] == "CycloneDX" and f"-{own['version']}-" in top
+    assert {one["name"] for one in libraries} == licensed > {"libssl3", "libcurl4", "libre2-dev"}
+
+    for one in libraries:
+        query = ["dpkg-query", "--show", "--showformat=${Version}\n", one["name"]]
+        assert one["version"] in subprocess.check_output(query, text=True).split()
+        assert one["purl"].startswith(f"pkg:deb/debian/{one['name']}@")
 
 
 @pytest.mark.parametrize("arch", ARCHS)
