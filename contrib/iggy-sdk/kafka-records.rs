@@ -1,6 +1,6 @@
 //! producer.py and consumer.py in Rust, with the same arguments, input and output:
 //!
-//!   cargo run -- produce iggy://USER:PASSWORD@HOST:PORT TOPIC java|librdkafka [HEADER=VALUE]...
+//!   cargo run -- produce iggy://USER:PASSWORD@HOST:PORT TOPIC java|librdkafka|sarama|platformatic [HEADER=VALUE]...
 //!   cargo run -- consume iggy://USER:PASSWORD@HOST:PORT TOPIC [PARTITION:OFFSET]...
 
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ struct Topic {
     partitions: u32,
 }
 
-/// The hash of Java's default partitioner.
+/// All 32 bits of MurmurHash2, with Kafka's seed.
 fn murmur2(key: &[u8]) -> u32 {
     const FACTOR: u32 = 0x5bd1_e995;
     let mut state = 0x9747_b28c ^ key.len() as u32;
@@ -34,7 +34,13 @@ fn murmur2(key: &[u8]) -> u32 {
     }
 
     state = (state ^ (state >> 13)).wrapping_mul(FACTOR);
-    (state ^ (state >> 15)) & 0x7fff_ffff
+    state ^ (state >> 15)
+}
+
+/// The absolute value of FNV-1a, read as a signed number of 32 bits.
+fn fnv1a_absolute(key: &[u8]) -> u32 {
+    let hash = key.iter().fold(0x811c_9dc5_u32, |state, &byte| (state ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    (hash as i32).unsigned_abs()
 }
 
 /// The hash of librdkafka's default partitioner.
@@ -61,10 +67,12 @@ fn message_of(key: &str, value: Option<&str>, headers: &[(&str, &str)]) -> Outco
 }
 
 async fn produce(topic: &Topic, arguments: &[String]) -> Outcome<()> {
-    let hash_of = match arguments.first().map(String::as_str) {
-        Some("java") => murmur2,
+    let hash_of: fn(&[u8]) -> u32 = match arguments.first().map(String::as_str) {
+        Some("java") => |key| murmur2(key) & 0x7fff_ffff,
         Some("librdkafka") => crc32,
-        _ => return Err("the partitioner is java or librdkafka".into()),
+        Some("sarama") => fnv1a_absolute,
+        Some("platformatic") => murmur2,
+        _ => return Err("the partitioner is one of java, librdkafka, sarama, platformatic".into()),
     };
     let headers = arguments[1..].iter().map(|pair| pair.split_once('=').ok_or("a header is NAME=VALUE"));
     let headers = headers.collect::<Result<Vec<_>, _>>()?;

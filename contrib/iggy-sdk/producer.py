@@ -1,8 +1,9 @@
 """Writes records with Iggy's SDK, as the Kafka producer that it replaces would.
 
-    producer.py iggy://USER:PASSWORD@HOST:PORT TOPIC java|librdkafka [HEADER=VALUE]...
+    producer.py iggy://USER:PASSWORD@HOST:PORT TOPIC java|librdkafka|sarama|platformatic [HEADER=VALUE]...
 
-Each line of the input is KEY:VALUE, or only KEY for a tombstone.
+Each line of the input is KEY:VALUE, or only KEY for a tombstone. docs/MIGRATING.md names the partitioner
+of each Kafka library.
 """
 
 import asyncio
@@ -17,7 +18,7 @@ STREAM = "kafka"
 
 
 def murmur2(key: bytes) -> int:
-    """The hash of Java's default partitioner."""
+    """All 32 bits of MurmurHash2, with Kafka's seed."""
     factor, mask, whole = 0x5BD1E995, 0xFFFFFFFF, len(key) // 4 * 4
     state = 0x9747B28C ^ len(key)
     for at in range(0, whole, 4):
@@ -27,10 +28,23 @@ def murmur2(key: bytes) -> int:
     if whole < len(key):
         state = (state ^ int.from_bytes(key[whole:], "little")) * factor & mask
     state = (state ^ state >> 13) * factor & mask
-    return (state ^ state >> 15) & 0x7FFFFFFF
+    return state ^ state >> 15
 
 
-HASHES: dict[str, Callable[[bytes], int]] = {"java": murmur2, "librdkafka": zlib.crc32}
+def fnv1a_absolute(key: bytes) -> int:
+    """The absolute value of FNV-1a, read as a signed number of 32 bits."""
+    state = 0x811C9DC5
+    for byte in key:
+        state = (state ^ byte) * 0x01000193 & 0xFFFFFFFF
+    return state if state < 2**31 else 2**32 - state
+
+
+HASHES: dict[str, Callable[[bytes], int]] = {
+    "java": lambda key: murmur2(key) & 0x7FFFFFFF,
+    "librdkafka": zlib.crc32,
+    "sarama": fnv1a_absolute,
+    "platformatic": murmur2,
+}
 
 
 def message_of(key: bytes, value: bytes | None, headers: dict[str, bytes]) -> SendMessage:
@@ -42,6 +56,8 @@ def message_of(key: bytes, value: bytes | None, headers: dict[str, bytes]) -> Se
 
 
 async def main(url: str, topic: str, partitioner: str, *pairs: str) -> None:
+    if partitioner not in HASHES:
+        sys.exit(f"the partitioner is one of {', '.join(HASHES)}")
     headers = {name: value.encode() for name, _, value in (pair.partition("=") for pair in pairs)}
 
     client = IggyClient.from_connection_string(url)

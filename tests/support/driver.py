@@ -19,7 +19,8 @@ The commands, with their effects and answers:
     cluster
         the number of nodes, and yes if the controller is one of them
     produce TOPIC CODEC ACKS IDEMPOTENT COUNT, then COUNT records
-        PARTITION:OFFSET for each record (offset -1: unknown)
+        PARTITION:OFFSET for each record (offset -1: unknown). If all records have the partition -1, the
+        library's partitioner chooses, and the answer's fields have no meaning. rskafka has no partitioner
     backlog TOPIC COUNT
         hands COUNT records of 10 kB to a producer with the library's default settings. Their keys are 0, 1,
         2, ... Five of the drivers can do this

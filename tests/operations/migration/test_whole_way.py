@@ -9,12 +9,13 @@ import pytest
 
 from tests import ROOT, TESTS
 from tests.support.builds import binary
+from tests.support.manual import blocks
 from tests.support.peers import HOME
 from tests.support.server import ROOT_PASSWORD, environment
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("kafka", "iggy_python", "iggy_rust")]
 
-COMMANDS = "".join(re.findall(r"```sh\n(.*?)```", (ROOT / "docs/MIGRATING.md").read_text(), re.S)).splitlines()
+COMMANDS = "".join(content for _, language, content in blocks("docs/MIGRATING.md") if language == "sh").splitlines()
 KEYS = [f"customer-{number}" + "é" * (number % 4) for number in range(1000)]
 
 

@@ -371,7 +371,8 @@ public class ClientDriver {
             }
         }
         Long timestamp = field[2].equals("-") ? null : Long.valueOf(field[2]);
-        return new ProducerRecord<>(topic, Integer.valueOf(field[0]), timestamp, unpack(field[3]), unpack(field[4]), headers);
+        Integer partition = field[0].equals("-1") ? null : Integer.valueOf(field[0]);
+        return new ProducerRecord<>(topic, partition, timestamp, unpack(field[3]), unpack(field[4]), headers);
     }
 
     static String format(ConsumerRecord<byte[], byte[]> record) {

@@ -30,7 +30,7 @@ function parse (line) {
   const [partition, , timestamp, key, value, headers] = line.split('\t')
   const pairs = headers === '-' ? [] : headers.split(',').map(header => header.split('='))
   return {
-    partition: Number(partition),
+    partition: partition === '-1' ? undefined : Number(partition),
     timestamp: timestamp === '-' ? null : Number(timestamp),
     key: unpack(key),
     value: unpack(value),
@@ -56,7 +56,7 @@ async function answer (client, [command, ...a], nextLine) {
       const records = []
       for (let i = 0; i < Number(count); i++) records.push(parse(await nextLine()))
       const positions = await client.produce(topic, records, codec, Number(acks), idempotent === 'yes')
-      return [positions.map(({ partition, offset }) => `${partition}:${offset}`)]
+      return [positions.map(({ partition = -1, offset }) => `${partition}:${offset}`)]
     }
     case 'consume': {
       const records = await client.consume(a[0], Number(a[1]), Number(a[2]), Number(a[3]))

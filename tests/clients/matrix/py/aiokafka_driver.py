@@ -103,7 +103,7 @@ class AioKafka(Driver):
                     value=record.value,
                     key=record.key,
                     headers=list(record.headers),
-                    partition=record.partition,
+                    partition=None if record.partition == -1 else record.partition,
                     timestamp_ms=record.timestamp,
                 )
                 for record in records

@@ -87,7 +87,7 @@ class KafkaPython(Driver):
         )
         try:
             sent = [
-                producer.send(topic, record.value, record.key, list(record.headers), record.partition, record.timestamp)
+                producer.send(topic, record.value, record.key, list(record.headers), None if record.partition == -1 else record.partition, record.timestamp)
                 for record in records
             ]
             producer.flush(SECONDS)

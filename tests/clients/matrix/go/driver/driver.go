@@ -50,6 +50,11 @@ type Record struct {
 	Headers    []Header
 }
 
+// ByKey reports whether the library's partitioner chooses the partitions of these records.
+func ByKey(records []Record) bool {
+	return len(records) > 0 && records[0].Partition == -1
+}
+
 // Header is a record header; a nil value is null.
 type Header struct {
 	Name  string

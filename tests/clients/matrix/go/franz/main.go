@@ -153,7 +153,10 @@ func (c *client) Produce(topic string, records []driver.Record, codec string, ac
 		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
 	levels := map[int]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}
 	options := []kgo.Opt{kgo.ProducerBatchCompression(codecs[codec]), kgo.RequiredAcks(levels[acks]), kgo.ProducerLinger(5 * time.Millisecond),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)}
+		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)}
+	if !driver.ByKey(records) {
+		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
 	if !idempotent {
 		options = append(options, kgo.DisableIdempotentWrite())
 	}

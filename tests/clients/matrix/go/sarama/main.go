@@ -170,6 +170,9 @@ func (c client) Produce(topic string, records []driver.Record, codec string, ack
 	config := c.config()
 	config.Producer.Compression = codecs[codec]
 	config.Producer.RequiredAcks = sarama.RequiredAcks(acks)
+	if driver.ByKey(records) {
+		config.Producer.Partitioner = sarama.NewConfig().Producer.Partitioner
+	}
 	if idempotent {
 		config.Producer.Idempotent = true
 		config.Net.MaxOpenRequests = 1

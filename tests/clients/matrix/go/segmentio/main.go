@@ -165,6 +165,9 @@ func (c client) Produce(topic string, records []driver.Record, codec string, ack
 	var lock sync.Mutex
 	writer := &kafka.Writer{Addr: kafka.TCP(os.Args[1]), Topic: topic, Compression: codecs[codec], RequiredAcks: kafka.RequiredAcks(acks),
 		BatchTimeout: 5 * time.Millisecond, BatchBytes: 1 << 20, Balancer: byPlace{}, AllowAutoTopicCreation: true, Transport: c.kafka.Transport}
+	if driver.ByKey(records) {
+		writer.Balancer = &kafka.Hash{} // the default balancer ignores keys
+	}
 	writer.Completion = func(messages []kafka.Message, err error) {
 		lock.Lock()
 		defer lock.Unlock()
