@@ -43,7 +43,7 @@ static struct config_entry *changeable(const struct broker_scope *scope, struct 
     for (size_t i = 0; i < COUNT_OF(rates); i++) {
         all[count] = (struct config_entry){.name = str_of(rates[i]),
                                            .server_name = str_of(rates[i]),
-                                           .documentation = STR("No effect: this server moves no replicas."),
+                                           .documentation = STR("No effect: this broker moves no replicas."),
                                            .type = CONFIG_LONG};
         config_entry_layer(scope->kafka, scope->stored, &all[count++]);
     }
