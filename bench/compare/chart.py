@@ -127,7 +127,7 @@ def picture(rows: list[Bars], about: dict[str, str], note: str) -> str:
     for number, server in enumerate(servers):
         parts += panel(LABELS_WIDTH + PANEL_GAP / 2 + number * (PANEL_WIDTH + PANEL_GAP), server, rows, row_height)
 
-    parts.append(text(MARGIN, bottom + 20, f"Commit {about['commit']}. {about['machine']}.", kind="note"))
+    parts.append(text(MARGIN, bottom + 20, f"{about['machine']}.", kind="note"))
     if "bridge" in servers:
         parts.append(text(MARGIN, bottom + 35, f"The gateway runs {about['bridge']}.", kind="note"))
 

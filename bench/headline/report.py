@@ -41,11 +41,11 @@ CHART = (
     Line(DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
     Line(DURABLE, "kafka", "The same, acks=all, Kafka with its defaults", "Only Kafka does not sync"),
     Line(LIGHT_LATENCY, "kafka", "End-to-end p99 at 10 MB/s, acks=1", "No side syncs"),
-    Line(COLD, "kafka", "Cold backlog beside a producer", "No side syncs"),
+    Line(COLD, "kafka", "Reading old records from disk during writes", "No side syncs"),
     Line(FAR_READ, "kafka", "Reading, 20 ms from Iggy or Kafka", "From the page cache"),
     Line(FAR_WRITE, "kafka", "Writing, 20 ms from Iggy or Kafka", "No side syncs"),
-    Line(SERVICES, "kafka", "Many small services, end-to-end p99", "Only the log syncs"),
-    Line(SERVICES, "kafka", "The same, CPU time of server and Iggy", "Only the log syncs", is_efficiency=True),
+    Line(SERVICES, "kafka", "Many small services, end-to-end p99", "Only the embedded log syncs"),
+    Line(SERVICES, "kafka", "The same, CPU time of broker and Iggy", "Only the embedded log syncs", is_efficiency=True),
     Line(SYNCED_SERVICES, "kafka-sync", "The same, p99, Kafka with flush.messages=1", "Both sides sync"),
 )
 
