@@ -117,7 +117,19 @@ def test_after_an_outage_beyond_the_timeout_the_retry_finds_the_write(kind):
         assert stored(bridge.bootstrap) == [b"first", b"second", b"third"]
 
 
-# ---- a new leader ----
+# ---- a sequence gap ----
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_batch_on_a_new_connection_does_not_overtake_one_that_was_lost_with_the_old(kind):
+    with deployment(kind) as bridge, connect(bridge) as old, connect(bridge) as new:
+        assert mktopic(old, "t") == 0
+        done(write(old, b"first", 0))
+
+        assert write(new, b"third", 2)["err"] == TIMED_OUT
+        done(write(new, b"second", 1))
+        done(write(new, b"third", 2))
+        assert stored(bridge.bootstrap) == [b"first", b"second", b"third"]
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -50,7 +50,7 @@ struct batch_attempt {
     uint64_t connection; /* of the client; a newer one has a higher number */
     const void *writer;  /* has one write in flight at a time; not NULL */
     bool joins;          /* the batch is not the first of its write */
-    bool may_overtake;   /* earlier batches of the producer may be in flight at another gateway */
+    bool may_overtake;   /* earlier batches of the producer may be missing */
 };
 
 enum attempt_verdict {

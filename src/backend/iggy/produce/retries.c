@@ -203,7 +203,7 @@ static enum attempt_verdict part_begin(struct producer_part *part, struct op *wa
     c->seen.attempt.connection = a->connection;
     c->seen.attempt.writer = part->lane;
     c->seen.attempt.joins = !wait;
-    c->seen.attempt.may_overtake = part->call->producer->loop->bridge->log != NULL;
+    c->seen.attempt.may_overtake = true;
     c->seen.now_ms = loop_now_ms(part->call->producer->loop->loop);
     return seen_producers_begin(seen_of(part), &c->seen, wait, first_out);
 }
