@@ -6,6 +6,7 @@ import itertools
 import os
 import threading
 import time
+from datetime import datetime
 
 from tests.support.kwire import Conn, batches, fetch, perr
 from tests.support.ledger import Numbered
@@ -13,6 +14,10 @@ from tests.support.ledger import Numbered
 PROTOCOLS = ("classic", "consumer")
 PATIENCE = int(os.environ.get("TEST_PATIENCE", "240"))  # seconds for anything that must happen
 RETRIED = (5, 6, 7)  # no leader, not the leader, timed out
+
+
+def time_of_day() -> str:
+    return datetime.now().time().isoformat("milliseconds")
 
 
 def read_log(address, topic, partition, end=0):
@@ -64,7 +69,7 @@ class Application:
         def work():
             with path.open("w", buffering=1) as events:
                 for line in map(bytes.decode, process.stdout):
-                    events.write(f"{time.strftime('%T')} {line}")
+                    events.write(f"{time_of_day()} {line}")
                     if not line.endswith("\n"):
                         break  # the client was killed while it wrote
                     try:

@@ -8,7 +8,7 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from tests.support.faults import HEADER
 
@@ -33,14 +33,15 @@ def _frames(source):
             yield head + stream.read(struct.unpack_from("<I", head, 48)[0] - HEADER)
 
 
-def delayed(source: socket.socket, seconds: float) -> Iterator[bytes]:
-    """For Relay: yields each piece so long after its arrival, so the delays of several pieces overlap."""
+def delayed(source: socket.socket, seconds: float, extra: Callable[[], float] = lambda: 0) -> Iterator[bytes]:
+    """For Relay: yields each piece so long after its arrival, so the delays of several pieces overlap.
+    extra: returns further seconds for a piece that arrives now."""
     arrivals: queue.SimpleQueue[tuple[float, bytes] | None] = queue.SimpleQueue()
 
     def receive() -> None:
         with contextlib.suppress(OSError):
             for piece in _pieces(source):
-                arrivals.put((time.monotonic(), piece))
+                arrivals.put((time.monotonic() + extra(), piece))
         arrivals.put(None)
 
     threading.Thread(target=receive, daemon=True).start()
@@ -115,11 +116,12 @@ class Relay:
 
 
 class Distance(Relay):
-    """A relay with this round trip."""
+    """A relay with this round trip. Responses take `extra_seconds` longer, which a test can change."""
 
     def __init__(self, target: str, seconds: float) -> None:
         one_way = functools.partial(delayed, seconds=seconds / 2)
-        super().__init__([target], one_way, one_way)
+        self.extra_seconds = 0.0
+        super().__init__([target], functools.partial(one_way, extra=lambda: self.extra_seconds), one_way)
 
 
 class Link:

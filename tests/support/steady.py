@@ -7,7 +7,7 @@ import threading
 from pathlib import Path
 
 from tests import TESTS
-from tests.support.application import Application
+from tests.support.application import Application, time_of_day
 from tests.support.java import OPTIONS
 from tests.support.peers import HOME, installed
 
@@ -35,6 +35,7 @@ class Steady(Application):
     def __init__(self, library, bootstrap, folder, partitions, pause, ledger, topic=None, variables=None):
         super().__init__(topic or library, partitions, ledger)
         self.numbers, self.closing = itertools.count(), threading.Event()
+        self.send_times = []  # the time of day, by value
 
         with Path(folder, f"{self.topic}.log").open("wb") as log:
             pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}
@@ -62,6 +63,7 @@ class Steady(Application):
         for value, partition in enumerate(itertools.cycle(self.partitions)):
             if self.closing.wait(pause):
                 return
+            self.send_times.append(time_of_day())
             self._command(f"send {partition} {value}")
 
     def _note(self, line):

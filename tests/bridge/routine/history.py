@@ -6,8 +6,9 @@ import random
 import time
 
 from tests.bridge.cluster.faults.blows import EXTRA
-from tests.bridge.cluster.faults.ordeal import deck, say
+from tests.bridge.cluster.faults.ordeal import deck
 from tests.bridge.kinds import protocol_of
+from tests.bridge.routine.timeline import Timeline
 from tests.support.application import PATIENCE, flow
 from tests.support.deployment import deployment
 from tests.support.kafka_cluster import KafkaCluster
@@ -16,6 +17,7 @@ from tests.support.ledger import AT_LEAST_ONCE, GAP, REREAD, Ledger
 from tests.support.relay import Distance
 from tests.support.standin import Standin
 from tests.support.steady import IDEMPOTENT, Steady
+from tests.support.wait import wait_until
 
 CLIENTS = ("java", "java-3.9", "franz-go", "librdkafka-idempotent", "librdkafka")
 PARTITIONS = 6
@@ -23,13 +25,31 @@ PAUSE_SECONDS = 0.005  # between two records of a client, so at 20 ms a write is
 DOWN_SECONDS_MAX = 3
 WITH_CRASH_RULES = ("0.11", "0.12", "node")
 
+LONG_EVENTS = ("pause_gateway", "slow_iggy", "wake_iggy_slowly", "pause_iggy", "restart_iggy_slowly")
+GATEWAY_PAUSE_SECONDS = 45  # longer than the request timeouts of Java and franz-go
+IGGY_PAUSE_SECONDS = 60
+IGGY_SHORT_PAUSE_SECONDS = 12
+IGGY_RESTART_SECONDS = 30
+SLOW_RESPONSE_SECONDS = 6  # after so long without a response, a gateway of a cluster counts as cut off
+SLOW_RESPONSES = 4  # Iggy is slow for so many times that delay
+WAKING_PAUSES_SECONDS = (4, 3, 2, 2, 1, 1, 0.5, 0.5)
+AWAKE_SECONDS_MAX = 0.03  # between two pauses of a slow Iggy
+
+
+def hold(server, seconds):
+    server.pause()
+    try:
+        time.sleep(seconds)
+    finally:
+        server.resume()
+
 
 class Gateway:
     """The events of one gateway without CLUSTER. Each returns when all servers run again."""
 
-    def __init__(self, servers, chance):
-        self.servers, self.chance = servers, chance
-        self.events = [self.restart_gateway, self.restart_iggy, self.kill_iggy]
+    def __init__(self, servers, chance, note):
+        self.servers, self.chance, self.note = servers, chance, note
+        self.events = [self.restart_gateway, self.kill_gateway, self.restart_iggy, self.kill_iggy]
 
     def settle(self):
         pass
@@ -38,17 +58,59 @@ class Gateway:
         """The length of the event, which waits for nothing."""
         time.sleep(self.chance.uniform(0, DOWN_SECONDS_MAX))
 
-    def restart_gateway(self, _go_on):
+    def choose_gateway(self):
         gateway = self.chance.choice([one for one in self.servers.brokers if one.process.poll() is None])
+        self.note(f"  at {gateway.bootstrap}, with the log {gateway.log_path}")
+        return gateway
+
+    def restart_gateway(self, _go_on):
+        gateway = self.choose_gateway()
         assert gateway.stop() == 0
         self.stay_down()
         gateway.start()
 
-    def restart_iggy(self, _go_on):
+    def kill_gateway(self, _go_on):
+        gateway = self.choose_gateway()
+        gateway.kill()
+        self.stay_down()
+        gateway.start()
+
+    def pause_gateway(self, _go_on):
+        hold(self.choose_gateway(), GATEWAY_PAUSE_SECONDS)
+
+    def _restart_iggy(self, wait):
         with self.servers.iggy_outage() if isinstance(self.servers.proxy, Standin) else contextlib.nullcontext():
             self.servers.server.stop()
-            self.stay_down()
+            self.note("  Iggy has stopped")
+            wait()
             self.servers.server.start()
+
+    def restart_iggy(self, _go_on):
+        self._restart_iggy(self.stay_down)
+
+    def restart_iggy_slowly(self, _go_on):
+        self._restart_iggy(lambda: time.sleep(IGGY_RESTART_SECONDS))
+
+    def _hold_iggy(self, pauses_seconds):
+        for seconds in pauses_seconds:
+            self.note(f"  Iggy pauses for {seconds} s")
+            hold(self.servers.server, seconds)
+            time.sleep(self.chance.uniform(0, AWAKE_SECONDS_MAX))
+
+    def pause_iggy(self, _go_on):
+        self._hold_iggy([IGGY_PAUSE_SECONDS])
+
+    def wake_iggy_slowly(self, _go_on):
+        self._hold_iggy([IGGY_SHORT_PAUSE_SECONDS, *WAKING_PAUSES_SECONDS])
+
+    def slow_iggy(self, _go_on):
+        """Behind the relay, a write is stored at once and only its response is late. Otherwise both are late."""
+        if isinstance(relay := self.servers.proxy, Distance):
+            relay.extra_seconds = SLOW_RESPONSE_SECONDS
+            time.sleep(SLOW_RESPONSE_SECONDS * SLOW_RESPONSES)
+            relay.extra_seconds = 0
+        else:
+            self._hold_iggy([SLOW_RESPONSE_SECONDS] * SLOW_RESPONSES)
 
     def kill_iggy(self, _go_on):
         """The reset of a connection can destroy the responses that are under way. The relay always does."""
@@ -65,8 +127,8 @@ class Gateway:
 class Cluster(Gateway):
     """Three gateways with CLUSTER=on."""
 
-    def __init__(self, servers, chance):
-        super().__init__(servers, chance)
+    def __init__(self, servers, chance, note):
+        super().__init__(servers, chance, note)
         self.events.append(self.add_and_remove_gateway)
 
     def settle(self):
@@ -82,8 +144,8 @@ class Cluster(Gateway):
 class Control(Gateway):
     """Three brokers of Apache Kafka."""
 
-    def __init__(self, servers, chance):
-        super().__init__(servers, chance)
+    def __init__(self, servers, chance, note):
+        super().__init__(servers, chance, note)
         self.events = [self.restart_broker, self.kill_broker, self.remove_and_add_broker]
 
     def settle(self):
@@ -121,6 +183,16 @@ def start_client(name, bootstrap, folder, has_gaps):
     return Steady(library, bootstrap, folder, PARTITIONS, PAUSE_SECONDS, ledger, name, variables)
 
 
+def catch_up(client):
+    """Waits for the producer's backlog, so that no record's delivery timeout has to cover two events."""
+    sent = len(client.send_times)
+    wait_until(
+        lambda: client.ledger.count() >= sent or client.verdict() or client.undelivered(),
+        lambda: f"{client.topic} has sent {sent} records, and {client.ledger.count()} are acknowledged",
+        PATIENCE,
+    )
+
+
 def servers_of(kind, folder, is_cluster, round_trip_ms):
     if kind == "kafka":
         return KafkaCluster(folder), Control
@@ -131,14 +203,17 @@ def servers_of(kind, folder, is_cluster, round_trip_ms):
     return servers, Cluster if is_cluster else Gateway
 
 
-def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS):
-    """So many events. kind: a single Iggy server that Bridge knows, or "kafka"."""
-    say(f"--seed={seed}; logs and data: {folder}")
+def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=()):
+    """So many events. kind: a single Iggy server that Bridge knows, or "kafka". only: the names of the events,
+    instead of all short ones."""
+    timeline = Timeline(folder)
+    timeline.note(f"--seed={seed}; logs and data: {folder}")
     chance, counts = random.Random(seed), collections.Counter()
     servers, make = servers_of(kind, folder, is_cluster, round_trip_ms)
 
     with servers, contextlib.ExitStack() as stack:
-        run, bootstrap = make(servers, chance), servers.bootstrap
+        run, bootstrap = make(servers, chance, timeline.note), servers.bootstrap
+        events = [getattr(run, name) for name in only] or run.events
         for name in names:
             create_topic(name, bootstrap)
         if kind in WITH_CRASH_RULES:
@@ -147,20 +222,25 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
         has_gaps = protocol_of(kind) == "0.11"
         clients = [stack.enter_context(start_client(name, bootstrap, folder, has_gaps)) for name in names]
         stack.callback(lambda: print(dict(counts), *clients, sep="\n"))
+        stack.callback(timeline.explain, clients)
         for client in clients:
             client.join(f"{client.topic}-readers", "classic")
 
         def go_on():
+            timeline.note("  the servers run")
             run.settle()
+            for client in clients:
+                catch_up(client)
             flow(clients, f"after {dict(counts)}")
 
         go_on()
-        for event, _ in zip(deck(chance, run.events), range(count), strict=False):
-            say(event.__name__)
+        for event, _ in zip(deck(chance, events), range(count), strict=False):
+            timeline.begin(event.__name__, clients)
             counts[event.__name__] += 1
             event(go_on)
             go_on()
 
+        timeline.note("the events are over")
         for client in clients:
             client.closing.set()  # its producer, so that the log has an end
         for client in clients:

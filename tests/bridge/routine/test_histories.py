@@ -1,8 +1,10 @@
 """Routine events harm no record. README.md lists the events and the checks."""
 
+import os
+
 import pytest
 
-from tests.bridge.routine.history import play
+from tests.bridge.routine.history import LONG_EVENTS, play
 from tests.support import effort
 
 pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
@@ -10,10 +12,28 @@ pytestmark = [pytest.mark.slow, pytest.mark.spread, pytest.mark.needs("steady")]
 SIZES = [pytest.param(kind, 8, marks=pytest.mark.release) for kind in ("0.11", "0.12")]
 SIZES += [pytest.param("apache", 25, marks=pytest.mark.apache)]
 
+IDEMPOTENT_CLIENTS = "java", "franz-go", "librdkafka-idempotent"
+LONG_SETTINGS = [pytest.param(*one, marks=pytest.mark.release) for one in [("0.11", 0), ("0.11", 20), ("0.12", 20)]]
+LONG_SETTINGS += [pytest.param("apache", round_trip_ms, marks=pytest.mark.apache) for round_trip_ms in (0, 20)]
+
 
 def test_each_event_once(tmp_path):
-    names = "java", "franz-go", "librdkafka-idempotent"
-    play("0.11", tmp_path, effort.seed(1), 4, round_trip_ms=20, names=names)
+    play("0.11", tmp_path, effort.seed(1), 5, round_trip_ms=20, names=IDEMPOTENT_CLIENTS)
+
+
+def test_kills_of_a_single_gateway(tmp_path):
+    setting = {"is_cluster": False, "round_trip_ms": 20}
+    play("0.11", tmp_path, effort.seed(1), 2, names=IDEMPOTENT_CLIENTS, only=["kill_gateway"], **setting)
+
+
+@pytest.mark.parametrize("gateways", ["cluster", "single"])
+@pytest.mark.parametrize(("kind", "round_trip_ms"), LONG_SETTINGS)
+def test_long_events(kind, round_trip_ms, gateways, tmp_path):
+    events = os.environ.get("TEST_EVENTS", "").split() or ["kill_gateway", *LONG_EVENTS]
+    count = int(os.environ.get("TEST_EVENT_COUNT", len(events)))
+
+    setting = {"is_cluster": gateways == "cluster", "round_trip_ms": round_trip_ms}
+    play(kind, tmp_path, effort.seed(), count, names=IDEMPOTENT_CLIENTS, only=events, **setting)
 
 
 @pytest.mark.parametrize("round_trip_ms", [0, 20])

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
@@ -96,7 +97,9 @@ func readAndCommit(client *kgo.Client, group string, records []*kgo.Record) {
 }
 
 func main() {
-	producer := open(kgo.DefaultProduceTopic(os.Args[2]), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	now := func() string { return time.Now().Format("15:04:05.000 ") }
+	producer := open(kgo.DefaultProduceTopic(os.Args[2]), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, now)))
 	leave := map[string]context.CancelFunc{}
 
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
