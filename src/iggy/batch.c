@@ -228,6 +228,31 @@ void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_b
     batch_header_put(out, b);
 }
 
+int32_t iggy_batches_truncate(uint8_t *batches, int32_t len, uint32_t *count_out) {
+    struct iggy_batch b;
+    int32_t at = 0;
+    *count_out = 0;
+    for (; !iggy_batch_read((struct bytes){batches + at, len - at}, true, &b); at += b.size_bytes)
+        *count_out += b.messages_count;
+    if (len - at < IGGY_BATCH_HEADER_BYTES)
+        return at;
+
+    uint8_t *last = batches + at;
+    struct iggy_messages_iter it = {last + IGGY_BATCH_HEADER_BYTES, batches + len, le_get32(last + AT_COUNT)};
+    uint32_t count = 0;
+    for (struct iggy_message m; !iggy_messages_next(&it, &m);)
+        count++;
+
+    le_set64(last + AT_LENGTH, (uint64_t)(it.at - last));
+    le_set32(last + AT_COUNT, count);
+    if (iggy_batch_read((struct bytes){last, len - at}, true, &b))
+        return at;
+
+    iggy_batch_write_header(last, &b);
+    *count_out += count;
+    return at + b.size_bytes;
+}
+
 /* ---- build ---- */
 
 static enum status builder_reserve(struct iggy_batch_builder *b, size_t room) {

@@ -89,6 +89,12 @@ enum status iggy_messages_next(struct iggy_messages_iter *it, struct iggy_messag
 void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_batch *b);
 
 /*
+ * Batches whose end is missing: keeps the whole messages, and rewrites the header of the last batch for them.
+ * Returns their size, 0 if there is none. count_out: their number. A malformed batch ends them, too.
+ */
+int32_t iggy_batches_truncate(uint8_t *batches, int32_t len, uint32_t *count_out);
+
+/*
  * Build one batch: init, add each message and fill it in, finish. Zeroed is empty; the memory is used again by the next init.
  * What is sent without the producer section needs nothing more. What stands from next_delta on is set to zero by init, and may be changed:
  * the rest before finish.

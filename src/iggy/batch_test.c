@@ -72,6 +72,27 @@ static const uint8_t frames[] = {
     0,    0,    0,    0,    0,    0,    0,    0,    0,    0,    0,    1,    0,    0, 0, 250, 0,   0,
     0,    0,    0,    0,    0,    1,    0,    0,    0,    0,    0,    0,    0,    0, 0, 0,   0,   'x'};
 
+TEST(every_cut_of_two_batches_keeps_the_whole_messages) {
+    enum { FIRST_END = VECTOR_BYTES - IGGY_MESSAGE_HEADER_BYTES - 1 };
+    const int32_t ends[] = {0, FIRST_END, VECTOR_BYTES, VECTOR_BYTES + FIRST_END, 2 * VECTOR_BYTES};
+    const struct bytes batch = two_messages((struct iggy_producer){0});
+
+    for (int32_t len = 1, whole = 0; len <= 2 * VECTOR_BYTES; len++) {
+        uint8_t *cut = mem_take((size_t)len);
+        for (int32_t i = 0; i < len; i++)
+            cut[i] = batch.ptr[i % VECTOR_BYTES];
+        whole += len == ends[whole + 1];
+
+        uint32_t count;
+        CHECK_EQ(iggy_batches_truncate(cut, len, &count), ends[whole]);
+        CHECK_EQ(count, whole);
+        for (int32_t at = 0; at < ends[whole]; at += VECTOR_BYTES)
+            CHECK_EQ(check((struct bytes){cut + at, ends[whole] - at}, false, false), ST_OK);
+        mem_free(cut);
+    }
+    iggy_batch_builder_release(&builder);
+}
+
 TEST(two_messages_make_the_known_bytes) {
     static const uint8_t zero[256 - 52];
     struct bytes batch = two_messages((struct iggy_producer){0});

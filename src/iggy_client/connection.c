@@ -22,7 +22,6 @@
 #define LOGOUT_MS         2000  /* */
 #define EPOCH_MS          250   /* between two checks whether the watcher has given up the node */
 #define TRANSFER_MS       30000 /* without progress in a response or a request */
-#define ANSWER_BYTES_MAX  ((int64_t)256 * 1024 * 1024)
 #define TRUSTED_BYTES_MAX ((uint32_t)2 << 20) /* so that the usual page is not moved while it arrives */
 #define FRAME_SIZE_OFFSET 48
 
@@ -210,6 +209,7 @@ static void connection_on_ready(struct iggy_connection *k, struct bytes nodes) {
     c->ready |= bit_of(k);
     c->ever_ready |= bit_of(k);
     k->was_ready = true;
+    conn_truncate_frames(k->conn); /* before the login, a large size more likely means another protocol */
 
     connection_continue_waiting(k);
 }
@@ -247,6 +247,7 @@ static int64_t connection_frame_bytes(const uint8_t *head, int64_t frame_bytes_m
 
 static void connection_on_frame(struct conn *conn, struct frame *f) {
     struct iggy_connection *k = connector_user(conn);
+    le_set32(f->data + FRAME_SIZE_OFFSET, f->size_bytes); /* lower if the frame was truncated */
     if (k->leaving)
         frame_free(f);
     else
@@ -460,7 +461,7 @@ enum status connection_start(struct iggy_client *c, const struct routing_attempt
 
     const struct connector_settings connector = {.loop = loop,
                                                  .protocol = &protocol,
-                                                 .conn = {.frame_bytes_max = ANSWER_BYTES_MAX,
+                                                 .conn = {.frame_bytes_max = IGGY_RESPONSE_BYTES_MAX,
                                                           .idle_ms = TRANSFER_MS,
                                                           .read_ms = TRANSFER_MS,
                                                           .write_ms = TRANSFER_MS,

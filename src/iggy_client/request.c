@@ -444,6 +444,13 @@ void request_on_answer(const struct iggy_event *e, struct frame **f) {
     enum iggy_retry retry = iggy_error_retry(r->code);
     if (continues) {
         request_continue(r);
+    } else if (r->code == 0 && (*f)->skipped_bytes > 0 && !r->accepts_truncated) {
+        log_line_limited(LOG_WARN, "iggy", "a response of the Iggy server is too large",
+                         LTEXT("command", r->call.command->name),
+                         LINT("bytes", (int64_t)(*f)->size_bytes + (*f)->skipped_bytes),
+                         LINT("limit", (*f)->size_bytes));
+        r->may_have_landed = true;
+        request_end(r, ST_TIMED_OUT);
     } else if (r->code == 0) {
         r->payload = e->outcome.payload;
         r->frame = *f;

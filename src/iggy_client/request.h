@@ -10,6 +10,9 @@
 #include "net/conn.h"
 #include "net/timer.h"
 
+/* A response has at most this size, and at most budget_largest of its session's budget. */
+#define IGGY_RESPONSE_BYTES_MAX ((int64_t)256 * 1024 * 1024)
+
 struct iggy_client;
 struct iggy_connection;
 struct iggy_writer;
@@ -61,7 +64,6 @@ struct iggy_request {
      * Zeroed: the request gets the context of the present partition. FetchMessages has contexts in its body.
      */
     struct iggy_partition_context context;
-    bool once;           /* do not send it again after a loss, although it only reads */
     bool is_patient;     /* wait for a primary until the deadline, not only for ROUTING_MOVE_MS */
     bool awaits_restart; /* wait for a single server that is down, as a write with an unknown result does */
     bool at_leader;      /* a read of metadata that no follower may answer; it waits as for a primary */
@@ -70,6 +72,9 @@ struct iggy_request {
     struct iggy_writer *writer; /* a session of its own (router.h), or NULL */
     const struct bytes *tail;   /* tail_count pieces that continue the last field of the body */
     int32_t tail_count;
+
+    /* A response that is too large counts as lost. With this flag, payload is its first part (D2-80). */
+    bool accepts_truncated;
 
     uint32_t code, version; /* out: Iggy's error code, 0: success; version: of the layouts */
     bool may_have_landed;   /* the server may have executed it */

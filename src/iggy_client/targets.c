@@ -84,7 +84,6 @@ enum status target_describe(struct iggy_request *r) {
 
     *c = (struct routing_call){.writes = plane_of(r->wanted) != IGGY_PLANE_READ,
                                .copy = r->copy,
-                               .once = r->once,
                                .is_patient = r->is_patient,
                                .awaits_restart = r->awaits_restart,
                                .is_urgent = r->client->settings.rank == LOGIN_URGENT,

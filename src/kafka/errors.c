@@ -56,6 +56,8 @@ int16_t kerr_of_read(enum status st) {
         return KERR_NOT_LEADER_OR_FOLLOWER; /* a Java consumer does not retry REQUEST_TIMED_OUT */
     if (st == ST_BAD_NAME)
         return KERR_UNKNOWN_TOPIC_OR_PARTITION; /* D2-20 */
+    if (st == ST_TOO_BIG)
+        return KERR_UNKNOWN_SERVER_ERROR; /* consumers do not expect MESSAGE_TOO_LARGE (D2-80) */
     return kerr_of(st);
 }
 

@@ -22,6 +22,7 @@ struct frame {
     uint32_t size_bytes;
     int64_t reserved_bytes; /* of the budget */
     struct budget *budget;
+    uint32_t skipped_bytes; /* that followed size_bytes (conn_truncate_frames) */
 };
 void frame_free(struct frame *f); /* also returns the reservation; takes NULL. Any thread. */
 
@@ -106,6 +107,12 @@ void conn_set_busy(struct conn *c, bool busy);
 /* Other limits from now on; they are smaller before a login. */
 void conn_set_idle_ms(struct conn *c, int64_t idle_ms);
 void conn_set_frame_bytes_max(struct conn *c, int64_t bytes_max);
+
+/*
+ * From now on, a frame above frame_bytes_max or budget_largest does not close the connection. on_frame gets
+ * the part that fits, and then the rest is skipped. The protocol's frame_bytes must stay below 4 GiB.
+ */
+void conn_truncate_frames(struct conn *c);
 
 /*
  * After conn_pause, on_frame is not called, and no read or idle deadline runs. conn_resume never calls on_frame itself. A frame that was interrupted

@@ -68,12 +68,14 @@ struct conn {
 
     bool busy;
     bool paused;
-    bool was_paused;    /* since the last receive call into the scratch memory */
-    bool has_input;     /* on_first_bytes was called */
-    bool reading_ended; /* no more frames */
-    bool end_reported;  /* on_reading_end was called */
-    bool peer_ended;    /* the client's FIN was read */
-    bool hung_up;       /* on_hangup was called */
+    bool was_paused;     /* since the last receive call into the scratch memory */
+    bool has_input;      /* on_first_bytes was called */
+    bool reading_ended;  /* no more frames */
+    bool end_reported;   /* on_reading_end was called */
+    bool peer_ended;     /* the client's FIN was read */
+    bool hung_up;        /* on_hangup was called */
+    bool truncates;      /* conn_truncate_frames was called */
+    uint32_t skip_bytes; /* of the input after the frame */
     int64_t frame_bytes_max;
     struct frame *frame;                          /* that is being read; NULL: none */
     uint32_t frame_bytes, frame_have, frame_room; /* its memory grows from frame_room to frame_bytes */

@@ -32,6 +32,10 @@ bool conn_reads(const struct conn *c) {
 
 /* ---- frames ---- */
 
+void conn_truncate_frames(struct conn *c) {
+    c->truncates = true;
+}
+
 /* Reserve memory. ST_AGAIN: reading pauses until there is memory; then the same call succeeds. */
 static enum status conn_reserve(struct conn *c, int64_t bytes) {
     struct budget *budget = c->home->settings->budget;
@@ -62,7 +66,7 @@ static enum status conn_frame_grow(struct conn *c, uint32_t have) {
         c->granted_bytes += room - c->frame_room; /* returned when the connection closes */
         return ST_NO_MEMORY;
     }
-    *f = (struct frame){(uint8_t *)(f + 1), c->frame_bytes, room, c->home->settings->budget};
+    *f = (struct frame){(uint8_t *)(f + 1), c->frame_bytes, room, c->home->settings->budget, 0};
     c->frame = f;
     c->frame_room = room;
     return ST_OK;
@@ -71,9 +75,11 @@ static enum status conn_frame_grow(struct conn *c, uint32_t have) {
 /* Begin the frame whose head is the first of len bytes. Statuses as conn_frame_grow; ST_TOO_BIG: the head is not acceptable. */
 static enum status conn_frame_begin(struct conn *c, const uint8_t *head, size_t len) {
     const struct conn_protocol *protocol = c->home->protocol;
-    int64_t bytes = protocol->frame_bytes(head, c->frame_bytes_max);
-    if (bytes < protocol->head_bytes || bytes > INT32_MAX ||
-        bytes > budget_largest(c->home->settings->budget)) {
+    const int64_t largest = budget_largest(c->home->settings->budget);
+    const int64_t whole = protocol->frame_bytes(head, c->truncates ? UINT32_MAX : c->frame_bytes_max);
+    const int64_t fitting = MIN(largest, protocol->head_bytes + c->frame_bytes_max);
+    const int64_t bytes = c->truncates ? MIN(whole, fitting) : whole;
+    if (bytes < protocol->head_bytes || bytes > INT32_MAX || bytes > largest) {
         conn_report_limit(c, CONN_TOO_LARGE, head);
         return ST_TOO_BIG;
     }
@@ -82,7 +88,11 @@ static enum status conn_frame_begin(struct conn *c, const uint8_t *head, size_t 
     c->frame_room = 0;
     if (c->wait.use != BUDGET_FINISH)
         c->wait.use = bytes <= SMALL_FRAME_BYTES ? BUDGET_SMALL : BUDGET_LARGE;
-    return conn_frame_grow(c, len < c->frame_bytes ? (uint32_t)len : c->frame_bytes);
+
+    const enum status st = conn_frame_grow(c, len < c->frame_bytes ? (uint32_t)len : c->frame_bytes);
+    if (!st) /* after ST_AGAIN, the head is parsed again */
+        c->skip_bytes = (uint32_t)(whole - bytes);
+    return st;
 }
 
 /* len more bytes of the frame have been read. */
@@ -91,6 +101,7 @@ static void conn_frame_add(struct conn *c, uint32_t len) {
     if (c->frame_have < c->frame_bytes)
         return;
     struct frame *f = c->frame;
+    f->skipped_bytes = c->skip_bytes;
     c->frame = NULL;
     c->deadline = CONN_NO_DEADLINE;
     budget_finished(f->budget, &c->wait);
@@ -117,6 +128,10 @@ static size_t conn_parse(struct conn *c, const uint8_t *p, size_t len) {
 
     size_t used = 0;
     while (used < len && conn_reads(c)) {
+        const uint32_t skipped = c->frame ? 0 : (uint32_t)MIN(len - used, c->skip_bytes);
+        c->skip_bytes -= skipped;
+        used += skipped;
+
         if (!c->frame && len - used < c->home->protocol->head_bytes)
             break;
         if (!conn_make_room(c, p + used, len - used))

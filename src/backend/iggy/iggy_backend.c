@@ -36,8 +36,12 @@
 #include "net/loop.h"
 
 #define LARGE_BATCHES_MAX 4 /* that are converted at the same time (D1-43, D1-44) */
-#define ANSWERS_BYTES     ((int64_t)64 << 20)
-#define CLOSE_WAIT_MS     5000 /* */
+
+/* Responses other than pages for consumers: all, the share of small ones, and the largest one (D2-80). */
+#define ANSWERS_BYTES         ((int64_t)80 << 20)
+#define ANSWERS_SMALL_BYTES   ((int64_t)4 << 20)
+#define ANSWERS_LARGEST_BYTES ((int64_t)64 << 20)
+#define CLOSE_WAIT_MS         5000 /* */
 
 /* Topics are created in the default stream, which is the first one of the topic map. */
 static uint32_t iggy_stream_id(struct backend *b) {
@@ -176,6 +180,8 @@ static enum status bridge_build(struct bridge *b) {
         st = budget_new(cap, &b->decoding_small);
     if (!st)
         st = budget_new(ANSWERS_BYTES, &b->answers);
+    if (!st)
+        budget_set_shares(b->answers, ANSWERS_SMALL_BYTES, ANSWERS_LARGEST_BYTES);
     if (!st)
         st = ends_new(&b->ends);
     if (!st)

@@ -194,9 +194,9 @@ bool routing_is_blocked(const struct routing *r, const struct routing_call *c, u
 
 /* A write may have been executed. Returns whether the server would recognize its repetition. */
 static bool on_doubt(const struct routing *r, struct routing_call *c, bool keeps_connection) {
-    c->in_doubt |= c->writes || c->once;
+    c->in_doubt |= c->writes;
     if (!c->writes)
-        return !c->once;
+        return true;
     return r->version >= IGGY_0_12_0 || (keeps_connection && c->target == ROUTING_TO_LEADER);
 }
 

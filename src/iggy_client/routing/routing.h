@@ -217,7 +217,6 @@ struct routing_call {
     int32_t node; /* then that of the last step */
     int32_t copy; /* as in struct iggy_request */
     bool writes;
-    bool once;           /* a read that is not repeated after a loss */
     bool has_context;    /* the caller has chosen the incarnation of the partition */
     bool is_fetch;       /* of several partitions, which the caller groups again after a refusal */
     bool is_patient;     /* it waits for a primary until its deadline */

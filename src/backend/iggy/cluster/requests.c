@@ -4,9 +4,8 @@
 #include "base/mem.h"
 #include "net/loop.h"
 
-#define REQUEST_MS        5000
-#define REFUSAL_LOG_MS    60000 /* between two log lines about refusals */
-#define PAGE_MESSAGES_MIN 2     /* cluster_request.count */
+#define REQUEST_MS     5000
+#define REFUSAL_LOG_MS 60000 /* between two log lines about refusals */
 
 static int64_t now_of(const struct cluster_log *log) {
     return loop_now_ms(log->loop->loop);
@@ -159,13 +158,6 @@ static void read_send(struct log_partition *p) {
 
 static void read_on_answer(struct op *op) {
     struct log_partition *p = container_of(op, struct log_partition, poll.request.op);
-    if (p->log->state && p->poll.body.strategy.kind == IGGY_FROM_OFFSET && poll_reduce(&p->poll)) {
-        if (p->poll.body.count < PAGE_MESSAGES_MIN)
-            p->poll.body.count = PAGE_MESSAGES_MIN;
-        read_send(p);
-        return;
-    }
-
     if (p->log->state) {
         struct message_page page;
         enum status st = poll_result(&p->poll, &page);

@@ -1,9 +1,10 @@
 #include "backend/iggy/core/polls.h"
 
-#include "backend/iggy/core/abilities.h"
-#include "net/loop.h"
+#include <sys/param.h>
 
-#define COUNT_DIVISOR     16
+#include "backend/iggy/core/abilities.h"
+#include "base/logging.h"
+
 #define DECODED_BYTES_MAX 4096
 
 static void poll_on_answer(struct op *op);
@@ -20,8 +21,52 @@ static void poll_send(struct poll_request *p) {
                                        : p->repeats == 0               ? p->copy
                                        : p->repeats <= p->copies_count ? p->repeats
                                                                        : 0,
-                               .once = p->body.count > POLL_SAFE_MESSAGES};
+                               .accepts_truncated = true};
     bridge_call(p->loop, r, IGGY_CMD_poll_messages, &p->body, poll_on_answer);
+}
+
+void poll_report_too_big(const struct iggy_request *r, struct str topic, uint32_t partition, int64_t offset) {
+    log_line_limited(LOG_ERROR, "bridge", "a message is too large to be read", LSTR("topic", topic),
+                     LINT("partition", partition), LINT("offset", offset),
+                     LINT("limit", r->frame->size_bytes),
+                     LTEXT("setting", "IGGY_KAFKA_MAX_FRAME_SIZE and IGGY_KAFKA_MEMORY_BUDGET"));
+}
+
+/* Ends the page of a truncated response after its last whole message. This changes the frame. */
+static enum status page_truncate(struct message_page *page, const struct poll_request *p) {
+    const struct frame *f = p->request.frame;
+    const int64_t sent_bytes = (int64_t)page->messages.len + f->skipped_bytes, sent_count = page->count;
+    uint8_t *batches = f->data + f->size_bytes - page->messages.len;
+    page->messages.len = iggy_batches_truncate(batches, page->messages.len, &page->count);
+
+    const int64_t average = (sent_bytes - page->messages.len) / MAX(sent_count - page->count, 1);
+    page->skipped_message_bytes = (int32_t)MIN(average, INT32_MAX);
+    if (page->count > 0)
+        return ST_OK;
+
+    const struct iggy_polling *from = &p->body.strategy;
+    poll_report_too_big(&p->request, p->body.topic.name, p->body.partition.id,
+                        from->kind == IGGY_FROM_OFFSET ? (int64_t)from->value : -1);
+    return ST_TOO_BIG;
+}
+
+static enum status poll_decode(const struct poll_request *p, struct message_page *page_out) {
+    struct iggy_poll_messages_res res;
+    struct arena arena;
+    enum status st = bridge_status(&p->request, IGGY_CALL_READ);
+    if (st)
+        return st;
+    arena_init(&arena, NULL, 0, DECODED_BYTES_MAX);
+    st = iggy_request_decode(&p->request, &arena, &res);
+    arena_release(&arena);
+    if (!st && res.partition_id != p->body.partition.id)
+        st = ST_REFUSED;
+    if (!st)
+        *page_out = (struct message_page){res.batches, res.messages_count, res.current_offset,
+                                          p->request.began_us, 0};
+    if (!st && p->request.frame->skipped_bytes > 0)
+        st = page_truncate(page_out, p);
+    return st;
 }
 
 /* Repeats 1 to copies_count ask one node each. A last one asks any node, and its answer counts. */
@@ -39,11 +84,10 @@ static bool poll_needs_repeat(const struct poll_request *p) {
 
 /* Takes one node's answer. Returns whether another request follows: to the next node, or to the best one. */
 static bool survey_continues(struct poll_request *p) {
-    struct message_page page;
-    const bool has_page = poll_result(p, &page) == ST_OK;
-    p->has_all_copies &= has_page;
-    if (has_page && page_end(&page) >= p->best_end) {
-        p->best_end = page_end(&page);
+    const bool has_end = !p->status || p->status == ST_TOO_BIG;
+    p->has_all_copies &= has_end;
+    if (has_end && page_end(&p->page) >= p->best_end) {
+        p->best_end = page_end(&p->page);
         p->best_copy = p->surveyed;
     }
 
@@ -59,6 +103,7 @@ static bool survey_continues(struct poll_request *p) {
 
 static void poll_on_answer(struct op *op) {
     struct poll_request *p = container_of(op, struct poll_request, request.op);
+    p->status = poll_decode(p, &p->page);
     if (p->surveyed > 0 && survey_continues(p)) {
         poll_send(p);
         return;
@@ -103,32 +148,19 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
     poll_send(p);
 }
 
-bool poll_reduce(struct poll_request *p) {
-    const struct iggy_request *r = &p->request;
-    bool too_large = r->once && r->op.status == ST_TIMED_OUT && r->may_have_landed &&
-                     loop_now_ms(r->op.loop) < r->deadline_ms;
-    if (too_large)
-        p->body.count /= COUNT_DIVISOR; /* once: it was more than POLL_SAFE_MESSAGES */
-    return too_large;
+enum status poll_result(const struct poll_request *p, struct message_page *page_out) {
+    if (p->status)
+        return p->status;
+
+    *page_out = p->page;
+    if (p->copies_count > 1)
+        page_cut_at_hole(page_out);
+    return ST_OK;
 }
 
-enum status poll_result(const struct poll_request *p, struct message_page *page_out) {
-    struct iggy_poll_messages_res res;
-    struct arena arena;
-    enum status st = bridge_status(&p->request, IGGY_CALL_READ);
-    if (st)
-        return st;
-    arena_init(&arena, NULL, 0, DECODED_BYTES_MAX);
-    st = iggy_request_decode(&p->request, &arena, &res);
-    arena_release(&arena);
-    if (!st && res.partition_id != p->body.partition.id)
-        st = ST_REFUSED;
-    if (!st)
-        *page_out =
-            (struct message_page){res.batches, res.messages_count, res.current_offset, p->request.began_us};
-    if (!st && p->copies_count > 1)
-        page_cut_at_hole(page_out);
-    return st;
+int64_t page_message_bytes(const struct message_page *page) {
+    const int64_t average = page->messages.len / MAX((int64_t)page->count, 1);
+    return MAX(MAX(average, page->skipped_message_bytes), 1);
 }
 
 enum status page_next(struct page_iter *i, struct iggy_message *out, uint64_t *offset_out) {

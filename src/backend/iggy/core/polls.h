@@ -6,14 +6,14 @@
 #include "iggy/batch.h"
 #include "mapping/topic_map.h"
 
-#define POLL_CONSUMER      "iggy-gateway-kafka" /* the consumer that polls name; it stores no offsets */
-#define POLL_SAFE_MESSAGES 16                   /* this many messages always fit into one response */
+#define POLL_CONSUMER "iggy-gateway-kafka" /* the consumer that polls name; it stores no offsets */
 
 struct message_page {
     struct bytes messages; /* Iggy batches, in the frame of the response */
     uint32_t count;
-    uint64_t last_offset; /* of the partition, not of the page; 0 also if the partition is empty */
-    int64_t asked_us;     /* monotonic; the page is not older */
+    uint64_t last_offset;          /* of the partition, not of the page; 0 also if the partition is empty */
+    int64_t asked_us;              /* monotonic; the page is not older */
+    int32_t skipped_message_bytes; /* the average of the messages that did not fit; 0: all did */
 };
 
 /*
@@ -35,6 +35,8 @@ struct poll_request {
 
     struct bridge_loop *loop; /* the rest is private */
     op_fn *done;
+    enum status status; /* of the last response, as the page */
+    struct message_page page;
     int32_t copies_count; /* nodes that can answer the poll */
     int32_t repeats;
     int32_t surveyed; /* with wants_end: the node that is being asked; 0: none */
@@ -53,13 +55,16 @@ void poll_start_at(struct poll_request *p, struct bridge_loop *l, const struct i
                    uint32_t partition, const struct iggy_partition_context *context, op_fn *done);
 
 /*
- * A response that is too large breaks the connection. If that may have happened, this function reduces body.count and returns true:
- * start the request again.
+ * The response, as bridge_status. page_out is valid until the request is released. Of a response that is too
+ * large, the page has the first messages. ST_TOO_BIG, which is logged: not even one message fits (D2-80).
  */
-bool poll_reduce(struct poll_request *p);
-
-/* The response, as bridge_status. page_out is valid until the request is released. */
 enum status poll_result(const struct poll_request *p, struct message_page *page_out) MUST_USE;
+
+/* Logs that the first message of the truncated response to r does not fit. offset -1: it is not known. */
+void poll_report_too_big(const struct iggy_request *r, struct str topic, uint32_t partition, int64_t offset);
+
+/* The size to expect of each message after the page, at least 1. It limits the count of the next poll. */
+int64_t page_message_bytes(const struct message_page *page);
 
 /* Iterates over the messages of a page. in: left; all else zero. */
 struct page_iter {

@@ -53,6 +53,7 @@ struct offset_search {
     int64_t low, high;         /* the offsets that are left to STEP_HALVE */
     int64_t hurry_ms;          /* monotonic: half of the time is used */
     int64_t offset, time_ms;   /* the result so far; -1: none */
+    int64_t message_bytes;     /* to expect after the last page; 0: there was none */
     struct reset_target reset; /* of STEP_RESET */
 };
 
@@ -120,10 +121,9 @@ static const struct partition_metadata *search_partition(const struct offset_sea
 }
 
 static void search_poll(struct offset_search *s, enum search_step step, uint8_t strategy, int64_t value) {
-    if (step != s->step || s->poll.body.count == 0) { /* within a step, poll_reduce may have lowered it */
-        int64_t bytes = step == STEP_SCAN ? PAGE_BYTES : step == STEP_HALVE ? SAMPLE_BYTES : 0;
-        s->poll.body.count = poll_count(search_partition(s), bytes, PAGE_MESSAGES_MAX);
-    }
+    const int64_t bytes = step == STEP_SCAN ? PAGE_BYTES : step == STEP_HALVE ? SAMPLE_BYTES : 0;
+    const int64_t count_max = MIN(bytes / MAX(s->message_bytes, 1) + 1, PAGE_MESSAGES_MAX);
+    s->poll.body.count = poll_count(search_partition(s), bytes, (uint32_t)count_max);
 
     s->step = step;
     s->poll.body.strategy = (struct iggy_polling){strategy, (uint64_t)value};
@@ -208,10 +208,6 @@ static void search_on_page(struct op *op) {
     int64_t from = (int64_t)s->poll.body.strategy.value;
     struct message_page page;
     struct page_head head;
-    if (poll_reduce(&s->poll)) {
-        search_poll(s, s->step, s->poll.body.strategy.kind, from);
-        return;
-    }
     enum status st = poll_result(&s->poll, &page);
     if (st) {
         search_end(s, st);
@@ -220,6 +216,7 @@ static void search_on_page(struct op *op) {
 
     int64_t end = page_report(s->all->loop->bridge, s->metadata, s->call->partition, &page);
     s->end = end < s->end ? end : s->end;
+    s->message_bytes = page_message_bytes(&page);
     if (s->step == STEP_EDGE)
         search_on_edge(s, &page, end);
     else if (s->step == STEP_RESET)

@@ -196,9 +196,9 @@ TEST(many_messages_are_searched_page_by_page) {
 }
 
 TEST(a_page_that_is_too_large_is_searched_in_smaller_ones) {
-    open_with(IGGY_0_11);
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11, .response_bytes_max = 4096});
+    fake_add_topic(&rig.server, "kafka", "t", 2);
     write_at(T0_MS, (struct fake_messages){.count = 300});
-    rig.server.poll_count_max = 50;
     check_found(find(OFFSET_MAX_TIME, 0), 299, T0_MS + 299);
     rig_close(&rig);
 }

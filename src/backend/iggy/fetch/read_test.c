@@ -469,19 +469,32 @@ TEST(pages_are_converted_in_slices_and_in_the_work_pool) {
     }
 }
 
-/* A poll of 0.11 limits the number of messages, not the bytes. A response that is too large ends the connection. */
-TEST(a_page_that_is_too_large_is_requested_again_with_fewer_messages) {
-    open_with(IGGY_0_11, "t", 2);
+/* A poll of 0.11 limits the number of messages, not the bytes. */
+TEST(a_page_that_is_too_large_is_truncated) { /* D2-80 */
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11, .response_bytes_max = 4096});
+    fake_add_topic(&rig.server, "kafka", "t", 2);
     fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 1000, .letter = 'a'});
     fake_write(&rig.server, "t", 1, (struct fake_messages){.count = 1000, .letter = 'a'});
-    rig.server.poll_count_max = 10;
     reader_init(&reader, &rig, 0);
     reader_add(&reader, "t", 0, 10);
     reader_add(&reader, "t", 1, 900);
     reader_run(&reader);
     CHECK(part_records(&reader.parts[0]) >= 1);
     CHECK(part_records(&reader.parts[1]) >= 1);
+    CHECK(part_records(&reader.parts[0]) < 100);
+    CHECK_EQ(fake_seen(&rig.server, IGGY_CMD_poll_messages), 2);
     reader_release(&reader);
+    rig_close(&rig);
+}
+
+TEST(metadata_that_is_too_large_fails_without_a_new_connection) { /* D2-80 */
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11, .response_bytes_max = 4096});
+    fake_add_topic(&rig.server, "kafka", "t", 1);
+    fake_add_topic(&rig.server, "kafka", "wide", 500);
+
+    CHECK_EQ(read_one(&rig, "wide", 0, 0).status, ST_UNAVAILABLE);
+    CHECK_EQ(read_at(0).status, ST_OK);
+    CHECK_EQ(counter_get(&rig.bridge->per_loop[0].metrics.clients.reconnects), 0);
     rig_close(&rig);
 }
 

@@ -522,14 +522,12 @@ TEST(a_commit_is_sent_although_the_metadata_change_meanwhile) {
 }
 
 TEST(a_long_topic_is_read_in_pages_and_foreign_messages_are_skipped) {
-    open_with(IGGY_0_11, 2);
+    rig_open(&rig, (struct rig_options){.version = IGGY_0_11, .loops_count = 2, .response_bytes_max = 4096});
+    fake_add_topic(&rig.server, "kafka", "orders", 3);
     CHECK_EQ(commit_one("g", "orders", 0, 1), ST_OK);
     for (int i = 0; i < 300; i++)
         fake_write(&rig.server, OFFSETS_TOPIC, 0, (struct fake_messages){.count = 3, .letter = 'k'});
     CHECK_EQ(commit_one("g", "orders", 1, 2), ST_OK);
-    fake_lock(&rig.server);
-    rig.server.poll_count_max = 100; /* so that larger pages lose the connection */
-    fake_unlock(&rig.server);
     CHECK_EQ(fetch_on(1, "g", "orders", 0).offset, 1);
     CHECK_EQ(fetch_on(1, "g", "orders", 1).offset, 2);
     rig_close(&rig);

@@ -132,7 +132,7 @@ static enum status convert_one(struct page_conversion *c, struct message_map *ma
 
     /* A poll that expects too large messages only ends early. So the higher average counts (D2-31). */
     const int64_t here_bytes = chunk->page_bytes / MAX(map->batch.records_count, 1);
-    chunk->message_bytes = (int32_t)MAX(here_bytes, c->page.messages.len / (int64_t)c->page.count);
+    chunk->message_bytes = (int32_t)MAX(here_bytes, page_message_bytes(&c->page));
 
     st = chunk_list_add(&c->chunks, chunk) ? st : ST_NO_MEMORY;
     chunk_unref(chunk);

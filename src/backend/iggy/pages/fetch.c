@@ -61,12 +61,24 @@ static enum status take_sections(struct page_request *r, const struct iggy_fetch
     r->has_messages = left.len > 0;
     for (uint32_t i = 0; i < res->sections_count; i++) {
         const struct iggy_fetch_section *s = &res->sections[i];
-        if (s->batches_bytes > (uint32_t)(left.len > 0 ? left.len : 0))
-            return ST_REFUSED;
-        const struct message_page page = {
-            {left.ptr, (int32_t)s->batches_bytes}, s->messages_count, s->current_offset, r->request.began_us};
-        left = (struct bytes){left.ptr + page.messages.len, left.len - page.messages.len};
         struct request_part *p = part_find(r, s->partition_id, &at);
+        if (s->batches_bytes > (uint32_t)(left.len > 0 ? left.len : 0)) {
+            if (r->request.frame->skipped_bytes == 0)
+                return ST_REFUSED;
+
+            /* Behind the messages of other partitions, the section counts as omitted (D2-80). */
+            if (p && left.len == res->batches.len) {
+                poll_report_too_big(&r->request, r->metadata->topic, s->partition_id, p->offset);
+                request_part_fail(p, ST_TOO_BIG);
+            }
+            break;
+        }
+
+        const struct message_page page = {.messages = {left.ptr, (int32_t)s->batches_bytes},
+                                          .count = s->messages_count,
+                                          .last_offset = s->current_offset,
+                                          .asked_us = r->request.began_us};
+        left = (struct bytes){left.ptr + page.messages.len, left.len - page.messages.len};
         if (p && s->status)
             part_refuse(p, s->status, iggy_status_of(s->status, IGGY_CALL_READ));
         else if (p)
@@ -191,6 +203,7 @@ void page_request_fetch(struct page_request *r) {
     /* With the context, a primary that does not know a new topic yet says so, and does not call it missing. */
     r->request = (struct iggy_request){
         .deadline_ms = r->deadline_ms,
+        .accepts_truncated = true,
         .context = r->metadata->partitions[r->fetch.partitions[0].partition_id].context};
     bridge_call(r->loop, &r->request, IGGY_CMD_fetch_messages, &r->fetch, fetch_on_answer);
 }

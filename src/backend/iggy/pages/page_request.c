@@ -257,6 +257,10 @@ static struct page_request *request_new(const struct request_terms *terms, struc
     }
     assert(r->parts_count == count && count > 0);
 
+    /* The other half is for the sections, and for a message that passes the limit (D2-80). */
+    const int64_t response_bytes = MIN(budget_largest(l->bridge->settings.budget), IGGY_RESPONSE_BYTES_MAX);
+    r->bytes_max = MIN(r->bytes_max, response_bytes / 2);
+
     r->deadline_ms = loop_now_ms(l->loop) + CALL_MS + (page_request_waits(r) ? LONG_WAIT_MS : 0);
     l->pages->requests_count++;
     l->pages->reads_count += page_request_waits(r) ? 0 : count;

@@ -4,22 +4,8 @@
  */
 #include "backend/iggy/pages/page_request.h"
 
-static void part_on_page(struct op *op);
-
-static void part_poll(struct request_part *p) {
-    const struct page_request *r = p->request;
-    p->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset};
-    p->poll.request.deadline_ms = r->deadline_ms;
-    poll_start(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_page);
-}
-
 static void part_on_page(struct op *op) {
     struct request_part *p = container_of(op, struct request_part, poll.request.op);
-    if (poll_reduce(&p->poll)) {
-        part_poll(p);
-        return;
-    }
-
     struct message_page page;
     const enum status st = poll_result(&p->poll, &page);
     if (st) {
@@ -37,5 +23,7 @@ void page_request_poll(struct page_request *r) {
     assert(r->parts_count == 1 && !page_request_waits(r));
     struct request_part *p = &r->parts[0];
     p->poll.body.count = (uint32_t)p->read->count;
-    part_poll(p);
+    p->poll.body.strategy = (struct iggy_polling){IGGY_FROM_OFFSET, (uint64_t)p->offset};
+    p->poll.request.deadline_ms = r->deadline_ms;
+    poll_start(&p->poll, r->loop, r->metadata, (uint32_t)p->partition, part_on_page);
 }

@@ -116,11 +116,6 @@ static void check_end(struct retry_check *c, enum status st) {
 
 static void check_on_page(struct op *op) {
     struct retry_check *c = container_of(op, struct retry_check, poll.request.op);
-    if (poll_reduce(&c->poll)) {
-        check_poll(c, (int32_t)c->poll.body.count);
-        return;
-    }
-
     struct message_page page;
     enum status st = poll_result(&c->poll, &page);
     if (!st && page.count == 0 && !c->poll.wants_end && poll_copies_count(c->poll.loop) > 1) {

@@ -142,11 +142,6 @@ static bool scan_doubts_page(struct write_search *s, const struct message_page *
 
 static void scan_on_page(struct op *op) {
     struct write_search *s = container_of(op, struct write_search, poll.request.op);
-    if (poll_reduce(&s->poll)) {
-        write_search_poll(s, s->poll.body.count, scan_on_page);
-        return;
-    }
-
     struct message_page page;
     const enum status st = poll_result(&s->poll, &page);
     if (st) {

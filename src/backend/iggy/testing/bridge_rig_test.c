@@ -14,6 +14,8 @@ void rig_prepare(struct bridge_rig *rig, struct rig_options o) {
     arena_init(&rig->made, NULL, 0, ARENA_MAX);
     CHECK_EQ(work_start(3), ST_OK);
     CHECK_EQ(budget_new(INT64_C(1) << 30, &rig->budget), ST_OK);
+    if (o.response_bytes_max > 0)
+        budget_set_shares(rig->budget, 0, o.response_bytes_max);
     CHECK_EQ(topic_map_set(&rig->map, STR_NULL, STR("default_stream"), STR("kafka")), ST_OK);
     if (o.mapped) {
         CHECK_EQ(topic_map_set(&rig->map, str_of(o.mapped), STR("stream"), STR("other")), ST_OK);
@@ -54,6 +56,12 @@ void rig_connect(struct bridge_rig *rig) {
     rig->server.seen[IGGY_CMD_poll_messages] = 0; /* the start has looked for a cluster log */
     fake_unlock(&rig->server);
     rig->bridge = container_of(rig->backend, struct bridge, base);
+
+    /* A response above its whole budget would wait for memory forever. */
+    struct budget *answers = rig->bridge->answers;
+    CHECK(budget_largest(answers) < budget_free_bytes(answers));
+    if (budget_largest(rig->budget) < budget_largest(answers))
+        budget_set_shares(answers, 0, budget_largest(rig->budget));
 }
 
 void rig_start_loops(struct bridge_rig *rig) {

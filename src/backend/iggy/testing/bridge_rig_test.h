@@ -17,6 +17,7 @@ struct rig_options {
     int loops_count;                         /* 0: 1 */
     int32_t sessions;                        /* PRODUCE_SESSIONS */
     int64_t batch_bytes_max, send_bytes_max; /* 0: 1 MiB, 64 MiB */
+    int64_t response_bytes_max;              /* budget_largest; 0: no limit */
     const char *mapped;                      /* this Kafka topic is stream "other", topic "place" */
 };
 

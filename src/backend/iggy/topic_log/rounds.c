@@ -201,8 +201,8 @@ static void page_adapt_count(struct log_round *r, const struct message_page *pag
     if (page->count == 0 || page->messages.len <= 0)
         return;
 
-    const int64_t count = PAGE_BYTES * page->count / page->messages.len + 2;
-    r->poll.body.count = count < r->count_max ? (uint32_t)count : r->count_max;
+    const int64_t count = PAGE_BYTES / page_message_bytes(page) + 2;
+    r->poll.body.count = count < PAGE_MESSAGES_MAX ? (uint32_t)count : PAGE_MESSAGES_MAX;
 }
 
 /* Returns false if the round has ended. */
@@ -225,12 +225,6 @@ static bool pass_survives(struct topic_log *log, enum status st) {
 static void pass_on_page(struct op *op) {
     struct topic_log *log = container_of(op, struct topic_log, round.poll.request.op);
     struct log_round *r = &log->round;
-    if (poll_reduce(&r->poll)) {
-        r->count_max = r->poll.body.count;
-        pass_poll(log);
-        return;
-    }
-
     struct log_replay *replay = round_replay(log);
     const uint64_t steps = replay->steps;
     struct message_page page = {.count = 0};
@@ -272,7 +266,7 @@ static void pass_begin(struct topic_log *log, enum round_pass pass) {
         r->end_min = 0;
 
     replay_recheck(round_replay(log));
-    r->poll.body.count = r->count_max < PAGE_MESSAGES_FIRST ? r->count_max : PAGE_MESSAGES_FIRST;
+    r->poll.body.count = PAGE_MESSAGES_FIRST;
     r->poll.copy = log->owner->asks_all_copies && poll_copies_count(log->loop) > 1 ? 1 : 0;
     pass_poll(log);
 }
@@ -318,8 +312,7 @@ void topic_log_refresh(struct topic_log *log) {
         return;
 
     const int64_t now_ms = log_now_ms(log);
-    *r = (struct log_round){
-        .pass = PASS_FIRST, .began_ms = now_ms, .end_min = log->appends.end, .count_max = PAGE_MESSAGES_MAX};
+    *r = (struct log_round){.pass = PASS_FIRST, .began_ms = now_ms, .end_min = log->appends.end};
     log->appends.bytes = 0;
     waiters_cover(&log->reads);
     if (log->owner->kafka_name.len < 0) {

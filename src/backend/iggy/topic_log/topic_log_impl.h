@@ -25,7 +25,6 @@ struct log_round {
     enum status problem;            /* of the last poll; ST_OK if a node has answered in this pass */
     bool is_whole;                  /* a node was read to its end in this pass */
     bool is_overtaken, is_diverged; /* as in struct log_replay, for any node */
-    uint32_t count_max;             /* of a poll */
     struct topic_lookup lookup;
     struct poll_request poll;
     struct topic_log_append mark;
