@@ -22,9 +22,9 @@ static enum status message_add(struct message_map *map, size_t offset, int64_t b
     struct iggy_batch_builder messages = {0};
     struct iggy_batch stored;
     const char *reason = NULL;
-    CHECK_EQ(
-        records_to_messages_at(&batch, batch.body, false, append_times[offset], &messages, &bytes, &reason),
-        ST_OK);
+    CHECK_EQ(records_to_messages_at(&batch, batch.body, false, append_times[offset], 0, &messages, &bytes,
+                                    &reason),
+             ST_OK);
     CHECK_EQ(iggy_batch_read(bytes, false, &stored), ST_OK);
     stored.base_offset = offset;
 

@@ -7,7 +7,7 @@
 
 #include "base/base.h"
 #include "base/le.h"
-#include "iggy/iggy.h"
+#include "iggy/batch.h"
 
 /* The start of a range of ids. Ranges begin at random places among 2^127, so they do not overlap. */
 struct message_ids {
@@ -34,9 +34,40 @@ static inline struct iggy_u128 message_id_at(struct message_ids ids, uint64_t nu
     return id;
 }
 
-/* The id of the message that follows `count` messages after this one, in a batch that came from Kafka. */
-static inline struct iggy_u128 message_id_after(struct iggy_u128 id, uint64_t count) {
-    le_set64(id.b, le_get64(id.b) + count);
+/* ---- the ids of idempotent producers. MAPPING.md has their bits, which are a stored format ---- */
+
+#define MESSAGE_PRODUCER_BITS 47
+#define MESSAGE_PRODUCER_TAG  (UINT64_C(0x12) << 58)
+#define MESSAGE_IS_LAST       (UINT64_C(1) << 31)
+
+/* The key of one epoch of a user's producer in a partition; never 0. partition: a hash. */
+uint64_t message_producer(uint64_t partition, struct str principal, int64_t id, int32_t epoch);
+
+/* A key for one message; never 0, and never that of a producer. */
+uint64_t message_id_hash(const struct iggy_u128 *id);
+
+/* attempt: differs for each conversion of a batch. sequence: may have passed INT32_MAX. */
+static inline struct iggy_u128 message_id_of(uint64_t producer, uint64_t attempt, uint32_t sequence,
+                                             bool is_last) {
+    struct iggy_u128 id = {0};
+    le_set64(id.b, attempt << 32 | (is_last ? MESSAGE_IS_LAST : 0) | (sequence & INT32_MAX));
+    le_set64(id.b + sizeof attempt, producer | (attempt >> 32 & 0x7ff) << MESSAGE_PRODUCER_BITS);
     return id;
 }
+
+/* Consecutive messages of one attempt of a producer's batch. Zeroed is empty. */
+struct message_run {
+    struct iggy_u128 id; /* of the last message, as the next two */
+    int64_t offset;
+    int32_t sequence;
+    int32_t count;
+    uint64_t producer;
+    uint64_t content; /* a hash of the payloads and user headers */
+};
+
+/* Continues the run, or begins another one. Returns whether m is the last message of a producer's batch. */
+bool message_run_add(struct message_run *run, const struct iggy_message *m, int64_t offset);
+
+/* The run after all messages of a batch. Without a producer, only its id and offset are set. */
+struct message_run message_run_of(const struct iggy_batch *batch);
 #endif

@@ -30,3 +30,45 @@ TEST(an_id_is_not_zero_where_both_halves_wrap) {
     const struct iggy_u128 id = message_id_at((struct message_ids){UINT64_MAX, 1}, 1, -1);
     CHECK(!iggy_u128_is_zero(&id));
 }
+
+TEST(each_user_epoch_partition_and_producer_has_its_own_key) {
+    const uint64_t keys[] = {message_producer(1, STR("a"), 7, 0),
+                             message_producer(2, STR("a"), 7, 0),
+                             message_producer(1, STR("b"), 7, 0),
+                             message_producer(1, STR("a"), 8, 0),
+                             message_producer(1, STR("a"), 7 + (INT64_C(1) << 47), 0),
+                             message_producer(1, STR("a"), 7, 1)};
+    for (size_t i = 1; i < COUNT_OF(keys); i++)
+        CHECK(keys[i] != keys[0]);
+}
+
+static bool run_add(struct message_run *run, const char *body, uint64_t attempt, uint32_t sequence,
+                    int64_t offset) {
+    const uint8_t *bytes = (const uint8_t *)body;
+    const struct iggy_message m = {
+        .id = message_id_of(MESSAGE_PRODUCER_TAG | 5, attempt, sequence, sequence == 0),
+        .payload = {bytes, 1},
+        .headers = {bytes + 1, (int32_t)strlen(body) - 1}};
+    return message_run_add(run, &m, offset);
+}
+
+TEST(a_run_has_the_consecutive_messages_of_one_attempt_also_where_the_sequence_wraps) {
+    static const struct {
+        uint64_t attempt;
+        int64_t offset;
+        int32_t count;
+    } cases[] = {{1, 11, 2}, {2, 11, 1}, {1 + (UINT64_C(1) << 42), 11, 1}, {1, 12, 1}};
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct message_run run = {0};
+        CHECK(!run_add(&run, "akafka.v", 1, INT32_MAX, 10));
+        CHECK(run_add(&run, "bkafka.v", cases[i].attempt, 0, cases[i].offset));
+        CHECK_EQ(run.count, cases[i].count);
+        CHECK_EQ(run.producer, MESSAGE_PRODUCER_TAG | 5);
+    }
+}
+
+TEST(a_message_of_an_iggy_client_ends_no_batch_whatever_its_id) {
+    struct message_run run = {0};
+    CHECK(!run_add(&run, "a", 1, 0, 0));
+}

@@ -244,13 +244,15 @@ static size_t bytes_guess(const struct records_iter *it) {
 enum status records_to_messages(const struct batch *b, struct bytes body, bool with_producer,
                                 struct iggy_batch_builder *out, struct bytes *batch_out,
                                 const char **reason_out) {
-    return records_to_messages_at(b, body, with_producer, -1, out, batch_out, reason_out);
+    return records_to_messages_at(b, body, with_producer, -1, 0, out, batch_out, reason_out);
 }
 
 /* flatten: with the readers and writers inlined, the markers are written as constants. */
-__attribute__((flatten)) enum status
-records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer, int64_t append_ms,
-                       struct iggy_batch_builder *out, struct bytes *batch_out, const char **reason_out) {
+__attribute__((flatten)) enum status records_to_messages_at(const struct batch *b, struct bytes body,
+                                                            bool with_producer, int64_t append_ms,
+                                                            uint64_t producer, struct iggy_batch_builder *out,
+                                                            struct bytes *batch_out,
+                                                            const char **reason_out) {
     struct batch timed = *b;
     timed.log_append_time = append_ms >= 0; /* the producer's flag does not count (E-4) */
     timed.max_timestamp = append_ms;
@@ -275,8 +277,14 @@ records_to_messages_at(const struct batch *b, struct bytes body, bool with_produ
         st = plan_record(&m, &r, &p);
         if (st == ST_TOO_BIG)
             return refuse(st, "A record is larger than an Iggy message may be.", reason_out);
+
+        const uint32_t number = out->messages_count;
+        const struct iggy_u128 id =
+            producer == 0 ? message_id_at(ids, number, 0)
+                          : message_id_of(producer, ids.low, (uint32_t)b->base_sequence + number,
+                                          number + 1 == (uint32_t)b->records_count);
         if (!st)
-            st = record_write(&m, &r, &p, message_id_at(ids, out->messages_count, 0), out);
+            st = record_write(&m, &r, &p, id, out);
         if (st == ST_TOO_BIG)
             return refuse(st, "The records are larger than an Iggy batch may be.", reason_out);
         if (st)

@@ -22,10 +22,14 @@ enum status records_to_messages(const struct batch *b, struct bytes body, bool w
                                 struct iggy_batch_builder *out, struct bytes *batch_out,
                                 const char **reason_out) MUST_USE;
 
-/* The same for a topic with LogAppendTime: all messages get append_ms, and a marker (E-4). -1: as above. */
+/*
+ * The same with two options.
+ * append_ms  for a topic with LogAppendTime: all messages get it, and a marker (E-4). -1: as above
+ * producer   from message_producer: the ids have it, and the sequence numbers. 0: as above
+ */
 enum status records_to_messages_at(const struct batch *b, struct bytes body, bool with_producer,
-                                   int64_t append_ms, struct iggy_batch_builder *out, struct bytes *batch_out,
-                                   const char **reason_out) MUST_USE;
+                                   int64_t append_ms, uint64_t producer, struct iggy_batch_builder *out,
+                                   struct bytes *batch_out, const char **reason_out) MUST_USE;
 
 /*
  * Makes Iggy batches of a batch in the embedded log, as an Iggy server would store them. It accepts each batch that batch_check accepts:

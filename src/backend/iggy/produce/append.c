@@ -215,6 +215,7 @@ void iggy_append_op(struct backend *backend, struct backend_append *a) {
     c->producer = p;
     c->producer_id = id;
     c->source = record_source_of(&l->producers->record_gaps, a, now_of(c));
+    c->arrived_us = clock_us();
     op_join_init(&c->join);
     for (int32_t i = 0; i < a->parts_count; i++) {
         if (a->parts[i].status)

@@ -182,14 +182,15 @@ static void queue_behind_full_connection(uint32_t version, struct turn *turns, c
                                          int count) {
     rig_open(&rig, (struct rig_options){.version = version});
     fake_add_topic(&rig.server, "kafka", "t", CONNECTION_WRITES + 1);
-    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, plain[0])), ST_OK);
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){.producer_id = 7})), ST_OK);
     fake_hold(&rig.server, IGGY_CMD_send_messages);
 
     for (int i = 0; i < CONNECTION_WRITES + count; i++) {
         const bool fills = i < CONNECTION_WRITES;
         append_of(&rig, &turns[i], "t", rig_batch(&rig, fills ? plain[0] : wants[i - CONNECTION_WRITES]));
         turns[i].append.parts[0].partition = fills ? i + 1 : 0;
-        turns[i].append.connection = (uint64_t)i + 1;
+        turns[i].append.connection =
+            (uint64_t)(CONNECTION_WRITES + count - 1 - i); /* the last has written before */
         turn_begin(&rig, 0, &turns[i], start_append);
 
         if (fills)
@@ -201,7 +202,7 @@ static void queue_behind_full_connection(uint32_t version, struct turn *turns, c
 
 TEST(a_write_that_waits_for_its_connection_takes_the_batches_of_other_producers) { /* G-7 */
     const struct batch_want wants[] = {
-        {.letter = 'x', .later_ms = 9}, {.letter = 'y'}, {.letter = 'z', .producer_id = 7}};
+        {.letter = 'x', .later_ms = 9}, {.letter = 'y'}, {.letter = 'z', .producer_id = 7, .sequence = 1}};
     static struct turn turns[CONNECTION_WRITES + COUNT_OF(wants)];
 
     for (int is_new = 0; is_new < 2; is_new++) {
@@ -472,10 +473,12 @@ TEST(a_waiting_batch_ends_at_its_own_deadline) { /* D1-34 */
     rig_close(&rig);
 }
 
-/* A batch that is no retry. */
+/* The next batch of a producer. */
 static struct bytes new_batch_of(int64_t id) {
-    static int32_t sequence;
-    return rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = id, .sequence = sequence++});
+    static int32_t sequences[64];
+    CHECK(id < (int64_t)COUNT_OF(sequences));
+    return rig_batch(&rig,
+                     (struct batch_want){.letter = 'a', .producer_id = id, .sequence = sequences[id]++});
 }
 
 static int conn_of(int64_t id) {
@@ -600,6 +603,7 @@ TEST(id_epoch_and_sequence_are_sent_if_the_server_supports_them) {
     rig_open(&rig, (struct rig_options){.version = IGGY_0_11, .sessions = 1});
     fake_add_topic(&rig.server, "kafka", "t", 1);
     batch = rig_batch(&rig, (struct batch_want){.letter = 'a', .producer_id = 9, .sequence = 17});
+    CHECK_EQ(append_run(&rig, "t", batch), ST_TIMED_OUT); /* G-29 */
     CHECK_EQ(append_run(&rig, "t", batch), ST_OK);
     CHECK(!rig.server.sends[0].producer.present);
     rig_close(&rig);

@@ -57,8 +57,9 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
 
     /* A join changes the checksums, so a batch that is likely to be joined is hashed only then. */
     c->builder.is_unsealed = body.len < WINDOW_BYTES_MIN / 2;
-    st = records_to_messages_at(&report.batch, body, c->with_producer, part->append_ms, &c->builder,
-                                &c->bytes, &part->reason);
+    st =
+        records_to_messages_at(&report.batch, body, c->with_producer, part->append_ms,
+                               c->with_producer ? 0 : c->producer_key, &c->builder, &c->bytes, &part->reason);
     if (st)
         return st;
 
@@ -137,6 +138,7 @@ static void conversion_on_done(struct op *op) {
 }
 
 static void conversion_begin(struct conversion *c) {
+    retries_prepare(c);
     c->phase = CONVERSION_RUNNING;
     c->with_producer = protocol_has_producers(iggy_cluster_version(loop_of(c)->bridge->settings.cluster));
 
@@ -218,19 +220,9 @@ void conversion_drop(struct producer_part *part) {
     if (!c)
         return;
 
-    assert(c->phase >= CONVERSION_DONE && !c->seen.row);
+    assert(c->phase >= CONVERSION_DONE && !c->row);
     part->conversion = NULL;
     iggy_batch_builder_release(&c->builder);
     budget_give(c->budget, c->reserved);
     mem_free(c);
-}
-
-struct iggy_u128 conversion_first_id(const struct conversion *c) {
-    struct iggy_messages_iter it;
-    struct iggy_message m;
-    iggy_messages_init(&it, &c->batch);
-
-    const enum status st = iggy_messages_next(&it, &m);
-    ASSERT_ALWAYS(st == ST_OK);
-    return m.id;
 }

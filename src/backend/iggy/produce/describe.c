@@ -29,6 +29,7 @@ static void listing_on_metadata(struct op *op) {
     struct producers_listing *listing = one->listing;
     struct topic_metadata *m = op->status ? NULL : one->lookup.metadata;
 
+    pthread_mutex_lock(&listing->seen->lock);
     if (!m)
         one->part->status = op->status;
     else if ((uint32_t)one->part->partition >= m->partitions_count)
@@ -36,6 +37,7 @@ static void listing_on_metadata(struct op *op) {
     else
         one->part->status =
             seen_producers_list(listing->seen, m->name, &m->facts.id, listing->call->arena, one->part);
+    pthread_mutex_unlock(&listing->seen->lock);
 
     metadata_unref(m);
     listing_advance(listing);

@@ -1,20 +1,20 @@
 #include "backend/iggy/produce/lanes.h"
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #include "base/mem.h"
 
 /* A lane converts what its next write can take, and at least two batches, so that conversions overlap. */
 #define AHEAD_BATCHES_MIN 2
+
+#define PRODUCER_STRIDE 389 /* buckets between the lanes of two producers */
 
 /* NULL: no memory. */
 static struct lane *lane_of(const struct producer_part *part) {
     struct producer *p = part->call->producer;
     struct topic_metadata *m = part->metadata;
     int32_t partition = part->part->partition;
-    uint64_t hash = XXH3_64bits_withSeed(m->name.ptr, (size_t)m->name.len, (uint64_t)p->id);
-    struct link *bucket = &p->loop->producers->lanes[(hash + (uint64_t)partition) % LANE_BUCKETS];
+    const uint64_t key = seen_partition_key(m->name, partition);
+    struct link *bucket =
+        &p->loop->producers->lanes[(key + (uint64_t)p->id * PRODUCER_STRIDE) % LANE_BUCKETS];
 
     for (struct link *l = bucket->next; l != bucket; l = l->next) {
         struct lane *lane = container_of(l, struct lane, link);
@@ -29,6 +29,7 @@ static struct lane *lane_of(const struct producer_part *part) {
     lane->producer = p;
     lane->metadata = m;
     lane->partition = partition;
+    lane->partition_key = key;
     lane->place = (struct iggy_get_partition_route_req){iggy_by_name(m->stream), iggy_by_name(m->topic),
                                                         (uint32_t)partition};
     metadata_ref(m);
@@ -40,6 +41,7 @@ static struct lane *lane_of(const struct producer_part *part) {
 
 static void lane_free(struct lane *lane) {
     assert(!lane->is_busy && list_empty(&lane->parts) && lane->linger.timer.place == 0);
+    retries_release(lane);
     lane->producer->lanes_count--;
     list_remove(&lane->link);
     metadata_unref(lane->metadata);
@@ -60,6 +62,8 @@ enum status lane_add(struct producer_part *part) {
 void lane_on_late(struct producer_part *part) {
     struct lane *lane = part->lane;
     struct conversion *c = part->conversion;
+    if (part == lane_first(lane))
+        op_cancel(&lane->wait.op);
 
     if (!c || c->phase == CONVERSION_DONE) {
         part_end(part, c && c->status ? c->status : ST_TIMED_OUT);

@@ -6,9 +6,10 @@
  *   lanes.c     decides which batches are converted ahead, which leave, and which are refused
  *   convert.c   reserves memory for a batch, checks it, and turns it into Iggy's messages
  *   retries.c   keeps a batch out of the write if it is stored already, or another lane may be writing it
+ *   tail_read.c reads what retries.c needs to know about the producers of a partition
  *   window.c    decides how large a write is, and whether it waits for more batches
- *   send.c      joins batches into one write, and gives each its result. Without a response, write_search.h
- *               finds that
+ *   send.c      joins batches into one write, and gives each its result. Without a response, retries.c
+ *               looks it up
  *
  * Behind a write in flight, a lane converts two batches, or more up to the size of a write, and only from
  * spare memory. From protocol 0.12 on, a lane without a primary converts nothing.
@@ -58,6 +59,7 @@ struct producer_call {
     struct timer deadline;
     struct op ended;
     struct record_source source;
+    int64_t arrived_us;
     int64_t used_bytes, used_slots; /* D1-41 */
     bool has_failed_trial;          /* convert.c */
     struct op_join join;            /* of the parts; its first branch ends after the lookups */
@@ -68,7 +70,7 @@ enum conversion_phase {
     CONVERSION_WAITING, /* for memory */
     CONVERSION_RUNNING,
     CONVERSION_DONE,
-    CONVERSION_SENT, /* in a write, or its first attempt is being read */
+    CONVERSION_SENT, /* in a write */
 };
 
 /* A batch as Iggy's messages. */
@@ -80,8 +82,11 @@ struct conversion {
     struct iggy_batch batch; /* of bytes; a write changes the checksums and deltas */
     bool goes_alone;
 
-    bool has_sequence; /* seen is set; both belong to retries.c */
-    struct seen_batch seen;
+    /* These belong to retries.c. */
+    uint64_t producer_key; /* as in mapping/message_id.h; 0: the batch has no sequence numbers */
+    struct backend_producer producer;
+    struct batch_attempt attempt;
+    struct seen_row *row; /* of the producer, while the batch counts as in flight */
 
     struct budget *budget;
     int64_t reserved; /* bytes, from budget */
@@ -109,12 +114,19 @@ struct lane {
     int32_t partition;
     struct link parts; /* in the order of the calls */
 
-    bool is_busy;    /* with request, lookup, other_write, or a read */
+    bool is_busy;    /* with request, lookup or wait */
     bool is_located; /* the primary was looked for on behalf of the first part */
     struct iggy_get_partition_route_req place;
     struct iggy_request request;
-    struct op other_write; /* waits for another lane that writes for the same producer and partition */
     struct lane_linger linger;
+
+    /* These belong to retries.c. */
+    uint64_t partition_key;
+    struct seen_row *row; /* of the partition, or NULL */
+    struct seen_wait wait;
+    bool is_reader;          /* the lane has started the read for which it waits */
+    struct seen_row *sought; /* of a write without a result, or NULL */
+    struct batch_attempt sought_attempt;
 
     int32_t sent_count; /* the first parts, which are in the write */
     bool is_repeated;   /* the write, with a new context */
@@ -168,25 +180,35 @@ bool conversion_start(struct producer_part *part, bool is_ahead) MUST_USE;
 /* Frees part->conversion, which is NULL or at least CONVERSION_DONE. The part may be converted again. */
 void conversion_drop(struct producer_part *part);
 
-/* The id of the first message of a conversion that has succeeded. */
-struct iggy_u128 conversion_first_id(const struct conversion *c);
-
 /* ---- retries.c ---- */
 
-/* Whether the first part, which is converted, must be written now. False: it has ended, or the lane is busy. */
+void retries_prepare(struct conversion *c); /* before it begins */
+void retries_release(struct lane *lane);
+
+/* Whether the first part, which is converted, must be written now. False: run the lane again. */
 bool retries_may_send(struct lane *lane) MUST_USE;
 
 /* Whether the next converted part may be in the same write. False changes nothing. */
 bool retries_may_join(struct producer_part *part) MUST_USE;
 
-enum write_result {
-    WRITE_FAILED, /* or not sent */
-    WRITE_STORED, /* the part has its base offset */
-    WRITE_UNKNOWN /* if Iggy has stored it, then at lane->end_before or later */
-};
+/* Call this for each part that got true above, also if it was not sent. A stored one has its base offset. */
+void retries_end_write(const struct producer_part *part, bool is_stored);
 
-/* Call this for each part that got true above, also if it was not sent. */
-void retries_end_write(const struct producer_part *part, enum write_result result);
+/* Looks for the lane's write (G-28), and calls send_end_lookup. That can happen at once. */
+void retries_look_up(struct lane *lane);
+
+/* ---- tail_read.c ---- */
+
+/* ATTEMPT_READ_TAIL ends after so many bytes, or at messages that are so much older than its first page. */
+#define TAIL_BYTES_MAX ((int64_t)32 << 20)
+#define TAIL_AGE_US    ((uint64_t)300 * 1000000)
+
+/*
+ * With the table's lock: starts the read for a producer's verdict (G-40). It can outlast the lane, and ends
+ * with seen_wake. ST_UNAVAILABLE: try again. After a failure that can last, it has found nothing.
+ */
+void tail_read_start(const struct lane *lane, const struct seen_row *producer, const struct batch_attempt *a,
+                     enum attempt_verdict kind);
 
 /* ---- window.c ---- */
 
@@ -207,4 +229,7 @@ void window_end_linger(struct lane *lane); /* the caller then runs the lane */
 
 /* Writes the first part, which is converted, and those that can join it. Runs the lane after the response. */
 void lane_send(struct lane *lane);
+
+/* last_offset: of the write's last message; -1: it was not found. Runs the lane. */
+void send_end_lookup(struct lane *lane, int64_t last_offset);
 #endif

@@ -1,89 +1,108 @@
 /*
- * The last batches that this gateway has stored for one idempotent producer in one partition, and what they
- * mean for its next batch (G-22). Protocol 0.11 has no sequence numbers, so Iggy cannot recognize a retry.
- *
- * Unlike a Kafka broker, a gateway does not see all batches: another gateway may have stored some, and a write
- * can end without a result. So a gap or an old epoch is no lasting error. No I/O and no clock. One thread at a time.
+ * What a gateway knows about an idempotent producer and its partition, and what that means for the next batch
+ * (G-22). docs/internals/RETRIES.md has the rule and its reasons. No I/O and no clock; times are monotonic.
+ * One thread at a time.
  */
 #ifndef BACKEND_IGGY_LAST_BATCHES_H
 #define BACKEND_IGGY_LAST_BATCHES_H
 
-#include "iggy/iggy.h"
+#include "base/range_set.h"
 
-#define LAST_BATCHES_MAX 5 /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
+#define LAST_BATCHES_MAX 5       /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
+#define BACKOFF_US_MIN   50000   /* clients wait longer than this before a retry */
+#define NEW_END_US       1000000 /* for a new producer, the known end may be so old (G-41) */
 
-/* The sequence numbers of a batch. After INT32_MAX comes 0. */
-struct sequence_range {
-    int32_t first, count;
-    int16_t epoch;
+/* A batch that the gateway has written or read. Iggy may have lost it since. */
+struct logged_batch {
+    int64_t last_offset;
+    int32_t last_sequence, count;
+    uint64_t content;     /* a hash of its payloads and headers; from a read, as the next three */
+    int64_t time_ms;      /* of its last message */
+    int64_t read_us;      /* when the last read that has shown it began */
+    int32_t nodes_count;  /* that have shown it in that read */
+    int64_t confirmed_us; /* the last read_us with a majority of the nodes; 1: only written; 0: neither */
 };
 
-/* A batch that was sent to Iggy, and not refused. Iggy may have lost it since. */
-struct written_batch {
-    struct sequence_range range;
-    uint32_t crc;                   /* of Kafka's batch */
-    int64_t base_offset, append_ms; /* as in the response */
-    struct iggy_u128 first_id;      /* of its first message */
-    bool is_in_doubt; /* the write has no result. If Iggy has it, then at base_offset or later */
-    int64_t sent_ms;  /* monotonic: when a write in doubt began */
-};
-
-/* Zeroed is empty. */
+/* Of one producer, epoch and user in one partition. Zeroed is empty. */
 struct last_batches {
-    struct written_batch all[LAST_BATCHES_MAX]; /* the oldest first */
+    struct logged_batch all[LAST_BATCHES_MAX + 1]; /* by offset */
     int32_t count;
-    struct sequence_range written; /* of the last added batch that is not in doubt */
-    uint64_t connection;           /* the newest one with an added batch */
+    int64_t sought_offset, sought_us; /* the last_offset and the start of the last ATTEMPT_READ_BATCH */
 
-    const void *writer;            /* has a write in flight; only compared. NULL: none */
-    int32_t writing_count;         /* batches in that write */
-    struct sequence_range writing; /* the last of them */
+    uint64_t connection; /* of the last batch that this gateway has sent, as the next three */
+    int64_t term;        /* 0: it has sent none */
+    int32_t next_sequence;
+    bool is_unsure; /* it has failed, or is not the last in the log */
 
-    struct sequence_range late; /* of the last batch that got ATTEMPT_LATE */
-    uint64_t late_connection;
-    struct sequence_range early; /* of the last batch that got ATTEMPT_EARLY; count 0: none */
+    bool is_fenced;        /* the producer has begun its next epoch */
+    const void *writer;    /* has a write in flight; only compared. NULL: none */
+    int32_t writing_count; /* batches in that write */
+
+    int64_t refused_us; /* 0: the last attempt was not refused. Otherwise it had the next two */
+    uint64_t refused_connection;
+    int32_t refused_sequence;
+};
+
+/* Of one partition. Zeroed is empty. */
+struct partition_tail {
+    struct range_set known;    /* the offsets that the gateway has written or read */
+    int64_t end, end_us, term; /* the result, the start and the term of the last ATTEMPT_READ_END */
+    int64_t alone_us;          /* from that end until this time, only this gateway has written */
 };
 
 /* A batch that is about to be written. */
 struct batch_attempt {
-    struct sequence_range range;
-    uint64_t connection; /* of the client; a newer one has a higher number */
-    const void *writer;  /* has one write in flight at a time; not NULL */
-    bool joins;          /* the batch is not the first of its write */
-    bool may_overtake;   /* earlier batches of the producer may be missing */
+    int32_t sequence, count;
+    uint64_t connection;
+    const void *writer; /* has one write in flight at a time; not NULL */
+    int64_t term;       /* above 0 */
+    int64_t arrived_us, now_us;
+    int64_t new_count; /* for a new producer, only so many offsets before the end count */
+    bool is_cut_off;   /* other gateways can write for the producer within this term */
+    bool is_crowded;   /* the gateway may have removed the producer for lack of room */
+    bool is_different; /* from the batch that ATTEMPT_REPEATED has named */
+
+    struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
+    struct logged_batch repeated; /* out, with ATTEMPT_REPEATED */
+    int64_t end;                  /* private, at first 0: later messages do not prolong the reads */
 };
 
+/* After the wait or the read of the last four, ask again. */
 enum attempt_verdict {
-    ATTEMPT_WRITE,    /* write the batch, and then call last_batches_end */
-    ATTEMPT_WAIT,     /* ask again after the write in flight, which may hold the same batch */
-    ATTEMPT_REPEATED, /* a batch with these numbers was written */
-
-    /*
-     * The producer has gone past this batch on a newer connection, so this connection is probably closed. The
-     * batch gets an error that clients retry. If it comes again on this connection, it is written.
-     */
-    ATTEMPT_LATE,
-
-    /*
-     * With may_overtake: the batch does not continue the last one. It gets an error that clients retry, which
-     * they do only after all earlier batches are acknowledged. Then it is written, on any connection (G-29).
-     */
-    ATTEMPT_EARLY,
+    ATTEMPT_WRITE,
+    ATTEMPT_REPEATED, /* Iggy has a batch with these sequence numbers; compare the content */
+    ATTEMPT_REFUSED,  /* with an error that clients retry (G-29) */
+    ATTEMPT_WAIT,     /* for the write in flight, which may hold the same batch */
+    ATTEMPT_READ_END,
+    ATTEMPT_READ_TAIL,
+    ATTEMPT_READ_BATCH,
 };
 
-/* first_out is set with ATTEMPT_REPEATED. A batch that joins changes nothing, except with ATTEMPT_WRITE. */
-enum attempt_verdict last_batches_begin(struct last_batches *l, const struct batch_attempt *attempt,
-                                        struct written_batch *first_out) MUST_USE;
+/* After INT32_MAX comes 0. */
+static inline int32_t sequence_plus(int32_t sequence, int64_t count) {
+    return (int32_t)((sequence + count) & INT32_MAX);
+}
 
-/* One batch with ATTEMPT_WRITE is no longer in flight, whatever its result. */
-void last_batches_end(struct last_batches *l);
+enum attempt_verdict last_batches_judge(const struct last_batches *l, const struct partition_tail *t,
+                                        struct batch_attempt *a) MUST_USE;
 
 /*
- * Adds a batch that came on this connection, or replaces the one with its sequence numbers. Without a base
- * offset, no retry is recognized.
+ * The same for a write without a result (G-28), whose last message is the only batch that l can get. It is at
+ * from_offset or later. ATTEMPT_WRITE: Iggy does not have it.
  */
-void last_batches_add(struct last_batches *l, const struct written_batch *batch, uint64_t connection);
+enum attempt_verdict last_batches_look_up(const struct last_batches *l, const struct partition_tail *t,
+                                          struct batch_attempt *a, int64_t from_offset) MUST_USE;
 
-/* Iggy does not have this batch. A later write with the same sequence numbers stays. */
-void last_batches_remove(struct last_batches *l, const struct written_batch *batch);
+/* The caller follows this verdict. After ATTEMPT_WRITE, it calls last_batches_end. */
+void last_batches_begin(struct last_batches *l, const struct batch_attempt *a, enum attempt_verdict verdict);
+
+/* The batch is no longer in flight. base_offset -1: unknown, or not stored. */
+void last_batches_end(struct last_batches *l, struct partition_tail *t, const struct batch_attempt *a,
+                      bool is_stored, int64_t base_offset);
+
+/* Adds a batch from a page, in any order. Returns whether `majority` nodes have now shown it in this read. */
+bool last_batches_add(struct last_batches *l, const struct logged_batch *batch, int32_t majority);
+
+/* Call this with each stored batch, also without a producer. */
+void partition_tail_written(struct partition_tail *t, struct number_range offsets, int64_t sent_us);
 #endif

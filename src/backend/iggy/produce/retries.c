@@ -1,244 +1,254 @@
 /*
- * Retries of idempotent producers with protocol 0.11 (G-22). last_batches.h has the rule.
+ * Retries of idempotent producers (G-22), and writes without a result (G-28), with protocol 0.11.
+ * last_batches.h decides, and tail_read.c reads what it needs.
  *
- *   retries_may_send -+-> the batch is sent, or refused as late or early
- *                     +-> lane_on_write_ended: decide again
- *                     +-> [write_search_start] -> check_poll -> check_on_page -> check_end: the first
- *                                                                                offset, or decide again
- *
- * A purge, a recreation of the topic or a crash of Iggy can remove a confirmed batch without a sign to the
- * gateway. So a retry is acknowledged only if Iggy still has the first message of that write at its offset.
- * Every message has its own id, and Iggy keeps or loses a write as a whole. If the first attempt has ended
- * without a result, a search finds that offset (G-28).
+ *   retries_may_send, lookup_continue -+-> the batch is sent, acknowledged or refused
+ *                   ^                  +-> lane_wait -> [tail_read_start]
+ *                   '----------------------- lane_on_waited <-'
  */
+#include "backend/coordination.h"
+#include "backend/iggy/pages/topic_polls.h"
 #include "backend/iggy/produce/lanes.h"
-#include "backend/iggy/produce/write_search.h"
+#include "base/clock.h"
 #include "base/logging.h"
-#include "base/mem.h"
 #include "mapping/message_id.h"
 #include "net/loop.h"
+#include "wire/records.h"
 
-/* Reads the batch that the first part of a lane repeats. */
-struct retry_check {
-    struct lane *lane;
-    struct written_batch first;
-    struct write_search search;
-    struct poll_request poll;
-    int32_t read_count; /* messages that were found */
+#define NEW_TAIL_BYTES (4 << 20) /* in which a first batch is looked for (G-41) */
 
-    /*
-     * The retry has another checksum. Some clients set new timestamps, but the records may also be different
-     * ones. So all messages are read, and compared with `own`.
-     */
-    bool is_changed;
-    struct iggy_messages_iter own;
-};
+static void lane_on_waited(struct op *op);
 
-static void check_on_page(struct op *op);
-
-static struct seen_producers *seen_of(const struct producer_part *part) {
-    return part->call->producer->loop->bridge->seen_producers;
+static struct seen_producers *seen_of(const struct lane *lane) {
+    return lane->producer->loop->bridge->seen_producers;
 }
 
-/* ---- reading the first attempt ---- */
-
-static void check_poll(struct retry_check *c, int32_t count) {
-    const struct lane *lane = c->lane;
-    const struct iggy_place place = {lane->metadata->stream, lane->metadata->topic};
-    assert(count > 0 && c->first.base_offset >= 0);
-
-    c->poll.body.strategy.kind = IGGY_FROM_OFFSET;
-    c->poll.body.strategy.value = (uint64_t)c->first.base_offset + (uint64_t)c->read_count;
-    c->poll.body.count = (uint32_t)count;
-    poll_start_at(&c->poll, lane->producer->loop, &place, (uint32_t)lane->partition, NULL, check_on_page);
+static struct seen_row *row_of(const struct lane *lane, uint64_t producer) {
+    const struct seen_key key = {lane->partition_key, producer};
+    return seen_take(seen_of(lane), key, loop_now_ms(lane->producer->loop->loop), true);
 }
 
-static bool content_equal(const struct iggy_message *a, const struct iggy_message *b) {
-    return a->payload.len == b->payload.len && a->headers.len == b->headers.len &&
-           memcmp(a->payload.ptr, b->payload.ptr, (size_t)a->payload.len + (size_t)a->headers.len) == 0;
+/* With the lock. The partition's row stays until retries_release. */
+static bool lane_has_row(struct lane *lane) {
+    if (!lane->row && (lane->row = row_of(lane, 0)))
+        lane->row->uses_count++;
+    return lane->row;
 }
 
-/* False: the page is empty, or has other messages than the expected ones. */
-static bool check_take(struct retry_check *c, const struct message_page *page) {
-    const int32_t before = c->read_count;
-    struct page_iter it = {.left = page->messages};
-    struct iggy_message m, own;
-    uint64_t offset;
-
-    for (; c->read_count < c->first.range.count && page_next(&it, &m, &offset) == ST_OK; c->read_count++) {
-        if (offset != (uint64_t)c->first.base_offset + (uint64_t)c->read_count)
-            return false;
-        if (c->read_count == 0 && memcmp(m.id.b, c->first.first_id.b, sizeof m.id.b) != 0)
-            return false;
-        if (c->is_changed && (iggy_messages_next(&c->own, &own) || !content_equal(&m, &own)))
-            return false;
-    }
-    return c->read_count > before;
-}
-
-/* The table keeps the checksum and the ids of the first attempt, which are those of the stored messages. */
-static void check_end_doubt(const struct retry_check *c, const struct producer_part *part) {
-    struct seen_batch *seen = &part->conversion->seen;
-    seen->crc = c->first.crc;
-    seen->first_id = c->first.first_id;
-    retries_end_write(part, WRITE_STORED);
-}
-
-/* After a failure that can last, such as a missing permission to poll, the batch is written again. */
-static void check_end(struct retry_check *c, enum status st) {
-    struct lane *lane = c->lane;
-    struct producer_part *part = lane_first(lane);
-    ASSERT_ALWAYS(part && part->conversion->phase == CONVERSION_SENT);
-    part->conversion->phase = CONVERSION_DONE;
-
-    if (!st) {
-        part->part->base_offset = c->first.base_offset;
-        part->part->append_ms = c->first.append_ms;
-        if (c->first.is_in_doubt)
-            check_end_doubt(c, part);
-        part_end(part, ST_OK);
-    } else if (st == ST_UNAVAILABLE || st == ST_NO_MEMORY) {
-        part_end(part, ST_TIMED_OUT);
-    } else {
-        const char *cause = st == ST_NOT_FOUND ? "Iggy does not have it" : status_text(st);
-        log_line_limited(LOG_INFO, "bridge",
-                         "the first attempt of a retry can't be read: the batch is written again",
-                         LSTR("topic", lane->metadata->name), LINT("partition", lane->partition),
-                         LINT("offset", c->first.base_offset), LTEXT("cause", cause));
-        seen_producers_remove(seen_of(part), &part->conversion->seen.key, &c->first);
-    }
-
-    iggy_request_release(&c->poll.request);
-    mem_free(c);
-    lane->is_busy = false;
-    lane_run(lane);
-}
-
-static void check_on_page(struct op *op) {
-    struct retry_check *c = container_of(op, struct retry_check, poll.request.op);
-    struct message_page page;
-    enum status st = poll_result(&c->poll, &page);
-    if (!st && page.count == 0 && !c->poll.wants_end && poll_copies_count(c->poll.loop) > 1) {
-        c->poll.wants_end = true; /* this replica may lag, so ask all */
-        check_poll(c, (int32_t)c->poll.body.count);
+void retries_release(struct lane *lane) {
+    if (!lane->row)
         return;
-    }
 
-    if (!st && !check_take(c, &page))
-        st = ST_NOT_FOUND;
-
-    if (!st && c->is_changed && c->read_count < c->first.range.count)
-        check_poll(c, c->first.range.count - c->read_count);
-    else
-        check_end(c, st);
+    pthread_mutex_lock(&seen_of(lane)->lock);
+    lane->row->uses_count--;
+    pthread_mutex_unlock(&seen_of(lane)->lock);
 }
 
-static void check_on_searched(struct op *op) {
-    struct retry_check *c = container_of(op, struct retry_check, search.op);
-    if (!op->status)
-        c->first.base_offset = c->search.base_offset;
-
-    if (!op->status && c->is_changed)
-        check_poll(c, c->first.range.count);
-    else
-        check_end(c, op->status);
+static struct seen_key key_of(const struct conversion *c, int32_t epoch) {
+    const struct access_user *user = c->part->call->append->user;
+    const uint64_t partition = c->part->lane->partition_key;
+    return (struct seen_key){
+        partition, message_producer(partition, str_of(user ? user->name : ""), c->producer.id, epoch)};
 }
 
-static void check_search(struct retry_check *c, const struct producer_part *part) {
-    const struct written_batch *first = &c->first;
-    c->search =
-        (struct write_search){.metadata = part->metadata,
-                              .partition = c->lane->partition,
-                              .last_id = message_id_after(first->first_id, (uint64_t)first->range.count - 1),
-                              .messages_count = first->range.count,
-                              .from_offset = first->base_offset,
-                              .deadline_ms = part->call->append->deadline_ms,
-                              .sent_ms = first->sent_ms};
-    write_search_start(c->lane->producer->loop, &c->search, check_on_searched);
-}
-
-static void check_start(struct producer_part *part, const struct written_batch *first) {
-    struct retry_check *c = mem_take_zeroed(1, sizeof *c);
-    if (!c) {
-        part_end(part, ST_TIMED_OUT);
+void retries_prepare(struct conversion *c) {
+    const struct producer_part *part = c->part;
+    struct batch batch;
+    if (batch_read(part->part->records, &batch) || batch.producer_id < 0 || batch.base_sequence < 0)
         return;
+
+    const int64_t time_ms = part->part->append_ms >= 0 ? part->part->append_ms : batch.max_timestamp;
+    const int32_t last = sequence_plus(batch.base_sequence, (int64_t)batch.records_count - 1);
+    c->producer = (struct backend_producer){batch.producer_id, batch.producer_epoch, last, time_ms};
+    c->producer_key = key_of(c, batch.producer_epoch).producer;
+
+    struct batch_attempt *a = &c->attempt;
+    *a = (struct batch_attempt){batch.base_sequence, batch.records_count, part->call->append->connection,
+                                part->lane, .arrived_us = part->call->arrived_us};
+    a->new_count = poll_count(&part->metadata->partitions[part->lane->partition], NEW_TAIL_BYTES, INT32_MAX);
+}
+
+static void attempt_set_term(struct batch_attempt *a, const struct lane *lane) {
+    struct bridge *b = lane->producer->loop->bridge;
+    const struct gateways live =
+        b->log ? b->base.coordination->gateways(b->base.coordination) : (struct gateways){0};
+    a->term = (int64_t)(uint32_t)live.epoch + 1;
+    a->is_cut_off = live.is_cut_off;
+    a->now_us = clock_us();
+}
+
+/* ---- waiting ---- */
+
+static void lane_cancel_wait(struct op *op) {
+    struct lane *lane = container_of(op, struct lane, wait.op);
+    pthread_mutex_lock(&seen_of(lane)->lock);
+    if (link_in_list(&lane->wait.link)) {
+        list_remove(&lane->wait.link);
+        op_complete(op, ST_CANCELED);
     }
+    pthread_mutex_unlock(&seen_of(lane)->lock);
+}
 
-    c->lane = part->lane;
-    c->first = *first;
-    c->is_changed = first->crc != part->conversion->seen.crc;
-    iggy_messages_init(&c->own, &part->conversion->batch);
+/* With the lock. If the partition has a read already, that one may be enough. */
+static void lane_wait(struct lane *lane, const struct seen_row *row, const struct batch_attempt *a,
+                      enum attempt_verdict verdict) {
+    op_init(&lane->wait.op, lane->producer->loop->loop, lane_on_waited);
+    op_start(&lane->wait.op, lane_cancel_wait);
+    list_push_tail(&lane->row->waits, &lane->wait.link);
 
-    c->poll.request.for_offsets = true; /* other reads wait for memory, which this request holds */
-    c->poll.request.deadline_ms = part->call->append->deadline_ms;
-
-    part->conversion->phase = CONVERSION_SENT;
-    part->lane->is_busy = true;
-    if (first->is_in_doubt)
-        check_search(c, part);
-    else
-        check_poll(c, 1);
+    lane->is_busy = true;
+    lane->is_reader = verdict != ATTEMPT_WAIT && !lane->row->is_reading;
+    if (lane->is_reader)
+        tail_read_start(lane, row, a, verdict);
 }
 
 /* ---- before a write ---- */
 
-/* wait: NULL for a part that joins a write. */
-static enum attempt_verdict part_begin(struct producer_part *part, struct op *wait,
-                                       struct written_batch *first_out) {
-    const struct backend_append *a = part->call->append;
+/* A part that joins a write changes nothing, unless it is written. Without a row, it is not recorded. */
+static enum attempt_verdict part_begin(struct producer_part *part, bool joins) {
+    struct lane *lane = part->lane;
     struct conversion *c = part->conversion;
-    assert(c->phase == CONVERSION_DONE && !c->status && !c->seen.row);
-
-    c->has_sequence =
-        seen_batch_of(part->metadata->name, str_of(a->user ? a->user->name : ""), part->part, &c->seen);
-    if (!c->has_sequence || c->with_producer)
+    assert(c->phase == CONVERSION_DONE && !c->status && !c->row);
+    if (c->producer_key == 0 || c->with_producer)
         return ATTEMPT_WRITE;
 
-    c->seen.first_id = conversion_first_id(c);
-    c->seen.attempt.connection = a->connection;
-    c->seen.attempt.writer = part->lane;
-    c->seen.attempt.joins = !wait;
-    c->seen.attempt.may_overtake = true;
-    c->seen.now_ms = loop_now_ms(part->call->producer->loop->loop);
-    return seen_producers_begin(seen_of(part), &c->seen, wait, first_out);
-}
+    attempt_set_term(&c->attempt, lane);
+    pthread_mutex_lock(&seen_of(lane)->lock);
+    struct seen_row *row = lane_has_row(lane) ? row_of(lane, c->producer_key) : NULL;
+    c->attempt.is_crowded = c->attempt.now_us / 1000 < seen_of(lane)->crowded_until_ms;
+    const enum attempt_verdict verdict =
+        row ? last_batches_judge(&row->last, &lane->row->tail, &c->attempt) : ATTEMPT_WRITE;
 
-static void lane_on_write_ended(struct op *op) {
-    struct lane *lane = container_of(op, struct lane, other_write);
-    lane->is_busy = false;
-    lane_run(lane);
+    if (row && verdict == ATTEMPT_WRITE) {
+        struct seen_row *former =
+            row->last.term != 0 ? NULL : seen_find(seen_of(lane), key_of(c, c->producer.epoch - 1));
+        if (former)
+            former->last.is_fenced = true;
+        c->row = row;
+        row->uses_count++;
+    }
+    if (row && (verdict == ATTEMPT_WRITE || !joins))
+        last_batches_begin(&row->last, &c->attempt, verdict);
+
+    if (verdict >= ATTEMPT_WAIT && !joins)
+        lane_wait(lane, row, &c->attempt, verdict);
+    pthread_mutex_unlock(&seen_of(lane)->lock);
+    return verdict;
 }
 
 bool retries_may_send(struct lane *lane) {
     struct producer_part *part = lane_first(lane);
-    struct written_batch first = {0};
-    assert(!lane->is_busy);
+    struct batch_attempt *a = &part->conversion->attempt;
+    const enum attempt_verdict verdict = part_begin(part, false);
 
-    op_init(&lane->other_write, lane->producer->loop->loop, lane_on_write_ended);
-    const enum attempt_verdict verdict = part_begin(part, &lane->other_write, &first);
-
-    if (verdict == ATTEMPT_WAIT)
-        lane->is_busy = true;
-    else if (verdict == ATTEMPT_REPEATED)
-        check_start(part, &first);
-    else if (verdict != ATTEMPT_WRITE)
+    if (verdict == ATTEMPT_REFUSED) {
         part_end(part, ST_TIMED_OUT);
+    } else if (verdict == ATTEMPT_REPEATED &&
+               message_run_of(&part->conversion->batch).content != a->repeated.content) {
+        a->is_different = true;
+    } else if (verdict == ATTEMPT_REPEATED) {
+        part->part->base_offset = a->repeated.last_offset + 1 - a->count;
+        part->part->append_ms = part->part->append_ms >= 0 ? a->repeated.time_ms : -1;
+        part_end(part, ST_OK);
+    } else if (verdict == ATTEMPT_WRITE && a->repeated.count > 0) {
+        log_line_limited(LOG_INFO, "bridge",
+                         "the first attempt of a retry can't be read: the batch is written again",
+                         LSTR("topic", lane->metadata->name), LINT("partition", lane->partition),
+                         LINT("offset", a->repeated.last_offset + 1 - a->count),
+                         LTEXT("cause", a->is_different ? "its records differ" : "Iggy does not have it"));
+    }
     return verdict == ATTEMPT_WRITE;
 }
 
 bool retries_may_join(struct producer_part *part) {
-    struct written_batch first;
-    return part_begin(part, NULL, &first) == ATTEMPT_WRITE;
+    return part_begin(part, true) == ATTEMPT_WRITE;
 }
 
 /* ---- after a write ---- */
 
-void retries_end_write(const struct producer_part *part, enum write_result result) {
+void retries_end_write(const struct producer_part *part, bool is_stored) {
+    struct lane *lane = part->lane;
     struct conversion *c = part->conversion;
-    if (c->has_sequence && result == WRITE_STORED)
-        seen_producers_note(seen_of(part), &c->seen, &part->metadata->facts.id, part->part);
-    else if (result == WRITE_UNKNOWN)
-        seen_producers_doubt(seen_of(part), &c->seen, part->lane->end_before, part->part->append_ms);
-    else
-        seen_producers_cancel(seen_of(part), &c->seen);
+    const int64_t count = c->batch.messages_count;
+    const int64_t base =
+        is_stored && part->part->base_offset <= INT64_MAX - count ? part->part->base_offset : -1;
+    pthread_mutex_lock(&seen_of(lane)->lock);
+
+    if (base >= 0 && !c->with_producer && lane_has_row(lane))
+        partition_tail_written(&lane->row->tail, (struct number_range){base, base + count},
+                               lane->request.began_us);
+
+    struct seen_row *row =
+        c->row || c->producer_key == 0 || !is_stored ? c->row : row_of(lane, c->producer_key);
+    if (row && is_stored) {
+        row->stored_us = clock_us();
+        row->topic_id = part->metadata->facts.id;
+        row->producer = c->producer;
+    }
+
+    /* The end of a read wakes all lanes too. */
+    if (c->row) {
+        last_batches_end(&c->row->last, &lane->row->tail, &c->attempt, is_stored, base);
+        c->row->uses_count--;
+        if (!lane->row->is_reading)
+            seen_wake(lane->row, ST_OK);
+    }
+    c->row = NULL;
+    pthread_mutex_unlock(&seen_of(lane)->lock);
+}
+
+static void lookup_continue(struct lane *lane, bool has_failed) {
+    struct batch_attempt *a = &lane->sought_attempt;
+    attempt_set_term(a, lane);
+    has_failed |= !lane->producer->writer || a->now_us / 1000 >= lane_first(lane)->call->append->deadline_ms;
+
+    pthread_mutex_lock(&seen_of(lane)->lock);
+    const enum attempt_verdict verdict =
+        lane->sought ? last_batches_look_up(&lane->sought->last, &lane->row->tail, a, lane->end_before)
+                     : ATTEMPT_WRITE;
+    if (verdict > ATTEMPT_WAIT && !has_failed) {
+        lane_wait(lane, lane->sought, a, verdict);
+    } else if (lane->sought) {
+        lane->row->lookups_count--;
+        lane->sought->uses_count--;
+        lane->sought = NULL;
+    }
+    pthread_mutex_unlock(&seen_of(lane)->lock);
+
+    if (!lane->sought)
+        send_end_lookup(lane, verdict == ATTEMPT_REPEATED ? a->repeated.last_offset : -1);
+}
+
+void retries_look_up(struct lane *lane) {
+    const struct producer_part *last = lane_first(lane);
+    for (int32_t i = 1; i < lane->sent_count; i++)
+        last = lane_after(lane, &last->link);
+    const struct message_run run = message_run_of(&last->conversion->batch);
+    lane->sought_attempt = (struct batch_attempt){.count = 1, .arrived_us = clock_us()};
+
+    pthread_mutex_lock(&seen_of(lane)->lock);
+    lane->sought = lane_has_row(lane) ? row_of(lane, message_id_hash(&run.id)) : NULL;
+    if (lane->sought) {
+        range_set_cut(&lane->row->tail.known, lane->end_before); /* earlier reads did not look for it */
+        lane->row->is_unsettled = true;
+        lane->row->lookups_count++;
+        lane->sought->uses_count++;
+    }
+    pthread_mutex_unlock(&seen_of(lane)->lock);
+    lookup_continue(lane, false);
+}
+
+static void lane_on_waited(struct op *op) {
+    struct lane *lane = container_of(op, struct lane, wait.op);
+    if (lane->sought) {
+        lookup_continue(lane, op->status && lane->is_reader);
+        return;
+    }
+
+    /* The part that has waited may have timed out. */
+    struct producer_part *part = lane_first(lane);
+    if (op->status == ST_UNAVAILABLE && part && part->conversion && part->conversion->attempt.term != 0)
+        part_end(part, ST_UNAVAILABLE);
+    lane->is_busy = false;
+    lane_run(lane);
 }

@@ -106,7 +106,7 @@ TEST(a_retry_fails_while_reads_are_unavailable_and_is_written_if_they_are_denied
     attempt(ST_OK, 0);
 
     fake_refuse_part(&rig.server, "t", 0, IGGY_ERR_NOT_CONNECTED);
-    attempt(ST_TIMED_OUT, -1);
+    attempt(ST_UNAVAILABLE, -1);
     fake_refuse_part(&rig.server, "t", 0, 0);
     attempt(ST_OK, 0);
 

@@ -1,78 +1,76 @@
 /*
- * The idempotent producers whose batches this gateway has stored. Iggy has no command that lists producers
- * (D18-4), and with protocol 0.11 it does not recognize retries (last_batches.h). In memory, and shared by all
- * loops. Any thread.
+ * The idempotent producers that this gateway has written for or read in the log, and their partitions. Iggy has
+ * no command that lists producers (D18-4), and with protocol 0.11 it does not recognize retries (G-22).
+ * All loops share the table. Hold its lock for all but the first two functions, and to use a row.
  */
 #ifndef BACKEND_IGGY_SEEN_PRODUCERS_H
 #define BACKEND_IGGY_SEEN_PRODUCERS_H
 
+#include <pthread.h>
+
 #include "backend/backend.h"
 #include "backend/iggy/produce/last_batches.h"
+#include "base/sorted.h"
 
-/*
- * Pairs of producer and partition. At the limit, the pair that has been inactive longest is removed, but none
- * with a write in flight. Without room or memory, a batch is written and not recorded.
- */
-#define SEEN_PRODUCERS_MAX 16384
+/* Rows. At the limit, the one that has been inactive longest is removed. */
+#define SEEN_PRODUCERS_MAX 32768
+#define SEEN_ACTIVE_MS     ((int64_t)300 * 1000)
 
-/*
- * If the removed pair was active within this time, the table is too small for the producers. The new pair then
- * gets no ATTEMPT_EARLY, because most batches would.
- */
-#define SEEN_ACTIVE_MS ((int64_t)300 * 1000)
-
-struct seen_producers;
-struct seen_producer;
-
-/* It has the topic's name, because the loops learn the id of a recreated topic at different times. */
 struct seen_key {
-    uint64_t topic, principal; /* hashes of the names */
-    int64_t id;
-    int32_t partition;
+    uint64_t partition; /* seen_partition_key */
+    uint64_t producer;  /* as in mapping/message_id.h; 0: the row of the partition itself */
 };
 
-/* A batch of an idempotent producer on its way to Iggy. */
-struct seen_batch {
+/* A lane's wait for a read or for another write. op.status: that of the read. */
+struct seen_wait {
+    struct op op;
+    struct link link; /* in seen_row.waits */
+};
+
+struct seen_row {
     struct seen_key key;
-    struct batch_attempt attempt; /* the caller sets all but the range */
-    uint32_t crc;
-    int64_t max_timestamp;
-    struct iggy_u128 first_id; /* the caller sets it before the write, as the next one */
-    int64_t now_ms;            /* monotonic */
-    struct seen_producer *row; /* private; set while the batch counts as in flight */
+    struct link link; /* in recent */
+    int64_t active_ms;
+    int32_t uses_count; /* above 0, the row stays also after the lock is released */
+    union {
+        struct {
+            struct last_batches last;
+            int64_t stored_us; /* of this gateway's last write, which has set the next two; 0: none */
+            struct uuid topic_id;
+            struct backend_producer producer;
+        };
+        struct {
+            struct partition_tail tail;
+            struct link waits;
+            int32_t lookups_count; /* of writes without a result */
+            bool is_reading;
+            bool is_unsettled; /* a write without a result may still land */
+        };
+    };
 };
 
-/* topic: Kafka's name. principal: empty without one. False: the batch has no sequence numbers. */
-bool seen_batch_of(struct str topic, struct str principal, const struct backend_append_part *part,
-                   struct seen_batch *out) MUST_USE;
+struct seen_producers {
+    pthread_mutex_t lock;
+    struct sorted rows;       /* struct seen_row *, by key; owned */
+    struct link recent;       /* the longest inactive first */
+    int64_t crowded_until_ms; /* until then, the table may lack a producer that is active */
+};
 
 enum status seen_producers_new(struct seen_producers **out) MUST_USE; /* ST_NO_MEMORY */
 void seen_producers_free(struct seen_producers *s);                   /* takes NULL */
 
-/*
- * last_batches_begin. After ATTEMPT_WRITE, call seen_producers_note, _doubt or _cancel.
- * wait  of the current loop, or NULL. With ATTEMPT_WAIT it is started, and completes when that write has ended.
- *       It cannot be cancelled.
- */
-enum attempt_verdict seen_producers_begin(struct seen_producers *s, struct seen_batch *batch, struct op *wait,
-                                          struct written_batch *first_out) MUST_USE;
+/* It has Kafka's name of the topic, because loops learn the id of a recreated topic at different times. */
+uint64_t seen_partition_key(struct str topic, int32_t partition);
 
-/* Call this with each batch that Iggy has confirmed, also without seen_producers_begin. part has the result. */
-void seen_producers_note(struct seen_producers *s, struct seen_batch *batch, const struct uuid *topic_id,
-                         const struct backend_append_part *part);
+struct seen_row *seen_find(const struct seen_producers *s, struct seen_key key); /* NULL: none */
 
-/* In place of that: the write has no result. If Iggy has the batch, then at from_offset or later. */
-void seen_producers_doubt(struct seen_producers *s, struct seen_batch *batch, int64_t from_offset,
-                          int64_t append_ms);
+/* Finds or adds a row. Only one for a write replaces an active row. NULL: no room, or no memory. */
+struct seen_row *seen_take(struct seen_producers *s, struct seen_key key, int64_t now_ms, bool is_write);
 
-/* The batch was not written. No effect on a batch that is not in flight. */
-void seen_producers_cancel(struct seen_producers *s, struct seen_batch *batch);
-
-/* last_batches_remove. */
-void seen_producers_remove(struct seen_producers *s, const struct seen_key *key,
-                           const struct written_batch *batch);
+/* Ends the waits of a partition's row. */
+void seen_wake(struct seen_row *partition, enum status st);
 
 /* Copies the producers of part->partition, which exists, into the arena and sets them in part. ST_NO_MEMORY. */
-enum status seen_producers_list(struct seen_producers *s, struct str topic, const struct uuid *topic_id,
+enum status seen_producers_list(const struct seen_producers *s, struct str topic, const struct uuid *topic_id,
                                 struct arena *a, struct backend_producers_part *part) MUST_USE;
 #endif

@@ -1,5 +1,5 @@
 /*
- *   lane_send -> send_request -> send_extend -> send_on_answer -> [no result: send_search] -> send_end
+ *   lane_send -> send_request -> send_extend -> send_on_answer -> [no result: retries_look_up] -> send_end
  *                    ^-------- topic_look_up <-------+  once, if the partition has a new history
  *
  * The router repeats all other refusals that may pass.
@@ -8,11 +8,10 @@
 
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/fetch/fetch.h"
+#include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/produce/lanes.h"
-#include "backend/iggy/produce/write_search.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
-#include "mapping/message_id.h"
 #include "net/loop.h"
 
 /*
@@ -152,21 +151,13 @@ static void send_split(struct lane *lane) {
     for (int32_t i = 0; i < lane->sent_count; i++, part = lane_after(lane, &part->link)) {
         part->conversion->phase = CONVERSION_DONE;
         part->conversion->goes_alone = true;
-        retries_end_write(part, WRITE_FAILED);
+        retries_end_write(part, false);
     }
     send_release(lane);
 }
 
-/* From protocol 0.12 on, the server recognizes a repeated write itself. */
-static bool send_is_in_doubt(const struct lane *lane, enum status st) {
-    return st && lane->request.may_have_landed && lane->end_before >= 0;
-}
-
 /* offset: of the first message, with ST_OK; -1: unknown. */
 static void send_end(struct lane *lane, enum status st, int64_t offset) {
-    const enum write_result result = !st                          ? WRITE_STORED
-                                     : send_is_in_doubt(lane, st) ? WRITE_UNKNOWN
-                                                                  : WRITE_FAILED;
     assert(!st || offset == -1);
 
     for (int32_t i = 0; i < lane->sent_count; i++) {
@@ -175,7 +166,7 @@ static void send_end(struct lane *lane, enum status st, int64_t offset) {
         part->part->base_offset = offset;
         if (offset >= 0)
             offset += part->conversion->batch.messages_count;
-        retries_end_write(part, result);
+        retries_end_write(part, !st);
         part_end(part, st);
     }
     send_release(lane);
@@ -196,58 +187,6 @@ static void send_end_confirmed(struct lane *lane) {
     send_report(lane, offset);
     window_expect(lane);
     send_end(lane, ST_OK, offset);
-}
-
-/* ---- a write without a result (G-28) ---- */
-
-struct send_doubt {
-    struct write_search search;
-    struct lane *lane;
-    enum status status; /* of the write */
-};
-
-/* The offset is not reported as an end: a write below the known end would prove that offsets were reused. */
-static void send_on_searched(struct op *op) {
-    struct send_doubt *d = container_of(op, struct send_doubt, search.op);
-    struct lane *lane = d->lane;
-    const enum status st = op->status ? d->status : ST_OK;
-    const int64_t offset = d->search.base_offset;
-    mem_free(d);
-
-    if (!st)
-        send_report(lane, -1);
-    send_end(lane, st, offset);
-}
-
-/*
- * The client waits for the search, also through a restart of Iggy. After an error it might send its retry to
- * another gateway, which does not have the ids.
- */
-static void send_search(struct lane *lane, enum status st) {
-    struct bridge_loop *l = lane->producer->loop;
-    const struct producer_part *first = lane_first(lane), *last = first;
-    const bool has_time = lane->producer->writer && loop_now_ms(l->loop) < deadline_of(first);
-    struct send_doubt *d = has_time ? mem_take_zeroed(1, sizeof *d) : NULL;
-    if (!d) {
-        send_end(lane, st, -1);
-        return;
-    }
-
-    for (int32_t i = 1; i < lane->sent_count; i++)
-        last = lane_after(lane, &last->link);
-    const struct conversion *c = last->conversion;
-
-    d->lane = lane;
-    d->status = st;
-    d->search = (struct write_search){
-        .metadata = first->metadata,
-        .partition = lane->partition,
-        .last_id = message_id_after(conversion_first_id(c), c->batch.messages_count - 1),
-        .messages_count = lane->body.target.messages_count,
-        .from_offset = lane->end_before,
-        .deadline_ms = deadline_of(first),
-        .awaits_restart = true};
-    write_search_start(l, &d->search, send_on_searched);
 }
 
 /* ---- the response ---- */
@@ -293,6 +232,14 @@ static enum status send_status(const struct lane *lane) {
     return st == ST_UNAVAILABLE && r->may_have_landed ? ST_TIMED_OUT : st;
 }
 
+/* The offset is not reported as an end: a write below the known end would prove that offsets were reused. */
+void send_end_lookup(struct lane *lane, int64_t last_offset) {
+    const int64_t offset = MAX(last_offset + 1 - lane->body.target.messages_count, -1);
+    if (offset >= 0)
+        send_report(lane, -1);
+    send_end(lane, offset >= 0 ? ST_OK : send_status(lane), offset);
+}
+
 static void send_on_answer(struct op *op) {
     struct lane *lane = container_of(op, struct lane, request.op);
     struct bridge_loop *l = lane->producer->loop;
@@ -311,8 +258,8 @@ static void send_on_answer(struct op *op) {
         send_split(lane);
     else if (may_repeat && is_outdated)
         send_look_up(lane);
-    else if (send_is_in_doubt(lane, st))
-        send_search(lane, st);
+    else if (st && lane->request.may_have_landed && lane->end_before >= 0)
+        retries_look_up(lane);
     else if (st)
         send_end(lane, st, -1);
     else

@@ -1,13 +1,13 @@
-/* G-28 */
-#include "backend/iggy/produce/write_search.h"
-
+/* G-28, G-40 */
+#include "backend/iggy/produce/lanes.h"
 #include "backend/iggy/testing/bridge_rig_test.h"
 #include "backend/iggy/testing/fake_log_test.h"
 #include "base/clock.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
 
-#define RECORDS 3 /* of a batch */
+#define PAGES_MAX (int)(TAIL_BYTES_MAX >> 18) /* each counts as at least 256 KiB */
+#define RECORDS   3                           /* of a batch */
 
 static struct bridge_rig rig;
 static struct fake_server followers[FAKE_NODES_MAX - 1];
@@ -60,7 +60,7 @@ static void leave_in_doubt(bool is_stored) {
 /* With this size, a page has one message. */
 static void claim_large_messages(void) {
     fake_lock(&rig.server);
-    rig.server.message_bytes = WRITE_SEARCH_PAGE_BYTES;
+    rig.server.message_bytes = 4 << 20;
     fake_unlock(&rig.server);
     fake_write(&rig.server, "t", 0, (struct fake_messages){0});
 }
@@ -103,7 +103,9 @@ TEST(a_retry_repeats_a_search_that_has_failed) {
     fake_refuse_part(&rig.server, "t", 0, IGGY_ERR_NOT_CONNECTED);
     leave_in_doubt(true);
     attempt_end(&turn, -1);
-    attempt(0, -1);
+    attempt_begin(&turn, 7, 0);
+    turn_end(&turn);
+    CHECK_EQ(turn.append.parts[0].status, ST_UNAVAILABLE);
 
     fake_refuse_part(&rig.server, "t", 0, 0);
     attempt(0, 10);
@@ -118,10 +120,10 @@ TEST(a_write_far_behind_the_known_end_is_found_near_the_true_one) {
     open_with_topic();
     claim_large_messages();
     hold_write(&turn, 7);
-    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2 * WRITE_SEARCH_PAGES_MAX});
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2 * PAGES_MAX});
 
     leave_in_doubt(true);
-    attempt_end(&turn, 1 + 2 * WRITE_SEARCH_PAGES_MAX);
+    attempt_end(&turn, 1 + 2 * PAGES_MAX);
     rig_close(&rig);
 }
 
@@ -130,15 +132,15 @@ TEST(the_search_ends_at_its_limit) {
     open_with_topic();
     claim_large_messages();
     hold_write(&turn, 7);
-    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2 * WRITE_SEARCH_PAGES_MAX});
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 2 * PAGES_MAX});
 
     const int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
     leave_in_doubt(false);
     attempt_end(&turn, -1);
 
     /* The log of settings is read too, at most twice a second while producers write. */
-    const int searched = fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls;
-    CHECK(searched >= WRITE_SEARCH_PAGES_MAX && searched <= WRITE_SEARCH_PAGES_MAX + 2);
+    const int searched = fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls - 2; /* without the end */
+    CHECK(searched >= PAGES_MAX && searched <= PAGES_MAX + 2);
     rig_close(&rig);
 }
 
@@ -215,6 +217,48 @@ TEST(a_stop_ends_the_search) {
 
     rig_stop(&rig);
     attempt_end(&turn, -1);
+    rig_close(&rig);
+}
+
+/* ---- a gateway that has not written the first attempt ---- */
+
+static void replace_table(struct bridge_loop *l, void *arg) {
+    (void)arg;
+    seen_producers_free(l->bridge->seen_producers);
+    CHECK_EQ(seen_producers_new(&l->bridge->seen_producers), ST_OK);
+}
+
+TEST(a_retry_is_found_behind_other_messages_and_unused_offsets) {
+    const uint64_t gaps[] = {0, 1, 65537, UINT64_C(1) << 28};
+    for (size_t i = 0; i < COUNT_OF(gaps); i++) {
+        open_with_topic();
+        claim_large_messages();
+        for (int32_t batch = 0; batch < 6; batch++)
+            attempt(batch * RECORDS, 1 + batch * RECORDS);
+
+        const int64_t end = 1 + 6 * RECORDS + (int64_t)gaps[i];
+        fake_set_end(&rig.server, "t", 0, (uint64_t)end);
+        fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 10});
+        CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){0})), ST_OK);
+        rig_run(&rig, replace_table, NULL);
+
+        for (int32_t batch = 1; batch < 6; batch++)
+            attempt(batch * RECORDS, 1 + batch * RECORDS);
+        attempt(6 * RECORDS, end + 11);
+        rig_close(&rig);
+    }
+}
+
+TEST(the_search_ends_at_the_start_that_retention_has_left) {
+    open_with_topic();
+    fake_set_end(&rig.server, "t", 0, 1 << 28);
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 10});
+    CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){0})), ST_OK);
+
+    const int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+    attempt(50, -1);
+    attempt(50, (1 << 28) + 11);
+    CHECK(fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls < 15);
     rig_close(&rig);
 }
 
