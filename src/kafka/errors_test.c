@@ -23,7 +23,7 @@ TEST(the_statuses_of_an_iggy_server_have_their_codes) {
         {ST_BAD_PARTITIONS, 37, 37},
         {ST_BAD_REPLICAS, 38, 38},
         {ST_POLICY, 44, 44},
-        {ST_TOO_BIG, 10, 10},
+        {ST_TOO_BIG, 10, -1},
         {ST_BAD_SEQUENCE, 45, 45},
         {ST_FENCED, 47, 47},
         {ST_UNKNOWN_PRODUCER, 59, 59},
