@@ -97,11 +97,19 @@ static int64_t session_bytes(const struct session *s) {
     return s->in_flight_bytes + s->in_flight * REQUEST_OWN_BYTES;
 }
 
-/* Whether the backend is so far behind the producers that a further request should wait in the socket. */
+/*
+ * Whether the backend is so far behind the producers that a further request should wait in the socket (B-62).
+ * Stalled connections keep their earlier, larger shares. So the shares shrink as the total passes the limit,
+ * and are zero at twice the limit.
+ */
 static bool session_must_slow_down(const struct session *s) {
     const struct kafka *k = s->kafka;
-    return k->settings.admits_small_extras && session_bytes(s) >= PIPELINED_CONNECTION_BYTES &&
-           atomic_load(&k->pipelined_bytes) >= k->settings.loops_count * PIPELINED_LOOP_BYTES;
+    if (!k->settings.admits_small_extras || session_bytes(s) < PIPELINED_CONNECTION_BYTES)
+        return false;
+
+    const int64_t limit = k->settings.loops_count * PIPELINED_LOOP_BYTES;
+    const int64_t total = atomic_load(&k->pipelined_bytes);
+    return total >= limit && session_bytes(s) * atomic_load(&k->pipelining_count) >= 2 * limit - total;
 }
 
 static bool session_admits_extra(const struct session *s) {
@@ -135,6 +143,8 @@ static void session_on_written(struct op *op) {
         atomic_fetch_sub(&s->kafka->extras_bytes, r->extra_bytes);
     if (r->pipelined_bytes > 0)
         atomic_fetch_sub(&s->kafka->pipelined_bytes, r->pipelined_bytes);
+    if (r->pipelined_bytes > 0 && --s->pipelined_count == 0)
+        atomic_fetch_sub(&s->kafka->pipelining_count, 1);
     if (s->alone == r)
         s->alone = NULL;
     request_free(r);
@@ -237,6 +247,8 @@ static void session_on_frame(struct conn *c, struct frame *f) {
     if (s->is_producing && s->in_flight > 1) {
         r->pipelined_bytes = r->frame_bytes + REQUEST_OWN_BYTES;
         atomic_fetch_add(&s->kafka->pipelined_bytes, r->pipelined_bytes);
+        if (s->pipelined_count++ == 0)
+            atomic_fetch_add(&s->kafka->pipelining_count, 1);
         slows_down = session_must_slow_down(s); /* this request may have reached the limit */
     }
     if (session_is_full(s) || (s->is_producing && slows_down))

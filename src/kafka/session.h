@@ -8,7 +8,7 @@
  * librdkafka sends one Produce request for each partition, and does not wait for responses. Requests that stay
  * in the socket cannot join a write, so with admits_small_extras, only their memory limits Produce requests.
  * A second limit slows producers down: once the pipelined requests of all connections reach it, a
- * connection has one large request in flight, or a few small ones.
+ * connection is read only while it has less than its share (B-62).
  */
 #ifndef KAFKA_SESSION_H
 #define KAFKA_SESSION_H
@@ -32,6 +32,7 @@ struct session {
     struct link link; /* in kafka_loop.sessions */
     int32_t in_flight;
     int64_t in_flight_bytes;     /* of the frames of these requests */
+    int32_t pipelined_count;     /* of these requests, those in kafka.pipelined_bytes */
     bool is_producing;           /* the newest request is a Produce request */
     _Atomic int32_t stale_count; /* request_count_stale */
     struct login login;

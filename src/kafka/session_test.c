@@ -20,7 +20,7 @@
 #define ANSWER_BYTES_MAX 65536
 #define WAIT_MS          10000
 #define QUIET_MS         50 /* so long nothing must come */
-#define HELD_MAX         8
+#define HELD_MAX         4096
 #define RIG_BUDGET_BYTES (64 << 20)
 
 /* ---- the backend: holds appends and watches until told ---- */
@@ -143,12 +143,13 @@ static int rig_connect(const struct rig *rig, int listener) {
     return fd;
 }
 
+/* in_flight_max 0: as without MAX_IN_FLIGHT, and with memory and connections for a crowd. */
 static void rig_open(struct rig *rig, int32_t in_flight_max, bool controller) {
     *rig = (struct rig){.ops = held_ops};
     rig->ops.controller = controller;
     held = (struct held_backend){.base = {&rig->ops}};
     CHECK_EQ(loop_new(0, &rig->loop), ST_OK);
-    CHECK_EQ(budget_new(RIG_BUDGET_BYTES, &rig->budget), ST_OK);
+    CHECK_EQ(budget_new(in_flight_max ? RIG_BUDGET_BYTES : INT64_C(1) << 32, &rig->budget), ST_OK);
     const struct kafka_listener_settings listeners[] = {
         {.name = "kafka", .bind_address = "127.0.0.1:0"},
         {.name = "other", .bind_address = "127.0.0.1:0", .advertised_host = "other", .advertised_port = 77},
@@ -157,12 +158,13 @@ static void rig_open(struct rig *rig, int32_t in_flight_max, bool controller) {
         .node_id = 1,
         .listeners = listeners,
         .listeners_count = COUNT_OF(listeners),
-        .connections_max = 10,
+        .connections_max = in_flight_max ? 10 : 256,
         .request_bytes_max = 1 << 20,
         .idle_ms = 60000,
         .read_ms = 60000,
         .write_ms = 60000,
-        .in_flight_max = in_flight_max,
+        .in_flight_max = in_flight_max ? in_flight_max : 16,
+        .admits_small_extras = in_flight_max == 0,
         .partitions_default = 1,
         .cluster_id = "cluster",
         .backend = &held.base,
@@ -307,8 +309,8 @@ static void send_metadata(int fd, int32_t correlation) {
     send_request(fd, 3, 1, correlation, &(struct metadata_req){0}, NULL, 0);
 }
 
-static void send_produce(int fd, int16_t version, int32_t correlation, int16_t acks) {
-    struct produce_req_partition partition = {.records = BYTES_NULL};
+static void send_records(int fd, int16_t version, int32_t correlation, int16_t acks, struct bytes records) {
+    struct produce_req_partition partition = {.records = records};
     struct produce_req_topic topic = {
         .name = STR("t"), .partition_data = &partition, .partition_data_count = 1};
     struct produce_req in = {.transactional_id = STR_NULL,
@@ -317,6 +319,10 @@ static void send_produce(int fd, int16_t version, int32_t correlation, int16_t a
                              .topic_data = &topic,
                              .topic_data_count = 1};
     send_request(fd, 0, version, correlation, &in, NULL, 0);
+}
+
+static void send_produce(int fd, int16_t version, int32_t correlation, int16_t acks) {
+    send_records(fd, version, correlation, acks, BYTES_NULL);
 }
 
 static void send_fetch(int fd, int32_t correlation, int32_t min_bytes) {
@@ -822,4 +828,76 @@ TEST(other_acks_than_those_there_are_refuse_every_partition) { /* D1-2 */
     CHECK_EQ(be_get(answer.bytes + 15, 2), 21);
     CHECK_EQ(atomic_load(&held.appends_seen), 0);
     rig_close(&rig);
+}
+
+/* ---- producers whose appends are held (B-62) ---- */
+
+enum { PIPELINED_BYTES = 16 << 20, LARGE_BYTES = 900000, CROWD_MAX = 200 };
+
+static struct {
+    struct rig rig;
+    int fds[CROWD_MAX], count;
+    bool is_paused; /* the newest connection */
+} crowd;
+
+static void crowd_open(void) {
+    crowd.count = 0;
+    rig_open(&crowd.rig, 0, true);
+    on_loop(&crowd.rig, hold_appends);
+}
+
+static void crowd_note_pause(void) {
+    const struct link *newest = crowd.rig.kafka->per_loop[0].sessions.prev;
+    crowd.is_paused = conn_is_paused(container_of(newest, struct session, link)->conn);
+}
+
+/* A new connection sends requests until it is paused. Returns their number. */
+static int crowd_add(int32_t records_bytes) {
+    static uint8_t zeros[LARGE_BYTES];
+    const int fd = crowd.fds[crowd.count++] = rig_connect(&crowd.rig, 0), before = held.appends_seen;
+    CHECK_EQ(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
+
+    int sent = 0;
+    do {
+        send_records(fd, 7, ++sent, 1, (struct bytes){zeros, records_bytes});
+        wait_for(&held.appends_seen, before + sent);
+        on_loop(&crowd.rig, crowd_note_pause);
+    } while (!crowd.is_paused);
+    return sent;
+}
+
+static void crowd_close(void) {
+    on_loop(&crowd.rig, release_appends);
+    for (int i = 0; i < crowd.count; i++)
+        close(crowd.fds[i]);
+
+    rig_stop(&crowd.rig, WAIT_MS);
+    CHECK_EQ(crowd.rig.kafka->pipelined_bytes, 0);
+    CHECK_EQ(crowd.rig.kafka->pipelining_count, 0);
+    rig_close(&crowd.rig);
+}
+
+TEST(stalled_producers_leave_a_share_of_the_pipelining_limit_to_others) {
+    crowd_open();
+    for (int i = 0; i < 3; i++)
+        (void)crowd_add(LARGE_BYTES);
+    CHECK(crowd.rig.kafka->pipelined_bytes >= PIPELINED_BYTES);
+
+    const int small_count = crowd_add(100), large_count = crowd_add(LARGE_BYTES);
+    crowd_close();
+    CHECK(small_count >= 100);
+    CHECK(large_count >= 2);
+}
+
+/* Equal shares of a fixed limit would add up like 1 + 1/2 + 1/3, because the earlier producers keep theirs. */
+TEST(producers_that_stall_one_after_another_stay_below_twice_the_pipelining_limit) {
+    crowd_open();
+    while (crowd.count < CROWD_MAX - 1)
+        (void)crowd_add(100000);
+
+    const int small_count = crowd_add(100);
+    const int64_t bytes = crowd.rig.kafka->pipelined_bytes;
+    crowd_close();
+    CHECK(bytes <= (int64_t)2 * PIPELINED_BYTES);
+    CHECK(small_count >= 16);
 }

@@ -120,6 +120,7 @@ void conn_truncate_frames(struct conn *c);
  */
 void conn_pause(struct conn *c);
 void conn_resume(struct conn *c);
+bool conn_is_paused(const struct conn *c);
 
 /* One response. Embedded by its user, who fills out; the connection releases out before op.done runs. */
 struct conn_write {

@@ -197,6 +197,10 @@ void conn_pause(struct conn *c) {
     conn_deadline_update(c);
 }
 
+bool conn_is_paused(const struct conn *c) {
+    return c->paused;
+}
+
 void conn_resume(struct conn *c) {
     if (!c->paused)
         return;
