@@ -22,8 +22,8 @@ def test_each_event_once(tmp_path):
 
 
 def test_kills_of_a_single_gateway(tmp_path):
-    setting = {"is_cluster": False, "round_trip_ms": 20}
-    play("0.11", tmp_path, effort.seed(1), 2, names=IDEMPOTENT_CLIENTS, only=["kill_gateway"], **setting)
+    names = "franz-go", "librdkafka-idempotent"  # the start of Java would take most of the time
+    play("0.11", tmp_path, effort.seed(1), 2, is_cluster=False, round_trip_ms=20, names=names, only=["kill_gateway"])
 
 
 @pytest.mark.parametrize("gateways", ["cluster", "single"])
