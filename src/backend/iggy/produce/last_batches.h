@@ -58,6 +58,7 @@ struct batch_attempt {
     int64_t term;       /* above 0 */
     int64_t arrived_us, now_us;
     int64_t new_count; /* for a new producer, only so many offsets before the end count */
+    bool is_cluster;   /* a former leader may still be writing */
     bool is_cut_off;   /* other gateways can write for the producer within this term */
     bool is_crowded;   /* the gateway may have removed the producer for lack of room */
     bool is_different; /* from the batch that ATTEMPT_REPEATED has named */

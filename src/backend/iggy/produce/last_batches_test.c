@@ -42,7 +42,8 @@ static void model_read(int gateway, const struct batch_attempt *a, enum attempt_
 
 static struct batch_attempt attempt_of(uint64_t connection, int32_t sequence, const void *writer) {
     m.now_us++;
-    return (struct batch_attempt){sequence, 2, connection, writer, 1, m.now_us, m.now_us, .new_count = 10};
+    return (struct batch_attempt){
+        sequence, 2, connection, writer, 1, m.now_us, m.now_us, .new_count = 10, .is_cluster = true};
 }
 
 static enum attempt_verdict model_judge(int gateway, struct batch_attempt *a, bool joins) {
@@ -98,6 +99,16 @@ TEST(a_write_of_the_gateway_shows_the_end_unless_another_one_has_written) {
         CHECK_EQ(last_batches_judge(&(struct last_batches){0}, &m.tail[0], &a),
                  other ? ATTEMPT_READ_END : ATTEMPT_WRITE);
     }
+}
+
+TEST(after_the_start_of_a_single_gateway_a_producer_continues_without_a_read_of_its_own) {
+    begin_with_one_batch();
+    CHECK_EQ(offer(1, 2, 0), ATTEMPT_REPEATED);
+
+    struct batch_attempt a = attempt_of(2, 2, &m);
+    CHECK_EQ(last_batches_judge(&m.last[1], &m.tail[1], &a), ATTEMPT_READ_END);
+    a.is_cluster = false;
+    CHECK_EQ(last_batches_judge(&m.last[1], &m.tail[1], &a), ATTEMPT_WRITE);
 }
 
 TEST(a_retry_on_the_old_connection_is_recognized_in_a_new_term_or_while_cut_off) {

@@ -73,6 +73,7 @@ static void attempt_set_term(struct batch_attempt *a, const struct lane *lane) {
     const struct gateways live =
         b->log ? b->base.coordination->gateways(b->base.coordination) : (struct gateways){0};
     a->term = (int64_t)(uint32_t)live.epoch + 1;
+    a->is_cluster = b->log;
     a->is_cut_off = live.is_cut_off;
     a->now_us = clock_us();
 }
