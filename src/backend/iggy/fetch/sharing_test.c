@@ -235,7 +235,7 @@ TEST(a_poll_follows_the_size_of_the_last_page) { /* D2-31 */
     reader_run(&readers[0]);
     reader_release(&readers[0]);
 
-    rig.server.poll_count_max = 16; /* a larger response ends the connection */
+    rig.server.poll_count_max = 16; /* the server hangs up on a poll for more */
     const int64_t troubled_ms = iggy_cluster_troubled_ms(rig.bridge->settings.cluster);
     for (int64_t offset = 1; offset < 200; reader_release(&readers[0])) {
         struct backend_read_part *p = reader_at(0, offset);

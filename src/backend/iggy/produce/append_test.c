@@ -473,12 +473,13 @@ TEST(a_waiting_batch_ends_at_its_own_deadline) { /* D1-34 */
     rig_close(&rig);
 }
 
+static int32_t next_sequences[64]; /* by producer id */
+
 /* The next batch of a producer. */
 static struct bytes new_batch_of(int64_t id) {
-    static int32_t sequences[64];
-    CHECK(id < (int64_t)COUNT_OF(sequences));
+    CHECK(id < (int64_t)COUNT_OF(next_sequences));
     return rig_batch(&rig,
-                     (struct batch_want){.letter = 'a', .producer_id = id, .sequence = sequences[id]++});
+                     (struct batch_want){.letter = 'a', .producer_id = id, .sequence = next_sequences[id]++});
 }
 
 static int conn_of(int64_t id) {
@@ -531,6 +532,7 @@ TEST(a_producer_gets_a_session_of_its_own_only_after_it_has_waited_for_the_share
 }
 
 TEST(a_producer_whose_connection_is_lost_goes_on_in_the_shared_session) {
+    next_sequences[7] = 0;
     rig_open(&rig, (struct rig_options){.sessions = 8, .version = IGGY_0_11});
     fake_add_topic(&rig.server, "kafka", "t", 1);
     const int shared = conn_of(0);

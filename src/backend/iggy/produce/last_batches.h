@@ -89,7 +89,7 @@ enum attempt_verdict last_batches_judge(const struct last_batches *l, const stru
 
 /*
  * The same for a write without a result (G-28), whose last message is the only batch that l can get. It is at
- * from_offset or later. ATTEMPT_WRITE: Iggy does not have it.
+ * from_offset or later, unless the log has shrunk. ATTEMPT_WRITE: Iggy does not have it.
  */
 enum attempt_verdict last_batches_look_up(const struct last_batches *l, const struct partition_tail *t,
                                           struct batch_attempt *a, int64_t from_offset) MUST_USE;

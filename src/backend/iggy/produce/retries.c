@@ -30,8 +30,10 @@ static struct seen_row *row_of(const struct lane *lane, uint64_t producer) {
 
 /* With the lock. The partition's row stays until retries_release. */
 static bool lane_has_row(struct lane *lane) {
-    if (!lane->row && (lane->row = row_of(lane, 0)))
-        lane->row->uses_count++;
+    struct seen_row *row = lane->row ? lane->row : row_of(lane, 0);
+    if (row && !lane->row)
+        row->uses_count++;
+    lane->row = row;
     return lane->row;
 }
 
@@ -187,12 +189,10 @@ void retries_end_write(const struct producer_part *part, bool is_stored) {
         row->producer = c->producer;
     }
 
-    /* The end of a read wakes all lanes too. */
     if (c->row) {
         last_batches_end(&c->row->last, &lane->row->tail, &c->attempt, is_stored, base);
         c->row->uses_count--;
-        if (!lane->row->is_reading)
-            seen_wake(lane->row, ST_OK);
+        seen_wake(lane->row, ST_OK);
     }
     c->row = NULL;
     pthread_mutex_unlock(&seen_of(lane)->lock);

@@ -262,6 +262,36 @@ TEST(the_search_ends_at_the_start_that_retention_has_left) {
     rig_close(&rig);
 }
 
+TEST(a_failed_read_for_a_new_producer_hides_no_other_one) {
+    struct turn turn;
+    open_with_topic();
+    attempt(0, 0);
+    rig_run(&rig, replace_table, NULL);
+
+    const int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+    fake_mute(&rig.server, "t", 0, true);
+    attempt_begin(&turn, 8, 0);
+    fake_expect(&rig.server, IGGY_CMD_poll_messages, polls + 4);
+    fake_mute(&rig.server, "t", 0, false);
+
+    attempt_end(&turn, RECORDS);
+    attempt(0, 0);
+    rig_close(&rig);
+}
+
+TEST(a_write_without_a_result_is_found_below_the_end_from_before_a_purge) {
+    struct turn turn;
+    open_with_topic();
+    fake_set_end(&rig.server, "t", 0, 1000);
+    attempt(0, 1000);
+    hold_write(&turn, 0);
+    fake_set_end(&rig.server, "t", 0, 0);
+
+    leave_in_doubt(true);
+    attempt_end(&turn, 0);
+    rig_close(&rig);
+}
+
 /* ---- three nodes ---- */
 
 static void open_cluster(void) {
@@ -315,4 +345,21 @@ TEST(in_a_cluster_a_majority_must_have_the_write_at_one_offset) {
         fake_stop(&followers[0]);
         fake_stop(&followers[1]);
     }
+}
+
+TEST(offsets_that_the_longest_replica_skips_are_read_from_another_node) {
+    struct turn turn;
+    open_cluster();
+    hold_write(&turn, 7);
+    fake_set_end(&followers[1], "t", 0, RECORDS);
+    fake_write(&followers[1], "t", 0, (struct fake_messages){0});
+
+    const int polls = fake_seen(&followers[0], IGGY_CMD_poll_messages);
+    leave_in_doubt(true);
+    replicate_late(polls, 0);
+    attempt_end(&turn, 0);
+
+    rig_close(&rig);
+    fake_stop(&followers[0]);
+    fake_stop(&followers[1]);
 }
