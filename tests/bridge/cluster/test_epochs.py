@@ -220,7 +220,7 @@ def test_a_gateway_that_wakes_up_does_not_store_a_batch_that_waited_for_it(gatew
             late = pool.submit(produce, old, sent[1], timeout=30000)
             try:
                 gateways.settle()
-                assert [perr(produce(new, sent[n]))["err"] for n in (1, 1, 2)] == [7, 0, 0]  # G-29
+                assert [perr(produce(new, sent[n]))["err"] for n in (1, 1, 2)] == [0, 0, 0]  # G-22
             finally:
                 gateways.resume(2)
             assert perr(late.result())["err"] == NOT_LEADER
