@@ -47,8 +47,12 @@ def values_in(answer):
 
 def read(conn, count, bytes_max):
     values = []
-    while len(values) < count:
-        values += values_in(perr(fetch(conn, [len(values)], bytes_max)))
+
+    def has_all():
+        values.extend(values_in(perr(fetch(conn, [len(values)], bytes_max))))
+        return len(values) >= count
+
+    wait_until(has_all, lambda: f"{count} records, of which {len(values)} have come", pause=0)
     return values
 
 

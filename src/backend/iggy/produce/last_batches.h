@@ -11,6 +11,7 @@
 #define LAST_BATCHES_MAX 5       /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
 #define BACKOFF_US_MIN   50000   /* clients wait longer than this before a retry */
 #define NEW_END_US       1000000 /* for a new producer, the known end may be so old (G-41) */
+#define NEW_TAIL_OFFSETS 8192    /* and only so many offsets before it count */
 
 /* A batch that the gateway has written or read. Iggy may have lost it since. */
 struct logged_batch {
@@ -57,7 +58,6 @@ struct batch_attempt {
     const void *writer; /* has one write in flight at a time; not NULL */
     int64_t term;       /* above 0 */
     int64_t arrived_us, now_us;
-    int64_t new_count; /* for a new producer, only so many offsets before the end count */
     bool is_cluster;   /* a former leader may still be writing */
     bool is_cut_off;   /* other gateways can write for the producer within this term */
     bool is_crowded;   /* the gateway may have removed the producer for lack of room */

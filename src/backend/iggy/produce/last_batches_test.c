@@ -42,8 +42,7 @@ static void model_read(int gateway, const struct batch_attempt *a, enum attempt_
 
 static struct batch_attempt attempt_of(uint64_t connection, int32_t sequence, const void *writer) {
     m.now_us++;
-    return (struct batch_attempt){
-        sequence, 2, connection, writer, 1, m.now_us, m.now_us, .new_count = 10, .is_cluster = true};
+    return (struct batch_attempt){sequence, 2, connection, writer, 1, m.now_us, m.now_us, .is_cluster = true};
 }
 
 static enum attempt_verdict model_judge(int gateway, struct batch_attempt *a, bool joins) {

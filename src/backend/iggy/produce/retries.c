@@ -7,15 +7,12 @@
  *                   '----------------------- lane_on_waited <-'
  */
 #include "backend/coordination.h"
-#include "backend/iggy/pages/topic_polls.h"
 #include "backend/iggy/produce/lanes.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "mapping/message_id.h"
 #include "net/loop.h"
 #include "wire/records.h"
-
-#define NEW_TAIL_BYTES (4 << 20) /* in which a first batch is looked for (G-41) */
 
 static void lane_on_waited(struct op *op);
 
@@ -64,10 +61,9 @@ void retries_prepare(struct conversion *c) {
     c->producer = (struct backend_producer){batch.producer_id, batch.producer_epoch, last, time_ms};
     c->producer_key = key_of(c, batch.producer_epoch).producer;
 
-    struct batch_attempt *a = &c->attempt;
-    *a = (struct batch_attempt){batch.base_sequence, batch.records_count, part->call->append->connection,
-                                part->lane, .arrived_us = part->call->arrived_us};
-    a->new_count = poll_count(&part->metadata->partitions[part->lane->partition], NEW_TAIL_BYTES, INT32_MAX);
+    c->attempt =
+        (struct batch_attempt){batch.base_sequence, batch.records_count, part->call->append->connection,
+                               part->lane, .arrived_us = part->call->arrived_us};
 }
 
 static void attempt_set_term(struct batch_attempt *a, const struct lane *lane) {

@@ -262,6 +262,18 @@ TEST(the_search_ends_at_the_start_that_retention_has_left) {
     rig_close(&rig);
 }
 
+TEST(a_first_batch_is_found_behind_messages_that_are_smaller_than_the_average) {
+    open_with_topic();
+    claim_large_messages();
+    attempt(0, 1);
+    for (int i = 0; i < 10; i++)
+        CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){0})), ST_OK);
+
+    rig_run(&rig, replace_table, NULL);
+    attempt(0, 1);
+    rig_close(&rig);
+}
+
 TEST(a_failed_read_for_a_new_producer_hides_no_other_one) {
     struct turn turn;
     open_with_topic();
