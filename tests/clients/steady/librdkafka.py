@@ -29,7 +29,9 @@ def delivered(error, record):
     if error:
         say("error producer", error)
     else:
-        say("acked", record.partition(), record.offset(), record.value().decode())
+        # There is no offset if the library has inferred the acknowledgement from that of a later batch.
+        offset = -1 if record.offset() is None else record.offset()
+        say("acked", record.partition(), offset, record.value().decode())
 
 
 def report_deliveries(producer):
