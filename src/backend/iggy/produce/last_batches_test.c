@@ -122,6 +122,18 @@ TEST(a_retry_on_the_old_connection_is_recognized_in_a_new_term_or_while_cut_off)
     }
 }
 
+TEST(a_response_that_comes_after_the_read_of_its_batch_does_not_make_that_batch_missing) {
+    begin_with_one_batch();
+    struct batch_attempt first = attempt_of(1, 2, &first), retry = attempt_of(2, 2, &retry);
+    CHECK_EQ(model_judge(0, &first, false), ATTEMPT_WRITE);
+    m.sequences[m.count++] = 2;
+
+    retry.wanted = (struct number_range){2, 4};
+    model_read(0, &retry, ATTEMPT_READ_BATCH);
+    last_batches_end(&m.last[0], &m.tail[0], &first, true, 2);
+    CHECK_EQ(model_judge(0, &retry, false), ATTEMPT_REPEATED);
+}
+
 TEST(a_gap_is_refused_until_the_producer_repeats_it_first) {
     begin_with_one_batch();
     CHECK_EQ(offer(0, 1, 4), ATTEMPT_REFUSED);
