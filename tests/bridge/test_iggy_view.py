@@ -135,14 +135,14 @@ def test_the_example_of_the_manual_prints_key_value_and_headers(servers, kind):
 
 
 @pytest.mark.parametrize("server", ["0.11", APACHE[0]])
-def test_a_retry_that_two_gateways_store_has_new_ids(server):
+def test_batches_that_two_gateways_store_with_the_same_sequence_have_their_own_ids(server):
     with deployment(server, gateways=0, CLUSTER="off") as gateways, logged_in(gateways) as iggy:
         first, second = (connect(gateways.add(node).start()) for node in (1, 2))
         assert mktopic(first, "retried") == 0
         producer = first.rq("InitProducerId", 1, {})["pid"]
 
-        for conn in first, second:
-            write(conn, "retried", [VALUE] * 3, pid=producer, epoch=0, seq=0)
+        for conn, value in (first, VALUE), (second, VALUE * 2):  # equal records would be stored once
+            write(conn, "retried", [value] * 3, pid=producer, epoch=0, seq=0)
         assert len(ids(poll(iggy, "retried"))) == 6
 
 
