@@ -152,15 +152,23 @@ bool sequence_gaps_before_epoch(const struct sequence_gaps *g, uint64_t connecti
     return gap && gap->epoch < batch.epoch && now_ms < gap->until_ms && batch.first > 0;
 }
 
+bool sequence_gaps_begins_retry(const struct sequence_gaps *g, uint64_t connection,
+                                const struct backend_append_part *part) {
+    struct sequence_gap batch;
+    if (!g->all || !gap_of(connection, part, &batch))
+        return false;
+
+    const struct sequence_gap *gap = gap_find(g, &batch);
+    return gap && gap->epoch == batch.epoch && gap->first == batch.first;
+}
+
 bool sequence_gaps_may_lack(const struct sequence_gaps *g, uint64_t connection,
                             const struct backend_append_part *part, int64_t now_ms) {
     struct sequence_gap batch;
     if (now_ms >= g->incomplete_until_ms || !gap_of(connection, part, &batch))
         return false;
 
-    const struct sequence_gap *gap = gap_find(g, &batch);
-    const bool begins_retry = gap && gap->epoch == batch.epoch && gap->first == batch.first;
-    return batch.first > 0 && !begins_retry;
+    return batch.first > 0 && !sequence_gaps_begins_retry(g, connection, part);
 }
 
 void sequence_gaps_sweep(struct sequence_gaps *g, int64_t now_ms) {

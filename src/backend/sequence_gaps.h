@@ -60,6 +60,10 @@ bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
 bool sequence_gaps_before_epoch(const struct sequence_gaps *g, uint64_t connection,
                                 const struct backend_append_part *part, int64_t now_ms);
 
+/* Whether this batch has failed on its connection, and no earlier one is awaited there. */
+bool sequence_gaps_begins_retry(const struct sequence_gaps *g, uint64_t connection,
+                                const struct backend_append_part *part);
+
 /* Whether the table is incomplete, and this batch is neither the first of its epoch nor that of a retry. */
 bool sequence_gaps_may_lack(const struct sequence_gaps *g, uint64_t connection,
                             const struct backend_append_part *part, int64_t now_ms);

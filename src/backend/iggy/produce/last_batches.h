@@ -61,6 +61,7 @@ struct batch_attempt {
     bool is_cluster;   /* a former leader may still be writing */
     bool is_cut_off;   /* other gateways can write for the producer within this term */
     bool is_crowded;   /* the gateway may have removed the producer for lack of room */
+    bool begins_retry; /* on its connection, which counts as a refusal (G-30) */
     bool is_different; /* from the batch that ATTEMPT_REPEATED has named */
 
     struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */

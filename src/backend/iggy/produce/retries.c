@@ -112,6 +112,8 @@ static enum attempt_verdict part_begin(struct producer_part *part, bool joins) {
         return ATTEMPT_WRITE;
 
     attempt_set_term(&c->attempt, lane);
+    c->attempt.begins_retry = sequence_gaps_begins_retry(&lane->producer->loop->producers->sequence_gaps,
+                                                         c->attempt.connection, part->part);
     pthread_mutex_lock(&seen_of(lane)->lock);
     struct seen_row *row = lane_has_row(lane) ? row_of(lane, c->producer_key) : NULL;
     c->attempt.is_crowded = c->attempt.now_us / 1000 < seen_of(lane)->crowded_until_ms;
