@@ -90,7 +90,7 @@ void iggy_batch_write_header(uint8_t out[IGGY_BATCH_HEADER_BYTES], struct iggy_b
 
 /*
  * Batches whose end is missing: keeps the whole messages, and rewrites the header of the last batch for them.
- * Returns their size, 0 if there is none. count_out: their number. A malformed batch ends them, too.
+ * Stops at a malformed batch. Returns the bytes kept, possibly 0. count_out: the messages kept.
  */
 int32_t iggy_batches_truncate(uint8_t *batches, int32_t len, uint32_t *count_out);
 

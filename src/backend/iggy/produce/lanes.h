@@ -199,7 +199,7 @@ void retries_look_up(struct lane *lane);
 
 /* ---- tail_read.c ---- */
 
-/* ATTEMPT_READ_TAIL ends after so many bytes, or at messages that are so much older than its first page. */
+/* Limits of ATTEMPT_READ_TAIL: the bytes read, and the age of a page relative to the newest one. */
 #define TAIL_BYTES_MAX ((int64_t)32 << 20)
 #define TAIL_AGE_US    ((uint64_t)300 * 1000000)
 

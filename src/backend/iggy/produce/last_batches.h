@@ -10,8 +10,8 @@
 
 #define LAST_BATCHES_MAX 5       /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
 #define BACKOFF_US_MIN   50000   /* clients wait longer than this before a retry */
-#define NEW_END_US       1000000 /* for a new producer, the known end may be so old (G-41) */
-#define NEW_TAIL_OFFSETS 8192    /* and only so many offsets before it count */
+#define NEW_END_US       1000000 /* maximum age of the known end for a new producer (G-41) */
+#define NEW_TAIL_OFFSETS 8192    /* offsets before the end that are searched for a first batch */
 
 /* A batch that the gateway has written or read. Iggy may have lost it since. */
 struct logged_batch {

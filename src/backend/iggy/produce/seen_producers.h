@@ -59,7 +59,7 @@ struct seen_producers {
 enum status seen_producers_new(struct seen_producers **out) MUST_USE; /* ST_NO_MEMORY */
 void seen_producers_free(struct seen_producers *s);                   /* takes NULL */
 
-/* It has Kafka's name of the topic, because loops learn the id of a recreated topic at different times. */
+/* Part of the stored message ids. It hashes the topic's name, because loops learn a new topic id late. */
 uint64_t seen_partition_key(struct str topic, int32_t partition);
 
 struct seen_row *seen_find(const struct seen_producers *s, struct seen_key key); /* NULL: none */
