@@ -142,10 +142,10 @@ static enum group_outcome leave(const struct coordinator *c, const struct group_
         outcome = member_validate(g, l->member, l->instance);
     struct group_member *m =
         l->member.len > 0 ? member_find(g, l->member) : member_of_instance(g, l->instance);
-    if (outcome || !m || !member_is_classic(m))
+    if (outcome || !m)
         return outcome ? outcome : GROUP_UNKNOWN_MEMBER;
     if (g->type == GROUP_CONSUMER)
-        consumer_member_remove(m);
+        consumer_member_expire(m);
     else
         classic_member_leave(m);
     return GROUP_OK;

@@ -45,8 +45,11 @@ enum group_outcome consumer_check_fetch(const struct group *g, const struct grou
 
 /* --- migration.c: groups with members of both protocols ------------------------------------------------------------------------- */
 
-/* A classic group becomes a consumer group. GROUP_ID_NOT_FOUND: impossible; GROUP_NOT_AVAILABLE. After an error nothing has changed. */
-enum group_outcome migrate_to_consumer(struct group *g) MUST_USE;
+/*
+ * A classic group becomes a consumer group. GROUP_ID_NOT_FOUND: impossible, and problem_out says why;
+ * GROUP_NOT_AVAILABLE. After an error nothing has changed.
+ */
+enum group_outcome migrate_to_consumer(struct group *g, const char **problem_out) MUST_USE;
 /* A group with only classic members becomes a classic group. Without memory, nothing changes. */
 void migrate_to_classic(struct group *g);
 

@@ -230,13 +230,23 @@ static enum group_outcome take_subscription(struct group_member *m, const struct
     return GROUP_OK;
 }
 
+/* True: the group's assignor has changed (D11-92). A member that joins does not inherit an earlier choice. */
+static bool take_assignor(struct group_member *m, const struct group_consumer_heartbeat *h) {
+    const enum assignor unnamed = h->epoch == 0 ? ASSIGNOR_NONE : m->assignor;
+    const enum assignor assignor = h->assignor.len >= 0 ? assignor_named(h->assignor) : unnamed;
+    if (assignor == m->assignor)
+        return false;
+
+    const enum assignor before = consumer_assignor(m->group);
+    m->assignor = assignor;
+    return consumer_assignor(m->group) != before;
+}
+
 static void take_times(struct group_member *m, const struct group_consumer_heartbeat *h, int32_t session_ms) {
     if (h->rebalance_ms > 0)
         m->rebalance_ms = rebalance_ms_allowed(m->group, h->rebalance_ms);
     if (m->rebalance_ms <= 0)
         m->rebalance_ms = session_ms;
-    if (h->assignor.len >= 0)
-        m->assignor = assignor_named(h->assignor);
     m->session_ms = session_ms;
     session_restart(m);
 }
@@ -273,6 +283,7 @@ enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_
     const struct group_member before = *m;
     bool changed = is_new, reassigned = false;
     enum group_outcome outcome = take_subscription(m, h, &changed);
+    changed = take_assignor(m, h) || changed;
     take_times(m, h, member_is_classic(m) ? m->session_ms : times.session_ms);
     if (!outcome && !refresh_if_due(g, &changed))
         outcome = GROUP_NOT_AVAILABLE;
@@ -341,7 +352,7 @@ static enum group_outcome heartbeat(struct coordinator *c, struct group_consumer
     if (h->epoch != 0 && !exists)
         return GROUP_UNKNOWN_MEMBER; /* unlike Kafka, whose GROUP_ID_NOT_FOUND is fatal for Java clients (D11-91) */
     if (!exists)
-        outcome = g && g->members.count > 0 ? migrate_to_consumer(g)
+        outcome = g && g->members.count > 0 ? migrate_to_consumer(g, &h->upgrade_problem)
                                             : group_create(c, h->group, GROUP_CONSUMER, &g);
     if (outcome)
         return outcome;
@@ -361,6 +372,7 @@ void coordinator_consumer_heartbeat(struct coordinator *c, struct group_consumer
     h->member_id = h->member;
     h->member_epoch = 0;
     h->heartbeat_ms = 0;
+    h->upgrade_problem = NULL;
     h->has_assignment = false;
     h->assignment = (struct group_parts){0};
     if (group_call_begin(c, &h->call, h->group, now_ms))

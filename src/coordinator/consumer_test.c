@@ -495,8 +495,7 @@ TEST(an_empty_group_changes_its_protocol) { /* D11-96 */
     begin(&r);
     CBEAT(&r, &a, .member = "a", .topics = "t");
     CHECK_EQ(BEAT(&r, .member = "a", .generation = 1), GROUP_UNKNOWN_MEMBER);
-    CHECK_EQ(LEAVE(&r, .member = "a"), GROUP_UNKNOWN_MEMBER);
-    CBEAT(&r, &a, .member = "a", .epoch = -1);
+    CHECK_EQ(LEAVE(&r, .member = "a"), GROUP_OK); /* D11-51 */
     CHECK_EQ(JOIN(&r, &j, .member = "m"), GROUP_UNKNOWN_MEMBER);
     CHECK_TEXT(consumer_described(&r, "g"), "Empty uniform 2 1"); /* a refused join changes nothing */
     CHECK_EQ(JOIN(&r, &j), WAITS);

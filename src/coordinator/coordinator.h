@@ -360,6 +360,7 @@ struct group_consumer_heartbeat {
     int32_t heartbeat_ms; /* 0 after an error, and when the member leaves */
     bool has_assignment;
     struct group_parts assignment;
+    const char *upgrade_problem; /* with GROUP_ID_NOT_FOUND: why the group stays classic; a static text */
 };
 void coordinator_consumer_heartbeat(struct coordinator *c, struct group_consumer_heartbeat *heartbeat,
                                     int64_t now_ms);

@@ -179,18 +179,48 @@ static enum group_outcome assignment_adopt(struct group_member *m) {
     return GROUP_OK;
 }
 
-enum group_outcome migrate_to_consumer(struct group *g) {
+/*
+ * The server's assignments have no user data, without which Kafka Streams fails. The user data of the sticky
+ * assignors is only an earlier assignment, and their clients work without it.
+ */
+static bool needs_user_data(const struct group_member *m) {
+    if (!assignment_has_user_data(m->assignment))
+        return false;
+
+    const struct str assignor = m->protocols.at[0].protocol->name;
+    return !str_equal(assignor, STR("sticky")) && !str_equal(assignor, STR("cooperative-sticky"));
+}
+
+/* Why the group has to stay classic, as the end of Kafka's error message (D11-112). NULL: no reason. */
+static const char *upgrade_problem(const struct group *g) {
+    if (!str_equal(g->protocol_type, STR(CONSUMER_TYPE)))
+        return "the group does not use the consumer embedded protocol";
+    if (limit_refuses(&g->c->settings, LIMIT_UPGRADE, !g->c->settings.can_upgrade))
+        return "online upgrade is disabled";
+
+    for (size_t i = 0; i < g->members.count; i++) {
+        if (needs_user_data(member_at(g, i)))
+            return "an unsupported custom assignor is in use. Please refer to the documentation or switch "
+                   "to a default assignor before re-attempting the upgrade";
+    }
+    return NULL;
+}
+
+enum group_outcome migrate_to_consumer(struct group *g, const char **problem_out) {
     enum group_outcome outcome = GROUP_OK;
     bool ignored = false;
-    if (!str_equal(g->protocol_type, STR(CONSUMER_TYPE)) ||
-        limit_refuses(&g->c->settings, LIMIT_UPGRADE, !g->c->settings.can_upgrade))
+    *problem_out = upgrade_problem(g);
+    if (*problem_out)
         return GROUP_ID_NOT_FOUND;
+
     for (size_t i = 0; !outcome && i < g->members.count; i++)
         outcome = subscription_adopt(member_at(g, i));
     if (!outcome && (!consumer_refresh(g, &ignored) || !consumer_topics_known(g)))
         outcome = GROUP_NOT_AVAILABLE; /* the client retries; the topics are looked up meanwhile */
     for (size_t i = 0; !outcome && i < g->members.count; i++)
         outcome = assignment_adopt(member_at(g, i));
+    if (outcome == GROUP_ID_NOT_FOUND)
+        *problem_out = "the embedded consumer protocol is malformed";
     if (outcome) {
         for (size_t i = 0; i < g->members.count; i++)
             consumer_member_clear(member_at(g, i));

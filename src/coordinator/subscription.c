@@ -79,3 +79,15 @@ bool topic_parts_next(struct topic_parts *p, struct str *topic_out, struct bytes
     p->is_whole = false;
     return false;
 }
+
+bool assignment_has_user_data(struct bytes assignment) {
+    struct topic_parts all = assignment_of(assignment);
+    struct str topic;
+    struct bytes parts;
+    while (topic_parts_next(&all, &topic, &parts)) {
+    }
+
+    uint64_t len;
+    return assignment.len > 0 && all.is_whole && !rbuf_be(&all.in, 4, &len) && len > 0 &&
+           len <= rbuf_left(&all.in);
+}

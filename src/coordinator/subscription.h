@@ -35,4 +35,7 @@ struct topic_parts assignment_of(struct bytes assignment); /* of length 0: none 
 
 /* The next topic, and its partitions as big-endian numbers of 4 bytes, both borrowed; false: there are no more. */
 bool topic_parts_next(struct topic_parts *p, struct str *topic_out, struct bytes *parts_out);
+
+/* Whether user data of at least one byte follows the partitions. False for a malformed assignment. */
+bool assignment_has_user_data(struct bytes assignment);
 #endif

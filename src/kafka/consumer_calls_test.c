@@ -216,7 +216,9 @@ TEST(members_of_a_classic_group_keep_consumers_out) { /* D11-96 */
     CHECK_EQ(member->error_code, 0);
     const struct consumer_group_heartbeat_res *refused = beat(&c, 1, &in);
     CHECK_EQ(refused->error_code, 69);
-    CHECK(str_equal(refused->error_message, STR("Group g is not a consumer group.")));
+    CHECK(
+        str_equal(refused->error_message, STR("Cannot upgrade classic group g to consumer group because the "
+                                              "embedded consumer protocol is malformed.")));
     const struct consumer_group_describe_res *out = call_run(&c, CONSUMER_GROUP_DESCRIBE, 1, &describe);
     CHECK_EQ(out->groups[0].error_code, 69);
     CHECK(str_equal(out->groups[0].error_message, STR("Group g is not a consumer group.")));

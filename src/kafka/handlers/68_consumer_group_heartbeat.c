@@ -71,17 +71,18 @@ static const char *shape_problem(const struct request *r) {
     return in->member_epoch < -2 ? "MemberEpoch is invalid." : NULL;
 }
 
-/* pattern_problem: what is wrong with the pattern; NULL: nothing was found. */
-static struct str error_text(struct request *r, int16_t code, const char *pattern_problem) {
+static struct str error_text(const struct consumer_beating *b) {
+    struct request *r = b->request;
     const struct consumer_group_heartbeat_req *in = consumer_group_heartbeat_in(r);
     struct arena *a = &r->arena;
-    switch (code) {
+    switch (b->out.error_code) {
     case KERR_UNKNOWN_MEMBER_ID:
         return arena_printf(a, "Member %.*s is not a member of group %.*s.", (int)in->member_id.len,
                             in->member_id.ptr, (int)in->group_id.len, in->group_id.ptr);
     case KERR_GROUP_ID_NOT_FOUND:
-        return arena_printf(a, "Group %.*s is not a consumer group.", (int)in->group_id.len,
-                            in->group_id.ptr);
+        assert(b->heartbeat.upgrade_problem);
+        return arena_printf(a, "Cannot upgrade classic group %.*s to consumer group because %s.",
+                            (int)in->group_id.len, in->group_id.ptr, b->heartbeat.upgrade_problem);
     case KERR_UNSUPPORTED_ASSIGNOR:
         return arena_printf(a, "ServerAssignor %.*s is not supported. Supported assignors: uniform, range.",
                             (int)in->server_assignor.len, in->server_assignor.ptr);
@@ -98,7 +99,7 @@ static struct str error_text(struct request *r, int16_t code, const char *patter
     case KERR_INVALID_REGULAR_EXPRESSION:
         return arena_printf(a, "SubscribedTopicRegex `%.*s` is not a valid regular expression: %s.",
                             (int)in->subscribed_topic_regex.len, in->subscribed_topic_regex.ptr,
-                            pattern_problem ? pattern_problem : "matching takes too long");
+                            b->pattern_problem ? b->pattern_problem : "matching takes too long");
     case KERR_INVALID_REQUEST:
         return STR("The heartbeat is larger than this server allows.");
     default:
@@ -122,7 +123,7 @@ static void heartbeat_on_back(struct op *op) {
     else if (b->job.refusal)
         heartbeat_refuse(r, kerr_of_group(b->job.refusal), STR_NULL);
     else if (b->out.error_code)
-        heartbeat_refuse(r, b->out.error_code, error_text(r, b->out.error_code, b->pattern_problem));
+        heartbeat_refuse(r, b->out.error_code, error_text(b));
     else
         consumer_group_heartbeat_reply(r, &b->out);
 }
