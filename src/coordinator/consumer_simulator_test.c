@@ -1,9 +1,10 @@
 /*
  * Random histories of a consumer group (KIP-848) in virtual time: clients as Kafka's Java client behave, with heartbeats and answers
  * that are late or lost, revocations that take their time, deaths, static members that come back, topics that grow and are made again,
- * patterns whose topics are known late, and restarts, empty or from the last save.
+ * patterns whose topics are known late, changed assignors, removals by an operator, and restarts, empty or from the last save.
  * After every step no two members own one partition, by their own word or the coordinator's, and group epochs only grow; when
  * the disturbances end the group is Stable and every partition is owned, by exactly one member that subscribes to it. Then nothing is left.
+ * A new assignor raises the epoch, and the last assignment is that of the assignor that most clients name.
  *
  * The seed of a failure is printed; GROUP_SEED=n replays it alone, GROUP_HISTORIES=n runs so many.
  */
@@ -85,6 +86,7 @@ static struct {
     int64_t steps;
     /* as described */
     enum group_state group_state;
+    struct str assignor; /* empty: not described since the last restart */
     bool member[CLIENTS];
     struct owns assigned[CLIENTS];
     int32_t assigned_versions[CLIENTS][TOPICS];
@@ -401,6 +403,7 @@ static void restart(void) {
     saved_clear(&sim.rig);
     rig_start(&sim.rig);
     sim.epoch = sim.sent = 0;
+    sim.assignor = STR("");
 }
 
 static void look(void);
@@ -414,6 +417,7 @@ static void restart_saved(void) {
 
     saved_restart(&sim.rig);
     sim.epoch = sim.sent;
+    sim.assignor = STR("");
     look();
     for (int i = 0; i < CLIENTS; i++)
         SIM(sim.member[i] || !was_member[i]);
@@ -424,12 +428,46 @@ static void subscription_change(struct client *c) {
     c->subscribes = c->pattern ? (int)dice(ALL_TOPICS + 1) : 1 + (int)dice(ALL_TOPICS);
 }
 
+/* Most clients get one assignor. Only a restart can withdraw a choice: null in a heartbeat is "unchanged". */
+static void assignors_change(void) {
+    const uint32_t taste = dice(3);
+    for (struct client *c = sim.clients; c < sim.clients + CLIENTS; c++) {
+        if (chance(25))
+            continue;
+
+        c->taste = taste;
+        c->must_say_all = true;
+        c->news++;
+        if (c->epoch == 0)
+            die(c, 200);
+        else if (taste == NO_TASTE || chance(30))
+            c->leaves = true;
+    }
+}
+
+/* LeaveGroup removes the member at once, although its client may still run (D11-51). */
+static void operator_removes(const struct client *c) {
+    const int index = (int)(c - sim.clients);
+    look();
+    if (!sim.member[index])
+        return;
+
+    char id[32];
+    snprintf(id, sizeof id, "m%d-%d", index, c->number);
+    const int32_t epoch = sim.epoch;
+    const struct who by_instance = {.member = "", .instance = c->instance}, by_id = {.member = id};
+    SIM(leave_who(&sim.rig, c->instance[0] && chance(50) ? by_instance : by_id) == GROUP_OK);
+
+    look();
+    SIM(!sim.member[index] && sim.epoch > epoch);
+}
+
 static void mischief(void) {
     struct client *c = &sim.clients[dice(CLIENTS)];
     int topic = (int)dice(TOPICS);
     if (chance(25))
         restart_saved();
-    switch (dice(8)) {
+    switch (dice(10)) {
     case 0:
         if (chance(30))
             restart();
@@ -456,6 +494,12 @@ static void mischief(void) {
     case 5:
         c->leaves = c->up && c->epoch > 0;
         break;
+    case 6:
+        assignors_change();
+        break;
+    case 7:
+        operator_removes(c);
+        break;
     default:
         die(c, 200 + dice(chance(50) ? 3000 : 60000));
         break;
@@ -470,6 +514,9 @@ static void see(struct group_call *call) {
     struct group_member_view m;
     sim.group_state = d->state;
     SIM(call->outcome || d->generation >= sim.epoch);
+    SIM(call->outcome || d->generation > sim.epoch || sim.assignor.len == 0 ||
+        str_equal(d->protocol, sim.assignor));
+    sim.assignor = call->outcome ? STR("") : d->protocol;
     sim.epoch = call->outcome ? 0 : d->generation;
     while (group_members_next(&d->members, &m)) {
         int client = m.id.ptr[1] - '0', number = 0; /* "m1-12" */
@@ -540,6 +587,24 @@ static bool is_settled(void) {
         }
     }
     return true;
+}
+
+/* In a settled group. With `range`, each member has consecutive partitions of a topic (D11-92). */
+static void check_assignor(void) {
+    int lead = 0;
+    for (int i = 0; i < CLIENTS; i++)
+        lead += (sim.clients[i].taste == RANGE) - (sim.clients[i].taste == UNIFORM);
+    SIM(str_equal(sim.assignor, lead > 0 ? STR("range") : STR("uniform")));
+
+    for (int i = 0; lead > 0 && i < CLIENTS; i++) {
+        for (int topic = 0; topic < TOPICS; topic++) {
+            const bool *owns = sim.clients[i].owns.part[topic];
+            int ranges = owns[0];
+            for (int part = 1; part < PARTS_MAX; part++)
+                ranges += owns[part] && !owns[part - 1];
+            SIM(ranges <= 1);
+        }
+    }
 }
 
 /* --- a history ----------------------------------------------------------------------------------------------------------------- */
@@ -626,6 +691,7 @@ static int64_t history(uint64_t seed) {
         step();
         look();
     } while (!is_settled());
+    check_assignor();
     coordinator_shutdown(sim.rig.c, sim.rig.now);
     SIM(counts(&sim.rig).bytes == 0);
     coordinator_free(sim.rig.c);

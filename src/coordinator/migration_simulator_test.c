@@ -2,7 +2,8 @@
  * Random histories of a group whose members change their protocol (KIP-848, online migration) in virtual time. Clients are of the classic protocol, eager
  * or cooperative, or of the consumer protocol, and come back as either after each death. After every step no two members own one partition by
  * their own word. When the disturbances end, the group has the protocol that its members ask for, and each partition is owned by exactly one.
- * The coordinator restarts from its last save.
+ * The coordinator restarts from its last save, and an operator removes members. In some histories the leader's
+ * assignments have user data: a conversion is refused exactly while a member has such an assignment.
  *
  * The seed of a failure is printed; GROUP_SEED=n replays it alone, GROUP_HISTORIES=n runs so many.
  */
@@ -20,6 +21,7 @@
 #define CLIENTS   5
 #define PARTS     12 /* of the only topic */
 #define IDS_MAX   64
+#define USER_DATA 'U' /* no assignment without user data ends with this byte */
 
 enum phase { OUT, JOINING, JOINED, SYNCING, STABLE };
 
@@ -43,14 +45,15 @@ struct client {
 static struct {
     struct rig rig;
     uint64_t seed, state;
-    bool cooperative, calm;
+    bool cooperative, custom_assignor, calm;
     struct client clients[CLIENTS];
     int lives;
     /* as described */
     enum group_type type;
     enum group_state group_state;
     int32_t generation;
-    int members;
+    int members, classic_members;
+    bool has_user_data;
     bool is_member[CLIENTS];
 } sim;
 
@@ -219,8 +222,15 @@ static void sync_group(struct client *c) {
             gets[part] = part % c->members_count == i && !other;
         }
         be_set(blobs[i], 2, 1);
-        assignments[i] =
-            (struct group_assignment){str_of(c->members[i]), {blobs[i], 2 + parts_put(blobs[i] + 2, gets)}};
+        int32_t len = 2 + parts_put(blobs[i] + 2, gets);
+        if (sim.custom_assignor && chance(70)) {
+            be_set(blobs[i] + len, 5, 1 << 8 | USER_DATA);
+            len += 5;
+        } else if (chance(70)) { /* empty or null */
+            be_set(blobs[i] + len, 4, chance(50) ? 0 : UINT32_MAX);
+            len += 4;
+        }
+        assignments[i] = (struct group_assignment){str_of(c->members[i]), {blobs[i], len}};
     }
     c->phase = SYNCING;
     c->sync = (struct group_sync){.call.done = synced,
@@ -299,8 +309,14 @@ static enum group_outcome beat(struct client *c, int32_t epoch) {
 static void consumer_step(struct client *c) {
     if (!c->id[0])
         snprintf(c->id, sizeof c->id, "consumer-%d", ++sim.lives);
+    const bool is_refused = c->epoch == 0 && sim.has_user_data; /* D11-112 */
     enum group_outcome outcome = beat(c, c->epoch);
-    SIM(outcome != GROUP_ID_NOT_FOUND); /* fatal to clients */
+    SIM((outcome == GROUP_ID_NOT_FOUND) == is_refused);
+    if (is_refused) { /* fatal to clients */
+        die(c);
+        return;
+    }
+
     c->phase = outcome || c->epoch == 0 ? OUT : STABLE;
     if (outcome && outcome != GROUP_NOT_AVAILABLE) {
         drop_all(c);
@@ -333,6 +349,8 @@ static void see(struct group_call *call) {
     sim.generation = d->generation;
     while (group_members_next(&d->members, &m)) {
         sim.members++;
+        sim.classic_members += m.id.ptr[1] != 'o'; /* not "consumer-1" */
+        sim.has_user_data |= m.assignment.len > 0 && m.assignment.ptr[m.assignment.len - 1] == USER_DATA;
         for (int i = 0; i < CLIENTS; i++) {
             const struct client *c = &sim.clients[i];
             int32_t epoch = d->type == GROUP_CONSUMER ? m.epoch : d->generation;
@@ -344,10 +362,12 @@ static void see(struct group_call *call) {
 
 static void check_world(void) {
     saved_sync(&sim.rig, chance(10));
-    sim.members = 0;
+    sim.members = sim.classic_members = 0;
+    sim.has_user_data = false;
     memset(sim.is_member, 0, sizeof sim.is_member);
     for (int type = GROUP_CLASSIC; type <= GROUP_CONSUMER; type++) {
-        struct group_describe d = {.call.done = see, .group = STR("g"), .type = (enum group_type)type};
+        struct group_describe d = {
+            .call.done = see, .group = STR("g"), .type = (enum group_type)type, .all_metadata = true};
         coordinator_describe(sim.rig.c, &d, sim.rig.now);
     }
     for (int part = 0; part < PARTS; part++) {
@@ -356,6 +376,20 @@ static void check_world(void) {
             owners += sim.is_member[i] && sim.clients[i].owns[part];
         SIM(owners <= 1);
     }
+}
+
+/* LeaveGroup removes a member of either protocol. A group of only classic members is classic (D11-51). */
+static void operator_removes(uint32_t index) {
+    const struct client *c = &sim.clients[index];
+    if (!sim.is_member[index])
+        return;
+
+    const struct who by_instance = {.member = "", .instance = c->instance}, by_id = {.member = c->id};
+    SIM(leave_who(&sim.rig, c->instance[0] && chance(50) ? by_instance : by_id) == GROUP_OK);
+
+    check_world();
+    SIM(!sim.is_member[index]);
+    SIM(sim.members == 0 || sim.classic_members < sim.members || sim.type == GROUP_CLASSIC);
 }
 
 static bool is_settled(void) {
@@ -382,6 +416,8 @@ static void step(void) {
         check_world();
     }
     sim.rig.now = next;
+    if (!sim.calm && chance(2))
+        operator_removes(dice(CLIENTS));
     struct client *c = &sim.clients[dice(CLIENTS)];
     if (!sim.calm && chance(5)) /* memory ends in the middle */
         mem_fail_at(1 + dice(30));
@@ -411,6 +447,7 @@ static void history(uint64_t seed) {
     sim.rig.settings.consumer_session_ms = 10000;
     rig_start(&sim.rig);
     sim.cooperative = chance(50);
+    sim.custom_assignor = chance(25);
     for (int i = 0; i < CLIENTS; i++) {
         if (chance(30))
             snprintf(sim.clients[i].instance, sizeof sim.clients[i].instance, "i%d", i);

@@ -51,3 +51,10 @@ TEST(counts_and_lengths_that_lie_are_not_believed) {
     CHECK_EQ(count_of(none, sizeof none, &is_whole), 0);
     CHECK(is_whole);
 }
+
+TEST(no_cut_of_an_assignment_has_user_data) {
+    static const uint8_t whole[] = {0, 1, 0, 0, 0, 1, 0, 1, 't', 0,   0,  0,
+                                    1, 0, 0, 0, 7, 0, 0, 0, 2,   'u', 'u'};
+    for (int32_t len = 0; len <= (int32_t)sizeof whole; len++)
+        CHECK_EQ(assignment_has_user_data((struct bytes){whole, len}), len == sizeof whole);
+}

@@ -5,15 +5,16 @@ import struct
 from tests.support.asks import done
 
 
-def join_classic(conn, group, topic, instance=None):
+def join_classic(conn, group, topic, instance=None, assignor="range", user_data=None):
     """The only classic member of its group. As the leader, it assigns partition 0 to itself."""
     names = struct.pack(">hih", 0, 1, len(topic)) + topic.encode()
-    protocols = [{"name": "range", "meta": names + struct.pack(">i", -1)}]
+    protocols = [{"name": assignor, "meta": names + struct.pack(">i", -1)}]
     request = {"group": group, "inst": instance, "session": 600_000, "ptype": "consumer", "protos": protocols}
     joined = done(conn.rq("JoinGroup", 5 if instance else 3, request))
 
     member = {"group": group, "inst": instance, "member": joined["member"], "gen": joined["gen"]}
-    assignment = {"member": joined["member"], "data": names + struct.pack(">iii", 1, 0, -1)}
+    tail = struct.pack(">i", -1) if user_data is None else struct.pack(">i", len(user_data)) + user_data
+    assignment = {"member": joined["member"], "data": names + struct.pack(">ii", 1, 0) + tail}
     done(conn.rq("SyncGroup", 3, member | {"assigns": [assignment]}))
     return member
 
