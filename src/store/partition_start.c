@@ -69,6 +69,14 @@ static enum status sync_new_names(struct partition *p) {
     return st;
 }
 
+/* The segment with this index, referenced. NULL: there are fewer. */
+static struct segment *nth_segment(struct partition *p, int32_t index) {
+    pthread_mutex_lock(&p->lock);
+    struct segment *s = index < p->segments_count ? segment_ref(p->segments[index]) : NULL;
+    pthread_mutex_unlock(&p->lock);
+    return s;
+}
+
 /* A missing file has the age of the next one. So it neither expires early, nor keeps the later ones for ever. */
 static enum status age_timestamp_of(struct partition *p, struct segment *s, int64_t *out) {
     enum status st = segment_age_timestamp(s, out);
@@ -163,6 +171,46 @@ enum status partition_retain(struct partition *p, const struct store_retention *
         partition_sync_removals(p);
     pthread_mutex_unlock(&p->front_lock);
     return st;
+}
+
+/*
+ * A producer's wrong clock leaves the file's time right. After a wrong clock of this host, only the first
+ * segment without future timestamps shows the age of those before it.
+ */
+bool partition_retention_is_blocked(struct partition *p, int64_t expired_wall_ms, int64_t future_wall_ms,
+                                    struct store_blocker *out) {
+    assert(expired_wall_ms <= future_wall_ms);
+    struct store_blocker found = {0};
+    bool is_blocked = false;
+
+    /* partition_retain has loaded this timestamp, so the usual case needs no file. */
+    struct segment *first = nth_segment(p, 0);
+    bool is_future = first && atomic_load(&first->max_timestamp) > future_wall_ms;
+    segment_unref(first);
+    if (!is_future)
+        return false;
+
+    pthread_mutex_lock(&p->front_lock);
+    for (int32_t i = 0; is_future && !is_blocked && !atomic_load(&p->deleted); i++) {
+        struct segment *s = nth_segment(p, i);
+        int64_t ms = 0;
+        bool has_age = s && !segment_age_timestamp(s, &ms);
+
+        is_future = has_age && ms > future_wall_ms;
+        if (is_future) {
+            found.timestamp_ms = ms > found.timestamp_ms ? ms : found.timestamp_ms;
+            found.end_offset = atomic_load(&s->end_offset);
+            has_age = !segment_written_ms(s, &ms);
+        }
+
+        is_blocked = has_age && ms < expired_wall_ms && found.end_offset > partition_start(p);
+        segment_unref(s);
+    }
+    pthread_mutex_unlock(&p->front_lock);
+
+    if (is_blocked)
+        *out = found;
+    return is_blocked;
 }
 
 /* The name of the new segment is synced, for the same reason as in sync_new_names. */

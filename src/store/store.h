@@ -445,6 +445,18 @@ struct store_retention {
 enum status partition_retain(struct partition *p, const struct store_retention *keep, int64_t now_wall_ms,
                              int32_t *segments_out) MUST_USE;
 
+/* The first segments of a log, which have timestamps in the future. */
+struct store_blocker {
+    int64_t timestamp_ms; /* their greatest one */
+    int64_t end_offset;
+};
+/*
+ * After partition_retain: whether timestamps after future_wall_ms keep records that were written before
+ * expired_wall_ms (D9-9). False also if a file cannot be read. May block.
+ */
+bool partition_retention_is_blocked(struct partition *p, int64_t expired_wall_ms, int64_t future_wall_ms,
+                                    struct store_blocker *out);
+
 /*
  * Delete the `count` oldest sealed segments, or all records (count -1); offsets continue. segments_out may be NULL.
  * ST_OK: also after a crash. ST_IO: some segments may be left, or a sync failed (as partition_sync); ST_CORRUPT, ST_READ_ONLY, with count -1: closed to

@@ -198,6 +198,7 @@ struct partition_writer {
     struct topic *write_topic, *sync_topic; /* held while is_writing, is_syncing */
     _Atomic int failure;                    /* enum status of the last append, for embedded_check */
     _Atomic int64_t failure_ms;             /* when an append last failed */
+    int64_t next_blocked_report_ms;         /* only for report_blocked_retention */
     struct work writeback_work;
     struct topic *_Atomic writeback_topic; /* held while that work is queued or runs; otherwise NULL */
     struct cleaner_entry cleaning;
@@ -258,6 +259,9 @@ enum status gaps_find_last(struct partition *p, int64_t count, int64_t *offset_o
 
 /* Log that something failed with st in this thread. At most one line a second for all partitions. */
 void report_failure(const struct topic *t, const struct partition *p, const char *what, enum status st);
+
+/* In the upkeep: warn if future timestamps block retention. At most one line a day for a partition. */
+void report_blocked_retention(const struct topic *t, struct partition *p, int64_t retention_ms);
 
 /* The field `solution` of the lines about corruption. */
 #define REPAIR_SOLUTION "stop the server and run " STORE_REPAIR_COMMAND

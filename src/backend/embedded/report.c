@@ -1,9 +1,15 @@
 /* Log lines about partitions and the disk. */
 #include "backend/embedded/embedded_impl.h"
+#include "base/clock.h"
+#include "base/log_window.h"
 #include "store/store_journal.h"
 #include "store/store_offsets.h"
 
 #define DAMAGE_PERIOD_MS (60 * 1000)
+
+#define CLOCK_SKEW_MS_MAX       INT64_C(3600000) /* the default of message.timestamp.after.max.ms */
+#define BLOCKED_PERIOD_MS       INT64_C(86400000)
+#define BLOCKED_TOPIC_LINES_MAX 10 /* in a minute; the other partitions follow later */
 
 void report_failure(const struct topic *t, const struct partition *p, const char *what, enum status st) {
     char path[STORE_PATH_BYTES];
@@ -15,6 +21,27 @@ void report_failure(const struct topic *t, const struct partition *p, const char
                                            : store_cause(st);
     log_line_limited(LOG_ERROR, "store", what, LSTR("topic", topic_info(t)->name_str),
                      LINT("partition", partition_index(p)), LTEXT("path", path), LTEXT("cause", cause));
+}
+
+void report_blocked_retention(const struct topic *t, struct partition *p, int64_t retention_ms) {
+    static struct log_window window = LOG_WINDOW_INIT;
+    struct partition_writer *w = writer_of(p);
+    const int64_t now_ms = clock_ms(), wall_ms = clock_wall_ms();
+    struct store_blocker blocker;
+    if (now_ms < w->next_blocked_report_ms ||
+        !partition_retention_is_blocked(p, wall_ms - retention_ms, wall_ms + CLOCK_SKEW_MS_MAX, &blocker))
+        return;
+
+    const struct str topic = topic_info(t)->name_str;
+    const struct log_share shares[LOG_SHARES_MAX] = {{log_key(0, topic), BLOCKED_TOPIC_LINES_MAX}};
+    int64_t postponed;
+    if (!log_window_pass(&window, shares, now_ms, &postponed))
+        return;
+
+    w->next_blocked_report_ms = now_ms + BLOCKED_PERIOD_MS;
+    log_line(LOG_WARN, "store", "a timestamp in the future blocks retention", LSTR("topic", topic),
+             LINT("partition", partition_index(p)), LINT("timestamp_ms", blocker.timestamp_ms),
+             LINT("clock_ms", wall_ms), LINT("before_offset", blocker.end_offset));
 }
 
 void report_read_failure(const char *path, const char *cause, bool is_rebuilt) {
