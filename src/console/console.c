@@ -32,8 +32,8 @@ static const struct console_route {
     {PREFIX "ends", route_ends, {"topic, skip, limit", "topic", "", 1000, 1000}},
     {PREFIX "records",
      route_records,
-     {"topic, partition, offset, time, before, limit, bytes, skip, search, in, read_bytes", "topic", "", 50,
-      500}},
+     {"topic, partition, offset, time, before, limit, bytes, skip, headers_skip, search, in, read_bytes",
+      "topic", "", 50, 500}},
     {PREFIX "groups", route_groups, {"search, topic, sort, skip, limit", NULL, "name, lag", 100, 1000}},
     {PREFIX "group", route_group, {"id, skip, limit, members_skip", "id", "", 100, 1000}},
 };

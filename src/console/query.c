@@ -7,7 +7,7 @@
 #include "console/values.h"
 #include "kafka/topic_name.h"
 
-#define RECORD_PARTS "key, value, header"
+#define RECORD_PARTS "key, value, header, whole_key"
 
 #define FIELD(name) #name, offsetof(struct query, name)
 
@@ -20,11 +20,12 @@ static const struct query_parameter {
     {FIELD(name), QUERY_TOPIC, 0, 0},
     {FIELD(topic), QUERY_TOPIC, 0, 0},
     {FIELD(id), QUERY_TEXT, 1, BACKEND_GROUP_BYTES_MAX},
-    {FIELD(search), QUERY_TEXT, 0, SHOWN_NAME_BYTES},
+    {FIELD(search), QUERY_TEXT, 0, PATTERN_BYTES_MAX},
     {FIELD(sort), QUERY_SORT, 0, 0},
     {FIELD(in), QUERY_PART, 0, 0},
     {FIELD(skip), QUERY_NUMBER, 0, INT32_MAX},
     {FIELD(members_skip), QUERY_NUMBER, 0, INT32_MAX},
+    {FIELD(headers_skip), QUERY_NUMBER, 0, INT32_MAX},
     {FIELD(limit), QUERY_LIMIT, 1, 0},
     {FIELD(partition), QUERY_NUMBER, 0, INT32_MAX},
     {FIELD(offset), QUERY_NUMBER, 0, INT64_MAX},
@@ -105,6 +106,9 @@ bool query_read(const struct query_rules *rules, const struct http_pair *pairs, 
         return REFUSE(reason_out, "%s is missing", rules->required);
     if ((out->offset >= 0) + (out->time >= 0) + (out->before >= 0) > 1)
         return REFUSE(reason_out, "only one of offset, time and before may be given");
+
+    if (out->search.len > 0)
+        out->pattern = pattern_of(out->search);
     return true;
 }
 

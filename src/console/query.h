@@ -2,9 +2,10 @@
 #ifndef CONSOLE_QUERY_H
 #define CONSOLE_QUERY_H
 
+#include "console/pattern.h"
 #include "http/http.h"
 
-#define QUERY_PAIRS_MAX      12 /* more than any route has */
+#define QUERY_PAIRS_MAX      16 /* more than any route has */
 #define QUERY_REASON_BYTES   512
 #define QUERY_READ_BYTES     (4 << 20) /* the default of read_bytes */
 #define QUERY_READ_BYTES_MAX (32 << 20)
@@ -21,6 +22,8 @@ struct query_rules {
 struct query {
     struct str name, topic, id, search, sort, in;
     int64_t skip, members_skip, limit, partition, offset, time, before, bytes, read_bytes;
+    int64_t headers_skip;
+    struct search_pattern pattern; /* of search, unless that is absent or empty */
 };
 
 /* False: reason_out says why; it may repeat bytes of the request. */

@@ -10,7 +10,7 @@
 #include "base/base.h"
 
 #define SHOWN_NAME_BYTES    255
-#define SHOWN_BYTES         4096   /* of a key or header, and of a value unless the request says otherwise */
+#define SHOWN_BYTES         4096   /* of a key, header or value, unless the request says otherwise */
 #define SHOWN_BYTES_MAX     524288 /* of a value */
 #define SHOWN_ENCODED_BYTES 700000 /* such a value as JSON, at most */
 #define SHOWN_FORMAT        (JSON_COMPACT | JSON_REAL_PRECISION(12))

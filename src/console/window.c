@@ -39,10 +39,6 @@ struct record_window {
 
 /* ---- one record ---- */
 
-static bool bytes_contain(struct bytes in, struct str text) {
-    return in.len >= text.len && memmem(in.ptr, (size_t)in.len, text.ptr, (size_t)text.len);
-}
-
 static bool looks_in(const struct query *q, struct str part) {
     return q->in.len < 0 || str_equal(q->in, part);
 }
@@ -50,19 +46,32 @@ static bool looks_in(const struct query *q, struct str part) {
 static bool record_matches(const struct query *q, const struct record *r) {
     if (q->search.len <= 0)
         return true;
-    if (looks_in(q, STR("key")) && bytes_contain(r->key, q->search))
+    if (str_equal(q->in, STR("whole_key")))
+        return pattern_equals(&q->pattern, r->key);
+    if (looks_in(q, STR("key")) && pattern_is_in(&q->pattern, r->key))
         return true;
-    if (looks_in(q, STR("value")) && bytes_contain(r->value, q->search))
+    if (looks_in(q, STR("value")) && pattern_is_in(&q->pattern, r->value))
         return true;
 
     struct bytes at = r->headers;
     struct record_header h;
     for (int32_t i = 0; i < r->headers_count && looks_in(q, STR("header")) && !record_header_next(&at, &h);
          i++)
-        if (bytes_contain((struct bytes){(const uint8_t *)h.key.ptr, h.key.len}, q->search) ||
-            bytes_contain(h.value, q->search))
+        if (pattern_is_in(&q->pattern, (struct bytes){(const uint8_t *)h.key.ptr, h.key.len}) ||
+            pattern_is_in(&q->pattern, h.value))
             return true;
     return false;
+}
+
+/* A key or header. What it has beyond SHOWN_BYTES is taken from *spare_bytes. */
+static json_t *field_show(const struct query *q, struct bytes field, int64_t *spare_bytes) {
+    const int64_t wanted = (field.len < q->bytes ? field.len : q->bytes) - SHOWN_BYTES;
+    const int64_t extra = wanted < *spare_bytes ? wanted : *spare_bytes;
+    if (extra <= 0)
+        return shown_bytes(field, SHOWN_BYTES);
+
+    *spare_bytes -= extra;
+    return shown_bytes(field, SHOWN_BYTES + (int32_t)extra);
 }
 
 static json_t *record_show(const struct query *q, int64_t offset, const struct batch *b,
@@ -73,16 +82,20 @@ static json_t *record_show(const struct query *q, int64_t offset, const struct b
         value = (struct bytes){value.ptr + skipped, value.len - skipped};
     }
 
+    /* The headers, and then the key, get the room that the value leaves in the answer. */
+    int64_t spare_bytes = SHOWN_ENCODED_BYTES / 2 - (value.len < q->bytes ? value.len : q->bytes);
     json_t *headers = json_array();
     struct bytes at = r->headers;
     struct record_header h;
-    for (int32_t i = 0; i < r->headers_count && i < HEADERS_MAX && !record_header_next(&at, &h); i++)
-        shown_append(&headers,
-                     SHOWN_OBJECT({"key", shown_name(h.key)}, {"value", shown_bytes(h.value, SHOWN_BYTES)}));
+    for (int32_t i = 0;
+         i < r->headers_count && i < q->headers_skip + HEADERS_MAX && !record_header_next(&at, &h); i++)
+        if (i >= q->headers_skip)
+            shown_append(&headers, SHOWN_OBJECT({"key", shown_name(h.key)},
+                                                {"value", field_show(q, h.value, &spare_bytes)}));
 
     return SHOWN_OBJECT(
         {"offset", shown_exact(offset)}, {"timestamp", json_sprintf("%" PRId64, record_timestamp(b, r))},
-        {"compression", json_string(codec_name(b->codec))}, {"key", shown_bytes(r->key, SHOWN_BYTES)},
+        {"compression", json_string(codec_name(b->codec))}, {"key", field_show(q, r->key, &spare_bytes)},
         {"value", shown_bytes(value, (int32_t)q->bytes)}, {"headers_count", shown_count(r->headers_count)},
         {"headers", headers});
 }
@@ -155,8 +168,7 @@ static enum status window_add_batch(struct record_window *w, const struct batch 
     const int64_t end = b->base_offset + b->last_offset_delta + 1;
     window_count(w, b->base_offset, end, BATCH_HEADER_BYTES + (int64_t)body.len);
 
-    /* One look at the whole batch is much faster than one at each record. */
-    const int32_t count = q->search.len <= 0 || bytes_contain(body, q->search) ? b->records_count : 0;
+    const int32_t count = q->search.len <= 0 || pattern_may_be_in(&q->pattern, body) ? b->records_count : 0;
     struct records_iter it;
     records_iter_init(&it, body, b->records_count);
     for (int32_t i = 0; i < count && window_is_open(w); i++) {

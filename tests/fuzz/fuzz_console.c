@@ -1,4 +1,4 @@
-/* The console's parameters, and the JSON forms of any bytes. */
+/* The console's parameters, its search, and the JSON forms of any bytes. */
 #include "console/query.h"
 #include "console/values.h"
 
@@ -25,6 +25,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         ASSERT_ALWAYS(size > SHOWN_NAME_BYTES || query_matches(&q, all));
     } else {
         ASSERT_ALWAYS(reason[0]);
+    }
+
+    /* The first line is searched in the rest. */
+    struct str text;
+    rest = all;
+    if (str_next_part(&rest, '\n', &text) && text.len > 0 && text.len <= PATTERN_BYTES_MAX) {
+        const struct search_pattern p = pattern_of(text);
+        const struct bytes field = {(const uint8_t *)rest.ptr, rest.len};
+        ASSERT_ALWAYS(pattern_is_in(&p, (struct bytes){data, all.len}));
+        if (pattern_equals(&p, field) || pattern_is_in(&p, field))
+            ASSERT_ALWAYS(pattern_may_be_in(&p, field));
     }
 
     /* jansson refuses text that is not UTF-8. */

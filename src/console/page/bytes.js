@@ -1,4 +1,4 @@
-// Shows keys, values and headers as text, JSON or hex.
+// Shows keys, values and headers as text, JSON, a number or hex.
 
 import { el } from "./dom.js";
 
@@ -60,22 +60,52 @@ function indentedJson(text) {
     return isColoured ? pieces : pieces.join("");
 }
 
-/** The formats that suit the bytes, the best one first. @param {Bytes} bytes */
-export function formatsOf({ text }) {
-    if (text === undefined) return ["hex", "text"];
+/** The text behind a registry's prefix, if it begins as JSON does. @param {Bytes | null} bytes */
+function textAfterSchema(bytes) {
+    if (!bytes || schemaId(bytes) === false) return undefined;
+
+    const data = decode(bytes).subarray(SCHEMA_HEADER_BYTES);
+    const text = new TextDecoder().decode(data, { stream: bytes.is_cut });
+    if (/[^\t\n\r -\ufffc]/.test(text)) return undefined;
+
+    // A short Avro record or the end of a long number can look like a JSON number.
+    const isLikely = bytes.is_cut ? /^\s*[{[]/.test(text) : /^\s*[{["]/.test(text) && isJson(text);
+    return isLikely ? text : undefined;
+}
+
+/** @param {string} text */
+function isJson(text) {
     try {
         JSON.parse(text);
-        return ["json", "text", "hex"];
+        return true;
     } catch {
-        return ["text", "hex"];
+        return false;
     }
+}
+
+/** 8 bytes that are no text, as Java's LongDeserializer reads them. @param {Bytes} bytes */
+export function longNumber(bytes) {
+    const isLong = bytes.size === LONG_BYTES && bytes.text === undefined && !bytes.is_cut;
+    return isLong && String(new DataView(decode(bytes).buffer).getBigInt64(0));
+}
+
+/** The text without a registry's prefix; undefined: the bytes are binary. @param {Bytes | null} bytes */
+export function textOf(bytes) {
+    return bytes?.text ?? textAfterSchema(bytes);
+}
+
+/** The formats that suit the bytes, the best one first. @param {Bytes} bytes */
+export function formatsOf(bytes) {
+    const text = textOf(bytes);
+    if (text === undefined) return ["hex", "text"];
+    return isJson(text) ? ["json", "text", "hex"] : ["text", "hex"];
 }
 
 /** @param {Bytes} bytes @param {string} format one of formatsOf(bytes) */
 export function formatted(bytes, format) {
     if (format === "hex") return hexDump(decode(bytes));
 
-    const text = bytes.text ?? new TextDecoder().decode(decode(bytes));
+    const text = textOf(bytes) ?? new TextDecoder().decode(decode(bytes));
     return format === "json" ? indentedJson(text) : text;
 }
 
@@ -109,18 +139,21 @@ export function inlineKey(bytes) {
 /** A key or value for one line of a table, with its schema id. @param {Bytes | null} bytes */
 export function inlineWithSchema(bytes) {
     const id = schemaId(bytes);
-    return [id !== false && [el("span.badge", {}, `schema ${id}`), " "], inline(bytes)];
+    const text = textAfterSchema(bytes);
+    const shown = bytes && text ? { ...bytes, text } : bytes;
+    return [id !== false && [el("span.badge", {}, `schema ${id}`), " "], inline(shown)];
 }
 
 /** The bytes for one line of a table. @param {Bytes | null} bytes */
 export function inline(bytes) {
     if (!bytes?.size) return el("i.muted", {}, bytes ? "empty" : "null");
 
-    const selector = bytes.text === undefined ? "code.literal" : "code";
+    const text = bytes.text ?? (nearlyText(decode(bytes)) || hex(decode(bytes)));
+    const number = longNumber(bytes);
     return el(
-        selector,
+        bytes.text === undefined ? "code.literal" : "code",
         {},
-        bytes.text ?? (nearlyText(decode(bytes)) || hex(decode(bytes))),
+        number ? [number, el("span.muted", {}, ` · ${text}`)] : text,
         bytes.is_cut && "…",
     );
 }

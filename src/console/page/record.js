@@ -1,18 +1,42 @@
 // The panel that shows one record in full.
 
 import { addressWith } from "./address.js";
-import { ApiError } from "./api.js";
-import { formatsOf, formatted, inline, inlineKey, schemaId } from "./bytes.js";
+import { ApiError, get } from "./api.js";
+import { formatsOf, formatted, inline, inlineKey, longNumber, schemaId, textOf } from "./bytes.js";
 import { el } from "./dom.js";
 import { count, dateTime, size } from "./format.js";
 import { empty, link, muted } from "./parts.js";
-import { copy, download } from "./saving.js";
+import { VALUE_BYTES_MAX, copy, download } from "./saving.js";
 
 const FORMAT_TITLES = { json: "JSON", text: "Text", hex: "Hex" };
+const HEADER_REQUESTS_MAX = 32;
+const SKIP_ALL = 2 ** 31 - 1;
 
 /** The record in the panel. @type {import("./saving.js").Saved | undefined} */
 let shownRecord;
 let isDownloading = false;
+
+/**
+ * Reads a record for the panel. Headers that do not fit into the answer are read without the value.
+ * @param {{topic: string, partition: string, offset: string}} place
+ */
+export async function readRecord(place) {
+    const values = { ...place, limit: 1, bytes: VALUE_BYTES_MAX };
+    const answer = await get("records", values);
+    const [record] = answer.records;
+    if (record?.offset !== place.offset) return answer;
+
+    const { headers } = record;
+    for (let requests = 0, next = 0; requests < HEADER_REQUESTS_MAX; requests++, next++) {
+        while (next < headers.length && !headers[next].value?.is_cut) next++;
+        if (next >= record.headers_count) break;
+
+        const [more] = (await get("records", { ...values, skip: SKIP_ALL, headers_skip: next })).records;
+        if (more?.offset !== record.offset || more.timestamp !== record.timestamp) break;
+        headers.splice(next, headers.length, ...more.headers);
+    }
+    return answer;
+}
 
 /** Does what a button of the panel says, and shows the result on it. @param {Element} button */
 export async function pressRecordButton(button) {
@@ -32,7 +56,7 @@ export async function pressRecordButton(button) {
         return;
     }
 
-    const text = button.id === "copy-value" ? (shownRecord.value?.text ?? "") : JSON.stringify(shownRecord);
+    const text = button.id === "copy-value" ? (textOf(shownRecord.value) ?? "") : JSON.stringify(shownRecord);
     button.textContent = copy(text) ? "Copied" : "Not allowed";
 }
 
@@ -42,7 +66,7 @@ function actions({ topic, partition, offset, value }, isMatch) {
         "div.actions",
         {},
         el("button", { id: "copy-record", title: "With its key and headers, as JSON" }, "Copy record"),
-        value?.text && !value.is_cut && el("button", { id: "copy-value" }, "Copy value"),
+        textOf(value) && !value?.is_cut && el("button", { id: "copy-value" }, "Copy value"),
         value && el("button", { id: "download" }, isDownloading ? "Downloading…" : "Download value"),
         isMatch && link("Show its neighbours", "records", { topic, record: `${partition}-${offset}` }),
     );
@@ -72,6 +96,7 @@ function valueSection(value, chosen) {
     return [
         el("header", {}, el("h3", {}, "Value ", muted(size(value.size))), el("div.choices", {}, choices)),
         schemaId(value) !== false && pairs([["Schema id", String(schemaId(value))]]),
+        longNumber(value) && pairs([["As a 64-bit number", longNumber(value)]]),
         value.is_cut &&
             el(
                 "p.notice.warning",
@@ -80,6 +105,11 @@ function valueSection(value, chosen) {
             ),
         el("pre", {}, formatted(value, shown)),
     ];
+}
+
+/** @param {import("./api.js").Bytes | null} value */
+function headerValue(value) {
+    return [inline(value), value?.is_cut && muted(` only the beginning of ${size(value.size)}`)];
 }
 
 /** @param {import("./api.js").KafkaRecord} record @param {string | undefined} format */
@@ -96,7 +126,7 @@ function contents({ key, value, timestamp, compression, headers, headers_count, 
         ]),
         headers_count > 0 && [
             el("header", { "data-key": "headers" }, el("h3", {}, "Headers"), omitted),
-            pairs(headers.map((header) => [header.key, inline(header.value)])),
+            pairs(headers.map((header) => [header.key, headerValue(header.value)])),
         ],
         valueSection(value, format),
     ];

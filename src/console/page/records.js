@@ -1,7 +1,6 @@
 // Records: did a record arrive?
 
 import { addressWith, currentAddress } from "./address.js";
-import { get } from "./api.js";
 import { inlineKey, inlineWithSchema } from "./bytes.js";
 import { el } from "./dom.js";
 import { count, dateTime, plural, size } from "./format.js";
@@ -18,9 +17,8 @@ import {
     muted,
     table,
 } from "./parts.js";
-import { recordPanel } from "./record.js";
-import { VALUE_BYTES_MAX } from "./saving.js";
-import { matchesOf, searchOf, searchProgress } from "./search.js";
+import { readRecord, recordPanel } from "./record.js";
+import { followSearch, matchesOf, searchOf, searchProgress } from "./search.js";
 import { topicList } from "./topics.js";
 
 /** @typedef {import("./address.js").Query} Query */
@@ -29,7 +27,7 @@ import { topicList } from "./topics.js";
 /** @typedef {import("./listing.js").Page} Page */
 /** @typedef {import("./listing.js").Row} Row */
 
-const SEARCHED_PARTS = { "": "Anywhere", key: "Key", value: "Value", header: "Header" };
+const SEARCHED_PARTS = { "": "Anywhere", key: "Key", whole_key: "Whole key", value: "Value", header: "Header" };
 const NO_POSITION = { offset: null, time: null, before: null, order: null, record: null };
 
 const chooseTopic = topicList("Records", " · choose one to see its records", (topic) =>
@@ -198,9 +196,11 @@ async function listContent(ends, page, query) {
     ];
 }
 
-/** @param {Ends} ends @param {Query} query */
-function searchContent(ends, query) {
+/** @param {Ends} ends @param {Query} query @param {boolean} isRefresh @param {boolean} isHeld */
+async function searchContent(ends, query, isRefresh, isHeld) {
     const search = searchOf(query, ends);
+    if (isRefresh && !isHeld) await followSearch(search, ends);
+
     const none = () =>
         search.cursors.length
             ? empty("Nothing found so far", "Some records have not been searched yet.")
@@ -209,8 +209,8 @@ function searchContent(ends, query) {
                   `No searched record has “${query.search}”. Upper and lower case differ.`,
               );
     return () => [
-        searchProgress(search),
-        search.rows.length ? orderedTable(matchesOf(search), query) : none(),
+        searchProgress(search, isHeld),
+        matchesOf(search).length ? orderedTable(matchesOf(search), query) : none(),
     ];
 }
 
@@ -248,9 +248,11 @@ export async function recordsView(asked, isRefresh) {
     const opened =
         open &&
         (await lastRecord([topic, record], isRefresh, () =>
-            get("records", { topic, partition: open[1], offset: open[2], limit: 1, bytes: VALUE_BYTES_MAX }),
+            readRecord({ topic, partition: open[1], offset: open[2] }),
         ));
-    const content = page ? await listContent(ends, page, query) : searchContent(ends, query);
+    const content = page
+        ? await listContent(ends, page, query)
+        : await searchContent(ends, query, isRefresh, isHeld);
 
     return () => [
         heading(topic, [

@@ -1,5 +1,5 @@
 // Searches the chosen partitions in rounds, one request at a time. The server keeps no state of a search,
-// so it ends when the page stops asking.
+// so it ends when the page stops asking. Afterwards each refresh of the page searches the new records.
 
 import { currentAddress } from "./address.js";
 import { ApiError, get } from "./api.js";
@@ -14,12 +14,24 @@ import { bar, muted } from "./parts.js";
  * left, searched: numbers of offsets. pause: why the search waits for the user; "" while it runs.
  * @typedef {{partition: number, place: import("./listing.js").Place, end?: string, left: bigint}} Cursor
  * @typedef {{query: Query, cursors: Cursor[], rows: import("./listing.js").Row[], searched: bigint,
- *     readBytes: number, stepBytes: number, pause: string, isAsking: boolean}} Search
+ *     readBytes: number, stepBytes: number, pause: string, isAsking: boolean, topicId: string,
+ *     tail: Tail}} Search
+ *
+ * The records that have arrived since the search began. offsets: the next one of each partition.
+ * rows: the last matches. found: the number of all matches. left: offsets that are not searched yet.
+ * @typedef {{offsets: Map<number, string>, rows: import("./listing.js").Row[], found: number, left: bigint,
+ *     isAsking: boolean}} Tail
  */
 
 // A search pauses after so many matches or bytes.
 const MATCHES_MAX = 100;
 const READ_BYTES_MAX = 4 * 2 ** 30;
+
+// The page keeps so many matches among new records. A refresh starts requests for so long.
+const TAIL_ROWS_MAX = 200;
+const TAIL_MS = 500;
+
+const STOPPED = "Stopped";
 
 // The first round looks at the ends of all partitions. Later ones read more with each request.
 const STEP_BYTES_MIN = 2 ** 18;
@@ -63,11 +75,13 @@ async function getRecords(values) {
     }
 }
 
-/** One request for the first partition in the queue. @param {Search} search @param {number} limit */
-async function step(search, limit) {
+/**
+ * One request, which counts in the progress.
+ * @param {Search} search @param {number} partition @param {import("./listing.js").Place} place
+ * @param {number} limit
+ */
+async function readMatches(search, partition, place, limit) {
     const { topic, search: text, in: part } = search.query;
-    const [cursor] = search.cursors;
-    const { partition, place } = cursor;
     const beganMs = performance.now();
     const answer = await getRecords({
         ...{ topic, partition, search: text, in: part || null, limit },
@@ -77,9 +91,18 @@ async function step(search, limit) {
         search.stepBytes = Math.max(search.stepBytes / 8, STEP_BYTES_MIN);
     }
 
-    search.rows.push(...rowsOf(answer));
     search.readBytes += answer.read_bytes;
     search.searched += BigInt(answer.next) - BigInt(answer.first);
+    return answer;
+}
+
+/** One request for the first partition in the queue. @param {Search} search @param {number} limit */
+async function step(search, limit) {
+    const [cursor] = search.cursors;
+    const { partition, place } = cursor;
+    const answer = await readMatches(search, partition, place, limit);
+    search.rows.push(...rowsOf(answer));
+    if (!place.before || !cursor.end) search.tail.offsets.set(partition, answer.next);
 
     // Records that arrive during the search do not keep it running.
     const after = placeAfter(place, answer);
@@ -134,13 +157,53 @@ export async function resumeSearch() {
 }
 
 export function stopSearch() {
-    if (current) current.pause = "Stopped";
+    if (current) current.pause = STOPPED;
     redraw();
 }
 
+/** Whether the search has reached the end of each partition, and may go on there. @param {Search} search */
+function canFollow({ query, cursors, pause, isAsking }) {
+    if (query.before || isAsking) return false;
+    return cursors.every((cursor) => pause !== STOPPED && cursor.place.before && cursor.end);
+}
+
+/** Searches the partitions that have grown, in turns. @param {Search} search */
+export async function followSearch(search, /** @type {import("./listing.js").Ends} */ { chosen }) {
+    const { tail } = search;
+    if (tail.isAsking || !canFollow(search)) return;
+
+    // A topic can get more partitions.
+    const ends = new Map(chosen.map(({ partition, end }) => [partition, BigInt(end)]));
+    for (const partition of ends.keys()) if (!tail.offsets.has(partition)) tail.offsets.set(partition, "0");
+    const leftIn = (/** @type {[number, string]} */ [partition, offset]) =>
+        (ends.get(partition) ?? 0n) - BigInt(offset);
+    const grown = () => [...tail.offsets].filter((place) => leftIn(place) > 0n);
+
+    const [queue, untilMs] = [grown(), performance.now() + TAIL_MS];
+    if (tail.left > 0n) search.stepBytes = Math.min(search.stepBytes * 4, STEP_BYTES_MAX);
+    for (const [partition, offset] of queue) {
+        if (search !== current || performance.now() > untilMs) break;
+
+        // The other partitions come first in the next refresh, even after a failure.
+        tail.offsets.delete(partition);
+        tail.offsets.set(partition, offset);
+        tail.isAsking = true;
+        const answer = await readMatches(search, partition, { offset }, TAIL_ROWS_MAX).finally(() => {
+            tail.isAsking = false;
+        });
+
+        const { first, next, records } = answer;
+        tail.offsets.set(partition, next);
+        tail.rows = [...tail.rows, ...rowsOf(answer)].slice(-TAIL_ROWS_MAX);
+        tail.found += records.length;
+        if (first !== next && leftIn([partition, next]) > 0n) queue.push([partition, next]);
+    }
+    tail.left = grown().reduce((sum, place) => sum + leftIn(place), 0n);
+}
+
 /** The search of the address, which begins with the first call. @param {Query} query */
-export function searchOf(query, /** @type {import("./listing.js").Ends} */ { chosen }) {
-    if (current && keyOf(current.query) === keyOf(query)) return current;
+export function searchOf(query, /** @type {import("./listing.js").Ends} */ { id, chosen }) {
+    if (current?.topicId === id && keyOf(current.query) === keyOf(query)) return current;
 
     // The ends can be late, so they only estimate the progress.
     const cursors = chosen.map((ends) => ({
@@ -151,7 +214,8 @@ export function searchOf(query, /** @type {import("./listing.js").Ends} */ { cho
     /** @type {Search} */
     const search = {
         ...{ query, cursors, rows: [], searched: 0n, readBytes: 0 },
-        ...{ stepBytes: STEP_BYTES_MIN, pause: "", isAsking: false },
+        ...{ stepBytes: STEP_BYTES_MIN, pause: "", isAsking: false, topicId: id },
+        tail: { offsets: new Map(), rows: [], found: 0, left: 0n, isAsking: false },
     };
 
     // The user may have gone on while the ends were read.
@@ -163,12 +227,30 @@ export function searchOf(query, /** @type {import("./listing.js").Ends} */ { cho
 }
 
 /** Oldest first. @param {Search} search */
-export function matchesOf({ rows }) {
-    return rows.sort((a, b) => compareTimes(a, b) || Number(BigInt(a.offset) - BigInt(b.offset)));
+export function matchesOf({ rows, tail }) {
+    const all = [...rows, ...tail.rows];
+    return all.sort((a, b) => compareTimes(a, b) || Number(BigInt(a.offset) - BigInt(b.offset)));
 }
 
-/** @param {Search} search */
-export function searchProgress({ cursors, rows, searched, readBytes, pause }) {
+/** Says whether new records are searched. @param {Search} search @param {boolean} isHeld */
+function tailState(search, isHeld) {
+    const { rows, found, left } = search.tail;
+    const following = isHeld
+        ? "New records wait while a record is open or selected."
+        : "New records are searched while the page is Live.";
+
+    return el(
+        "div.muted",
+        { id: "following" },
+        canFollow(search) ? following : "New records are not being searched.",
+        left > 0n && ` The search is behind by ${count(left)}.`,
+        found > rows.length && ` The list has the last ${rows.length} of ${count(found)} new results.`,
+    );
+}
+
+/** @param {Search} search @param {boolean} isHeld whether the list stands still */
+export function searchProgress(search, isHeld) {
+    const { cursors, rows, searched, readBytes, pause, tail } = search;
     const all = cursors.reduce((sum, cursor) => sum + cursor.left, searched);
     const isDone = !cursors.length;
     const state = isDone ? "Finished" : pause || "Searching";
@@ -184,7 +266,8 @@ export function searchProgress({ cursors, rows, searched, readBytes, pause }) {
             "div",
             {},
             el("strong", { role: "status" }, state),
-            muted(` · ${plural(rows.length, "result")} in ${part}`),
+            muted(` · ${plural(rows.length + tail.found, "result")} in ${part}`),
+            !search.isAsking && tailState(search, isHeld),
         ),
         !isDone && [bar(Number(searched) / Number(all)), action],
     );

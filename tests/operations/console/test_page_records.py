@@ -93,7 +93,7 @@ def test_a_search_looks_in_the_chosen_part_of_all_partitions(tab, shop):
         tab.wait(f"[{STATUS}, {IDS}]", ["Finished", [ids[n] for n in found]])
 
     tab.open(server.http_address, "records?topic=wide&search=a&in=all")
-    tab.wait(STATUS, "Failed in partition 0: in must be one of: key, value, header")
+    tab.wait(STATUS, "Failed in partition 0: in must be one of: key, value, header, whole_key")
 
 
 def test_a_search_can_be_stopped_and_pauses_after_many_matches(tab, shop):
