@@ -34,7 +34,9 @@ static const struct console_route {
      route_records,
      {"topic, partition, offset, time, before, limit, bytes, skip, headers_skip, search, in, read_bytes",
       "topic", "", 50, 500}},
-    {PREFIX "groups", route_groups, {"search, topic, sort, skip, limit", NULL, "name, lag", 100, 1000}},
+    {PREFIX "groups",
+     route_groups,
+     {"search, topic, sort, skip, limit", NULL, "name, lag, rebalances", 100, 1000}},
     {PREFIX "group", route_group, {"id, skip, limit, members_skip", "id", "", 100, 1000}},
 };
 

@@ -1,7 +1,8 @@
-/* One group: its present members from the coordinator, and its offsets from the shared snapshot. */
+/* One group: its members and rebalances from the coordinator, and its offsets from the shared snapshot. */
 #include <stdlib.h>
 
 #include "backend/coordination.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "console/groups.h"
 
@@ -32,6 +33,8 @@ struct group_page {
     int32_t members_count, rows_count, rows_room;
     int64_t lag; /* of the partitions with a committed offset */
     bool may_lag_more;
+    struct rebalance_event events[REBALANCE_EVENTS_MAX];
+    int32_t events_count;
 };
 
 static void page_add(struct group_page *p, const struct partition_row *row) {
@@ -43,15 +46,19 @@ static void page_add(struct group_page *p, const struct partition_row *row) {
 
 /* ---- members; on the coordinator's loop ---- */
 
+static bool sees_missing_topic(struct visit *v, struct str name) {
+    const struct question missing = {ACTION_DESCRIBE_TOPIC, backend_stream_id(v->kafka->settings.backend),
+                                     ACCESS_NO_TOPIC, name};
+    return visit_may_ask(v, &missing);
+}
+
 /* NULL: the topic is unknown or hidden. As in ConsumerGroupDescribe, a hidden topic hides all members. */
 static const struct backend_topic_usage *page_topic(struct group_page *p, struct str name) {
     const struct backend_topic_usage *t = usage_find(&p->topics->usage, name);
     if (visit_sees(p->visit, t))
         return t;
 
-    const struct question missing = {
-        ACTION_DESCRIBE_TOPIC, backend_stream_id(p->visit->kafka->settings.backend), ACCESS_NO_TOPIC, name};
-    if (p->describe.type == GROUP_CONSUMER && name.len > 0 && (t || !visit_may_ask(p->visit, &missing)))
+    if (p->describe.type == GROUP_CONSUMER && name.len > 0 && (t || !sees_missing_topic(p->visit, name)))
         p->hides_members = true;
     return NULL;
 }
@@ -83,11 +90,23 @@ static struct str page_copy(struct group_page *p, struct str text) {
     return text.len < 0 ? text : arena_text(&p->visit->arena, text);
 }
 
+static void page_copy_events(struct group_page *p) {
+    p->events_count = group_rebalance_events(&p->describe, p->events);
+    for (int32_t i = 0; i < p->events_count; i++) {
+        struct rebalance_reason *r = &p->events[i].reason;
+        struct str *const texts[] = {&r->member, &r->instance,      &r->client_id,
+                                     &r->host,   &r->client_reason, &r->topic};
+        for (size_t j = 0; j < COUNT_OF(texts); j++)
+            *texts[j] = texts[j]->len > 0 ? page_copy(p, *texts[j]) : STR_NULL;
+    }
+}
+
 static void page_on_described(struct group_call *call) {
     struct group_page *p = container_of(call, struct group_page, describe.call);
     if (call->outcome != GROUP_OK)
         return;
 
+    page_copy_events(p);
     struct group_members members = p->describe.members;
     p->assignor = p->describe.protocol.len > 0 ? page_copy(p, p->describe.protocol) : STR_NULL;
     p->members = visit_take(p->visit, members.count, sizeof *p->members);
@@ -180,6 +199,57 @@ static void page_add_ends(struct group_page *p) {
     }
 }
 
+/* ---- rebalances ---- */
+
+static bool page_shows_client(const struct group_page *p, const struct rebalance_reason *r) {
+    for (int32_t i = 0; i < p->members_count && !p->hides_members; i++)
+        if (str_equal(p->members[i].client, r->client_id) && str_equal(p->members[i].host, r->host))
+            return true;
+    return false;
+}
+
+/* A client's reason can name any topic, and a former member can have read any topic. */
+static struct rebalance_reason reason_for_user(const struct group_page *p,
+                                               const struct rebalance_event *event, bool sees_all) {
+    struct rebalance_reason r = event->reason;
+    if (!sees_all)
+        r.client_reason = STR_NULL;
+    if (p->hides_members || !(sees_all || event->is_classic || page_shows_client(p, &r)))
+        r.member = r.instance = r.client_id = r.host = STR_NULL;
+
+    if (r.topic.len > 0) {
+        const struct backend_topic_usage *t = usage_find(&p->topics->usage, r.topic);
+        if (t ? !visit_sees(p->visit, t) : !sees_missing_topic(p->visit, r.topic))
+            r.topic = STR_NULL;
+    }
+    return r;
+}
+
+static json_t *rebalances_show(const struct group_page *p) {
+    /* No topic can have the name "*", so only a permission for all topics covers it. */
+    const bool sees_all =
+        !p->hides_members && visit_sees_all_topics(p->visit) && sees_missing_topic(p->visit, STR("*"));
+    const int64_t to_wall_ms = clock_wall_ms() - clock_ms();
+
+    json_t *events = json_array();
+    for (const struct rebalance_event *e = p->events; e < p->events + p->events_count; e++) {
+        const struct rebalance_reason r = reason_for_user(p, e, sees_all);
+        json_t *event = SHOWN_OBJECT(
+            {"rebalance", shown_count(e->number)}, {"at", shown_count(e->at_ms + to_wall_ms)},
+            {"cause", json_string(rebalance_cause_name(r.cause))},
+            {"reason", json_string(rebalance_cause_text(r.cause))}, {"member", shown_name(r.member)},
+            {"instance", shown_name(r.instance)}, {"client", shown_name(r.client_id)},
+            {"host", shown_name(r.host)}, {"client_reason", shown_name(r.client_reason)},
+            {"topic", shown_name(r.topic)}, {"timeout_ms", shown_count(r.timeout_ms > 0 ? r.timeout_ms : -1)},
+            {"others", shown_count(e->others_count)});
+        shown_append(&events, event);
+    }
+
+    return SHOWN_OBJECT({"total", shown_count(p->describe.rebalances.total)},
+                        {"recent", shown_count(p->describe.rebalances.recent)},
+                        {"restricted", json_boolean(!sees_all)}, {"events", events});
+}
+
 /* ---- the answer ---- */
 
 static json_t *member_show(const void *rows, int64_t index) {
@@ -213,6 +283,7 @@ static json_t *page_show(const struct group_page *p) {
         {"coordinator", shown_count(p->coordinator)},
         {"lag", shown_exact(is_here && !p->may_lag_more ? p->lag : -1)},
         {"lag_at_least", shown_exact(is_here ? p->lag : -1)}, {"gateways", visit_gateways(p->visit)},
+        {"rebalances", is_here ? rebalances_show(p) : json_null()},
         {"members", has_members
                         ? shown_list(member_show, p->members, p->members_count, q->members_skip, q->limit)
                         : json_null()},
@@ -251,7 +322,7 @@ json_t *route_group(struct visit *v) {
         p.rows_count = 0;
     if (outcome == GROUP_OK)
         page_add_offsets(&p, offsets);
-    p.may_lag_more |= offsets->status != ST_OK;
+    p.may_lag_more |= offsets->status != ST_OK || offsets->parts_count == 0;
     page_add_ends(&p);
     json_t *answer = page_show(&p);
     mem_free(p.rows);

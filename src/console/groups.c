@@ -17,7 +17,7 @@ struct str group_id_of(struct str name, char room[GROUP_ID_BYTES]) {
 }
 
 /* ConsumerGroupDescribe hides the members of a group with a hidden topic. Any topic could be one. */
-static bool sees_all_topics(struct visit *v) {
+bool visit_sees_all_topics(struct visit *v) {
     const struct snapshot *s = visit_snapshot(v, SURVEY_TOPICS, false);
     for (int32_t i = 0; s && i < s->usage.topics_count; i++)
         if (!visit_sees(v, &s->usage.topics[i]))
@@ -59,7 +59,8 @@ static void row_add_lag(const struct row_tally *tally, const struct snapshot_gro
             row->lag += snapshot_lag(s, &offsets->parts[i]);
 
     /* Assignments are hidden together with the members. */
-    row->may_lag_more = offsets->status || (row->members_count < 0 && row->topics_count == 0);
+    row->may_lag_more =
+        offsets->status || offsets->parts_count == 0 || (row->members_count < 0 && row->topics_count == 0);
     for (const struct snapshot_assigned *one = g->uncommitted; one && row->members_count >= 0;
          one = one->next)
         if (row_add_topic(tally, g, row, one->topic) && !snapshot_is_empty(s, one->topic, one->partition))
@@ -74,7 +75,7 @@ struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struc
                               .readers = visit_take(v, s->usage.topics_count, sizeof *rows.readers)};
     const struct row_tally tally = {v, s, topic, rows.readers,
                                     visit_take(v, s->usage.topics_count, sizeof(void *))};
-    const bool sees_all = sees_all_topics(v), has_room = rows.all && rows.readers && tally.last_readers;
+    const bool sees_all = visit_sees_all_topics(v), has_room = rows.all && rows.readers && tally.last_readers;
 
     for (const struct snapshot_group *g = s->groups; g && has_room; g = g->next) {
         if (!visit_may(v, RIGHT_DESCRIBE_GROUPS, g->name))
@@ -83,6 +84,7 @@ struct group_rows group_rows_of(struct visit *v, const struct snapshot *s, struc
         struct group_row row = {.name = g->name,
                                 .state = group_state_text(g->state),
                                 .members_count = sees_all || g->type == GROUP_CLASSIC ? g->members_count : -1,
+                                .recent_rebalances = g->recent_rebalances,
                                 .coordinator = v->kafka->node_id};
         row_add_lag(&tally, g, &row);
         if (topic.len < 0 || row.topics_count > 0)
@@ -104,6 +106,18 @@ void group_rows_sort_by_lag(struct group_rows *rows) {
         qsort(rows->all, (size_t)rows->count, sizeof *rows->all, compare_lag);
 }
 
+static int compare_rebalances(const void *left, const void *right) {
+    const struct group_row *a = left, *b = right;
+    if (a->recent_rebalances != b->recent_rebalances)
+        return a->recent_rebalances < b->recent_rebalances ? 1 : -1;
+    return str_compare(a->name, b->name);
+}
+
+void group_rows_sort_by_rebalances(struct group_rows *rows) {
+    if (rows->count > 1)
+        qsort(rows->all, (size_t)rows->count, sizeof *rows->all, compare_rebalances);
+}
+
 json_t *group_row_show(const void *rows, int64_t index) {
     const struct group_row *row = (const struct group_row *)rows + index;
     char id[GROUP_ID_BYTES];
@@ -111,7 +125,8 @@ json_t *group_row_show(const void *rows, int64_t index) {
         {"id", shown_name(group_id_of(row->name, id))}, {"name", shown_name(row->name)},
         {"state", json_string(row->state)}, {"members", shown_count(row->members_count)},
         {"coordinator", shown_count(row->coordinator)}, {"topics", shown_count(row->topics_count)},
-        {"lag", shown_exact(row->may_lag_more ? -1 : row->lag)}, {"lag_at_least", shown_exact(row->lag)});
+        {"lag", shown_exact(row->may_lag_more ? -1 : row->lag)}, {"lag_at_least", shown_exact(row->lag)},
+        {"recent_rebalances", shown_count(row->recent_rebalances)});
 }
 
 json_t *route_groups(struct visit *v) {
@@ -129,6 +144,8 @@ json_t *route_groups(struct visit *v) {
 
     if (str_equal(q->sort, STR("lag")))
         group_rows_sort_by_lag(&rows);
+    if (str_equal(q->sort, STR("rebalances")))
+        group_rows_sort_by_rebalances(&rows);
     return SHOWN_OBJECT({"taken_at", visit_taken_at(v)}, {"gateways", visit_gateways(v)},
                         {"groups", shown_list(group_row_show, rows.all, count, q->skip, q->limit)});
 }

@@ -6,7 +6,8 @@
 #include "kafka/traffic.h"
 #include "net/refusals.h"
 
-#define LAGGING_MAX 5
+#define LAGGING_MAX     5
+#define REBALANCING_MAX 5
 
 /* A single server that hangs keeps its connections, so only the health check shows the fault. */
 static json_t *nodes_show(struct iggy_cluster *iggy, bool is_ready) {
@@ -89,6 +90,14 @@ static json_t *lagging_show(struct group_rows *rows) {
     return shown;
 }
 
+static json_t *rebalancing_show(struct group_rows *rows) {
+    json_t *shown = json_array();
+    group_rows_sort_by_rebalances(rows);
+    for (int64_t i = 0; i < rows->count && i < REBALANCING_MAX && rows->all[i].recent_rebalances > 0; i++)
+        shown_append(&shown, group_row_show(rows->all, i));
+    return shown;
+}
+
 static json_t *disk_show(const struct backend_usage *u) {
     if (u->disk_size_bytes == 0)
         return json_null();
@@ -118,6 +127,7 @@ json_t *route_overview(struct visit *v) {
         {"taken_at", visit_taken_at(v)},
         {"totals", topics ? totals_show(v, &topics->usage, rows.count, sees_server) : json_null()},
         {"greatest_lag", groups ? lagging_show(&rows) : json_null()}, {"gateways", visit_gateways(v)},
+        {"most_rebalances", groups ? rebalancing_show(&rows) : json_null()},
         {"disk", sees_server && topics ? disk_show(&topics->usage) : json_null()},
         {"iggy_nodes", sees_server && v->iggy ? nodes_show(v->iggy, !problem) : json_null()},
         {"traffic", sees_server ? traffic_show(v) : json_null()},

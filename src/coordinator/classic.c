@@ -23,9 +23,12 @@ void classic_window_restart(struct group *g) {
     window_set(g, g->c->now_ms + rebalance_ms_max(g));
 }
 
-void classic_rebalance(struct group *g) {
+void classic_rebalance(struct group *g, struct rebalance_reason reason) {
+    group_record(g, reason);
+    if (g->state == GROUP_STATE_PREPARING_REBALANCE)
+        return;
+
     for (size_t i = 0; i < g->members.count; i++) {
-        member_at(g, i)->unsynced = false;
         if (g->state == GROUP_STATE_COMPLETING_REBALANCE)
             member_calls_end(member_at(g, i), GROUP_REBALANCE_IN_PROGRESS);
     }
@@ -33,6 +36,18 @@ void classic_rebalance(struct group *g) {
     g->state = GROUP_STATE_PREPARING_REBALANCE;
     g->rebalance_ms = g->c->now_ms;
     classic_window_restart(g);
+}
+
+/* Removes a member, and the others rebalance. classic_continue has to follow. */
+static void member_dismiss(struct group_member *m, enum rebalance_cause cause, struct str client_reason) {
+    struct group *g = m->group;
+    const bool is_running = g->state == GROUP_STATE_PREPARING_REBALANCE;
+    member_calls_end(m, GROUP_UNKNOWN_MEMBER);
+    classic_rebalance(g, member_reason(m, cause, client_reason));
+
+    member_remove(m, GROUP_UNKNOWN_MEMBER);
+    if (!is_running)
+        classic_window_restart(g); /* without the timeout of this member */
 }
 
 void classic_extend(struct group *g) {
@@ -88,7 +103,7 @@ static void rebalance_end(struct group *g) {
         if (!list_empty(&m->waiting))
             joined = m;
         else if (m->names.instance.len < 0)
-            member_remove(m, GROUP_UNKNOWN_MEMBER);
+            member_dismiss(m, REBALANCE_JOIN_TIMEOUT, STR_NULL);
     }
     if (g->members.count > 0 && !joined) { /* only absent static members are left */
         classic_window_restart(g);
@@ -117,9 +132,10 @@ void classic_continue(struct group *g) {
         rebalance_end(g);
 }
 
-void classic_join_wait(struct group_member *m, struct group_join *join) {
-    if (m->group->state != GROUP_STATE_PREPARING_REBALANCE)
-        classic_rebalance(m->group);
+void classic_join_wait(struct group_member *m, struct group_join *join, enum rebalance_cause cause) {
+    /* Every member rejoins during a rebalance, which is no event. */
+    if (m->group->state != GROUP_STATE_PREPARING_REBALANCE || cause != REBALANCE_REQUESTED)
+        classic_rebalance(m->group, member_reason(m, cause, join->reason));
     join->member_id = m->names.id;
     group_call_wait(m, &join->call);
     classic_continue(m->group);
@@ -145,18 +161,16 @@ void classic_window_due(struct group *g) {
     }
     for (size_t i = g->members.count; i-- > 0;) {
         if (member_at(g, i)->unsynced) /* D11-15 */
-            member_remove(member_at(g, i), GROUP_UNKNOWN_MEMBER);
+            member_dismiss(member_at(g, i), REBALANCE_SYNC_TIMEOUT, STR_NULL);
     }
     if (g->members.count < before) {
-        classic_rebalance(g);
+        classic_window_restart(g);
         classic_continue(g);
     }
 }
 
-void classic_member_leave(struct group_member *m) {
+void classic_member_leave(struct group_member *m, enum rebalance_cause cause, struct str client_reason) {
     struct group *g = m->group;
-    member_remove(m, GROUP_UNKNOWN_MEMBER);
-    if (g->state != GROUP_STATE_PREPARING_REBALANCE)
-        classic_rebalance(g);
+    member_dismiss(m, cause, client_reason);
     classic_continue(g);
 }

@@ -76,7 +76,7 @@ static enum group_outcome sync_classic(struct group_member *m, struct group_sync
     } else if (g->leader == m) {
         for (size_t i = 0; i < g->members.count; i++)
             member_calls_end(member_at(g, i), GROUP_NOT_AVAILABLE);
-        classic_rebalance(g);
+        classic_rebalance(g, member_reason(m, REBALANCE_NO_MEMORY, STR_NULL));
     }
     return GROUP_OK;
 }
@@ -144,10 +144,15 @@ static enum group_outcome leave(const struct coordinator *c, const struct group_
         l->member.len > 0 ? member_find(g, l->member) : member_of_instance(g, l->instance);
     if (outcome || !m)
         return outcome ? outcome : GROUP_UNKNOWN_MEMBER;
+
+    /* Only a classic member sends LeaveGroup itself, with its member id and its own client id. */
+    const bool is_other = l->client_id.len > 0 && !str_equal(text_cut(l->client_id), m->names.client_id);
+    const enum rebalance_cause cause =
+        l->member.len <= 0 || is_other || !member_is_classic(m) ? REBALANCE_REMOVED : REBALANCE_LEFT;
     if (g->type == GROUP_CONSUMER)
-        consumer_member_expire(m);
+        consumer_member_expire(m, cause, l->reason);
     else
-        classic_member_leave(m);
+        classic_member_leave(m, cause, l->reason);
     return GROUP_OK;
 }
 

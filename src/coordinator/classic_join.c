@@ -103,7 +103,7 @@ static enum group_outcome admit(struct group *g, struct str id, struct group_joi
         unclaimed_free(claimed);
     if (g->members.count == 1)
         g->leader = m;
-    classic_join_wait(m, join);
+    classic_join_wait(m, join, REBALANCE_JOINED);
     if (g->initial)
         classic_extend(g);
     return GROUP_OK;
@@ -130,7 +130,7 @@ static enum group_outcome member_return(struct group_member *m, struct str id, s
         }
         group_call_end(g->c, &join->call, GROUP_OK);
     } else {
-        classic_join_wait(m, join);
+        classic_join_wait(m, join, REBALANCE_RETURNED);
     }
     counted_free(g->c, old_texts);
     return GROUP_OK;
@@ -160,6 +160,23 @@ static enum group_outcome join_new(struct group *g, struct group_join *join) {
     return join->id_first && join->instance.len < 0 ? send_id(g, id, join) : admit(g, id, join, NULL);
 }
 
+/* Only the topics of the metadata are compared: its owned partitions and user data change all the time. */
+static enum rebalance_cause rejoin_cause(const struct group_member *m, const struct group_join *join) {
+    assert(member_is_classic(m) && join->protocols_count > 0);
+    if (!str_equal(m->protocols.at[0].protocol->name, join->protocols[0].name))
+        return REBALANCE_ASSIGNOR;
+    if (!str_equal(m->group->protocol_type, STR(CONSUMER_TYPE)))
+        return REBALANCE_REQUESTED;
+
+    struct subscription before = subscription_of(m->protocols.at[0].metadata);
+    struct subscription after = subscription_of(join->protocols[0].metadata);
+    struct str old_topic, new_topic;
+    while (subscription_next(&before, &old_topic))
+        if (!subscription_next(&after, &new_topic) || !str_equal(old_topic, new_topic))
+            return REBALANCE_SUBSCRIPTION;
+    return subscription_next(&after, &new_topic) ? REBALANCE_SUBSCRIPTION : REBALANCE_REQUESTED;
+}
+
 static enum group_outcome join_known(struct group *g, struct group_join *join) {
     struct group_member *m = member_find(g, join->member);
     struct unclaimed_id *claimed = named_find(&g->unclaimed, join->member);
@@ -182,9 +199,10 @@ static enum group_outcome join_known(struct group *g, struct group_join *join) {
         return GROUP_MAX_SIZE_REACHED;
     if (claimed)
         return admit(g, join->member, join, claimed);
+    const enum rebalance_cause cause = rejoin_cause(m, join);
     if (!take_request(m, join))
         return GROUP_NOT_AVAILABLE;
-    classic_join_wait(m, join);
+    classic_join_wait(m, join, cause);
     return GROUP_OK;
 }
 

@@ -25,9 +25,12 @@ static inline struct group_parts partitions_view(const struct group *g, const st
 /* --- consumer_group.c ---------------------------------------------------------------------------------------------------------- */
 
 enum group_state consumer_state(const struct group *g);
-void consumer_member_remove(struct group_member *m); /* begins a new epoch */
+/* Begins a new group epoch, and records the reason. */
+void consumer_rebalance(struct group *g, struct rebalance_reason reason);
+/* Removes the member, and begins a new epoch. */
+void consumer_member_remove(struct group_member *m, enum rebalance_cause cause, struct str client_reason);
 /* The session ended, or partitions were not released in time: removes the member. */
-void consumer_member_expire(struct group_member *m);
+void consumer_member_expire(struct group_member *m, enum rebalance_cause cause, struct str client_reason);
 void consumer_revoke_due(struct deadline *d);
 /* Frees the member's subscription and partitions; the member itself stays. */
 void consumer_member_clear(struct group_member *m);
@@ -38,7 +41,8 @@ void consumer_member_clear(struct group_member *m);
  */
 enum group_outcome consumer_member_joining(struct group *g, const struct group_consumer_heartbeat *h,
                                            struct str id, bool classic, struct group_member **out);
-enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_heartbeat *h, bool is_new);
+enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_heartbeat *h, bool is_new,
+                                  struct str client_reason);
 
 enum group_outcome consumer_check_commit(const struct group *g, struct group_check *check);
 enum group_outcome consumer_check_fetch(const struct group *g, const struct group_check *check);
@@ -86,8 +90,11 @@ struct member_topics {
 };
 struct subscribed_name *member_topics_next(struct member_topics *it); /* NULL: no more */
 
-/* Looks up all patterns and names. Sets changed if a topic was created, deleted, recreated or grew. False: out of memory, to be repeated. */
-bool consumer_refresh(struct group *g, bool *changed) MUST_USE;
+/*
+ * Looks up all patterns and names. Sets change if a topic was created, deleted, recreated or grew; its topic
+ * is valid until a subscription changes. False: out of memory, to be repeated.
+ */
+bool consumer_refresh(struct group *g, struct rebalance_reason *change) MUST_USE;
 /* False: it is not known yet whether all topics exist that members subscribe to. */
 bool consumer_topics_known(const struct group *g);
 /* The topic with room for its partitions; new if necessary. NULL: out of memory. */

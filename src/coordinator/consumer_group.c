@@ -18,26 +18,33 @@ void consumer_member_clear(struct group_member *m) {
     deadline_clear(&g->c->deadlines, &m->revoke);
 }
 
-void consumer_member_remove(struct group_member *m) {
-    struct group *g = m->group;
-    member_remove(m, GROUP_UNKNOWN_MEMBER);
+void consumer_rebalance(struct group *g, struct rebalance_reason reason) {
+    assert(g->type == GROUP_CONSUMER);
     g->epoch++;
+    group_record(g, reason);
+}
+
+void consumer_member_remove(struct group_member *m, enum rebalance_cause cause, struct str client_reason) {
+    struct group *g = m->group;
+    consumer_rebalance(g, member_reason(m, cause, client_reason));
+    member_remove(m, GROUP_UNKNOWN_MEMBER);
     if (g->members.count == 0) {
         consumer_topics_tidy(g);
         group_emptied(g);
     }
 }
 
-void consumer_member_expire(struct group_member *m) {
+void consumer_member_expire(struct group_member *m, enum rebalance_cause cause, struct str client_reason) {
     struct group *g = m->group;
-    consumer_member_remove(m);
+    consumer_member_remove(m, cause, client_reason);
     migrate_to_classic(g);
 }
 
 void consumer_revoke_due(struct deadline *d) {
     struct group_member *m = container_of(d, struct group_member, revoke);
     if (!group_postpones(m->group, d))
-        consumer_member_expire(m);
+        consumer_member_expire(m, member_is_classic(m) ? REBALANCE_JOIN_TIMEOUT : REBALANCE_REVOKE_TIMEOUT,
+                               STR_NULL);
 }
 
 enum group_state consumer_state(const struct group *g) {
@@ -153,7 +160,7 @@ static enum group_outcome leave(struct group *g, struct group_consumer_heartbeat
     if (h->epoch == EPOCH_LEAVE_STATIC)
         member_detach(m, EPOCH_LEAVE_STATIC);
     else
-        consumer_member_expire(m);
+        consumer_member_expire(m, REBALANCE_LEFT, STR_NULL);
     return GROUP_OK;
 }
 
@@ -175,7 +182,7 @@ enum group_outcome consumer_member_joining(struct group *g, const struct group_c
         return GROUP_OK;
     }
     if (m && ((h->instance.len >= 0 && !holder) || member_is_classic(m) != classic)) {
-        consumer_member_remove(m); /* another client had this id */
+        consumer_member_remove(m, REBALANCE_REPLACED, STR_NULL); /* another client had this id */
         m = NULL;
     }
     if (m && m->epoch == EPOCH_LEAVE_STATIC)
@@ -252,11 +259,11 @@ static void take_times(struct group_member *m, const struct group_consumer_heart
 }
 
 /* Looks up topics if subscriptions or topics changed, or the last lookup is too old. False: out of memory. */
-static bool refresh_if_due(struct group *g, bool *changed) {
-    if (!*changed && g->c->now_ms < g->refresh_ms && g->topics_version == g->c->topics_version)
+static bool refresh_if_due(struct group *g, bool has_subscribed, struct rebalance_reason *change) {
+    if (!has_subscribed && g->c->now_ms < g->refresh_ms && g->topics_version == g->c->topics_version)
         return true;
     g->refresh_ms = g->c->now_ms; /* due again, unless consumer_refresh succeeds */
-    return consumer_refresh(g, changed);
+    return consumer_refresh(g, change);
 }
 
 /* Computes the targets of the group's epoch. False: out of memory. */
@@ -277,17 +284,27 @@ static bool member_differs(const struct group_member *a, const struct group_memb
            a->session_ms != b->session_ms || a->rebalance_ms != b->rebalance_ms;
 }
 
-enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_heartbeat *h, bool is_new) {
+enum group_outcome consumer_serve(struct group_member *m, struct group_consumer_heartbeat *h, bool is_new,
+                                  struct str client_reason) {
     struct group *g = m->group;
     struct group_times times = consumer_times(g);
     const struct group_member before = *m;
     bool changed = is_new, reassigned = false;
     enum group_outcome outcome = take_subscription(m, h, &changed);
-    changed = take_assignor(m, h) || changed;
+    const bool has_new_assignor = take_assignor(m, h);
     take_times(m, h, member_is_classic(m) ? m->session_ms : times.session_ms);
-    if (!outcome && !refresh_if_due(g, &changed))
+
+    struct rebalance_reason reason = {0};
+    if (!outcome && !refresh_if_due(g, changed, &reason))
         outcome = GROUP_NOT_AVAILABLE;
-    g->epoch += changed;
+    if (changed)
+        reason = member_reason(m, is_new ? REBALANCE_JOINED : REBALANCE_SUBSCRIPTION, client_reason);
+    else if (has_new_assignor)
+        reason = member_reason(m, REBALANCE_ASSIGNOR, client_reason);
+    changed = reason.cause != REBALANCE_NONE;
+    if (changed)
+        consumer_rebalance(g, reason);
+
     if (!outcome && (!retarget(g) || !consumer_reconcile(m, h->owned, h->owned_count, &reassigned)))
         outcome = GROUP_NOT_AVAILABLE;
     changed = changed || reassigned || h->epoch == 0 || member_differs(&before, m);
@@ -323,9 +340,9 @@ static enum group_outcome join(struct group *g, struct group_consumer_heartbeat 
     enum group_outcome outcome = consumer_member_joining(g, h, id, false, &m);
     bool is_new = g->members.count > before;
     if (!outcome)
-        outcome = consumer_serve(m, h, is_new);
+        outcome = consumer_serve(m, h, is_new, STR_NULL);
     if (outcome && is_new)
-        consumer_member_remove(m);
+        consumer_member_remove(m, REBALANCE_REFUSED, STR_NULL);
     return outcome;
 }
 
@@ -338,7 +355,7 @@ static enum group_outcome continue_member(const struct group *g, struct group_co
     if (h->epoch != m->epoch && (h->epoch > m->epoch || h->epoch != m->previous_epoch ||
                                  !consumer_owns_only_assigned(m, h->owned, h->owned_count)))
         return GROUP_FENCED_EPOCH;
-    return consumer_serve(m, h, false);
+    return consumer_serve(m, h, false, STR_NULL);
 }
 
 static enum group_outcome heartbeat(struct coordinator *c, struct group_consumer_heartbeat *h) {

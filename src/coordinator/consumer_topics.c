@@ -225,12 +225,13 @@ bool consumer_topics_known(const struct group *g) {
     return true;
 }
 
-static bool name_refresh(struct group *g, struct subscribed_name *n, bool *changed) {
+static bool name_refresh(struct group *g, struct subscribed_name *n, struct rebalance_reason *change) {
     struct group_topic found;
     if (!topic_lookup(g, n, &found)) {
         if (found.parts_count < 0) /* not known yet */
             return true;
-        *changed = *changed || n->topic;
+        if (n->topic)
+            *change = (struct rebalance_reason){.cause = REBALANCE_TOPIC_DELETED, .topic = n->name};
         name_detach(n);
         return true;
     }
@@ -239,17 +240,18 @@ static bool name_refresh(struct group *g, struct subscribed_name *n, bool *chang
         return false;
     if (n->topic == t && t->parts_count == found.parts_count)
         return true;
+    *change = (struct rebalance_reason){.cause = n->topic == t ? REBALANCE_PARTITIONS : REBALANCE_TOPIC_FOUND,
+                                        .topic = n->name};
     name_detach(n);
     if (t->name) /* the topic was renamed; its old name is looked up later */
         t->name->topic = NULL;
     n->topic = t;
     t->name = n;
     t->parts_count = found.parts_count;
-    *changed = true;
     return true;
 }
 
-static bool pattern_refresh(struct group *g, struct consumer_pattern *p, bool *changed) {
+static bool pattern_refresh(struct group *g, struct consumer_pattern *p, struct rebalance_reason *change) {
     const struct coordinator_settings *s = &g->c->settings;
     struct group_matches matches = {.version = p->version};
     struct subscribed_names topics;
@@ -257,20 +259,21 @@ static bool pattern_refresh(struct group *g, struct consumer_pattern *p, bool *c
         return true;
     if (!subscribed_names_make(g, matches.names, matches.count, &topics))
         return false;
-    *changed = *changed || !subscribed_names_equal(&topics, &p->topics);
+    if (!subscribed_names_equal(&topics, &p->topics))
+        *change = (struct rebalance_reason){.cause = REBALANCE_PATTERN};
     subscribed_names_drop(g, &p->topics);
     p->topics = topics;
     p->version = matches.version;
     return true;
 }
 
-bool consumer_refresh(struct group *g, bool *changed) {
+bool consumer_refresh(struct group *g, struct rebalance_reason *change) {
     for (size_t i = 0; i < g->patterns.count; i++) {
-        if (!pattern_refresh(g, g->patterns.rows[i], changed))
+        if (!pattern_refresh(g, g->patterns.rows[i], change))
             return false;
     }
     for (size_t i = 0; i < g->names.count; i++) {
-        if (!name_refresh(g, g->names.rows[i], changed))
+        if (!name_refresh(g, g->names.rows[i], change))
             return false;
     }
     g->refresh_ms = g->c->now_ms + g->c->settings.consumer_refresh_ms;

@@ -51,6 +51,7 @@ enum status coordinator_new(const struct coordinator_settings *settings, struct 
     c->now_ms = INT64_MIN;
     c->unrestored_ms = -1;
     list_init(&c->unclaimed);
+    list_init(&c->events);
     *out = c;
     return ST_OK;
 }
@@ -199,16 +200,14 @@ struct group *group_add(struct coordinator *c, struct str id) {
     g->c = c;
     g->state = GROUP_STATE_EMPTY;
     g->window.due = group_window_due;
+    list_init(&g->history.events);
     named_put(&c->groups, g);
     group_emptied(g);
     return g;
 }
 
-enum group_outcome group_create(struct coordinator *c, struct str id, enum group_type type,
-                                struct group **out) {
-    struct group *old = group_find(c, id);
-    if (old)
-        group_remove(old, GROUP_UNKNOWN_MEMBER);
+static enum group_outcome group_create_unused(struct coordinator *c, struct str id, enum group_type type,
+                                              struct group **out) {
     groups_evict_for_memory(c);
     if (limit_refuses(&c->settings, LIMIT_GROUPS,
                       c->groups.count >= (size_t)c->settings.groups_max && !group_evict(c)))
@@ -223,6 +222,23 @@ enum group_outcome group_create(struct coordinator *c, struct str id, enum group
     }
     *out = g;
     return GROUP_OK;
+}
+
+enum group_outcome group_create(struct coordinator *c, struct str id, enum group_type type,
+                                struct group **out) {
+    struct group *old = group_find(c, id);
+    if (!old)
+        return group_create_unused(c, id, type, out);
+
+    struct rebalance_history history;
+    rebalance_history_move(&old->history, &history);
+    group_remove(old, GROUP_UNKNOWN_MEMBER);
+
+    const enum group_outcome outcome = group_create_unused(c, id, type, out);
+    if (!outcome)
+        rebalance_history_move(&history, &(*out)->history);
+    rebalance_history_release(&history, c);
+    return outcome;
 }
 
 void group_remove(struct group *g, enum group_outcome outcome) {
@@ -241,6 +257,7 @@ void group_remove(struct group *g, enum group_outcome outcome) {
     for (size_t i = 0; i < COUNT_OF(tables); i++)
         sorted_release(tables[i]);
     deadline_clear(&c->deadlines, &g->window);
+    rebalance_history_release(&g->history, c);
     counted_free(c, g->topics);
     counted_free(c, g->protocol_type.ptr);
     named_take(&c->groups, g);
@@ -328,7 +345,7 @@ void coordinator_free(struct coordinator *c) {
     if (!c)
         return;
     remove_all(c);
-    assert(c->bytes == 0 && c->waiting_count == 0 && !c->deadlines.top);
+    assert(c->bytes == 0 && c->events_bytes == 0 && c->waiting_count == 0 && !c->deadlines.top);
     sorted_release(&c->groups);
     mem_free(c);
 }
@@ -340,7 +357,7 @@ void coordinator_cancel(struct coordinator *c, struct group_call *call, int64_t 
         group_call_end(c, call, GROUP_CANCELED);
         session_restart(m);
         if (m->id_unsent && list_empty(&m->waiting) && m->names.instance.len < 0)
-            classic_member_leave(m);
+            classic_member_leave(m, REBALANCE_DISCONNECTED, STR_NULL);
     }
     group_call_return(c);
 }

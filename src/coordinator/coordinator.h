@@ -15,6 +15,7 @@
 
 #include "base/arena.h"
 #include "base/list.h"
+#include "coordinator/rebalance.h"
 
 struct coordinator;
 struct group;
@@ -145,6 +146,8 @@ struct coordinator_settings {
     void (*refused)(void *ctx, enum group_limit limit);
     /* A member's rebalance timeout is above rebalance_max_ms. May be NULL. */
     void (*reduced)(void *ctx, struct str group, int32_t asked_ms, int32_t used_ms);
+    /* The group rebalances because of this event, which is valid during the call. */
+    void (*rebalanced)(void *ctx, struct str group, const struct rebalance_event *event);
     void *ctx; /* for all callbacks; borrowed */
 };
 
@@ -265,6 +268,7 @@ struct group_join {
     struct str group, member;   /* member empty: a new one */
     struct str instance;        /* length -1: not static */
     struct str client_id, host; /* for operators, cut at 255 bytes */
+    struct str reason;          /* the same; may be empty or null */
     int32_t session_ms;
     int32_t rebalance_ms; /* 0 or less (v0 has none): as session_ms */
     struct str protocol_type;
@@ -317,6 +321,7 @@ void coordinator_heartbeat(struct coordinator *c, struct group_heartbeat *heartb
 struct group_leave {
     struct group_call call;
     struct str group, member, instance;
+    struct str client_id, reason; /* of the sender, for operators; may be empty or null */
 };
 void coordinator_leave(struct coordinator *c, struct group_leave *leave, int64_t now_ms);
 
@@ -388,8 +393,13 @@ struct group_describe {
     /* Since when the group is Empty (monotonic); -1: not Empty, or only the backend has that time. D11-67 */
     int64_t empty_since_ms;
     struct group_members members;
+    struct rebalance_counts rebalances;
 };
 void coordinator_describe(struct coordinator *c, struct group_describe *describe, int64_t now_ms);
+
+/* Inside done: the last events of the group, newest first, with borrowed texts. Returns their number. */
+int32_t group_rebalance_events(const struct group_describe *describe,
+                               struct rebalance_event out[REBALANCE_EVENTS_MAX]);
 
 /* ListGroups. D11-61. Inside done, group_list_next returns all groups except those of other servers, sorted by id. */
 struct group_list {
@@ -408,6 +418,7 @@ struct group_listed {
     enum group_type type;
     int32_t members_count;
     int32_t generation; /* or epoch: each rebalance adds 1 */
+    struct rebalance_counts rebalances;
 };
 void coordinator_list(struct coordinator *c, struct group_list *list, int64_t now_ms);
 bool group_list_next(struct group_list *list, struct group_listed *out);

@@ -18,7 +18,9 @@ struct coordinator {
     int64_t unrestored_ms; /* when a restore has last failed; -1: never */
     int64_t bytes;         /* allocated with counted_alloc */
     int32_t members_count, unclaimed_count, waiting_count;
-    struct link unclaimed;  /* struct unclaimed_id, oldest first */
+    struct link unclaimed; /* struct unclaimed_id, oldest first */
+    struct link events;    /* the rebalance events of all groups, oldest first */
+    int64_t events_bytes;
     int32_t topics_version; /* increases with coordinator_topics_changed */
     bool busy;              /* a call runs: `done` must not begin another one */
     bool stopped;
@@ -109,6 +111,12 @@ enum consumer_step {
 
 /* --- groups and members -------------------------------------------------------------------------------------------------------- */
 
+struct rebalance_history {
+    struct link events; /* oldest first; owned */
+    int64_t total, last_minute;
+    uint32_t by_age[REBALANCE_RECENT_MINUTES]; /* rebalances in last_minute, and in each minute before it */
+};
+
 struct group {
     struct str id;
     struct coordinator *c;
@@ -124,6 +132,7 @@ struct group {
     bool is_paused;          /* its place was not GROUP_OK at the last check */
     bool is_stored;          /* restored, or reported as changed: its removal is a change, too */
     bool is_silent;          /* while it is restored or dropped, changes are not reported */
+    struct rebalance_history history;
 
     /* classic groups */
     enum group_state state;
@@ -224,6 +233,18 @@ void group_remove(struct group *g, enum group_outcome outcome);
 void group_emptied(struct group *g); /* the last member was removed */
 void group_drop(struct group *g);    /* as group_remove, but the stored state stays */
 void group_changed(struct group *g); /* calls coordinator_settings.changed */
+
+/* --- rebalance.c --------------------------------------------------------------------------------------- */
+
+/* The reason borrows the member's texts. */
+struct rebalance_reason member_reason(const struct group_member *m, enum rebalance_cause cause,
+                                      struct str client_reason);
+/* Keeps and reports an event. It counts as a new rebalance, except in the state PreparingRebalance. */
+void group_record(struct group *g, struct rebalance_reason reason);
+struct rebalance_counts group_rebalance_counts(const struct group *g);
+void rebalance_history_move(struct rebalance_history *from,
+                            struct rebalance_history *to /* without events */);
+void rebalance_history_release(struct rebalance_history *h, struct coordinator *c);
 
 /* --- place.c ------------------------------------------------------------------------------------------- */
 

@@ -38,11 +38,11 @@ static void session_due(struct deadline *d) {
     if (group_postpones(m->group, d))
         return;
     if (m->group->type == GROUP_CONSUMER)
-        consumer_member_expire(m);
+        consumer_member_expire(m, REBALANCE_SESSION_TIMEOUT, STR_NULL);
     else if (!list_empty(&m->waiting)) /* D11-17 */
         session_restart(m);
     else
-        classic_member_leave(m);
+        classic_member_leave(m, REBALANCE_SESSION_TIMEOUT, STR_NULL);
 }
 
 void session_restart(struct group_member *m) {

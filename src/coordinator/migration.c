@@ -208,7 +208,7 @@ static const char *upgrade_problem(const struct group *g) {
 
 enum group_outcome migrate_to_consumer(struct group *g, const char **problem_out) {
     enum group_outcome outcome = GROUP_OK;
-    bool ignored = false;
+    struct rebalance_reason ignored;
     *problem_out = upgrade_problem(g);
     if (*problem_out)
         return GROUP_ID_NOT_FOUND;
@@ -231,8 +231,9 @@ enum group_outcome migrate_to_consumer(struct group *g, const char **problem_out
         unclaimed_free(g->unclaimed.rows[0]);
     g->type = GROUP_CONSUMER;
     group_changed(g);
-    g->target_epoch = g->epoch > 0 ? g->epoch : 1;
-    g->epoch = g->target_epoch + 1; /* a new assignment, even if the new member only replaces a static one */
+    g->epoch = g->target_epoch = g->epoch > 0 ? g->epoch : 1;
+    /* a new assignment, even if the new member only replaces a static one */
+    consumer_rebalance(g, (struct rebalance_reason){.cause = REBALANCE_UPGRADE});
     g->leader = NULL;
     chosen_set(g, NULL);
     deadline_clear(&g->c->deadlines, &g->window);
@@ -278,7 +279,7 @@ void migrate_to_classic(struct group *g) {
     g->type = GROUP_CLASSIC;
     group_changed(g);
     g->state = GROUP_STATE_STABLE;
-    classic_rebalance(g);
+    classic_rebalance(g, (struct rebalance_reason){.cause = REBALANCE_DOWNGRADE});
 }
 
 /* --- JoinGroup ----------------------------------------------------------------------------------------------------------------- */
@@ -320,9 +321,10 @@ static enum group_outcome join_as_heartbeat(struct group *g, const struct group_
         return outcome;
     bool is_new = g->members.count > before;
     (*out)->session_ms = join->session_ms;
-    outcome = protocols_set(*out, join) ? consumer_serve(*out, &h, is_new) : GROUP_NOT_AVAILABLE;
+    outcome =
+        protocols_set(*out, join) ? consumer_serve(*out, &h, is_new, join->reason) : GROUP_NOT_AVAILABLE;
     if (outcome && is_new)
-        consumer_member_remove(*out);
+        consumer_member_remove(*out, REBALANCE_REFUSED, STR_NULL);
     return outcome;
 }
 

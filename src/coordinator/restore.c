@@ -127,11 +127,14 @@ static void get_classic(struct state_reader *r) {
     if (!is_valid(r, (g->state == GROUP_STATE_EMPTY) == (g->members.count == 0)))
         return;
 
+    if (g->state == GROUP_STATE_PREPARING_REBALANCE)
+        group_record(g, (struct rebalance_reason){.cause = REBALANCE_RESTORED});
+
     /* A client that never received its id joins as a new member, as after coordinator_cancel. */
     for (size_t i = g->members.count; i-- > 0;) {
         struct group_member *m = member_at(g, i);
         if (m->id_unsent && m->names.instance.len < 0)
-            classic_member_leave(m);
+            classic_member_leave(m, REBALANCE_DISCONNECTED, STR_NULL);
     }
 }
 

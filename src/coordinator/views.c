@@ -98,6 +98,7 @@ static enum group_outcome describe(const struct coordinator *c, struct group_des
     d->state = state_of(g);
     d->protocol_type = protocol_type_of(g);
     d->generation = g->epoch;
+    d->rebalances = group_rebalance_counts(g);
     if (d->state == GROUP_STATE_EMPTY)
         d->empty_since_ms = g->empty_since_ms;
     bool hide = g->type == GROUP_CLASSIC && d->state != GROUP_STATE_STABLE && !d->all_metadata;
@@ -117,6 +118,7 @@ void coordinator_describe(struct coordinator *c, struct group_describe *d, int64
     d->protocol_type = d->protocol = STR("");
     d->generation = d->target_epoch = -1;
     d->empty_since_ms = -1;
+    d->rebalances = (struct rebalance_counts){0};
     d->members = (struct group_members){0};
     if (group_call_begin(c, &d->call, d->group, now_ms))
         group_call_finish(c, &d->call, describe(c, d));
@@ -144,10 +146,11 @@ static bool list_merge_next(struct group_list *list, struct group_listed *out) {
     list->at += order <= 0;
     list->offsets_at += order >= 0;
     if (order > 0)
-        *out = (struct group_listed){*offsets, STR(""), GROUP_STATE_EMPTY, GROUP_CLASSIC, 0, 0};
+        *out = (struct group_listed){*offsets, STR(""), GROUP_STATE_EMPTY, GROUP_CLASSIC, 0, 0, {0}};
     else
-        *out = (struct group_listed){g->id,   protocol_type_of(g),       state_of(g),
-                                     g->type, (int32_t)g->members.count, g->epoch};
+        *out = (struct group_listed){
+            g->id,    protocol_type_of(g),      state_of(g), g->type, (int32_t)g->members.count,
+            g->epoch, group_rebalance_counts(g)};
     return true;
 }
 

@@ -10,9 +10,14 @@ import { queryText } from "./address.js";
 /**
  * @typedef {{node_id: number, address: string, is_this: boolean}} Gateway
  * @typedef {{id: string, name: string, state: string | null, members: number | null, coordinator: number,
- *     topics: number, lag: string | null, lag_at_least: string}} GroupRow
+ *     topics: number, lag: string | null, lag_at_least: string, recent_rebalances: number}} GroupRow
+ * @typedef {{rebalance: number, at: number, cause: string, reason: string, member: string | null,
+ *     instance: string | null, client: string | null, host: string | null, client_reason: string | null,
+ *     topic: string | null, timeout_ms: number | null, others: number}} RebalanceEvent
+ * @typedef {{total: number, recent: number, restricted: boolean, events: RebalanceEvent[]}} Rebalances
  * @typedef {{id: string, name: string, state: string | null, type: string | null, assignor: string | null,
  *     coordinator: number, lag: string | null, lag_at_least: string | null, gateways: Gateway[],
+ *     rebalances: Rebalances | null,
  *     members: List<{id: string, instance: string | null, client: string, host: string,
  *         partitions: number | null}> | null,
  *     partitions: List<{topic: string, partition: number, committed: string | null, end: string | null,
@@ -39,6 +44,7 @@ import { queryText } from "./address.js";
  *     latency_mean_ms: (number | null)[], latency_max_ms: (number | null)[]}} Traffic
  * @typedef {{ready: boolean, problem: string | null, version: string, backend: string, user: string | null,
  *     now: number, started_at: number, traffic: Traffic | null, greatest_lag: GroupRow[] | null,
+ *     most_rebalances: GroupRow[] | null,
  *     totals: {topics: number, partitions: number, records: string, size_bytes: number | null,
  *         groups: number | null} | null,
  *     gateways: Gateway[],

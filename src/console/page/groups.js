@@ -1,8 +1,8 @@
-// Groups: why is a consumer behind?
+// Groups: why is a consumer behind, and why does its group rebalance?
 
 import { get } from "./api.js";
 import { el } from "./dom.js";
-import { UNKNOWN, count, plural } from "./format.js";
+import { UNKNOWN, clock, count, dateTime, duration, plural } from "./format.js";
 import {
     PAGE_ROWS,
     badge,
@@ -21,6 +21,8 @@ import {
 } from "./parts.js";
 
 /** @typedef {import("./api.js").Group} Group */
+/** @typedef {import("./api.js").GroupRow} GroupRow */
+/** @typedef {import("./api.js").Rebalances} Rebalances */
 
 const REBALANCING = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
 const NO_NAME = "(empty name)";
@@ -44,20 +46,37 @@ export function clusterNotice(gateways) {
     return gateways.length > 1 && el("p.notice", { "data-key": "cluster" }, text);
 }
 
+/** @param {GroupRow} row */
+function groupLink({ id, name }) {
+    return link(name || NO_NAME, "group", { id });
+}
+
+/** @param {GroupRow} row */
+function recentRebalances(row) {
+    return el("span", { title: "In the last 10 minutes" }, count(row.recent_rebalances));
+}
+
+/** @param {GroupRow[]} rows */
+export function rebalancingTable(rows) {
+    return table(rows, (row) => row.id, [
+        { title: "Group", style: "name", cell: groupLink },
+        { title: "State", style: "wide", cell: stateBadge },
+        { title: "In 10 minutes", style: "number", cell: recentRebalances },
+        barColumn(rows, (row) => row.recent_rebalances, "lag"),
+    ]);
+}
+
 /** @param {import("./api.js").GroupRow[]} rows @param {boolean} isSortable */
 export function groupTable(rows, isSortable = false) {
     const [byName, byLag] = isSortable ? ["name", "lag"] : [];
+    const rebalances = { title: "Rebalances", style: "number.wide", sort: "rebalances", cell: recentRebalances };
     return table(rows, (row) => row.id, [
-        {
-            title: "Group",
-            style: "name",
-            sort: byName,
-            cell: ({ id, name }) => link(name || NO_NAME, "group", { id }),
-        },
+        { title: "Group", style: "name", sort: byName, cell: groupLink },
         { title: "State", cell: stateBadge },
         { title: "Members", style: "number.wide", cell: (row) => count(row.members) },
         { title: "Lag", style: "number", sort: byLag, cell: lagText },
         barColumn(rows, (row) => row.lag_at_least, "lag"),
+        ...(isSortable ? [rebalances] : []),
     ]);
 }
 
@@ -93,12 +112,64 @@ function otherGatewayCard({ coordinator, gateways }) {
 /** The reason for lag that the group's state shows, or false. @param {Group} group */
 function diagnosis({ state, members, partitions, lag }) {
     if (REBALANCING.includes(state ?? "")) return "The group is rebalancing. Moving partitions are not read.";
+    if (lag === null && !partitions.total) return "The lag is not known: no committed offset was found.";
     if (lag === null) return "The whole lag is not known: a partition that the group reads has no commit.";
     if (!Number(lag) || !members) return false;
     if (!members.total) return "The group has unread records and no members. Check that its consumers run.";
 
     const isUnread = partitions.items.some((row) => Number(row.lag) && row.member === null);
     return isUnread && "Some partitions with lag have no member. Check the members' subscriptions.";
+}
+
+/**
+ * Advice on a client that leaves and returns, or false. Only Java's classic consumer says why it has left.
+ * With the consumer protocol, librdkafka leaves only at its next poll, so its session can expire first.
+ * @param {Rebalances} rebalances
+ */
+function slowClientAdvice({ recent, total, events }) {
+    const latest = events.filter((event) => event.rebalance > total - recent);
+    const repeated = latest.find(({ client, host }) => {
+        const own = latest.filter((event) => event.client === client && event.host === host);
+        return /(left|timeout).*joined.*(left|timeout)/.test(own.map((event) => event.cause).join());
+    });
+    if (!repeated) return false;
+
+    return [
+        repeated.client ? ["The client “", el("bdi", {}, repeated.client), "”"] : "A client",
+        " leaves and joins repeatedly. Unless it was restarted or disconnected, it probably takes",
+        " longer than max.poll.interval.ms between two polls.",
+        " Raise that setting, or process fewer records at a time.",
+    ];
+}
+
+/** @param {import("./api.js").RebalanceEvent} event */
+function reasonCell({ reason, timeout_ms, others, member, client, instance, host, topic, client_reason }) {
+    const subject = [client, instance && `instance ${instance}`, host?.replace(/^\//, ""), topic];
+    return [
+        reason[0].toUpperCase() + reason.slice(1),
+        timeout_ms !== null && ` (${duration(timeout_ms)})`,
+        others > 0 && muted(` and ${count(others)} more`),
+        el("small", { title: member ?? false }, subject.filter(Boolean).join(" · ")),
+        client_reason && el("small", {}, "The client's reason: ", el("bdi", {}, client_reason)),
+    ];
+}
+
+/** @param {Rebalances} rebalances */
+function rebalanceTable({ events, restricted }) {
+    if (!events.length) return empty("None to show", "The reason of the next rebalance appears here.");
+
+    return [
+        table(events, (row) => `${row.rebalance} ${row.cause}`, [
+            { title: "Reason", style: "name", cell: reasonCell },
+            { title: "Rebalance", style: "number.wide", cell: (row) => count(row.rebalance) },
+            {
+                title: "Time",
+                style: "number",
+                cell: ({ at }) => [clock(at), el("small", {}, dateTime(at).slice(0, 10))],
+            },
+        ]),
+        restricted && el("footer", {}, muted("Some details need the permission to describe all topics.")),
+    ];
 }
 
 /** @param {Group["partitions"]} partitions */
@@ -159,19 +230,22 @@ export async function groupView({ id, skip, members_skip }) {
     const group = await get("group", { id, skip, members_skip, limit: PAGE_ROWS });
     const title = () =>
         heading([el("bdi", {}, group.name || NO_NAME), stateBadge(group)], link("All groups", "groups"));
-    if (group.state === null) return () => [title(), otherGatewayCard(group)];
+    const { rebalances } = group;
+    if (!rebalances) return () => [title(), otherGatewayCard(group)];
 
-    const reason = diagnosis(group);
+    const reason = slowClientAdvice(rebalances) || diagnosis(group);
     return () => [
         title(),
-        reason && el("p.notice.warning", {}, reason),
+        reason && el("p.notice.warning", {}, el("span", {}, reason)),
         figures({
             Lag: lagText(group),
             Members: count(group.members?.total),
+            Rebalances: [count(rebalances.total), el("small", {}, ` (${count(rebalances.recent)} in 10 min)`)],
             Protocol: group.type || UNKNOWN,
             Assignor: group.assignor || UNKNOWN,
         }),
         card("Lag by partition", lagTable(group.partitions)),
         card("Members", memberTable(group.members)),
+        card("Last rebalances", rebalanceTable(rebalances)),
     ];
 }

@@ -3,7 +3,7 @@
 import { get } from "./api.js";
 import { el } from "./dom.js";
 import { count, dateTime, duration, rounded, size } from "./format.js";
-import { clusterNotice, groupTable } from "./groups.js";
+import { clusterNotice, groupTable, rebalancingTable } from "./groups.js";
 import { badge, card, command, empty, figures, heading, kcatCommand, link, muted, table } from "./parts.js";
 import { plot } from "./plot.js";
 import { FIRST_TOPIC_ADVICE } from "./topics.js";
@@ -63,6 +63,14 @@ function lagCard({ greatest_lag: groups, gateways }) {
         : empty("Not known yet", "Lag appears when the server has read the offsets.");
     const all = link("All groups", "groups", { sort: "lag" });
     return card("Highest consumer lag", [clusterNotice(gateways), groups?.length ? groupTable(groups) : none], all);
+}
+
+/** @param {Overview} overview */
+function rebalancesCard({ most_rebalances: groups }) {
+    if (!groups?.length) return null;
+
+    const all = link("All groups", "groups", { sort: "rebalances" });
+    return card("Most rebalances", rebalancingTable(groups), all);
 }
 
 /** @param {Overview} overview */
@@ -128,7 +136,7 @@ export async function overviewView() {
         el(
             "div.columns",
             {},
-            lagCard(overview),
+            el("div.stack", {}, lagCard(overview), rebalancesCard(overview)),
             el("div.stack", {}, serversCard(overview), refused && refusedCard(refused)),
         ),
     ];

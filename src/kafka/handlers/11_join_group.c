@@ -114,6 +114,7 @@ static void join_on_turn(struct request *r) {
         .instance = in->group_instance_id,
         .client_id = r->client_id,
         .host = request_client_host(r),
+        .reason = in->reason,
         .session_ms = in->session_timeout_ms,
         .rebalance_ms = in->rebalance_timeout_ms,
         .protocol_type = in->protocol_type,

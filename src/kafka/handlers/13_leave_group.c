@@ -64,7 +64,9 @@ void leave_group_handle(struct request *r) {
         leaves[i] = (struct group_leave){.call.done = leave_done,
                                          .group = in->group_id,
                                          .member = members[i].member_id,
-                                         .instance = members[i].group_instance_id};
+                                         .instance = members[i].group_instance_id,
+                                         .client_id = r->client_id,
+                                         .reason = members[i].reason};
         outcomes[i] = (struct leave_group_res_member){.member_id = members[i].member_id,
                                                       .group_instance_id = members[i].group_instance_id};
     }

@@ -10,6 +10,7 @@
 #include "kafka/groups/groups.h"
 #include "kafka/groups/offset_expiry.h"
 #include "kafka/groups/patterns.h"
+#include "kafka/groups/rebalance_log.h"
 #include "kafka/metrics.h"
 #include "kafka/service/service.h"
 #include "kafka/session.h"
@@ -143,6 +144,7 @@ static enum status kafka_init_groups(struct kafka *k) {
     settings.changed = groups_on_change;
     settings.refused = groups_on_refusal;
     settings.reduced = groups_on_reduction;
+    settings.rebalanced = rebalance_log;
     settings.ctx = k;
     enum status st = group_topics_new(&topics, &k->group_topics);
     if (!st)

@@ -108,6 +108,7 @@ static void listing_on_listed(struct group_call *call) {
                                       .type = from.type,
                                       .members_count = from.members_count,
                                       .rebalances = from.generation,
+                                      .recent_rebalances = from.rebalances.recent,
                                       .idle_ms = from.members_count > 0 ? -1 : INT64_MAX};
         *last = to;
         last = &to->next;

@@ -19,7 +19,8 @@ struct snapshot_group {
     enum group_state state;
     enum group_type type;
     int64_t members_count, rebalances;
-    int64_t idle_ms; /* since its last member or commit; -1: it has members; INT64_MAX: unknown */
+    int64_t recent_rebalances; /* as rebalance_counts.recent */
+    int64_t idle_ms;           /* since its last member or commit; -1: it has members; INT64_MAX: unknown */
     struct snapshot_assigned *uncommitted; /* a list of assigned partitions without a committed offset */
 };
 
