@@ -489,6 +489,7 @@ struct backend_ops {
     /* The others may be NULL. */
     enum status (*defaults)(struct backend *b, struct arena *a, struct setting_list *out);
     enum status (*assignment)(struct backend *b, const struct uuid *id, struct arena *a, struct str *out);
+    struct str (*topic_name)(struct backend *b, const struct uuid *id, struct arena *a);
     bool (*group_has_offsets)(struct backend *b, struct str group);
     struct backend_group_settings (*group_settings)(struct backend *b, struct str group);
     enum status (*configured_groups)(struct backend *b, struct arena *a, struct str **out,
@@ -533,6 +534,10 @@ static inline enum status backend_assignment(struct backend *b, const struct uui
                                              struct str *out) {
     *out = STR_NULL;
     return b->ops->assignment ? b->ops->assignment(b, id, a, out) : ST_OK;
+}
+/* For reports: the name of a topic that a call has used, in the arena. Checks no permission. Null: not known. */
+static inline struct str backend_topic_name(struct backend *b, const struct uuid *id, struct arena *a) {
+    return b->ops->topic_name ? b->ops->topic_name(b, id, a) : STR_NULL;
 }
 /* Whether a group has committed offsets. Only if ops->group_has_offsets is set. */
 static inline bool backend_group_has_offsets(struct backend *b, struct str group) {

@@ -133,7 +133,7 @@ static void line_put_field(struct line *l, const struct log_field *f) {
     if (f->kind == LOG_FIELD_INT)
         line_printf(l, "%" PRId64, f->number);
     else if (f->kind == LOG_FIELD_CLIENT)
-        line_put_quoted(l, f->text, CLIENT_TEXT_MAX);
+        line_put_quoted(l, f->text, f->number > 0 ? (size_t)f->number : CLIENT_TEXT_MAX);
     else if (!as_json && is_plain(f->text))
         line_put(l, f->text.ptr, (size_t)f->text.len);
     else

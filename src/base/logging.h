@@ -28,6 +28,8 @@ struct log_field {
 #define LTEXT(k, v) ((struct log_field){.key = (k), .kind = LOG_FIELD_TEXT, .text = str_of(v)})
 /* A struct str from a client, cut to 64 bytes. */
 #define LSTR(k, v) ((struct log_field){.key = (k), .kind = LOG_FIELD_CLIENT, .text = (v)})
+/* The same, cut to 255 bytes, so that the name of a topic is whole. */
+#define LNAME(k, v) ((struct log_field){.key = (k), .kind = LOG_FIELD_CLIENT, .number = 255, .text = (v)})
 
 /* log_line(LOG_WARN, "net", "connection refused: too many", LINT("limit", n), LTEXT("peer", p)); Any thread. */
 #define log_line(level, component, message, ...)                                  \

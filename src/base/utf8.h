@@ -47,4 +47,11 @@ static inline struct str utf8_cut(struct str s, int32_t bytes_max) {
         len--;
     return (struct str){s.ptr, len};
 }
+
+/* A terminated copy, cut as by utf8_cut. A null text becomes "". out_bytes: at least 1. */
+static inline void utf8_copy(struct str s, char *out, size_t out_bytes) {
+    const size_t len = s.len > 0 ? (size_t)utf8_cut(s, (int32_t)out_bytes - 1).len : 0;
+    memcpy(out, len > 0 ? s.ptr : "", len);
+    out[len] = '\0';
+}
 #endif

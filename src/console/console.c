@@ -38,6 +38,10 @@ static const struct console_route {
      route_groups,
      {"search, topic, sort, skip, limit", NULL, "name, lag, rebalances", 100, 1000}},
     {PREFIX "group", route_group, {"id, skip, limit, members_skip", "id", "", 100, 1000}},
+    {PREFIX "clients",
+     route_clients,
+     {"search, sort, skip, limit", NULL, "name, connections, requests, bytes_in, bytes_out, error", 100,
+      1000}},
 };
 
 /* ---- life ---- */

@@ -1,10 +1,10 @@
 /* The state of the whole server. A part that cannot be measured, or that the user may not see, is null. */
 #include "base/clock.h"
+#include "console/clients.h"
 #include "console/groups.h"
 #include "iggy_client/cluster.h"
 #include "kafka/service/service.h"
 #include "kafka/traffic.h"
-#include "net/refusals.h"
 
 #define LAGGING_MAX     5
 #define REBALANCING_MAX 5
@@ -55,16 +55,6 @@ static json_t *known(const char *text) {
     return shown_text(text && text[0] ? str_of(text) : STR_NULL, BACKEND_PROBLEM_BYTES);
 }
 
-static json_t *refusals_show(void) {
-    struct refused_client rows[REFUSALS_MAX];
-    json_t *shown = json_array();
-    for (const struct refused_client *r = rows, *end = rows + refusals_list(rows); r < end; r++)
-        shown_append(&shown, SHOWN_OBJECT({"at", shown_count(r->wall_ms)}, {"count", shown_count(r->count)},
-                                          {"peer", known(r->peer)}, {"client", known(r->client)},
-                                          {"user", known(r->user)}, {"reason", known(r->reason)}));
-    return shown;
-}
-
 static json_t *totals_show(struct visit *v, const struct backend_usage *u, int64_t groups_count,
                            bool sees_sizes) {
     int64_t topics = 0, partitions = 0, records = 0, size_bytes = 0;
@@ -111,7 +101,6 @@ json_t *route_overview(struct visit *v) {
     kafka_check(k, &check);
     const char *problem = check.summary;
     const bool sees_server = visit_may(v, RIGHT_READ_SERVER, STR_NULL);
-    const bool sees_clients = sees_server && visit_may(v, RIGHT_READ_USERS, STR_NULL);
     if (problem && (!v->user || (sees_server && v->iggy))) /* the embedded log's details name topics */
         problem = check.problem;
 
@@ -130,6 +119,5 @@ json_t *route_overview(struct visit *v) {
         {"most_rebalances", groups ? rebalancing_show(&rows) : json_null()},
         {"disk", sees_server && topics ? disk_show(&topics->usage) : json_null()},
         {"iggy_nodes", sees_server && v->iggy ? nodes_show(v->iggy, !problem) : json_null()},
-        {"traffic", sees_server ? traffic_show(v) : json_null()},
-        {"refused", sees_clients ? refusals_show() : json_null()});
+        {"traffic", sees_server ? traffic_show(v) : json_null()}, {"refused", refusals_show(v)});
 }

@@ -65,4 +65,5 @@ json_t *route_ends(struct visit *v);
 json_t *route_records(struct visit *v);
 json_t *route_groups(struct visit *v);
 json_t *route_group(struct visit *v);
+json_t *route_clients(struct visit *v);
 #endif

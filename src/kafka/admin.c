@@ -99,12 +99,6 @@ struct str admin_message(enum status st) {
     }
 }
 
-struct str admin_cannot(const struct request *r, const char *why) {
-    log_line_limited(LOG_INFO, "kafka", "change refused", LTEXT("api", r->api->name),
-                     LSTR("client", r->client_id), LTEXT("reason", why));
-    return str_of(why);
-}
-
 struct uuid admin_random_uuid(void) {
     struct uuid id;
     random_fill(id.b, sizeof id.b);

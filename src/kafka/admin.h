@@ -42,9 +42,6 @@ struct str admin_assignment_problem(const struct request *r, struct int32s broke
 /* The error_message for a status of a backend; null if Kafka sends none. Static text. */
 struct str admin_message(enum status st);
 
-/* Logs that this server cannot make a change, at most once a second. Returns why, for the error_message. */
-struct str admin_cannot(const struct request *r, const char *why);
-
 /* Version 4. */
 struct uuid admin_random_uuid(void);
 #endif

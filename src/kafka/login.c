@@ -160,9 +160,13 @@ static void login_refuse(struct request *r, const struct access_login *ended, co
     const struct sasl_authenticate_res out = {.error_code = KERR_SASL_AUTHENTICATION_FAILED,
                                               .error_message =
                                                   STR("Authentication failed: Invalid username or password")};
-    log_line_limited(LOG_WARN, "kafka", "refused the login of a Kafka client", LSTR("user", ended->name),
-                     LTEXT("peer", session_peer(r->session)), LTEXT("reason", reason),
-                     LINT("address_blocked_ms", ended->blocked_ms));
+    static struct log_limit limit;
+    int64_t suppressed;
+    if (session_may_log_refusal(r->session, &limit, reason, &suppressed))
+        log_line(LOG_WARN, "kafka", "refused the login of a Kafka client", LSTR("user", ended->name),
+                 LTEXT("peer", session_peer(r->session)), LTEXT("reason", reason),
+                 LINT("address_blocked_ms", ended->blocked_ms), LSTR("client", str_of(r->session->name)),
+                 LINT("suppressed", suppressed));
 
     /* An unknown name may be a password in the wrong field. */
     struct access_user named;

@@ -36,9 +36,12 @@ static const char *names_read(const struct session *s, struct certificate_names 
 
 static void log_refusal(const struct session *s, const struct certificate_names *names, const char *reason) {
     refusals_add(session_peer(s), s->name, names->user, reason);
-    log_line_limited(LOG_WARN, "kafka", "refused the certificate of a Kafka client",
-                     LTEXT("subject", names->subject), LTEXT("user", names->user),
-                     LTEXT("peer", session_peer(s)), LTEXT("reason", reason));
+    static struct log_limit limit;
+    int64_t suppressed;
+    if (session_may_log_refusal(s, &limit, reason, &suppressed))
+        log_line(LOG_WARN, "kafka", "refused the certificate of a Kafka client",
+                 LTEXT("subject", names->subject), LTEXT("user", names->user), LTEXT("peer", session_peer(s)),
+                 LTEXT("reason", reason), LSTR("client", str_of(s->name)), LINT("suppressed", suppressed));
 }
 
 void certificate_on_open(struct session *s) {

@@ -64,7 +64,7 @@ static void log_fault(const struct bearer_login *b, int fault) {
     const struct log_field found = LSTR("found", str_of(token->found));
     const struct log_field principal =
         b->mapped[0] ? LSTR("principal", str_of(b->mapped)) : (struct log_field){0};
-    if (log_limit_pass(&limits[fault], LOG_LIMIT_MS, &suppressed))
+    if (session_may_log_refusal(s, &limits[fault], reason, &suppressed))
         log_line(LOG_WARN, "kafka", "refused the token of a Kafka client", LTEXT("reason", reason),
                  LSTR("user", str_of(token->name)), LSTR("client", str_of(s->name)),
                  LTEXT("peer", session_peer(s)), LSTR("key_id", str_of(token->key_id)),

@@ -61,7 +61,7 @@ void metrics_request(struct loop_metrics *m, const struct request *r, int64_t no
 
 /* at: a struct of the schema */
 static void count_errors(struct api_metrics *api, const struct schema *schema, int16_t version,
-                         const uint8_t *at, int16_t *denial) {
+                         const uint8_t *at, bool *has_errors) {
     for (const struct field *f = schema->fields; f < schema->fields + schema->field_count; f++) {
         const void *value = at + f->offset;
         if (version < f->on.first || version > f->on.last)
@@ -70,20 +70,22 @@ static void count_errors(struct api_metrics *api, const struct schema *schema, i
             int code = *(const int16_t *)value - CODE_MIN;
             if (code != KERR_NONE - CODE_MIN && code >= 0 && code < CODES_MAX)
                 counter_add(&api->errors[code], 1);
-            if (code != KERR_NONE - CODE_MIN && refusal_text(*(const int16_t *)value).len > 0)
-                *denial = *(const int16_t *)value;
+            *has_errors |= code != KERR_NONE - CODE_MIN;
         } else if (f->kind == FK_ARRAY) {
             const struct schema *group = f->group();
             const struct strs *list = value; /* all lists have this layout */
             for (int32_t i = 0; i < list->count; i++)
                 count_errors(api, group, version, (const uint8_t *)list->items + (size_t)i * group->size,
-                             denial);
+                             has_errors);
         }
     }
 }
 
-void metrics_response(struct loop_metrics *m, struct request *r, int16_t version, const void *response) {
-    count_errors(metrics_of(m, r), r->api->response(), version, response, &r->denial);
+bool metrics_response(struct loop_metrics *m, const struct request *r, int16_t version,
+                      const void *response) {
+    bool has_errors = false;
+    count_errors(metrics_of(m, r), r->api->response(), version, response, &has_errors);
+    return has_errors;
 }
 
 /* ---- writing; any thread ---- */

@@ -1,14 +1,7 @@
 #include "kafka/missing.h"
 
-#include <pthread.h>
-
-#include "base/clock.h"
-#include "base/crc32c.h"
 #include "base/logging.h"
-#include "kafka/request.h"
-
-#define REPEAT_MS     60000 /* between two lines for one subject and client id */
-#define RECENTS_COUNT 60    /* so a client that changes its id causes at most one line a second */
+#include "kafka/session.h"
 
 static const struct {
     const char *name, *solution;
@@ -71,47 +64,27 @@ const char *missing_solution(enum missing_feature feature) {
 }
 
 /* Whether the subject was not logged for this client lately, and there is room for a further line. */
-static bool is_due(const char *subject, struct str client_id) {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    static struct recent_line {
-        uint32_t hash;
-        int64_t until_ms;
-    } recents[RECENTS_COUNT];
-
-    const size_t id_bytes = client_id.len > 0 ? (size_t)client_id.len : 0;
-    const uint32_t hash =
-        crc32c(crc32c(0, subject, strlen(subject)), id_bytes ? client_id.ptr : "", id_bytes);
-    const int64_t now_ms = clock_ms();
-    struct recent_line *unused = NULL;
-    bool is_recent = false;
-
-    pthread_mutex_lock(&lock);
-    for (struct recent_line *line = recents; line < recents + RECENTS_COUNT; line++) {
-        is_recent |= line->hash == hash && line->until_ms > now_ms;
-        if (line->until_ms <= now_ms)
-            unused = line;
-    }
-    if (unused && !is_recent)
-        *unused = (struct recent_line){hash, now_ms + REPEAT_MS};
-    pthread_mutex_unlock(&lock);
-
-    return unused && !is_recent;
+static bool is_due(const struct request *r, const char *subject) {
+    static struct log_window window = LOG_WINDOW_INIT;
+    int64_t unused;
+    return session_may_log(r->session, &window, r->client_id, log_key(0, str_of(subject)), 0, &unused);
 }
 
-bool missing_is_due(enum missing_feature feature, struct str client_id) {
-    return feature != MISSING_NOTHING && is_due(missing_name(feature), client_id);
-}
+void missing_warn(struct request *r, enum missing_feature feature) {
+    if (feature == MISSING_NOTHING)
+        return;
 
-void missing_warn(const struct request *r, enum missing_feature feature) {
-    if (missing_is_due(feature, r->client_id))
+    r->missing = feature;
+    if (is_due(r, missing_name(feature)))
         log_line(LOG_WARN, "kafka", "a client needs a feature that this server lacks",
                  LTEXT("feature", missing_name(feature)), LSTR("client", r->client_id),
-                 LTEXT("api", r->api->name), LTEXT("solution", missing_solution(feature)));
+                 LTEXT("api", r->api->name), LTEXT("solution", missing_solution(feature)),
+                 LTEXT("peer", session_peer(r->session)));
 }
 
 void missing_warn_of_cut(const struct request *r, const char *name, int64_t asked, int64_t used) {
     assert(used < asked);
-    if (is_due(name, r->client_id))
+    if (is_due(r, name))
         log_line(LOG_WARN, "kafka", "a client's value is above a limit, and was reduced", LTEXT("name", name),
                  LINT("asked", asked), LINT("used", used), LSTR("client", r->client_id));
 }

@@ -1,6 +1,6 @@
 /*
  * Warnings for what Kafka has and this server lacks (D18-12). Many clients show only the name of an error code,
- * so the log names the client, the feature and the way out. Any thread.
+ * so the log names the client, the feature and the way out. On the handler's loop.
  */
 #ifndef KAFKA_MISSING_H
 #define KAFKA_MISSING_H
@@ -33,10 +33,7 @@ enum missing_feature {
  * The request is refused for lack of this feature. Logs a warning, at most once a minute for a feature and a
  * client id. No effect for MISSING_NOTHING.
  */
-void missing_warn(const struct request *r, enum missing_feature feature);
-
-/* The limit of missing_warn, for a warning that the caller writes. True counts as a written line. */
-bool missing_is_due(enum missing_feature feature, struct str client_id);
+void missing_warn(struct request *r, enum missing_feature feature);
 
 /* The feature of an API that is not served, or MISSING_NOTHING. */
 enum missing_feature missing_of_api(int16_t key);

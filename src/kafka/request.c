@@ -11,7 +11,6 @@
 #include "kafka/metrics.h"
 #include "kafka/session.h"
 #include "net/loop.h"
-#include "net/refusals.h"
 #include "wire/codec.h"
 #include "wire/header.h"
 
@@ -265,13 +264,23 @@ void request_run(struct request *r) {
 
 /* ---- the end ---- */
 
+static void request_measure(struct request *r) {
+    const int64_t now_us = clock_us();
+    metrics_request(r->session->metrics, r, now_us);
+
+    /* After ApiVersions of an unknown version, the next request names the client's library. */
+    struct client_entry *client = r->in ? session_client(r->session) : r->session->client;
+    if (client)
+        client_entry_count(client, r->frame_bytes, (int64_t)r->write.out.bytes, now_us / 1000);
+}
+
 /* On the connection's loop. */
 static void request_finish(struct op *op) {
     struct request *r = container_of(op, struct request, move);
     assert(r->outcome == REQUEST_RUNNING);
     r->outcome = r->ended;
     r->session->will_close |= r->outcome == REQUEST_CLOSES;
-    if (r->outcome == REQUEST_CLOSES)
+    if (r->outcome == REQUEST_CLOSES && !r->is_reported)
         session_warn(r->session, &(struct session_warning){
                                      .why = r->over_budget ? "the memory budget is used up" : r->close_reason,
                                      .setting = r->over_budget ? "IGGY_KAFKA_MEMORY_BUDGET" : NULL,
@@ -281,12 +290,7 @@ static void request_finish(struct op *op) {
                                      .bytes = r->frame_bytes,
                                  });
     if (r->api)
-        metrics_request(r->session->metrics, r, clock_us());
-    if (r->api && r->denial) {
-        char reason[96];
-        snprintf(reason, sizeof reason, "%s: %s", r->api->name, refusal_text(r->denial).ptr);
-        refusals_add(session_peer(r->session), r->session->name, r->user ? r->user->name : "", reason);
-    }
+        request_measure(r);
     r->parked = NULL;
     session_advance(r->session);
 }
@@ -326,7 +330,8 @@ void request_reply_as(struct request *r, int16_t version, const void *out) {
         request_close(r, status_text(st)); /* B-45 */
         return;
     }
-    metrics_response(request_metrics(r), r, version, out);
+    if (metrics_response(request_metrics(r), r, version, out))
+        failures_report(r, version, out);
 
     /* A bare answer has no room for an error, so a refusal only closes the connection. */
     request_end(r, r->is_bare && r->is_last ? REQUEST_SILENT : REQUEST_ANSWERED);

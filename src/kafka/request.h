@@ -15,6 +15,7 @@
 #include "base/arena.h"
 #include "base/rbuf.h"
 #include "kafka/api.h"
+#include "kafka/failure.h"
 #include "kafka/missing.h"
 #include "kafka/server.h"
 #include "net/conn.h"
@@ -51,6 +52,7 @@ struct request {
     void (*on_turn)(struct request *r); /* of request_has_turn */
     void (*at_end)(struct request *r);  /* runs just before the memory is freed; may be NULL */
     void *state;                        /* the handler's, for at_end */
+    struct failure_details failure;     /* the handler may set these before it responds */
 
     struct session *session; /* the rest is for session.c and request.c */
     struct loop *conn_loop;
@@ -65,11 +67,11 @@ struct request {
     bool over_budget;        /* quota has refused memory */
     bool is_bare;            /* a SASL token without a header, which is handled as SaslAuthenticate v0 */
     bool is_last;            /* the connection closes after the response */
-    int16_t denial;          /* an error code of the response that means a missing right; or KERR_NONE */
+    bool is_reported;        /* failures_report has reported a refusal */
     enum request_state outcome;
     enum request_state ended;     /* the outcome, until the connection's loop knows it */
     const char *close_reason;     /* with REQUEST_CLOSES */
-    enum missing_feature missing; /* the same, for an API that is not served */
+    enum missing_feature missing; /* the feature for which the request is refused */
     struct op move;               /* from one loop to the other */
 };
 
@@ -85,7 +87,7 @@ void request_reply_last(struct request *r, const void *out);
 /* Ends without a response: Produce with acks=0. */
 void request_no_reply(struct request *r);
 
-/* Closes the connection after the responses to earlier requests. Logs the reason once for each client id. */
+/* Closes the connection after the responses to earlier requests. Logs the reason (B-14). */
 void request_close(struct request *r, const char *why);
 void request_close_version(struct request *r); /* the version is not served (B-33) */
 

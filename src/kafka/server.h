@@ -33,7 +33,7 @@ struct kafka {
     struct budget *fetches; /* owned; records that were read for Fetches and not yet sent to the clients */
     int64_t fetches_bytes;  /* the size of that budget */
     _Atomic uint64_t sessions_opened; /* since the start */
-    _Atomic uint64_t warned[256];     /* for session_warn: hashes of client id and reason */
+    struct client_table *clients;     /* owned; kafka/clients.h */
 };
 
 struct kafka_loop {

@@ -1,13 +1,11 @@
 #include "kafka/session.h"
 
 #include "base/be.h"
-#include "base/crc32c.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "kafka/metrics.h"
 #include "net/guess.h"
 #include "net/loop.h"
-#include "net/refusals.h"
 
 #define REQUEST_BYTES_MIN 8 /* of a header */
 #define CONNECTION_SHARE  8 /* one connection's requests use at most about 1/8 of the memory budget */
@@ -21,38 +19,6 @@
 #define PIPELINED_CONNECTION_BYTES ((int64_t)32 << 10)
 
 /* ---- why a connection closes ---- */
-
-void session_warn(struct session *s, const struct session_warning *w) {
-    static struct log_limit limit;
-    uint32_t client = crc32c(0, s->name, strlen(s->name)), cause = crc32c(client, w->why, strlen(w->why));
-    uint64_t key = (uint64_t)client << 32 | cause;
-    _Atomic uint64_t *warned = &s->kafka->warned[cause % COUNT_OF(s->kafka->warned)];
-    int64_t suppressed = 0;
-    enum log_level level = LOG_DEBUG;
-    if (w->missing) {
-        level = missing_is_due(w->missing, str_of(s->name)) ? LOG_WARN : LOG_DEBUG;
-    } else if (atomic_load(warned) != key && log_limit_pass(&limit, LOG_LIMIT_MS, &suppressed)) {
-        atomic_store(warned, key);
-        level = LOG_WARN;
-    }
-    refusals_add(session_peer(s), s->name, s->login.user.name, w->why);
-
-    struct log_field more[3] = {0}, *next = more;
-    if (w->served.len > 0) {
-        *next++ = LSTR("asked", w->asked);
-        *next++ = LSTR("served", w->served);
-    }
-    if (w->missing) {
-        assert(next == more);
-        *next++ = LTEXT("feature", missing_name(w->missing));
-        *next++ = LTEXT("solution", missing_solution(w->missing));
-    }
-    if (w->setting)
-        *next = LTEXT("setting", w->setting);
-    log_line(level, "kafka", "connection closes", LTEXT("why", w->why), LSTR("client", str_of(s->name)),
-             LTEXT("peer", session_peer(s)), LTEXT("api", w->api ? w->api : "?"), LINT("version", w->version),
-             LINT("bytes", w->bytes), LINT("suppressed", suppressed), more[0], more[1], more[2]);
-}
 
 static void session_on_limit(struct conn *c, enum conn_limit limit, const uint8_t *head) {
     struct session *s = conn_user(c);
@@ -131,6 +97,7 @@ static void session_free_if_done(struct session *s) {
         return;
     list_remove(&s->link);
     fetch_session_release(&s->fetch_session, s->kafka);
+    client_table_leave(s->kafka->clients, s->client);
     mem_free(s->login.scram);
     mem_free(s);
 }
@@ -208,6 +175,7 @@ static void session_on_open(struct conn *c) {
     s->listener = listener;
     s->metrics = here->metrics;
     s->conn = c;
+    snprintf(s->peer, sizeof s->peer, "%s", conn_peer(c));
     s->number = atomic_fetch_add(&k->sessions_opened, 1) + 1;
     list_init(&s->requests);
     list_push_tail(&here->sessions, &s->link);

@@ -13,14 +13,17 @@
 #ifndef KAFKA_SESSION_H
 #define KAFKA_SESSION_H
 
+#include "base/log_window.h"
+#include "base/logging.h"
+#include "kafka/clients.h"
 #include "kafka/fetch_session.h"
 #include "kafka/fetch_turn.h"
 #include "kafka/fetch_window.h"
 #include "kafka/login.h"
 #include "kafka/request.h"
 
-#define SESSION_NAME_BYTES 64
-#define FRAME_PREFIX       4 /* bytes of the length at the beginning of each request and response (B-1) */
+#define SESSION_NAME_BYTES 160 /* the ids of Kafka Streams are long, and differ at their end */
+#define FRAME_PREFIX       4   /* bytes of the length at the beginning of each request and response (B-1) */
 
 struct session {
     struct kafka *kafka;
@@ -39,26 +42,51 @@ struct session {
     struct fetch_session fetch_session;
     struct fetch_turn fetch_turn;
     struct fetch_window fetch_window;
-    char name[SESSION_NAME_BYTES]; /* client id of the first request, cut; terminated */
-    bool ending;                   /* the server reads no more requests from this connection */
-    _Atomic bool is_canceled;      /* by session_cancel; any thread reads it */
-    bool leaving;                  /* the client sends no more requests */
-    bool closing;                  /* a response that closes the connection was reached */
-    bool will_close;               /* such a response waits; no later batch may pass its request (G-6) */
-    bool overlaps;                 /* it has had several requests in flight */
-    bool may_expect_logins;        /* librdkafka has only asked for ApiVersions, which listed no logins */
-    const struct request *alone;   /* later requests wait until its response is written; NULL: none */
+    char name[SESSION_NAME_BYTES];         /* client id of the first request, cut; terminated */
+    char peer[CONN_ADDRESS_BYTES];         /* of conn_peer */
+    char library[48], library_version[48]; /* from ApiVersions, cut; "": not known */
+    struct client_entry *client;           /* of session_client */
+    bool ending;                           /* the server reads no more requests from this connection */
+    _Atomic bool is_canceled;              /* by session_cancel; any thread reads it */
+    bool leaving;                          /* the client sends no more requests */
+    bool closing;                          /* a response that closes the connection was reached */
+    bool will_close;             /* such a response waits; no later batch may pass its request (G-6) */
+    bool overlaps;               /* it has had several requests in flight */
+    bool may_expect_logins;      /* librdkafka has only asked for ApiVersions, which listed no logins */
+    const struct request *alone; /* later requests wait until its response is written; NULL: none */
 };
 
 extern const struct conn_protocol session_protocol; /* for the listener */
 
 /* The client's address, for logs. */
 static inline const char *session_peer(const struct session *s) {
-    return s->conn ? conn_peer(s->conn) : "gone";
+    return s->peer;
 }
 
 /* Call this when a request has its outcome: sends every finished response at the head of the queue. */
 void session_advance(struct session *s);
+
+/* Cancels what the requests wait for. */
+void session_cancel(struct session *s);
+
+/* ---- session_report.c; on the connection's loop, or on that of a request that runs alone ---- */
+
+/* Adds the connection to the table of clients, once. NULL: not authenticated yet, or no memory. */
+struct client_entry *session_client(struct session *s);
+
+/* Shows an error in the console. */
+void session_note_error(struct session *s, const struct client_error *e);
+
+/*
+ * As log_window_pass, with the shares of B-71: a client gets one line in a window for each kind of error and
+ * each subject, such as a topic. Both are from log_key.
+ */
+bool session_may_log(const struct session *s, struct log_window *w, struct str client_id, uint32_t kind,
+                     uint32_t subject, int64_t *suppressed_out) MUST_USE;
+
+/* For a failed authentication: as log_limit_pass, but a client's first line for a reason need not wait. */
+bool session_may_log_refusal(const struct session *s, struct log_limit *limit, const char *reason,
+                             int64_t *suppressed_out) MUST_USE;
 
 /* Why the connection closes. */
 struct session_warning {
@@ -71,11 +99,8 @@ struct session_warning {
     struct str asked, served; /* the client's choice, and the choices that it has; served empty: none */
 };
 
-/* Logs a warning, once for each client id and reason, and then at debug level. */
+/* Logs a warning, once a minute for each client and reason, and otherwise at debug level. */
 void session_warn(struct session *s, const struct session_warning *w);
-
-/* Cancels what the requests wait for. */
-void session_cancel(struct session *s);
 
 /* ---- request.c, for session.c ---- */
 

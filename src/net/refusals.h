@@ -8,13 +8,18 @@
 
 /* Texts are cut and terminated; "": not known. Clients choose some of them, so they may not be UTF-8. */
 struct refused_client {
-    char peer[48], client[64], user[64], reason[160];
-    int64_t wall_ms; /* of the latest refusal */
-    int64_t count;   /* of refusals with these texts */
+    char peer[48], client[160], user[64], topic[256], group[256], reason[320];
+    const char *error, *setting; /* static, or NULL; error: the name of a Kafka error code */
+    int64_t wall_ms;             /* of the latest refusal */
+    int64_t count; /* of refusals of this client and subject, with this error or else this reason */
 };
 
 /* Copies the texts. peer: "IP:port", of which the port is dropped. */
 void refusals_add(const char *peer, const char *client, const char *user, const char *reason);
+
+/* The same in two steps, between which the caller can set further texts. */
+struct refused_client refusal_of(const char *peer, const char *client, const char *user, const char *reason);
+void refusals_put(const struct refused_client *row);
 
 /* The newest first. Returns their number. */
 int refusals_list(struct refused_client out[REFUSALS_MAX]);

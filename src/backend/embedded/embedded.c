@@ -23,6 +23,13 @@
 static void upkeep_run(struct embedded *b);
 static void sync_run(struct embedded *b);
 
+static struct str embedded_topic_name(struct backend *b, const struct uuid *id, struct arena *a) {
+    struct topic *t = store_topic_by_id(container_of(b, struct embedded, base)->store, id);
+    const struct str name = t ? arena_text(a, topic_info(t)->name_str) : STR_NULL;
+    topic_unref(t);
+    return name;
+}
+
 static const struct backend_ops embedded_ops = {
     .name = "embedded",
     .controller = true,
@@ -42,6 +49,7 @@ static const struct backend_ops embedded_ops = {
     .commit = embedded_commit,
     .committed = embedded_committed,
     .groups = embedded_groups,
+    .topic_name = embedded_topic_name,
     .group_has_offsets = embedded_group_has_offsets,
     .configure_groups = embedded_configure_groups,
     .group_settings = embedded_group_settings,

@@ -80,6 +80,7 @@ static const struct backend_ops iggy_ops = {
     .write_metrics = iggy_write_metrics,
     .stream_id = iggy_stream_id,
     .iggy_protocol = iggy_protocol,
+    .topic_name = metadata_topic_name,
     .distance = iggy_distance_op,
 };
 

@@ -50,11 +50,21 @@ import { queryText } from "./address.js";
  *     gateways: Gateway[],
  *     disk: {free_bytes: number, size_bytes: number} | null,
  *     iggy_nodes: {address: string, state: string}[] | null,
- *     refused: {at: number, count: number, peer: string, client: string | null, user: string | null,
- *         reason: string}[] | null}} Overview
+ *     refused: Refusal[] | null}} Overview
+ *
+ * @typedef {{at: number, error: string | null, topic: string | null, group: string | null,
+ *     setting: string | null}} Failure
+ * @typedef {Failure & {count: number, peer: string, client: string | null, user: string | null,
+ *     reason: string}} Refusal
+ * @typedef {{total: number, per_second: number}} Load
+ * @typedef {{client: string | null, peer: string, user: string | null, library: string | null,
+ *     version: string | null, connections: number, seen_at: number | null, requests: Load, bytes_in: Load,
+ *     bytes_out: Load, errors: number,
+ *     last_error: Failure & {api: string | null, cause: string | null, is_refusal: boolean} | null}} Client
  *
  * @typedef {{overview: Overview, topics: {topics: List<TopicRow>}, topic: Topic, records: Records,
  *     groups: {groups: List<GroupRow>, gateways: Gateway[]}, group: Group,
+ *     clients: {node_id: number, sees_all: boolean, clients: List<Client>},
  *     ends: {id: string, partitions: List<End>}}} Routes
  */
 

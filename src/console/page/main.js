@@ -2,6 +2,7 @@
 
 import { addressWith, currentAddress } from "./address.js";
 import { ApiError } from "./api.js";
+import { clientsView } from "./clients.js";
 import { el, update } from "./dom.js";
 import { clock } from "./format.js";
 import { groupView, groupsView } from "./groups.js";
@@ -26,6 +27,7 @@ const VIEWS = new Map([
     ["records", { page: "Records", load: recordsView }],
     ["groups", { page: "Groups", load: groupsView }],
     ["group", { page: "Groups", load: groupView }],
+    ["clients", { page: "Clients", load: clientsView }],
 ]);
 
 /** @type {Record<number, string>} */

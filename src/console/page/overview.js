@@ -1,6 +1,7 @@
 // Overview: is the server well?
 
 import { get } from "./api.js";
+import { refusedCard } from "./clients.js";
 import { el } from "./dom.js";
 import { count, dateTime, duration, rounded, size } from "./format.js";
 import { clusterNotice, groupTable, rebalancingTable } from "./groups.js";
@@ -90,32 +91,6 @@ function serversCard({ gateways, iggy_nodes }) {
                 line("Iggy node", address, badge(state, { up: "good", down: "bad", outvoted: "bad" }[state] ?? "")),
             ),
         ),
-    );
-}
-
-/** @param {NonNullable<Overview["refused"]>} refused */
-function refusedCard(refused) {
-    if (!refused.length) {
-        return card(
-            "Refused clients",
-            empty("None so far", "A refused client appears here with the reason."),
-        );
-    }
-
-    return card(
-        "Refused clients",
-        table(refused, (row) => [row.peer, row.client, row.user, row.reason].join(), [
-            {
-                title: "Reason and client",
-                style: "name",
-                cell: ({ reason, client, user, peer, at }) => [
-                    reason,
-                    el("small", {}, [client, user && `user ${user}`, peer].filter(Boolean).join(" · ")),
-                    el("small", {}, dateTime(at).slice(0, 19)),
-                ],
-            },
-            { title: "Times", style: "number", cell: (row) => count(row.count) },
-        ]),
     );
 }
 

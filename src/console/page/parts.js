@@ -104,8 +104,8 @@ export function barColumn(rows, valueOf, tone) {
  * @param {(row: Row) => string | number} keyOf identifies a row across refreshes
  * @param {Column<Row>[]} columns
  */
-export function table(rows, keyOf, columns) {
-    const order = currentAddress().query.sort ?? "name";
+export function table(rows, keyOf, columns, defaultSort = "name") {
+    const order = currentAddress().query.sort ?? defaultSort;
     const titles = columns.map(({ title, style = "", sort }) =>
         el(
             `th.${style}`,

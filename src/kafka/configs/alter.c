@@ -62,9 +62,8 @@ static void check_node(struct alter *a, struct alter_resource *x) {
     if (problem.len >= 0)
         set_outcome(x, KERR_INVALID_REQUEST, problem);
     else if (!is_broker && x->entries_count > 0 && str_equal(x->entries[0].key, STR("root")))
-        set_outcome(
-            x, KERR_INVALID_CONFIG,
-            admin_cannot(a->request, "The log level is set at the start, with IGGY_KAFKA_LOG_LEVEL."));
+        set_outcome(x, KERR_INVALID_CONFIG,
+                    STR("The log level is set at the start, with IGGY_KAFKA_LOG_LEVEL."));
     else if (!is_broker && x->entries_count > 0)
         print_outcome(a, x, KERR_INVALID_CONFIG, "Logger %.*s does not exist!", x->entries[0].key.len,
                       x->entries[0].key.ptr);
@@ -72,7 +71,7 @@ static void check_node(struct alter *a, struct alter_resource *x) {
         set_outcome(x, KERR_NONE, STR_NULL);
 }
 
-static void refuse_client_metrics(const struct request *r, struct alter_resource *x) {
+static void refuse_client_metrics(struct request *r, struct alter_resource *x) {
     set_outcome(x, KERR_INVALID_REQUEST, STR("This server does not collect metrics of clients."));
     missing_warn(r, MISSING_CLIENT_METRICS);
 }

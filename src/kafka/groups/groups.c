@@ -14,7 +14,8 @@ struct groups {
     struct coordinator *coordinator; /* owned */
     /* Guards the coordinator. Its own loop locks. Other loops only trylock, so none of them blocks. */
     pthread_mutex_t lock;
-    atomic_int posted; /* jobs that were posted to the coordinator's loop and have not begun */
+    struct groups_job *beginning; /* inside its begin, until it ends; only on the coordinator's loop */
+    atomic_int posted;            /* jobs that were posted to the coordinator's loop and have not begun */
     struct loop *loop;
     struct timer timer;
     struct group_saves saves;
@@ -155,14 +156,24 @@ static void job_begin(struct op *op) {
     struct groups *g = job->groups;
     atomic_fetch_sub(&g->posted, 1);
     pthread_mutex_lock(&g->lock);
+    g->beginning = job;
     job->begin(job, g->coordinator, clock_ms());
+    g->beginning = NULL;
     groups_unlock(g);
+}
+
+bool groups_note_setting(struct groups *g, const char *setting) {
+    if (g->beginning)
+        g->beginning->setting = setting;
+    return g->beginning != NULL;
 }
 
 static void job_on_end(struct op *op);
 static void job_on_canceled(struct op *op);
 
 void groups_job_end(struct groups_job *job) {
+    if (job->groups && job->groups->beginning == job)
+        job->groups->beginning = NULL;
     job->is_ended = true;
     op_init(&job->post, job->op.loop, job_on_end);
     loop_post(&job->post);

@@ -27,6 +27,9 @@ void groups_attach(struct groups *g, struct coordination *coordination);
 /* For coordinator_settings.changed. */
 void groups_changed(struct groups *g, struct str group);
 
+/* For coordinator_settings.refused: names the setting in the job that is beginning. False: there is none. */
+bool groups_note_setting(struct groups *g, const char *setting) MUST_USE;
+
 /* Whether the backend has the last change of the group. Only inside the `begin` of a job. */
 bool groups_is_saved(const struct groups *g, struct str group);
 
@@ -46,6 +49,7 @@ struct groups_job {
     bool any_loop;
     enum group_outcome
         refusal; /* in done, after groups_job_end_saved: if not GROUP_OK, the response is this error */
+    const char *setting; /* in done: static; the setting that has refused the call; NULL: none */
 
     struct groups *groups; /* the rest is groups.c's */
     groups_begin_fn *begin;

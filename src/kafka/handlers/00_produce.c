@@ -8,6 +8,8 @@
  * - One record batch v2 for each partition (KIP-98). No transactions: a transactional id gets 35 for all partitions (D1-1).
  * - Versions 0-2 are listed but not served: the connection is closed (B-31, B-36). The stub is less strict.
  */
+#include <inttypes.h>
+
 #include "base/clock.h"
 #include "kafka/errors.h"
 #include "kafka/metrics.h"
@@ -36,12 +38,14 @@ struct produce {
 
 static void produce_answer(struct produce *p, bool has_failed) {
     struct request *r = p->request;
-    if (produce_in(r)->acks != 0)
+    if (produce_in(r)->acks != 0) {
         produce_reply(r, &p->out);
-    else if (!has_failed)
+    } else if (!has_failed) {
         request_no_reply(r);
-    else
+    } else {
+        failures_report(r, r->version, &p->out);
         request_close(r, "acks 0 and a partition failed");
+    }
 }
 
 /* The text for each record for which its batch was refused (KIP-467): it is too late, or has no key. */
@@ -94,6 +98,37 @@ done:
     scratch_release(&scratch);
 }
 
+/* Gives the log the numbers and the setting behind the first refused batch. */
+static void produce_explain(struct request *r, const struct backend_append_part *part, const int16_t *code) {
+    struct failure_details *d = &r->failure;
+    struct batch batch;
+    if (d->code)
+        return;
+
+    if (part->status == ST_TOO_BIG) {
+        const bool is_topics_limit = part->reason && strstr(part->reason, "of the topic");
+        d->cause = arena_printf(&r->arena, "%s. It has %d bytes as sent.",
+                                part->reason ? part->reason : "The batch is too large", part->records.len);
+        d->setting = is_topics_limit ? "max.message.bytes"
+                     : r->kafka->settings.replicates
+                         ? "IGGY_KAFKA_MAX_FRAME_SIZE, IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE"
+                         : "IGGY_KAFKA_MAX_FRAME_SIZE";
+    } else if (part->status == ST_NO_KEY) {
+        d->cause = STR("A record has no key, and the topic is compacted.");
+        d->setting = "cleanup.policy";
+    } else if (part->status == ST_BAD_TIMESTAMP && !batch_read(part->records, &batch) &&
+               !batch.log_append_time) {
+        const bool is_ahead = batch.max_timestamp > part->timestamp_max;
+        d->cause = arena_printf(&r->arena,
+                                "A timestamp is too far %s the broker's clock. The batch has %" PRId64
+                                ", and the clock shows %" PRId64 " ms.",
+                                is_ahead ? "ahead of" : "behind",
+                                is_ahead ? batch.max_timestamp : batch.base_timestamp, clock_wall_ms());
+        d->setting = is_ahead ? "message.timestamp.after.max.ms" : "message.timestamp.before.max.ms";
+    }
+    d->code = d->setting ? code : NULL;
+}
+
 static void produce_count(const struct produce *p) {
     const int64_t now_us = clock_us(), took_us = now_us - p->request->started_us;
     int64_t values[TRAFFIC_VALUES] = {
@@ -126,6 +161,8 @@ static void produce_on_stored(struct op *op) {
             out->log_start_offset = part->start_offset;
             if (part->status && part->reason)
                 out->error_message = str_of(part->reason);
+            if (part->status)
+                produce_explain(p->request, part, &out->error_code);
             if (part->status == ST_TRANSACTIONAL)
                 missing_warn(p->request, MISSING_TRANSACTIONS);
             if (part->status == ST_BAD_TIMESTAMP || part->status == ST_NO_KEY)
@@ -140,7 +177,7 @@ static void produce_on_stored(struct op *op) {
 /* ---- the request ---- */
 
 /* The error for all partitions, before any of them is checked. */
-static int16_t produce_refusal(const struct request *r) {
+static int16_t produce_refusal(struct request *r) {
     const struct produce_req *in = produce_in(r);
     if (in->transactional_id.len > 0) {
         missing_warn(r, MISSING_TRANSACTIONS);

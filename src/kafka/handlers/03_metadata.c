@@ -16,11 +16,11 @@
 #include "kafka/missing.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
+#include "kafka/session.h"
 #include "kafka/topic_name.h"
 #include "net/loop.h"
 #include "net/timer.h"
 
-#define HINT_PERIOD_MS   60000
 #define METADATA_WAIT_MS 20000 /* D4-3 */
 #define VIEW_POLL_MS     20
 #define STALE_MAX        4 /* responses of a gateway that is cut off, on one connection (D4-13) */
@@ -205,7 +205,7 @@ static void metadata_on_turn(struct request *r) {
 
 /* Kafka creates such topics by default, and the client only waits. */
 static void hint_at_auto_creation(const struct metadata *m) {
-    static struct log_limit limit;
+    static struct log_window window = LOG_WINDOW_INIT;
     const struct request *r = m->request;
     int64_t suppressed;
     if (r->kafka->settings.auto_create_topics || !metadata_in(r)->allow_auto_topic_creation ||
@@ -215,10 +215,11 @@ static void hint_at_auto_creation(const struct metadata *m) {
     for (const struct backend_topics_part *p = m->topics.parts; p < m->topics.parts + m->topics.parts_count;
          p++)
         if (p->status == ST_NOT_FOUND && !p->must_exist && p->topic.len > 0 &&
-            log_limit_pass(&limit, HINT_PERIOD_MS, &suppressed))
+            session_may_log(r->session, &window, r->client_id, 0, 0, &suppressed))
             log_line(LOG_INFO, "kafka",
                      "a client asks for a topic that does not exist, and it is not created",
                      LSTR("topic", p->topic), LTEXT("setting", "IGGY_KAFKA_AUTO_CREATE_TOPICS"),
+                     LSTR("client", r->client_id), LTEXT("peer", session_peer(r->session)),
                      LINT("suppressed", suppressed));
 }
 

@@ -18,7 +18,7 @@
 
 enum key_type { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2 };
 
-static struct find_coordinator_res_coordinator coordinator_of(const struct request *r, struct str key) {
+static struct find_coordinator_res_coordinator coordinator_of(struct request *r, struct str key) {
     struct broker broker;
     const int8_t type = find_coordinator_in(r)->key_type;
     struct find_coordinator_res_coordinator out = {.key = key, .node_id = -1, .port = -1};

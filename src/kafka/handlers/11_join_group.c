@@ -79,6 +79,7 @@ static void join_begin(struct groups_job *job, struct coordinator *c, int64_t no
 static void join_on_back(struct op *op) {
     struct joining *j = container_of(op, struct joining, job.op);
     j->request->parked = NULL;
+    j->request->failure.setting = j->job.setting;
     if (j->job.refusal)
         j->out = join_refused(kerr_of_group(j->job.refusal));
     join_answer(j->request, &j->out);
@@ -106,6 +107,7 @@ static void join_on_turn(struct request *r) {
         return;
     for (int32_t i = 0; i < in->protocols_count; i++)
         protocols[i] = (struct group_protocol){in->protocols[i].name, in->protocols[i].metadata};
+    failure_keep_group(r, in->group_id);
     j->request = r;
     j->join = (struct group_join){
         .call.done = join_done,

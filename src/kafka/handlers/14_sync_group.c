@@ -49,6 +49,7 @@ static void sync_refuse(struct request *r, int16_t code) {
 static void sync_on_back(struct op *op) {
     struct syncing *s = container_of(op, struct syncing, job.op);
     s->request->parked = NULL;
+    s->request->failure.setting = s->job.setting;
     if (s->job.refusal)
         sync_refuse(s->request, kerr_of_member(s->job.refusal));
     else
@@ -69,6 +70,7 @@ void sync_group_handle(struct request *r) {
     for (int32_t i = 0; i < in->assignments_count; i++)
         assignments[i] =
             (struct group_assignment){in->assignments[i].member_id, in->assignments[i].assignment};
+    failure_keep_group(r, in->group_id);
     s->request = r;
     s->sync = (struct group_sync){
         .call.done = sync_done,

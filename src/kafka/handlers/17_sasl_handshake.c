@@ -41,8 +41,12 @@ void sasl_handshake_handle(struct request *r) {
     struct str names[LOGIN_MECHANISMS_MAX];
     if (!r->listener->has_logins) {
         refusals_add(session_peer(r->session), r->session->name, "", NO_LOGINS);
-        log_line_limited(LOG_WARN, "kafka", NO_LOGINS, LSTR("client", r->client_id),
-                         LTEXT("peer", session_peer(r->session)), LTEXT("setting", LOGINS_SETTING));
+        static struct log_limit limit;
+        int64_t suppressed;
+        if (session_may_log_refusal(r->session, &limit, NO_LOGINS, &suppressed))
+            log_line(LOG_WARN, "kafka", NO_LOGINS, LSTR("client", r->client_id),
+                     LTEXT("peer", session_peer(r->session)), LTEXT("setting", LOGINS_SETTING),
+                     LINT("suppressed", suppressed));
     }
     if (l->state == LOGIN_DONE && l->expires_ms == 0) {
         sasl_handshake_reply(r, &out);

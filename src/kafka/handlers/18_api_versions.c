@@ -8,6 +8,7 @@
  */
 #include <ctype.h>
 
+#include "base/utf8.h"
 #include "kafka/features.h"
 #include "kafka/session.h"
 
@@ -58,6 +59,14 @@ static bool is_librdkafka(const struct request *r) {
            (str_equal(name, STR("librdkafka")) || str_begins_with(name, STR("confluent-kafka")));
 }
 
+static void note_library(struct request *r) {
+    const struct api_versions_req *in = api_versions_in(r);
+    struct session *s = r->session;
+    s->may_expect_logins = !r->listener->has_logins && is_librdkafka(r);
+    utf8_copy(in->client_software_name, s->library, sizeof s->library);
+    utf8_copy(in->client_software_version, s->library_version, sizeof s->library_version);
+}
+
 void api_versions_handle(struct request *r) {
     struct api_versions_res out = {.error_code = api_versions_error(r), .finalized_features_epoch = -1};
     if (out.error_code == KERR_UNSUPPORTED_VERSION) {
@@ -70,7 +79,7 @@ void api_versions_handle(struct request *r) {
     }
     if (out.error_code == KERR_NONE) {
         if (r->loop == r->conn_loop)
-            r->session->may_expect_logins = !r->listener->has_logins && is_librdkafka(r);
+            note_library(r);
 
         int32_t count;
         const struct api *rows = api_all(&count);

@@ -51,10 +51,8 @@ static void create_reply(struct user_admin *u) {
     struct creating *c = container_of(u, struct creating, admin);
     struct create_acls_res_result result;
     result.error_code = user_admin_error(u->status, &result.error_message);
-    if (u->status)
-        log_line_limited(LOG_WARN, "kafka", "ACLs not created", LTEXT("by", u->request->user->name),
-                         LSTR("cause", result.error_message.len > 0 ? result.error_message
-                                                                    : str_of(status_text(u->status))));
+    u->request->failure.cause =
+        u->status && result.error_message.len <= 0 ? str_of(status_text(u->status)) : STR_NULL;
 
     for (int32_t i = 0; i < c->out.results_count; i++)
         if (!c->out.results[i].error_code)

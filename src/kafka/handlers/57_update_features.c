@@ -36,7 +36,7 @@ void update_features_handle(struct request *r) {
             (struct update_features_res_result){in->feature_updates[i].feature, KERR_NONE, STR_NULL};
         if (problem) {
             out.error_code = KERR_INVALID_UPDATE_VERSION;
-            out.error_message = admin_cannot(r, problem);
+            out.error_message = str_of(problem);
         }
     }
 

@@ -118,6 +118,7 @@ static void heartbeat_refuse(struct request *r, int16_t code, struct str message
 static void heartbeat_on_back(struct op *op) {
     struct consumer_beating *b = container_of(op, struct consumer_beating, job.op);
     struct request *r = b->request;
+    r->failure.setting = b->job.setting;
     if (b->answer.no_memory)
         request_close(r, status_text(ST_NO_MEMORY));
     else if (b->job.refusal)

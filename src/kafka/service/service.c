@@ -93,7 +93,7 @@ static void groups_on_change(void *ctx, struct str group) {
     groups_changed(((struct kafka *)ctx)->groups, group);
 }
 
-/* Clients get only an error code, and retry many of them without a word. */
+/* The line of the failed request names the setting. A restored group or an assignment has no request. */
 static void groups_on_refusal(void *ctx, enum group_limit limit) {
     static const char *const settings[] = {[LIMIT_SESSION_MIN] = "IGGY_KAFKA_GROUP_MIN_SESSION_TIMEOUT_MS",
                                            [LIMIT_SESSION_MAX] = "IGGY_KAFKA_GROUP_MAX_SESSION_TIMEOUT_MS",
@@ -106,10 +106,10 @@ static void groups_on_refusal(void *ctx, enum group_limit limit) {
                                            [LIMIT_UPGRADE] = "IGGY_KAFKA_GROUP_CONSUMER_MIGRATION_POLICY"};
     static struct log_limit lines[COUNT_OF(settings)];
     int64_t suppressed;
-    (void)ctx;
     assert(limit < COUNT_OF(settings));
 
-    if (log_limit_pass(&lines[limit], LOG_LIMIT_MS, &suppressed))
+    if (!groups_note_setting(((struct kafka *)ctx)->groups, settings[limit]) &&
+        log_limit_pass(&lines[limit], LOG_LIMIT_MS, &suppressed))
         log_line(LOG_WARN, "kafka", "a setting refuses a member of a consumer group",
                  LTEXT("setting", settings[limit]), LINT("suppressed", suppressed));
 }
@@ -188,7 +188,8 @@ enum status kafka_new(const struct kafka_settings *settings, struct kafka **out,
     k->node_id = settings->node_id;
     char *cluster_id = mem_text(str_of(settings->cluster_id));
     k->cluster_id = cluster_id ? str_of(cluster_id) : STR_NULL;
-    enum status st = cluster_id ? ST_OK : ST_NO_MEMORY;
+    k->clients = client_table_new();
+    enum status st = cluster_id && k->clients ? ST_OK : ST_NO_MEMORY;
     if (!st)
         st = budget_new(k->fetches_bytes, &k->fetches);
     if (!st)
@@ -278,6 +279,7 @@ void kafka_free(struct kafka *k) {
     for (int i = 0; k->per_loop && i <= k->settings.loops_count; i++)
         metrics_free(k->per_loop[i].metrics);
     mem_free(k->per_loop);
+    client_table_free(k->clients);
     budget_free(k->fetches);
     offset_expiry_free(k->offset_expiry);
     groups_free(k->groups);

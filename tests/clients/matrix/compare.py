@@ -40,6 +40,7 @@ BRIDGES = {
 SERVERS = {"kafka": {"kind": "kafka"}, "embedded": {"kind": "embedded", **SETTINGS}} | BRIDGES
 # The coordinator of groups is the same code on every backend. It uses the backend only to commit and to look up topics: group-resume and commit try that.
 ABOVE_THE_BACKEND = "group-(split|static|consumer|pattern).*"
+MISTAKES = r"XXX"
 OLD = "|".join(map(re.escape, OLD_DRIVERS))
 
 
@@ -110,6 +111,11 @@ def differences(kafka, ours, rules):
     return found, [f"exceptions.txt:{number}: did not occur: {' '.join(patterns)}" for number, patterns, *_ in rules if number not in used]
 
 
+def is_false_alarm(line):
+    """Only the scenarios that make a mistake on purpose may cause a warning about a client (B-70)."""
+    return "a client's request failed" in line and not re.search(MISTAKES, line)
+
+
 def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--on", choices=SERVERS, default="embedded")
@@ -135,6 +141,8 @@ def main():
         is_cluster = len(server.brokers) > 1
         os.environ["BROKERS_COUNT"] = str(server.count if is_cluster else 1)
         facts, wrong, summary = observe(server.balancer() if is_cluster else server.bootstrap, [clients, scenarios], logs)
+        if asked.on != "kafka":
+            wrong += [f"WARNING {line}" for broker in server.brokers for line in broker.lines(" warn ") if is_false_alarm(line)]
     if asked.record and not wrong:
         record(facts, clients)
     different, unused = differences(recorded(clients, scenarios), facts, exceptions(asked.on))

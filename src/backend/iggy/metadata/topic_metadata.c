@@ -19,6 +19,7 @@
 #include "net/loop.h"
 
 #define BUCKETS              256
+#define DROPPED_MAX          16
 #define ANSWER_BYTES_MAX     ((size_t)64 << 20) /* decoded: about 100 bytes for each partition */
 #define PARTITIONS_MAX       1000000            /* of an Iggy topic */
 #define MESSAGE_BYTES_UNSEEN 1024
@@ -47,6 +48,8 @@ struct metadata_cache {
     struct link names[BUCKETS], ids[BUCKETS];
     struct link unknown; /* topic_lookup: no entry has their id */
     struct listing_lookup listing;
+    struct topic_metadata *dropped[DROPPED_MAX]; /* references, or NULL; for metadata_topic_name */
+    uint64_t dropped_count;
 };
 
 static void entry_on_answer(struct op *op);
@@ -391,6 +394,15 @@ void metadata_unref(struct topic_metadata *m) {
         mem_free(m);
 }
 
+struct str metadata_topic_name(struct backend *b, const struct uuid *id, struct arena *a) {
+    struct bridge_loop *l = bridge_here(bridge_of(b));
+    const struct topic_metadata *m = metadata_cached(l, STR_NULL, id);
+    for (int i = 0; !m && i < DROPPED_MAX; i++)
+        if (l->metadata->dropped[i] && uuid_equal(&l->metadata->dropped[i]->facts.id, id))
+            m = l->metadata->dropped[i];
+    return m ? arena_text(a, m->name) : STR_NULL;
+}
+
 static void loop_invalidate(struct bridge_loop *l, struct str name, int32_t ignored) {
     struct entry *e = entry_find(l->metadata, name, NULL);
     (void)ignored;
@@ -399,6 +411,12 @@ static void loop_invalidate(struct bridge_loop *l, struct str name, int32_t igno
         return;
     if (e->request)
         e->request->invalidated = true;
+    if (e->metadata) {
+        struct topic_metadata **oldest = &l->metadata->dropped[l->metadata->dropped_count++ % DROPPED_MAX];
+        metadata_ref(e->metadata);
+        metadata_unref(*oldest);
+        *oldest = e->metadata;
+    }
     entry_set_metadata(l->metadata, e, NULL);
     entry_update(l->metadata, e);
 }
@@ -428,5 +446,7 @@ void metadata_cache_free(struct metadata_cache *cache) {
     for (int i = 0; cache && i < BUCKETS; i++)
         while (!list_empty(&cache->names[i]))
             entry_free(container_of(cache->names[i].next, struct entry, link));
+    for (int i = 0; cache && i < DROPPED_MAX; i++)
+        metadata_unref(cache->dropped[i]);
     mem_free(cache);
 }

@@ -68,6 +68,9 @@ static inline int64_t metadata_age_ms_max(const struct bridge_loop *l) {
 /* The cached metadata, however old, without a reference; NULL: none. Found as by a lookup. */
 struct topic_metadata *metadata_cached(struct bridge_loop *l, struct str name, const struct uuid *id);
 
+/* backend_topic_name. An error often invalidates the metadata, so the cache keeps its name for a while. */
+struct str metadata_topic_name(struct backend *b, const struct uuid *id, struct arena *a);
+
 /* The average size of a message, or a guess if there is none. */
 int64_t metadata_message_bytes(const struct partition_metadata *p);
 /* The offset after the last message, as far as the node that has answered knows it. See metadata/ends.h. */

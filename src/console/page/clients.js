@@ -1,0 +1,132 @@
+// Clients: who causes the load, and who fails?
+
+import { addressWith } from "./address.js";
+import { get } from "./api.js";
+import { el } from "./dom.js";
+import { count, dateTime, plural, rounded, size } from "./format.js";
+import { PAGE_ROWS, card, empty, heading, link, muted, pager, searchBox, table } from "./parts.js";
+
+/** @typedef {import("./api.js").Client} Client */
+
+const DEFAULT_SORT = "bytes_in";
+
+/** A small line of the facts that are known. @param {(string | null | false)[]} facts */
+function factLine(...facts) {
+    return el("small", {}, facts.filter(Boolean).join(" · "));
+}
+
+/** @param {number | null} time */
+function second(time) {
+    return dateTime(time).slice(0, 19);
+}
+
+/** @param {import("./api.js").Failure} failure */
+function subjectLine({ topic, group, setting, at }) {
+    return factLine(
+        group && `group ${group}`,
+        topic && `topic ${topic}`,
+        setting && `setting ${setting}`,
+        second(at),
+    );
+}
+
+/** @param {Client} client */
+function lastError({ last_error: last, errors }) {
+    if (!last) return null;
+
+    return [
+        el(last.is_refusal ? "span.refusal" : "span", {}, last.error ?? "Connection closed"),
+        muted(` ${last.error ? `in ${last.api} ` : ""}· ${plural(errors, "error")} in all`),
+        factLine(last.cause),
+        subjectLine(last),
+    ];
+}
+
+/** @param {Client} row */
+function identity(row) {
+    const { client, peer, user, library, version, connections } = row;
+    return [
+        el("strong", {}, client ?? muted("no client id")),
+        factLine(peer, user && `user ${user}`, library && `${library} ${version}`),
+        connections === 0 && factLine(`disconnected, last seen ${second(row.seen_at)}`),
+        el("div.narrow", {}, lastError(row)),
+    ];
+}
+
+/**
+ * @param {string} title
+ * @param {"requests" | "bytes_in" | "bytes_out"} sort
+ * @returns {import("./parts.js").Column<Client>}
+ */
+function loadColumn(title, sort) {
+    /** @param {number} amount */
+    const format = (amount) => (sort === "requests" ? rounded(amount) : size(Math.round(amount), 1000));
+    return {
+        title,
+        sort,
+        style: sort === "requests" ? "number.wide" : "number",
+        cell: (row) => [`${format(row[sort].per_second)}/s`, factLine(format(row[sort].total))],
+    };
+}
+
+/** @type {import("./parts.js").Column<Client>[]} */
+const COLUMNS = [
+    { title: "Client", style: "name", sort: "name", cell: identity },
+    { title: "Connections", style: "number.wide", sort: "connections", cell: (row) => count(row.connections) },
+    loadColumn("Requests", "requests"),
+    loadColumn("Bytes in", "bytes_in"),
+    loadColumn("Bytes out", "bytes_out"),
+    { title: "Last error", style: "name.wide", sort: "error", cell: lastError },
+];
+
+/** @type {import("./parts.js").View} */
+export async function clientsView({ search, sort = DEFAULT_SORT, skip }) {
+    const { clients, node_id, sees_all } = await get("clients", { search, sort, skip, limit: PAGE_ROWS });
+    const scope = `${plural(clients.total, "Kafka client")}${sees_all ? "" : " of your user"}`;
+
+    /** @param {Client} row */
+    const keyOf = (row) => JSON.stringify([row.client, row.peer, row.user, row.library, row.version]);
+    const none = () =>
+        search
+            ? empty("No client matches", `No client id, address, user or library contains “${search}”.`)
+            : empty("No clients to show", "A Kafka client appears here with its first request.");
+
+    return () => [
+        heading(
+            "Clients",
+            [
+                `${scope}, on this broker only (node ${node_id}). Each rate has its total below it. `,
+                el("a", { href: addressWith({ sort: "error", skip: null }) }, "Sort by last error"),
+            ],
+            searchBox("Search clients"),
+        ),
+        el(
+            "section.card",
+            {},
+            clients.total ? [table(clients.items, keyOf, COLUMNS, DEFAULT_SORT), pager(clients)] : none(),
+        ),
+    ];
+}
+
+/** For the overview. @param {import("./api.js").Refusal[]} refused */
+export function refusedCard(refused) {
+    /** @param {import("./api.js").Refusal} row */
+    const keyOf = (row) => JSON.stringify([row.peer, row.client, row.user, row.reason, row.topic, row.group]);
+
+    const content = refused.length
+        ? table(refused, keyOf, [
+              {
+                  title: "Client and reason",
+                  style: "name",
+                  cell: (row) => [
+                      el("strong", {}, row.client ?? row.peer),
+                      factLine(row.client && row.peer, row.user && `user ${row.user}`, row.error),
+                      row.reason,
+                      subjectLine(row),
+                  ],
+              },
+              { title: "Times", style: "number", cell: (row) => count(row.count) },
+          ])
+        : empty("None so far", "A refused client appears here with the reason.");
+    return card("Refused clients", content, link("All clients", "clients", { sort: "error" }));
+}
