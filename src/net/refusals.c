@@ -41,7 +41,8 @@ static int noisiest_row(void) {
     for (int at = 0; at < REFUSALS_MAX; at++) {
         int noise = 0;
         for (int newer = 0; newer < at; newer++)
-            noise += REFUSALS_MAX * has_same_client(&rows[newer], &rows[at]) + has_same_cause(&rows[newer], &rows[at]);
+            noise += REFUSALS_MAX * has_same_client(&rows[newer], &rows[at]) +
+                     has_same_cause(&rows[newer], &rows[at]);
 
         if (noise >= noise_max) {
             noisiest = at;

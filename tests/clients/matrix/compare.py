@@ -40,7 +40,7 @@ BRIDGES = {
 SERVERS = {"kafka": {"kind": "kafka"}, "embedded": {"kind": "embedded", **SETTINGS}} | BRIDGES
 # The coordinator of groups is the same code on every backend. It uses the backend only to commit and to look up topics: group-resume and commit try that.
 ABOVE_THE_BACKEND = "group-(split|static|consumer|pattern).*"
-MISTAKES = r"XXX"
+MISTAKES = r"api=(create_topics|create_partitions|\w*alter_configs) error=INVALID_|api=delete_records error=OFFSET_OUT|error=INVALID_REGULAR"
 OLD = "|".join(map(re.escape, OLD_DRIVERS))
 
 
