@@ -3,9 +3,9 @@
 import { get } from "./api.js";
 import { refusedCard } from "./clients.js";
 import { el } from "./dom.js";
-import { count, dateTime, duration, rounded, size } from "./format.js";
+import { count, duration, rounded, size } from "./format.js";
 import { clusterNotice, groupTable, rebalancingTable } from "./groups.js";
-import { badge, card, command, empty, figures, heading, kcatCommand, link, muted, table } from "./parts.js";
+import { badge, card, command, empty, figures, heading, kcatCommand, link, muted } from "./parts.js";
 import { plot } from "./plot.js";
 import { FIRST_TOPIC_ADVICE } from "./topics.js";
 

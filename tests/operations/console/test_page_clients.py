@@ -2,8 +2,6 @@
 
 import json
 
-import pytest
-
 from tests.operations.console.tabs import check_layouts, click, produce, serving, text
 from tests.support import kwire
 
