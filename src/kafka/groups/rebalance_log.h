@@ -2,7 +2,7 @@
 #ifndef KAFKA_GROUPS_REBALANCE_LOG_H
 #define KAFKA_GROUPS_REBALANCE_LOG_H
 
-#include "coordinator/rebalance.h"
+#include "coordinator/coordinator.h"
 
 /* For coordinator_settings.rebalanced; ctx is not used. The whole process has one rate limit. Any thread. */
 void rebalance_log(void *ctx, struct str group, const struct rebalance_event *event);

@@ -35,6 +35,7 @@ def test_a_gateway_names_the_coordinator_of_a_group_that_it_does_not_have():
             answers = {node: Api(gateways[node]).ask("group", id=name)[1] for node in (1, 2)}
             seen = {n: (a.get("coordinator"), a.get("state"), a.get("lag")) for n, a in answers.items()}
             is_right = seen == {owner: (owner, "Empty", "3"), 3 - owner: (owner, None, None)}
+            is_right = is_right and answers[owner]["rebalances"] and answers[3 - owner]["rebalances"] is None
             addresses = [one["address"] for one in answers[1].get("gateways", [])]
             return is_right and addresses == gateways.bootstrap.split(",")
 

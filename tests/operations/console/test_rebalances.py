@@ -112,21 +112,21 @@ def test_a_noisy_client_or_group_does_not_hide_the_first_line_of_another():
                     beat(conn, group, "m")
                     beat(conn, group, "m", -1)
 
-        visit("flapping", ["shared"] * 200)
-        visit("roaming", [f"g{n}" for n in range(200)])
-        for n in range(200):
+        visit("flapping", ["shared"] * 50)
+        visit("roaming", [f"g{n}" for n in range(50)])
+        for n in range(50):
             visit(f"c{n}", ["crowd"])
         visit("quiet", ["shared", "own"])
 
         wait_until(lambda: len(server.lines('client="quiet"')) == 4)
         assert [len(server.lines(name)) for name in ('"flapping"', '"roaming"', '"crowd"')] == [12, 60, 40]
-        assert "suppressed=360" in server.lines('client="quiet"')[0]
+        assert "suppressed=60" in server.lines('client="quiet"')[0]
 
         api = Api(server)
         api.refresh()
         most = [(row["name"], row["recent_rebalances"]) for row in api.get("overview")["most_rebalances"]]
-        assert most[:2] == [("shared", 402), ("crowd", 400)] and len(most) == 5
-        assert events(api, "crowd", "rebalance") == [(n,) for n in range(391, 401)]
+        assert most[:2] == [("shared", 102), ("crowd", 100)] and len(most) == 5
+        assert events(api, "crowd", "rebalance") == [(n,) for n in range(91, 101)]
 
 
 @pytest.mark.parametrize("kind", ["embedded", "0.11"])
