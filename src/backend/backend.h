@@ -205,6 +205,7 @@ struct backend_append_part {
     int64_t start_offset; /* of the partition; -1: unknown, or refused before the records were read (K2-1) */
     int64_t append_ms;    /* time of all records with message.timestamp.type=LogAppendTime; otherwise -1 */
     const char *reason;   /* static text for error_message, or NULL */
+    const char *size_setting; /* with ST_TOO_BIG: static name of the limit; NULL: that of a request */
     int64_t timestamp_min, timestamp_max; /* with ST_BAD_TIMESTAMP: those of struct batch_limits */
 };
 struct backend_append {

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "kafka/clients.h"
+#include "kafka/service/service.h"
 #include "net/refusals.h"
 
 #define TEXT_BYTES_MAX 512
@@ -150,8 +151,11 @@ json_t *route_clients(struct visit *v) {
             rows[count++] = (struct client_row){v, c, rank_of(c, q->sort)};
     qsort(rows, (size_t)count, sizeof *rows, compare_rows);
 
-    /* For sees_subject, because Iggy's permissions name a topic by its number. */
-    if (v->user)
+    /* For sees_subject, because Iggy's permissions name a topic by its number. An outage must not delay the page. */
+    struct backend_check check = {0};
+    if (v->user && v->iggy)
+        kafka_check(v->kafka, &check);
+    if (v->user && !check.summary)
         visit_snapshot(v, SURVEY_TOPICS, false);
     return SHOWN_OBJECT({"node_id", shown_count(v->kafka->node_id)}, {"sees_all", json_boolean(sees_all)},
                         {"clients", shown_list(client_show, rows, count, q->skip, q->limit)});

@@ -184,10 +184,10 @@ static enum group_outcome assignment_adopt(struct group_member *m) {
  * assignors is only an earlier assignment, and their clients work without it.
  */
 static bool needs_user_data(const struct group_member *m) {
-    if (!assignment_has_user_data(m->assignment))
-        return false;
-
     const struct str assignor = m->protocols.at[0].protocol->name;
+    if (!assignment_has_user_data(m->assignment))
+        return str_equal(assignor, STR("stream")); /* Streams, before its first assignment */
+
     return !str_equal(assignor, STR("sticky")) && !str_equal(assignor, STR("cooperative-sticky"));
 }
 

@@ -26,7 +26,8 @@ struct failure_subject {
 struct failure_walk {
     struct request *request;
     int reports_count[SEVERITY_WARNING + 1];
-    int16_t last_code; /* with last_subject: the partitions of a topic usually fail together */
+    int16_t missing_code; /* the error that stands for request.missing; KERR_NONE: not found yet */
+    int16_t last_code;    /* with last_subject: the partitions of a topic usually fail together */
     struct failure_subject last_subject;
 };
 
@@ -113,6 +114,18 @@ static void error_set_topic(struct client_error *e, struct request *r, const str
         utf8_copy(name, e->topic, sizeof e->topic);
 }
 
+/* Whether this is the error of the missing feature. A request about several topics can have others too. */
+static bool walk_takes_missing(struct failure_walk *w, int16_t code, const struct failure_subject *s) {
+    const enum missing_feature missing = w->request->missing;
+    if (missing == MISSING_OFFSETS_TOPIC)
+        return str_equal(s->topic, STR("__consumer_offsets"));
+
+    if (missing && !w->missing_code && code != KERR_INVALID_TOPIC_EXCEPTION && !kerr_is_retriable(code) &&
+        refusal_text(code).len <= 0)
+        w->missing_code = code;
+    return code == w->missing_code;
+}
+
 static void failure_report(struct failure_walk *w, const int16_t *code, struct str message,
                            const struct failure_subject *subject) {
     struct request *r = w->request;
@@ -134,6 +147,8 @@ static void failure_report(struct failure_walk *w, const int16_t *code, struct s
                              .name = kerr_name(*code),
                              .setting = rule.setting,
                              .is_refusal = rule.severity == SEVERITY_WARNING};
+    if (*code == KERR_INVALID_TOPIC_EXCEPTION)
+        message = STR_NULL; /* it can name another topic, which a user of the console may not see */
     if (has_details && details->cause.len > 0)
         message = details->cause;
     utf8_copy(message.len <= 0 && rule.cause ? str_of(rule.cause) : message, e.cause, sizeof e.cause);
@@ -141,7 +156,7 @@ static void failure_report(struct failure_walk *w, const int16_t *code, struct s
     error_set_topic(&e, r, subject);
 
     /* missing_warn has written the line. The error code of a missing feature often misleads. */
-    if (r->missing)
+    if (walk_takes_missing(w, *code, subject))
         snprintf(e.cause, sizeof e.cause, "This broker lacks %s: %s.", missing_name(r->missing),
                  missing_solution(r->missing));
     else if (rule.severity >= SEVERITY_INFO)

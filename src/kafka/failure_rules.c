@@ -3,7 +3,7 @@
 #include "kafka/request.h"
 
 #define NO_TOPIC    "The topic or partition does not exist."
-#define NO_MEMBER   "The member is not in the group: its session or its max.poll.interval.ms may have expired."
+#define NO_MEMBER   "The client is not in the group: it expired, left or never joined, or the broker restarted."
 #define OLD_MEMBER  "The group has rebalanced since the member joined."
 #define SEE_THE_LOG "An earlier line of the broker's log may have the cause."
 
@@ -13,62 +13,82 @@ static const struct failure_row {
     void (*api)(struct request *r); /* NULL: each API */
     struct failure_rule rule;
 } rows[] = {
-#define ROW(code, api, ...) {KERR_##code, api, {.severity = SEVERITY_##__VA_ARGS__}},
-    /* clang-format off: a table */
-    ROW(UNSUPPORTED_VERSION, api_versions_handle, NONE) ROW(REBOOTSTRAP_REQUIRED, NULL, TRANSIENT)
-        ROW(UNKNOWN_SERVER_ERROR, NULL, WARNING, SEE_THE_LOG)
-            ROW(KAFKA_STORAGE_ERROR, NULL, TRANSIENT, SEE_THE_LOG)
+    {KERR_UNSUPPORTED_VERSION, api_versions_handle, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_REBOOTSTRAP_REQUIRED, NULL, {SEVERITY_TRANSIENT, NULL, NULL}},
+    {KERR_UNKNOWN_SERVER_ERROR, NULL, {SEVERITY_WARNING, SEE_THE_LOG, NULL}},
+    {KERR_KAFKA_STORAGE_ERROR, NULL, {SEVERITY_TRANSIENT, SEE_THE_LOG, NULL}},
 
     /* Records */
-    ROW(UNKNOWN_TOPIC_OR_PARTITION, produce_handle, INFO, NO_TOPIC) ROW(UNKNOWN_TOPIC_OR_PARTITION,
-                                                                        fetch_handle, INFO, NO_TOPIC)
-        ROW(UNKNOWN_TOPIC_OR_PARTITION, offset_commit_handle, INFO, NO_TOPIC)
-            ROW(UNKNOWN_TOPIC_OR_PARTITION, NULL, TRANSIENT, NO_TOPIC) ROW(CORRUPT_MESSAGE, NULL, WARNING,
-                                                                           "The batch is corrupt.")
-                ROW(INVALID_REQUIRED_ACKS, NULL, WARNING, "The value of acks must be all, 1 or 0.", "acks")
-                    ROW(UNSUPPORTED_COMPRESSION_TYPE, NULL, WARNING,
-                        "The codec is unknown, or needs a newer version of the request.", "compression.type")
-                        ROW(OUT_OF_ORDER_SEQUENCE_NUMBER, NULL, INFO,
-                            "An earlier batch of this producer was not stored.")
-                            ROW(UNKNOWN_PRODUCER_ID, NULL, INFO, "The broker has no state of this producer.")
-                                ROW(INVALID_PRODUCER_EPOCH, NULL, INFO,
-                                    "The producer has already written with a newer epoch.")
-                                    ROW(OFFSET_OUT_OF_RANGE, fetch_handle, INFO,
-                                        "The offset is deleted, or beyond the end of the partition.",
-                                        "auto.offset.reset") ROW(FETCH_SESSION_ID_NOT_FOUND, NULL, NONE)
-                                        ROW(INVALID_FETCH_SESSION_EPOCH, NULL, NONE)
+    {KERR_UNKNOWN_TOPIC_OR_PARTITION, produce_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
+    {KERR_UNKNOWN_TOPIC_OR_PARTITION, fetch_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
+    {KERR_UNKNOWN_TOPIC_OR_PARTITION, offset_commit_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
+    {KERR_UNKNOWN_TOPIC_OR_PARTITION, NULL, {SEVERITY_TRANSIENT, NO_TOPIC, NULL}},
+    {KERR_UNKNOWN_TOPIC_ID, produce_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
+    {KERR_UNKNOWN_TOPIC_ID, fetch_handle, {SEVERITY_INFO, NO_TOPIC, NULL}},
+    {KERR_CORRUPT_MESSAGE, produce_handle, {SEVERITY_WARNING, "The batch is corrupt.", NULL}},
+    {KERR_CORRUPT_MESSAGE, NULL, {SEVERITY_WARNING, SEE_THE_LOG, NULL}},
+    {KERR_INVALID_REQUIRED_ACKS, NULL, {SEVERITY_WARNING, "The value of acks must be all, 1 or 0.", "acks"}},
+    {KERR_UNSUPPORTED_COMPRESSION_TYPE,
+     NULL,
+     {SEVERITY_WARNING, "The codec is unknown, or needs a newer version of the request.",
+      "compression.type"}},
+    {KERR_OUT_OF_ORDER_SEQUENCE_NUMBER,
+     NULL,
+     {SEVERITY_INFO, "An earlier batch of this producer was not stored.", NULL}},
+    {KERR_UNKNOWN_PRODUCER_ID, NULL, {SEVERITY_INFO, "The broker has no state of this producer.", NULL}},
+    {KERR_INVALID_PRODUCER_EPOCH,
+     NULL,
+     {SEVERITY_INFO, "The producer has already written with a newer epoch.", NULL}},
+    {KERR_OFFSET_OUT_OF_RANGE,
+     fetch_handle,
+     {SEVERITY_INFO, "The offset is deleted, or beyond the end of the partition.", "auto.offset.reset"}},
+    {KERR_OFFSET_OUT_OF_RANGE,
+     NULL,
+     {SEVERITY_WARNING, "The offset is beyond the end of the partition.", NULL}},
+    {KERR_FETCH_SESSION_ID_NOT_FOUND, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_INVALID_FETCH_SESSION_EPOCH, NULL, {SEVERITY_NONE, NULL, NULL}},
 
     /* Groups */
-    ROW(MEMBER_ID_REQUIRED, NULL, NONE) ROW(STALE_MEMBER_EPOCH, NULL, NONE) ROW(
-        REBALANCE_IN_PROGRESS, offset_commit_handle, INFO,
-        "The group is rebalancing.") ROW(REBALANCE_IN_PROGRESS, NULL, NONE)
-        ROW(UNKNOWN_MEMBER_ID, offset_commit_handle, WARNING,
-            "The client is no member of the group: its session or max.poll.interval.ms expired, or it never "
-            "joined.") ROW(UNKNOWN_MEMBER_ID, NULL, INFO, NO_MEMBER)
-            ROW(ILLEGAL_GENERATION, NULL, INFO, OLD_MEMBER) ROW(FENCED_MEMBER_EPOCH, NULL, INFO, OLD_MEMBER)
-                ROW(INCONSISTENT_GROUP_PROTOCOL, NULL, WARNING,
-                    "The client shares no assignor or protocol type with the members of the group.",
-                    "partition.assignment.strategy") ROW(UNSUPPORTED_ASSIGNOR, NULL, WARNING, NULL,
-                                                         "group.remote.assignor")
-                    ROW(INVALID_SESSION_TIMEOUT, NULL, WARNING,
-                        "The client's session.timeout.ms is outside the broker's limits.")
-                        ROW(INVALID_GROUP_ID, NULL, WARNING, "The group id is empty or too long.", "group.id")
-                            ROW(FENCED_INSTANCE_ID, NULL, WARNING, "Another client has the same instance id.",
-                                "group.instance.id")
-                                ROW(UNRELEASED_INSTANCE_ID, NULL, WARNING, NULL, "group.instance.id")
-                                    ROW(GROUP_ID_NOT_FOUND, consumer_group_heartbeat_handle, WARNING, NULL,
-                                        "group.protocol") ROW(GROUP_ID_NOT_FOUND, offset_commit_handle,
-                                                              WARNING, "The group does not exist.")
-                                        ROW(GROUP_ID_NOT_FOUND, NULL, NONE)
+    {KERR_MEMBER_ID_REQUIRED, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_STALE_MEMBER_EPOCH, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_REBALANCE_IN_PROGRESS, offset_commit_handle, {SEVERITY_INFO, "The group is rebalancing.", NULL}},
+    {KERR_REBALANCE_IN_PROGRESS, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_UNKNOWN_MEMBER_ID, NULL, {SEVERITY_INFO, NO_MEMBER, NULL}},
+    {KERR_ILLEGAL_GENERATION, NULL, {SEVERITY_INFO, OLD_MEMBER, NULL}},
+    {KERR_FENCED_MEMBER_EPOCH, NULL, {SEVERITY_INFO, OLD_MEMBER, NULL}},
+    {KERR_INCONSISTENT_GROUP_PROTOCOL,
+     NULL,
+     {SEVERITY_WARNING, "The client shares no assignor or protocol type with the members of the group.",
+      "partition.assignment.strategy"}},
+    {KERR_UNSUPPORTED_ASSIGNOR, NULL, {SEVERITY_WARNING, NULL, "group.remote.assignor"}},
+    {KERR_INVALID_SESSION_TIMEOUT,
+     NULL,
+     {SEVERITY_WARNING, "The client's session.timeout.ms is outside the broker's limits.", NULL}},
+    {KERR_INVALID_GROUP_ID, NULL, {SEVERITY_WARNING, "The group id is empty or too long.", "group.id"}},
+    {KERR_OFFSET_METADATA_TOO_LARGE,
+     NULL,
+     {SEVERITY_WARNING, "The metadata of a committed offset is too long.", NULL}},
+    {KERR_FENCED_INSTANCE_ID,
+     NULL,
+     {SEVERITY_WARNING, "Another client has the same instance id.", "group.instance.id"}},
+    {KERR_UNRELEASED_INSTANCE_ID, NULL, {SEVERITY_WARNING, NULL, "group.instance.id"}},
+    {KERR_GROUP_ID_NOT_FOUND, consumer_group_heartbeat_handle, {SEVERITY_WARNING, NULL, "group.protocol"}},
+    {KERR_GROUP_ID_NOT_FOUND, offset_commit_handle, {SEVERITY_WARNING, "The group does not exist.", NULL}},
+    {KERR_GROUP_ID_NOT_FOUND, NULL, {SEVERITY_NONE, NULL, NULL}},
 
     /* Administration */
-    ROW(INVALID_TOPIC_EXCEPTION, NULL, WARNING, "The name is not valid, or the topic is internal.")
-        ROW(TOPIC_ALREADY_EXISTS, NULL, NONE) ROW(RESOURCE_NOT_FOUND, NULL, NONE)
-            ROW(ELECTION_NOT_NEEDED, NULL, NONE) ROW(NO_REASSIGNMENT_IN_PROGRESS, NULL, NONE) ROW(
-                SECURITY_DISABLED, NULL, NONE) ROW(NON_EMPTY_GROUP, NULL, INFO, "The group has members.")
-                ROW(GROUP_SUBSCRIBED_TO_TOPIC, NULL, INFO, "A member of the group subscribes to the topic.")
-/* clang-format on */
-#undef ROW
+    {KERR_INVALID_TOPIC_EXCEPTION,
+     NULL,
+     {SEVERITY_WARNING, "The name is not valid, is internal, or collides with that of another topic.", NULL}},
+    {KERR_TOPIC_ALREADY_EXISTS, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_RESOURCE_NOT_FOUND, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_ELECTION_NOT_NEEDED, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_NO_REASSIGNMENT_IN_PROGRESS, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_SECURITY_DISABLED, NULL, {SEVERITY_NONE, NULL, NULL}},
+    {KERR_NON_EMPTY_GROUP, NULL, {SEVERITY_INFO, "The group has members.", NULL}},
+    {KERR_GROUP_SUBSCRIBED_TO_TOPIC,
+     NULL,
+     {SEVERITY_INFO, "A member of the group subscribes to the topic.", NULL}},
 };
 
 struct failure_rule failure_rule_of(const struct api *api, int16_t code) {

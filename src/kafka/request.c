@@ -268,8 +268,9 @@ static void request_measure(struct request *r) {
     const int64_t now_us = clock_us();
     metrics_request(r->session->metrics, r, now_us);
 
-    /* After ApiVersions of an unknown version, the next request names the client's library. */
-    struct client_entry *client = r->in ? session_client(r->session) : r->session->client;
+    /* After these two, the next request may name the library: ApiVersions of an unknown version, and SASL. */
+    const bool is_identified = r->in && r->api->key != TOKEN_API_KEY;
+    struct client_entry *client = is_identified ? session_client(r->session) : r->session->client;
     if (client)
         client_entry_count(client, r->frame_bytes, (int64_t)r->write.out.bytes, now_us / 1000);
 }

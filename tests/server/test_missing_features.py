@@ -126,7 +126,7 @@ def test_default_settings_admit_more_than_ten_thousand_members_in_many_groups_an
         members = [join_consumer(conn, f"g{number}" if number < 9000 else "wide", f"m{number}", topics=["t"])
                    for number in range(10_050)]
         assert heartbeat(conn, members[-1]) == 0
-    assert not server.lines("a setting refuses")
+    assert not server.lines("a setting refuses") and not server.lines("a client's request failed")
 
 
 def test_empty_groups_leave_memory_for_members(deploy):

@@ -105,8 +105,10 @@ static enum status recode(const struct partition_writer *w, struct append_item *
     enum status st = batch_recode(item->batch, report->body, w->rules.codec, &item->recoded);
     if (!st && (int64_t)item->recoded.len > w->rules.message_bytes_max)
         st = ST_TOO_BIG;
-    if (st == ST_TOO_BIG)
+    if (st == ST_TOO_BIG) {
         item->part->reason = "In the compression of the topic the batch is larger than is allowed";
+        item->part->size_setting = "max.message.bytes";
+    }
     if (st)
         return st;
     item->batch = item->recoded.ptr;
@@ -145,6 +147,7 @@ static enum status check_kafka(const struct partition_writer *w, struct append_i
         return ST_OVER_BUDGET;
     if (part->records.len > w->rules.message_bytes_max) {
         part->reason = "The batch is larger than max.message.bytes of the topic";
+        part->size_setting = "max.message.bytes";
         return ST_TOO_BIG;
     }
     struct batch_limits limits = {

@@ -39,7 +39,7 @@ void report_blocked_retention(const struct topic *t, struct partition *p, int64_
         return;
 
     w->next_blocked_report_ms = now_ms + BLOCKED_PERIOD_MS;
-    log_line(LOG_WARN, "store", "a timestamp in the future blocks retention", LSTR("topic", topic),
+    log_line(LOG_WARN, "store", "a timestamp in the future blocks retention", LNAME("topic", topic),
              LINT("partition", partition_index(p)), LINT("timestamp_ms", blocker.timestamp_ms),
              LINT("clock_ms", wall_ms), LINT("before_offset", blocker.end_offset));
 }

@@ -1,14 +1,14 @@
 // Clients: who causes the load, and who fails?
 
-import { addressWith } from "./address.js";
 import { get } from "./api.js";
 import { el } from "./dom.js";
 import { count, dateTime, plural, rounded, size } from "./format.js";
-import { PAGE_ROWS, card, empty, heading, link, muted, pager, searchBox, table } from "./parts.js";
+import { PAGE_ROWS, badge, card, empty, heading, link, muted, pager, searchBox, table } from "./parts.js";
 
 /** @typedef {import("./api.js").Client} Client */
 
 const DEFAULT_SORT = "bytes_in";
+const RECENT_MS = 300_000;
 
 /** A small line of the facts that are known. @param {(string | null | false)[]} facts */
 function factLine(...facts) {
@@ -49,7 +49,6 @@ function identity(row) {
         el("strong", {}, client ?? muted("no client id")),
         factLine(peer, user && `user ${user}`, library && `${library} ${version}`),
         connections === 0 && factLine(`disconnected, last seen ${second(row.seen_at)}`),
-        el("div.narrow", {}, lastError(row)),
     ];
 }
 
@@ -60,7 +59,7 @@ function identity(row) {
  */
 function loadColumn(title, sort) {
     /** @param {number} amount */
-    const format = (amount) => (sort === "requests" ? rounded(amount) : size(Math.round(amount), 1000));
+    const format = (amount) => (sort === "requests" ? rounded(Math.round(amount * 10) / 10) : size(Math.round(amount), 1000));
     return {
         title,
         sort,
@@ -76,7 +75,7 @@ const COLUMNS = [
     loadColumn("Requests", "requests"),
     loadColumn("Bytes in", "bytes_in"),
     loadColumn("Bytes out", "bytes_out"),
-    { title: "Last error", style: "name.wide", sort: "error", cell: lastError },
+    { title: "Last error", style: "name", sort: "error", cell: lastError },
 ];
 
 /** @type {import("./parts.js").View} */
@@ -94,18 +93,22 @@ export async function clientsView({ search, sort = DEFAULT_SORT, skip }) {
     return () => [
         heading(
             "Clients",
-            [
-                `${scope}, on this broker only (node ${node_id}). Each rate has its total below it. `,
-                el("a", { href: addressWith({ sort: "error", skip: null }) }, "Sort by last error"),
-            ],
+            `${scope}, on this broker only (node ${node_id}). Each rate has its total below it.`,
             searchBox("Search clients"),
         ),
         el(
-            "section.card",
+            "section.card.clients",
             {},
             clients.total ? [table(clients.items, keyOf, COLUMNS, DEFAULT_SORT), pager(clients)] : none(),
         ),
     ];
+}
+
+/** @param {import("./api.js").Refusal[]} refused @param {number} now */
+export function refusedBadge(refused, now) {
+    const recent = refused.filter((row) => now - row.at < RECENT_MS);
+    const clients = new Set(recent.map((row) => `${row.peer} ${row.client}`));
+    return clients.size > 0 && badge(plural(clients.size, "refused client"), "warning");
 }
 
 /** For the overview. @param {import("./api.js").Refusal[]} refused */
@@ -120,8 +123,8 @@ export function refusedCard(refused) {
                   style: "name",
                   cell: (row) => [
                       el("strong", {}, row.client ?? row.peer),
-                      factLine(row.client && row.peer, row.user && `user ${row.user}`, row.error),
-                      row.reason,
+                      muted([row.client && ` at ${row.peer}`, row.user && `, user ${row.user}`]),
+                      el("div", {}, row.error && el("span.refusal", {}, `${row.error} `), row.reason),
                       subjectLine(row),
                   ],
               },

@@ -1,7 +1,7 @@
 // Overview: is the server well?
 
 import { get } from "./api.js";
-import { refusedCard } from "./clients.js";
+import { refusedBadge, refusedCard } from "./clients.js";
 import { el } from "./dom.js";
 import { count, duration, rounded, size } from "./format.js";
 import { clusterNotice, groupTable, rebalancingTable } from "./groups.js";
@@ -12,7 +12,7 @@ import { FIRST_TOPIC_ADVICE } from "./topics.js";
 /** @typedef {import("./api.js").Overview} Overview */
 
 /** @param {Overview} overview */
-function summary({ ready, problem, backend, version, now, started_at, user }) {
+function summary({ ready, problem, backend, version, now, started_at, user, refused }) {
     const facts = [
         { embedded: "Embedded log", iggy: "In front of Apache Iggy" }[backend] ?? "No storage",
         `version ${version}`,
@@ -21,7 +21,7 @@ function summary({ ready, problem, backend, version, now, started_at, user }) {
     ];
     const state = ready ? badge("Ready", "good") : badge("Not ready", "bad");
     return [
-        heading(["Overview", state], facts.filter(Boolean).join(" · ")),
+        heading(["Overview", state, refusedBadge(refused ?? [], now)], facts.filter(Boolean).join(" · ")),
         problem && el("p.notice.bad", {}, problem),
     ];
 }
@@ -112,7 +112,8 @@ export async function overviewView() {
             "div.columns",
             {},
             el("div.stack", {}, lagCard(overview), rebalancesCard(overview)),
-            el("div.stack", {}, serversCard(overview), refused && refusedCard(refused)),
+            el("div.stack", {}, serversCard(overview)),
         ),
+        refused && refusedCard(refused),
     ];
 }

@@ -27,15 +27,14 @@ void rebalance_log(void *ctx, struct str group, const struct rebalance_event *ev
     if (!log_enabled(LOG_INFO) || !line_passes(group, event, &suppressed))
         return;
 
-    /* LSTR would cut the unique end of a member id, and most reasons. The coordinator has limited both. */
     const struct rebalance_reason *r = &event->reason;
     const struct log_field all[] = {
-        LSTR("group", group),
+        LNAME("group", group),
         LTEXT("reason", rebalance_cause_text(r->cause)),
-        LSTR("client", r->client_id),
-        LSTR("host", r->host),
-        LSTR("instance", r->instance),
-        LSTR("topic", r->topic),
+        LNAME("client", r->client_id),
+        LNAME("host", r->host),
+        LNAME("instance", r->instance),
+        LNAME("topic", r->topic),
         LINT("timeout_ms", r->timeout_ms),
         {.key = "client_reason", .kind = LOG_FIELD_TEXT, .text = r->client_reason},
         {.key = "member", .kind = LOG_FIELD_TEXT, .text = r->member},
@@ -45,7 +44,7 @@ void rebalance_log(void *ctx, struct str group, const struct rebalance_event *ev
 
     struct log_field present[COUNT_OF(all) + 1] = {0};
     for (size_t i = 0, count = 0; i < COUNT_OF(all); i++)
-        if (all[i].number > 0 || all[i].text.len > 0)
+        if (all[i].kind == LOG_FIELD_INT ? all[i].number > 0 : all[i].text.len > 0)
             present[count++] = all[i];
     log_write(LOG_INFO, "kafka", "a group rebalances", present);
 }

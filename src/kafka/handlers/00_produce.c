@@ -106,13 +106,10 @@ static void produce_explain(struct request *r, const struct backend_append_part 
         return;
 
     if (part->status == ST_TOO_BIG) {
-        const bool is_topics_limit = part->reason && strstr(part->reason, "of the topic");
-        d->cause = arena_printf(&r->arena, "%s. It has %d bytes as sent.",
-                                part->reason ? part->reason : "The batch is too large", part->records.len);
-        d->setting = is_topics_limit ? "max.message.bytes"
-                     : r->kafka->settings.replicates
-                         ? "IGGY_KAFKA_MAX_FRAME_SIZE, IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE"
-                         : "IGGY_KAFKA_MAX_FRAME_SIZE";
+        const char *reason = part->reason ? part->reason : status_text(part->status);
+        d->cause = arena_printf(&r->arena, "%s%s The request has %d bytes for the partition.", reason,
+                                reason[strlen(reason) - 1] == '.' ? "" : ".", part->records.len);
+        d->setting = part->size_setting ? part->size_setting : "IGGY_KAFKA_MAX_FRAME_SIZE";
     } else if (part->status == ST_NO_KEY) {
         d->cause = STR("A record has no key, and the topic is compacted.");
         d->setting = "cleanup.policy";

@@ -215,7 +215,7 @@ static void hint_at_auto_creation(const struct metadata *m) {
     for (const struct backend_topics_part *p = m->topics.parts; p < m->topics.parts + m->topics.parts_count;
          p++)
         if (p->status == ST_NOT_FOUND && !p->must_exist && p->topic.len > 0 &&
-            session_may_log(r->session, &window, r->client_id, 0, 0, &suppressed))
+            session_may_log(r->session, &window, r->client_id, 0, log_key(0, p->topic), &suppressed))
             log_line(LOG_INFO, "kafka",
                      "a client asks for a topic that does not exist, and it is not created",
                      LSTR("topic", p->topic), LTEXT("setting", "IGGY_KAFKA_AUTO_CREATE_TOPICS"),

@@ -126,6 +126,14 @@ def test_expected_answers_are_no_warnings(server):
     assert "ordinary" not in json.dumps(Api(server).get("overview")["refused"])
 
 
+def test_a_missing_feature_hides_no_other_error_of_the_request(server):
+    with Conn(server.bootstrap, "mixed") as conn:
+        conn.rq("CreateTopics", 5, {"topics": [{"name": "a b", "n": 1, "rf": 1}, {"name": "wide", "n": 2000, "rf": 1}]})
+
+    (line,) = lines_of(server, "mixed")
+    assert 'topic="a b"' in line and len(server.lines('"mixed"')) == 2
+
+
 def test_a_client_id_cannot_forge_a_line(server):
     with Conn(server.bootstrap, 'x" y=1\nforged\x1b') as conn:
         produce(conn, [("small", 0, LARGE)])
@@ -180,6 +188,7 @@ def test_a_user_sees_other_clients_and_their_topics_only_with_the_permission(kin
             kafka.create(topic, 1, {"max.message.bytes": "1000"})
             root.create(f"of-{topic[:3]}", root.rights_on(topic, (0, 0, 0, 1)))
             with contextlib.closing(log_in(server.bootstrap, f"of-{topic[:3]}")) as conn:
+                conn.rq("ApiVersions", 3, {"name": "as-java", "ver": "1"})
                 produce(conn, [(topic, 0, LARGE)])
 
         def seen_by(login):
@@ -189,6 +198,7 @@ def test_a_user_sees_other_clients_and_their_topics_only_with_the_permission(kin
         Api(server, ROOT).refresh()
         assert seen_by(ROOT) == {ROOT_USER: None, "of-ope": "open", "of-sec": "secret"}
         assert seen_by(f"of-ope:{PASSWORD}") == {"of-ope": "open"}
+        assert len(Api(server, ROOT).items("clients", search="as-java")) == 2
         assert Api(server).ask("clients")[0] == 401
         if kind != "embedded":
             return

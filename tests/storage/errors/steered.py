@@ -87,7 +87,7 @@ class SteeredServer(Server):
         return ready(self.http_address)[0]
 
     def complaints(self):
-        return [line for line in self.log().splitlines() if line.split()[1] in ("warn", "error")]
+        return [line for line in self.log().splitlines() if line.split()[1] in ("warn", "error") and "request failed" not in line]
 
     def segments(self):
         return sorted(Path(self.data).glob("topics/*/*/*/*.log"))

@@ -41,6 +41,7 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
 
     if (c->part->is_too_big) {
         part->reason = "The batch is larger than max.message.bytes of the topic";
+        part->size_setting = "max.message.bytes";
         return ST_TOO_BIG;
     }
 
@@ -66,6 +67,7 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
     if (SEND_HEAD_BYTES_MAX + (int64_t)c->bytes.len > settings->send_bytes_max) {
         part->reason =
             "The records are larger than one send to the Iggy server may be (IGGY_MAX_MESSAGE_SIZE).";
+        part->size_setting = "IGGY_KAFKA_IGGY_MAX_MESSAGE_SIZE";
         return ST_TOO_BIG;
     }
     part->reason = NULL;
