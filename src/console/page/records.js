@@ -126,7 +126,7 @@ function controls({ all }, { partition = "", offset = "", time, search = "", in:
         el(
             "a.button",
             { href: addressWith({ ...NO_POSITION, search: null }), "aria-current": isFollowing },
-            isFollowing ? "Following the end" : query.search ? "Leave the search" : "Follow the end",
+            isFollowing ? "Following the end" : search ? "Leave the search" : "Follow the end",
         ),
     );
 }
