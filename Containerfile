@@ -22,11 +22,30 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 999 gateway \
     && install -d -o gateway -g root -m 775 /data
+# Health checks that were written for Kafka's image use nc.
+RUN apt-get update && apt-get install -y --no-install-recommends netcat-openbsd && rm -rf /var/lib/apt/lists/*
 COPY --from=build /source/build/release/iggy-gateway-kafka /source/build/release/iggy-gateway-kafka-import /usr/local/bin/
 # Apache's Helm chart starts the program by this path.
 RUN ln -s /usr/local/bin/iggy-gateway-kafka /iggy-gateway-kafka
 COPY packaging/image/entrypoint /usr/local/bin/
+COPY packaging/image/with-settings /usr/local/sbin/iggy-gateway-kafka
+
+# The paths that Compose files and Testcontainers expect of Kafka's images.
 COPY packaging/image/kafka-run /etc/kafka/docker/run
+COPY packaging/image/data-directory packaging/image/refusals packaging/image/kafka-tool /etc/kafka/docker/
+# A new volume gets the mode of its directory, and a service may set Kafka's user, 1000:1000.
+# Testcontainers writes into /opt/kafka, and appends commands to Confluent's scripts, which skip them here.
+RUN install -d -o gateway -g root -m 1777 /var/lib/kafka /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs \
+    && install -d -o gateway -g root -m 775 /opt/kafka /opt/kafka/bin /etc/confluent/docker \
+    && for tool in topics consumer-groups broker-api-versions cluster metadata-quorum \
+        acls configs console-consumer console-producer server-start storage; do \
+        ln -s /etc/kafka/docker/kafka-tool /opt/kafka/bin/kafka-$tool.sh; done \
+    && cd /etc/confluent/docker \
+    && printf '#!/bin/bash\nreturn 0 2> /dev/null || exit 0\n' | tee bash-config configure > ensure \
+    && chown gateway bash-config configure ensure \
+    && chmod 775 bash-config configure ensure \
+    && ln -s /etc/kafka/docker/run run \
+    && ln -s /etc/kafka/docker/run launch
 
 # A label cannot read CMakeLists.txt, so test_conventions.py and tools/release compare the two versions.
 LABEL org.opencontainers.image.title="iggy-gateway-kafka" \
