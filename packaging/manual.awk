@@ -44,7 +44,7 @@ function print_command(entry,    columns, lines, count, i) {
     sub(/ [^a-z].*/, "", columns[2]) # the operand
     count = ask(columns[2] " --help", lines)
     for (i = 3; i <= count; i++)
-        if (lines[i] !~ /^(Exit codes:|  --config=)/)
+        if (lines[i] !~ /^(Exit codes:|  --config=FILE)/)
             print_line(lines[i])
 }
 
@@ -60,7 +60,7 @@ BEGIN {
     for (i = 3; i <= count && help[i] !~ /^Commands/; i++)
         print_line(help[i])
 
-    print ".SH COMMANDS\nWithout a command, the program starts the server. A command reads the server's settings, too."
+    print ".SH COMMANDS\nWithout a command, the program starts the server. A command reads the server's settings, too; topics and groups read only its variables."
     while (help[++i] != "")
         print_command(help[i])
 
@@ -78,7 +78,7 @@ BEGIN {
     print escaped("The settings of the Debian package's service. The program reads a file only with --config.")
     print ".TP\n.I " escaped("/var/lib/iggy-gateway-kafka") "\nThe data directory of that service."
     print ".TP\n.I " escaped("iggy-gateway-kafka-import")
-    print "The command import starts this second program, which must be in the directory of the first."
+    print "The commands import, topics and groups start this second program, which must be in the directory of the first."
     print ".TP\n.I " escaped("iggy-gateway-kafka-check")
     print escaped("This script checks that a running gateway keeps records and committed offsets. See its --help.")
 }

@@ -12,12 +12,6 @@
 #define POLL_MS        100
 #define ROUND_PAUSE_US 200000
 
-/*
- * librdkafka 2.0 uses freed memory if it finds a coordinator after the call has timed out. So its own time
- * limit is never reached: a client with late calls is destroyed.
- */
-#define LIBRARY_TIMEOUT_MS 3600000
-
 /* ---- names ---- */
 
 static int compare_groups(const void *a, const void *b) {
@@ -251,7 +245,7 @@ static bool is_pending(const struct moved_group *g) {
 static void send_call(const struct group_batch *b, struct moved_group *g, rd_kafka_queue_t *queue) {
     rd_kafka_t *client = side_client(b->side, SIDE_GROUPS);
     rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_ANY);
-    rd_kafka_AdminOptions_set_request_timeout(options, LIBRARY_TIMEOUT_MS, NULL, 0);
+    rd_kafka_AdminOptions_set_request_timeout(options, SIDE_LIBRARY_TIMEOUT_MS, NULL, 0);
     rd_kafka_AdminOptions_set_opaque(options, g);
 
     if (b->writes) {

@@ -1,6 +1,7 @@
 /*
  * The program behind "iggy-gateway-kafka import", which starts it with each option as --name=value. It is a
  * program of its own so that the server does not link librdkafka. Exit codes: as the server's.
+ * The commands topics and groups start it with their name and their arguments.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 
 #include "base/address.h"
 #include "base/crash.h"
+#include "import/admin/admin.h"
 #include "import/client/client_file.h"
 #include "import/job/job.h"
 
@@ -190,7 +192,11 @@ int main(int argc, char **argv) {
     arena_init(&arena, NULL, 0, SIZE_MAX);
 
     int code = WRONG_USE;
-    if (argc > 0 && take_options(argv))
+    if (argc > 1 && strcmp(argv[1], "topics") == 0)
+        code = topics_tool_run(argv + 1);
+    else if (argc > 1 && strcmp(argv[1], "groups") == 0)
+        code = groups_tool_run(argv + 1);
+    else if (argc > 0 && take_options(argv))
         code = options[OPTION_TRANSLATE] ? translate(&job) : import(&job);
     state_close(job.state);
 

@@ -38,13 +38,17 @@ static void erase_status(void) {
     shows_status = false;
 }
 
+void report_hide_controls(char *line) {
+    for (char *c = line; *c; c++)
+        if ((uint8_t)*c < ' ' || *c == 0x7f)
+            *c = '?';
+}
+
 __attribute__((format(printf, 2, 0))) static void print_once(const char *kind, const char *format,
                                                              va_list args) {
     char line[LINE_BYTES];
     vsnprintf(line, sizeof line, format, args);
-    for (char *c = line; *c; c++)
-        if ((uint8_t)*c < ' ' || *c == 0x7f)
-            *c = '?';
+    report_hide_controls(line);
 
     const uint64_t hash = XXH3_64bits(line, strlen(line));
     if (printed[hash % PRINTED_SLOTS] == hash)

@@ -18,6 +18,9 @@ void report_error(const char *format, ...) REPORT_FORMAT;
 /* Prints an error and ends the process with 1. That is as safe as a kill, which a run survives anywhere. */
 void report_fatal(const char *format, ...) REPORT_FORMAT __attribute__((noreturn));
 
+/* Replaces each control character by '?'. */
+void report_hide_controls(char *line);
+
 /* The result of an allocation, if it is not NULL. Otherwise the process ends. */
 void *needed(void *allocation) __attribute__((returns_nonnull));
 

@@ -172,6 +172,8 @@ rd_kafka_t *side_client(struct import_side *s, enum side_role role) {
     rd_kafka_conf_set(conf, "isolation.level", role == SIDE_PEEKER ? "read_uncommitted" : "read_committed",
                       NULL, 0);
     rd_kafka_conf_set(conf, "bootstrap.servers", s->address, NULL, 0);
+    if (s->client_id)
+        rd_kafka_conf_set(conf, "client.id", s->client_id, NULL, 0);
     set_properties(conf, s->properties);
 
     if (role == SIDE_WRITER && !s->may_resend) {

@@ -11,6 +11,12 @@
 #define SIDE_REASON_BYTES   600
 #define SIDE_RETRY_PAUSE_MS 300000 /* of a writer without may_resend; the most that the library allows */
 
+/*
+ * librdkafka 2.0 uses freed memory if it finds a coordinator after the call has timed out. So its own time
+ * limit is never reached: a client with late calls is destroyed.
+ */
+#define SIDE_LIBRARY_TIMEOUT_MS 3600000
+
 enum side_role {
     SIDE_READER, /* metadata, admin calls, and committed records */
     SIDE_PEEKER, /* ends that include open transactions */
@@ -19,13 +25,14 @@ enum side_role {
     SIDE_ROLES
 };
 
-/* The caller sets the first five members, whose texts are borrowed, and zeroes the others. */
+/* The caller sets the first six members, whose texts are borrowed, and zeroes the others. */
 struct import_side {
     const char *name;    /* "source" */
     const char *option;  /* "--from" */
     const char *address; /* for bootstrap.servers */
     struct setting_list properties;
-    int64_t timeout_ms; /* without progress */
+    int64_t timeout_ms;    /* without progress */
+    const char *client_id; /* NULL: that of import */
 
     rd_kafka_t *clients[SIDE_ROLES];
     int32_t waves[SIDE_ROLES];           /* for which each client is used; 0: none yet */

@@ -13,9 +13,17 @@
 #include "base/arena.h"
 
 static const struct app_command *const commands[] = {
-    &users_list_command,   &users_add_command, &users_passwd_command,
-    &users_delete_command, &backup_command,    &verify_command,
-    &repair_command,       &import_command,    NULL,
+    &users_list_command,
+    &users_add_command,
+    &users_passwd_command,
+    &users_delete_command,
+    &backup_command,
+    &verify_command,
+    &repair_command,
+    &import_command,
+    &topics_command,
+    &groups_command,
+    NULL,
 };
 
 /* The arguments that are neither options nor their values. */
@@ -67,10 +75,11 @@ static void print_help(const struct app_command *command) {
     for (int i = 0; i < COMMAND_OPTIONS_MAX && command->options[i].name; i++) {
         const char *value = command->options[i].value;
         const int width = printf("  %s%s%s", command->options[i].name, value ? "=" : "", value ? value : "");
-        printf("%*s%s\n", 30 - width, "", command->options[i].help);
+        printf("%*s%s\n", width < 28 ? 30 - width : 2, "", command->options[i].help);
     }
-    puts("  --config=FILE               the server's settings; its options and variables work, too\n\n"
-         "Exit codes: 0: done. 1: the command failed. 2: the command line or a setting is not valid.");
+    if (command->run)
+        puts("  --config=FILE               the server's settings; its options and variables work, too");
+    puts("\nExit codes: 0: done. 1: the command failed. 2: the command line or a setting is not valid.");
 }
 
 static struct command_words words_of(char **argv) {
@@ -186,6 +195,13 @@ bool commands_parse(char **argv, struct invocation *out, int *exit_code_out) {
             commands_print(first, stdout);
         else
             config_print_short_help(stdout);
+        return false;
+    }
+
+    if (out->command && out->command->run_words) {
+        *exit_code_out = first == argv[1]
+                             ? out->command->run_words(argv + 1)
+                             : commands_fail(EXIT_USAGE, "%s must be the first argument", out->command->name);
         return false;
     }
 

@@ -5,7 +5,7 @@
 #include "app/config.h"
 
 #define EXIT_USAGE          2 /* the command line is wrong; EXIT_FAILURE: the work failed */
-#define COMMAND_OPTIONS_MAX 20
+#define COMMAND_OPTIONS_MAX 28
 
 struct invocation;
 
@@ -24,6 +24,9 @@ struct app_command {
 
     /* Returns the exit code. config is loaded as for the server. Main thread; blocks. */
     int (*run)(const struct config *config, const struct invocation *call);
+
+    /* Instead of run, for a command with the syntax of a Kafka tool. words: its name and all that follows. */
+    int (*run_words)(char **words);
 };
 
 /* What a command line asks for. The texts point into argv. */
@@ -35,7 +38,8 @@ struct invocation {
 
 /*
  * Moves the command, its operand and its own options from argv to out. The rest of argv is for config_load.
- * False: a help text or a refusal was printed, and the program ends with *exit_code_out.
+ * False: a help text or a refusal was printed, or run_words has returned. The program ends with
+ * *exit_code_out.
  */
 bool commands_parse(char **argv, struct invocation *out, int *exit_code_out);
 

@@ -16,7 +16,7 @@ enum import_argument {
     ARGUMENTS_COUNT
 };
 
-/* The first listener that is plain without --to-config, or protected with it. Otherwise the first. */
+/* The first listener that is plain without client properties, or protected with them. Otherwise the first. */
 static struct address own_listener(const struct config *config, bool has_properties) {
     const struct config_listener *chosen = &config->kafka[0];
     for (int i = config->kafka_count - 1; i >= 0; i--)
@@ -34,31 +34,37 @@ static struct address own_listener(const struct config *config, bool has_propert
     return address;
 }
 
-/* Returns only after an error. */
-static int start_program(struct arena *a, const char *const *values) {
+/* Sets argv[0]. Returns only after an error. */
+static int start_program(struct arena *a, char **argv) {
     char path[PATH_MAX] = "";
     if (readlink("/proc/self/exe", path, sizeof path - 1) < 0 || !strrchr(path, '/'))
         return commands_fail(EXIT_FAILURE, "can't find this program's folder: %s", strerror(errno));
     *strrchr(path, '/') = '\0';
 
-    struct str words[ARGUMENTS_COUNT + 1] = {arena_printf(a, "%s/" PROGRAM_NAME, path)};
-    int count = 1;
-    for (int i = 0; i < ARGUMENTS_COUNT; i++)
-        if (values[i])
-            words[count++] = arena_printf(a, "%s=%s", import_command.options[i].name, values[i]);
+    argv[0] = (char *)arena_printf(a, "%s/" PROGRAM_NAME, path).ptr;
+    if (!argv[0])
+        return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
 
-    char *argv[ARGUMENTS_COUNT + 2] = {0};
-    for (int i = 0; i < count; i++) {
-        if (words[i].len < 0)
-            return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
-        argv[i] = (char *)words[i].ptr;
-    }
-
-    execv(words[0].ptr, argv);
+    execv(argv[0], argv);
     return commands_fail(EXIT_FAILURE,
                          "can't start %s: %s. Install librdkafka 2.0 or newer with its headers, delete the "
                          "build folder, and build again",
-                         words[0].ptr, strerror(errno));
+                         argv[0], strerror(errno));
+}
+
+/* ---- import ---- */
+
+static int start_import(struct arena *a, const char *const *values) {
+    char *argv[ARGUMENTS_COUNT + 2] = {0};
+    for (int i = 0, count = 1; i < ARGUMENTS_COUNT; i++) {
+        if (!values[i])
+            continue;
+
+        argv[count] = (char *)arena_printf(a, "%s=%s", import_command.options[i].name, values[i]).ptr;
+        if (!argv[count++])
+            return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
+    }
+    return start_program(a, argv);
 }
 
 static int run(const struct config *config, const struct invocation *call) {
@@ -77,7 +83,7 @@ static int run(const struct config *config, const struct invocation *call) {
 
     struct arena arena;
     arena_init(&arena, NULL, 0, SIZE_MAX);
-    const int code = start_program(&arena, values);
+    const int code = start_import(&arena, values);
     arena_release(&arena);
     return code;
 }
@@ -95,4 +101,93 @@ const struct app_command import_command = {
 #undef IMPORT_OPTION
         },
     .run = run,
+};
+
+/* ---- topics and groups ---- */
+
+/* name: with one dash, since these commands take one or two. */
+static bool has_option(char **words, const char *name) {
+    for (; *words; words++) {
+        const char *word = *words + (strncmp(*words, "--", 2) == 0);
+        if (str_equal((struct str){word, (int32_t)strcspn(word, "=")}, str_of(name)))
+            return true;
+    }
+    return false;
+}
+
+/* The address of a broker with this environment. Returns an exit code. */
+static int find_local_broker(bool has_properties, char out[ADDRESS_TEXT_BYTES]) {
+    static struct config_report report;
+    static struct config config;
+    char *no_options[] = {"iggy-gateway-kafka", NULL};
+    const enum status st = config_load(no_options, environ, &config, &report);
+
+    const struct address own = st ? (struct address){0} : own_listener(&config, has_properties);
+    if (own.port > 0)
+        address_print(own.host, own.port, out, ADDRESS_TEXT_BYTES);
+    else
+        commands_fail(EXIT_USAGE,
+                      "give --bootstrap-server=HOST:PORT, because the local broker's is unknown: %s",
+                      !st            ? "its port is not fixed"
+                      : report.count ? report.lines[0]
+                                     : status_text(st));
+
+    config_release(&config);
+    return own.port > 0 ? 0 : EXIT_USAGE;
+}
+
+/* With an address the settings are not read, so the variables of a client's container cannot fail the command. */
+static int run_tool(char **words) {
+    char local[ADDRESS_TEXT_BYTES] = "";
+    if (!has_option(words, "-bootstrap-server") &&
+        find_local_broker(has_option(words, "-command-config"), local))
+        return EXIT_USAGE;
+
+    size_t count = 0;
+    while (words[count])
+        count++;
+
+    char *const last[] = {local[0] ? "--bootstrap-server" : NULL, local, NULL};
+    struct arena arena;
+    arena_init(&arena, NULL, 0, SIZE_MAX);
+    char **argv = arena_take_array(&arena, char *, 1 + count + COUNT_OF(last));
+    if (!argv)
+        return commands_fail(EXIT_FAILURE, "%s", status_text(ST_NO_MEMORY));
+
+    memcpy(argv + 1, words, count * sizeof *words);
+    memcpy(argv + 1 + count, last, sizeof last);
+    const int code = start_program(&arena, argv);
+    arena_release(&arena);
+    return code;
+}
+
+const struct app_command topics_command = {
+    .name = "topics",
+    .summary = "list, describe, create, alter or delete topics",
+    .help = "Manages the topics of a running broker, with the options and output of kafka-topics.sh.\n"
+            "Example: iggy-gateway-kafka topics --create --topic orders --partitions 3\n",
+    .options =
+        {
+#define COMMON_OPTION(id, name, value, actions, help) {name, value, help},
+#define TOPICS_OPTION                                 COMMON_OPTION
+#define GROUPS_OPTION(...)
+#include "import/admin/options.def"
+        },
+    .run_words = run_tool,
+};
+
+const struct app_command groups_command = {
+    .name = "groups",
+    .summary = "list, describe, reset or delete consumer groups",
+    .help = "Manages the consumer groups of a running broker, with the options and output of\n"
+            "kafka-consumer-groups.sh. A reset changes nothing without --execute.\n"
+            "Example: iggy-gateway-kafka groups --describe --group billing\n",
+    .options =
+        {
+#define COMMON_OPTION(id, name, value, actions, help) {name, value, help},
+#define GROUPS_OPTION                                 COMMON_OPTION
+#define TOPICS_OPTION(...)
+#include "import/admin/options.def"
+        },
+    .run_words = run_tool,
 };
