@@ -1,0 +1,293 @@
+"""The image in the place of apache/kafka: its start, its data directory and Kafka's scripts."""
+
+import contextlib
+import re
+import shlex
+import socket
+import subprocess
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests import ROOT
+from tests.operations.packages.image_containers import HEALTH_CHECK, Container, build_image
+
+pytestmark = pytest.mark.root
+
+CASES = yaml.safe_load(Path(__file__).with_name("kafka_services.yaml").read_text())["cases"]
+NODE = CASES["every-address"]["kafka"]["environment"]
+RUN, DATA, BIN, CONFLUENT = "/etc/kafka/docker/run", "/var/lib/kafka/data", "/opt/kafka/bin", "/etc/confluent/docker"
+VOLUME, OWN_VOLUME = f"records:{DATA}", "own:/data"
+CREATE = "iggy-gateway-kafka topics --create --topic orders"
+HEALTHY = shlex.join(HEALTH_CHECK)
+
+
+@pytest.fixture(scope="module")
+def image(tmp_path_factory):
+    return build_image(tmp_path_factory.mktemp("image"))
+
+
+@pytest.fixture
+def start(network, image, tmp_path):
+    def start_one(**service):
+        container = Container(image, tmp_path, service)
+        started.callback(container.remove)
+        return container
+
+    with contextlib.ExitStack() as started:
+        yield start_one
+
+
+def write(container, port=9092):
+    container.ready().execute(f"{CREATE}; echo tea | kcat -b 127.0.0.1:{port} -P -t orders")
+    return container
+
+
+def read(container, address="127.0.0.1:9092"):
+    return container.ready().execute(f"kcat -b {address} -C -t orders -qe -c1")
+
+
+def open_ports():
+    return {line.split()[3] for line in subprocess.check_output(["ss", "-Hltn"], text=True).splitlines()}
+
+
+def test_at_most_two_of_twenty_public_services_need_more_than_the_name():
+    assert len(CASES) == 20 and sum("change" in case for case in CASES.values()) <= 2
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_a_public_service_is_healthy_and_keeps_its_records(start, name):
+    case = CASES[name]
+    if "change" in case:
+        start(**case["kafka"]).says(case["advice"]).remove()
+
+    service = case["kafka"] | case.get("change", {})
+    kafka, variables = start(**service).ready(), service.get("environment", {})
+    kind, *words = service.get("healthcheck", {}).get("test", ["CMD", *HEALTH_CHECK])
+    kafka.execute(shlex.join(words) if kind == "CMD" else words[0])
+
+    if "init" in case:
+        start(**case["init"]).ends(0)
+        assert "orders" in kafka.execute(f"{BIN}/kafka-topics.sh --bootstrap-server localhost:9092 --list").split()
+    elif variables.get("KAFKA_AUTO_CREATE_TOPICS_ENABLE") == "false":
+        kafka.execute(CREATE)
+    kafka.execute("echo tea | kcat -b 127.0.0.1:9092 -P -t orders")
+
+    if "volumes" in service:
+        kafka.remove()
+        kafka = start(**service)
+    for address in re.findall("://([^,]+)", variables.get("KAFKA_ADVERTISED_LISTENERS") or "://localhost:9092"):
+        assert read(kafka, address) == "tea\n"
+
+
+LAUNCH = f". {CONFLUENT}/bash-config; {CONFLUENT}/configure; exec {CONFLUENT}/launch"
+ZOOKEEPER = {"KAFKA_PROCESS_ROLES": None, "KAFKA_ZOOKEEPER_CONNECT": "localhost:2181"}
+MODULES = {
+    "java": (f"exec {RUN}", {}, "Transitioning from RECOVERY to RUNNING"),
+    "rust": (f"echo exec {RUN} > /opt/kafka/start; exec bash /opt/kafka/start", {}, "Kafka Server started"),
+    "go": (f"echo kafka-storage format >> {CONFLUENT}/configure; {LAUNCH}", {}, "Transitioning from RECOVERY to RUNNING"),
+    "python": (LAUNCH, ZOOKEEPER, r"\[KafkaServer id=1\] started"),
+    "node": (f"exec {CONFLUENT}/run", {}, "listening for Kafka"),
+}
+
+
+@pytest.mark.parametrize("module", MODULES)
+def test_testcontainers_finds_its_path_and_its_line_and_can_execute_commands(start, module):
+    script, variables, line = MODULES[module]
+    command = ["sh", "-ec", f"export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092; {script}"]
+    kafka = start(environment=NODE | variables | {"KAFKA_ADVERTISED_LISTENERS": None}, command=command).says(line)
+    kafka.execute(f"{HEALTHY}; {CREATE}")
+
+
+CHECKS = ["topics.sh --list", "consumer-groups.sh --list", "broker-api-versions.sh", "cluster.sh cluster-id", "metadata-quorum.sh describe --status"]
+
+
+@pytest.mark.parametrize("check", CHECKS)
+def test_a_health_check_asks_the_address_that_it_is_given(start, check):
+    start(environment=NODE).ready().execute(f"{BIN}/kafka-{check} --bootstrap-server kafka:9092")
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        silent.settimeout(60)
+        asking = start(command=f"{BIN}/kafka-{check} --bootstrap-server=127.0.0.1:{silent.getsockname()[1]}".split())
+        silent.accept()[0].close()
+        assert asking.process.poll() != 0
+
+
+def test_a_health_check_fails_with_its_request(start):
+    check = start(command=[f"{BIN}/kafka-cluster.sh", "cluster-id", "-b", "kafka:9092", "--config", "/missing"])
+    assert check.says("/missing").process.wait(60) != 0
+
+
+def test_init_services_run_their_programs(start):
+    start(environment=NODE).ready()
+    create = f"{BIN}/kafka-topics.sh --bootstrap-server kafka:9092 --create --topic"
+    start(command=["bash", "-c", f"{create} a"], environment=NODE).ends(0)
+    start(entrypoint=["/bin/sh", "-c"], command=[f"{create} b"]).ends(0)
+    start(command=f"timeout 60 {create} c".split()).ends(0)
+
+    assert start(command=["topics", "--list", "--bootstrap-server=kafka:9092"]).ends(0).split() == ["a", "b", "c"]
+    start(command=["groups", "--list", "--bootstrap-server=kafka:9092"]).ends(0)
+    for words in (["kafka-acls.sh"], ["kafka-cluster.sh", "unregister"]):
+        assert "a container of apache/kafka" in start(command=[f"{BIN}/{words[0]}", *words[1:]]).ends(2)
+
+
+@pytest.mark.parametrize(
+    ("volume", "log_dirs", "user", "place"),
+    [
+        ("records:/var/lib/kafka", None, "999", "data"),
+        ("records:/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs", "1000:1000", "."),
+        (VOLUME, "/tmp/kraft-combined-logs", "1234:0", "."),
+        ("./records:/srv", "/unmounted, /srv/a/b/", "1000:1000", "a/b"),
+        ("records:/data", "/data/kafka", "999", "."),
+    ],
+)
+def test_the_log_is_in_the_volume(start, tmp_path, volume, log_dirs, user, place):
+    start(environment=NODE | {"KAFKA_LOG_DIRS": log_dirs}, volumes=[volume], user=user).ready()
+    assert (tmp_path / "records" / place / "catalog.db").exists()
+
+
+def test_what_kafka_need_not_write_does_not_stop_the_start(start):
+    start(environment=NODE, volumes=[f"./{VOLUME}"]).ready().says("the log is in /data, because user 999 cannot write").remove()
+    write(start(environment=NODE, user="1000:1000"))
+
+
+@pytest.mark.parametrize("command", [[], [RUN]], ids=["name", "command"])
+@pytest.mark.parametrize(("path", "log_dirs"), [(DATA, DATA), (DATA, None), ("/data", "/data"), ("/second", "/tmp/kafka-logs,/second")])
+def test_kafkas_own_files_stay_untouched(start, tmp_path, command, path, log_dirs):
+    (theirs := tmp_path / "theirs").mkdir()
+    theirs.chmod(0o777)
+    (theirs / "meta.properties").write_text("version=1\nnode.id=1\n")
+    before = theirs.stat().st_ctime_ns
+
+    kafka = start(environment=NODE | {"KAFKA_LOG_DIRS": log_dirs}, volumes=[f"theirs:{path}", "empty:/tmp/kafka-logs"], command=command)
+    assert "iggy-gateway-kafka import" in kafka.ends(2)
+    assert theirs.stat().st_ctime_ns == before and [file.name for file in theirs.iterdir()] == ["meta.properties"]
+
+
+@pytest.mark.parametrize("own", [OWN_VOLUME, f"{'a' * 64}:/data"], ids=["named", "anonymous"])
+def test_an_existing_log_takes_kafkas_variables_only_with_the_command(start, tmp_path, own):
+    write(start(volumes=[own]), 9093).remove()
+
+    # 0.5.0 has accepted a broker without the controller's role.
+    service = {"environment": NODE | {"KAFKA_LOG_DIRS": DATA, "KAFKA_PROCESS_ROLES": "broker"}, "volumes": [own, VOLUME]}
+    kafka = start(**service, command=[RUN])
+    assert read(kafka) == "tea\n" and "0.0.0.0:9096" in open_ports()
+    kafka.remove()
+
+    kafka = start(environment=NODE | {"KAFKA_LOG_DIRS": DATA, "KAFKA_LOG_RETENTION_MS": 1}, volumes=[own, VOLUME])
+    assert read(kafka.says(f"created without them.*{RUN}"), "127.0.0.1:9093") == "tea\n"
+    assert "_RETENTION_MS=-1" in kafka.execute("iggy-gateway-kafka --check-config")
+    assert not any((tmp_path / "records").iterdir())
+
+
+def test_a_new_volume_at_data_wins_over_log_dirs(start, tmp_path):
+    start(environment=NODE | {"KAFKA_LOG_DIRS": DATA}, volumes=[OWN_VOLUME, VOLUME], command=[RUN]).ready()
+    assert (tmp_path / "own/catalog.db").exists() and not any((tmp_path / "records").iterdir())
+
+
+@pytest.mark.parametrize("more", [{"command": ["--threads=1"]}, {"environment": NODE | {"IGGY_KAFKA_THREADS": 1}}], ids=["option", "variable"])
+def test_a_setting_of_ours_needs_the_command(start, more):
+    kafka = start(**{"environment": NODE} | more).ready().says(f"have no effect.*{RUN}")
+    assert "0.0.0.0:9093" in open_ports()
+    kafka.remove()
+
+    service = {"environment": NODE, "volumes": [VOLUME]}
+    write(start(**service)).remove()
+    assert f"command to {RUN}" in start(**service | more).ends(2)
+    assert read(start(**service | more | {"command": [RUN, *more.get("command", [])]})) == "tea\n"
+
+
+def test_commands_follow_a_server_that_has_lost_kafkas_variables(start, tmp_path):
+    kafka = start(environment=NODE, volumes=[OWN_VOLUME]).ready()
+    kafka.execute("! iggy-gateway-kafka")
+    assert (tmp_path / "own/kafka-variables").exists()
+    kafka.remove()
+
+    write(start(volumes=[OWN_VOLUME]), 9093)
+
+
+def test_a_wrong_setting_marks_no_directory(start, tmp_path):
+    start(environment=NODE | {"KAFKA_NUM_PARTITIONS": "many"}, volumes=[OWN_VOLUME]).ends(2)
+    assert not any((tmp_path / "own").iterdir())
+
+
+@pytest.mark.parametrize("volume", [VOLUME, OWN_VOLUME])
+def test_the_manuals_restore_works_in_the_same_volume_and_a_new_one_needs_the_command(start, volume):
+    section = (ROOT / "docs/OPERATING.md").read_text().partition("### Restore a container")[2]
+    restore = ["sh", "-ec", "exec < /opt/kafka/backup.tar" + re.search("sh -ec '(.*?)'", section, re.S)[1]]
+    same, new = ({"environment": NODE, "volumes": [name, "backups:/opt/kafka"]} for name in (volume, f"new-{volume}"))
+
+    kafka = write(start(**same))
+    kafka.execute(f"iggy-gateway-kafka backup /tmp/b; tar -cC /tmp/b . > /opt/kafka/backup.tar; {CREATE}-later")
+    kafka.remove()
+
+    start(**same, command=restore).ends(0)
+    kafka = start(**same)
+    assert read(kafka) == "tea\n" and kafka.execute("iggy-gateway-kafka topics --list") == "orders\n"
+    kafka.remove()
+
+    start(**new, command=restore).ends(0)
+    start(**new, command=["verify"]).ends(0)
+    start(**new).says(f"or restored.*{RUN}").remove()
+    assert read(start(**new, command=[RUN])) == "tea\n"
+
+
+@pytest.mark.parametrize(("port", "http"), [(9092, 9096), (9096, 9097)])
+def test_only_kafkas_listeners_are_open(start, port, http):
+    listeners = {"KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://:9093", "KAFKA_ADVERTISED_LISTENERS": None}
+    start(environment=NODE | listeners).says("Kafka Server started").execute(HEALTHY)
+    assert open_ports() == {f"127.0.0.1:{number}" for number in (port, http, 8090)}
+
+    with pytest.raises(urllib.error.HTTPError, match="401") as refusal:
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{http}/api/v1/topics")
+    refusal.value.close()
+
+
+def test_a_protocol_map_protects_the_default_listener_too(start):
+    variables = {"KAFKA_PROCESS_ROLES": "broker,controller", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SSL"}
+    assert "needs a certificate" in start(environment=variables).ends(2)
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("PROCESS_ROLES", "broker"),
+        ("PROCESS_ROLES", "controller"),
+        ("CONTROLLER_QUORUM_VOTERS", "1@kafka:9093,2@second:9093"),
+        ("CONTROLLER_QUORUM_VOTERS", "11@second:9093"),
+        ("CONTROLLER_QUORUM_BOOTSTRAP_SERVERS", "kafka:9093,second:9093"),
+        ("CONTROLLER_QUORUM_BOOTSTRAP_SERVERS", "second:9093"),
+        ("INITIAL_CONTROLLERS", "1@kafka:9093:a,2@second:9093:b"),
+        ("ZOOKEEPER_CONNECT", "zookeeper:2181"),
+        ("OFFSETS_TOPIC_REPLICATION_FACTOR", " 3 "),
+        ("DEFAULT_REPLICATION_FACTOR", "2"),
+        ("AUTHORIZER_CLASS_NAME", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("MAX_CONNECTIONS_PER_IP", "0"),
+    ],
+)
+def test_a_cluster_or_a_lost_restriction_stops_the_start(start, tmp_path, name, value):
+    assert f"{RUN}: KAFKA_{name}" in start(environment=NODE | {f"KAFKA_{name}": value}, volumes=[VOLUME]).ends(2)
+    assert not any((tmp_path / "records").iterdir())
+
+
+@pytest.mark.parametrize(
+    "variables",
+    [
+        {"KAFKA_CONTROLLER_QUORUM_VOTERS": None, "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS": "broker:9093"},
+        {"KAFKA_AUTHORIZER_CLASS_NAME": "any", "KAFKA_SUPER_USERS": "User:admin;User:ANONYMOUS"},
+        {"KAFKA_AUTHORIZER_CLASS_NAME": "any", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SASL_PLAINTEXT"},
+        {"KAFKA_MIN_INSYNC_REPLICAS": 2, "KAFKA_LOG_RETENTION_HOURS": " 2 ", "KAFKA_NODE_ID": None, "KAFKA_BROKER_ID": -1},
+        {"KAFKA_CONNECTIONS_MAX_IDLE_MS": -1, "KAFKA_CONNECTIONS_MAX_REAUTH_MS": 1500, "KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS": 300000},
+    ],
+)
+def test_one_node_with_similar_variables_starts(start, variables):
+    start(environment=NODE | variables).ready()
+
+
+def test_a_mounted_properties_file_is_not_ignored(start, tmp_path):
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config/server.properties").write_text("listeners=SASL_PLAINTEXT://:9092\n")
+    assert "server.properties is not read" in start(environment=NODE, volumes=["./config:/mnt/shared/config"]).ends(2)
