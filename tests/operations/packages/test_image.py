@@ -287,6 +287,11 @@ def test_one_node_with_similar_variables_starts(start, variables):
     start(environment=NODE | variables).ready()
 
 
+def test_the_log_says_how_to_add_the_users_of_jaas(start):
+    kafka = start(environment=NODE | {"KAFKA_LISTENER_NAME_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG": "a-secret"})
+    assert "a-secret" not in kafka.ready().says("users add NAME").log()
+
+
 def test_a_mounted_properties_file_is_not_ignored(start, tmp_path):
     (tmp_path / "config").mkdir()
     (tmp_path / "config/server.properties").write_text("listeners=SASL_PLAINTEXT://:9092\n")
