@@ -376,6 +376,8 @@ static bool parse_value(struct loading *l, int v) {
 
     if (!st)
         st = value_parse(&type, c->texts[v], (char *)c + variable->offset, why);
+    if (st == ST_INVALID && config_limit_number(c, v, &type))
+        st = ST_OK;
     if (st)
         value_failed(l, v, st, why);
     return !st;

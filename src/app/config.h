@@ -44,7 +44,6 @@ enum config_variable {
 #define CONFIG_C_TYPE_CHOICE         int
 #define CONFIG_C_TYPE_TEXT           const char *
 #define CONFIG_C_TYPE_SECRET         const char *
-#define CONFIG_C_TYPE_NAME           const char *
 #define CONFIG_C_TYPE_ADDRESS        const char *
 #define CONFIG_C_TYPE_ADDRESS_OR_OFF const char *
 #define CONFIG_C_TYPE_HOST           const char *
@@ -77,6 +76,7 @@ struct config {
     char host_name[ADDRESS_TEXT_BYTES];                                /* the same, for an empty host */
     char internal_text[CONFIG_LISTENERS_BYTES];                        /* the same, for INTERNAL_LISTENER */
     bool is_replaced[CONFIG_COUNT]; /* the setting is of the short form, and another one overrides it */
+    bool is_limited[CONFIG_COUNT];  /* the field has another number than the text */
     bool skips_controller;          /* LISTENERS has Kafka's listener CONTROLLER */
     bool has_lone_broker;         /* BROKERS lists only this gateway, and no setting decides about CLUSTER */
     struct setting_list defaults; /* TOPIC_DEFAULTS; in the arena */
@@ -120,6 +120,9 @@ void config_warn_of_prefixes(const struct config *c, char *const *environment, s
 
 /* Variables of Apache's own Kafka gateway that are set and accepted, but have no effect here. */
 void config_notes(char *const *environment, struct config_report *report);
+
+/* Whether DATA_DIR has files of Apache Kafka, and no embedded log. c must be loaded. Blocks. */
+bool config_data_is_of_kafka(const struct config *c);
 
 /* Whether Iggy clients can connect. c must be loaded. */
 bool config_has_iggy_listener(const struct config *c);

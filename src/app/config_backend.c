@@ -1,4 +1,4 @@
-/* The backend that other settings than BACKEND choose. */
+/* The backend that other settings than BACKEND choose, and whose files the data directory has. */
 #include <errno.h>
 #include <limits.h>
 #include <sys/stat.h>
@@ -16,6 +16,21 @@ static bool may_hold_log(const char *data_dir) {
         snprintf(path, sizeof path, "%s/%s", data_dir, names[i]);
         if (lstat(path, &unused) == 0 || (errno != ENOENT && errno != ENOTDIR))
             return true;
+    }
+    return false;
+}
+
+bool config_data_is_of_kafka(const struct config *c) {
+    static const char *const names[] = {"meta.properties", "bootstrap.checkpoint", "__cluster_metadata-0",
+                                        "recovery-point-offset-checkpoint", "replication-offset-checkpoint"};
+    assert(c->backend == BACKEND_EMBEDDED);
+
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        char path[PATH_MAX];
+        struct stat unused;
+        snprintf(path, sizeof path, "%s/%s", c->data_dir, names[i]);
+        if (lstat(path, &unused) == 0)
+            return !may_hold_log(c->data_dir);
     }
     return false;
 }

@@ -77,6 +77,9 @@ TEST(numbers_times_and_sizes_have_their_exact_values) {
         {"RETENTION_BYTES=1Gi", &config.retention_bytes, 1073741824},
         {"RETENTION_BYTES=1 gb", &config.retention_bytes, 1000000000},
         {"RETENTION_BYTES=1.5GB", &config.retention_bytes, 1500000000},
+        {"RETENTION_BYTES=-9223372036854775808", &config.retention_bytes, -1},
+        {"RETENTION_MS=-2h", &config.retention_ms, -1},
+        {"IDLE_TIMEOUT_SECS=-1ms", &config.idle_timeout_secs, INT32_MAX},
         {"MAX_CONNECTIONS= 010", &config.max_connections, 10},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
@@ -130,7 +133,7 @@ TEST(a_doubtful_value_is_refused_with_its_cause) {
         {"whole number", "RETENTION_MS=9e18d"},
         {"whole number", "MAX_CONNECTIONS=5s"},
         {"ms, s, m, h or d", "RETENTION_MS=1M"},
-        {"ms, s, m, h or d", "IDLE_TIMEOUT_SECS=1500ms"},
+        {"ms, s, m, h or d", "READ_TIMEOUT_SECS=1500ms"},
         {"such as 64MiB", "RETENTION_BYTES=1G"},
         {"must be a host", "ADVERTISED_HOST=a.test,b.test"},
         {"must be a host", "ADVERTISED_HOST=${HOSTNAME}"},

@@ -62,6 +62,12 @@ bool kafka_setting_advice(struct str name, enum setting_source style, char out[C
 /* config_kafka.c: whether config_warn_of_kafka warns of a variable with this name. */
 bool kafka_variable_is_known(struct str name);
 
+/* config_limits.c: sets v, whose text `type` has refused, to the nearest number. False: Kafka refuses it too. */
+bool config_limit_number(struct config *c, int v, const struct value_type *type);
+
+/* config_limits.c: adds a warning for each setting with is_limited. */
+void config_warn_of_limits(const struct config *c, struct config_report *report);
+
 /* config_variables.c: whether the operator has set v. A variable with the image's value does not count. */
 bool config_is_chosen(const struct config *c, int v);
 

@@ -41,6 +41,7 @@ static const struct broker_property {
     {"log.flush.interval.ms", CONFIG_FSYNC, "such as interval:1000"},
     {"log.message.timestamp.type", CONFIG_TOPIC_DEFAULTS, NULL},
     {"log.retention.bytes", CONFIG_RETENTION_BYTES, NULL},
+    {"log.retention.check.interval.ms", CONFIG_RETENTION_CHECK_MS, "up to one minute"},
     {"log.retention.hours", CONFIG_RETENTION_MS, "with a unit such as 168h"},
     {"log.retention.minutes", CONFIG_RETENTION_MS, "with a unit such as 30m"},
     {"log.retention.ms", CONFIG_RETENTION_MS, NULL},

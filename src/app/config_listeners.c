@@ -7,6 +7,7 @@
  *
  * Or, as on Kafka, LISTENERS=INTERNAL://:9092 with LISTENER_SECURITY_PROTOCOL_MAP=INTERNAL:PLAINTEXT.
  */
+#include <ctype.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -15,11 +16,10 @@
 
 #include "base/address.h"
 
-#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
-#define CONTROLLER   "CONTROLLER"
-#define SHORT_NAME   "kafka" /* of the listener of BIND_ADDR */
-#define INTERNAL     "internal"
-#define BLANKS       " \t\r\n"
+#define CONTROLLER "CONTROLLER"
+#define SHORT_NAME "kafka" /* of the listener of BIND_ADDR */
+#define INTERNAL   "internal"
+#define BLANKS     " \t\r\n"
 
 static const struct {
     const char *name;
@@ -35,6 +35,28 @@ struct listener_entry {
     char *address;               /* "HOST:PORT" */
 };
 
+/*
+ * On Kafka, the brackets around any host are optional. Returns the address with brackets only around IPv6.
+ * It may begin two bytes earlier, where the entry had its slashes.
+ */
+static char *settle_brackets(char *address) {
+    char *colon = strrchr(address, ':');
+    if (!colon)
+        return address;
+
+    const size_t len = (size_t)(colon - address);
+    const bool is_ipv6 = memchr(address, ':', len) != NULL;
+    if (address[0] == '[' && colon[-1] == ']' && !is_ipv6)
+        return memmove(address + 2, address + 1, len - 2);
+    if (!is_ipv6 || strspn(address, "0123456789abcdefABCDEF:.") < len)
+        return address;
+
+    memmove(address - 1, address, len);
+    address[-2] = '[';
+    colon[-1] = ']';
+    return address - 2;
+}
+
 /* Takes the next entry out of *rest, which becomes NULL after the last one. False: the text is not an entry; *text has it for the message. */
 static bool take_entry(char **rest, const char **text, struct listener_entry *out) {
     char *at = *rest + strspn(*rest, BLANKS), *comma = strchr(at, ',');
@@ -45,11 +67,13 @@ static bool take_entry(char **rest, const char **text, struct listener_entry *ou
         at[len - 1] = '\0';
     *text = at;
     char *slashes = strstr(at, "://"), *colon = strchr(at, ':');
-    if (!slashes)
+    if (!slashes || colon == at)
         return false;
-    if (strspn(at, NAME_LETTERS) != (size_t)(colon - at) || colon == at)
-        return false;
-    *out = (struct listener_entry){.name = at, .address = slashes + 3};
+    for (const char *letter = at; letter < colon; letter++)
+        if (iscntrl((unsigned char)*letter)) /* such names are reserved in the cluster log */
+            return false;
+
+    *out = (struct listener_entry){.name = at, .address = settle_brackets(slashes + 3)};
     if (colon != slashes)
         out->protocol = colon + 1;
     *colon = *slashes = '\0';

@@ -28,6 +28,21 @@ static void settle_auto(struct config *c) {
     }
 }
 
+/* Values of Kafka that the other parts cannot use as they are. */
+static void settle_kafka_values(struct config *c) {
+    if (c->broker_rack && !c->broker_rack[0])
+        c->broker_rack = NULL;
+    if (c->cluster_id && !c->cluster_id[0])
+        c->cluster_id = NULL;
+
+    /* Kafka's keys have no maximum age. Here they must not expire between two loads. */
+    const int64_t age_ms = c->oauth_keys_age_secs * 1000;
+    if (c->oauth_refresh_ms >= age_ms && !is_set(c, CONFIG_SASL_OAUTHBEARER_JWKS_MAX_AGE_SECS)) {
+        c->oauth_refresh_ms = age_ms / 2;
+        c->is_limited[CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS] = true;
+    }
+}
+
 bool config_has_iggy_listener(const struct config *c) {
     return c->backend == BACKEND_EMBEDDED && strcmp(c->iggy_listen_addr, "off") != 0;
 }
@@ -157,6 +172,7 @@ static void settle_topic_defaults(struct config *c, struct config_report *report
 
 void config_apply_rules(struct config *c, struct config_report *report) {
     settle_auto(c);
+    settle_kafka_values(c);
     config_settle_listeners(c, report);
     check_listeners(c, report);
     check_security(c, report);
@@ -243,6 +259,7 @@ void config_warnings(const struct config *c, struct config_report *report) {
         has_tls |= c->kafka[i].has_tls;
     config_warn_of_listeners(c, report);
     warn_of_forms(c, report);
+    config_warn_of_limits(c, report);
     config_warn_of_image(c, report);
     config_warn_of_oauth(c, report);
     if (c->backend == BACKEND_STUB && !is_set(c, CONFIG_BACKEND) && !is_set(c, CONFIG_BRIDGE_ENABLED))

@@ -131,6 +131,19 @@ static void data_dir_failed(const struct config *c, const char *reason, bool in_
              in_use ? LTEXT("solution", "--data-dir=FOLDER selects another folder") : (struct log_field){0});
 }
 
+/* A new log beside Kafka's files would look as if all topics were lost. */
+static bool refuses_kafka_files(const struct config *c) {
+    if (!config_data_is_of_kafka(c))
+        return false;
+
+    data_dir_failed(c,
+                    "the directory has the files of Apache Kafka, which this broker cannot read. Nothing was "
+                    "changed. Use an empty directory or volume; `iggy-gateway-kafka import` then copies the "
+                    "topics from a running Kafka",
+                    false);
+    return true;
+}
+
 /* Largest record batch after decompression (D1-40). The bridge stores it uncompressed, in one message to the Iggy server. */
 static int64_t batch_bytes_max(const struct config *c) {
     int64_t bytes = c->memory_budget / 4;
@@ -148,6 +161,9 @@ static int64_t message_bytes_max(const struct config *c) {
 
 static enum status build_embedded(struct parts *p) {
     const struct config *c = p->config;
+    if (refuses_kafka_files(c))
+        return ST_INVALID;
+
     const struct embedded_settings settings = {
         .data_dir = c->data_dir,
         .compaction_bytes = c->compaction_memory,
@@ -528,6 +544,9 @@ static bool data_dir_is_usable(const struct config *c) {
     char path[4096], *folder = path;
     if (c->backend != BACKEND_EMBEDDED)
         return true;
+    if (refuses_kafka_files(c))
+        return false;
+
     snprintf(path, sizeof path, "%s/.", c->data_dir);
     while (access(folder, W_OK | X_OK) != 0) {
         if (errno != ENOENT) {

@@ -44,34 +44,36 @@ static int64_t suffix_factor(const char *suffix, enum quantity_unit unit) {
     return 0;
 }
 
-/* Appends the digits at *at to *number, and returns their count. 0: no digit, or an overflow. */
-static int digits_take(const char **at, int64_t *number) {
+/* Appends the digits at *at to *number, which has the sign. Returns their count. 0: none, or an overflow. */
+static int digits_take(const char **at, int sign, int64_t *number) {
     int count = 0;
     for (; isdigit((unsigned char)**at); count++) {
         if (__builtin_mul_overflow(*number, 10, number) ||
-            __builtin_add_overflow(*number, **at - '0', number))
+            __builtin_add_overflow(*number, sign * (**at - '0'), number))
             return 0;
         *at += (*at)[1] == '_' && isdigit((unsigned char)(*at)[2]) ? 2 : 1;
     }
     return count;
 }
 
-/* Takes a number without a sign, whose value is *digits * 10 ^ *exponent. Both begin as 0. */
+/* Takes a number, whose value is *digits * 10 ^ *exponent. Both begin as 0. */
 static bool decimal_take(const char **at, int64_t *digits, int64_t *exponent) {
-    if (!digits_take(at, digits))
+    const int sign = **at == '-' ? -1 : 1;
+    *at += **at == '-' || **at == '+';
+    if (!digits_take(at, sign, digits))
         return false;
 
     int decimals = 0;
     if (**at == '.') {
         (*at)++;
-        decimals = digits_take(at, digits);
+        decimals = digits_take(at, sign, digits);
         if (!decimals)
             return false;
     }
 
     if (**at == 'e' || **at == 'E') {
         *at += (*at)[1] == '+' ? 2 : 1;
-        if (!digits_take(at, exponent) || *exponent > EXPONENT_MAX)
+        if (!digits_take(at, 1, exponent) || *exponent > EXPONENT_MAX)
             return false;
     } else if (decimals == 3) { /* in many countries 1.000 is a thousand */
         return false;
@@ -82,7 +84,7 @@ static bool decimal_take(const char **at, int64_t *digits, int64_t *exponent) {
 }
 
 bool quantity_parse(const char *text, enum quantity_unit unit, int64_t *out) {
-    const char *at = text + (text[0] == '-' || text[0] == '+');
+    const char *at = text;
     int64_t number = 0, exponent = 0, divisor = 1;
     if (!decimal_take(&at, &number, &exponent))
         return false;
@@ -101,9 +103,9 @@ bool quantity_parse(const char *text, enum quantity_unit unit, int64_t *out) {
         if (__builtin_mul_overflow(divisor, 10, &divisor))
             return false;
 
-    assert(number >= 0 && divisor > 0);
+    assert(divisor > 0);
     if (number % divisor != 0)
         return false;
-    *out = (text[0] == '-' ? -number : number) / divisor;
+    *out = number / divisor;
     return true;
 }

@@ -80,10 +80,6 @@ static bool parse_text(const struct value_type *type, const char *text, void *fi
     return within(type, (int64_t)strlen(text));
 }
 
-static bool parse_name(const struct value_type *type, const char *text, void *field) {
-    return parse_text(type, text, field) && text[strspn(text, NAME_LETTERS)] == '\0';
-}
-
 static bool parse_file(const struct value_type *type, const char *text, void *field) {
     (void)type;
     *(const char **)field = text;
@@ -156,7 +152,6 @@ static const struct {
     [VALUE_CHOICE] = {parse_choice, NULL, NULL},
     [VALUE_TEXT] = {parse_text, "TEXT", NULL},
     [VALUE_SECRET] = {parse_text, "TEXT", NULL},
-    [VALUE_NAME] = {parse_name, "NAME", NULL},
     [VALUE_ADDRESS] = {parse_address, "IP:PORT",
                        "must be an IP address and a port, such as 127.0.0.1:9093 or [::1]:9093"},
     [VALUE_ADDRESS_OR_OFF] =
@@ -195,11 +190,6 @@ static void why_not(const struct value_type *type, int file_errno, char *why) {
         break;
     case VALUE_CHOICE:
         snprintf(why, VALUE_WHY_BYTES, "must be one of %s", type->limits.choices);
-        break;
-    case VALUE_NAME:
-        snprintf(why, VALUE_WHY_BYTES,
-                 "must be %" PRId64 " to %" PRId64 " letters, digits, dots, dashes or underscores", least,
-                 most);
         break;
     case VALUE_FILE:
         snprintf(why, VALUE_WHY_BYTES, "must be a readable file (%s)", strerror(file_errno));

@@ -14,7 +14,6 @@ enum value_kind {
     VALUE_CHOICE,         /* int, index into limits.choices */
     VALUE_TEXT,           /* const char * as all below, NULL when unset */
     VALUE_SECRET,         /* text that is never printed */
-    VALUE_NAME,           /* [A-Za-z0-9._-] */
     VALUE_ADDRESS,        /* "IP:port" */
     VALUE_ADDRESS_OR_OFF, /* the same, or "off" */
     VALUE_HOST,           /* host name or IP */

@@ -185,6 +185,21 @@ static struct str value_take(struct str *rest) {
     return value;
 }
 
+/* Replaces the forms that a Kafka broker accepts, but topic_rules_set does not read. */
+static struct str value_plain(struct str name, struct str value) {
+    if (value.len < 2)
+        return value;
+
+    /* Java's suffixes for a double and a float. */
+    if (str_equal(name, STR("min.cleanable.dirty.ratio")) && strchr("dDfF", value.ptr[value.len - 1]))
+        value.len--;
+
+    /* The value is a part of a terminated text, and no digit follows it. */
+    char *end = NULL;
+    const bool is_negative = strtoll(value.ptr, &end, 10) < 0 && end == value.ptr + value.len;
+    return is_negative && str_equal(name, STR("retention.ms")) ? STR("-1") : value;
+}
+
 enum status kafka_topic_defaults(const struct kafka_settings *settings, struct arena *a, const char *text,
                                  struct setting_list *out, struct str *problem_out) {
     struct backend_setting *items = arena_take_array(a, struct backend_setting, topic_configs_count());
@@ -206,7 +221,7 @@ enum status kafka_topic_defaults(const struct kafka_settings *settings, struct a
         if (setting_value(*out, name).ptr)
             return config_refuse(a, problem_out, "%s is set twice", name.ptr);
 
-        const struct backend_setting given = {key, value_take(&rest)};
+        const struct backend_setting given = {key, value_plain(name, value_take(&rest))};
         enum status st = topic_default_check(settings, a, topic_config_find(name), &given, problem_out);
         if (st)
             return st;
