@@ -74,6 +74,8 @@ int main(int argc, char **argv) {
     argv = argc > 0 ? argv : none;
     if (!commands_parse(argv, &call, &code))
         return code;
+    if (call.command && call.command->run_words)
+        return call.command->run_words(argv + 1);
 
     enum status st = config_load(argv, environ, &config, &report);
     if (st) {

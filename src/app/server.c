@@ -142,8 +142,9 @@ static void print_first_steps(const struct parts *p) {
         fprintf(
             stderr,
             "\nThe server listens on %s. Ctrl-C stops it.\n"
-            "Clients must create a topic before they use it, unless you start with --auto-create-topics.\n\n",
-            address);
+            "Clients must create a topic before they use it, unless you start with --auto-create-topics.\n"
+            "To create one: iggy-gateway-kafka topics --bootstrap-server %s --create --topic NAME\n\n",
+            address, address);
         return;
     }
     fprintf(stderr,

@@ -16,7 +16,8 @@ static const struct {
     [MISSING_CLIENT_METRICS] = {"client metrics", "read the metrics from the client itself"},
     [MISSING_TIERED_STORAGE] = {"tiered storage", "remove remote.storage.enable"},
     [MISSING_OFFSETS_TOPIC] = {"the topic __consumer_offsets",
-                               "read committed offsets with an admin client, or the lag from /metrics"},
+                               "read committed offsets with iggy-gateway-kafka groups or an admin client, "
+                               "or the lag from /metrics"},
     [MISSING_PARTITIONS] = {"more than 1000 partitions in a topic",
                             "use fewer partitions, or several topics"},
     [MISSING_REPLICAS] = {"more replicas than the storage has",

@@ -54,7 +54,6 @@ PROVED_ELSEWHERE = {
     "javac ContainerTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c ContainerTest": "tests/operations/systems/test_docker.py",
     "python3 -m pytest test_container.py": "tests/operations/systems/test_docker.py",
     "javac -d . SpringTest.java && java org.junit.platform.console.ConsoleLauncher execute -cp . -c shop.SpringTest": "tests/operations/packages/test_recipes.py",
-    "pipx install kafka-python": "tests/peers/setup.sh python installs that package with pip",
     "docker compose --profile cluster up": "tests/bridge/apache/test_compose.py runs its settings",
     "pip install kafka-python": "tests/peers/setup.sh python",
     "pip install apache-iggy": "tests/peers/setup.sh iggy_python",
@@ -93,6 +92,8 @@ class Reader:
         (folder / "bin").mkdir()
         (folder / "bin/iggy-gateway-kafka").symlink_to(binary())
         (folder / "bin/iggy-gateway-kafka-check").symlink_to(f"{REPOSITORY}/packaging/python/iggy_gateway_kafka/check.py")
+        (folder / "build").mkdir()
+        (folder / "build/release").symlink_to(folder / "bin")
         (folder / "contrib").symlink_to(f"{REPOSITORY}/contrib")
         self.environment["KUBECONFIG"] = os.devnull  # no command may reach a developer's cluster
         self.script("bin/kubectl", "echo this command belongs into PROVED_ELSEWHERE; exit 1")
@@ -129,7 +130,7 @@ class Reader:
         for tool in re.findall(r"\b(kafka-[a-z-]+)\.sh", command):
             self.script(f"bin/{tool}.sh", f'exec "{TESTS}/peers/kafka-tool.sh" {tool} "$@"')
         program = ["stdbuf", "-oL", "bash", "-c", self.here(command)]  # line by line, so that errors stand where a terminal shows them
-        settings = self.default_addresses() if re.search(r"(?m)^iggy-gateway-kafka (users|import|--check-ready)", command) else None
+        settings = self.default_addresses() if re.search(r"(?m)^(build/release/)?iggy-gateway-kafka (users|topics|groups|import|--check-ready)", command) else None
         began = time.monotonic()
         done = subprocess.run(program, timeout=300, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **self.place(settings))
         print(f"{time.monotonic() - began:5.1f} s  {command}")

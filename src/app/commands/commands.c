@@ -199,10 +199,9 @@ bool commands_parse(char **argv, struct invocation *out, int *exit_code_out) {
     }
 
     if (out->command && out->command->run_words) {
-        *exit_code_out = first == argv[1]
-                             ? out->command->run_words(argv + 1)
-                             : commands_fail(EXIT_USAGE, "%s must be the first argument", out->command->name);
-        return false;
+        if (first != argv[1])
+            *exit_code_out = commands_fail(EXIT_USAGE, "%s must be the first argument", out->command->name);
+        return *exit_code_out == 0;
     }
 
     /* An unknown word after an option can be a part of a password. config_load refuses and hides it. */

@@ -38,8 +38,8 @@ struct invocation {
 
 /*
  * Moves the command, its operand and its own options from argv to out. The rest of argv is for config_load.
- * False: a help text or a refusal was printed, or run_words has returned. The program ends with
- * *exit_code_out.
+ * For a command with run_words, argv stays as it is.
+ * False: a help text or a refusal was printed, and the program ends with *exit_code_out.
  */
 bool commands_parse(char **argv, struct invocation *out, int *exit_code_out);
 

@@ -29,7 +29,7 @@ static void list_groups(struct admin_tool *t) {
     const bool shows_state = t->args.value[ARG_STATE] != NULL;
     tool_connect(t);
 
-    struct tool_table table = {.widths = {15}};
+    struct tool_table table = {.widths = {25}};
     if (shows_state)
         TOOL_ROW(t, &table, "GROUP", "STATE");
 
@@ -144,7 +144,7 @@ static bool describe_group(struct admin_tool *t, const char *name) {
     const struct tool_table table = t->args.value[ARG_MEMBERS] ? members_table(t, &g)
                                     : t->args.value[ARG_STATE] ? state_table(t, &g)
                                                                : offsets_table(t, &g);
-    if (table.first != table.last) {
+    if (table.first != table.last || t->args.value[ARG_MEMBERS]) {
         putchar('\n');
         tool_table_print(&table);
     }

@@ -41,7 +41,7 @@ static rd_kafka_NewTopic_t *new_topic(struct admin_tool *t, int partitions_count
     return topic;
 }
 
-struct topic_request {
+struct topic_tool_change {
     const char *name;
     int partitions_count;
     rd_kafka_NewTopic_t *created; /* only with --create */
@@ -50,7 +50,7 @@ struct topic_request {
 typedef const rd_kafka_topic_result_t **topic_results_fn(const rd_kafka_event_t *result, size_t *count_out);
 
 /* Returns the function that reads the result. */
-static topic_results_fn *send_change(enum admin_action action, struct topic_request r,
+static topic_results_fn *send_change(enum admin_action action, struct topic_tool_change r,
                                      struct admin_call *call) {
     if (action == DO_CREATE) {
         rd_kafka_CreateTopics(call->client, &r.created, 1, call->options, call->queue);
@@ -71,7 +71,7 @@ static topic_results_fn *send_change(enum admin_action action, struct topic_requ
     return rd_kafka_DeleteTopics_result_topics;
 }
 
-static void change(struct admin_tool *t, struct topic_request request) {
+static void change(struct admin_tool *t, struct topic_tool_change request) {
     struct admin_call call;
     rd_kafka_resp_err_t error;
     const char *reason;
@@ -220,7 +220,7 @@ int topics_tool_run(char **words) {
     if (action == DO_CREATE) {
         rd_kafka_NewTopic_t *topic = new_topic(t, partitions_count);
         tool_connect(t);
-        change(t, (struct topic_request){given[ARG_TOPIC], partitions_count, topic});
+        change(t, (struct topic_tool_change){given[ARG_TOPIC], partitions_count, topic});
         return t->has_failed;
     }
 
@@ -231,7 +231,7 @@ int topics_tool_run(char **words) {
         else if (action == DO_DESCRIBE)
             describe(t, tool_topic(t, names.items[i]));
         else
-            change(t, (struct topic_request){names.items[i], partitions_count, NULL});
+            change(t, (struct topic_tool_change){names.items[i], partitions_count, NULL});
     }
 
     /* Kafka's tool prints an empty line for an empty list. */

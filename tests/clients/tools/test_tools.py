@@ -1,18 +1,12 @@
 """Kafka's own tools get the answers of commands.txt. In --release, Apache Kafka must give them too."""
 
-import contextlib
 import json
 import pathlib
 import re
-import subprocess
 
 import pytest
 
-from tests import TESTS
 from tests.support.deployment import deployment
-from tests.support.driver import Driver
-from tests.support.java import OPTIONS
-from tests.support.peers import HOME
 from tests.support.places import scram_login
 from tests.support.records import pack, unpack
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -33,19 +27,6 @@ FILES = {
     "topics.json": {"version": 1, "topics": [{"topic": "tt"}]},
     "records.json": {"version": 1, "partitions": [{"topic": "tt", "partition": 0, "offset": 1}]},
 }
-
-
-@pytest.fixture(scope="module")
-def jvm(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("classes")
-    path = ["-cp", f"{folder}:{HOME}/kafka/libs/*"]
-    sources = [HERE / "AdminCall.java", HERE.parent / "matrix/Tools.java"]
-    quick = [f"-J{option}" for option in OPTIONS]
-    subprocess.run(["javac", *quick, "-proc:none", *path, "-d", folder, *sources], check=True)
-
-    silent = ["-Dkll=OFF", f"-Dlog4j2.configurationFile={TESTS}/peers/kafka/log4j2.properties"]
-    with contextlib.closing(Driver(["java", *OPTIONS, *silent, *path, "Tools"], folder / "log")) as driver:
-        yield driver
 
 
 def commands(place):

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import os
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,7 @@ from confluent_kafka.admin import (
 
 from tests.operations.migration.test_refusals import assert_one_error, errors, keys, run_alone, unchanged, write
 from tests.support.authority import Authority, files_of, openssl
+from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, need
@@ -371,3 +373,25 @@ def test_a_missing_permission_is_an_error_that_granting_it_mends(servers, forms,
 @pytest.mark.parametrize(("side", "right"), EACH_RIGHT)
 def test_apache_kafka_needs_each_of_the_permissions(servers, guarded_kafka, forms, tmp_path, side, right):
     try_without(GuardedMove(servers | {side: guarded_kafka}, tmp_path, forms["java-pem"]), side, right)
+
+
+@pytest.mark.parametrize("form", ["java-plain-tls", "java-scram", "java-pkcs12"])
+def test_topics_and_groups_read_the_same_client_files(servers, forms, form, tmp_path):
+    server, file, name = servers["target"], tmp_path / "client", f"managed-{form}"
+    file.write_text(forms[form])
+    login = ["--bootstrap-server", server.listeners[forms[form].split()[0].partition("=")[2]], "--command-config", file]
+
+    def run(line, code=0):
+        done = subprocess.run([binary(), *line.split(), *login], capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == code and "s3cret" not in done.stdout + done.stderr, done
+        return done.stdout + done.stderr
+
+    server.permit(["TOPIC CREATE", "TOPIC READ", "GROUP READ"])
+    run(f"topics --create --topic {name}")
+    run(f"groups --reset-offsets --group {name} --topic {name} --to-earliest --execute")
+    assert server.side.positions(name) == {(name, 0): 0}
+    assert "authoriz" in run(f"topics --delete --topic {name}", code=1).lower()
+    assert "authoriz" in run(f"groups --delete --group {name}", code=1).lower()
+
+    file.write_text(forms[form].replace("s3cret", "s3cret-wrong"))
+    assert "--command-config" in run("topics --list", code=2 if form == "java-pkcs12" else 1)

@@ -36,7 +36,7 @@ class Shell:
             "books": self.group,
             "librdkafka": partitioner,
             "iggy-gateway-kafka import": f"{binary()} import --topics {self.topic} --groups {self.group}",
-            "kafka-consumer-groups.sh": f"{TESTS}/peers/kafka-tool.sh kafka-consumer-groups",
+            "iggy-gateway-kafka groups": f"{binary()} groups",
         }
         for program, verb in ("producer", "produce"), ("consumer", "consume"):
             python = f"{HOME}/iggy-py-0.11/bin/python {ROOT}/contrib/iggy-sdk/{program}.py"
@@ -88,7 +88,7 @@ def test_each_key_has_its_records_once_and_in_order(kind, partitioner, language,
     read += shell.run(kafka_consumer("127.0.0.1:9094", 1900))
 
     shell.run(producer, [*(f"{key}:" for key in KEYS), *KEYS])
-    shell.run(command_with("kafka-consumer-groups.sh"))
+    shell.run(command_with("iggy-gateway-kafka groups"))
     read += shell.run(command_with("consumer.py"))
 
     by_key = collections.defaultdict(list)

@@ -100,6 +100,12 @@ def test_an_archive_serves_and_imports_a_record(debian, arch):
     assert output(debian, beside_a_source(f"/{arch}", serving(f"/{arch}", commands))) == "tea\n"
 
 
+@pytest.mark.parametrize("arch", ARCHS)
+def test_an_archive_manages_topics_and_groups(debian, arch):
+    commands = f"/{arch} topics --create --topic new; /{arch} groups --reset-offsets --group g --topic new --to-latest --export"
+    assert output(debian, serving(f"/{arch}", commands)) == "Created topic new.\nnew,0,0\n"
+
+
 @pytest.mark.parametrize(("writer", "reader"), [ARCHS, ARCHS[::-1]])
 def test_a_data_folder_moves_to_the_other_processor_after_a_kill(debian, writer, reader):
     group = f"{KCAT} -q -G shop -X auto.offset.reset=earliest -X check.crcs=true -e orders"

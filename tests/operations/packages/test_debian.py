@@ -58,6 +58,9 @@ def test_the_package_serves_and_its_purge_leaves_only_the_data(root):
     root.install("kcat")
     assert root.run(beside_a_source(NAME, "kcat -b 127.0.0.1:9092 -C -t old -o beginning -e")).stdout == "tea\n"
 
+    listing = "; ".join(f"{NAME} {command} --list --bootstrap-server 127.0.0.1:9092" for command in ("topics", "groups"))
+    assert root.run(beside_a_source(NAME, listing)).stdout == "old\n"
+
     root.install("python3-confluent-kafka")
     assert "result  passed" in root.run(beside_a_source(NAME, f"{NAME}-check --bootstrap-server 127.0.0.1:9092")).stdout
 

@@ -101,7 +101,8 @@ def test_the_manual_has_every_setting_and_command_and_no_warning(prefix):
 
     sources = "".join(path.read_text() for path in (ROOT / "src/app/commands").glob("*.c"))
     commands = re.findall(r'struct app_command \w+ = \{\s*\.name = "(.+?)"', sources)
-    assert "users passwd" in commands
+    assert {"users passwd", "topics", "groups"} <= set(commands)
+    assert "--config=KEY=VALUE" in manual.stdout and "--reset-offsets" in manual.stdout
     for command in commands:
         description = run(binary(), *command.split(), "--help").stdout.split("\n\n")[1]
         assert f"\n   {command}" in manual.stdout
