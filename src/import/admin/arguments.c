@@ -99,7 +99,7 @@ const char *admin_arguments_read(struct arena *a, const char *command, char *con
         if (out->value[i] && form && !strstr(form, "..."))
             return MISTAKE(a, "%s is given twice", options[i].name);
 
-        if (!out->value[i])
+        if (!out->values[i].items)
             out->values[i].items = NEEDED_ARRAY(a, const char *, words_count);
         out->value[i] = out->values[i].items[out->values[i].count++] = value;
     }
