@@ -134,10 +134,12 @@ maven_libraries() { # FOLDER: the jar files of its pom.xml
 
 do_spring() { maven_libraries spring; }
 
-do_testcontainers() { # Python's packages are for the guest of tests/operations/systems
+do_testcontainers() { # Python's packages and Go's program are for the guest of tests/operations/systems
     maven_libraries testcontainers &&
         "$H/py/bin/python" -m pip install -q --no-input --only-binary :all: --python-version 3.13 --no-compile \
-            --target "$H/testcontainers/python" -r "$PEERS/testcontainers/requirements.txt"
+            --target "$H/testcontainers/python" -r "$PEERS/testcontainers/requirements.txt" || return 1
+    find_go && cd "$PEERS/testcontainers/go" || return 1
+    CGO_ENABLED=0 go build -mod=readonly -trimpath -buildvcs=false -o "$H/bin/testcontainers-go" .
 }
 
 do_go() {

@@ -5,6 +5,7 @@ import re
 import subprocess
 
 import pytest
+import yaml
 
 from tests import ROOT
 from tests.operations.systems.guest import running_guest
@@ -36,6 +37,8 @@ OVERRIDE = {
     "gateway": {"image": NAME},
 }
 
+PUBLIC_SERVICES = yaml.safe_load((ROOT / "tests/operations/packages/kafka_services.yaml").read_text())["cases"]
+
 # As in the examples for the image apache/kafka.
 KAFKAS_SERVICE = {
     "image": NAME,
@@ -66,7 +69,8 @@ def machine(tmp_path_factory):
     subprocess.run(f"export CLASSPATH='{classes}'; {command.partition(' && ')[0]}", shell=True, cwd=folder / "java", check=True)
 
     inputs = {"image.tar": build_image(folder / "image.tar"), "compose.yaml": ROOT / "compose.yaml", "java": folder / "java"}
-    with running_guest(folder, inputs | libraries | {"python": f"{HOME}/testcontainers/python"}) as guest:
+    inputs |= {"python": f"{HOME}/testcontainers/python", "testcontainers-go": f"{HOME}/bin/testcontainers-go"}
+    with running_guest(folder, inputs | libraries) as guest:
         (folder / "image.tar").unlink()
         guest.run("systemctl start docker")
         guest.run("docker load -i /inputs/image.tar")
@@ -151,6 +155,39 @@ def test_a_service_for_kafkas_image_serves_a_record_and_stops_cleanly(guest):
     assert guest.run("docker compose stop; docker inspect -f '{{.State.ExitCode}}' root-broker-1").stdout == "0\n"
 
 
+def start_public_service(guest, case, port):
+    """Returns when the case's own health check has passed. Clients on the guest can also use the name kafka."""
+    services = {name: service | {"image": NAME} for name, service in PUBLIC_SERVICES[case].items()}
+    services["kafka"]["ports"] = [f"127.0.0.1:{port}:{port}"]
+    services["kafka"]["healthcheck"] = services["kafka"]["healthcheck"] | {"timeout": "60s"}  # for the emulated processor
+
+    guest.write("compose.yaml", json.dumps({"services": services, "volumes": {"records": {}}}))
+    guest.run("grep -qw kafka /etc/hosts || echo 127.0.0.1 kafka >> /etc/hosts; docker compose up --wait kafka")
+
+
+@pytest.mark.parametrize(("case", "port"), [("volume-at-log-dirs", 9092), ("root-and-netcat", 9094)])
+def test_a_public_service_keeps_its_records_in_its_volume(guest, case, port):
+    start_public_service(guest, case, port)
+    write(guest, port, "tea")
+
+    guest.run("docker compose down; docker compose up --wait")
+    assert read(guest, port) == ["tea"]
+    assert "unclean" not in guest.run("docker compose logs").stdout
+
+    # These commands do not inherit the directory and the port from the start script.
+    assert guest.run(f"docker exec root-kafka-1 {NAME} topics --list").stdout == "orders\n"
+    guest.run(f"docker exec root-kafka-1 sh -ec '{NAME} backup /tmp/copy; grep -rq tea /tmp/copy/topics'")
+
+
+def test_the_init_step_of_a_public_service_creates_its_topic(guest):
+    start_public_service(guest, "init-job", 9092)
+    guest.run("docker compose run --rm init")
+    assert 'topic "orders" with 1 partitions' in guest.run("kcat -b 127.0.0.1:9092 -L").stdout
+
+    write(guest, 9092, "tea")
+    assert read(guest, 9092) == ["tea"]
+
+
 def test_the_kafka_container_of_java_serves_a_record(guest):
     command = recipe("ContainerTest.java")[1].partition(" && ")[2]
     assert " 1 tests successful" in guest.run(f"{TESTCONTAINERS} cd /inputs/java; {command}").stdout
@@ -160,6 +197,20 @@ def test_the_recipe_for_python_serves_a_record(guest):
     source, command = recipe("test_container.py")
     guest.write("test_container.py", source)
     assert " 1 passed" in guest.run(TESTCONTAINERS + command).stdout
+
+
+def test_the_kafka_container_of_python_serves_a_record_in_kraft_mode(guest):
+    """The module reads the tag as Confluent's version."""
+    source, command = recipe("test_container.py")
+    assert f'KafkaContainer("{NAME}")' in source
+
+    guest.write("test_container.py", source.replace(f'("{NAME}")', f'("{NAME}:8.0.0").with_kraft()'))
+    assert " 1 passed" in guest.run(f"docker tag {NAME} {NAME}:8.0.0{TESTCONTAINERS}{command}").stdout
+
+
+def test_the_kafka_module_of_go_serves_a_record(guest):
+    script = "echo tea | kcat -b $BROKER -P -t orders; kcat -b $BROKER -q -C -t orders -e"
+    assert guest.run(f"{TESTCONTAINERS} /inputs/testcontainers-go {NAME} '{script}'").stdout == "tea\n"
 
 
 def test_the_image_has_the_commands_files_and_user_of_earlier_releases(guest):
