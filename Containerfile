@@ -38,7 +38,7 @@ COPY packaging/image/data-directory packaging/image/refusals packaging/image/kaf
 RUN install -d -o gateway -g root -m 1777 /var/lib/kafka /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs \
     && install -d -o gateway -g root -m 775 /opt/kafka /opt/kafka/bin /etc/confluent/docker \
     && for tool in topics consumer-groups broker-api-versions cluster metadata-quorum \
-        acls configs console-consumer console-producer server-start storage; do \
+        acls configs console-consumer console-producer get-offsets server-start storage; do \
         ln -s /etc/kafka/docker/kafka-tool /opt/kafka/bin/kafka-$tool.sh; done \
     && cd /etc/confluent/docker \
     && printf '#!/bin/bash\nreturn 0 2> /dev/null || exit 0\n' | tee bash-config configure > ensure \
@@ -46,6 +46,8 @@ RUN install -d -o gateway -g root -m 1777 /var/lib/kafka /var/lib/kafka/data /tm
     && chmod 775 bash-config configure ensure \
     && ln -s /etc/kafka/docker/run run \
     && ln -s /etc/kafka/docker/run launch
+# Health checks for Kafka's image use `&>`. dash would run such a check in the background, and always succeed.
+RUN ln -sf bash /bin/sh
 
 # A label cannot read CMakeLists.txt, so test_conventions.py and tools/release compare the two versions.
 LABEL org.opencontainers.image.title="iggy-gateway-kafka" \

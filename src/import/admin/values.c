@@ -88,11 +88,24 @@ static const char *escape_class(char c) {
     return c == 'd' ? "0-9" : c == 'w' ? WORD_CLASS : c == '-' ? "[.-.]" : c == '.' ? "[...]" : NULL;
 }
 
+/* As in Kafka, the ends lose their white space first, and then their quotes. */
+static const char *trimmed_pattern(struct arena *a, const char *text) {
+    static const char *const layers[] = {" \t\r\n\f\v", " \"'"};
+    char *copy = needed((char *)arena_printf(a, "%s", text).ptr);
+
+    for (size_t i = 0; i < COUNT_OF(layers); i++) {
+        copy += strspn(copy, layers[i]);
+        for (size_t len = strlen(copy); len > 0 && strchr(layers[i], copy[len - 1]); len--)
+            copy[len - 1] = '\0';
+    }
+    return copy;
+}
+
 const char *admin_parse_pattern(struct arena *a, const char *text) {
     char *pattern = NEEDED_ARRAY(a, char, strlen(text) * sizeof WORD_CLASS + 1), *end = pattern;
     bool is_in_class = false;
 
-    for (const char *c = text; *c; c++) {
+    for (const char *c = trimmed_pattern(a, text); *c; c++) {
         if (*c == '\\') {
             const char *class = escape_class(*++c);
             if (!class)
@@ -102,7 +115,7 @@ const char *admin_parse_pattern(struct arena *a, const char *text) {
                                : strchr("(*+?}", *c) && (c[1] == '+' || (c[1] == '?' && *c != '*'))) {
             /* Nested classes, lookarounds, and possessive or lazy quantifiers. */
             return NULL;
-        } else if (!strchr(" \t\r\n\"'", *c)) {
+        } else if (*c != ' ') {
             is_in_class = *c == '[' || (is_in_class && *c != ']');
             *end++ = (char)(*c == ',' ? '|' : *c);
         }

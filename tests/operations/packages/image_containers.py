@@ -55,7 +55,7 @@ def build_image(root):
 
     for word, rest in re.findall(r"^(COPY|RUN) (.*)", LAST_STAGE, re.M):
         if word == "RUN":
-            steps = [step for step in rest.split("&&") if not re.search(r"\bapt\b|useradd", step)]
+            steps = [step for step in rest.split("&&") if not re.search(r"\bapt\b|useradd|/bin/sh\b", step)]
             subprocess.run(inside(root, ["sh", "-c", "&&".join(steps)]), check=True)
             continue
 
@@ -84,6 +84,9 @@ class Container:
 
         programs = {path.name: Path(binary()).with_name(path.name) for path in image.glob(f"usr/local/bin/{PROGRAM}*")}
         self.mounts = [(path, f"/usr/local/bin/{name}") for name, path in (programs | {PROGRAM: binary()}).items()]
+        if "ln -sf bash /bin/sh" in LAST_STAGE:  # /bin is this system's, so a mount stands for the link
+            self.mounts.append(("/usr/bin/bash", "/usr/bin/sh"))
+
         volumes = {"/data": secrets.token_hex(32)} | dict(reversed(entry.split(":")) for entry in service.get("volumes", []))
         for path, name in volumes.items():
             self._mount(folder, name, path)
@@ -96,6 +99,10 @@ class Container:
         """A new named volume is a copy of the image's directory. A new bind mount belongs to Kafka's user."""
         source, target = folder / name, self.root / path[1:]
         target.mkdir(parents=True, exist_ok=True)
+        if path.startswith("/data/"):
+            data = next(volume for volume, place in self.mounts if place == "/data")
+            (data / path.removeprefix("/data/")).mkdir(exist_ok=True)
+
         self.mounts.append((source, path))
         if source.exists():
             return

@@ -50,6 +50,11 @@ def read(container, address="127.0.0.1:9092"):
     return container.ready().execute(f"kcat -b {address} -C -t orders -qe -c1")
 
 
+def restore_command():
+    section = (ROOT / "docs/OPERATING.md").read_text().partition("### Restore a container")[2]
+    return ["sh", "-ec", "exec < /opt/kafka/backup.tar" + re.search("sh -ec '(.*?)'", section, re.S)[1]]
+
+
 def open_ports():
     return {line.split()[3] for line in subprocess.check_output(["ss", "-Hltn"], text=True).splitlines()}
 
@@ -142,6 +147,7 @@ def test_init_services_run_their_programs(start):
         (VOLUME, "/tmp/kraft-combined-logs", "1234:0", "."),
         ("./records:/srv", "/unmounted, /srv/a/b/", "1000:1000", "a/b"),
         ("records:/data", "/data/kafka", "999", "."),
+        ("./records:/data/kafka", "/data/kafka", "1000:1000", "."),
     ],
 )
 def test_the_log_is_in_the_volume(start, tmp_path, volume, log_dirs, user, place):
@@ -216,8 +222,7 @@ def test_a_wrong_setting_marks_no_directory(start, tmp_path):
 
 @pytest.mark.parametrize("volume", [VOLUME, OWN_VOLUME])
 def test_the_manuals_restore_works_in_the_same_volume_and_a_new_one_needs_the_command(start, volume):
-    section = (ROOT / "docs/OPERATING.md").read_text().partition("### Restore a container")[2]
-    restore = ["sh", "-ec", "exec < /opt/kafka/backup.tar" + re.search("sh -ec '(.*?)'", section, re.S)[1]]
+    restore = restore_command()
     same, new = ({"environment": NODE, "volumes": [name, "backups:/opt/kafka"]} for name in (volume, f"new-{volume}"))
 
     kafka = write(start(**same))
@@ -292,7 +297,68 @@ def test_the_log_says_how_to_add_the_users_of_jaas(start):
     assert "a-secret" not in kafka.ready().says("users add NAME").log()
 
 
-def test_a_mounted_properties_file_is_not_ignored(start, tmp_path):
+@pytest.mark.parametrize("variables", [NODE, NODE | {"KAFKA_PROCESS_ROLES": None}, {}], ids=["roles", "listeners", "none"])
+def test_a_mounted_properties_file_is_not_ignored(start, tmp_path, variables):
     (tmp_path / "config").mkdir()
     (tmp_path / "config/server.properties").write_text("listeners=SASL_PLAINTEXT://:9092\n")
-    assert "server.properties is not read" in start(environment=NODE, volumes=["./config:/mnt/shared/config"]).ends(2)
+    service = {"environment": variables, "volumes": ["./config:/mnt/shared/config"]}
+    start(**service).says("server.properties is not read").ends(2)
+    start(**service, command=[RUN]).ready().says("server.properties is not read")
+
+
+def test_our_variables_do_not_hide_the_log_in_kafkas_volume(start):
+    write(start(environment=NODE, volumes=[VOLUME])).remove()
+    start(environment={"IGGY_KAFKA_THREADS": 1}, volumes=[VOLUME]).says(f"IGGY_KAFKA_DATA_DIR={DATA}").ends(2)
+    assert read(start(environment={"IGGY_KAFKA_DATA_DIR": DATA}, volumes=[VOLUME]), "127.0.0.1:9093") == "tea\n"
+
+
+def test_a_health_check_takes_no_port_of_the_broker(start):
+    kafka = start(environment=NODE).says("Kafka Server started")
+    assert "bind(" not in kafka.execute(f"ASAN_OPTIONS=detect_leaks=0 strace -f -e trace=bind {HEALTHY} 2>&1")
+
+
+def test_a_health_check_needs_no_certificate_of_a_start_script(start):
+    command = ["sh", "-c", f"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP= exec {RUN}"]
+    kafka = start(environment=NODE | {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SSL"}, command=command)
+    kafka.says("Kafka Server started").execute(HEALTHY)
+
+
+@pytest.mark.parametrize(
+    ("variables", "volumes"),
+    [(NODE, [f"./{VOLUME}"]), (NODE | {"IGGY_KAFKA_THREADS": 1}, [VOLUME]), ({}, [VOLUME]), (NODE | {"KAFKA_LOG_DIRS": DATA}, [])],
+)
+def test_advice_says_how_to_leave_the_anonymous_volume(start, variables, volumes):
+    assert "--renew-anon-volumes" in start(environment=variables, volumes=volumes).ready().log()
+
+
+def test_a_restore_into_a_new_volume_keeps_sasl(start):
+    variables = NODE | {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SASL_PLAINTEXT"}
+    kafka = start(environment=variables, volumes=["backups:/opt/kafka"]).ready()
+    kafka.execute("iggy-gateway-kafka backup /tmp/b; tar -cC /tmp/b . > /opt/kafka/backup.tar")
+    kafka.remove()
+
+    start(environment=variables, volumes=[OWN_VOLUME, "backups:/opt/kafka"], command=restore_command()).ends(0)
+    kafka = start(environment=variables, volumes=[OWN_VOLUME]).ready()
+    assert "0.0.0.0:9093" not in open_ports() and "SASL_PLAINTEXT" in kafka.execute("iggy-gateway-kafka --check-config")
+
+
+def test_a_restore_beside_kafkas_files_is_refused(start, tmp_path):
+    start(environment=NODE, volumes=[VOLUME]).ready().remove()
+    (tmp_path / "records/meta.properties").touch()
+    assert "files of Apache Kafka" in start(environment=NODE, volumes=[VOLUME], command=restore_command()).ends(2)
+
+
+@pytest.mark.parametrize(("variables", "options"), [({"IGGY_KAFKA_IGGY_PASSWORD": "secret"}, []), ({}, ["--backend", "stub"])])
+def test_a_gateway_may_have_the_variables_of_a_cluster(start, variables, options):
+    start(environment=NODE | variables | {"KAFKA_PROCESS_ROLES": "broker"}, command=[RUN, "--check-config", *options]).ends(0)
+
+
+def test_sh_has_the_syntax_of_the_shell_in_kafkas_image(start):
+    start(command=["/bin/sh", "-c", "false &> /dev/null && echo healthy"]).ends(1)
+    assert "a container of apache/kafka" in start(command=["sh", f"{BIN}/kafka-get-offsets.sh"]).ends(2)
+
+
+def test_a_topic_pattern_loses_only_the_characters_that_kafka_drops(start):
+    kafka = write(start(environment=NODE))
+    for pattern, found in [*((f"or{inner}ders", "\n") for inner in "\n\t'\""), ("\t' \"or ders' \n", "orders\n")]:
+        assert kafka.execute(f"iggy-gateway-kafka topics --list --topic {shlex.quote(pattern)}") == found
