@@ -64,6 +64,12 @@ static const char *take_action(struct arena *a, struct admin_arguments *args) {
         action++;
     args->action = (enum admin_action)options[action].actions;
 
+    if (args->value[ARG_CONFIG] && args->action != DO_CREATE)
+        return MISTAKE(a, "--config cannot be used with %s. %s", options[action].name,
+                       strchr(args->value[ARG_CONFIG], '=')
+                           ? "Change a topic's settings with kafka-configs.sh"
+                           : ADMIN_NO_SETTINGS_FILE);
+
     for (int i = 0; i < ARGS_COUNT; i++)
         if (args->value[i] && !(options[i].actions & options[action].actions))
             return MISTAKE(a, "%s cannot be used with %s", options[i].name, options[action].name);
@@ -89,6 +95,8 @@ const char *admin_arguments_read(struct arena *a, const char *command, char *con
         }
 
         const int i = find_option(command, word);
+        if (i < 0 && find_option("topics", word) == ARG_CONFIG)
+            return "the option --config is not supported. " ADMIN_NO_SETTINGS_FILE;
         if (i < 0)
             return MISTAKE(a, "the option %.*s is not supported", (int)strcspn(word, "= \t\r\n"), word);
 

@@ -19,6 +19,8 @@ enum admin_option {
 #define TOPICS_OPTION          COMMON_OPTION
 #define GROUPS_OPTION          COMMON_OPTION
 #include "import/admin/options.def"
+
+#define ADMIN_NO_SETTINGS_FILE "Give --bootstrap-server instead of the broker's settings file"
     ARGS_COUNT
 };
 

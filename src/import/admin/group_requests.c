@@ -1,5 +1,7 @@
 #include "import/admin/group_requests.h"
 
+#include "base/clock.h"
+
 /* ---- the list ---- */
 
 static const rd_kafka_ConsumerGroupListing_t **listed_groups(struct admin_tool *t, size_t *count_out) {
@@ -11,7 +13,7 @@ static const rd_kafka_ConsumerGroupListing_t **listed_groups(struct admin_tool *
     do {
         call = tool_call_begin(t, SIDE_PEEKER);
         rd_kafka_ListConsumerGroups(call.client, call.options, call.queue);
-        error = tool_call_wait(t, &call);
+        error = tool_attempt_wait(t, &call);
 
         /* A broker that fails would leave its groups out. */
         size_t count = 0;
@@ -114,7 +116,7 @@ bool admin_group_describe(struct admin_tool *t, const char *name, struct admin_g
     do {
         call = tool_call_begin(t, SIDE_GROUPS);
         rd_kafka_DescribeConsumerGroups(call.client, &name, 1, call.options, call.queue);
-        error = tool_call_wait(t, &call);
+        error = tool_attempt_wait(t, &call);
         error = error ? error : take_description(t, call.result, out);
     } while (tool_repeats(t, &call, error));
 
@@ -219,11 +221,13 @@ admin_log_offsets(struct admin_tool *t, const rd_kafka_topic_partition_list_t *p
     if (list->cnt == 0)
         return list;
 
+    t->retry_until_ms = clock_ms() + t->side.timeout_ms;
     rd_kafka_resp_err_t error;
     do {
         for (int i = 0; i < list->cnt; i++)
             list->elems[i].offset = at;
-        error = rd_kafka_offsets_for_times(side_client(&t->side, SIDE_PEEKER), list, (int)t->side.timeout_ms);
+        error =
+            rd_kafka_offsets_for_times(side_client(&t->side, SIDE_PEEKER), list, side_attempt_ms(&t->side));
         error = error ? error : first_error(list);
     } while (tool_repeats(t, NULL, error));
 

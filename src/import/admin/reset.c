@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "import/admin/group_requests.h"
@@ -170,6 +171,9 @@ static bool set_offsets(struct admin_tool *t, const struct offset_reset *r,
 /* If a member joins after the check of the state, the broker refuses the commit. */
 static bool reset_group(struct admin_tool *t, const struct offset_reset *r, const char *name,
                         rd_kafka_topic_partition_list_t *plan) {
+    if (t->args.value[ARG_EXPORT] && t->args.values[ARG_GROUP].count != 1 && strpbrk(name, "\r\n"))
+        return tool_fail(t, "The name '%s' has a line break. Export this group alone, with --group.", name);
+
     struct admin_group g;
     if (!admin_group_describe(t, name, &g))
         return false;
@@ -197,7 +201,7 @@ static void export_line(struct admin_tool *t, const char *group, const rd_kafka_
     if (t->args.values[ARG_GROUP].count != 1) {
         const char *quote = strpbrk(group, ",\" ") ? "\"" : "";
         fputs(quote, stdout);
-        for (const char *c = tool_printable(t, group); *c; c++)
+        for (const char *c = isatty(STDOUT_FILENO) ? tool_printable(t, group) : group; *c; c++)
             printf("%s%c", *c == '"' ? quote : "", *c);
         printf("%s,", quote);
     }

@@ -12,6 +12,8 @@
 #define TIMEOUT_MS     60000
 #define TIMEOUT_MS_MAX 3000000
 #define SILENT_MS      2000 /* of the wait for a broker, before a note */
+#define LOOK_MS        250
+#define PAUSE_S        1
 #define ERROR_BYTES    2048
 
 void tool_refuse(const struct admin_tool *t, const char *mistake) {
@@ -43,11 +45,16 @@ int64_t tool_number(struct admin_tool *t, enum admin_option option, int64_t min,
 
 __attribute__((noreturn)) static void give_up(struct admin_tool *t) {
     rd_kafka_poll(side_client(&t->side, SIDE_PEEKER), 0);
+    const char *reason = t->side.last_reason[0] ? t->side.last_reason : "timed out";
+
+    if (!t->side.refuses_login && t->metadata)
+        report_fatal("no response from a broker of the cluster: %s. Check that all brokers run, and their "
+                     "advertised addresses and logs",
+                     reason);
     if (!t->side.refuses_login)
-        report_fatal(
-            "no response from the broker at %s: %s. Check --bootstrap-server, the broker's advertised "
-            "address, and security.protocol in --command-config",
-            t->side.address, t->side.last_reason[0] ? t->side.last_reason : "timed out");
+        report_fatal("no response from the broker at %s: %s. Check that it runs, and Iggy too if that is its "
+                     "backend. Then check --bootstrap-server, and security.protocol in --command-config",
+                     t->side.address, reason);
 
     side_report_failure(&t->side);
     fflush(stdout);
@@ -111,6 +118,43 @@ rd_kafka_resp_err_t tool_call_wait(struct admin_tool *t, struct admin_call *call
     return error;
 }
 
+rd_kafka_resp_err_t tool_attempt_wait(struct admin_tool *t, struct admin_call *call) {
+    const int64_t until_ms = clock_ms() + side_attempt_ms(&t->side);
+    if (!t->retry_until_ms)
+        t->retry_until_ms = clock_ms() + t->side.timeout_ms;
+
+    /* The failed connection may be one that the call does not need, so each attempt gets more time. */
+    do {
+        call->result = rd_kafka_queue_poll(call->queue, (t->stalls_count + 1) * LOOK_MS);
+        rd_kafka_poll(side_client(&t->side, SIDE_PEEKER), 0);
+    } while (!call->result && !t->side.last_reason[0] && clock_ms() < until_ms &&
+             clock_ms() < t->retry_until_ms);
+
+    return call->result ? rd_kafka_event_error(call->result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
+}
+
+/* A client never forgets a dead broker, and reconnects without a pause while a request waits for it. */
+static void start_over(struct admin_tool *t, struct admin_call *call) {
+    rd_kafka_poll(side_client(&t->side, SIDE_PEEKER), 0);
+    if (t->side.refuses_login || clock_ms() >= t->retry_until_ms)
+        give_up(t);
+    if (t->stalls_count++ == 0)
+        report_note("waiting for a broker of the cluster: %s",
+                    t->side.last_reason[0] ? t->side.last_reason : "timed out");
+
+    if (call)
+        admin_call_release(call);
+    side_end_run(&t->side, false);
+    side_drop(&t->side, SIDE_GROUPS);
+    side_drop(&t->side, SIDE_PEEKER);
+    sleep(PAUSE_S);
+
+    rd_kafka_metadata_destroy(t->metadata);
+    t->metadata = side_metadata(&t->side, SIDE_PEEKER, t->retry_until_ms - clock_ms());
+    if (!t->metadata)
+        give_up(t);
+}
+
 bool tool_repeats(struct admin_tool *t, struct admin_call *call, rd_kafka_resp_err_t error) {
     const bool lacks_coordinator =
         error == RD_KAFKA_RESP_ERR_NOT_COORDINATOR || error == RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE;
@@ -122,6 +166,10 @@ bool tool_repeats(struct admin_tool *t, struct admin_call *call, rd_kafka_resp_e
 
     if (!t->retry_until_ms)
         t->retry_until_ms = clock_ms() + t->side.timeout_ms;
+    if (call ? !call->result : error == RD_KAFKA_RESP_ERR__TIMED_OUT) {
+        start_over(t, call);
+        return true;
+    }
     if (!is_temporary || !side_may_repeat(error, t->retry_until_ms)) {
         t->retry_until_ms = 0;
         return false;
@@ -151,7 +199,7 @@ bool tool_fail(struct admin_tool *t, const char *format, ...) {
     vsnprintf(line, sizeof line, format, args);
     va_end(args);
 
-    printf("%s%s\n", t->error_prefix, tool_printable(t, line));
+    fprintf(t->args.value[ARG_EXPORT] ? stderr : stdout, "%s%s\n", t->error_prefix, tool_printable(t, line));
     t->has_failed = true;
     return false;
 }

@@ -23,6 +23,7 @@ struct admin_tool {
     struct import_side side;
     const rd_kafka_metadata_t *metadata; /* of all topics, from tool_connect */
     int64_t retry_until_ms;              /* 0: the last call is not being repeated */
+    int stalls_count;                    /* attempts without a result */
     bool has_failed;                     /* the exit code is 1 */
 };
 
@@ -48,10 +49,13 @@ struct admin_call tool_call_begin(struct admin_tool *t, enum side_role role);
 /* The error of the whole call. Without a result within --timeout, the process ends. */
 rd_kafka_resp_err_t tool_call_wait(struct admin_tool *t, struct admin_call *call);
 
+/* The same for a call that only reads. If it stalls, tool_repeats replaces the clients and the metadata. */
+rd_kafka_resp_err_t tool_attempt_wait(struct admin_tool *t, struct admin_call *call);
+
 /* Whether to repeat a call that has ended with this result. If so, releases the call, unless it is NULL. */
 bool tool_repeats(struct admin_tool *t, struct admin_call *call, rd_kafka_resp_err_t error);
 
-/* Prints an error to stdout, as Kafka's tools do, and sets has_failed. Returns false. */
+/* Prints an error to stdout like Kafka's tools (--export: to stderr), and sets has_failed. Returns false. */
 bool tool_fail(struct admin_tool *t, const char *format, ...) TOOL_FORMAT;
 
 /* A copy with '?' for each control character, because names come from other people's clients. */

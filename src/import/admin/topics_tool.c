@@ -5,7 +5,7 @@
 #include "import/admin/tool.h"
 #include "import/admin/values.h"
 
-#define INTERNAL_TOPICS "__consumer_offsets, __transaction_state, __share_group_state"
+#define INTERNAL_TOPICS "__consumer_offsets, __transaction_state, __share_group_state, __kafka_offsets"
 #define BROKER_DEFAULT  (-1)
 
 /* Limits of librdkafka. */
@@ -32,7 +32,7 @@ static rd_kafka_NewTopic_t *new_topic(struct admin_tool *t, int partitions_count
         char *value = TOOL_TEXT(t, "%s", given.items[i]);
         const char *key = trimmed(strsep(&value, "="));
         if (!key[0] || !value || !value[0])
-            tool_refuse(t, "--config needs KEY=VALUE, a setting of the topic");
+            tool_refuse(t, "--config needs KEY=VALUE, a setting of the topic. " ADMIN_NO_SETTINGS_FILE);
 
         if (!str_list_has(str_of(keys), str_of(key)))
             rd_kafka_NewTopic_set_config(topic, key, trimmed(value));
@@ -90,8 +90,15 @@ static void change(struct admin_tool *t, struct topic_tool_change request) {
     const bool is_accepted =
         (error == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS && t->args.value[ARG_IF_NOT_EXISTS]) ||
         (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART && t->args.value[ARG_IF_EXISTS]);
+    reason = reason && reason[0] ? reason : rd_kafka_err2str(error);
+    if (error == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION &&
+        str_list_has(STR(INTERNAL_TOPICS), str_of(request.name)))
+        reason = TOOL_TEXT(t, "Topic '%s' is internal, and cannot be changed or deleted.", request.name);
+    else if (strcmp(request.name, t->args.value[ARG_TOPIC]) != 0)
+        reason = TOOL_TEXT(t, "Topic '%s': %s", request.name, reason);
+
     if (error && !is_accepted)
-        tool_fail(t, "%s", reason && reason[0] ? reason : rd_kafka_err2str(error));
+        tool_fail(t, "%s", reason);
     if (!error && request.created)
         printf("Created topic %s.\n", request.name);
     admin_call_release(&call);

@@ -59,6 +59,15 @@ def test_without_a_broker_a_command_fails_after_its_timeout(closed, command):
     assert done.stdout == "" and f"no response from the broker at {closed}" in done.stderr
 
 
+def test_an_unreachable_broker_is_not_blamed_on_the_bootstrap_address(closed):
+    with deployment("embedded", ADVERTISED_HOST="127.0.0.1", ADVERTISED_PORT=closed.split(":")[1]) as running:
+        command = [binary(), "groups", "--list", "--bootstrap-server", running.bootstrap]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as waiting:
+            note = next((line for line in waiting.stderr if "waiting for a broker of the cluster" in line), None)
+            waiting.kill()
+        assert note
+
+
 @pytest.mark.parametrize(
     ("line", "words"),
     [
@@ -67,6 +76,9 @@ def test_without_a_broker_a_command_fails_after_its_timeout(closed, command):
         ("topics --delete --topic \\Qa\\E", "regular expression"),
         ("topics --list --bootstrap-server 127.0.0.1", "HOST:PORT"),
         ("--log-level=info topics --list", "must be the first argument"),
+        ("topics --list --config g.toml", "--bootstrap-server"),
+        ("groups --list --config g.toml", "--bootstrap-server"),
+        ("topics --alter --topic a --config retention.ms=1", "kafka-configs.sh"),
         ("groups --delete --group a --dry-run", "--dry-run cannot be used with --delete"),
         ("groups --delete --group a --all-groups", "either --group or --all-groups"),
         ("groups --reset-offsets --group a --all-topics --to-latest --execute false", "belongs to no option"),
@@ -80,13 +92,18 @@ def test_a_mistake_is_named_without_a_broker(closed, line, words):
 
 
 def test_an_export_restores_groups_with_any_name(server, tmp_path):
-    side, name = Side(server.bootstrap), 'a,"b" %s'
+    side, name = Side(server.bootstrap), 'a,"b"\t %s'
     groups = ["--bootstrap-server", server.bootstrap, "--group", name, "--group", "plain"]
     (tmp_path / "plan").write_text(run("groups --reset-offsets --topic orders --to-offset 2 --export", *groups).stdout)
     assert side.positions(name) == {}
 
     run("groups --reset-offsets --execute --from-file", tmp_path / "plan", *groups)
     assert side.positions(name) == side.positions("plain") == {("orders", 0): 2}
+
+
+def test_an_export_has_no_errors_in_it(server):
+    done = run("groups --reset-offsets --topic orders --to-latest --export --group good --group", "two\nlines", code=1, BIND_ADDR=server.bootstrap)
+    assert done.stdout == "good,orders,0,3\n" and "line break" in done.stderr
 
 
 def test_a_name_cannot_control_the_terminal(server):
