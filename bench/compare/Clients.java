@@ -20,7 +20,6 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * Each input line is a run, and TOPICS are separated by commas:
  *
  * <pre>
- * produce BOOTSTRAP TOPICS PARTITIONS SECONDS SIZE      records without keys, to the first topic
  * consume BOOTSTRAP TOPICS PARTITIONS SECONDS RECORDS   from the beginning, until the time or RECORDS are over
  * trickle BOOTSTRAP TOPICS PARTITIONS SECONDS RATE      single records to a consumer of all partitions
  * </pre>
@@ -72,21 +71,6 @@ public class Clients {
     /** A normal close would wait for the fetch that the server holds back. */
     private static void close(KafkaConsumer<?, ?> consumer) {
         consumer.close(CloseOptions.timeout(Duration.ZERO));
-    }
-
-    private static void produce(Run run) throws Exception {
-        try (var producer = producer(Map.of("bootstrap.servers", run.bootstrap))) {
-            var record = new ProducerRecord<byte[], byte[]>(run.partitions.get(0).topic(), new byte[run.number]);
-            producer.send(record).get();
-
-            long start = start();
-            long sent = 0;
-            for (; sent % 1000 != 0 || System.nanoTime() - start < run.nanos; sent++) {
-                producer.send(record, CHECK);
-            }
-            producer.flush();
-            report(sent, start, "");
-        }
     }
 
     private static void consume(Run run) {
@@ -169,7 +153,6 @@ public class Clients {
             String[] words = input.nextLine().split(" ");
             try {
                 switch (words[0]) {
-                    case "produce" -> produce(parse(words));
                     case "consume" -> consume(parse(words));
                     case "trickle" -> trickle(parse(words));
                     default -> throw new IllegalArgumentException(words[0]);

@@ -23,6 +23,7 @@ from .rows import RATE, Row, Shape
 from .servers import Subject
 
 FETCH_BYTES = 1 << 20  # for each partition; the default of Java and librdkafka
+IN_FLIGHT = 5  # requests on each connection of a producer
 KEYED_RATE, TRICKLE_RATE = 5000, 50  # records per second
 LEAD_IN_SECONDS = 0.3  # of the keyed producer, until it has its connection and producer id
 STEADY_BATCHES = 20  # per second
@@ -104,7 +105,7 @@ class Loads:
     def fill(self, subject: Subject, topic: str, shape: Shape) -> None:
         """The backlog. Without one, a single batch opens each partition before the clock starts."""
         place = [subject.port, "-", topic, shape.partitions]
-        command = [self.raw, "fill", *place, shape.backlog or 1, self.batch_file(shape), 1, 5]
+        command = [self.raw, "fill", *place, shape.backlog or 1, self.batch_file(shape), 1, IN_FLIGHT]
         if subprocess.call([str(word) for word in command], stdout=subprocess.DEVNULL):
             raise RuntimeError("cannot write the first batches of a topic")
 
@@ -114,7 +115,7 @@ class Loads:
         return run_client(job, self.raw, verb, *place, job.seconds, *arguments)
 
     def produce(self, job: Job) -> Run:
-        return self.run_raw(job, "produce", self.batch_file(job.row.shape), job.row.acks, job.row.in_flight)
+        return self.run_raw(job, "produce", self.batch_file(job.row.shape), job.row.acks, IN_FLIGHT)
 
     def consume(self, job: Job) -> Run:
         return self.run_raw(job, "consume", job.row.shape.stored, FETCH_BYTES)
@@ -132,9 +133,6 @@ class Loads:
         end = processes.read_line(self.jvm)
         assert end == "end", end
         return run
-
-    def java_produce(self, job: Job) -> Run:
-        return self.run_java(job, "produce", job.row.shape.size)
 
     def java_consume(self, job: Job) -> Run:
         shape = job.row.shape

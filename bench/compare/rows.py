@@ -40,7 +40,6 @@ class Row:
     goals: tuple[Goal, ...]
     unit: str = RATE
     acks: int = -1
-    in_flight: int = 5
     tls: bool = False
     readers: int = 1  # consumers that each read all records
     length: float = 1  # of a run, as a multiple of the usual time
@@ -105,8 +104,6 @@ ROWS = (
     *map(acks_all, (SMALL, LARGE, SPREAD)),
     acks_all(SINGLE, 2),
     acks_all(Shape(6, 64, 1024, "zstd"), 1, at_least(1.25, "old-bridge", "bridge")),  # for --old of 8c11f9c
-    Row("acks=all, one record at a time", "produce", Shape(1, 1, 200), SYNCING, (at_least(1),),
-        unit="p50 ms", in_flight=1, length=0.5),
     Row(f"TLS, acks=1, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1.5),), acks=1, tls=True),
     Row(f"TLS, acks=all, {describe(LARGE)}", "produce", LARGE, PLAIN, (at_least(1),), tls=True),
     consume(SMALL_BACKLOG),
@@ -125,9 +122,6 @@ ROWS = (
         (at_least(1), cpu_at_most(0.5, "log")), unit="p99 ms", length=2),
     Row("librdkafka consumer, one record, 500 partitions", "trickle", Shape(500, backlog=1), PLAIN, (at_least(1),),
         unit="p50 ms", length=0.5),
-    Row("Java producer, 100 B, 6 partitions", "java_produce", Shape(6), SYNCING, (at_least(1),)),
-    Row("Java consumer, 100 B, 6 partitions", "java_consume", Shape(6, 150, 100, backlog=5000), PLAIN,
-        (at_least(1.1),)),
     # The run ends with the backlog, because its first fetches are not typical.
     Row("Java consumer, backlog, 5,000 partitions", "java_consume", WIDE, WIDE_SERVERS, (at_least(1),), length=30),
     Row("Java consumer, one record, 5,000 partitions", "java_trickle", WIDE, WIDE_SERVERS, (at_least(1),),

@@ -66,6 +66,7 @@ class Subject:
     late_deletions: Path | None = None  # the folder in which deleted partitions stay for a moment
     gateway: Gateway | None = None
     start_another: Callable[[contextlib.ExitStack, Path], Start] | None = None  # with its data in this new folder
+    topic_prefix: str = "bench"
 
     @property
     def bootstrap(self) -> str:
@@ -86,7 +87,7 @@ class Subject:
         return [-1 if part["err"] else part["off"] for part in sorted(parts, key=lambda part: part["p"])]
 
     def create_topic(self, partitions: int) -> str:
-        topic = rnd("bench")
+        topic = rnd(self.topic_prefix)
         configs = [{"name": name, "value": value} for name, value in self.topic_settings.items()]
         wanted = {"name": topic, "n": partitions, "rf": 1, "configs": configs}
         self.ask("CreateTopics", 2, topics=[wanted], timeout=ADMIN_SECONDS * 1000)
@@ -108,10 +109,11 @@ def kill_kafka(pid_file: Path) -> None:
         os.close(handle)
 
 
-def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: str = "") -> Start:
-    """The time leaves out the formatting of the folder."""
+def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: str = "",
+                wrapper: tuple[str, ...] = ()) -> Start:
+    """The time leaves out the formatting of the folder. wrapper: a command that runs Kafka."""
     stack.callback(kill_kafka, folder / "pid")
-    with subprocess.Popen([f"{ROOT}/tests/peers/kafka-up.sh", str(port), folder], start_new_session=True,
+    with subprocess.Popen([*wrapper, f"{ROOT}/tests/peers/kafka-up.sh", str(port), folder], start_new_session=True,
                           env=os.environ | {"KEXTRA": settings}, stdout=subprocess.PIPE, text=True) as script:
         try:
             ready = re.search(r"pid=(\d+).*metadata_ms=(\d+)", script.communicate()[0])
@@ -137,11 +139,11 @@ class Servers:
     """Starts each process when the first subject needs it. The stack ends them."""
 
     def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, cleaner_ms: int = 60_000,
-                 is_persisted: bool = False) -> None:
+                 is_persisted: bool = False, wrapper: tuple[str, ...] = ()) -> None:
         """cleaner_ms: between two checks of retention in the Iggy server. is_persisted: Iggy syncs each write
-        to the topics of the gateways."""
+        to the topics of the gateways. wrapper: a command that runs our program."""
         self.stack, self.folder, self.old_program, self.cleaner_ms = stack, folder, old_program, cleaner_ms
-        self.is_persisted = is_persisted
+        self.is_persisted, self.wrapper = is_persisted, wrapper
         self.authority = Authority(folder, "bench")
         self.certificate = self.authority.issue()
         self.pids: list[int] = []
@@ -179,7 +181,7 @@ class Servers:
 
     def launch(self, server: Server) -> Server:
         self.stack.callback(lambda: server.process and server.kill())
-        self.pids.append(server.start().pid)
+        self.pids.append(server.start(self.wrapper).pid)
         return server
 
     def ours(self, name: str, **settings: str) -> tuple[Subject, Server]:

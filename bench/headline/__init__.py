@@ -4,6 +4,8 @@ rows            what is measured, and the goals
 sites           the servers of a run, and the delay in front of them
 loads           the course of a run; Clients.java has its clients
 services        the course of a run with many small services; services.c has its clients
+perf_test       the course of a run with Kafka's own performance tools; Tools.java calls them
+jvm             the process of Clients.java or Tools.java
 costs           CPU time, memory and disk bytes of a run
 report          text, Markdown, and the chart of the README
 """

@@ -52,8 +52,10 @@ def measure(options: argparse.Namespace) -> Results:
         call = Call(stack, options, VIEWS, names, rounds)
         loads = Loads(stack, Sites(stack, call.folder, options.old, seconds), services_count)
         has_kafka = any(name.startswith("kafka") for name in names)
+        rehearsed = [row for row in rows if row.has_perf_test or (row.load == "one_record" and has_kafka)]
 
-        if any(row.load not in ("start", "compressed") and not row.has_services for row in rows):
+        if any(row.load not in ("start", "compressed", "one_record") and not (row.has_services or row.has_perf_test)
+               for row in rows):
             if has_kafka:
                 loads.warm_up("kafka", warm_up_seconds)
             else:
@@ -62,6 +64,8 @@ def measure(options: argparse.Namespace) -> Results:
         for row in rows:
             if has_kafka and row is first_services:
                 loads.warm_up_kafka_with_services(2 * warm_up_seconds)
+            if rehearsed and row is rehearsed[0]:
+                loads.rehearse(rehearsed, names, seconds, warm_up_seconds if has_kafka else warm_up_seconds / 3)
             call.add(measure_row(loads, row, names, repeats, seconds))
     return call.results
 

@@ -1,10 +1,10 @@
-"""The course of a run. Its clients are those of Clients.java, except in the rows of services.py."""
+"""The course of a run. Load has the rows whose clients are those of Clients.java."""
 
 import contextlib
 import functools
+import itertools
 import math
 import os
-import subprocess
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -12,14 +12,17 @@ from dataclasses import replace
 from pathlib import Path
 
 from compare import processes
+from compare.loads import batch_of
+from compare.meter import Meter
 from compare.results import Run
+from compare.rows import Shape
 
 from .costs import Costs, Figures
-from .rows import BULK, DURABLE, LATENCY, MEDIAN_MS_MAX, P50, SERVICES, VALUE_BYTES, Row
+from .jvm import Jvm
+from .perf_test import PerfTest
+from .rows import BULK, DURABLE, LATENCY, MEDIAN_MS_MAX, P50, RECORDS_IN_MB, SERVICES, SLOW_SYNC_MS, VALUE_BYTES, Row
 from .services import Services
 from .sites import Site, Sites
-
-RECORDS_IN_MB = 1_000_000 // VALUE_BYTES
 
 # The load runs for this share of a run's time before the clock starts. A sustained one first fills the page cache.
 LEAD_IN, SUSTAINED_LEAD_IN = 1 / 20, 1 / 6
@@ -32,29 +35,8 @@ COLD_RECORDS, WARM_RECORDS = 50_000, 20_000
 DISTINCT_RECORDS = 50_000  # as in Clients.java. A repeated record would compress too well
 
 WARM_UP_RECORDS_PER_SECOND = 1000  # of the services
-
-
-class Jvm:
-    """Clients.java. It is started again if it has ended."""
-
-    def __init__(self, stack: contextlib.ExitStack) -> None:
-        self.stack = stack
-        self.process = self.start()
-
-    def start(self) -> subprocess.Popen[str]:
-        source = Path(__file__).with_name("Clients.java")
-        command = processes.java_command(source, "-ea:Clients")
-        return processes.spawn(self.stack, *command, new_session=True)  # for the reason in services.py
-
-    def ask(self, *words: object) -> Figures:
-        if self.process.poll() is not None:
-            self.process = self.start()
-        print(*words, file=self.process.stdin, flush=True)
-
-        line = processes.read_line(self.process)
-        if line.startswith("error"):
-            raise RuntimeError(f"a client has failed: {line.removeprefix('error ')}")
-        return {key: float(value) for key, value in (word.split("=") for word in line.split())}
+WARM_UP_RUN_SECONDS = 1
+ONE_RECORD_SECONDS_MAX = 10
 
 
 def drop_from_cache(files: list[Path]) -> None:
@@ -194,7 +176,15 @@ class Loads:
 
     @functools.cached_property
     def jvm(self) -> Jvm:
-        return Jvm(self.stack)
+        return Jvm(self.stack, "Clients")
+
+    @functools.cached_property
+    def perf_test(self) -> PerfTest:
+        return PerfTest(self.stack, self.sites.folder)
+
+    @functools.cached_property
+    def raw_program(self) -> Path:
+        return processes.compile_c("raw", self.sites.folder)
 
     @contextlib.contextmanager
     def services(self, row: Row, name: str, seconds: float) -> Iterator[Services]:
@@ -211,6 +201,20 @@ class Loads:
             time.sleep(IDLE_SECONDS)
             return Run(start.ms, 0, processes.memory_mb(start.pid))
 
+    def one_record(self, stack: contextlib.ExitStack, site: Site, row: Row, seconds: float) -> Run:
+        """The median time until the acknowledgement, with acks=all and one request in flight."""
+        batch = self.sites.folder / "batch"
+        batch.write_bytes(batch_of(Shape(row.partitions, 1, VALUE_BYTES)))
+        place = [site.subject.port, "-", site.new_topic(stack, row.partitions), row.partitions]
+
+        client = processes.spawn(stack, self.raw_program, "produce", *place, min(seconds, ONE_RECORD_SECONDS_MAX), batch, -1, 1)
+        processes.read_line(client)  # it is connected
+        meter, found = Meter(site.subject), processes.figures_of(client)
+
+        if found["ms"] < SLOW_SYNC_MS * row.has_slow_disk:
+            raise RuntimeError("the server has answered without a slow sync")
+        return meter.finish(found["ms"], found["records"])
+
     def run(self, row: Row, name: str, seconds: float) -> Run:
         if row.load == "start":
             return self.start(name)
@@ -219,6 +223,10 @@ class Loads:
                 return getattr(services, row.load)()
 
         with self.sites.open(name, row) as site, contextlib.ExitStack() as stack:
+            if row.load == "one_record":
+                return self.one_record(stack, site, row, seconds)
+            if row.has_perf_test:
+                return getattr(self.perf_test, row.load)(stack, site, row, seconds)
             return getattr(Load(stack, self.jvm, site, row, seconds), row.load)()
 
     def warm_up(self, name: str, seconds: float) -> None:
@@ -228,6 +236,16 @@ class Loads:
                 load = Load(stack, self.jvm, site, row, seconds)
                 with load.flow(load.new_topic(), has_consumer=True):
                     time.sleep(seconds / 2)
+
+    def rehearse(self, rows: list[Row], names: list[str], run_seconds: float, seconds: float) -> None:
+        """The JVMs compile the code of these rows. Each runs at least once, on its first server among the names."""
+        deadline = time.monotonic() + seconds
+        for number, row in enumerate(itertools.cycle(rows)):
+            if number >= len(rows) and time.monotonic() > deadline:
+                break
+
+            name = next(name for name in row.servers if name in names)
+            self.run(replace(row, has_slow_disk=False), name, min(run_seconds, WARM_UP_RUN_SECONDS))
 
     def warm_up_kafka_with_services(self, seconds: float) -> None:
         """Kafka's JVM compiles the code for groups and for many connections."""

@@ -114,7 +114,8 @@ def row_text(result: Result) -> str:
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
 
     aligned = ["  " + "  ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
-    return "\n".join([result.title, *aligned, *outcome_lines(result)]) + "\n"
+    to_old = [f"  {name} to old-{name}: {spread}" for name in SERIES if (spread := result.ratio(name, f"old-{name}"))]
+    return "\n".join([result.title, *aligned, *to_old, *outcome_lines(result)]) + "\n"
 
 
 def markdown(results: Results) -> str:
@@ -173,5 +174,5 @@ def chart(results: Results) -> str:
         if worst and worst not in lines:
             lines.append(worst)
 
-    note = "The services use librdkafka, the other rows Java. To sync is to wait for the disk."
+    note = "The services use librdkafka, most other rows Java. To sync is to wait for the disk."
     return picture([bars(line, by_title[line.row.title]) for line in lines], results.about, note)

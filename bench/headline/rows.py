@@ -1,12 +1,14 @@
 """The headline rows, and their goals."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from compare.results import Bound, Cap, Goal
 from compare.rows import START, at_least
 
 VALUE_BYTES = 1000  # as in Clients.java. MB/s counts the values
+RECORDS_IN_MB = 1_000_000 // VALUE_BYTES
 RATE = "MB/s"
+SLOW_SYNC_MS = 2  # by which each sync of a slow disk is longer
 MEDIAN_MS_MAX = 1000  # of the delays. Above it, a server has not kept up with a fixed rate
 
 # Labels of Run.more.
@@ -16,6 +18,9 @@ LOGS, BRIDGES = ("log", "old-log"), ("bridge", "old-bridge")
 ALL = ("kafka", *LOGS, *BRIDGES)
 SYNCING = ("kafka-sync", *LOGS, "bridge-sync")  # before they answer acks=all
 
+# Kafka comes first, because the first server of a row gets its warm-up.
+WRITERS, SLOW_WRITERS = ("kafka", "kafka-sync", *LOGS, *BRIDGES), ("kafka-sync", *LOGS)
+
 # Settings of the producer.
 BULK = ("batch.size=65536",)
 PROMPT = ("acks=1", "linger.ms=1")
@@ -24,7 +29,7 @@ PROMPT = ("acks=1", "linger.ms=1")
 @dataclass(frozen=True)
 class Row:
     title: str
-    load: str  # a method of loads.Load or services.Services, or "start"
+    load: str  # a method of loads.Load, services.Services or perf_test.PerfTest, or "start" or "one_record"
     servers: tuple[str, ...]
     goals: tuple[Goal, ...] = ()
     unit: str = RATE
@@ -34,6 +39,11 @@ class Row:
     round_trip_ms: int = 0  # between the gateway and Iggy, or in front of Kafka
     segments_kept: int = 0  # by retention, in each partition; 0: all
     codec: str = ""  # of the topic and the producer
+    has_slow_disk: bool = False
+
+    @property
+    def has_perf_test(self) -> bool:
+        return self.load in ("perf_write", "perf_read")
 
     @property
     def has_services(self) -> bool:
@@ -53,6 +63,20 @@ def distant(load: str, round_trip_ms: int, *goals: Goal) -> Row:
 
 def services(title: str, servers: tuple[str, ...], *goals: Goal, round_trip_ms: int = 0) -> Row:
     return Row(title, "services", servers, goals, "p99 ms", round_trip_ms=round_trip_ms)
+
+
+def perf_test(partitions: int, bridge_write: float, bridge_read: float, slow_to_old: float) -> tuple[Row, ...]:
+    """The ratios are the goals that depend on the number of partitions."""
+
+    def row(kind: str, load: str, servers: tuple[str, ...], *goals: Goal, has_slow_disk: bool = False) -> Row:
+        title = f"perf-test, {kind}, {partitions} partition{'s' * (partitions > 1)}"
+        return Row(title, load, servers, goals, partitions=partitions, has_slow_disk=has_slow_disk)
+
+    return (
+        row("write", "perf_write", WRITERS, at_least(1), at_least(bridge_write, server="bridge")),
+        row("slow disk", "perf_write", SLOW_WRITERS, at_least(slow_to_old, "old-log"), has_slow_disk=True),
+        row("read", "perf_read", ALL, at_least(1.1), at_least(bridge_read, server="bridge")),
+    )
 
 
 def efficiency(ratio: float, server: str) -> Goal:
@@ -79,6 +103,14 @@ FAR_SERVICES = services("services, 20 ms away", ("kafka", *BRIDGES), Goal("bridg
 SYNCED_SERVICES = services("services with syncs", SYNCING)
 HIGHEST_RATE = Row("services, highest rate", "highest_rate", ("kafka-sync", *ALL, "bridge-sync"), unit="records/s")
 
+# The goals against old-log are for release 0.5.0.
+PERF_TESTS = (
+    *perf_test(1, bridge_write=1.2, bridge_read=1, slow_to_old=1.8),
+    *perf_test(12, bridge_write=0.9, bridge_read=0.6, slow_to_old=1.8),
+    *perf_test(100, bridge_write=0.8, bridge_read=0.6, slow_to_old=1.3),
+)
+ONE_RECORD = Row("one record at a time", "one_record", WRITERS, (at_least(1 / 1.05, "old-log"),), "ms", partitions=1)
+
 ROWS = (
     SUSTAINED,
     DURABLE,
@@ -94,5 +126,8 @@ ROWS = (
     FAR_SERVICES,
     SYNCED_SERVICES,
     HIGHEST_RATE,
+    *PERF_TESTS,
+    ONE_RECORD,
+    replace(ONE_RECORD, title=f"{ONE_RECORD.title}, slow disk", servers=SLOW_WRITERS, has_slow_disk=True),
     Row(START.title, "start", ALL, unit=START.unit),
 )

@@ -10,13 +10,17 @@ from pathlib import Path
 from compare.processes import compile_c, read_line, spawn
 from compare.servers import Servers, Subject, port_of, start_kafka
 
+from tests.support.preload import compile_library
 from tests.support.server import free_ports
 
-from .rows import ROWS, Row
+from .rows import ROWS, SLOW_SYNC_MS, Row
 
 MIB = 1 << 20
 SEGMENT_MIB = 128  # for runs of a minute or more; shorter runs have smaller segments
 CHECKS_IN_RUN, CHECK_MS_MAX, CHECK_MS_MIN = 12, 5000, 100  # of retention
+
+# Only the syncs of Kafka's topics with this prefix are slow, so that one warm broker serves both disks.
+SLOW_PREFIX = "on-slow-disk"
 
 KAFKA_SETTINGS = """\
 listeners=CONTROLLER://127.0.0.1:{controller_port},{listeners}
@@ -60,6 +64,8 @@ class Sites:
         """seconds: of a run. The stack ends Kafka."""
         self.stack, self.folder, self.old_program = stack, folder, old_program
         self.relay = compile_c("delay", folder)
+        library = compile_library("support/slow_disk", folder)
+        self.slow_disk = ("env", f"LD_PRELOAD={library}", f"SLOW_SYNC_US={SLOW_SYNC_MS * 1000}")
         self.check_ms = min(max(round(seconds * 1000 / CHECKS_IN_RUN), CHECK_MS_MIN), CHECK_MS_MAX)
         self.segment_bytes = min(max(round(SEGMENT_MIB * seconds / 60), 1), SEGMENT_MIB) * MIB
 
@@ -77,26 +83,32 @@ class Sites:
             protocols=",".join(f"{name}:PLAINTEXT" for name in ports),
             check_ms=self.check_ms,
         )
-        near = Subject("kafka", port, start_kafka(self.stack, folder, port, settings).pid, late_deletions=folder / "data")
+        start = start_kafka(self.stack, folder, port, settings, (*self.slow_disk, f"SLOW_PATHS={SLOW_PREFIX}"))
+        near = Subject("kafka", port, start.pid, late_deletions=folder / "data")
 
         far = {ms: Site(replace(near, port=link.port), near, folder / "data", link) for ms, link in links.items()}
         return {0: Site(near, near, folder / "data")} | far
 
     @contextlib.contextmanager
-    def new_servers(self, name: str) -> Iterator[Servers]:
+    def new_servers(self, name: str, has_slow_disk: bool = False) -> Iterator[Servers]:
         with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
-            yield Servers(stack, Path(folder), self.old_program, self.check_ms, is_persisted=name == "bridge-sync")
+            yield Servers(stack, Path(folder), self.old_program, self.check_ms, is_persisted=name == "bridge-sync",
+                          wrapper=self.slow_disk if has_slow_disk else ())
 
     def ours(self, servers: Servers, name: str, row: Row) -> Site:
+        # As in Kafka's settings. The consumer's rate leaves out this wait.
+        settings = {"GROUP_INITIAL_REBALANCE_DELAY_MS": "0"} if row.has_perf_test else {}
+
         if name.endswith("log"):
             assert not row.round_trip_ms
-            settings = {"RETENTION_CHECK_MS": str(self.check_ms)} if row.segments_kept else {}
+            settings |= {"RETENTION_CHECK_MS": str(self.check_ms)} if row.segments_kept else {}
             log = servers.ours(name, **settings)[0]
             return Site(log, log, servers.folder / name / "data")
 
+        assert not row.has_slow_disk
         folder = servers.folder / "iggy"
         if not row.round_trip_ms:
-            bridge = servers.bridge(name)
+            bridge = servers.bridge(name, **settings)
             return Site(bridge, bridge, folder)
 
         link = Link(servers.stack, self.relay, port_of(servers.iggy_address), row.round_trip_ms)
@@ -119,5 +131,7 @@ class Sites:
             if name.startswith("kafka"):
                 site = self.kafka[row.round_trip_ms]
             else:
-                site = self.ours(stack.enter_context(self.new_servers(name)), name, row)
-            yield replace(site, near=replace(site.near, topic_settings=self.topic_settings(name, row)))
+                site = self.ours(stack.enter_context(self.new_servers(name, row.has_slow_disk)), name, row)
+
+            prefix = SLOW_PREFIX if row.has_slow_disk else site.near.topic_prefix
+            yield replace(site, near=replace(site.near, topic_prefix=prefix, topic_settings=self.topic_settings(name, row)))

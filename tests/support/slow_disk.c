@@ -5,6 +5,7 @@
  * HELD_READS    While this file exists, no cold read returns. Each of these reads appends one byte to it.
  * COLD_READ_US  A cold read takes so many microseconds for each MiB.
  * SLOW_SYNC_US  Each sync takes so many microseconds longer.
+ * SLOW_PATHS    SLOW_SYNC_US applies only to files whose path contains this text.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -18,11 +19,14 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-static bool is_cold(int fd) {
-    const char *text = getenv("COLD_PATHS");
+static bool path_contains(int fd, const char *text) {
     char link[64], path[PATH_MAX] = "";
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     return text && readlink(link, path, sizeof path - 1) > 0 && strstr(path, text);
+}
+
+static bool is_cold(int fd) {
+    return path_contains(fd, getenv("COLD_PATHS"));
 }
 
 static void delay(const char *variable, double factor) {
@@ -59,12 +63,18 @@ ssize_t preadv2(int fd, const struct iovec *pieces, int count, off_t at, int fla
     return preadv(fd, pieces, count, at);
 }
 
+static void delay_sync(int fd) {
+    const char *text = getenv("SLOW_PATHS");
+    if (!text || path_contains(fd, text))
+        delay("SLOW_SYNC_US", 1);
+}
+
 int fdatasync(int fd) {
-    delay("SLOW_SYNC_US", 1);
+    delay_sync(fd);
     return (int)syscall(SYS_fdatasync, fd);
 }
 
 int fsync(int fd) {
-    delay("SLOW_SYNC_US", 1);
+    delay_sync(fd);
     return (int)syscall(SYS_fsync, fd);
 }
