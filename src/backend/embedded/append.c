@@ -582,6 +582,8 @@ void embedded_append(struct backend *backend, struct backend_append *a) {
         return;
     }
     call->append = a;
+    for (int32_t i = 0; i < count; i++)
+        call->size_bytes += call->items[i].part->records.len;
     atomic_store(&call->items_left, count);
     for (int32_t i = 0; i < count; i++)
         item_queue(b, &call->items[i]);

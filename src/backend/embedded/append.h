@@ -24,6 +24,7 @@ struct append_item {
 /* A backend_append until it is done, in the request's arena. */
 struct append_call {
     struct backend_append *append;
+    int64_t size_bytes; /* of the records of all parts */
     _Atomic int32_t items_left;
     _Atomic int64_t used_bytes, used_slots; /* after decompression (D1-41) */
     struct append_item items[];

@@ -8,6 +8,7 @@
 #include "backend/coordination.h"
 #include "backend/embedded/cleaner.h"
 #include "backend/embedded/embedded.h"
+#include "backend/embedded/gathering.h"
 #include "backend/embedded/producers.h"
 #include "backend/embedded/refused_batches.h"
 #include "backend/embedded/shared_pages.h"
@@ -55,6 +56,7 @@ struct journal_jobs {
     struct link queue;    /* partition_writer.sync_work.link */
     bool is_writing;      /* the job is queued or runs */
     struct work write_work, checkpoint_work;
+    struct gathering gathering;
     _Atomic bool is_checkpointing; /* the same for the other job */
     enum status checkpoint_status; /* of the last one; only that job uses this */
 };

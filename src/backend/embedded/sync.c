@@ -5,6 +5,8 @@
  *   unsynced -> the journal's queue -> journal_run: one block for many partitions --+--> done
  *           \                               | bulk, refused, or failed              |
  *            +------------------------------+-> sync_run: sync the segment ---------+
+ *
+ * While requests are gathered (gathering.h), every job passes through the queue, where journal_run delays it.
  */
 #include "backend/embedded/append.h"
 #include "base/clock.h"
@@ -17,6 +19,12 @@
 #define BULK_BYTES_ALONE   ((int64_t)128 << 10)
 #define BULK_BYTES_SEVERAL ((int64_t)48 << 10)
 
+/* Under a backlog on a slow disk: the journal syncs one block at a time, but the syncs of segments overlap. */
+#define BULK_BYTES_GATHERED ((int64_t)12 << 10)
+
+/* A producer with a backlog sends at least half of Java's batch.size in a request. */
+#define BACKLOG_BYTES ((int64_t)8 << 10)
+
 static void sync_run(struct work *work);
 static void journal_run(struct work *work);
 
@@ -24,19 +32,44 @@ static struct partition_writer *writer_of_link(struct link *l) {
     return container_of(l, struct partition_writer, sync_work.link);
 }
 
+static int64_t items_weight(struct link *items) {
+    int64_t weight = 0;
+    for (struct link *l = items->next; l != items; l = l->next)
+        weight += REQUEST_WEIGHT / container_of(l, struct append_item, link)->call->append->parts_count;
+    return weight;
+}
+
+static bool has_urgent(struct link *items) {
+    for (struct link *l = items->next; l != items; l = l->next) {
+        const struct append_call *call = container_of(l, struct append_item, link)->call;
+        if (!call->append->overlaps || call->size_bytes < BACKLOG_BYTES)
+            return true;
+    }
+    return false;
+}
+
+static void sync_measure(struct embedded *b, int64_t began_us, bool had_bytes) {
+    const int64_t sync_us = clock_us() - began_us;
+    histogram_add_shared(&b->syncs, sync_us);
+    if (had_bytes)
+        gathering_measure(&b->journal.gathering, sync_us);
+}
+
 /* ---- the job of a partition ---- */
 
 static bool is_bulk(const struct partition_writer *w) {
     const int32_t count = atomic_load(&w->backend->syncing_count);
     assert(count > 0);
-    return partition_undurable_bytes(w->partition) > (count > 1 ? BULK_BYTES_SEVERAL : BULK_BYTES_ALONE);
+    const int64_t several_bytes =
+        gathering_is_on(&w->backend->journal.gathering) ? BULK_BYTES_GATHERED : BULK_BYTES_SEVERAL;
+    return partition_undurable_bytes(w->partition) > (count > 1 ? several_bytes : BULK_BYTES_ALONE);
 }
 
 /* The job continues in the journal's queue, or else on a thread of its own. */
 static void sync_submit(struct partition_writer *w) {
     struct embedded *b = w->backend;
     struct journal_jobs *jobs = &b->journal;
-    if (is_bulk(w) || !store_journal_takes(b->store, w->partition)) {
+    if ((is_bulk(w) || !store_journal_takes(b->store, w->partition)) && !gathering_is_on(&jobs->gathering)) {
         journal_jobs_check(b);
         work_submit(WORK_SYNCS, &w->sync_work, sync_run);
         return;
@@ -56,8 +89,10 @@ static void sync_submit(struct partition_writer *w) {
 static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p, struct link *written) {
     struct partition_writer *w = writer_of(p);
     pthread_mutex_lock(&w->lock);
-    if (written)
+    if (written) {
+        gathering_add(&b->journal.gathering, items_weight(written), has_urgent(written));
         list_move_all(&w->unsynced, written);
+    }
 
     const bool is_new = !w->is_syncing;
     if (is_new) {
@@ -73,6 +108,7 @@ static bool sync_begin(struct embedded *b, struct topic *t, struct partition *p,
 void writer_sync_items(struct embedded *b, struct topic *t, struct partition *p, struct link *written) {
     if (sync_begin(b, t, p, written))
         sync_submit(writer_of(p));
+    gathering_wake(&b->journal.gathering);
 }
 
 void writer_sync(struct embedded *b, struct topic *t, struct partition *p) {
@@ -84,6 +120,7 @@ void writer_sync(struct embedded *b, struct topic *t, struct partition *p) {
 static void sync_take(struct partition_writer *w) {
     pthread_mutex_lock(&w->lock);
     assert(w->is_syncing);
+    gathering_begin(&w->backend->journal.gathering, items_weight(&w->unsynced));
     list_move_all(&w->syncing, &w->unsynced);
     pthread_mutex_unlock(&w->lock);
 }
@@ -91,6 +128,7 @@ static void sync_take(struct partition_writer *w) {
 /* Finish the items that were taken. The job ends, or continues with those that came later. */
 static void sync_end(struct partition_writer *w, enum status st) {
     struct topic *topic = w->sync_topic;
+    gathering_end(&w->backend->journal.gathering, items_weight(&w->syncing));
     for (struct link *l; (l = list_pop_head(&w->syncing));)
         append_item_done(container_of(l, struct append_item, link), st);
 
@@ -114,9 +152,10 @@ static void sync_run(struct work *work) {
     struct partition_writer *w = container_of(work, struct partition_writer, sync_work);
     sync_take(w);
 
+    const bool had_bytes = partition_undurable_bytes(w->partition) > 0;
     const int64_t began_us = clock_us();
     const enum status st = partition_sync(w->partition);
-    histogram_add_shared(&w->backend->syncs, clock_us() - began_us);
+    sync_measure(w->backend, began_us, had_bytes);
 
     if (st && st != ST_NOT_FOUND) {
         report_failure(w->sync_topic, w->partition,
@@ -150,16 +189,19 @@ void writer_write_back(struct partition_writer *w) {
 void journal_jobs_init(struct journal_jobs *jobs) {
     pthread_mutex_init(&jobs->lock, NULL);
     list_init(&jobs->queue);
+    gathering_init(&jobs->gathering);
 }
 
 void journal_jobs_release(struct journal_jobs *jobs) {
     assert(list_empty(&jobs->queue));
+    gathering_release(&jobs->gathering);
     pthread_mutex_destroy(&jobs->lock);
 }
 
 /* Write one block with the first of the waiting partitions. The others stay in the list. */
 static void journal_round(struct embedded *b, struct link *waiting) {
     struct link added, *l;
+    bool had_bytes = false;
     list_init(&added);
 
     store_journal_begin(b->store);
@@ -172,6 +214,7 @@ static void journal_round(struct embedded *b, struct link *waiting) {
         if (st == ST_AGAIN)
             break;
 
+        had_bytes = had_bytes || (!st && partition_undurable_bytes(w->partition) > 0);
         l = list_pop_head(waiting);
         if (st)
             work_submit(WORK_SYNCS, &w->sync_work, sync_run);
@@ -182,7 +225,7 @@ static void journal_round(struct embedded *b, struct link *waiting) {
     const int64_t began_us = clock_us();
     const enum status st = store_journal_commit(b->store);
     if (!list_empty(&added))
-        histogram_add_shared(&b->syncs, clock_us() - began_us);
+        sync_measure(b, began_us, had_bytes);
     if (st)
         log_line_limited(LOG_WARN, "store",
                          "a write to the journal failed; its partitions are synced one by one",
@@ -203,15 +246,18 @@ static void journal_run(struct work *work) {
     struct link waiting;
     list_init(&waiting);
 
-    for (;;) {
+    for (bool has_more = true; has_more;) {
+        if (list_empty(&waiting))
+            gathering_wait(&jobs->gathering);
+
         pthread_mutex_lock(&jobs->lock);
         list_move_all(&waiting, &jobs->queue);
-        const bool has_more = jobs->is_writing = !list_empty(&waiting);
         pthread_mutex_unlock(&jobs->lock);
-
-        if (!has_more)
-            return;
         journal_round(b, &waiting);
+
+        pthread_mutex_lock(&jobs->lock);
+        has_more = jobs->is_writing = !list_empty(&waiting) || !list_empty(&jobs->queue);
+        pthread_mutex_unlock(&jobs->lock);
     }
 }
 

@@ -15,7 +15,7 @@ from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.repeated("asan", "tsan")
 
-THREADS, ADMIN_THREADS = 16, 4  # of a kind of work, when THREADS=1
+THREADS, ADMIN_THREADS, SYNC_THREADS = 16, 4, 64  # of a kind of work, when THREADS=1
 BULK_FILES = "topics/1/1/"
 RECORD = batch([(None, b"x")])
 LARGE = b"x" * 600_000  # a loop reads two of these, and leaves the third one to the work pool
@@ -41,7 +41,7 @@ class Site:
         stack.callback(self.gate.unlink, missing_ok=True)
 
         self.conn = self.connect()
-        assert not mktopic(self.conn, "bulk", THREADS) and not mktopic(self.conn, "small", 3)
+        assert not mktopic(self.conn, "bulk", SYNC_THREADS) and not mktopic(self.conn, "small", 3)
         for partition in range(3):
             write(self.conn, "small", [b"first"], partition)
 
@@ -95,8 +95,8 @@ def of_bulk(*parts, **fields):
 
 def test_small_requests_pass_the_first_syncs_of_many_partitions(start):
     site = start("held_syncs")
-    parts = [{"p": partition, "rec": RECORD} for partition in range(THREADS)]
-    site.hold("Produce", 7, [of_bulk(*parts, acks=-1, timeout=600_000)], THREADS)
+    parts = [{"p": partition, "rec": RECORD} for partition in range(SYNC_THREADS)]
+    site.hold("Produce", 7, [of_bulk(*parts, acks=-1, timeout=600_000)], SYNC_THREADS)
 
     site.check_small_requests()
     site.release()
