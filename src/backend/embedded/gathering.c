@@ -16,9 +16,10 @@
 #define AVERAGED_SYNCS 16
 #define URGENT_SYNCS   4 /* an urgent batch pauses the gathering for the time of so many syncs */
 
-/* A wait in vain raises a score by 1, and any other lowers it. At its limit the gathering pauses. */
-#define MISS_SCORE_MAX 8
-#define MISSED_SYNCS   100
+/* A wait in vain raises a score, and any other takes 1 away. At its limit the gathering pauses. */
+#define MISS_SCORE     3
+#define MISS_SCORE_MAX 18
+#define MISSED_SYNCS   200
 
 void gathering_init(struct gathering *g) {
     pthread_condattr_t monotonic;
@@ -83,7 +84,9 @@ bool gathering_is_on(const struct gathering *g) {
 }
 
 void gathering_wait(struct gathering *g) {
-    const int64_t peak = atomic_exchange(&g->peak, g->pending);
+    /* Two syncs count, because the last one may have had only the rest of a burst. */
+    const int64_t last_peak = atomic_exchange(&g->peak, g->pending), peak = MAX(last_peak, g->earlier_peak);
+    g->earlier_peak = last_peak;
     if (!gathering_is_on(g))
         return;
 
@@ -98,8 +101,8 @@ void gathering_wait(struct gathering *g) {
     g->expected = 0;
     pthread_mutex_unlock(&g->lock);
 
-    g->miss_score = is_missed ? g->miss_score + 1 : MAX(g->miss_score - 1, 0);
-    if (g->miss_score == MISS_SCORE_MAX) {
+    g->miss_score = is_missed ? g->miss_score + MISS_SCORE : MAX(g->miss_score - 1, 0);
+    if (g->miss_score >= MISS_SCORE_MAX) {
         g->miss_score = 0;
         gathering_pause(g, MISSED_SYNCS);
     }

@@ -24,7 +24,8 @@ struct gathering {
     _Atomic int64_t sync_us;  /* a moving average */
     _Atomic int64_t paused_until_us;
     _Atomic int32_t fast_score; /* above 0: the disk is fast */
-    int32_t miss_score;         /* only for gathering_wait */
+    int32_t miss_score;         /* only for gathering_wait, as is the next */
+    int64_t earlier_peak;
 
     pthread_mutex_t lock;
     pthread_cond_t arrived;
