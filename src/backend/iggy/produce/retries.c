@@ -246,8 +246,9 @@ static void lane_on_waited(struct op *op) {
 
     /* The part that has waited may have timed out. */
     struct producer_part *part = lane_first(lane);
-    if (op->status == ST_UNAVAILABLE && part && part->conversion && part->conversion->attempt.term != 0)
-        part_end(part, ST_UNAVAILABLE);
+    const bool has_failed = op->status == ST_UNAVAILABLE || op->status == ST_LOGIN_REFUSED;
+    if (has_failed && part && part->conversion && part->conversion->attempt.term != 0)
+        part_end(part, op->status);
     lane->is_busy = false;
     lane_run(lane);
 }

@@ -65,6 +65,23 @@ static void claim_large_messages(void) {
     fake_write(&rig.server, "t", 0, (struct fake_messages){0});
 }
 
+TEST(a_refused_password_fails_a_batch_that_needs_a_read_like_any_other) {
+    struct turn turn;
+    open_with_topic();
+    attempt_begin(&turn, 0, 0);
+    attempt_end(&turn, 0);
+
+    fake_lock(&rig.server);
+    rig.server.password = "changed";
+    fake_unlock(&rig.server);
+    fake_refuse(&rig.server, IGGY_CMD_poll_messages, 0, 1); /* the read loses its session */
+    attempt_begin(&turn, 7, RECORDS);
+    turn_end(&turn);
+
+    CHECK_EQ(turn.append.parts[0].status, ST_LOGIN_REFUSED);
+    rig_close(&rig);
+}
+
 TEST(a_write_without_a_result_is_acknowledged_if_iggy_has_it) {
     const uint32_t others[] = {0, 1, 700};
     for (size_t i = 0; i < 2 * COUNT_OF(others); i++) {
