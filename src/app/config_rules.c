@@ -11,6 +11,7 @@
 #include "kafka/kafka.h"
 
 #define MEMORY_BUDGET_MAX (INT64_C(2) << 30)
+#define AUTO_THREADS_MAX  8 /* each adds sessions with Iggy, open files, and threads of the work pool */
 
 static bool is_set(const struct config *c, enum config_variable v) {
     return c->sources[v] != FROM_DEFAULT;
@@ -19,8 +20,10 @@ static bool is_set(const struct config *c, enum config_variable v) {
 static void settle_auto(struct config *c) {
     if (!is_set(c, CONFIG_NODE_ID))
         c->node_id = c->instance_id + 1;
-    if (c->threads == 0)
-        c->threads = machine_cores("/sys/fs/cgroup", "/proc/self/cgroup");
+    if (c->threads == 0) {
+        const int cores = machine_cores("/sys/fs/cgroup", "/proc/self/cgroup");
+        c->threads = cores < AUTO_THREADS_MAX ? cores : AUTO_THREADS_MAX;
+    }
     if (c->memory_budget == 0) {
         c->memory_budget = machine_memory_bytes("/sys/fs/cgroup", "/proc/self/cgroup") / 4;
         if (c->memory_budget > MEMORY_BUDGET_MAX)

@@ -10,6 +10,7 @@
 #include "access/users_access.h"
 #include "app/listen.h"
 #include "app/monitor.h"
+#include "app/password_file.h"
 #include "app/root_user.h"
 #include "app/topic_map_file.h"
 #include "backend/embedded/embedded.h"
@@ -278,6 +279,8 @@ static enum status build_bridge(struct parts *p) {
         .has_cluster_log = c->cluster,
     };
     enum status st = iggy_backend_new(&settings, &p->backend, reason);
+    if (!st && c->iggy_password_file)
+        iggy_password_follow(p->iggy_cluster, password_file_reread, c->iggy_password_file, c->iggy_password);
     if (st == ST_CANCELED)
         log_line(LOG_INFO, "app", "stopped before the Iggy server answered");
     return st && st != ST_CANCELED ? bridge_failed(st, reason) : st;
@@ -462,8 +465,12 @@ static enum status build_users(struct parts *p) {
 /* Only the gateway's own name and password are valid. The hash makes each check take as long as with users_access. */
 static enum status own_user_check(void *bridge_settings, struct access_login *l) {
     const struct iggy_backend_settings *bridge = bridge_settings;
+    char changed[IGGY_OWN_PASSWORD_BYTES];
+    const bool has_changed = bridge && iggy_password_copy(bridge->cluster, changed) > 0;
     bool good = bridge && str_equal(l->name, str_of(bridge->username)) &&
-                str_equal(l->password, str_of(bridge->password));
+                str_equal(l->password, str_of(has_changed ? changed : bridge->password));
+    explicit_bzero(changed, sizeof changed);
+
     (void)!password_check(NULL, l->password);
     return good ? ST_OK : ST_LOGIN_REFUSED;
 }

@@ -22,6 +22,7 @@
 #include "backend/iggy/iggy_backend.h"
 #include "base/address.h"
 #include "base/logging.h"
+#include "iggy_client/password.h"
 #include "iggy_server/iggy_server.h"
 #include "kafka/service/service.h"
 #include "net/listener.h"
@@ -31,7 +32,9 @@
 #include "oauth/oauth.h"
 
 #define FILE_NUMBERS_MAX  65536 /* they take 8 bytes each */
-#define OTHER_FILES_COUNT 256   /* sealed segments, the catalog, event loops */
+#define OTHER_FILES_COUNT 256   /* sealed segments, the catalog, the loops of OTHER_THREADS_MAX threads */
+#define OTHER_THREADS_MAX 8
+#define LOOP_FILES_COUNT  5     /* of each further thread */
 #define STORE_FILES_MAX   10000 /* open files of partitions; more would not be faster */
 #define CONNECTIONS_MIN   64    /* of each listener, under any limit on open files */
 #define ARENAS_MAX        4
@@ -44,8 +47,9 @@ static int64_t at_least(int64_t value, int64_t least) {
 }
 
 /*
- * Raises the limit on open files, and divides it: a quarter for partitions; of the rest a quarter for Iggy clients, and
- * equal parts for the Kafka listeners. So a flood of connections can stop neither the log nor another listener.
+ * Raises the limit on open files, and divides what the event loops leave: a quarter for partitions; of the rest
+ * a quarter for Iggy clients, and equal parts for the Kafka listeners. So a flood of connections can stop
+ * neither the log nor another listener.
  */
 static void share_open_files(struct parts *p) {
     const struct config *c = p->config;
@@ -58,7 +62,9 @@ static void share_open_files(struct parts *p) {
     (void)setrlimit(RLIMIT_NOFILE, &limit);
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur > INT32_MAX)
         return;
-    int64_t files = (int64_t)limit.rlim_cur;
+
+    const int64_t loop_files = at_least(c->threads - OTHER_THREADS_MAX, 0) * LOOP_FILES_COUNT;
+    const int64_t files = at_least((int64_t)limit.rlim_cur - loop_files, 0);
     if (files / 4 < STORE_FILES_MAX)
         p->store_files_max = (int32_t)(files / 4);
     int64_t sockets = files - p->store_files_max - OTHER_FILES_COUNT;
@@ -71,7 +77,7 @@ static void share_open_files(struct parts *p) {
     log_line(c->sources[CONFIG_MAX_CONNECTIONS] == FROM_DEFAULT ? LOG_INFO : LOG_WARN, "app",
              "the limit on open files allows fewer connections than IGGY_KAFKA_MAX_CONNECTIONS",
              LINT("max_connections", c->max_connections), LINT("allowed", p->connections_max),
-             LINT("open_files_max", files));
+             LINT("open_files_max", (int64_t)limit.rlim_cur));
 }
 
 /* Requests and responses of megabytes are frequent: reuse their memory instead of mapping it each time. */
@@ -333,6 +339,7 @@ int server_run(const struct config *config, bool (*on_ready)(const struct config
     if (!st)
         server_close(&p);
     monitor_release(&monitor);
+    iggy_password_unfollow(p.iggy_cluster);
     if (p.work_started)
         work_stop();
     /* extra_loop is the last one, because it frees the requests that it has run. */

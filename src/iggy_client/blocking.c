@@ -1,7 +1,6 @@
 /* Each call posts a step to the loop, and waits until the operation that the step has started is done. */
 #include "iggy_client/blocking.h"
 
-#include "iggy/errors.h"
 #include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
@@ -54,26 +53,12 @@ void blocking_call(struct blocking *b, uint32_t code, const void *in, int64_t de
 
 /* ---- connect ---- */
 
-/* Whether the name or password was wrong. Other refusals are problems of the server. */
-static bool is_about_credentials(uint32_t refusal) {
-    static const uint32_t codes[] = {0,                        /* cannot be sent */
-                                     IGGY_ERR_UNAUTHENTICATED, /* the user is inactive */
-                                     IGGY_ERR_INVALID_CREDENTIALS,
-                                     IGGY_ERR_INVALID_USERNAME,
-                                     IGGY_ERR_INVALID_PASSWORD,
-                                     IGGY_ERR_USER_INACTIVE};
-    for (size_t i = 0; i < COUNT_OF(codes); i++)
-        if (codes[i] == refusal)
-            return true;
-    return false;
-}
-
 static void step_copy_login(struct op *op) {
     struct blocking *b = container_of(op, struct blocking, step.begin);
     const struct iggy_client *c = b->client;
     enum status st = b->request.op.status;
 
-    if (st == ST_LOGIN_REFUSED && !is_about_credentials(c->refusal))
+    if (st == ST_LOGIN_REFUSED && !refusal_is_about_credentials(c->refusal))
         st = ST_REFUSED;
     b->status = st == ST_UNAVAILABLE && c->distrusts ? ST_INVALID : st;
     b->version = b->request.version;

@@ -7,6 +7,7 @@
  *   request.c targets.c   carry out the steps of routing/; the partition that a request is for
  *   overdue.c             a request that was sent, and has no response in time
  *   connection.c          one socket of a session
+ *   password.c            the gateway's password, and whether Iggy accepts it
  *   cluster.c routing/    the decisions, shared by all threads
  *   round_trip.c          the distance of a node
  */
@@ -16,21 +17,35 @@
 #include <pthread.h>
 
 #include "iggy_client/iggy_client.h"
+#include "iggy_client/password.h"
 #include "iggy_client/round_trip.h"
 #include "net/connect.h"
+#include "net/known_host.h"
+#include "net/work.h"
 
 #define CLIENT_WRITE_BUCKETS 64
+
+struct own_password {
+    iggy_password_read_fn *read; /* set once, as path */
+    const char *path;
+    char text[IGGY_OWN_PASSWORD_BYTES]; /* of the last read */
+    uint32_t generation;                /* how often text has changed */
+    bool is_followed, is_reading, is_refused;
+    struct work work;
+};
 
 struct iggy_cluster {
     struct tls *tls;
     const char *tls_name;
-    pthread_mutex_t lock; /* protects the next five */
+    pthread_mutex_t lock; /* protects the next six */
+    struct own_password password;
     struct routing routing;
     struct round_trip round_trips[ROUTING_NODES_MAX];
     char failure[IGGY_FAILURE_BYTES];
     int32_t unusable_count;                                             /* nodes of the last list */
     char server_versions[ROUTING_NODES_MAX][IGGY_SERVER_VERSION_BYTES]; /* of each node's last login */
     _Atomic int64_t troubled_ms, round_trip_us;
+    struct known_host hosts[ROUTING_NODES_MAX];
     char addresses[];
 };
 
@@ -42,7 +57,8 @@ struct iggy_connection {
     struct connect connect;
     struct conn *conn; /* NULL: not yet, or no longer */
     struct iggy_session session;
-    struct link waiting; /* iggy_request.waiting_link: they continue when it is ready or closed */
+    struct link waiting;          /* iggy_request.waiting_link: they continue when it is ready or closed */
+    uint32_t password_generation; /* of its login */
     bool was_ready;
     bool is_outdated;                  /* its node has a new epoch */
     bool leaving;                      /* it is being closed */
@@ -57,7 +73,9 @@ struct iggy_connection {
 struct iggy_client {
     struct iggy_client_settings settings;
     struct iggy_session_config config;
-    struct iggy_identity identity; /* of the last login */
+    bool is_own_user;                       /* password.h applies to it */
+    char password[IGGY_OWN_PASSWORD_BYTES]; /* for config, after a change */
+    struct iggy_identity identity;          /* of the last login */
     struct iggy_numbers numbers;
     uint32_t next_version; /* that a server has asked for; 0: the cluster's */
 
@@ -69,10 +87,11 @@ struct iggy_client {
     struct link writes[CLIENT_WRITE_BUCKETS]; /* by routing.key, in the order of the calls */
     int32_t requests_count;
 
-    int64_t paused_ms;  /* until then it begins no connection */
-    int64_t refused_ms; /* until then the login counts as refused */
-    uint32_t refusal;   /* its code; 0: the name or password has a length that cannot be sent */
-    bool distrusts;     /* the last attempt has failed because of the server's certificate */
+    int64_t paused_ms;           /* until then it begins no connection */
+    int64_t refused_ms;          /* until then the login counts as refused */
+    uint32_t refusal;            /* its code; 0: the name or password has a length that cannot be sent */
+    uint32_t refused_generation; /* of the password of that login */
+    bool distrusts;              /* the last attempt has failed because of the server's certificate */
     char failure[IGGY_FAILURE_BYTES];
 
     struct op *closed; /* the caller's; NULL: the client is not being closed */
@@ -99,6 +118,24 @@ void cluster_take_server_version(struct iggy_cluster *c, int32_t node, const cha
 /* The response of a node to GetClusterMetadata. False: it is empty or malformed. */
 bool cluster_take_nodes(struct iggy_cluster *c, int32_t node, uint32_t version, struct bytes payload,
                         int64_t now_ms);
+
+/* ---- password.c ---- */
+
+/* Whether the name or password was wrong. Other refusals are problems of the server. */
+bool refusal_is_about_credentials(uint32_t code);
+
+/* The result of a connection's login. */
+void password_on_refusal(const struct iggy_connection *k, uint32_t code);
+void password_on_success(const struct iggy_connection *k);
+
+enum refusal_state {
+    REFUSAL_NONE,    /* the client may log in */
+    REFUSAL_PENDING, /* its requests wait, because the password file is being read */
+    REFUSAL_FINAL,   /* its requests fail */
+};
+
+/* What follows from the client's last refused login. */
+enum refusal_state client_refusal(const struct iggy_client *c, int64_t now_ms);
 
 /* ---- iggy_client.c ---- */
 

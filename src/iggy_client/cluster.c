@@ -51,6 +51,7 @@ void iggy_cluster_free(struct iggy_cluster *c) {
     if (!c)
         return;
     routing_release(&c->routing);
+    explicit_bzero(c->password.text, sizeof c->password.text);
     pthread_mutex_destroy(&c->lock);
     mem_free(c);
 }

@@ -81,6 +81,8 @@ static void connection_report(const struct iggy_connection *k, enum routing_resu
     if (k->was_ready || result == ROUTING_UNREACHABLE || result == ROUTING_TIMED_OUT ||
         result == ROUTING_UNANSWERED)
         cluster->troubled_ms = loop_now_ms(loop_of(k));
+    if (why && why[0])
+        known_host_invalidate(&cluster->hosts[k->attempt.node], k->was_ready || result == ROUTING_UNDECIDED);
 
     struct routing *routing = cluster_lock(cluster);
     const struct iggy_address node = routing->nodes[k->attempt.node].address;
@@ -138,6 +140,8 @@ static void connection_report_refusal(const struct iggy_connection *k, uint32_t 
 
     c->refusal = code;
     c->refused_ms = loop_now_ms(loop_of(k)) + REFUSED_MS;
+    c->refused_generation = k->password_generation;
+    password_on_refusal(k, code);
     connection_report(k, ROUTING_UNDECIDED, why);
 }
 
@@ -193,6 +197,7 @@ static void connection_continue_waiting(struct iggy_connection *k) {
 static void connection_on_ready(struct iggy_connection *k, struct bytes nodes) {
     struct iggy_client *c = k->client;
     connection_report(k, ROUTING_CONNECTED, "");
+    password_on_success(k);
     cluster_take_nodes(c->settings.cluster, k->attempt.node, k->session.version, nodes,
                        loop_now_ms(loop_of(k)));
     log_line(LOG_DEBUG, "iggy", "connected", LTEXT("peer", conn_peer(k->conn)),
@@ -400,6 +405,11 @@ static void connection_on_open(struct conn *conn) {
     if (k->leaving)
         return;
 
+    struct iggy_client *c = k->client;
+    k->password_generation = c->is_own_user ? iggy_password_copy(c->settings.cluster, c->password) : 0;
+    if (k->password_generation > 0)
+        c->config.password = str_of(c->password);
+
     random_fill(random, sizeof random);
     enum status st = iggy_session_connected(&k->session, random, loop_now_ms(loop_of(k)));
     if (st == ST_INVALID)
@@ -467,7 +477,8 @@ enum status connection_start(struct iggy_client *c, const struct routing_attempt
                                                           .write_ms = TRANSFER_MS,
                                                           .budget = c->settings.budget,
                                                           .tls = cluster->tls},
-                                                 .user = k};
+                                                 .user = k,
+                                                 .known = &cluster->hosts[attempt->node]};
     enum status st = connector_new(&connector, &k->connector);
     if (!st)
         st = timer_set(loop_timers(loop), &k->timer, connection_on_timer, loop_now_ms(loop) + EPOCH_MS);

@@ -20,7 +20,7 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
     struct iggy_cluster *cluster = c->settings.cluster;
     int64_t now_ms = loop_now_ms(c->settings.loop);
     assert(!c->closed && node >= 0 && node < ROUTING_NODES_MAX);
-    if (c->connections[node] || now_ms < c->refused_ms || now_ms < c->paused_ms)
+    if (c->connections[node] || client_refusal(c, now_ms) != REFUSAL_NONE || now_ms < c->paused_ms)
         return c->connections[node];
 
     uint32_t version = c->next_version ? c->next_version : iggy_cluster_version(cluster);
@@ -48,6 +48,7 @@ struct iggy_connection *client_connection(struct iggy_client *c, int32_t node) {
 static void client_on_gone(struct op *op) {
     struct iggy_client *c = container_of(op, struct iggy_client, gone);
     struct op *done = c->closed;
+    explicit_bzero(c->password, sizeof c->password);
     mem_free(c);
     op_complete(done, ST_OK);
 }
@@ -96,6 +97,7 @@ enum status iggy_client_new(const struct iggy_client_settings *settings, struct 
         return ST_NO_MEMORY;
 
     c->settings = *settings;
+    c->is_own_user = settings->rank != LOGIN_CHECK;
     c->config = (struct iggy_session_config){
         .username = str_of(settings->username),
         .password = str_of(settings->password),

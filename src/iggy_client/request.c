@@ -286,7 +286,8 @@ void request_continue(struct iggy_request *r) {
         request_give_up(r, ST_TIMED_OUT);
         return;
     }
-    if (now_ms < r->client->refused_ms && r->client->ready == 0 && !r->client->settings.shared) {
+    if (r->client->ready == 0 && !r->client->settings.shared &&
+        client_refusal(r->client, now_ms) == REFUSAL_FINAL) {
         request_fail(r, ST_LOGIN_REFUSED);
         return;
     }

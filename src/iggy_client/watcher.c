@@ -6,7 +6,8 @@
 #include "iggy_client/client_impl.h"
 #include "net/loop.h"
 
-#define LOGIN_MS 30000 /* then the next round begins again */
+#define LOGIN_MS       30000 /* then the next round begins again */
+#define PROBE_PAUSE_MS 1000  /* at least, between two logins that test a refused password (D13-4) */
 
 /*
  * A node that is silent for this long loses its connections. With 0.11 the writes on them may then be stored
@@ -25,9 +26,18 @@ struct watched_node {
     bool was_down, was_outvoted; /* as the log has said last */
 };
 
+/* A session for one login. A gateway that is not ready may get no request that would cause another. */
+struct password_probe {
+    struct iggy_client *client; /* NULL: no login is under way */
+    struct iggy_request request;
+    struct op closed;
+    int64_t due_ms;
+};
+
 struct iggy_watcher {
     struct iggy_client_settings settings;
     struct watched_node *nodes[ROUTING_NODES_MAX]; /* owned */
+    struct password_probe probe;
     struct op start;
     struct timer timer;
     struct op *stopped; /* the caller's; NULL: the watcher runs */
@@ -147,6 +157,45 @@ static void watcher_check(struct iggy_watcher *w, int32_t number) {
         node_call(n, IGGY_LOG_IN, LOGIN_MS, node_on_login);
 }
 
+static void watcher_closed_one(struct iggy_watcher *w) {
+    if (--w->open_count == 0)
+        op_complete(w->stopped, ST_OK);
+}
+
+static void probe_on_closed(struct op *op) {
+    struct iggy_watcher *w = container_of(op, struct iggy_watcher, probe.closed);
+    w->probe.client = NULL;
+    w->probe.due_ms = loop_now_ms(op->loop) + PROBE_PAUSE_MS;
+    watcher_closed_one(w);
+}
+
+static void probe_on_login(struct op *op) {
+    struct password_probe *p = container_of(op, struct password_probe, request.op);
+    op_init(&p->closed, op->loop, probe_on_closed);
+    iggy_request_release(&p->request);
+    iggy_client_close(p->client, &p->closed);
+}
+
+static void watcher_probe_password(struct iggy_watcher *w) {
+    struct password_probe *p = &w->probe;
+    const int64_t now_ms = loop_now_ms(w->settings.loop);
+    if (p->client || now_ms < p->due_ms || !iggy_password_is_refused(w->settings.cluster))
+        return;
+
+    /* With this rank, a server that has blocked the password does not count as down. */
+    struct iggy_client_settings settings = w->settings;
+    settings.rank = LOGIN_CHECK;
+    settings.watches = false;
+    if (iggy_client_new(&settings, &p->client))
+        return;
+
+    p->client->is_own_user = true;
+    w->open_count++;
+    p->request = (struct iggy_request){.deadline_ms = now_ms + LOGIN_MS};
+    op_init(&p->request.op, settings.loop, probe_on_login);
+    iggy_client_call(p->client, &p->request, IGGY_LOG_IN, NULL);
+}
+
 static void watcher_on_timer(struct timer *t) {
     struct iggy_watcher *w = container_of(t, struct iggy_watcher, timer);
     struct loop *loop = w->settings.loop;
@@ -162,6 +211,7 @@ static void watcher_on_timer(struct timer *t) {
 
     for (int32_t i = 0; i < count; i++)
         watcher_check(w, i);
+    watcher_probe_password(w);
 }
 
 static void watcher_on_start(struct op *op) {
@@ -184,11 +234,6 @@ enum status iggy_watcher_new(const struct iggy_client_settings *settings, struct
     return ST_OK;
 }
 
-static void watcher_closed_one(struct iggy_watcher *w) {
-    if (--w->open_count == 0)
-        op_complete(w->stopped, ST_OK);
-}
-
 static void node_on_closed(struct op *op) {
     watcher_closed_one(container_of(op, struct watched_node, closed)->watcher);
 }
@@ -197,6 +242,8 @@ void iggy_watcher_stop(struct iggy_watcher *w, struct op *done) {
     op_start(done, NULL);
     w->stopped = done;
     timer_clear(loop_timers(w->settings.loop), &w->timer);
+    if (w->probe.client)
+        op_cancel(&w->probe.request.op);
 
     for (int32_t i = 0; i < ROUTING_NODES_MAX; i++) {
         struct watched_node *n = w->nodes[i];

@@ -1,7 +1,7 @@
 /*
  * Asks each node of a cluster for the list of nodes, or pings a single server, once a second, on a connection
  * that has no other use. This shows a new leader, a lost quorum, and nodes that hang, stop, lose their peers or
- * return.
+ * return. While Iggy refuses the gateway's password, it also repeats a login, to find the end of that (G-61).
  * A cluster has at most one watcher. Use it only on its loop.
  */
 #ifndef IGGY_CLIENT_WATCHER_H

@@ -13,16 +13,21 @@
 #include <uv.h>
 
 #include "base/address.h"
+#include "base/logging.h"
 #include "base/mem.h"
 #include "net/conn_impl.h"
+#include "net/known_host.h"
 #include "net/loop.h"
 #include "net/loop_impl.h"
 #include "net/timer.h"
 
+#define LOOKUP_POLL_MS 10 /* between two checks for the end of a lookup, which may belong to any thread */
+
 struct connector {
     struct conn_home home;
     struct conn_settings conn;
-    char failed[160]; /* reason of the last failed handshake */
+    struct known_host *known;
+    char failed[160]; /* reason of the last failed lookup or handshake */
     bool freed;       /* it is freed with its last connection */
 };
 
@@ -31,9 +36,11 @@ struct attempt {
     struct connector *connector;
     uv_getaddrinfo_t lookup;
     bool looking_up;
-    struct addrinfo *addresses; /* owned */
-    struct addrinfo *next;      /* to try next */
-    int fd;                     /* -1: none */
+    struct known_host *known;
+    char name[ADDRESS_TEXT_BYTES];   /* "host:port" */
+    struct host_addresses addresses; /* none until the name is resolved */
+    int32_t tried_count;
+    int fd; /* -1: none */
     char peer[CONN_ADDRESS_BYTES];
     uv_poll_t poll;
     bool poll_open;    /* its close callback has not run */
@@ -51,8 +58,6 @@ static struct loop *attempt_loop(const struct attempt *a) {
 static void attempt_free_if_unused(struct attempt *a) {
     if (a->caller || a->looking_up || a->poll_open)
         return;
-    if (a->addresses)
-        freeaddrinfo(a->addresses);
     mem_free(a->tls_name);
     mem_free(a);
 }
@@ -76,14 +81,13 @@ static void attempt_end(struct attempt *a, enum status st) {
     struct connect *caller = a->caller;
     a->caller = NULL;
     caller->state = NULL;
+    const char *late = a->addresses.count > 0 ? "no answer in time" : "the DNS lookup has timed out";
     caller->failed = st == ST_OK          ? ""
-                     : st == ST_TIMED_OUT ? "no answer in time"
+                     : st == ST_TIMED_OUT ? late
                      : st == ST_NO_MEMORY ? status_text(st)
                                           : a->failed;
     timer_clear(loop_timers(attempt_loop(a)), &a->timer);
     attempt_close_socket(a);
-    if (a->looking_up)
-        uv_cancel((uv_req_t *)&a->lookup);
     if (a->conn) {
         conn_set_user(a->conn, NULL);
         conn_close(a->conn);
@@ -111,13 +115,15 @@ static bool is_connected_to_itself(int fd) {
 
 static void attempt_on_timer(struct timer *t) {
     struct attempt *a = container_of(t, struct attempt, timer);
-    if (!a->next || loop_now_ms(attempt_loop(a)) >= a->due_ms)
+    if (a->tried_count == a->addresses.count || loop_now_ms(attempt_loop(a)) >= a->due_ms)
         attempt_end(a, ST_TIMED_OUT);
     else
         attempt_close_socket(a); /* attempt_on_poll_closed tries the next address */
 }
 
 static void attempt_hand_over(struct attempt *a, struct conn *c) {
+    assert(a->tried_count > 0);
+    known_host_prefer(a->known, &a->addresses.all[a->tried_count - 1]);
     a->caller->conn = c;
     attempt_end(a, ST_OK);
     conn_open_soon(c);
@@ -137,7 +143,7 @@ static void attempt_on_connected(struct attempt *a) {
     } else if (c->tls) {
         conn_set_user(c, a);
         a->conn = c;
-        a->next = NULL; /* the rest of the time is for this server */
+        a->addresses.count = a->tried_count; /* the rest of the time is for this server */
         enum status st = timer_set(loop_timers(attempt_loop(a)), &a->timer, attempt_on_timer, a->due_ms);
         assert(!st); /* the timer is set already */
         (void)st;
@@ -185,11 +191,12 @@ static void attempt_on_writable(uv_poll_t *handle, int err, int events) {
 }
 
 /* False: it failed at once. */
-static bool attempt_try(struct attempt *a, const struct addrinfo *address) {
-    address_print_socket(address->ai_addr, a->peer, sizeof a->peer);
-    a->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+static bool attempt_try(struct attempt *a, const union host_address *address) {
+    const socklen_t len = address->any.sa_family == AF_INET ? sizeof address->v4 : sizeof address->v6;
+    address_print_socket(&address->any, a->peer, sizeof a->peer);
+    a->fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     int err = 0;
-    if (a->fd < 0 || (connect(a->fd, address->ai_addr, address->ai_addrlen) != 0 && errno != EINPROGRESS))
+    if (a->fd < 0 || (connect(a->fd, &address->any, len) != 0 && errno != EINPROGRESS))
         err = uv_translate_sys_error(errno);
     else
         err = uv_poll_init(loop_uv(attempt_loop(a)), &a->poll, a->fd);
@@ -206,12 +213,9 @@ static bool attempt_try(struct attempt *a, const struct addrinfo *address) {
 
 /* Each address gets an equal share of the remaining time, so that one without an answer leaves time for the others. */
 static void attempt_try_next(struct attempt *a) {
-    while (a->next) {
-        int64_t now_ms = loop_now_ms(attempt_loop(a)), shares = 0;
-        const struct addrinfo *address = a->next;
-        for (const struct addrinfo *left = address; left; left = left->ai_next)
-            shares++;
-        a->next = address->ai_next;
+    while (a->tried_count < a->addresses.count) {
+        const int64_t now_ms = loop_now_ms(attempt_loop(a)), shares = a->addresses.count - a->tried_count;
+        const union host_address *address = &a->addresses.all[a->tried_count++];
         if (timer_set(loop_timers(attempt_loop(a)), &a->timer, attempt_on_timer,
                       now_ms + (a->due_ms - now_ms) / shares)) {
             attempt_end(a, ST_NO_MEMORY);
@@ -234,34 +238,75 @@ static void attempt_on_poll_closed(uv_handle_t *handle) {
 
 /* ---- the lookup ---- */
 
-static void attempt_on_lookup(uv_getaddrinfo_t *lookup, int err, struct addrinfo *addresses) {
-    struct attempt *a = container_of(lookup, struct attempt, lookup);
-    a->looking_up = false;
-    a->addresses = a->next = addresses;
-    if (err)
-        a->failed = uv_strerror(err);
-    if (a->caller)
+static void attempt_on_lookup_timer(struct timer *t);
+
+static void attempt_take_step(struct attempt *a, enum host_step step) {
+    struct connector *c = a->connector;
+    const int64_t now_ms = loop_now_ms(attempt_loop(a));
+    assert(a->tried_count == 0);
+
+    if (step == HOST_CONNECT && a->addresses.error) {
+        snprintf(c->failed, sizeof c->failed, "the DNS lookup has failed: %s",
+                 uv_strerror(a->addresses.error));
+        a->failed = c->failed;
+        attempt_end(a, ST_UNAVAILABLE);
+    } else if (step == HOST_CONNECT) {
         attempt_try_next(a);
+    } else if (now_ms >= a->due_ms) {
+        attempt_end(a, ST_TIMED_OUT);
+    } else if (timer_set(loop_timers(attempt_loop(a)), &a->timer, attempt_on_lookup_timer,
+                         now_ms + LOOKUP_POLL_MS)) {
+        attempt_end(a, ST_NO_MEMORY);
+    }
+}
+
+static void attempt_on_lookup_timer(struct timer *t) {
+    struct attempt *a = container_of(t, struct attempt, timer);
+    attempt_take_step(a,
+                      known_host_next(a->known, a->name, true, loop_now_ms(attempt_loop(a)), &a->addresses));
+}
+
+/* By now the attempt may have ended, or may use the previous addresses. */
+static void attempt_on_lookup(uv_getaddrinfo_t *lookup, int err, struct addrinfo *found) {
+    struct attempt *a = container_of(lookup, struct attempt, lookup);
+    const struct host_addresses addresses = host_addresses_of(found, err);
+    uv_freeaddrinfo(found);
+    a->looking_up = false;
+
+    if (known_host_store(a->known, a->name, &addresses))
+        log_line_limited(LOG_WARN, "net", "a DNS lookup has failed, so the previous addresses stay in use",
+                         LTEXT("name", a->name), LTEXT("reason", err ? uv_strerror(err) : "no address"));
+
+    if (a->caller && a->tried_count == 0)
+        attempt_on_lookup_timer(&a->timer);
     else
         attempt_free_if_unused(a);
 }
 
 static void attempt_look_up(struct attempt *a, const char *host, int port) {
     char service[8];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
+    struct addrinfo *found, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
     snprintf(service, sizeof service, "%u", (unsigned)(uint16_t)port);
-    if (getaddrinfo(host, service, &hints, &a->addresses) == 0) { /* an IP address, so it does not block */
-        a->next = a->addresses;
+    if (getaddrinfo(host, service, &hints, &found) == 0) { /* an IP address, so it does not block */
+        a->addresses = host_addresses_of(found, 0);
+        freeaddrinfo(found);
         attempt_try_next(a);
         return;
     }
+
+    struct loop *loop = attempt_loop(a);
+    address_print(str_of(host), port, a->name, sizeof a->name);
+    const enum host_step step = known_host_next(a->known, a->name, false, loop_now_ms(loop), &a->addresses);
+
     hints.ai_flags = AI_NUMERICSERV;
-    int err = uv_getaddrinfo(loop_uv(attempt_loop(a)), &a->lookup, attempt_on_lookup, host, service, &hints);
-    a->looking_up = err == 0;
-    if (err) {
-        a->failed = uv_strerror(err);
-        attempt_end(a, ST_UNAVAILABLE);
-    }
+    a->looking_up = step == HOST_LOOK_UP;
+    const int err = a->looking_up
+                        ? uv_getaddrinfo(loop_uv(loop), &a->lookup, attempt_on_lookup, host, service, &hints)
+                        : 0;
+    if (err)
+        attempt_on_lookup(&a->lookup, err, NULL);
+    else
+        attempt_take_step(a, step);
 }
 
 void connector_connect(struct connector *c, struct connect *caller, const char *host, int port,
@@ -276,6 +321,7 @@ void connector_connect(struct connector *c, struct connect *caller, const char *
         return;
     }
     a->connector = c;
+    a->known = c->known;
     a->fd = -1;
     a->failed = "no address";
     a->caller = caller;
@@ -301,6 +347,7 @@ enum status connector_new(const struct connector_settings *settings, struct conn
     if (!c)
         return ST_NO_MEMORY;
     c->conn = settings->conn;
+    c->known = settings->known;
     c->home = (struct conn_home){
         .loop = settings->loop,
         .protocol = settings->protocol,

@@ -5,12 +5,16 @@
 #include "net/conn.h"
 
 struct connector;
+struct known_host;
 
 struct connector_settings {
     struct loop *loop;                    /* of all its connections */
     const struct conn_protocol *protocol; /* borrowed, as budget and tls of conn */
     struct conn_settings conn;
     void *user; /* connector_user(conn) */
+
+    /* Borrowed until the loop has stopped, because a lookup can outlast its attempt. */
+    struct known_host *known;
 };
 
 /* ST_NO_MEMORY. */
@@ -27,6 +31,7 @@ struct connect {
 
 /*
  * Look up host, a name or an IP address, and try its addresses one after the other, with a TLS handshake if conn.tls is set. On the loop.
+ * A name is looked up only if settings.known requires it. The caller reports failures to known_host_invalidate.
  * tls_name    the name that the certificate must have; NULL: host
  * timeout_ms  for everything together
  * op.status   ST_OK; ST_UNAVAILABLE: no address answers, or no such host; ST_TIMED_OUT; ST_INVALID: the certificate is not valid; ST_CANCELED;

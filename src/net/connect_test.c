@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "net/budget.h"
 #include "net/certs_test.h"
+#include "net/known_host.h"
 #include "net/server_test.h"
 #include "testing/test.h"
 
@@ -19,6 +20,7 @@ struct dialer {
     struct budget *budget;
     struct connector *connector;
     struct connect attempt;
+    struct known_host known;
     struct conn_settings settings;
     const char *host, *tls_name;
     int port;
@@ -108,6 +110,7 @@ static void dialer_init(struct dialer *d, int port, struct tls *tls) {
                  .budget = d->budget,
                  .tls = tls},
         .user = d,
+        .known = &d->known,
     };
     CHECK_EQ(connector_new(&settings, &d->connector), ST_OK);
 }

@@ -33,6 +33,12 @@ def _frames(source):
             yield head + stream.read(struct.unpack_from("<I", head, 48)[0] - HEADER)
 
 
+def naming_nodes(name: str) -> Callable[[socket.socket], Iterator[bytes]]:
+    """For the replies of a Relay: Iggy's list of nodes has this host name instead of 127.0.0.1."""
+    assert len(name) == len("127.0.0.1")
+    return lambda source: (frame.replace(b"127.0.0.1", name.encode()) for frame in _frames(source))
+
+
 def delayed(source: socket.socket, seconds: float, extra: Callable[[], float] = lambda: 0) -> Iterator[bytes]:
     """For Relay: yields each piece so long after its arrival, so the delays of several pieces overlap.
     extra: returns further seconds for a piece that arrives now."""

@@ -192,7 +192,8 @@ static int passwd_by_login(struct user_job *job) {
 
     printf("Changed the password of %s at %s.\n", job->name, session->address);
     if (job->config->backend == BACKEND_IGGY && strcmp(job->name, job->config->iggy_username) == 0)
-        puts("The gateway logs in as this user: change IGGY_KAFKA_IGGY_PASSWORD, and restart the gateway.");
+        puts("The gateway logs in as this user: update its password file, or change "
+             "IGGY_KAFKA_IGGY_PASSWORD and restart the gateway.");
     return 0;
 }
 

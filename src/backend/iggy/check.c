@@ -5,6 +5,7 @@
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/core/iggy_impl.h"
 #include "base/mem.h"
+#include "iggy_client/password.h"
 
 struct server_check {
     struct backend_check *call;
@@ -35,7 +36,10 @@ static void check_on_pong(struct op *op) {
 
     const bool has_quorum = iggy_cluster_has_quorum(cluster, call->problem, sizeof call->problem);
     call->has_reached_iggy = has_quorum && !op->status;
-    if (!has_quorum) {
+    if (iggy_password_is_refused(cluster)) { /* the ping's own session may be older than the refusal */
+        call->summary = "Iggy has refused the gateway's user name or password";
+        snprintf(call->problem, sizeof call->problem, "%s", call->summary);
+    } else if (!has_quorum) {
         call->summary = "the Iggy cluster has no quorum that this gateway can reach";
     } else if (op->status) {
         const char *fallback = op->status == ST_UNAVAILABLE ? "no answer" : status_text(op->status);
