@@ -20,11 +20,13 @@ static bool is_own(const struct topic_log_append *a) {
     return a->label.kind >= LABEL_COPY;
 }
 
-/* The append that begins the next batch, or NULL. */
-static struct topic_log_append *append_next(struct log_appends *all) {
-    for (struct link *l = all->waiting.next; l != &all->waiting; l = l->next)
-        if (is_own(append_of(l)))
-            return append_of(l);
+struct link *appends_queue(struct log_appends *all, const struct topic_log_append *a) {
+    return is_own(a) ? &all->own : &all->waiting;
+}
+
+struct topic_log_append *append_next(struct log_appends *all) {
+    if (!list_empty(&all->own))
+        return append_of(all->own.next);
     return all->is_held || list_empty(&all->waiting) ? NULL : append_of(all->waiting.next);
 }
 
@@ -51,15 +53,18 @@ static void batch_confirm(struct topic_log *log, uint64_t end) {
 
 /* Puts the appends of the batch before the waiting ones. */
 static void batch_requeue(struct log_appends *all) {
+    assert(!list_empty(&all->sent));
+    struct link *queue = appends_queue(all, append_of(all->sent.next));
     struct link later;
     list_init(&later);
-    list_move_all(&later, &all->waiting);
+    list_move_all(&later, queue);
 
     for (struct link *l; (l = list_pop_head(&all->sent));) {
+        assert(appends_queue(all, append_of(l)) == queue);
         append_of(l)->is_sent = false;
-        waiter_join(&all->waiting, &append_of(l)->waiter);
+        waiter_join(queue, &append_of(l)->waiter);
     }
-    list_move_all(&all->waiting, &later);
+    list_move_all(queue, &later);
 }
 
 static void batch_on_sent(struct op *op) {

@@ -19,6 +19,7 @@ enum status topic_log_new(struct bridge_loop *l, struct topic_log_owner *owner, 
     atomic_init(&log->generation, 1);
     list_init(&log->reads);
     list_init(&log->appends.waiting);
+    list_init(&log->appends.own);
     list_init(&log->appends.sent);
     if (replay_init(&log->known, owner->kind) || replay_init(&log->anew, owner->kind)) {
         topic_log_free(log);
@@ -125,7 +126,7 @@ static void append_on_ended(struct op *op) {
 static void append_begin(struct op *op) {
     struct topic_log_append *append = container_of(op, struct topic_log_append, begin);
     waiter_start(&append->waiter, append->log->loop, append_on_ended);
-    waiter_join(&append->log->appends.waiting, &append->waiter);
+    waiter_join(appends_queue(&append->log->appends, append), &append->waiter);
     appends_run(append->log);
 }
 

@@ -34,6 +34,7 @@ struct log_round {
 /* One batch is under way at a time, and the appends that arrive meanwhile share the next one. */
 struct log_appends {
     struct link waiting, sent; /* topic_log_append.waiter */
+    struct link own;           /* the log's own messages wait here, and go before those of `waiting` */
     bool is_busy;
     bool is_held;       /* only the log's own messages are sent */
     bool has_looked_up; /* for the next batch */
@@ -126,6 +127,12 @@ void log_warn_of_loss(const struct topic_log *log);
 
 /* The bytes of the largest append, with LOG_MESSAGE_OVERHEAD for each message. May be negative. */
 int64_t appends_room(const struct topic_log *log);
+
+/* The list in which this append waits for a batch. */
+struct link *appends_queue(struct log_appends *all, const struct topic_log_append *a);
+
+/* The append that is sent next, or NULL. Takes constant time: deleting a topic queues one for each group. */
+struct topic_log_append *append_next(struct log_appends *all);
 
 /* Sends the next batch, unless one is under way. */
 void appends_run(struct topic_log *log);
