@@ -102,12 +102,20 @@ int http_log_in(const struct http_request *r, http_login_fn *login, void *user, 
     return status;
 }
 
+/* OPTIONS is the default method of HAProxy's health checks. page: NULL if no page has the path. */
+static const char *methods_of(const struct http_page *page) {
+    return page ? "GET, HEAD, OPTIONS" : "GET, HEAD";
+}
+
 /* Returns the HTTP status. page: NULL if no page has the path. site_type_out: set if the site has answered. */
 static int write_body(const struct http *h, const struct http_page *page, struct MHD_Connection *c,
                       const char *method, const char *path, const char **site_type_out, FILE *to) {
     const struct http_request r = read_request(h, c);
-    if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
-        fputs("This server only answers GET and HEAD.\n", to);
+    const bool is_allowed = strcmp(method, MHD_HTTP_METHOD_GET) == 0 ||
+                            strcmp(method, MHD_HTTP_METHOD_HEAD) == 0 ||
+                            (page && strcmp(method, MHD_HTTP_METHOD_OPTIONS) == 0);
+    if (!is_allowed) {
+        fprintf(to, "This path only has the methods %s.\n", methods_of(page));
         return MHD_HTTP_METHOD_NOT_ALLOWED;
     }
     if (!page) {
@@ -125,8 +133,10 @@ static const struct http_page *find_page(const struct http *h, const char *path)
 }
 
 /* Owns body, which malloc has returned. */
-static enum MHD_Result send_answer(struct MHD_Connection *c, int status, const char *content_type,
-                                   bool of_site, char *body, size_t body_bytes) {
+static enum MHD_Result send_answer(struct MHD_Connection *c, int status, const struct http_page *page,
+                                   const char *site_type, char *body, size_t body_bytes) {
+    const char *content_type = page ? page->content_type : site_type ? site_type : TEXT;
+    const bool of_site = site_type != NULL;
     struct MHD_Response *response = MHD_create_response_from_buffer(body_bytes, body, MHD_RESPMEM_MUST_FREE);
     if (!response) {
         mem_free(body);
@@ -142,7 +152,7 @@ static enum MHD_Result send_answer(struct MHD_Connection *c, int status, const c
                    {"Cross-Origin-Resource-Policy", "same-origin", of_site},
                    {"Referrer-Policy", "no-referrer", of_site},
                    {MHD_HTTP_HEADER_CONNECTION, "close", of_site},
-                   {MHD_HTTP_HEADER_ALLOW, "GET, HEAD", status == MHD_HTTP_METHOD_NOT_ALLOWED},
+                   {MHD_HTTP_HEADER_ALLOW, methods_of(page), status == MHD_HTTP_METHOD_NOT_ALLOWED},
                    {MHD_HTTP_HEADER_WWW_AUTHENTICATE, CHALLENGE, status == MHD_HTTP_UNAUTHORIZED}};
     enum MHD_Result done = MHD_YES;
     for (size_t i = 0; i < COUNT_OF(headers) && done; i++)
@@ -194,8 +204,7 @@ static enum MHD_Result answer_request(void *user, struct MHD_Connection *c, cons
         mem_free(body);
         return MHD_NO;
     }
-    const char *type = page ? page->content_type : site_type ? site_type : TEXT;
-    return send_answer(c, status, type, site_type != NULL, body, body_bytes);
+    return send_answer(c, status, page, site_type, body, body_bytes);
 }
 
 static void on_connection(void *user, struct MHD_Connection *c, void **place,

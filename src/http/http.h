@@ -1,5 +1,6 @@
 /*
- * A small HTTP server for health checks, metrics and the console. It only answers GET and HEAD. Pages may block, because the server has its own threads.
+ * A small HTTP server for health checks, metrics and the console. It answers GET and HEAD, and a page treats
+ * OPTIONS as GET. Pages may block, because the server has its own threads.
  *
  * A request is local if it comes from a loopback address, its Host header is an IP address or localhost, and no proxy has marked it as forwarded. Each
  * page decides whether other requests need a login. Without the check of the Host header, a web page could point its own name to a loopback address, and read the pages through the browser of

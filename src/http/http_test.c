@@ -101,7 +101,19 @@ TEST(an_open_page_needs_no_login_and_knows_whether_its_reader_is_local) {
     http_free(h);
 }
 
-TEST(only_get_and_head_are_answered) {
+TEST(options_gets_the_status_of_a_page_and_nothing_else) {
+    char address[32];
+    struct http *h = start(address);
+    CHECK(strstr(exchange(http_port(h), "OPTIONS /fine HTTP/1.0\r\n\r\n"), " 200 OK"));
+    CHECK(strstr(exchange(http_port(h), "OPTIONS /busy HTTP/1.0\r\n\r\n"), " 503 Service"));
+    CHECK(strstr(exchange(http_port(h), "OPTIONS /fine" UNDER_A_NAME "\r\n"), " 401 Unauthorized"));
+
+    const char *other = exchange(http_port(h), "OPTIONS /other HTTP/1.0\r\n\r\n");
+    CHECK(strstr(other, " 405 Method") && strstr(other, "Allow: GET, HEAD\r\n"));
+    http_free(h);
+}
+
+TEST(get_and_head_are_answered_and_post_is_refused) {
     char address[32];
     struct http *h = start(address);
     const char *posted =
