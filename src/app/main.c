@@ -14,6 +14,7 @@
 #include "app/version.h"
 #include "base/crash.h"
 #include "base/logging.h"
+#include "base/standard_streams.h"
 
 static void print_report(enum log_level level, const char *kind, const struct config_report *report) {
     for (int i = 0; i < report->count && i < CONFIG_REPORT_MAX; i++)
@@ -69,6 +70,7 @@ int main(int argc, char **argv) {
     char *none[] = {"iggy-gateway-kafka", NULL};
     int code = 0;
     struct invocation call;
+    standard_streams_open();
     crash_setup();
     authorities_find();
     argv = argc > 0 ? argv : none;

@@ -10,6 +10,7 @@
 
 #include "base/address.h"
 #include "base/crash.h"
+#include "base/standard_streams.h"
 #include "import/admin/admin.h"
 #include "import/client/client_file.h"
 #include "import/job/job.h"
@@ -188,6 +189,7 @@ static int import(struct import_job *job) {
 
 int main(int argc, char **argv) {
     static struct import_job job;
+    standard_streams_open();
     crash_setup();
     arena_init(&arena, NULL, 0, SIZE_MAX);
 
