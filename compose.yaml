@@ -82,6 +82,8 @@ services:
     security_opt: [seccomp:unconfined]
     ulimits:
       memlock: -1
+      # Iggy keeps files open for each partition, and Docker's default can be as low as 1,024.
+      nofile: 524288
 
   gateway-1: &gateway-1
     profiles: [cluster]
@@ -169,6 +171,7 @@ services:
     security_opt: [seccomp:unconfined]
     ulimits:
       memlock: -1
+      nofile: 524288
 
   iggy-1:
     <<: *iggy-0

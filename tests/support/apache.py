@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from tests import TESTS
 from tests.support import builds, peers, wire
+from tests.support.limits import with_all_open_files
 from tests.support.network import ip_of, on
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, reserve_port
 from tests.support.wait import wait_until
@@ -171,7 +172,7 @@ class Apache:
             environment = _standin_environment() | environment
 
         with (self.folder / f"node-{node}.log").open("ab") as log, on(self.hosts[node]):
-            command = [self.program, f"--replica-id={node}"]
+            command = with_all_open_files([self.program, f"--replica-id={node}"])
             return subprocess.Popen(command, stdout=log, stderr=log, cwd=self.folder, env=environment)
 
     def _listens(self, node):

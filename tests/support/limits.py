@@ -14,3 +14,8 @@ def many_open_files():
         yield
     finally:
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+
+
+def with_all_open_files(command: list[str]) -> list[str]:
+    """The command with its soft limit raised to the hard one. Apache's server does not raise it itself."""
+    return ["prlimit", f"--nofile={resource.getrlimit(resource.RLIMIT_NOFILE)[1]}", *command]
