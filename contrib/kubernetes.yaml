@@ -99,6 +99,10 @@ spec:
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
+            # If none of these is an IPv4 address, the image listens on [::] in place of 0.0.0.0.
+            - name: CHART_POD_IPS
+              valueFrom:
+                fieldRef: {fieldPath: status.podIPs}
             - {name: IGGY_KAFKA_BACKEND, value: iggy}
             - {name: IGGY_KAFKA_CLUSTER, value: "on"}
             - name: IGGY_KAFKA_NODE_ID
@@ -111,6 +115,8 @@ spec:
             - name: IGGY_KAFKA_IGGY_PASSWORD
               valueFrom:
                 secretKeyRef: {name: "iggy-login", key: password}
+            # The image prefers this file, which follows the Secret. Images up to 0.5.0 use the variable above.
+            - {name: CHART_IGGY_PASSWORD_FILE, value: /run/iggy-gateway-kafka/password}
             - {name: IGGY_KAFKA_TOPIC_DURABILITY, value: persisted}
             - {name: IGGY_KAFKA_BIND_ADDR, value: "0.0.0.0:9093"}
             - {name: IGGY_KAFKA_ADVERTISED_HOST, value: "$(POD).kafka-gateways.$(NAMESPACE).svc"}
@@ -141,3 +147,15 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          volumeMounts:
+            - mountPath: /run/iggy-gateway-kafka
+              name: chart-iggy-password
+              readOnly: true
+      volumes:
+        - name: chart-iggy-password
+          secret:
+            defaultMode: 292
+            items:
+            - key: password
+              path: password
+            secretName: iggy-login

@@ -23,10 +23,17 @@ PORT_RANGE = Path("/proc/sys/net/ipv4/ip_local_port_range")  # each namespace ha
 class Host(Namespace):
     def __init__(self, name: str, ip: str) -> None:
         super().__init__()
-        self.name, self.ip = name, ip
+        self.name, self.ip, self.ipv6 = name, ip, ""
 
     def __repr__(self) -> str:
         return self.name
+
+    def add_ipv6(self, keeps_ipv4: bool = True) -> None:
+        """The faults of Network do not apply to this address. The loopback device keeps both families."""
+        self.ipv6 = f"fd77::{self.ip.rpartition('.')[2]}"
+        self.run(IP, f"address replace {self.ipv6}/64 dev eth0 nodad")
+        if not keeps_ipv4:
+            self.run(IP, f"address delete {self.ip}/24 dev eth0")
 
     def retransmits(self, receivers: Iterable["Host"]) -> bool:
         """Whether a connection to one of them waits to repeat a packet, also one that its process has closed."""

@@ -1,5 +1,5 @@
 # The release name is the name of the bootstrap Service: after `helm install kafka`, clients connect to
-# kafka:9093. The chart creates no Secret; each value that ends with "Secret" names one of yours. The listeners use IPv4.
+# kafka:9093. The chart creates no Secret; each value that ends with "Secret" names one of yours.
 
 # A name in place of the release's, such as for a subchart.
 fullnameOverride: ""
@@ -19,6 +19,10 @@ backend: embedded
 # null: one for the embedded log, and three gateways. 0 stops the pods, and deletes their external Services.
 replicas: null
 
+# true: the listeners accept IPv6 as well as IPv4. false: they do so only in a pod without an IPv4 address.
+# A dual-stack cluster whose primary family is IPv6 needs true, because its probes and Services use IPv6.
+ipv6: false
+
 embedded:
   # Required with backend=embedded: keys "username" and "password" of the superuser. Only the first start
   # applies them; change the password with `users passwd`, and then in the Secret.
@@ -37,6 +41,7 @@ iggy:
   # Required with backend=iggy: HOST:PORT of the Iggy server, or of several nodes of its cluster.
   addresses: []
   # Required with backend=iggy: keys "username" and "password" of the gateways' Iggy user.
+  # A new password in the Secret needs no restart, but a new username does.
   credentialsSecret: ""
   # persisted: Iggy syncs the records of new topics. replicated: it only writes them. buffered: it collects them in memory.
   durability: persisted

@@ -1,6 +1,6 @@
 """Runs the pods of rendered manifests as processes, each on a test host with its own root directory.
 
-A pod has the image's entry point and variables, and the user, variables and volumes of its manifest. A hosts
+A pod has the image's start scripts and variables, and the user, variables and volumes of its manifest. A hosts
 file stands for the cluster's DNS. Scheduling, restarts and the balancing of a Service are left out.
 """
 
@@ -8,7 +8,6 @@ import json
 import os
 import re
 import shlex
-import shutil
 import ssl
 import subprocess
 import urllib.error
@@ -29,9 +28,9 @@ def of_kind(manifests, kind):
     return [manifest for manifest in manifests if manifest["kind"] == kind]
 
 
-def variables_of(container, name, secrets):
+def variables_of(container, name, secrets, ips=()):
     """The environment that Kubernetes gives the pod of that name. secrets: {name: {key: text}}."""
-    fields = {"metadata.name": name, "metadata.namespace": NAMESPACE,
+    fields = {"metadata.name": name, "metadata.namespace": NAMESPACE, "status.podIPs": ",".join(ips),
               "metadata.labels['apps.kubernetes.io/pod-index']": name.rpartition("-")[2]}
 
     own = {}
@@ -66,19 +65,33 @@ class Pod:
         self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
         self.host, self.root, self.process = cluster.network.host(self.name), cluster.folder / self.name, None
 
-        for name in (*SYSTEM_DIRECTORIES, "image"):
-            (self.root / name).mkdir(parents=True)
-        (self.root / "image" / PROGRAM).touch()
-        shutil.copy(ROOT / "packaging/image" / ENTRY_POINT[0], self.root / "image")
+        if "IPv6" in cluster.families:
+            cluster.network.clients.add_ipv6()
+            self.host.add_ipv6(keeps_ipv4="IPv4" in cluster.families)
+        self.ips = [{"IPv4": self.host.ip, "IPv6": self.host.ipv6}[family] for family in cluster.families]
+
+        self._add_image()
         claims = [claim["metadata"]["name"] for claim in stateful_set["spec"].get("volumeClaimTemplates", [])]
         for mount in self.container.get("volumeMounts", []):
             self._add_volume(mount, claims)
 
+    def _add_image(self):
+        """/etc and /usr are those of this machine, so the image's own files are in /image."""
+        for name in (*SYSTEM_DIRECTORIES, "image/bin"):
+            (self.root / name).mkdir(parents=True)
+        for name in PROGRAM, f"{PROGRAM}-import":
+            (self.root / "image/bin" / name).touch()
+
+        for name, source in {ENTRY_POINT[0]: ENTRY_POINT[0], PROGRAM: "with-settings", "data-directory": "data-directory"}.items():
+            script = (ROOT / "packaging/image" / source).read_text()
+            (self.root / "image" / name).write_text(re.sub("/etc/kafka/docker|/usr/local", "/image", script))
+            (self.root / "image" / name).chmod(0o755)
+
     def _add_volume(self, mount, claims):
         """As with fsGroup, root owns a volume, and the pod has access through its group."""
-        group = self.spec["securityContext"]["fsGroup"]
+        group = self.spec["securityContext"].get("fsGroup", 0)
         directory = self.root / mount["mountPath"].lstrip("/")
-        directory.mkdir(parents=True)
+        directory.mkdir(parents=True, exist_ok=True)
         os.chown(directory, 0, group)
 
         if mount["name"] in claims:
@@ -87,22 +100,32 @@ class Pod:
             return
 
         (secret,) = (volume["secret"] for volume in self.spec["volumes"] if volume["name"] == mount["name"])
-        for key, text in self.cluster.secrets[secret["secretName"]].items():
-            (directory / key).write_text(text)
-            (directory / key).chmod(secret["defaultMode"])
-            os.chown(directory / key, 0, group)
+        assert "subPath" not in mount  # such a file would not follow its Secret
+        texts, new = self.cluster.secrets[secret["secretName"]], directory / "..new"
+        for item in secret.get("items", [{"key": key, "path": key} for key in texts]):
+            new.write_text(texts[item["key"]])
+            new.chmod(secret["defaultMode"])
+            os.chown(new, 0, group)
+            new.replace(directory / item["path"])
+
+    def update_secrets(self):
+        """As the kubelet, it replaces the files. The container's variables keep their values."""
+        names = {volume["name"] for volume in self.spec["volumes"]}
+        for mount in self.container["volumeMounts"]:
+            if mount["name"] in names:
+                self._add_volume(mount, [])
 
     def _in_container(self, command):
         security = self.spec["securityContext"]
-        variables = variables_of(self.container, self.name, self.cluster.secrets) | {"PATH": "/image:/usr/bin"}
         script = f"""
             for name in {" ".join(SYSTEM_DIRECTORIES)}; do mount --rbind "/$name" "$name"; done
             mount --bind ../hosts etc/hosts
-            mount --bind {shlex.quote(binary())} image/{PROGRAM}
-            exec chroot --userspec={security["runAsUser"]}:{security["runAsGroup"]} --groups={security["fsGroup"]} . env -i "$@" """
-        return ["unshare", "--mount", "sh", "-euc", script, "pod", *map("=".join, variables.items()), *command]
+            for end in "" -import; do mount --bind {shlex.quote(binary())}$end image/bin/{PROGRAM}$end; done
+            exec chroot --userspec={security["runAsUser"]}:{security["runAsGroup"]} --groups={security.get("fsGroup", security["runAsGroup"])} . env -i "$@" """
+        return ["unshare", "--mount", "sh", "-euc", script, "pod", *map("=".join, self.variables.items()), *command]
 
     def start(self):
+        self.variables = variables_of(self.container, self.name, self.cluster.secrets, self.ips) | {"PATH": "/image:/usr/bin"}
         command = self._in_container([*self.container.get("command", ENTRY_POINT), *self.container.get("args", [])])
         with on(self.host), self.root.with_suffix(".log").open("w") as log:
             self.process = subprocess.Popen(command, cwd=self.root, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -121,6 +144,11 @@ class Pod:
     def log(self):
         return self.root.with_suffix(".log").read_text()
 
+    def address(self, port):
+        """Probes and Services use the pod's first address."""
+        ip = self.ips[0]
+        return f"[{ip}]:{self.ports[port]}" if ":" in ip else f"{ip}:{self.ports[port]}"
+
     def get(self, scheme, port, path, headers=None):
         """The HTTP status, or None without a connection. As the kubelet, it accepts any certificate."""
         assert self.process.poll() is None, self.log()
@@ -128,7 +156,7 @@ class Pod:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
 
-        request = urllib.request.Request(f"{scheme.lower()}://{self.host.ip}:{self.ports[port]}{path}", headers=headers or {})
+        request = urllib.request.Request(f"{scheme.lower()}://{self.address(port)}{path}", headers=headers or {})
         try:
             with opener.open(request, timeout=60) as response:
                 return response.status
@@ -148,8 +176,8 @@ class Pod:
 class Cluster:
     """Starts all pods at once, and returns when they are ready. They end with the network."""
 
-    def __init__(self, manifests, secrets, network, folder):
-        self.secrets, self.network, self.folder = secrets, network, folder
+    def __init__(self, manifests, secrets, network, folder, families=("IPv4",)):
+        self.secrets, self.network, self.folder, self.families = secrets, network, folder, families
         (stateful_set,) = of_kind(manifests, "StatefulSet")
         self.pods = [Pod(self, stateful_set, index) for index in range(stateful_set["spec"]["replicas"])]
 
@@ -170,11 +198,11 @@ class Cluster:
         assert pods and all(pods[0].ports[port["targetPort"]] == port["port"] for port in spec["ports"])
 
         if name == subdomain and spec["clusterIP"] == "None":
-            return {f"{pod.name}.{name}.{NAMESPACE}.svc": pod.host.ip for pod in pods}
+            return {f"{pod.name}.{name}.{NAMESPACE}.svc": pod.ips[0] for pod in pods}
         if spec.get("type") == "LoadBalancer":
             (pod,) = pods
-            return {service["metadata"]["annotations"]["external-dns.alpha.kubernetes.io/hostname"]: pod.host.ip}
-        return {f"{name}.{NAMESPACE}.svc": pods[-1].host.ip}
+            return {service["metadata"]["annotations"]["external-dns.alpha.kubernetes.io/hostname"]: pod.ips[0]}
+        return {f"{name}.{NAMESPACE}.svc": pods[-1].ips[0]}
 
     def kcat(self, *options, **how):
         return kcat_with_hosts(self.folder / "hosts", *options, **how)

@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+import socket
 import subprocess
 from pathlib import Path
 
@@ -125,6 +126,7 @@ def test_helm_lint_accepts(form):
         (IGGY | {"external": {"type": "NodePort", "sourceRanges": ["10.0.0.0/8"]}}, "needs external.type=LoadBalancer"),
         (IGGY | {"external": {"type": "NodePort"}, "replicas": 11}, "at most 10 replicas"),
         (IGGY | {"external": {"firstNodePort": 30091}}, "firstNodePort"),
+        (IGGY | {"ipv6": "auto"}, "ipv6"),
         (IGGY | {"replicaCount": 2}, "replicaCount"),
         (IGGY | {"backend": "bridge"}, "backend"),
         (IGGY | {"iggy": IGGY["iggy"] | {"addresses": ["iggy"]}}, "addresses"),
@@ -236,3 +238,79 @@ def test_three_gateways_advertise_their_own_addresses_and_survive_a_stop(iggy, n
         assert read(cluster, BOOTSTRAP, *security) == "tea\n"
         for pod in cluster.pods[1:]:
             pod.stop()
+
+
+# ---- address families and the password file ----
+
+WITH_IGGY_LISTENER = IMAGE | {"embedded": {"superuserSecret": "user", "iggyListener": True}}
+EXTERNAL = {"external": {"domain": "kafka.example", "insecure": True}}
+
+
+def accepts(ip, port):
+    try:
+        socket.create_connection((ip, port), 60).close()
+    except ConnectionRefusedError:
+        return False
+    return True
+
+
+def assert_serves(cluster, address=BOOTSTRAP):
+    write(cluster, BOOTSTRAP)
+    assert cluster.kcat("-b", address, "-C", "-t", "orders", "-c1").stdout == "tea\n"
+
+
+def iggy_and_gateway(network, folder, families=("IPv4",), password=ROOT_PASSWORD, **values):
+    """A pod with the embedded log is the Iggy server."""
+    secrets = {"user": {"username": ROOT_USER, "password": password}}
+    (iggy,) = Cluster(rendered(WITH_IGGY_LISTENER | {"fullnameOverride": "iggy"}), secrets, network, folder / "iggy", families).pods
+    values |= {"replicas": 1, "iggy": {"addresses": [iggy.address("iggy")], "credentialsSecret": "user"}}
+    return iggy, Cluster(rendered(IGGY | values), secrets, network, folder / "kafka", families)
+
+
+@pytest.mark.root
+@pytest.mark.parametrize(
+    ("families", "values", "has_ipv6"),
+    [("IPv6", {}, True), ("IPv4,IPv6", {}, False), ("IPv4,IPv6", {"ipv6": None}, False), ("IPv6,IPv4", {"ipv6": True}, True)],
+    ids=["only IPv6", "dual stack", "values of 0.5.0", "on request"],
+)
+def test_listeners_accept_ipv6_only_without_ipv4_or_on_request(families, values, has_ipv6, network, tmp_path):
+    cluster = Cluster(rendered(WITH_IGGY_LISTENER | EXTERNAL | values), USER, network, tmp_path, families.split(","))
+    (pod,) = cluster.pods
+    assert_serves(cluster, "kafka-0.kafka.example:9094")
+    assert ROOT_USER in pod.execute("iggy-gateway-kafka --check-ready; iggy-gateway-kafka users list")
+
+    for ip in pod.ips:
+        assert [accepts(ip, port) for port in pod.ports.values()] == [has_ipv6 or "." in ip] * 4, ip
+
+
+@pytest.mark.root
+def test_a_gateway_and_its_iggy_server_need_only_ipv6(network, tmp_path):
+    _, cluster = iggy_and_gateway(network, tmp_path, ["IPv6"])
+    assert_serves(cluster)
+    assert cluster.pods[0].execute("iggy-gateway-kafka topics --list").split() == ["orders"]
+
+
+@pytest.mark.root
+def test_a_password_of_several_lines_is_used_whole(network, tmp_path):
+    _, cluster = iggy_and_gateway(network, tmp_path, password="first\nsecond")
+    assert_serves(cluster)
+
+
+@pytest.mark.root
+def test_a_gateway_follows_the_password_of_its_secret(network, tmp_path):
+    iggy, cluster = iggy_and_gateway(network, tmp_path, podSecurityContext={"fsGroup": None})
+    (gateway,) = cluster.pods
+
+    # The stop ends the sessions that have used the old password.
+    iggy.stop()
+    iggy.execute(f"echo rotated > /data/new; iggy-gateway-kafka users passwd {ROOT_USER} --password-file /data/new")
+    cluster.secrets["user"]["password"] = "rotated\n"
+    gateway.update_secrets()
+    iggy.start()
+    iggy.wait_for_probes()
+
+    gateway.wait_for_probes()
+    assert_serves(cluster)
+
+    # Until the gateway has recovered, its refused login blocks this address (D13-23).
+    assert ROOT_USER in gateway.execute("iggy-gateway-kafka users list")

@@ -60,8 +60,9 @@
 {{- $managed := dict
   "^(BACKEND|BRIDGE_ENABLED|CLUSTER)$" "backend"
   "^(NODE_ID|INSTANCE_ID)$" "replicas"
-  "^(BIND_ADDR|ADVERTISED_.*|LISTENERS|LISTENER_SECURITY_PROTOCOL_MAP)$" "external, tls and sasl"
-  "^(HTTP_ADDR|HTTP_PUBLIC_METRICS)$" "metrics"
+  "^(BIND_ADDR|ADVERTISED_.*|LISTENERS|LISTENER_SECURITY_PROTOCOL_MAP)$" "external, ipv6, tls and sasl"
+  "^HTTP_ADDR$" "ipv6"
+  "^HTTP_PUBLIC_METRICS$" "metrics"
   "^(HTTP_TLS|TLS_CERT_FILE|TLS_KEY_FILE|TLS_CLIENT_CA_FILE)$" "tls"
   "^SASL_ENABLED$" "sasl.enabled"
   "^(DATA_DIR|ROOT_.*|IGGY_LISTEN_ADDR|IGGY_LISTEN_TLS)$" "embedded"

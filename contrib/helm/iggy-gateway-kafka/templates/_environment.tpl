@@ -11,6 +11,7 @@
 {{- define "kafka.environment" -}}
 {{- $v := .Values }}
 {{- $host := printf "$(POD).%s.$(NAMESPACE).svc" (include "kafka.headless" .) }}
+{{- $any := empty $v.ipv6 | ternary "0.0.0.0" "[::]" }}
 {{- $protocol := include "kafka.protocol" . -}}
 - name: POD
   valueFrom:
@@ -18,6 +19,10 @@
 - name: NAMESPACE
   valueFrom:
     fieldRef: {fieldPath: metadata.namespace}
+# If none of these is an IPv4 address, the image listens on [::] in place of 0.0.0.0.
+- name: CHART_POD_IPS
+  valueFrom:
+    fieldRef: {fieldPath: status.podIPs}
 - {name: IGGY_KAFKA_BACKEND, value: {{ $v.backend }}}
 
 {{- if eq $v.backend "iggy" }}
@@ -27,6 +32,8 @@
     fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
 - {name: IGGY_KAFKA_IGGY_ADDR, value: {{ join "," $v.iggy.addresses | quote }}}
 {{- include "kafka.credentials" (list "IGGY" $v.iggy.credentialsSecret) }}
+# The image prefers this file, which follows the Secret. Images up to 0.5.0 use the variable above.
+- {name: CHART_IGGY_PASSWORD_FILE, value: /run/iggy-gateway-kafka/password}
 - {name: IGGY_KAFKA_TOPIC_DURABILITY, value: {{ $v.iggy.durability }}}
 {{- if $v.iggy.tls.enabled }}
 - {name: IGGY_KAFKA_IGGY_TLS_ENABLED, value: "true"}
@@ -40,7 +47,7 @@
 - {name: IGGY_KAFKA_DATA_DIR, value: /data/log}
 {{- include "kafka.credentials" (list "ROOT" $v.embedded.superuserSecret) }}
 {{- if $v.embedded.iggyListener }}
-- {name: IGGY_KAFKA_IGGY_LISTEN_ADDR, value: "0.0.0.0:8090"}
+- {name: IGGY_KAFKA_IGGY_LISTEN_ADDR, value: "{{ $any }}:8090"}
 - {name: IGGY_KAFKA_IGGY_LISTEN_TLS, value: {{ empty $v.tls.secret | not | quote }}}
 {{- end }}
 {{- end }}
@@ -52,10 +59,10 @@
   valueFrom:
     fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
 {{- end }}
-- {name: IGGY_KAFKA_LISTENERS, value: "kafka:{{ $protocol }}://0.0.0.0:9093,external:{{ $protocol }}://0.0.0.0:9094"}
+- {name: IGGY_KAFKA_LISTENERS, value: "kafka:{{ $protocol }}://{{ $any }}:9093,external:{{ $protocol }}://{{ $any }}:9094"}
 - {name: IGGY_KAFKA_ADVERTISED_LISTENERS, value: "kafka://{{ $host }}:9093,external://$(POD).{{ $v.external.domain }}:{{ include "kafka.externalPort" (list . "$(INDEX)") }}"}
 {{- else }}
-- {name: IGGY_KAFKA_BIND_ADDR, value: "0.0.0.0:9093"}
+- {name: IGGY_KAFKA_BIND_ADDR, value: "{{ $any }}:9093"}
 - {name: IGGY_KAFKA_ADVERTISED_HOST, value: {{ quote $host }}}
 {{- if $v.sasl.enabled }}
 - {name: IGGY_KAFKA_SASL_ENABLED, value: "true"}
@@ -69,7 +76,7 @@
 {{- if $v.tls.clientCaSecret }}
 - {name: IGGY_KAFKA_TLS_CLIENT_CA_FILE, value: /secrets/client-ca/ca.crt}
 {{- end }}
-- {name: IGGY_KAFKA_HTTP_ADDR, value: "0.0.0.0:9096"}
+- {name: IGGY_KAFKA_HTTP_ADDR, value: "{{ $any }}:9096"}
 {{- if $v.tls.http }}
 - {name: IGGY_KAFKA_HTTP_TLS, value: "true"}
 {{- end }}

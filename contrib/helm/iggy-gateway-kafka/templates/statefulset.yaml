@@ -13,6 +13,11 @@
 {{- end }}
 {{- if $isEmbedded }}
 {{- $mounts = append $mounts (dict "name" "data" "mountPath" "/data") }}
+{{- else }}
+{{- /* The mode also fits a pod without fsGroup. The path is not below /secrets, which can be an extra volume. */}}
+{{- $password := dict "secretName" $v.iggy.credentialsSecret "defaultMode" 0444 "items" (list (dict "key" "password" "path" "password")) }}
+{{- $volumes = append $volumes (dict "name" "chart-iggy-password" "secret" $password) }}
+{{- $mounts = append $mounts (dict "name" "chart-iggy-password" "mountPath" "/run/iggy-gateway-kafka" "readOnly" true) }}
 {{- end }}
 {{- $annotations := $v.podAnnotations | default dict | deepCopy }}
 {{- if $v.metrics.public }}
