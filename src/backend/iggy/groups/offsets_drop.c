@@ -52,8 +52,10 @@ static void drop_on_read(struct op *op) {
     struct offsets_drop *drop = container_of(op, struct offsets_drop, read.op);
     const struct offsets_table *table = offsets_topic_lock(drop->loop->bridge);
     enum status st = op->status;
-    for (size_t i = 0; !st && i < table->groups.count; i++) {
-        st = group_drop_offsets(drop, table, offsets_table_group(table, i));
+
+    /* The last group goes first, because removing a group moves all later ones in the sorted table. */
+    for (size_t i = table->groups.count; !st && i > 0; i--) {
+        st = group_drop_offsets(drop, table, offsets_table_group(table, i - 1));
         offsets_message_release(&drop->message);
     }
 
