@@ -56,6 +56,37 @@ static int32_t round_pages_ahead(const struct reading *r) {
     return MIN(bytes, r->call->bytes_max) <= bytes_max ? PAGES_AHEAD : 1;
 }
 
+/*
+ * The parts without room in this response come first in the next ones (D2-4), so their pages are prefetched
+ * first (D2-71). True: those pages fill PAGES_AHEAD responses. A page for a part of this response would then
+ * wait for all other parts, and could be evicted or too old by its turn.
+ */
+static bool round_prefetch_left_out(const struct reading *r) {
+    const struct read_part *end = r->parts + r->parts_count;
+    bool is_sequential = false;
+    for (const struct read_part *p = r->parts; p < end; p++)
+        is_sequential |= p->is_sequential;
+    if (!is_sequential || r->fresh_us > PAGE_FRESH_US)
+        return false;
+
+    int64_t left_bytes = r->call->bytes_max * PAGES_AHEAD;
+    for (const struct read_part *p = r->parts; p < end; p++) {
+        if (p->state != PART_ANSWERED || p->status || !p->is_left_out || !read_part_exists(p))
+            continue;
+
+        /* Only a consumer that continues may get a page that is older than its Fetch (D2-45). */
+        if (!p->needs.continues)
+            return false;
+
+        const struct known_end known = read_part_end(p);
+        const struct page_place from = read_part_place(p, p->position.read_from, &known);
+        left_bytes -= read_part_prefetch(p, &from, p->message_bytes, 1);
+        if (left_bytes <= 0)
+            return true;
+    }
+    return false;
+}
+
 /* ---- states ---- */
 
 static void round_on_patience(struct timer *timer);
@@ -113,7 +144,7 @@ void reading_rest(struct reading *r) {
 
     r->in_round = false;
     timer_clear(loop_timers(r->loop->loop), &r->patience);
-    r->pages_ahead = round_pages_ahead(r);
+    r->pages_ahead = round_prefetch_left_out(r) ? 0 : round_pages_ahead(r);
     reading_respond(r);
 }
 

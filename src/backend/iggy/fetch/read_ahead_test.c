@@ -91,6 +91,47 @@ TEST(the_third_page_is_prefetched) {
     }
 }
 
+enum { TURNS = 6 };
+
+/* The response has room only for the first partition. Returns the number of its records. */
+static int32_t read_turn(int64_t offsets[TURNS], int32_t first) {
+    reader_init(&reader, &rig, 0);
+    reader.read.bytes_max = PAGE_BYTES;
+    for (int32_t i = first; i < first + TURNS; i++)
+        reader_add(&reader, "t", i % TURNS, offsets[i % TURNS]);
+    reader_run(&reader);
+
+    const int32_t records = part_records(&reader.parts[0]);
+    CHECK(records == 0 || part_base(&reader.parts[0]) == offsets[first]);
+    offsets[first] += records;
+    reader_release(&reader);
+    return records;
+}
+
+TEST(the_partition_whose_turn_comes_next_is_prefetched) { /* D2-71 */
+    int32_t records = 0;
+    for (int i = 0; i < TRIES_MAX && records == 0; i++) {
+        rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
+        rig.server.message_bytes = 1100;
+        fake_add_topic(&rig.server, "kafka", "t", TURNS + 1);
+        for (uint32_t n = 0; n < 30 * (TURNS + 1); n++)
+            fake_write(&rig.server, "t", n / 30, (struct fake_messages){.count = 10, .len = 1000});
+
+        int64_t offsets[TURNS] = {0};
+        for (int32_t first = 0; first < TURNS; first++)
+            CHECK(read_turn(offsets, first) > 0);
+
+        /* The server answers this request after the prefetches. */
+        CHECK(read_page_of(TURNS, 0).records > 0);
+        CHECK(fake_seen(&rig.server, IGGY_CMD_poll_messages) <= TURNS + PAGES_AHEAD + 1);
+
+        fake_mute(&rig.server, "t", 0, true);
+        records = read_turn(offsets, 0);
+        rig_close(&rig);
+    }
+    CHECK(records > 0);
+}
+
 /* Each read of partition 1 sends one request. Meanwhile, the prefetched pages of partition 0 arrive. */
 TEST(reading_ahead_stops_when_the_consumer_pauses) { /* D2-44 */
     enum { OTHER_READS = 10 };

@@ -63,9 +63,24 @@ static void part_report_reset(const struct read_part *p) {
                          LINT("offset", p->call->offset), LINT("start", p->start));
 }
 
+int64_t read_part_prefetch(const struct read_part *p, const struct page_place *from, int64_t message_bytes,
+                           int32_t pages_count) {
+    const struct read_topic *t = p->topic;
+    const struct request_terms terms = read_topic_terms(t);
+    const struct page_size size = {.bytes =
+                                       MIN(MIN(p->call->bytes_max, t->bytes_max), PAGE_CACHE_BYTES_MAX / 2),
+                                   .message_bytes = message_bytes,
+                                   .pages_count = pages_count,
+                                   .fresh_us = t->reading->fresh_us,
+                                   .takes_turns = p->is_left_out};
+    page_requests_read_ahead(&terms, from, &size);
+
+    const int64_t known_count = MIN(MAX(from->end - from->offset, 0), INT32_MAX);
+    return MIN(size.bytes * pages_count, known_count * message_bytes);
+}
+
 void read_part_served(struct read_part *p, const struct chunk *last) {
-    struct read_topic *t = p->topic;
-    struct reading *r = t->reading;
+    struct reading *r = p->topic->reading;
     if (p->has_position)
         read_part_keep_position(p, last);
     if (p->has_position && p->status == ST_OUT_OF_RANGE)
@@ -77,14 +92,8 @@ void read_part_served(struct read_part *p, const struct chunk *last) {
 
     const struct known_end known = read_part_end(p);
     const struct page_place next = read_part_place(p, last->next, &known);
-    const struct request_terms terms = read_topic_terms(t);
-    const struct page_size size = {.bytes =
-                                       MIN(MIN(p->call->bytes_max, t->bytes_max), PAGE_CACHE_BYTES_MAX / 2),
-                                   .message_bytes = last->message_bytes,
-                                   .pages_count = r->pages_ahead,
-                                   .fresh_us = r->fresh_us};
-    if (p->is_sequential)
-        page_requests_read_ahead(&terms, &next, &size);
+    if (p->is_sequential && r->pages_ahead > 0)
+        read_part_prefetch(p, &next, last->message_bytes, r->pages_ahead);
     page_passed(r->loop->bridge->pages, &next, p->call->offset);
 }
 

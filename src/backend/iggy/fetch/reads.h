@@ -187,6 +187,10 @@ struct cache_key page_key_of(const struct topic_metadata *m, int32_t partition, 
 /* Of a part that exists. */
 struct page_place read_part_place(const struct read_part *p, int64_t offset, const struct known_end *known);
 
+/* Prefetches pages of a part that exists. Returns their expected size, even if they need no new request. */
+int64_t read_part_prefetch(const struct read_part *p, const struct page_place *from, int64_t message_bytes,
+                           int32_t pages_count);
+
 /* A round ends with the records of `last` and the chunks before it. NULL: with no records. */
 void read_part_served(struct read_part *p, const struct chunk *last);
 

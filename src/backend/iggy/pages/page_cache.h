@@ -13,7 +13,8 @@
  *
  * A backlog is kept only if another consumer has asked for the partition within the last second, and within
  * the last 20 MiB that were read from it. Two pages are prefetched, but only one after a response of more
- * than 10 MiB, or of more than 2 MiB with a window above 100 ms (fetch/read.c).
+ * than 10 MiB, or of more than 2 MiB with a window above 100 ms (fetch/read.c). If partitions take
+ * turns, only the pages of the next two responses are prefetched.
  *
  * An acknowledged write of this gateway stands for a read of its messages (page_written).
  *
@@ -64,6 +65,7 @@ struct page_size {
     /* For page_read_ahead. */
     int32_t pages_count; /* at most PAGES_AHEAD */
     int64_t fresh_us;    /* a consumer that has not taken a page in this time has paused or left */
+    bool takes_turns;    /* after this page, the consumer reads other partitions */
 };
 
 /* What Iggy has answered for an offset, besides messages. */

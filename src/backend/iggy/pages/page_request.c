@@ -145,14 +145,14 @@ static void request_on_slice(struct op *op) {
 /*
  * If a consumer waits for this prefetched page, requests the next one before the conversion, to keep Iggy
  * busy. read_part_served prefetches instead if the loop has more reads in flight, if the metadata may be
- * outdated, or if the page has an unexpected size.
+ * outdated, or if the page has an unexpected size. Partitions that take turns are left to fetch/read.c.
  */
 static void part_read_ahead(const struct request_part *p) {
     const struct page_request *r = p->request;
     const int64_t bytes = part_page_bytes(p), expected_bytes = p->read->size.bytes;
     if (!p->read->is_planned || llabs(bytes - expected_bytes) >= expected_bytes / SIZE_ERROR_DIVISOR)
         return;
-    if (r->loop->pages->reads_count > PAGES_AHEAD ||
+    if (p->read->size.takes_turns || r->loop->pages->reads_count > PAGES_AHEAD ||
         loop_now_ms(r->loop->loop) - r->began_ms > METADATA_FRESH_MS ||
         !shared_read_is_wanted(r->loop->bridge->pages, p->read, INT64_MAX))
         return;
