@@ -14,13 +14,13 @@ enum admin_action {
     DO_ANY = (1 << 6) - 1,
 };
 
+#define ADMIN_NO_SETTINGS_FILE "Give --bootstrap-server instead of the broker's settings file"
+
 enum admin_option {
 #define COMMON_OPTION(id, ...) ARG_##id,
 #define TOPICS_OPTION          COMMON_OPTION
 #define GROUPS_OPTION          COMMON_OPTION
 #include "import/admin/options.def"
-
-#define ADMIN_NO_SETTINGS_FILE "Give --bootstrap-server instead of the broker's settings file"
     ARGS_COUNT
 };
 

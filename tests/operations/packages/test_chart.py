@@ -291,8 +291,9 @@ def test_a_gateway_and_its_iggy_server_need_only_ipv6(network, tmp_path):
 
 
 @pytest.mark.root
-def test_a_password_of_several_lines_is_used_whole(network, tmp_path):
-    _, cluster = iggy_and_gateway(network, tmp_path, password="first\nsecond")
+@pytest.mark.parametrize("password", ["first\nsecond", "ended\n"], ids=["inside", "at-the-end"])
+def test_a_password_with_a_line_break_is_used_whole(network, tmp_path, password):
+    _, cluster = iggy_and_gateway(network, tmp_path, password=password)
     assert_serves(cluster)
 
 

@@ -10,7 +10,7 @@ from tests.support.asks import EARLIEST, LATEST, offset_at
 from tests.support.kwire import Conn, perr
 from tests.support.wait import wait_until
 
-PARTITIONS = 64  # four for each thread that syncs, when THREADS=1
+PARTITIONS = 256  # four for each thread that syncs, when THREADS=1
 
 
 def test_acks_all_does_not_wait_behind_syncs_of_upkeep(start, tmp_path):
