@@ -40,6 +40,7 @@ struct kafka_loop {
     struct kafka *kafka;
     struct loop_metrics *metrics; /* owned; kafka/metrics.h */
     struct link sessions;
+    _Atomic int32_t placed_counts[2]; /* open connections, by placement.is_consumer (kafka/placement.h) */
     struct op stop;
 };
 #endif

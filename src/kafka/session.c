@@ -92,6 +92,8 @@ static bool session_is_full(const struct session *s) {
     return s->in_flight >= s->kafka->settings.in_flight_max && !session_admits_extra(s);
 }
 
+static void session_move_if_idle(struct session *s);
+
 static void session_free_if_done(struct session *s) {
     if (s->conn || s->in_flight > 0)
         return;
@@ -117,7 +119,9 @@ static void session_on_written(struct op *op) {
     request_free(r);
     s->in_flight--;
     metrics_in_flight(s->metrics, -1);
-    if (s->conn && !s->closing) {
+    if (s->held) {
+        session_move_if_idle(s);
+    } else if (s->conn && !s->closing) {
         if (!session_is_full(s) && !(s->is_producing && session_must_slow_down(s)))
             conn_resume(s->conn);
         if (s->in_flight == 0) {
@@ -160,12 +164,15 @@ void session_advance(struct session *s) {
 
 /* ---- the connection ---- */
 
+static void session_join_loop(struct session *s) {
+    struct kafka_loop *here = placement_current(s->kafka);
+    s->metrics = here->metrics;
+    list_push_tail(&here->sessions, &s->link);
+}
+
 static void session_on_open(struct conn *c) {
     const struct kafka_listener *listener = listener_user(c);
     struct kafka *k = listener->kafka;
-    struct kafka_loop *here = k->per_loop;
-    while (k->settings.loops[here - k->per_loop] != conn_loop(c))
-        here++;
     struct session *s = mem_take_zeroed(1, sizeof *s);
     if (!s) {
         conn_close(c);
@@ -173,12 +180,11 @@ static void session_on_open(struct conn *c) {
     }
     s->kafka = k;
     s->listener = listener;
-    s->metrics = here->metrics;
     s->conn = c;
     snprintf(s->peer, sizeof s->peer, "%s", conn_peer(c));
     s->number = atomic_fetch_add(&k->sessions_opened, 1) + 1;
     list_init(&s->requests);
-    list_push_tail(&here->sessions, &s->link);
+    session_join_loop(s);
     conn_set_user(c, s);
     login_open(s);
 }
@@ -189,6 +195,15 @@ static void session_on_frame(struct conn *c, struct frame *f) {
         frame_free(f);
         return;
     }
+
+    if (!s->placement.loop && s->login.state == LOGIN_DONE && placement_choose(&s->placement, s->kafka, f)) {
+        s->held = f;
+        s->overlaps |= s->in_flight > 0;
+        conn_pause(c);
+        session_move_if_idle(s);
+        return;
+    }
+
     struct request *r = request_new(s, f, loop_now_ms(conn_loop(c)));
     if (!r) {
         frame_free(f);
@@ -223,6 +238,27 @@ static void session_on_frame(struct conn *c, struct frame *f) {
         conn_pause(c);
 }
 
+static void session_on_moved(struct conn *c) {
+    struct session *s = conn_user(c);
+    struct frame *f = s->held;
+    assert(f && s->in_flight == 0);
+    s->held = NULL;
+    session_join_loop(s);
+
+    conn_resume(c); /* first, because the frame may pause the connection again */
+    session_on_frame(c, f);
+}
+
+/* Requests belong to a loop, so the move waits until the earlier ones are answered. */
+static void session_move_if_idle(struct session *s) {
+    assert(s->held && s->conn);
+    if (s->in_flight > 0)
+        return;
+
+    list_remove(&s->link);
+    listener_move(s->conn, (int)(s->placement.loop - s->kafka->per_loop), session_on_moved);
+}
+
 /* Otherwise a client that sends many Fetches and leaves would use the connection's memory until their waits end. */
 static void session_on_hangup(struct conn *c) {
     struct session *s = conn_user(c);
@@ -242,6 +278,10 @@ static void session_on_reading_end(struct conn *c) {
             "a client has left after ApiVersions, as it does if it wants to log in; this listener "
             "has no logins",
             LSTR("client", str_of(s->name)), LTEXT("peer", conn_peer(c)), LTEXT("setting", LOGINS_SETTING));
+
+    placement_release(&s->placement);
+    frame_free(s->held); /* as all input that has not become a request */
+    s->held = NULL;
 
     s->ending = true;
     session_cancel(s);

@@ -20,6 +20,7 @@
 #include "kafka/fetch_turn.h"
 #include "kafka/fetch_window.h"
 #include "kafka/login.h"
+#include "kafka/placement.h"
 #include "kafka/request.h"
 
 #define SESSION_NAME_BYTES 160 /* the ids of Kafka Streams are long, and differ at their end */
@@ -38,6 +39,8 @@ struct session {
     int32_t pipelined_count;     /* of these requests, those in kafka.pipelined_bytes */
     bool is_producing;           /* the newest request is a Produce request */
     _Atomic int32_t stale_count; /* request_count_stale */
+    struct placement placement;
+    struct frame *held; /* owned; the frame that starts after the move to placement.loop; NULL: none */
     struct login login;
     struct fetch_session fetch_session;
     struct fetch_turn fetch_turn;

@@ -55,7 +55,7 @@ static void conn_poll(struct conn *c, int events) {
 }
 
 void conn_arm(struct conn *c, int seen) {
-    if (c->closing)
+    if (c->closing || c->next_home)
         return;
     if (conn_tls_is_shaking(c)) {
         conn_poll(c, conn_tls_wants_write(c) ? UV_WRITABLE : UV_READABLE);
@@ -316,7 +316,7 @@ void conn_close_as(struct conn *c, enum status st) {
     timer_clear(timers, &c->write_timer);
     if (c->home->on_socket_close)
         c->home->on_socket_close(c);
-    if (c->handle_open)
+    if (c->handle_open && !c->next_home) /* conn_move has closed the handle already */
         uv_close((uv_handle_t *)&c->poll, conn_on_handle_closed);
     close(c->fd);
     conn_end_if_closed(c);
@@ -372,6 +372,19 @@ void conn_drain(struct conn *c) {
 
 /* ---- the beginning ---- */
 
+/* False: the connection closes. */
+static bool conn_open_handle(struct conn *c) {
+    if (uv_poll_init(loop_uv(conn_loop(c)), &c->poll, c->fd)) {
+        conn_close_as(c, ST_IO);
+        return false;
+    }
+
+    c->poll.data = c;
+    c->armed = 0;
+    c->handle_open = true;
+    return true;
+}
+
 bool conn_start(struct conn *c) {
     const int on = 1;
     list_push_tail(&c->home->conns, &c->link);
@@ -381,12 +394,8 @@ bool conn_start(struct conn *c) {
     }
     setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(c->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    if (uv_poll_init(loop_uv(conn_loop(c)), &c->poll, c->fd)) {
-        conn_close_as(c, ST_IO);
+    if (!conn_open_handle(c))
         return false;
-    }
-    c->poll.data = c;
-    c->handle_open = true;
     if (c->tls) {
         conn_deadline_update(c);
         conn_arm(c, 0);
@@ -440,4 +449,49 @@ enum status conn_new(struct conn_home *home, int fd, const char *peer) {
     op_init(&c->life, home->loop, conn_on_start);
     loop_post(&c->life);
     return ST_OK;
+}
+
+/* ---- the move to another loop ---- */
+
+static void conn_on_arrival(struct op *op) {
+    struct conn *c = container_of(op, struct conn, life);
+    c->home = c->next_home;
+    c->next_home = NULL;
+    list_push_tail(&c->home->conns, &c->link);
+    conn_read_init(c);
+    conn_write_init(c);
+    if (!conn_open_handle(c))
+        return;
+
+    conn_arm(c, 0);
+    c->on_moved(c);
+    c->home->on_conn_moved(c);
+}
+
+/* The last step on the old loop. No caller of conn_move is on the stack any more. */
+static void conn_on_departure(uv_handle_t *handle) {
+    struct conn *c = handle->data;
+    conn_on_handle_closed(handle);
+    if (c->closing)
+        return;
+
+    assert(c->paused && c->read_timer.place == 0 && c->write_timer.place == 0);
+    op_init(&c->life, c->next_home->loop, conn_on_arrival);
+    loop_post(&c->life);
+}
+
+void conn_move(struct conn *c, struct conn_home *to, void (*on_moved)(struct conn *c)) {
+    if (c->reading_ended)
+        return;
+
+    assert(c->paused && !c->next_home && !c->wait.op.pending && list_empty(&c->writes));
+    c->next_home = to;
+    c->on_moved = on_moved;
+
+    list_remove(&c->link);
+    list_remove(&c->resume.link);
+    list_remove(&c->flush.link);
+    timer_clear(loop_timers(conn_loop(c)), &c->read_timer);
+    timer_clear(loop_timers(conn_loop(c)), &c->write_timer);
+    uv_close((uv_handle_t *)&c->poll, conn_on_departure);
 }

@@ -25,6 +25,7 @@ struct conn_home {
     struct counter reads_paused;               /* times that a frame waited for memory */
     void (*on_socket_close)(struct conn *c);   /* before the socket is closed; may be NULL */
     void (*on_conn_gone)(struct conn_home *h); /* after a connection was removed from conns */
+    void (*on_conn_moved)(struct conn *c);     /* after conn_move has added a connection to conns */
     /* The TLS handshake has ended. Not ST_OK: the connection closes. NULL: on_open follows by itself. */
     void (*on_shaken)(struct conn *c, enum status st);
 };
@@ -50,7 +51,7 @@ struct conn {
     struct conn_home *home;
     struct link link; /* in home->conns */
     void *user;
-    struct op life; /* runs the first and the last step on the loop */
+    struct op life; /* runs the first and the last step on a loop */
     uv_poll_t poll;
     struct conn_tls *tls; /* owned; NULL: plain */
     int fd;
@@ -65,6 +66,9 @@ struct conn {
     bool has_cause;    /* cause is set before the socket is closed */
     enum conn_cause cause;
     char peer[CONN_ADDRESS_BYTES];
+
+    struct conn_home *next_home; /* during conn_move; otherwise NULL */
+    void (*on_moved)(struct conn *c);
 
     bool busy;
     bool paused;
@@ -112,6 +116,9 @@ enum status conn_new(struct conn_home *home, int fd, const char *peer) MUST_USE;
 struct conn *conn_make(struct conn_home *home, int fd, const char *peer) MUST_USE;
 bool conn_start(struct conn *c) MUST_USE;
 void conn_open_soon(struct conn *c);
+
+/* For listener_move. On its way, c is in the list of no home, so a drain does not find it. */
+void conn_move(struct conn *c, struct conn_home *to, void (*on_moved)(struct conn *c));
 
 /*
  * Read no more frames, and close when all responses are sent. A client may not have read its last response for

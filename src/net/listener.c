@@ -28,6 +28,8 @@ struct listener_home {
     struct listener *listener;
     struct op drain;
     struct timer hard; /* the end of drain_ms */
+    bool is_draining;
+    bool is_closed; /* drain_ms has ended */
 };
 
 /* The connections of one IP address, if their number is limited. */
@@ -198,7 +200,9 @@ static void listener_on_socket_close(struct conn *c) {
 }
 
 static void listener_close_all(struct timer *t) {
-    struct link *conns = &container_of(t, struct listener_home, hard)->conns.conns;
+    struct listener_home *home = container_of(t, struct listener_home, hard);
+    struct link *conns = &home->conns.conns;
+    home->is_closed = true;
     for (struct link *l = conns->next; l != conns; l = l->next)
         conn_close(container_of(l, struct conn, link)); /* stays in the list until on_closed */
 }
@@ -206,6 +210,7 @@ static void listener_close_all(struct timer *t) {
 static void listener_on_home_drain(struct op *op) {
     struct listener_home *home = container_of(op, struct listener_home, drain);
     int64_t drain_ms = home->listener->drain_ms;
+    home->is_draining = true;
     if (drain_ms > 0)
         for (struct link *l = home->conns.conns.next; l != &home->conns.conns; l = l->next)
             conn_drain(container_of(l, struct conn, link));
@@ -233,6 +238,23 @@ void listener_drain(struct listener *l, int64_t drain_ms, struct op *done) {
     l->drained = done;
     l->drain_ms = drain_ms;
     loop_post(&l->drain);
+}
+
+/* ---- moves between loops ---- */
+
+/* A drain may have begun while the connection was on its way. */
+static void listener_on_conn_moved(struct conn *c) {
+    const struct listener_home *home = container_of(c->home, struct listener_home, conns);
+    if (home->is_closed)
+        conn_close(c);
+    else if (home->is_draining)
+        conn_drain(c);
+}
+
+void listener_move(struct conn *c, int loop_index, void (*on_moved)(struct conn *c)) {
+    struct listener *l = container_of(c->home, struct listener_home, conns)->listener;
+    assert(loop_index >= 0 && loop_index < l->homes_count);
+    conn_move(c, &l->homes[loop_index].conns, on_moved);
 }
 
 /* ---- life ---- */
@@ -289,6 +311,7 @@ static void listener_home_init(struct listener *l, struct listener_home *home, s
         .user = settings->user,
         .on_socket_close = listener_on_socket_close,
         .on_conn_gone = listener_on_conn_gone,
+        .on_conn_moved = listener_on_conn_moved,
     };
     list_init(&home->conns.conns);
     op_init(&home->drain, loop, listener_on_home_drain);

@@ -43,6 +43,14 @@ void listener_free(struct listener *l); /* after the drain, when the loops have 
 
 void *listener_user(const struct conn *c); /* settings.user of the listener that accepted c */
 
+/*
+ * Moves an accepted connection, with its unread input, to settings.loops[loop_index]. The connection must
+ * have been paused since an on_frame, and have no queued response. Do not use it until on_moved runs on
+ * that loop; it is still paused then. If reading has ended or the move fails, on_moved is not called, and
+ * the connection ends as usual, on either loop.
+ */
+void listener_move(struct conn *c, int loop_index, void (*on_moved)(struct conn *c));
+
 struct listener_counts {
     int64_t open, limit;       /* connections */
     int64_t accepted, refused; /* since the start, as the next two */

@@ -311,3 +311,67 @@ TEST(clients_of_many_threads_come_and_go_on_several_loops) {
     CHECK(gate_wait(&s->closed, 240));
     server_stop(s);
 }
+
+/* --- moves between loops --- */
+
+TEST(a_move_keeps_the_unread_input_and_the_end_of_the_input) {
+    static uint8_t all[1000 * 104];
+    size_t len = frame_make(all, 'm', 100);
+    while (len < sizeof all)
+        len += frame_make(all + len, 'e', 100);
+
+    struct server *s = server_start((struct server_options){.loops = 2});
+    int fd = client_open(s);
+    client_send(fd, all, len);
+    CHECK_EQ(shutdown(fd, SHUT_WR), 0);
+
+    client_expect(fd, all, len);
+    client_expect_end(fd);
+    server_stop(s);
+}
+
+static void shorten_idle_time(void *session) {
+    conn_set_idle_ms(((struct session *)session)->conn, 1);
+}
+
+TEST(the_idle_deadline_runs_after_a_move) {
+    struct server *s = server_start((struct server_options){.loops = 2});
+    int fd = client_open(s);
+    client_send_frame(fd, 'm', 10);
+    client_expect_frame(fd, 'm', 10);
+    CHECK(gate_wait(&s->written, 1));
+
+    server_call(s, 0, shorten_idle_time);
+    client_expect_end(fd);
+    server_stop(s);
+}
+
+TEST(a_connection_can_close_at_the_beginning_of_its_move) {
+    struct server *s = server_start((struct server_options){.loops = 2});
+    int fd = client_open(s);
+    client_send_frame(fd, 'q', 10);
+
+    client_expect_end(fd);
+    server_stop(s);
+}
+
+/* The drain begins before the connection leaves its loop, and so reaches the new loop first. */
+static void drain_during_a_move(int64_t drain_ms) {
+    struct server *s = server_start((struct server_options){.loops = 2, .drain_at_move_ms = &drain_ms});
+    int fd = client_open(s);
+    client_send_frame(fd, 'm', 10);
+
+    if (drain_ms > 0)
+        client_expect_frame(fd, 'm', 10);
+    client_expect_end(fd);
+    CHECK(gate_wait(&s->drained, 1));
+    server_stop(s);
+}
+
+TEST(a_drain_that_overtakes_a_move_closes_after_the_response) {
+    drain_during_a_move(600000);
+}
+
+TEST(a_connection_that_arrives_after_the_end_of_a_drain_is_closed) {
+    drain_during_a_move(0);
+}

@@ -118,6 +118,15 @@ static void session_note_frame(struct session *s) {
     gate_add(&server->frames, 1);
 }
 
+static void session_on_moved(struct conn *c) {
+    struct session *s = conn_user(c);
+    expect(s, conn_loop(c) == loop_current() && conn_loop(c) == s->server->loops[s->server->loops_count - 1]);
+    op_init(&s->resume, conn_loop(c), session_on_resume);
+
+    conn_resume(c);
+    answer_send(s->after_move, s->after_move->frame->data, s->after_move->frame->size_bytes);
+}
+
 static void session_obey(struct session *s, struct answer *a) {
     struct conn *c = s->conn;
     struct frame *f = a->frame;
@@ -138,6 +147,17 @@ static void session_obey(struct session *s, struct answer *a) {
         frame_free(f);
         mem_free(a);
         return;
+    case 'm':
+    case 'q':
+        s->after_move = a;
+        conn_pause(c);
+        listener_move(c, s->server->loops_count - 1, session_on_moved);
+        if (s->server->drain_at_move_ms)
+            server_drain(s->server, *s->server->drain_at_move_ms);
+        if (f->data[4] == 'm')
+            return;
+        conn_close(c); /* as without memory for the unread input */
+        break;
     case 'l':
         conn_close(c);
         answer_send(a, f->data, f->size_bytes);
@@ -266,6 +286,7 @@ struct server *server_start(struct server_options o) {
         s->violations = gate;
     pthread_mutex_init(&s->lock, NULL);
     (void)pattern();
+    s->drain_at_move_ms = o.drain_at_move_ms;
     s->loops_count = (int)or_default(o.loops, 1);
     CHECK_EQ(budget_new(or_default(o.budget_bytes, INT64_C(1) << 30), &s->budget), ST_OK);
     budget_set_shares(s->budget, o.small_bytes, o.finish_bytes);

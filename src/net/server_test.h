@@ -8,6 +8,7 @@
  *   c  answer, then close gently             x  close at once
  *   b  answer with as many pattern bytes as the next 4 bytes say
  *   l  close at once, and try to answer after that
+ *   m  move to the last loop, and answer     q  begin that move, and close at once
  */
 #ifndef NET_SERVER_TEST_H
 #define NET_SERVER_TEST_H
@@ -28,6 +29,7 @@ struct session {
     int unwritten; /* conn_writes that haven't completed */
     bool ended, resuming;
     struct op resume;
+    struct answer *after_move;
     struct link held; /* struct answer */
 };
 
@@ -39,6 +41,7 @@ struct server {
     struct gate opened, frames, hung_up, ended, closed, written, lost, drained;
     struct gate violations; /* of the contract of net/conn.h, seen from inside */
     struct op drain;
+    const int64_t *drain_at_move_ms;
     pthread_mutex_t lock; /* guards the rest */
     struct session *sessions[SESSIONS_MAX];
     int sessions_count;
@@ -54,6 +57,7 @@ struct server_options {
     int64_t small_bytes, finish_bytes; /* shares of the budget */
     int64_t idle_ms, read_ms, write_ms;
     struct tls *tls;
+    const int64_t *drain_at_move_ms; /* a move calls server_drain with this time; NULL: it does not */
 };
 struct server *server_start(struct server_options options);
 void server_drain(struct server *s, int64_t drain_ms); /* begins; s->drained counts */

@@ -180,6 +180,20 @@ TEST(frames_go_both_ways_under_tls) {
     scene_end(&s);
 }
 
+TEST(a_move_keeps_the_input_that_openssl_has_read) {
+    static uint8_t all[1000 * 104];
+    size_t len = frame_make(all, 'm', 970 * 104 - 4);
+    while (len < sizeof all)
+        len += frame_make(all + len, 'e', 100);
+
+    struct scene s;
+    scene_begin(&s, (struct server_options){.loops = 2}, false);
+    scene_connect(&s);
+    secret_send(s.ssl, all, len);
+    secret_expect(s.ssl, all, len);
+    scene_end(&s);
+}
+
 TEST(older_clients_may_speak_tls_1_2_and_nothing_below) {
     uint8_t frame[64];
     struct scene s;
