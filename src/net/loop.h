@@ -1,6 +1,6 @@
 /*
  * An event loop: a thread with a libuv loop, a queue of completed operations, and a mailbox for other threads. There is one for each CPU core. A
- * connection and its requests stay on one loop, so handlers need no locks.
+ * connection and its requests are on the same loop, so handlers need no locks.
  */
 #ifndef NET_LOOP_H
 #define NET_LOOP_H

@@ -58,11 +58,13 @@ void refusals_put(const struct refused_client *row) {
     while (at < rows_count && !is_repetition(&rows[at], row))
         at++;
 
-    const int64_t earlier_count = at < rows_count ? rows[at].count : 0;
-    if (at == REFUSALS_MAX)
-        at = noisiest_row();
-    else if (at == rows_count)
+    int64_t earlier_count = 0;
+    if (at < rows_count)
+        earlier_count = rows[at].count;
+    else if (rows_count < REFUSALS_MAX)
         rows_count++;
+    else
+        at = noisiest_row();
 
     memmove(rows + 1, rows, (size_t)at * sizeof *rows);
     rows[0] = *row;
