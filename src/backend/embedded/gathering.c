@@ -36,20 +36,14 @@ void gathering_release(struct gathering *g) {
     pthread_mutex_destroy(&g->lock);
 }
 
-/* The pause, the peak and the measurements are estimates, so an update may be lost in a race. */
-static void gathering_pause(struct gathering *g, int syncs_count) {
-    const int64_t until_us = clock_us() + syncs_count * g->sync_us;
-    if (until_us > g->paused_until_us)
-        g->paused_until_us = until_us;
-}
-
+/* The pauses, the peak and the measurements are estimates, so an update may be lost in a race. */
 void gathering_add(struct gathering *g, int64_t weight, bool is_urgent) {
     const int64_t pending = g->pending += weight;
     g->waiting += weight;
     if (pending > g->peak)
         g->peak = pending;
     if (is_urgent)
-        gathering_pause(g, URGENT_SYNCS);
+        g->urgent_until_us = clock_us() + URGENT_SYNCS * g->sync_us;
 }
 
 void gathering_wake(struct gathering *g) {
@@ -79,8 +73,12 @@ void gathering_measure(struct gathering *g, int64_t sync_us) {
     g->fast_score = MAX(MIN(score, FAST_SCORE_MAX), 0);
 }
 
+bool gathering_has_slow_backlog(const struct gathering *g) {
+    return g->fast_score == 0 && g->sync_us >= SLOW_SYNC_US && clock_us() >= g->urgent_until_us;
+}
+
 bool gathering_is_on(const struct gathering *g) {
-    return g->fast_score == 0 && g->sync_us >= SLOW_SYNC_US && clock_us() >= g->paused_until_us;
+    return gathering_has_slow_backlog(g) && clock_us() >= g->paused_until_us;
 }
 
 void gathering_wait(struct gathering *g) {
@@ -104,6 +102,6 @@ void gathering_wait(struct gathering *g) {
     g->miss_score = is_missed ? g->miss_score + MISS_SCORE : MAX(g->miss_score - 1, 0);
     if (g->miss_score >= MISS_SCORE_MAX) {
         g->miss_score = 0;
-        gathering_pause(g, MISSED_SYNCS);
+        g->paused_until_us = clock_us() + MISSED_SYNCS * g->sync_us;
     }
 }

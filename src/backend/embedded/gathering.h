@@ -17,14 +17,14 @@
 
 /* The members are private. The first four are weights of written batches that need a sync. */
 struct gathering {
-    _Atomic int64_t waiting;  /* for which no sync has begun */
-    _Atomic int64_t pending;  /* these, and those whose sync runs */
-    _Atomic int64_t peak;     /* of pending, since the last gathering_wait */
-    _Atomic int64_t expected; /* during gathering_wait; otherwise 0 */
-    _Atomic int64_t sync_us;  /* a moving average */
-    _Atomic int64_t paused_until_us;
-    _Atomic int32_t fast_score; /* above 0: the disk is fast */
-    int32_t miss_score;         /* only for gathering_wait, as is the next */
+    _Atomic int64_t waiting;                          /* for which no sync has begun */
+    _Atomic int64_t pending;                          /* these, and those whose sync runs */
+    _Atomic int64_t peak;                             /* of pending, since the last gathering_wait */
+    _Atomic int64_t expected;                         /* during gathering_wait; otherwise 0 */
+    _Atomic int64_t sync_us;                          /* a moving average */
+    _Atomic int64_t urgent_until_us, paused_until_us; /* monotonic */
+    _Atomic int32_t fast_score;                       /* above 0: the disk is fast */
+    int32_t miss_score;                               /* only for gathering_wait, as is the next */
     int64_t earlier_peak;
 
     pthread_mutex_t lock;
@@ -46,6 +46,9 @@ void gathering_end(struct gathering *g, int64_t weight);
 
 /* The duration of a sync that had bytes to write. */
 void gathering_measure(struct gathering *g, int64_t sync_us);
+
+/* Whether the disk is slow, and no batch was urgent lately. */
+bool gathering_has_slow_backlog(const struct gathering *g);
 
 /* Whether a sync should begin with gathering_wait. */
 bool gathering_is_on(const struct gathering *g);

@@ -52,7 +52,7 @@ TEST(urgent_requests_and_waits_in_vain_pause_the_gathering) {
         const int64_t began_us = clock_us();
         for (int count = is_urgent ? 1 : 9; count > 0; count--)
             sync_round(&g, count, is_urgent);
-        CHECK(g.paused_until_us > began_us);
+        CHECK((is_urgent ? g.urgent_until_us : g.paused_until_us) > began_us);
         gathering_release(&g);
     }
 }

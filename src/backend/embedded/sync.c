@@ -20,7 +20,7 @@
 #define BULK_BYTES_SEVERAL ((int64_t)48 << 10)
 
 /* Under a backlog on a slow disk: the journal syncs one block at a time, but the syncs of segments overlap. */
-#define BULK_BYTES_GATHERED ((int64_t)12 << 10)
+#define BULK_BYTES_SLOW_DISK ((int64_t)12 << 10)
 
 /* A producer with a backlog sends at least half of Java's batch.size in a request. */
 #define BACKLOG_BYTES ((int64_t)8 << 10)
@@ -60,8 +60,9 @@ static void sync_measure(struct embedded *b, int64_t began_us, bool had_bytes) {
 static bool is_bulk(const struct partition_writer *w) {
     const int32_t count = atomic_load(&w->backend->syncing_count);
     assert(count > 0);
-    const int64_t several_bytes =
-        gathering_is_on(&w->backend->journal.gathering) ? BULK_BYTES_GATHERED : BULK_BYTES_SEVERAL;
+    const int64_t several_bytes = gathering_has_slow_backlog(&w->backend->journal.gathering)
+                                      ? BULK_BYTES_SLOW_DISK
+                                      : BULK_BYTES_SEVERAL;
     return partition_undurable_bytes(w->partition) > (count > 1 ? several_bytes : BULK_BYTES_ALONE);
 }
 
