@@ -47,7 +47,8 @@ RUN install -d -o gateway -g root -m 1777 /var/lib/kafka /var/lib/kafka/data /tm
     && ln -s /etc/kafka/docker/run run \
     && ln -s /etc/kafka/docker/run launch
 # Health checks for Kafka's image use `&>`. dash would run such a check in the background, and always succeed.
-RUN ln -sf bash /bin/sh
+# /bin is read-only only where a test imitates this stage with the programs of its host.
+RUN [ ! -w /bin ] || ln -sf bash /bin/sh
 
 # A label cannot read CMakeLists.txt, so test_conventions.py and tools/release compare the two versions.
 LABEL org.opencontainers.image.title="iggy-gateway-kafka" \

@@ -213,6 +213,10 @@ def test_the_kafka_module_of_go_serves_a_record(guest):
     assert guest.run(f"{TESTCONTAINERS} /inputs/testcontainers-go {NAME} '{script}'").stdout == "tea\n"
 
 
+def test_a_health_check_with_the_syntax_of_kafkas_shell_can_fail(guest):
+    assert guest.run("docker run --rm iggy-gateway-kafka /bin/sh -c 'false &> /dev/null'", check=False).returncode == 1
+
+
 def test_the_image_has_the_commands_files_and_user_of_earlier_releases(guest):
     assert guest.run(f"docker run --rm {NAME} --version").stdout.startswith(f"{NAME} ")
     assert "is not a data folder" in guest.run(f"docker run --rm {NAME} verify", check=False).stderr
