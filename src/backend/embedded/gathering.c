@@ -1,6 +1,8 @@
 #include "backend/embedded/gathering.h"
 
 #include <sys/param.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 
@@ -81,6 +83,15 @@ bool gathering_is_on(const struct gathering *g) {
     return gathering_has_slow_backlog(g) && clock_us() >= g->paused_until_us;
 }
 
+/* The kernel ends the wait by its own clock, but a preloaded library can shift that of clock_us. */
+static struct timespec deadline_after(int64_t wait_us) {
+    struct timespec now = {0};
+    syscall(SYS_clock_gettime, CLOCK_MONOTONIC, &now);
+
+    const int64_t ns = now.tv_nsec + wait_us * 1000;
+    return (struct timespec){now.tv_sec + ns / 1000000000, ns % 1000000000};
+}
+
 void gathering_wait(struct gathering *g) {
     /* Two syncs count, because the last one may have had only the rest of a burst. */
     const int64_t last_peak = atomic_exchange(&g->peak, g->pending), peak = MAX(last_peak, g->earlier_peak);
@@ -88,8 +99,7 @@ void gathering_wait(struct gathering *g) {
     if (!gathering_is_on(g))
         return;
 
-    const int64_t until_us = clock_us() + g->sync_us;
-    const struct timespec until = {until_us / 1000000, until_us % 1000000 * 1000};
+    const struct timespec until = deadline_after(g->sync_us);
     bool is_missed = false;
 
     pthread_mutex_lock(&g->lock);
