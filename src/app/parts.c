@@ -34,11 +34,11 @@
 #define REQUEST_PREFIX_BYTES 4  /* the length before a request */
 #define RECORD_BYTES_MIN     64 /* a batch may have one record slot for this many bytes (D1-40) */
 #define BATCH_BYTES_MIN      ((int64_t)4 << 20)
-#define MESSAGE_BYTES_MAX    1048588 /* as on Kafka */
-#define SYNC_THREADS_MIN     64      /* a request of a Java producer has up to so many full batches */
-#define WORK_THREADS_MIN     16      /* most of them wait for the disk */
-#define LOGIN_THREADS_MAX    64      /* each uses a CPU core */
-#define IGGY_WAIT_MS         60000   /* for an Iggy server that starts later than this one */
+#define MESSAGE_BYTES_MAX    1048588              /* as on Kafka */
+#define SYNC_THREADS_MIN     64                   /* one for each batch of 16 KiB in Java's largest request */
+#define WORK_THREADS_MIN     16                   /* most of them wait for the disk */
+#define LOGIN_THREADS_MAX    64                   /* each uses a CPU core */
+#define IGGY_WAIT_MS         60000                /* for an Iggy server that starts later than this one */
 #define STUB_CLUSTER_ID      "iggy-gateway-kafka" /* the stub cannot store a random one */
 
 /* In the order of the choices in config.def. */

@@ -24,6 +24,6 @@ void metrics_request(struct loop_metrics *m, const struct request *r, int64_t no
 /* count: offsets of partitions that were committed. */
 void metrics_commits(struct loop_metrics *m, int64_t count);
 
-/* Counts the error codes in a response, also those of partitions. False: there is none. */
+/* Counts the error codes in a response, also those of partitions. False: the response has no error. */
 bool metrics_response(struct loop_metrics *m, const struct request *r, int16_t version, const void *response);
 #endif

@@ -47,7 +47,7 @@ struct host_addresses host_addresses_of(const struct addrinfo *found, int error)
 
 /*
  * The next step of an attempt to connect. out is set with HOST_CONNECT.
- * name        "host:port". Another name than before discards what is known
+ * name        "host:port". A changed name discards the cached addresses
  * has_waited  the attempt has asked before, so it accepts the result of the last lookup
  */
 enum host_step known_host_next(struct known_host *h, const char *name, bool has_waited, int64_t now_ms,

@@ -2,18 +2,14 @@
 
 #include <time.h>
 
+#include "base/condition.h"
 #include "net/loop.h"
 
 #define MS_PER_SECOND 1000
 #define NS_PER_MS     1000000
 
 void loop_call_init(struct loop_call *call) {
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(&call->changed, &attributes);
-    pthread_condattr_destroy(&attributes);
-
+    condition_init_monotonic(&call->changed);
     pthread_mutex_init(&call->lock, NULL);
     call->ends_count = 0;
 }

@@ -24,7 +24,7 @@ static void upkeep_run(struct embedded *b);
 static void sync_run(struct embedded *b);
 
 static struct str embedded_topic_name(struct backend *b, const struct uuid *id, struct arena *a) {
-    struct topic *t = store_topic_by_id(container_of(b, struct embedded, base)->store, id);
+    struct topic *t = store_topic_by_id(embedded_of(b)->store, id);
     const struct str name = t ? arena_text(a, topic_info(t)->name_str) : STR_NULL;
     topic_unref(t);
     return name;

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/condition.h"
 
 /*
  * A disk is slow if hardly any sync is shorter than this. On a fast disk, large syncs take that long too, but
@@ -16,7 +17,7 @@
 
 #define SYNC_US_MAX    20000 /* a longer sync counts as this, so that a stall causes no long waits */
 #define AVERAGED_SYNCS 16
-#define URGENT_SYNCS   4 /* an urgent batch pauses the gathering for the time of so many syncs */
+#define URGENT_SYNCS   4 /* the pause after an urgent batch, as a multiple of the average sync time */
 
 /* A wait in vain raises a score, and any other takes 1 away. At its limit the gathering pauses. */
 #define MISS_SCORE     3
@@ -24,11 +25,7 @@
 #define MISSED_SYNCS   200
 
 void gathering_init(struct gathering *g) {
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&g->arrived, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    condition_init_monotonic(&g->arrived);
     pthread_mutex_init(&g->lock, NULL);
 }
 

@@ -8,7 +8,7 @@ static void measure(struct gathering *g, int count, int64_t sync_us) {
         gathering_measure(g, sync_us);
 }
 
-/* So many requests arrive and are synced. */
+/* One sync of `count` requests. */
 static void sync_round(struct gathering *g, int count, bool is_urgent) {
     gathering_add(g, count * REQUEST_WEIGHT, is_urgent);
     gathering_wait(g);

@@ -27,7 +27,7 @@ void groups_attach(struct groups *g, struct coordination *coordination);
 /* For coordinator_settings.changed. */
 void groups_changed(struct groups *g, struct str group);
 
-/* For coordinator_settings.refused: names the setting in the job that is beginning. False: there is none. */
+/* For coordinator_settings.refused: sets groups_job.setting of the running job. False: no job is running. */
 bool groups_note_setting(struct groups *g, const char *setting) MUST_USE;
 
 /* Whether the backend has the last change of the group. Only inside the `begin` of a job. */

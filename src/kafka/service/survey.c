@@ -1,6 +1,7 @@
 #include "kafka/service/survey.h"
 
 #include "base/clock.h"
+#include "base/condition.h"
 #include "base/mem.h"
 #include "kafka/server.h"
 
@@ -17,11 +18,7 @@ void surveys_init(struct surveys *s, struct kafka *k) {
     *s = (struct surveys){.kafka = k, .kinds = {{.all = s}, {.all = s}, {.all = s}}};
     pthread_mutex_init(&s->lock, NULL);
 
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->ended, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    condition_init_monotonic(&s->ended);
 }
 
 void surveys_stop(struct surveys *s) {
