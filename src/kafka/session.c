@@ -196,7 +196,8 @@ static void session_on_frame(struct conn *c, struct frame *f) {
         return;
     }
 
-    if (!s->placement.loop && s->login.state == LOGIN_DONE && placement_choose(&s->placement, s->kafka, f)) {
+    if (!s->placement.loop && s->login.state == LOGIN_DONE &&
+        placement_choose(&s->placement, s->kafka, f, s->in_flight > 0)) {
         s->held = f;
         s->overlaps |= s->in_flight > 0;
         conn_pause(c);

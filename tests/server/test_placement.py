@@ -145,6 +145,18 @@ def test_pipelined_requests_keep_their_order_across_the_move(clients):
     assert clients.shares(busy) == [1] * LOOPS
 
 
+@pytest.mark.parametrize("version", [7, 9])
+def test_a_record_without_acknowledgement_does_not_wait_for_a_move(version):
+    with deployment("embedded", THREADS=LOOPS, GROUP_INITIAL_REBALANCE_DELAY_MS=600_000) as server, Clients(server) as clients:
+        first, second = clients.open(), clients.open()
+        assert mktopic(first, "t") == 0
+        produces(first)
+
+        second.send("JoinGroup", 2, JOIN)
+        second.send("Produce", version, PRODUCE[2] | {"acks": 0})
+        wait_until(lambda: done(perr(fetch(first, [("t", 0, 1)], wait=0)))["rec"], "the record is not stored")
+
+
 def test_a_stop_answers_the_request_for_which_a_move_waits():
     with deployment("embedded", THREADS=LOOPS, GROUP_INITIAL_REBALANCE_DELAY_MS=600_000) as server, Clients(server) as clients:
         first, second = clients.open(), clients.open()
