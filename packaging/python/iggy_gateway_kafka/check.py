@@ -32,7 +32,7 @@ try:
 except ImportError:
     kafka = None
 
-NAME, VERSION = "iggy-gateway-kafka-check", "0.5.0"
+NAME, VERSION = "iggy-gateway-kafka-check", "0.6.0"
 PASSED, FAILED, USAGE, INCOMPLETE = range(4)
 STATUSES = """exit status:
   0  all checks that ran have passed
