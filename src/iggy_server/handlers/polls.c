@@ -382,6 +382,14 @@ static bool poll_wants_more(const struct poll *p) {
     return false;
 }
 
+/* Whether a deletion has moved a part's offset since its read began. An empty response would hide the remaining messages. */
+static bool poll_is_overtaken(const struct poll *p) {
+    for (int32_t i = 0; i < p->parts_count; i++)
+        if (!p->parts[i].code && (int64_t)p->parts[i].offset > p->read.parts[i].offset)
+            return true;
+    return false;
+}
+
 /* Whether the response ends because of a limit. Then there are more messages, and waiting makes no sense. */
 static bool poll_is_full(const struct poll *p) {
     for (int32_t i = 0; i < p->parts_count; i++) {
@@ -405,7 +413,7 @@ static void poll_on_read(struct op *op) {
         command_refuse(cmd, st ? code_of_status(st) : poll_error(p));
         return;
     }
-    if (found < p->count && poll_wants_more(p)) {
+    if ((found < p->count && poll_wants_more(p)) || (found == 0 && poll_is_overtaken(p))) {
         p->read_bytes = smaller(p->read_bytes * READ_GROWTH, p->bytes_max);
         poll_set_reserved(p, 0);
         poll_reserve(p);
