@@ -70,7 +70,9 @@ class AgingServer(Server):
 
 @pytest.fixture
 def server():
-    with AgingServer(GROUP_INITIAL_REBALANCE_DELAY_MS=0, GROUP_MAX_GROUPS=3) as running:
+    # An event loop reads the clock once in each iteration. So a connection that is opened after a jump can get
+    # its idle deadline from the time before the jump.
+    with AgingServer(GROUP_INITIAL_REBALANCE_DELAY_MS=0, GROUP_MAX_GROUPS=3, IDLE_TIMEOUT_SECS=2**31 - 1) as running:
         with connect(running) as conn:
             assert mktopic(conn, "t") == 0
         yield running
