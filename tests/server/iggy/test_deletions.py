@@ -13,7 +13,7 @@ DELETIONS, POLLERS = 500, 4
 
 
 def test_a_poll_for_the_first_message_finds_one_while_older_ones_are_deleted(deploy):
-    server = deploy("embedded")
+    server = deploy("embedded", iggy=True)
     with connect(server) as conn:
         assert mktopic(conn, "t") == 0
         write(conn, "t", [b"value"] * (DELETIONS + 1))
