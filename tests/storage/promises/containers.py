@@ -78,6 +78,14 @@ OVERRIDES = {
         {"ADVERTISED_LISTENERS": "internal://other:19093"} | SASL,
         MTLS | {"TLS_CLIENT_AUTH_LISTENERS": "kafka"},
     ],
+    "0.6.0": [
+        {},
+        TLS,
+        SASL,
+        MTLS | SASL,
+        {"BIND_ADDR": "[::]:{port}"},
+        {"IDLE_TIMEOUT_SECS": "-1"},
+    ],
 }
 
 
