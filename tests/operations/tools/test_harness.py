@@ -233,11 +233,38 @@ def test_the_cpu_time_of_children_and_daemons_counts_for_their_test_file_and_pha
     assert [float(line.split()[0]) >= 0.9 for line in tests] == [True, True]
 
 
-def test_changed_files_are_those_that_differ_from_the_commit_that_has_passed(tmp_path):
-    def git(*words):
-        identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"]
-        return subprocess.check_output(["git", *identity, *words], cwd=tmp_path, text=True)
+@pytest.fixture
+def git(tmp_path):
+    identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"]
+    return lambda *words: subprocess.check_output(["git", *identity, *words], cwd=tmp_path, text=True)
 
+
+def test_the_rotating_parts_are_listed_with_the_oldest_pass_first(run, git, tmp_path):
+    git("init")
+    for message in "123":
+        git("commit", "--allow-empty", "-m", message)
+    new, middle, old = git("log", "--format=%h").split()
+    script(tmp_path / ".ci/passed", f"all {old}\npackages {old}\n\nlong {new}\ntsan  {middle}\nserver 0123abcd")
+
+    done, begun = run(SAMPLES + "@mark.release\ndef test_more(): pass", "--oldest")
+    assert (done.returncode, begun) == (0, [])
+    assert [" ".join(line.split()) for line in done.stdout.splitlines()] == [
+        "./test --release clean-debian-all # no pass is recorded",
+        "./test --release server # passed on 0123abcd, which is not in this history",
+        f"./test --release tsan # passed on {middle}; commits since then: 1",
+        f"./test --long # passed on {new}; commits since then: 0",
+    ]
+
+
+@pytest.mark.parametrize("line", ["tsna 0123abcd", "tsan HEAD", "tsan", "all 0123abcd"])
+def test_a_wrong_line_in_the_record_of_passes_is_named(run, tmp_path, line):
+    script(tmp_path / ".ci/passed", f"all 0123abcd\n{line}")
+    done, _ = run(SAMPLES, "--oldest")
+    assert done.returncode == 1
+    assert ".ci/passed:3: expected PART COMMIT" in done.stderr
+
+
+def test_changed_files_are_those_that_differ_from_the_commit_that_has_passed(git, tmp_path):
     def changed():
         done = subprocess.run([ROOT / "tools/changed", tmp_path], capture_output=True, text=True)
         return done.returncode, sorted(done.stdout.splitlines())
@@ -249,7 +276,7 @@ def test_changed_files_are_those_that_differ_from_the_commit_that_has_passed(tmp
     git("commit", "-m", "first")
     assert changed() == (1, [])
 
-    (tmp_path / ".ci/passed").write_text("# a comment\n" + git("rev-parse", "HEAD"))
+    (tmp_path / ".ci/passed").write_text("# a comment\nclean-debian-all 0123abcd\nall " + git("rev-parse", "HEAD"))
     script(tmp_path / "committed", "changed")
     git("mv", "old name", "new näme")
     git("commit", "-am", "second")

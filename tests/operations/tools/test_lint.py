@@ -97,7 +97,7 @@ def test_only_the_path_analyser_leaves_out_files_that_have_not_changed(lint, tmp
     git("add", ".")
     git("commit", "-m", "first")
 
-    new = {"src/new.c": FAULTY["src/x_test.c"], ".ci/passed": git("rev-parse", "HEAD")}
+    new = {"src/new.c": FAULTY["src/x_test.c"], ".ci/passed": "all " + git("rev-parse", "HEAD")}
     assert blamed(new) == ["new.c", "old.h"]
     assert blamed({}, "src/old.c") == ["old.c"]
     assert blamed({}, "--analyse-all") == blamed({".clang-tidy": ""}) == ["new.c", "old.c", "old.h"]

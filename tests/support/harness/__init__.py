@@ -7,5 +7,6 @@ inconclusive  the result of a test that a foreign program has stopped
 costs         the CPU time of phases and files
 wheels        the tests that ./test leaves out where Iggy's SDK has no wheel
 versions      the tests that --apache leaves out for the version of its server
+rotation      the age of each long part, for --oldest
 command       ./test
 """

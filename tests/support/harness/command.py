@@ -20,7 +20,7 @@ import pytest
 
 from tests import ROOT, TESTS
 from tests.support import builds, effort
-from tests.support.harness import inconclusive, schedule, tiers, versions, wheels
+from tests.support.harness import inconclusive, rotation, schedule, tiers, versions, wheels
 from tests.support.harness.costs import Costs
 
 WORKERS = len(os.sched_getaffinity(0)) + 2  # many tests wait most of the time
@@ -42,6 +42,7 @@ def parse(arguments):
         "apache": "the bridge in front of Apache Iggy's server, whose program IGGY_SERVER names",
     }.items():
         choice.add_argument(f"--{tier}", dest="tier", action="store_const", const=tier, help=text)
+    choice.add_argument("--oldest", action="store_true", help="print the rotating parts instead, the one with the oldest pass first")
     parser.add_argument("--any-version", action="store_true", help="with --apache: only the tests for any version of Iggy")
     parser.add_argument("--list", action="store_true", help="print the names of the tests instead")
     parser.add_argument("--seed", type=int, help="repeats the choices of a test that has printed this seed")
@@ -57,6 +58,8 @@ def parse(arguments):
 
     if options.any_version and options.tier != "apache":
         parser.error("--any-version needs --apache")
+    if options.oldest and options.names:
+        parser.error("--oldest takes no NAME")
     if options.minutes is not None and not 0 < options.minutes < 1e6:
         parser.error("the minutes must be a positive number")
     for name in options.names:
@@ -87,9 +90,13 @@ def collect(tier):
     return items
 
 
+def release_parts(items: list[pytest.Item]) -> set[str]:
+    return {run.part for item in items for run in tiers.runs(item) if run.part}
+
+
 def plan(items, options):
     """{(tier, part): (patterns, {test: run})}. Ends the program if a name selects nothing."""
-    parts = {run.part for item in items for run in tiers.runs(item) if run.part}
+    parts = release_parts(items)
     steps = collections.defaultdict(lambda: (set(), {}))
 
     for name in options.names or [""]:
@@ -218,6 +225,10 @@ def find_iggy_server():
 
 def main(scratch):
     options, costs = parse(sys.argv[1:]), Costs(scratch)
+    if options.oldest:
+        print(rotation.report(release_parts(collect("release"))))
+        return 0
+
     with costs.phase("collection"):
         steps = plan(collect(options.tier or (None if options.names else "main")), options)
 
