@@ -7,8 +7,15 @@ from tests.support.migration import Side
 
 
 def assert_imports(program, folder):
-    """The program serves both sides, copies a record between them, and shows the copy."""
-    with deployment("embedded", program=program) as source, deployment("embedded", program=program) as target:
+    """The program serves both sides, creates a topic, copies its record between them, and shows the copy."""
+
+    def output(server, line):
+        command = [program, *line.split(), "--bootstrap-server", server.bootstrap]
+        return subprocess.check_output(command, cwd=folder, env={}, text=True, timeout=300)
+
+    settings = {"program": program, "AUTO_CREATE_TOPICS": None}
+    with deployment("embedded", **settings) as source, deployment("embedded", **settings) as target:
+        assert output(source, "topics --create --topic old") == "Created topic old.\n"
         Side(source.bootstrap).write("old", [{"value": b"tea"}])
         command = [program, "import", "--from", source.bootstrap, "--to", target.bootstrap]
         subprocess.run(command, cwd=folder, env={}, check=True, timeout=300)
@@ -16,8 +23,5 @@ def assert_imports(program, folder):
         (records,) = Side(target.bootstrap).read("old")
         assert [content[1] for _, content in records] == [b"tea"]
 
-        def output(line):
-            return subprocess.check_output([program, *line.split(), "--bootstrap-server", target.bootstrap], env={}, text=True, timeout=300)
-
-        assert output("topics --list") == "old\n"
-        assert output("groups --reset-offsets --group g --topic old --to-latest --export") == "old,0,1\n"
+        assert output(target, "topics --list") == "old\n"
+        assert output(target, "groups --reset-offsets --group g --topic old --to-latest --export") == "old,0,1\n"

@@ -83,13 +83,14 @@ def test_the_wheel_serves_a_record_without_a_compiler(wheel, debian):
     assert set(re.findall(r"(\S+)\.so\S* => (?!/venv)", loaded)) <= in_every_manylinux
 
     served = debian.run("""
-        /venv/bin/iggy-gateway-kafka --auto-create-topics &
+        /venv/bin/iggy-gateway-kafka &
         until /venv/bin/iggy-gateway-kafka --check-ready >&2; do kill -0 $!; sleep 0.1; done
+        /venv/bin/iggy-gateway-kafka topics --create --topic orders
         echo tea | kcat -b 127.0.0.1:9093 -P -t orders
         kcat -b 127.0.0.1:9093 -C -t orders -o beginning -e
         kill $!
         wait $!""")
-    assert served.stdout == "tea\n"
+    assert served.stdout == "Created topic orders.\ntea\n"
     assert curl_of(debian, "/venv/bin/iggy-gateway-kafka").startswith("/venv/")
 
     count = write_examples(debian.path / "srv")
