@@ -19,6 +19,9 @@ pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
 NAME = "iggy.test"  # as long as 127.0.0.1, which it replaces in a list of nodes
 THREADS = PARTITIONS = 3
 
+# A server's port is reserved only on 127.0.0.1, so no other test may bind a socket to these addresses.
+OLD_IP, NEW_IP, SILENT_IP = "127.0.60.2", "127.0.60.3", "127.0.60.4"
+
 
 class Resolver:
     def __init__(self, folder, preload):
@@ -83,7 +86,7 @@ def test_a_start_names_a_failed_lookup_and_repeats_it(server, resolver):
 
 @pytest.mark.parametrize("outage", ["fail", "hang"])
 def test_new_and_lost_sessions_need_no_resolver(server, resolver, outage):
-    with relay_at("127.0.0.2", server.iggy_address) as relay, resolver.gateway("127.0.0.2", server.iggy_port) as one:
+    with relay_at(OLD_IP, server.iggy_address) as relay, resolver.gateway(OLD_IP, server.iggy_port) as one:
         one.wait_for_line("listening for Kafka clients")
         resolver.answer(outage)
         expect_service(one)
@@ -97,10 +100,10 @@ def test_new_and_lost_sessions_need_no_resolver(server, resolver, outage):
 
 
 def test_a_silent_address_is_not_tried_again_while_another_one_works(server, resolver):
-    address = ("127.0.0.4", server.iggy_port)
+    address = (SILENT_IP, server.iggy_port)
 
     # With a full queue, the kernel ignores further connections.
-    with socket.create_server(address, backlog=0) as silent, socket.create_connection(address), resolver.gateway("127.0.0.4 127.0.0.1", server.iggy_port) as one:
+    with socket.create_server(address, backlog=0) as silent, socket.create_connection(address), resolver.gateway(f"{SILENT_IP} 127.0.0.1", server.iggy_port) as one:
         one.wait_for_line("listening for Kafka clients")
         silent.accept()[0].close()
         expect_service(one)
@@ -112,14 +115,14 @@ def test_a_silent_address_is_not_tried_again_while_another_one_works(server, res
 
 def expect_move(resolver, nodes, *replies, **settings):
     with contextlib.ExitStack() as stack:
-        old = [stack.enter_context(relay_at("127.0.0.2", node, *replies)) for node in nodes]
+        old = [stack.enter_context(relay_at(OLD_IP, node, *replies)) for node in nodes]
         for node in nodes:
-            stack.enter_context(relay_at("127.0.0.3", node, *replies))
-        one = stack.enter_context(resolver.gateway("127.0.0.2", port_of(nodes[0]), **settings))
+            stack.enter_context(relay_at(NEW_IP, node, *replies))
+        one = stack.enter_context(resolver.gateway(OLD_IP, port_of(nodes[0]), **settings))
         expect_service(one)
         assert all(relay.sockets for relay in old)
 
-        resolver.answer("127.0.0.3")
+        resolver.answer(NEW_IP)
         for relay in old:
             relay.cut(silent=False)  # it still accepts connections, like a proxy without a server
         expect_service(one)

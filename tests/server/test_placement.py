@@ -43,14 +43,14 @@ class Clients(contextlib.ExitStack):
         """For each connection, the broker's epoll descriptor that watches it."""
         process, watchers, inodes = Path(f"/proc/{self.server.brokers[0].pid}"), {}, {}
         for conn in conns:
-            done(conn.rq("ApiVersions", 0))  # its loop has polled it
+            done(conn.rq("ApiVersions", 0))  # its move has ended
 
-        for path in process.glob("fdinfo/*"):
-            with contextlib.suppress(FileNotFoundError):  # the descriptor was closed
-                for inode in re.findall(r"^tfd:.* ino:(\w+)", path.read_text(), re.MULTILINE):
-                    watchers[int(inode, 16)] = path.name
+        def has_all():  # a loop can answer before it polls, and the kernel's table can skip rows while sockets close
+            for path in process.glob("fdinfo/*"):
+                with contextlib.suppress(FileNotFoundError):  # the descriptor was closed
+                    for inode in re.findall(r"^tfd:.* ino:(\w+)", path.read_text(), re.MULTILINE):
+                        watchers[int(inode, 16)] = path.name
 
-        def has_all():  # the kernel's table can skip rows while other sockets close
             for row in map(str.split, (process / "net/tcp").read_text().splitlines()[1:]):
                 if int(row[9]) in watchers:
                     inodes[int(row[1][-4:], 16), int(row[2][-4:], 16)] = int(row[9])

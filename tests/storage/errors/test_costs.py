@@ -39,12 +39,14 @@ def test_acks_all_does_not_wait_behind_syncs_of_upkeep(start, tmp_path):
 
     # Only a partition whose own sync has begun may wait.
     conns = [Conn(server.bootstrap, timeout=PATIENCE_S) for _ in range(PARTITIONS)]
+    answered = select.poll()  # select() refuses descriptors above 1023
     for partition, conn in enumerate(conns):
+        answered.register(conn.s, select.POLLIN)
         topics = [{"name": "t", "parts": [{"p": partition, "rec": one(b"y")}]}]
         conn.send("Produce", 7, {"acks": -1, "timeout": 600_000, "topics": topics})
 
     def waiting():
-        return PARTITIONS - len(select.select([conn.s for conn in conns], [], [], 0)[0])
+        return PARTITIONS - len(answered.poll(0))
 
     wait_until(lambda: waiting() <= held.stat().st_size, "producers wait behind syncs of other partitions", PATIENCE_S)
     assert waiting() <= PARTITIONS // 2
