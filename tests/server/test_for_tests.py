@@ -12,7 +12,7 @@ import pytest
 from confluent_kafka import Producer
 
 from tests.support.builds import binary
-from tests.support.server import ready
+from tests.support.server import ready, without_disk_warning
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
 
@@ -52,7 +52,7 @@ def test_a_signal_to_the_process_group_leaves_nothing(tmp_path, name):
         os.killpg(process.pid, signal.Signals[name])
         log = log_at_the_end(process)
 
-    assert '"stopped"' in log and " warn " not in log and " error " not in log
+    assert '"stopped"' in log and " warn " not in without_disk_warning(log) and " error " not in log
     assert process.returncode == (-signal.SIGKILL if name == "SIGKILL" else 0)
     assert not list(tmp_path.iterdir())
 

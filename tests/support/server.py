@@ -31,6 +31,12 @@ def environment(variables):
     return clean | {k if k == "NOTIFY_SOCKET" else "IGGY_KAFKA_" + k: v for k, v in variables.items() if v is not None}
 
 
+def without_disk_warning(log: str) -> str:
+    """A broker warns when less than 10 % of its disk is free, which depends on the machine and not on the test."""
+    warning = '"the disk is almost full"'
+    return re.sub(rf"(?m)^.*{warning}.*\n?", "", log) if warning in log else log
+
+
 class JoinFailed(RuntimeError):
     """A gateway has ended in order, because it could not join its cluster."""
 
@@ -137,7 +143,11 @@ class Server:
         return {name: address for address, name in found}
 
     def log(self):
-        """What it wrote since its last start."""
+        """What it wrote since its last start, except for the warning about free disk space."""
+        return without_disk_warning(self.whole_log())
+
+    def whole_log(self) -> str:
+        """For a test that controls the free space itself."""
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
             file.seek(self.log_start)
             return file.read()

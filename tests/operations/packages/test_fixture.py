@@ -15,7 +15,7 @@ import pytest
 
 from kafka import KafkaConsumer, KafkaProducer
 from tests.support.python_package import lay_out, write_examples
-from tests.support.server import ready
+from tests.support.server import ready, without_disk_warning
 from tests.support.wait import wait_until
 
 PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
@@ -168,7 +168,7 @@ def test_none_restores_the_usual_default(package, tmp_path):
 
 def test_the_address_is_known_without_a_log(package):
     with package.KafkaServer(log_level="warn") as server:
-        assert (produce(server, b"tea"), server.log) == (0, "")
+        assert (produce(server, b"tea"), without_disk_warning(server.log)) == (0, "")
 
 
 def test_addresses_are_found_with_listeners_and_a_json_log(package):

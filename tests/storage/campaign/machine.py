@@ -154,7 +154,7 @@ class Machine:
 
     def complaints(self, levels="error"):
         """The lines of these levels since the last start."""
-        return re.findall(rf"(?m)^\S+ ((?:{levels}) (?!.*(?:without TLS|unclean shutdown|a client's request failed)).*)", self.server.log())
+        return re.findall(rf"(?m)^\S+ ((?:{levels}) (?!.*(?:without TLS|unclean shutdown|a client's request failed)).*)", self.server.whole_log())
 
     def last_line(self):
         return self.server.log().strip().rpartition("\n")[2][25:]
