@@ -1,6 +1,7 @@
 """The requests of one connection take effect in their order (B-15), and a stop loses no response (B-50)."""
 
 import select
+import time
 
 import pytest
 
@@ -13,6 +14,7 @@ pytestmark = [pytest.mark.main("embedded"), pytest.mark.build("asan")]
 
 KINDS = ["embedded", "0.11"]
 TIMEOUT = {"timeout": 60_000}
+LINGER_SECONDS = 0.9  # a little less than CONN_DRAIN_LINGER_MS
 
 
 @pytest.fixture(scope="module", params=KINDS)
@@ -89,9 +91,9 @@ def test_the_end_offset_has_the_records_of_earlier_requests(server):
     assert [perr(answers[place])["off"] for place in (-3, -1)] == [5, 6]
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_a_client_that_sends_during_a_stop_can_still_read_its_acknowledgements(kind):
-    """The stop answers the Fetch, so the connection has a new response however slow the machine is."""
+def send_during_a_stop(kind):
+    """The stop answers the Fetch, so the connection has a new response however slow the machine is.
+    False: the client was so late that the broker was allowed to close the connection."""
     with deployment(kind, SHUTDOWN_DRAIN_TIMEOUT_SECS=600, WRITE_TIMEOUT_SECS=600) as running:
         (broker,) = running.brokers
         with connect(running) as conn, connect(running) as other:
@@ -104,10 +106,23 @@ def test_a_client_that_sends_during_a_stop_can_still_read_its_acknowledgements(k
 
             closing = select.poll()
             closing.register(conn.s, select.POLLRDHUP)
+            began = time.monotonic()
             broker.process.terminate()
             assert closing.poll(60_000)
 
-            for _ in range(3):  # a closed socket would reset the connection at the first one
-                conn.s.sendall(bytes(100))
+            try:
+                for _ in range(3):  # a closed socket would reset the connection at the first one
+                    conn.s.sendall(bytes(100))
+            except ConnectionError:
+                assert time.monotonic() - began >= LINGER_SECONDS
+                assert broker.process.wait(60) == 0
+                return False
+
             assert [perr(conn.response()).get("base") for _ in range(4)] == [None, 0, 1, 2]
             assert broker.process.wait(60) == 0  # although the client stays
+            return True
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_client_that_sends_during_a_stop_can_still_read_its_acknowledgements(kind):
+    wait_until(lambda: send_during_a_stop(kind), "a client that sends in time")

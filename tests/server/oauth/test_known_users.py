@@ -1,6 +1,8 @@
 """On the bridge, the name in a token is taken from the known users first (D13-28)."""
 
 import contextlib
+import itertools
+import time
 
 import pytest
 
@@ -15,6 +17,7 @@ from tests.support.wire import ident, name
 pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan"), pytest.mark.spread]
 
 UPDATE_USER = 142
+STALL_SECONDS = 1.5  # after 2 s without a response of Iggy, the gateway accepts a known user
 
 
 @pytest.fixture
@@ -97,8 +100,22 @@ def test_a_slow_refresh_of_many_users_does_not_delay_a_refusal(start, key):
         with connect(bridge.bootstrap) as conn:
             accept(conn, key.sign(claims_of(sub=one)))
 
-    for one in names[::5]:
-        root.client.call(UPDATE_USER, ident(one) + b"\0\1\2")
-    for one in ["stranger"] * 10 + names[::5]:
-        with connect(bridge.bootstrap) as conn:
-            refuse(conn, key.sign(claims_of(sub=one)))
+    def are_refused(users):
+        """False: the machine has stalled for so long that the gateway was allowed to accept one."""
+        for one in users:
+            root.client.call(UPDATE_USER, ident(one) + b"\0\1\2")
+
+        times = []
+        try:
+            for one in ["stranger"] * 10 + users:
+                times.append(time.monotonic())
+                with connect(bridge.bootstrap) as conn:
+                    refuse(conn, key.sign(claims_of(sub=one)))
+        except AssertionError:
+            longest = max(end - begin for begin, end in itertools.pairwise([*times, time.monotonic()]))
+            if one == "stranger" or longest < STALL_SECONDS:
+                raise
+            return False
+        return True
+
+    assert any(are_refused(names[first::5]) for first in range(5))

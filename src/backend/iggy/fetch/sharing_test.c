@@ -1,4 +1,6 @@
 /* Consumers share pages and requests, and get the answers that they would get alone. */
+#include <unistd.h>
+
 #include "backend/iggy/fetch/reader_test.h"
 #include "backend/iggy/metadata/topic_metadata.h"
 #include "base/clock.h"
@@ -286,8 +288,11 @@ static void topic_is_listed(struct bridge_loop *l, void *is_listed) {
     *(bool *)is_listed = m && m->growth == GROWTH_APPENDS && m->listed_ms > m->requested_ms;
 }
 
-/* A listing has confirmed a write of the gateway to "t". Returns the end, at which reader 0 waits. */
-static int64_t wait_at_listed_topic(void) {
+/*
+ * A listing has confirmed a write of the gateway to "t". Returns the end, at which reader 0 waits.
+ * *began_ms_out: a time before the last three listings.
+ */
+static int64_t wait_at_listed_topic(int64_t *began_ms_out) {
     static char names[10][16];
     open_with(IGGY_0_11);
     reader_init(&readers[1], &rig, 0);
@@ -304,6 +309,7 @@ static int64_t wait_at_listed_topic(void) {
         reader_at(0, end);
         readers[0].read.comes_back = true;
         reader_run(&readers[0]);
+        *began_ms_out = clock_ms();
         reader_watch_begin(&readers[0], 1, LONG_MS / 2);
         fake_expect(&rig.server, IGGY_CMD_get_topics, fake_seen(&rig.server, IGGY_CMD_get_topics) + 3);
 
@@ -318,18 +324,36 @@ static int64_t wait_at_listed_topic(void) {
     }
 }
 
+/* Whether the next listing is answered in time. The request for the one after it shows that. */
+static bool listing_ends_before(int64_t deadline_ms) {
+    const int listings = fake_seen(&rig.server, IGGY_CMD_get_topics) + 2;
+    while (fake_seen(&rig.server, IGGY_CMD_get_topics) < listings && clock_ms() < deadline_ms)
+        usleep(5000);
+    return clock_ms() < deadline_ms;
+}
+
+/* After a stall of a second, the gateway reads topics alone again. Such an attempt shows nothing. */
 TEST(another_writer_of_a_listed_topic_costs_no_further_round_trip) { /* D2-46 */
-    const int64_t end = wait_at_listed_topic();
-    fake_hold(&rig.server, IGGY_CMD_get_topic);
-    write_now((struct fake_messages){.len = 100, .letter = 'c'});
+    bool is_in_time = false;
+    for (int attempt = 0; !is_in_time; attempt++) {
+        CHECK(attempt < 20);
+        int64_t began_ms;
+        const int64_t end = wait_at_listed_topic(&began_ms);
+        fake_hold(&rig.server, IGGY_CMD_get_topic);
+        write_now((struct fake_messages){.len = 100, .letter = 'c'});
 
-    CHECK_EQ(reader_watch_end(&readers[0]), ST_OK);
-    reader_run(&readers[0]);
-    CHECK_EQ(part_base(&readers[0].parts[0]), end);
-    CHECK_EQ(letter_of(&readers[0].parts[0], 0), 'c');
+        is_in_time = listing_ends_before(began_ms + 1000);
+        if (!is_in_time)
+            fake_let_go(&rig.server);
 
-    fake_let_go(&rig.server);
-    reader_cancel(&readers[1]);
-    CHECK_EQ(reader_watch_end(&readers[1]), ST_CANCELED);
-    close_all(2);
+        CHECK_EQ(reader_watch_end(&readers[0]), ST_OK);
+        reader_run(&readers[0]);
+        CHECK_EQ(part_base(&readers[0].parts[0]), end);
+        CHECK_EQ(letter_of(&readers[0].parts[0], 0), 'c');
+
+        fake_let_go(&rig.server);
+        reader_cancel(&readers[1]);
+        CHECK_EQ(reader_watch_end(&readers[1]), ST_CANCELED);
+        close_all(2);
+    }
 }
