@@ -8,6 +8,7 @@ import json
 import os
 import re
 import shlex
+import signal
 import ssl
 import subprocess
 import urllib.error
@@ -129,6 +130,15 @@ class Pod:
         command = self._in_container([*self.container.get("command", ENTRY_POINT), *self.container.get("args", [])])
         with on(self.host), self.root.with_suffix(".log").open("w") as log:
             self.process = subprocess.Popen(command, cwd=self.root, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+        if "command" in self.container:  # the maintenance pod has no probe that shows the end of its start
+            wait_until(self._catches_sigterm, f"the signal handler of {self.name}")
+
+    def _catches_sigterm(self):
+        assert self.process.poll() is None, self.log()
+        with open(f"/proc/{self.process.pid}/status", encoding="ascii") as status:
+            caught = int(re.search(r"SigCgt:\s+(\w+)", status.read())[1], 16)
+        return caught & (1 << (signal.SIGTERM - 1))
 
     def execute(self, script):
         """The output of kubectl exec."""

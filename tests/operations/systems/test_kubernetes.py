@@ -139,5 +139,13 @@ def test_an_upgrade_of_the_released_chart_changes_only_the_image_and_can_be_roll
 @pytest.mark.parametrize("release", ["8c11f9c", "505e5669"])
 def test_the_manifests_apply_over_those_of_a_release(cluster, release):
     cluster.run(f"git -C '{ROOT}' show {release}:contrib/kubernetes.yaml | kubectl apply -f -")
-    cluster.run("kubectl apply --validate=strict -f contrib/kubernetes.yaml; kubectl delete pods --all")
     pods_of(cluster, 3)
+    cluster.run("kubectl apply --validate=strict -f contrib/kubernetes.yaml")
+
+    def pod_ids():
+        return {pod["metadata"]["uid"] for pod in pods_of(cluster, 3).values()}
+
+    # The StatefulSet recreates each pod under its name at once, so kubectl's own wait can miss the deletion.
+    old = pod_ids()
+    cluster.run("kubectl delete pods --all --wait=false")
+    wait_until(lambda: old.isdisjoint(pod_ids()), "three new pods", seconds=120, pause=0.2)
