@@ -12,6 +12,11 @@ pytestmark = pytest.mark.slow
 
 INTERNAL = [f"{kind}.storage" for kind in ("config", "offset", "status")]
 
+# When a worker's session expires, its tasks wait for 300 s. By default, a stall of 7 s can cause that.
+# The workers that see a restart keep this delay, because it shows a member that the broker has lost.
+NO_DELAY = {"scheduled.rebalance.max.delay.ms": 0}
+LONG_SESSION = {"session.timeout.ms": 30_000}
+
 
 @pytest.fixture
 def where(request, tmp_path):
@@ -45,9 +50,9 @@ def test_a_standalone_worker_goes_on_where_it_was_killed(where, tmp_path):
         third.until("all lines", pipe.at_least)
 
 
-def distributed(where, folder, name, group):
+def distributed(where, folder, name, group, timers=NO_DELAY):
     """A worker of a group. The first creates the three topics, as on a Kafka of one node."""
-    settings = {"group.id": group}
+    settings = {"group.id": group} | timers
     settings |= {f"{kind}.topic": f"{group}-{kind.split('.')[0]}" for kind in INTERNAL}
     settings |= {f"{kind}.replication.factor": 1 for kind in INTERNAL}
     return Worker(folder, name, DISTRIBUTED, where.client, settings)
@@ -66,10 +71,10 @@ def test_distributed_workers_share_connectors_and_take_them_over(where, tmp_path
         one.until("commits", lambda: pipe.committed(one))
         one.kill()
     pipe.write(1000)
-    with distributed(where, tmp_path, "two", group) as two:
+    with distributed(where, tmp_path, "two", group, LONG_SESSION) as two:
         two.until("the rest of the lines and no others", pipe.exact)
         two.until("the connectors", lambda: sorted(two.api("/connectors") or ()) == sorted(pipe.names))
-        with distributed(where, tmp_path, "three", group) as three:
+        with distributed(where, tmp_path, "three", group, LONG_SESSION) as three:
             three.until("a task on each worker", lambda: len(three.running(*pipe.names) or ()) == 2)
             with pipe.flowing():
                 where.restart()

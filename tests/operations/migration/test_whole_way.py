@@ -54,6 +54,7 @@ def kafka_producer(partitioner, address):
     if partitioner == "librdkafka":
         return f"kcat -b {address} -P -t payments -K: -H source=shop"
     options = "--reader-property parse.key=true --reader-property key.separator=: --reader-property parse.headers=true"
+    options += " --request-timeout-ms 60000"  # by default, the tool drops records after four attempts of 1.5 s
     return f"sed 's/^/source:shop\\t/' | {Path(TESTS, 'peers/kafka-tool.sh')} kafka-console-producer --bootstrap-server {address} --topic payments {options}"
 
 
