@@ -117,17 +117,27 @@ def test_the_usual_values_reach_pods_and_services(cluster):
 
 @pytest.mark.parametrize("values", [EMBEDDED, IGGY | {"external": {"domain": "kafka.example", "insecure": True}}], ids=["embedded", "iggy"])
 @pytest.mark.parametrize("option", ["--reuse-values", "--reset-values"])
-def test_an_upgrade_of_the_released_chart_changes_only_the_image_and_can_be_rolled_back(cluster, values, option):
-    def state():
-        services = {name: service["spec"] for name, service in cluster.get("services").items()}
-        return json.dumps([template_of(cluster), services])
+@pytest.mark.parametrize("release", ["505e5669", "eb1382ec"])
+def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_be_rolled_back(cluster, values, option, release):
+    def state(*additions):
+        """Without these variables, volumes and mounts, which the pod must have."""
+        template, found = template_of(cluster), set()
+        container = template["spec"]["containers"][0]
+        for owner, key in (container, "env"), (container, "volumeMounts"), (template["spec"], "volumes"):
+            found |= {one["name"] for one in owner.get(key, [])}
+            owner[key] = [one for one in owner.get(key, []) if one["name"] not in additions]
+        assert found >= set(additions)
 
-    cluster.run(f"git -C '{ROOT}' archive --prefix=released/ 505e5669 contrib/helm | tar -x")
+        services = {name: service["spec"] for name, service in cluster.get("services").items()}
+        return json.dumps([template, services], sort_keys=True)
+
+    cluster.run(f"git -C '{ROOT}' archive --prefix=released/ {release} contrib/helm | tar -x")
     helm(cluster, f"install kafka released/{CHART}", values | {"image": {"repository": "gateway", "tag": "old"}})
     before = state()
 
     helm(cluster, f"upgrade kafka {CHART} {option}", values | {"image": {"repository": "gateway", "tag": "new"}})
-    assert state() == before.replace("gateway:old", "gateway:new") != before
+    password_file = [] if values is EMBEDDED else ["CHART_IGGY_PASSWORD_FILE", "chart-iggy-password"]
+    assert state("CHART_POD_IPS", *password_file) == before.replace("gateway:old", "gateway:new") != before
     cluster.run("helm rollback kafka")
     assert state() == before
 
@@ -136,7 +146,7 @@ def test_an_upgrade_of_the_released_chart_changes_only_the_image_and_can_be_roll
     assert template_of(cluster)["spec"]["securityContext"] == context | {"runAsUser": 1234}
 
 
-@pytest.mark.parametrize("release", ["8c11f9c", "505e5669"])
+@pytest.mark.parametrize("release", ["8c11f9c", "505e5669", "eb1382ec"])
 def test_the_manifests_apply_over_those_of_a_release(cluster, release):
     cluster.run(f"git -C '{ROOT}' show {release}:contrib/kubernetes.yaml | kubectl apply -f -")
     pods_of(cluster, 3)
