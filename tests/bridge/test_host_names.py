@@ -120,7 +120,7 @@ def expect_move(resolver, nodes, *replies, **settings):
             stack.enter_context(relay_at(NEW_IP, node, *replies))
         one = stack.enter_context(resolver.gateway(OLD_IP, port_of(nodes[0]), **settings))
         expect_service(one)
-        assert all(relay.sockets for relay in old)
+        wait_until(lambda: all(relay.sockets for relay in old), "a connection to each node")
 
         resolver.answer(NEW_IP)
         for relay in old:

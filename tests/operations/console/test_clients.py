@@ -148,6 +148,7 @@ def test_the_load_of_a_client_equals_its_own_statistics(server):
         producer.produce("invoices", bytes(500_000))
     assert producer.flush(60) == 0
     wait_until(lambda: producer.poll(0.05) and statistics["txmsgs"] == 20 and statistics["tx_bytes"] > 10_000_000)
+    wait_until(lambda: producer.poll(0.05) and statistics["msg_cnt"] == 0, "statistics from after the last response")
 
     row = Api(server).items("clients", sort="bytes_in")[0]
     assert (row["client"], row["library"], row["last_error"]) == ("busy", "confluent-kafka-python", None)
