@@ -47,7 +47,7 @@ class Application:
             return None
 
     def write(self, records):
-        """kafkajs reports success without offsets for records that it has dropped (docs/CLUSTER.md)."""
+        """kafkajs reports success without offsets for records that it has dropped (docs/KNOWN_ISSUES.md)."""
         places = self.attempt(self.driver.produce, self.topic, records) or []
         return [] if self.library == "kafkajs" and any(offset < 0 for _, offset in places) else places
 
