@@ -8,8 +8,8 @@ from compare.report import about_list, outcome_lines, size_table, table
 from compare.results import Result, Results, Spread
 from compare.rows import START
 
-from .rows import (COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, ROWS, SERVICES, SUSTAINED, SYNCED_SERVICES,
-                   SYNCING, Row)
+from .rows import (COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, PERF_READ, PERF_WRITE, ROWS, SERVICES,
+                   SUSTAINED, SYNCED_SERVICES, SYNCING, Row)
 
 LEGEND = """\
 A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record.
@@ -37,6 +37,8 @@ class Line:
 
 
 CHART = (
+    Line(PERF_WRITE, "kafka", "kafka-producer-perf-test, 12 partitions", "Only the embedded log syncs"),
+    Line(PERF_READ, "kafka", "kafka-consumer-perf-test, 12 partitions", "From the page cache"),
     Line(SUSTAINED, "kafka", "Sustained with a consumer, acks=1", "No side syncs"),
     Line(DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
     Line(DURABLE, "kafka", "The same, acks=all, Kafka with its defaults", "Only Kafka does not sync"),

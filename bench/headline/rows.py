@@ -104,9 +104,12 @@ SYNCED_SERVICES = services("services with syncs", SYNCING)
 HIGHEST_RATE = Row("services, highest rate", "highest_rate", ("kafka-sync", *ALL, "bridge-sync"), unit="records/s")
 
 # The goals against old-log are for release 0.5.0.
+PERF_WRITE, PERF_SLOW_DISK, PERF_READ = perf_test(12, bridge_write=0.9, bridge_read=0.6, slow_to_old=1.8)
 PERF_TESTS = (
     *perf_test(1, bridge_write=1.2, bridge_read=1, slow_to_old=1.8),
-    *perf_test(12, bridge_write=0.9, bridge_read=0.6, slow_to_old=1.8),
+    PERF_WRITE,
+    PERF_SLOW_DISK,
+    PERF_READ,
     *perf_test(100, bridge_write=0.8, bridge_read=0.6, slow_to_old=1.3),
 )
 ONE_RECORD = Row("one record at a time", "one_record", WRITERS, (at_least(1 / 1.05, "old-log"),), "ms", partitions=1)
