@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import threading
 import time
 
 import pytest
@@ -18,6 +19,25 @@ pytestmark = [pytest.mark.build("asan"), pytest.mark.repeated("tsan"), pytest.ma
 
 UPDATE_USER = 142
 STALL_SECONDS = 1.5  # after 2 s without a response of Iggy, the gateway accepts a known user
+
+
+@contextlib.contextmanager
+def clock_readings():
+    """A thread reads the clock all the time, so a gap in the list is a stall that the gateway has not caused."""
+    times, ended = [time.monotonic()], threading.Event()
+
+    def read():
+        while not ended.wait(0.05):
+            times.append(time.monotonic())
+        times.append(time.monotonic())
+
+    thread = threading.Thread(target=read)
+    thread.start()
+    try:
+        yield times
+    finally:
+        ended.set()
+        thread.join()
 
 
 @pytest.fixture
@@ -105,15 +125,13 @@ def test_a_slow_refresh_of_many_users_does_not_delay_a_refusal(start, key):
         for one in users:
             root.client.call(UPDATE_USER, ident(one) + b"\0\1\2")
 
-        times = []
         try:
-            for one in ["stranger"] * 10 + users:
-                times.append(time.monotonic())
-                with connect(bridge.bootstrap) as conn:
-                    refuse(conn, key.sign(claims_of(sub=one)))
+            with clock_readings() as times:
+                for one in ["stranger"] * 10 + users:
+                    with connect(bridge.bootstrap) as conn:
+                        refuse(conn, key.sign(claims_of(sub=one)))
         except AssertionError:
-            longest = max(end - begin for begin, end in itertools.pairwise([*times, time.monotonic()]))
-            if one == "stranger" or longest < STALL_SECONDS:
+            if one == "stranger" or max(end - begin for begin, end in itertools.pairwise(times)) < STALL_SECONDS:
                 raise
             return False
         return True
