@@ -244,7 +244,7 @@ def test_the_rotating_parts_are_listed_with_the_oldest_pass_first(run, git, tmp_
     for message in "123":
         git("commit", "--allow-empty", "-m", message)
     new, middle, old = git("log", "--format=%h").split()
-    script(tmp_path / ".ci/passed", f"all {old}\npackages {old}\n\nlong {new}\ntsan  {middle}\nserver 0123abcd")
+    script(tmp_path / ".ci/passed", f"all {old}\npackages {old}\n\nlong {new} # a comment\ntsan  {middle}\r\nserver 0123abcd")
 
     done, begun = run(SAMPLES + "@mark.release\ndef test_more(): pass", "--oldest")
     assert (done.returncode, begun) == (0, [])
@@ -276,7 +276,7 @@ def test_changed_files_are_those_that_differ_from_the_commit_that_has_passed(git
     git("commit", "-m", "first")
     assert changed() == (1, [])
 
-    (tmp_path / ".ci/passed").write_text("# a comment\nclean-debian-all 0123abcd\nall " + git("rev-parse", "HEAD"))
+    (tmp_path / ".ci/passed").write_text("# a comment\nclean-debian-all 0123abcd\nall " + git("rev-parse", "HEAD"), newline="\r\n")
     script(tmp_path / "committed", "changed")
     git("mv", "old name", "new näme")
     git("commit", "-am", "second")

@@ -12,13 +12,16 @@ GATES = {"all", "upgrades", "packages", "apache"}
 
 
 def last_passes(parts: set[str]) -> dict[str, str]:
-    """{part: commit}. Raises UsageError for a line that is malformed, or whose part is unknown or repeated."""
+    """{part: commit}. Raises UsageError without the file, and for a malformed line or an unknown or repeated part."""
+    if not (ROOT / RECORD).is_file():
+        raise pytest.UsageError(f"{RECORD} is missing")
+
     commits: dict[str, str] = {}
     for number, line in enumerate((ROOT / RECORD).read_text().splitlines(), 1):
         if not line.strip() or line.startswith("#"):
             continue
 
-        found = re.fullmatch(r"(\S+)\s+([0-9a-f]{7,40})\s*", line)
+        found = re.fullmatch(r"(\S+)\s+([0-9a-f]{7,40})\s*(#.*)?", line)
         if not found or found[1] not in parts or found[1] in commits:
             raise pytest.UsageError(f"{RECORD}:{number}: expected PART COMMIT, once for each of {', '.join(sorted(parts))}")
         commits[found[1]] = found[2]
