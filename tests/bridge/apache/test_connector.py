@@ -65,8 +65,8 @@ def runtime(folder, address, url):
         assert not dropped[:3]
         return text
 
-    # Without the second variable, the runtime looks for a file .env in all parent folders.
-    environment = {"IGGY_CONNECTORS_CONFIG_PATH": str(config), "IGGY_CONNECTORS_ENV_PATH": os.devnull, "NO_COLOR": "1"}
+    (folder / ".env").touch()  # otherwise the runtime looks for one in all parent folders
+    environment = {"IGGY_CONNECTORS_CONFIG_PATH": str(config), "NO_COLOR": "1"}
     with log.open("wb") as out, subprocess.Popen([program], stdout=out, stderr=out, cwd=folder, env=environment) as process:
         try:
             wait_until(lambda: "Started consuming messages" in check(), lambda: check()[-2000:])
