@@ -100,7 +100,7 @@ def main():
             browser.screen(WIDTH, "dark")
             browser.open(server.http_address)
             time.sleep(arguments.seconds)
-            browser.wait("$$('tbody tr').length", len(GROUPS))
+            browser.wait("$$('tbody')[0]?.rows.length", len(GROUPS))
             browser.screen(WIDTH, "dark", browser.run("document.body.offsetHeight"), scale=1.5)
             browser.screenshot(f"{arguments.directory}/console.png")
 
