@@ -75,6 +75,11 @@ def test_the_recording_of_a_cluster_is_read_as_its_release_read_it(release, gene
     else:
         expected[METADATA] = str((-1, ""))
 
+    # Since 0.6.0, a single server's topics are persisted by default. The stand-in shows them with three replicas, for
+    # which that is no default. So it is an own setting of the one topic that has no entry in the settings log.
+    if kind == "cluster" and CLUSTER_RELEASES.index(release) >= CLUSTER_RELEASES.index("0.6.0"):
+        expected["settings of recreated"] = str([("flush.messages", "1")])
+
     with deployment(kind, tmp_path, **settings) as bridge:
         conn = Conn(bridge.bootstrap, timeout=60)
         asked = {"groups": [{"group": group, "topics": None} for group in PROBES]}
