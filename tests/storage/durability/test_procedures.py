@@ -15,6 +15,7 @@ from tests.support.builds import binary
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch
 from tests.support.manual import commands_under
+from tests.support.wait import wait_until
 
 VALUES = [b"order number %d." % number for number in range(11)]
 
@@ -78,14 +79,18 @@ class Operator:
 
 @pytest.fixture(params=PLACES)
 def operator(request, tmp_path):
-    """The broker runs with all values. A backup has only the first."""
+    """The broker runs with all values. A backup has only the first, and the write-ahead log all but the first two."""
     operator = Operator(request.param, tmp_path)
     with operator.broker:
         create(operator.broker.bootstrap, "orders", 1)
         operator.write(VALUES[:1])
         assert operator.paste(*operator.backup) == 0
 
-        operator.write(VALUES[1:])
+        # The broker creates that log in the background. The first file is ready when the second one appears.
+        operator.write(VALUES[1:2])
+        wait_until(lambda: len(list(operator.data.glob("journal-*"))) == 2, "there is no write-ahead log", PATIENCE_S)
+
+        operator.write(VALUES[2:])
         yield operator
 
 
