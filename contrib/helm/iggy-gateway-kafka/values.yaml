@@ -44,6 +44,7 @@ iggy:
   # A new password in the Secret needs no restart, but a new username does.
   credentialsSecret: ""
   # persisted: Iggy syncs the records of new topics. replicated: it only writes them. buffered: it collects them in memory.
+  # auto: the gateway chooses, so that they survive the kill of an Iggy node.
   durability: persisted
   tls:
     enabled: false
