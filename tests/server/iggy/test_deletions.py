@@ -5,10 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.support import wire
 from tests.support.asks import connect, done, write
+from tests.support.direct import FROM_FIRST
 from tests.support.kwire import mktopic, perr
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 
-FIRST = 3  # a kind of poll
 DELETIONS, POLLERS = 500, 4
 
 
@@ -27,10 +27,10 @@ def test_a_poll_for_the_first_message_finds_one_while_older_ones_are_deleted(dep
         with contextlib.closing(wire.Connection(server.iggy_address, seconds=60)) as iggy:
             iggy.login(ROOT_USER, ROOT_PASSWORD)
             while not deleting.done():
-                assert iggy.poll("kafka", "t", 0, kind=FIRST, count=1)[-1], "the partition seems empty"
+                assert iggy.poll("kafka", "t", 0, kind=FROM_FIRST, count=1)[-1], "the partition seems empty"
 
             deleting.result()
-            return iggy.poll("kafka", "t", 0, kind=FIRST, count=1)[-1][0]["offset"]
+            return iggy.poll("kafka", "t", 0, kind=FROM_FIRST, count=1)[-1][0]["offset"]
 
     with ThreadPoolExecutor(POLLERS + 1) as pool:
         assert list(pool.map(poll, [pool.submit(delete)] * POLLERS)) == [DELETIONS] * POLLERS
