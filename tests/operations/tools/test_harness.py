@@ -264,6 +264,12 @@ def test_a_wrong_line_in_the_record_of_passes_is_named(run, tmp_path, line):
     assert ".ci/passed:3: expected PART COMMIT" in done.stderr
 
 
+def test_a_missing_record_of_passes_is_named(run):
+    done, _ = run(SAMPLES, "--oldest")
+    assert done.returncode == 1
+    assert ".ci/passed is missing" in done.stderr
+
+
 def test_changed_files_are_those_that_differ_from_the_commit_that_has_passed(git, tmp_path):
     def changed():
         done = subprocess.run([ROOT / "tools/changed", tmp_path], capture_output=True, text=True)
