@@ -4,6 +4,7 @@ import base64
 import contextlib
 import functools
 import os
+import random
 import re
 import signal
 
@@ -15,7 +16,7 @@ from tests.operations.migration import sample_topics as samples
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
 from tests.support import kwire
 from tests.support.deployment import deployment
-from tests.support.migration import PATIENCE_S, Move, Side
+from tests.support.migration import PATIENCE_S, Move, Side, lines_with
 from tests.support.peers import HOME, need
 from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -198,7 +199,8 @@ def test_records_with_the_time_0_or_none_arrive_and_are_counted(kafka, target, r
 def test_a_record_that_is_larger_than_kafkas_segments_arrives_after_the_advice(kafka, embedded, tmp_path):
     move = Move(embedded, kafka, tmp_path)
     topic = move.name("large")
-    samples.fits_compressed(embedded, topic)
+    embedded.create(topic, config={"max.message.bytes": "2000000"})
+    write(embedded, topic, [{"value": random.Random(1).randbytes(1_500_000)}])  # the import's gzip cannot shrink it
     alter(embedded, topic, {"segment.bytes": "1048576"})
     assert "Raise its segment.bytes" in move.run(code=1)
 
@@ -215,7 +217,8 @@ def test_more_topics_and_partitions_arrive_than_one_request_or_reader_takes(move
         alter(move.source, topic, {"retention.ms": str(retention_ms), "min.insync.replicas": str(1 + number % 2)})
     move.source.commit(move.name("group"), *((*place, 1) for place in samples.ends(move.source, move.prefix)))
 
-    assert move.run().count("min.insync.replicas=2 does not carry over") == 55
+    (note,) = lines_with(move.run(), "min.insync.replicas=2 does not carry over")
+    assert note.startswith("note: each of 55 topics (")
     assert move.assert_equal() == (660, 330)
     move.run("--verify")
     for topic, retention_ms in retentions.items():
