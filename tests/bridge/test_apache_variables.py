@@ -23,11 +23,6 @@ def listeners(*protocols):
     return ",".join(f"{protocol}://127.0.0.1:0" for protocol in protocols)
 
 
-def address(server, listener):
-    server.wait_for_line(f"listener={listener}")
-    return server.listeners()[listener]
-
-
 def advice(server):
     return dict(re.findall(r' warn .* add IGGY_KAFKA_(\w+)=([^"]+)"', server.log()))
 
@@ -63,7 +58,7 @@ def connect(authority):
         if name:
             context.load_cert_chain(authority.issue(subject=f"/CN={name}").both)
 
-        conn = opened.enter_context(Conn(address(server, listener), timeout=60))
+        conn = opened.enter_context(Conn(server.listeners()[listener], timeout=60))
         if listener.endswith("SSL"):
             conn.s = context.wrap_socket(conn.s, server_hostname="localhost", session=resumes and resumes.s.session)
         return conn
@@ -117,7 +112,7 @@ def test_with_the_advised_line_clients_without_a_login_only_produce_and_consume(
             changes = bool(re.search("Create|Delete|Alter|Elect|Update", api) or body.get("auto"))
             assert (error(answer) in REFUSALS) == changes, (api, answer)
 
-        with log_in(address(server, "SASL_PLAINTEXT"), ROOT_USER, ROOT_PASSWORD) as root:
+        with log_in(server.listeners()["SASL_PLAINTEXT"], ROOT_USER, ROOT_PASSWORD) as root:
             assert delete(root, "b") == 0
 
 

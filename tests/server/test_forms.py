@@ -10,7 +10,6 @@ from tests.support.deployment import deployment
 from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import log_in
 from tests.support.server import ROOT_PASSWORD, Server
-from tests.support.wait import wait_until
 
 pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
 
@@ -123,7 +122,6 @@ def test_kcat_uses_listeners_that_are_written_as_for_kafka():
         LISTENER_SECURITY_PROTOCOL_MAP="INTERNAL:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT",
         ROOT_PASSWORD=SECRET,
     ) as server:
-        wait_until(lambda: "EXTERNAL" in server.listeners())
         command = ["kcat", "-b", server.listeners()["INTERNAL"], "-P", "-t", "orders"]
         subprocess.run(command, input=b"one\n", check=True, timeout=60)
         assert offset_at(log_in(server.listeners()["EXTERNAL"], "iggy", SECRET), "orders", LATEST) == 1

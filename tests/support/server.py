@@ -138,7 +138,8 @@ class Server:
         return int(found[1])
 
     def listeners(self):
-        """With LISTENERS: the address of each listener by its name."""
+        """With LISTENERS: the address of each listener by its name. start() has waited only for the first."""
+        self.wait_for_line("listening for Kafka clients", (self.settings.get("LISTENERS") or "").count(",") + 1)
         found = re.findall(r"listening for Kafka clients.*?address=(127\.0\.0\.1:\d+).*listener=(\S+)", self.log())
         return {name: address for address, name in found}
 

@@ -54,7 +54,7 @@ def secured_server(kind="embedded"):
     """Its attribute users manages Iggy's users."""
     listeners = "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
     with deployment(kind, iggy=True, LISTENERS=listeners, AUTO_CREATE_TOPICS="true") as server:
-        found = wait_until(lambda: len(both := server.brokers[0].listeners()) == 2 and both, "both listeners", PATIENCE_S)
+        found = server.brokers[0].listeners()
         side = Secured(found["SASL_PLAINTEXT"], found["PLAINTEXT"])
         side.users = Root(server.iggy_server.iggy_address)
         for user in USERS:

@@ -16,7 +16,6 @@ from tests.support.authority import Authority, Certificate, files_of, openssl
 from tests.support.deployment import deployment
 from tests.support.migration import PATIENCE_S, Move, Side
 from tests.support.peers import HOME, installed
-from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.build("asan")
 
@@ -97,7 +96,7 @@ class Stores:
 def stores(tmp_path_factory, embedded):
     made = Stores(tmp_path_factory.mktemp("stores"))
     with deployment("embedded", LISTENERS="PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", **made.tls) as server:
-        ports = wait_until(lambda: len(found := server.listeners()) == 2 and found, "listeners", PATIENCE_S)
+        ports = server.listeners()
         made.address = ports["SSL"]
         options = [f"--from={made.address}", "--from-config=client"]
 

@@ -81,7 +81,7 @@ def own_server(authority):
     tls = files_of(authority.issue(), authority.ca)
 
     with deployment("embedded", iggy=True, AUTO_CREATE_TOPICS="false", **settings, **tls) as server:
-        listeners = wait_until(lambda: len(found := server.listeners()) == len(PROTOCOLS) and found, "all listeners", PATIENCE_S)
+        listeners = server.listeners()
         login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
         login |= {"sasl.username": ROOT_USER, "sasl.password": ROOT_PASSWORD}
         root = Side(listeners["SASL_PLAINTEXT"], **login)

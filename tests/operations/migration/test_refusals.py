@@ -417,7 +417,7 @@ def test_a_full_disk_of_the_target_is_named_and_the_run_goes_on_when_there_is_ro
 
 def test_the_same_server_on_both_sides_is_refused(tmp_path):
     with deployment("embedded", LISTENERS="one:PLAINTEXT://127.0.0.1:0,two:PLAINTEXT://127.0.0.1:0") as server:
-        one, two = wait_until(lambda: len(found := server.listeners()) == 2 and found, "both listeners", PATIENCE_S).values()
+        one, two = server.listeners().values()
         move = Move(Side(one), Side(two), tmp_path)
         assert_one_error(move.run(code=1), "the source shows no topic")
         move.source.create(move.name("orders"))

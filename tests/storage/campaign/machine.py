@@ -122,13 +122,13 @@ class Machine:
         self.server.spawn(self.wrapper).process.expect_crash()  # preload.c kills it; is_running judges its end
 
         deadline = time.monotonic() + PATIENCE_S
-        while len(addresses := self.server.listeners()) < 2:
+        while len(self.server.lines("listening for Kafka clients")) < 2:
             if not self.is_running():
                 return False
             if time.monotonic() > deadline:
                 raise Finding("the server hangs", "in its start")
             time.sleep(0.005)
-        self.addresses = addresses
+        self.addresses = self.server.listeners()
         return True
 
     def is_running(self):
