@@ -214,7 +214,7 @@ def test_both_sides_take_this_login(servers, forms, tmp_path, form):
 def test_apache_kafka_takes_this_login(servers, guarded_kafka, forms, tmp_path, form, side):
     move = GuardedMove(servers | {side: guarded_kafka}, tmp_path, forms[form])
     move.run()
-    move.run("--verify")
+    move.run("--verify", f"--topics={move.topic}", f"--groups={move.group}")  # a pattern would need more than LEAST
     assert move.assert_equal() == (2, 1)
 
 
