@@ -33,11 +33,13 @@ def fill_logs(side, count, config=None):
         pytest.param("apache", 600_000, {"server_settings": {"cleaner": "1 s"}}, marks=pytest.mark.apache),
     ],
 )
-def test_the_targets_retention_deletes_nothing_that_the_source_has(move_to, kind, count, settings):
+def test_the_targets_retention_deletes_nothing_that_the_source_has(move_to, kind, count, settings, tmp_path):
     move, target = move_to(kind, **settings)
     limit_bytes = fill_logs(move.source, count)
 
-    output = move.run()
+    # With gzip, the embedded log would exceed the limit by less than the segment that retention could delete.
+    (tmp_path / "to.properties").write_text("compression.type=none\n")
+    output = move.run(f"--to-config={tmp_path}/to.properties") if kind == "embedded" else move.run()
     await_retention(target)
     assert "Equal" in move.run("--verify", f"--timeout={PATIENCE_S}")
     assert move.assert_equal() == (count, 0) and stored_bytes(target) > limit_bytes + MIB
