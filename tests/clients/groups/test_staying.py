@@ -45,14 +45,14 @@ def test_classic_members_of_java_4_keep_their_ids_and_partitions(tmp_path):
     with server, course(plans, server.bootstrap, str(tmp_path)) as groups:
         groups.act()
         (group,) = groups.groups
-        before, earlier_log = group.described(), server.log()
+        before = group.described()
 
         for end in ("stop", "kill"):
             groups.interrupted(server, end)
             wait_until(lambda: group.described() == before, group.described)
 
-        rebalances = [line for line in server.log().removeprefix(earlier_log).splitlines() if "a group rebalances" in line]
-        assert all('client_reason="cached metadata has changed"' in line for line in rebalances), rebalances
+            rebalances = server.lines("a group rebalances")
+            assert all('client_reason="cached metadata has changed"' in line for line in rebalances), rebalances
 
         groups.finish()
         assert not any(groups.outcomes.values()), groups.outcomes
