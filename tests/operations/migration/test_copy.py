@@ -4,7 +4,6 @@ import base64
 import contextlib
 import functools
 import os
-import random
 import re
 import signal
 
@@ -200,7 +199,7 @@ def test_a_record_that_is_larger_than_kafkas_segments_arrives_after_the_advice(k
     move = Move(embedded, kafka, tmp_path)
     topic = move.name("large")
     embedded.create(topic, config={"max.message.bytes": "2000000"})
-    write(embedded, topic, [{"value": random.Random(1).randbytes(1_500_000)}])  # the import's gzip cannot shrink it
+    write(embedded, topic, samples.noise(1, 1_500_000))  # the import's gzip cannot shrink it
     alter(embedded, topic, {"segment.bytes": "1048576"})
     assert "Raise its segment.bytes" in move.run(code=1)
 
