@@ -35,13 +35,19 @@ void fake_store(struct fake_server *f, struct fake_topic *t, uint32_t partition,
                                                         .len = b.size_bytes};
 }
 
-/* Messages of a partition from cut->offset on, of batches that came at from_us or later. ST_NO_MEMORY: begin anew. */
+/*
+ * Messages of a partition from cut->offset on, of batches that came at from_us or later.
+ * ST_NO_MEMORY: start over. ST_IO: the server reports a corrupt batch.
+ */
 static enum status log_read(struct fake_server *f, const struct fake_topic *t, uint32_t partition,
                             uint64_t from_us, struct iggy_cut *cut, struct wbuf *out) {
     if (cut->offset < t->start[partition])
         cut->offset = t->start[partition];
     if (t->mute[partition])
         return ST_OK;
+    if (f->page_count_max > 0 && cut->count_max > f->page_count_max)
+        cut->count_max = f->page_count_max;
+
     for (int i = 0; i < f->stored_count && !cut->full; i++) {
         const struct fake_stored *s = &f->stored[i];
         struct bytes bytes = {s->bytes, s->len};
@@ -51,6 +57,9 @@ static enum status log_read(struct fake_server *f, const struct fake_topic *t, u
         CHECK_EQ(iggy_batch_read(bytes, true, &b), ST_OK);
         if (from_us != NO_TIME && b.base_timestamp_us < from_us)
             continue;
+        if (s->is_corrupt)
+            return cut->count == 0 && f->version >= IGGY_0_12_0 ? ST_IO : ST_OK;
+
         enum status st = iggy_cut_add(cut, bytes, out);
         if (st == ST_NO_MEMORY)
             return st;
@@ -93,9 +102,13 @@ void fake_on_poll(struct fake_call *c) {
                            .no_producer = f->version < IGGY_0_12_0};
     struct wbuf out;
     wbuf_init(&out, ANSWER_MAX);
-    if (log_read(f, t, partition, from_us, &cut, &out)) {
+    const enum status st = log_read(f, t, partition, from_us, &cut, &out);
+    if (st) {
         wbuf_release(&out);
-        fake_on_poll(c);
+        if (st == ST_IO)
+            fake_answer(c, IGGY_ERR_CANNOT_READ_MESSAGE, NULL);
+        else
+            fake_on_poll(c);
         return;
     }
     uint8_t *flat = fake_take(out.bytes + 1);
@@ -131,6 +144,11 @@ static enum status section_read(struct fake_server *f, const struct fake_topic *
     if (s->status)
         return ST_OK;
     st = log_read(f, t, p->partition_id, NO_TIME, &cut, out);
+    if (st == ST_IO) {
+        s->status = IGGY_ERR_CANNOT_READ_MESSAGE;
+        return ST_OK;
+    }
+
     s->current_offset = last_offset(t, p->partition_id);
     s->messages_count = cut.count;
     s->batches_bytes = (uint32_t)cut.bytes;
@@ -303,6 +321,33 @@ void fake_set_end(struct fake_server *f, const char *topic, uint32_t partition, 
     for (int i = 0; i < f->stored_count; i++)
         if (f->stored[i].topic == t->id && f->stored[i].partition == partition && f->stored[i].end > end)
             f->stored[i].end = 0;
+    fake_unlock(f);
+}
+
+void fake_shorten_pages(struct fake_server *f, uint32_t count_max) {
+    fake_lock(f);
+    f->page_count_max = count_max;
+    fake_unlock(f);
+}
+
+void fake_raise_end(struct fake_server *f, const char *topic, uint32_t partition, uint64_t count) {
+    fake_lock(f);
+    struct fake_topic *t = fake_topic_named(f, topic);
+    t->next_offset[partition] += count;
+    t->lost[partition] += count;
+    fake_unlock(f);
+}
+
+void fake_corrupt(struct fake_server *f, const char *topic, uint32_t partition, uint64_t offset,
+                  bool is_corrupt) {
+    fake_lock(f);
+    const uint32_t id = fake_topic_named(f, topic)->id;
+    struct fake_stored *s = f->stored, *end = f->stored + f->stored_count;
+    while (s < end && (s->topic != id || s->partition != partition || s->end <= offset))
+        s++;
+
+    CHECK(s < end);
+    s->is_corrupt = is_corrupt;
     fake_unlock(f);
 }
 

@@ -26,6 +26,19 @@ void fake_expect_waiting(struct fake_server *f, int count); /* until so many fet
 void fake_expect_cancels(struct fake_server *f, int count);
 void fake_hang_up_all(struct fake_server *f);
 
+/* Each page of a partition has at most this many messages, whatever was requested. 0: no limit. */
+void fake_shorten_pages(struct fake_server *f, uint32_t count_max);
+
+/* As after a crash: the end is `count` offsets above the last message, and the counters lack those. */
+void fake_raise_end(struct fake_server *f, const char *topic, uint32_t partition, uint64_t count);
+
+/*
+ * A page ends before the batch with this offset. One that would begin there is empty with protocol 0.11,
+ * and gets error 4011 with 0.12. Later batches can be read. is_corrupt false restores the batch.
+ */
+void fake_corrupt(struct fake_server *f, const char *topic, uint32_t partition, uint64_t offset,
+                  bool is_corrupt);
+
 /* --- for fake_server_test.c, with the lock held --- */
 
 void fake_store(struct fake_server *f, struct fake_topic *t, uint32_t partition,

@@ -154,7 +154,7 @@ static void topic_fill(const struct fake_topic *t, struct iggy_topic *out) {
                                .name = text(t->name),
                                .options = {t->options, t->options_len}};
     for (uint32_t i = 0; i < t->partitions_count; i++)
-        out->messages_count += t->next_offset[i] - t->start[i];
+        out->messages_count += t->next_offset[i] - t->start[i] - t->lost[i];
     out->size_bytes = out->messages_count * IGGY_MESSAGE_HEADER_BYTES;
 }
 
@@ -163,7 +163,7 @@ static void partitions_fill(const struct fake_topic *t, uint64_t message_bytes, 
         out[i] = (struct iggy_partition){.id = i,
                                          .segments_count = 1,
                                          .current_offset = t->next_offset[i] ? t->next_offset[i] - 1 : 0,
-                                         .messages_count = t->next_offset[i] - t->start[i],
+                                         .messages_count = t->next_offset[i] - t->start[i] - t->lost[i],
                                          .size_bytes = (t->next_offset[i] - t->start[i]) * message_bytes,
                                          .context = {.incarnation = t->incarnation}};
 }

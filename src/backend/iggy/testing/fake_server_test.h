@@ -47,6 +47,7 @@ struct fake_topic {
     int32_t options_len;
     uint64_t next_offset[FAKE_PARTITIONS_MAX];
     uint64_t start[FAKE_PARTITIONS_MAX]; /* of the oldest message */
+    uint64_t lost[FAKE_PARTITIONS_MAX];  /* offsets without a message, by fake_raise_end */
     uint32_t code[FAKE_PARTITIONS_MAX];  /* polls of it are refused with this; 0: they aren't */
     bool mute[FAKE_PARTITIONS_MAX];      /* polls of it bring nothing */
 };
@@ -57,6 +58,7 @@ struct fake_stored {
     uint64_t end;   /* the offset after its last message */
     uint8_t *bytes; /* owned */
     int32_t len;
+    bool is_corrupt; /* fake_corrupt */
 };
 
 struct fake_offset {
@@ -136,6 +138,7 @@ struct fake_server {
     uint64_t message_bytes;                 /* what get_topic says that one takes; 0: nothing */
     uint32_t page_examined;  /* a page of a list is chosen from this many places; 0: from all */
     uint32_t poll_count_max; /* a poll for more is hung up on; 0: none is */
+    uint32_t page_count_max; /* fake_shorten_pages */
     struct fake_held waiting[FAKE_HELD_MAX]; /* fetches that wait for messages */
     int waiting_count;
     int cancels;                          /* of those, by request */
