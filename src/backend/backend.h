@@ -495,7 +495,6 @@ struct backend_ops {
     struct backend_group_settings (*group_settings)(struct backend *b, struct str group);
     enum status (*configured_groups)(struct backend *b, struct arena *a, struct str **out,
                                      int32_t *count_out);
-    enum status (*producer_id)(struct backend *b, int64_t *out);
     void (*write_metrics)(const struct backend *b, const struct access_user *user, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
     const char *(*iggy_protocol)(struct backend *b);
@@ -553,10 +552,6 @@ static inline enum status backend_configured_groups(struct backend *b, struct ar
                                                     int32_t *count_out) {
     *count_out = 0;
     return b->ops->configured_groups ? b->ops->configured_groups(b, a, out, count_out) : ST_OK;
-}
-/* Get a producer id that is unique on the Iggy server. On a loop. ST_UNSUPPORTED: make a random one. ST_UNAVAILABLE: try again later. */
-static inline enum status backend_producer_id(struct backend *b, int64_t *out) {
-    return b->ops->producer_id ? b->ops->producer_id(b, out) : ST_UNSUPPORTED;
 }
 /* Write the metrics of this kind of backend (base/metrics.h). */
 static inline void backend_write_metrics(const struct backend *b, const struct access_user *user, FILE *to) {

@@ -62,7 +62,6 @@ static void step_copy_login(struct op *op) {
         st = ST_REFUSED;
     b->status = st == ST_UNAVAILABLE && c->distrusts ? ST_INVALID : st;
     b->version = b->request.version;
-    b->session = b->request.session;
     b->user_id = c->identity.user_id;
     b->cluster = c->identity.cluster;
     memcpy(b->failed, c->failure, sizeof b->failed);

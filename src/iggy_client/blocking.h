@@ -22,7 +22,6 @@ struct blocking {
 
     /* After blocking_connect. */
     uint32_t version;
-    uint64_t session;
     uint32_t user_id;
     struct iggy_u128 cluster;
     char failed[IGGY_FAILURE_BYTES]; /* why there is no connection; "": there is one */

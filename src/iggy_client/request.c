@@ -206,7 +206,6 @@ static void request_send(struct iggy_request *r, struct iggy_connection *k, cons
     }
 
     r->version = k->session.version;
-    r->session = identity->session;
     r->action = step->action;
     if (step->action == ROUTING_SEND && !r->routing.has_context && !repeats)
         r->context = step->context;

@@ -81,7 +81,6 @@ struct iggy_request {
     struct bytes payload;   /* of the response, in frame: valid until iggy_request_release */
     struct iggy_reply_header header;
     const struct iggy_command *command;
-    uint64_t session;    /* the number of the session, unique for each login */
     struct frame *frame; /* owned */
 
     struct iggy_client *client; /* from here on the client's own */

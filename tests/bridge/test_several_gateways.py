@@ -19,12 +19,12 @@ ROUNDS, RECORDS = 3, 50
 SECONDS = 30
 
 
-def session_of_producer_id(bootstrap):
+def producer_id(bootstrap):
     conn = Conn(bootstrap, timeout=SECONDS)
     answer = conn.rq("InitProducerId", 1, {})
     conn.close()
     assert answer["err"] == 0, answer
-    return answer["pid"] >> 20
+    return answer["pid"]
 
 
 def cluster_id(bootstrap):
@@ -49,10 +49,10 @@ def test_gateways_that_start_at_once_show_the_same_cluster_id(generation, tmp_pa
 def test_gateways_with_the_same_instance_id_share_no_producer_id_and_store_each_record_once():
     """An Iggy server drops a batch whose producer id and sequence it has seen. Both gateways start again after each round."""
     with deployment("0.12") as bridge, gateway(bridge.server.iggy_address, **bridge.settings) as other:
-        sessions, sent, failures = [], [], []
+        ids, sent, failures = [], [], []
         for number in range(ROUNDS):
             for name, one in (("first", bridge.gateway), ("other", other)):
-                sessions.append(session_of_producer_id(one.bootstrap))
+                ids.append(producer_id(one.bootstrap))
                 producer = Producer({"bootstrap.servers": one.bootstrap, "enable.idempotence": True})
                 values = [f"{name} {number} {index}" for index in range(RECORDS)]
                 for value in values:
@@ -61,7 +61,7 @@ def test_gateways_with_the_same_instance_id_share_no_producer_id_and_store_each_
                 sent += values
                 assert one.stop() == 0
                 one.start()
-        assert len(set(sessions)) == len(sessions)
+        assert len(set(ids)) == len(ids)
         consumer = Consumer({"bootstrap.servers": other.bootstrap, "group.id": "g"})
         consumer.assign([TopicPartition(TOPIC, 0, 0)])
         assert [consumer.poll(SECONDS).value().decode() for _ in sent] == sent

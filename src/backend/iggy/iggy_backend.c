@@ -20,7 +20,6 @@
 #include "backend/iggy/pages/page_cache.h"
 #include "backend/iggy/pages/page_loop.h"
 #include "backend/iggy/produce/produce.h"
-#include "backend/iggy/produce/producer_ids.h"
 #include "backend/iggy/produce/producers.h"
 #include "backend/iggy/produce/seen_producers.h"
 #include "backend/iggy/settings/group_settings.h"
@@ -74,7 +73,6 @@ static const struct backend_ops iggy_ops = {
     .configure_groups = iggy_configure_groups_op,
     .group_settings = iggy_group_settings_op,
     .configured_groups = iggy_configured_groups_op,
-    .producer_id = iggy_producer_id_op,
     .check = iggy_check_op,
     .usage = iggy_usage_op,
     .write_metrics = iggy_write_metrics,
@@ -100,7 +98,6 @@ static void loop_on_stop(struct op *op) {
     struct bridge_loop *l = container_of(op, struct bridge_loop, stop_op);
     l->stopping = true;
     bridge_end_pauses(l);
-    producer_ids_stop(&l->bridge->producer_ids, l);
     producers_stop(l->producers);
     offsets_topic_stop(l->bridge->offsets_topic, l);
     settings_log_stop(l->bridge->settings_log, l);

@@ -337,66 +337,6 @@ TEST(a_topic_that_was_recreated_between_two_pages_is_listed_once) {
     rig_close(&rig);
 }
 
-/* ---- producer ids ---- */
-
-#define INDEX_BITS 20
-
-struct ids_want {
-    int count;
-    int64_t last;
-    enum status status;
-};
-
-static void take_ids(struct bridge_loop *l, void *arg) {
-    struct ids_want *want = arg;
-    for (int i = 0; i < want->count; i++)
-        want->status = backend_producer_id(&l->bridge->base, &want->last);
-}
-
-/* The number of the session in the last of so many more ids. */
-static int64_t session_of_ids(int count) {
-    struct ids_want want = {.count = count};
-    rig_run(&rig, take_ids, &want);
-    CHECK_EQ(want.status, ST_OK);
-    return want.last >> INDEX_BITS;
-}
-
-TEST(producer_ids_are_derived_from_the_session_as_in_iggys_sdks) {
-    struct ids_want want = {.count = 3};
-    rig_open(&rig, (struct rig_options){0});
-    int64_t session = session_of_ids(1);
-    CHECK(session > 0);
-    rig_run(&rig, take_ids, &want);
-    CHECK_EQ(want.last, (session << INDEX_BITS) + 3);
-    fake_lock(&rig.server);
-    rig.server.era = 1; /* the next login gets another number */
-    fake_unlock(&rig.server);
-    CHECK_EQ(session_of_ids(1 << (INDEX_BITS - 1)), session);
-    while (session_of_ids(1) == session)
-        continue; /* the login is under way */
-    CHECK_EQ(session_of_ids(1), session + 1);
-    rig_close(&rig);
-}
-
-TEST(a_session_runs_out_of_producer_ids) {
-    struct ids_want want = {.count = 1 << INDEX_BITS};
-    rig_open(&rig, (struct rig_options){0});
-    fake_lock(&rig.server);
-    rig.server.shut = true;
-    fake_unlock(&rig.server);
-    rig_run(&rig, take_ids, &want);
-    CHECK_EQ(want.status, ST_UNAVAILABLE);
-    rig_close(&rig); /* also while it tries to log in */
-}
-
-TEST(a_0_11_server_has_no_producer_ids) {
-    struct ids_want want = {.count = 1};
-    rig_open(&rig, (struct rig_options){.version = IGGY_0_11});
-    rig_run(&rig, take_ids, &want);
-    CHECK_EQ(want.status, ST_UNSUPPORTED);
-    rig_close(&rig);
-}
-
 TEST(a_failed_listing_has_an_error_status) {
     rig_open(&rig, (struct rig_options){0});
     fake_refuse(&rig.server, IGGY_CMD_get_topics, IGGY_ERR_UNAUTHORIZED, 1);

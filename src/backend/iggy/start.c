@@ -10,7 +10,6 @@
 #include "backend/iggy/cluster_id.h"
 #include "backend/iggy/core/abilities.h"
 #include "backend/iggy/metadata/meta_topic.h"
-#include "backend/iggy/produce/producer_ids.h"
 #include "base/clock.h"
 #include "base/le.h"
 #include "base/logging.h"
@@ -105,8 +104,6 @@ static enum status log_in(struct start *s) {
                               : "can't connect to the Iggy server at",
                           s->server.failed);
     b->version = s->server.version;
-    if (protocol_has_producers(b->version))
-        producer_ids_use(&b->producer_ids, s->server.session);
     return ST_OK;
 }
 

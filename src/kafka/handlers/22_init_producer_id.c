@@ -1,8 +1,8 @@
 /*
  * InitProducerId, v0-v5: an id for an idempotent producer.
  *
- * - The bridge creates ids as Iggy's SDKs do. Any other id has the instance id in its high 16 bits and 47 random bits below. So no id is used twice, also
- *   after a restart, and no client can guess the id of another (D10-2).
+ * - An id has the instance id in its high 16 bits and 47 random bits below. So no id is used twice, also after a
+ *   restart or with a new data directory, and no client can guess the id of another (D10-2).
  * - The id and epoch that v3 and later send are not continued: the response has a new id and epoch 0, as on Kafka. One of them without the other: 42.
  * - Transactions are not served: 35, which a Java client does not retry (D10-3).
  */
@@ -29,16 +29,11 @@ void init_producer_id_handle(struct request *r) {
              (in->transactional_id.len == 0 || (in->producer_id == -1) != (in->producer_epoch == -1)))
         out.error_code = KERR_INVALID_REQUEST;
     if (!out.error_code) {
-        enum status st = backend_producer_id(r->kafka->settings.backend, &out.producer_id);
-        if (st == ST_UNSUPPORTED) {
-            uint64_t random;
-            random_fill(&random, sizeof random);
-            out.producer_id = (int64_t)((uint64_t)r->kafka->settings.instance_id << RANDOM_BITS |
-                                        random >> (64 - RANDOM_BITS));
-        } else if (st) {
-            out.error_code = kerr_of_offsets(st); /* 14, which every producer retries */
-        }
-        out.producer_epoch = out.error_code ? -1 : 0;
+        uint64_t random;
+        random_fill(&random, sizeof random);
+        out.producer_id =
+            (int64_t)((uint64_t)r->kafka->settings.instance_id << RANDOM_BITS | random >> (64 - RANDOM_BITS));
+        out.producer_epoch = 0;
     }
     init_producer_id_reply(r, &out);
 }

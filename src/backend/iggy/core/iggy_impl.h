@@ -49,13 +49,6 @@ struct metadata_cache;
 struct settings_log;
 struct turns;
 
-/* producer_ids.h */
-struct producer_ids {
-    _Atomic uint64_t next;                  /* the next id; 0: there is no session */
-    _Atomic(struct bridge_loop *) renewing; /* the loop that logs in; NULL: none does */
-    struct iggy_request login;              /* of that loop; it owns its writer */
-};
-
 struct bridge {
     struct backend base;
     struct backend_ops ops;
@@ -63,7 +56,6 @@ struct bridge {
     struct uuid cluster;                   /* what topic ids are derived from */
     uint32_t version;                      /* at the start */
     _Atomic bool has_warned_of_buffers;    /* topics_warn_of_buffers */
-    struct producer_ids producer_ids;
     struct seen_producers *seen_producers;    /* owned; produce/seen_producers.h */
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */

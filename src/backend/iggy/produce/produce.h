@@ -7,5 +7,4 @@
 /* As in backend.h. */
 void iggy_append_op(struct backend *b, struct backend_append *a);
 void iggy_producers_op(struct backend *b, struct backend_producers *call);
-enum status iggy_producer_id_op(struct backend *b, int64_t *out) MUST_USE;
 #endif
