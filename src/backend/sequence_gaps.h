@@ -60,7 +60,10 @@ bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
 bool sequence_gaps_before_epoch(const struct sequence_gaps *g, uint64_t connection,
                                 const struct backend_append_part *part, int64_t now_ms);
 
-/* Whether this batch has failed on its connection, and no earlier one is awaited there. */
+/*
+ * Whether this batch has failed on its connection, and no earlier one is awaited there. On both backends, only
+ * such a batch may skip sequence numbers that the log may have lost (D1-49, G-29).
+ */
 bool sequence_gaps_begins_retry(const struct sequence_gaps *g, uint64_t connection,
                                 const struct backend_append_part *part);
 

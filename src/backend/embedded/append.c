@@ -252,6 +252,13 @@ static enum status producers_admit(struct partition_writer *w, struct append_ite
     if (st)
         return st;
 
+    /* After a reconnect, a later batch can arrive before the retry of an earlier one (D1-49). */
+    if (producer_states_leave_gap(states, batch) &&
+        !refused_batches_begin_with(&w->backend->refused, item->call->append, item->part)) {
+        item->part->reason = "An earlier batch of this producer is missing. Send that one, or this one again";
+        return ST_TIMED_OUT;
+    }
+
     if (pending->count == 0)
         pending->now = (struct producer_time){clock_wall_ms(), clock_ms()};
     st = producer_states_add(states, batch, pending->now, &pending->undos[pending->count]);

@@ -69,10 +69,13 @@ struct producer_undo {
 /* Whether the states show that no batch of the producer is missing before this one, or that it is fenced. */
 bool producer_states_reach(const struct producer_states *ps, const struct numbered_batch *batch);
 
+/* Whether the producer is known, and the batch skips some of its sequence numbers. */
+bool producer_states_leave_gap(const struct producer_states *ps, const struct numbered_batch *batch);
+
 /*
  * Check the batch that would be stored next (D1-13). Changes nothing.
  *
- * ST_OK                the batch is new
+ * ST_OK                the batch is new. Kafka: it may skip sequence numbers that the log may have lost
  * ST_EXISTS            it is stored already, at *offset_out. Iggy: also if it is older than the kept batches;
  *                      *offset_out is -1 then
  * ST_BAD_SEQUENCE      an earlier batch is missing, or a part of this one is stored. Kafka: also if it is

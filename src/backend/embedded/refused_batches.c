@@ -62,6 +62,14 @@ bool refused_batches_precede(struct refused_batches *r, const struct backend_app
     return is_missing;
 }
 
+bool refused_batches_begin_with(struct refused_batches *r, const struct backend_append *append,
+                                const struct backend_append_part *part) {
+    pthread_mutex_lock(&r->lock);
+    const bool begins = sequence_gaps_begins_retry(&r->gaps, append->connection, part);
+    pthread_mutex_unlock(&r->lock);
+    return begins;
+}
+
 void refused_batches_note_early(struct refused_batches *r, const struct backend_append *append,
                                 const struct backend_append_part *part, int64_t now_ms) {
     assert(part->status != ST_OK);

@@ -38,4 +38,8 @@ void refused_batches_note_early(struct refused_batches *r, const struct backend_
 /* Whether the part must wait for an earlier batch that was refused. */
 bool refused_batches_precede(struct refused_batches *r, const struct backend_append *append,
                              const struct backend_append_part *part, int64_t now_ms);
+
+/* As sequence_gaps_begins_retry. Call it after refused_batches_precede. */
+bool refused_batches_begin_with(struct refused_batches *r, const struct backend_append *append,
+                                const struct backend_append_part *part);
 #endif

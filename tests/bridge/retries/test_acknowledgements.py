@@ -1,5 +1,7 @@
 """No batch is acknowledged that Iggy lacks. In doubt, a batch is stored twice (docs/internals/RETRIES.md)."""
 
+import time
+
 import pytest
 
 from tests.bridge.apache import nodes
@@ -81,6 +83,17 @@ def test_batches_in_flight_pass_a_gap_in_order(rig):
     producer.deliver(0)
 
     assert producer.move(2).deliver_all(range(5, 10)) == [1, 2, 3, 4, 5]
+
+
+def test_a_gap_is_refused_on_each_new_connection(rig):
+    producer = Producer(rig, 1)
+    producer.deliver(0)
+    for _ in range(3):
+        producer.move(1).send(2)
+        assert not producer.result()
+        time.sleep(0.1)  # the backoff of clients
+
+    assert producer.deliver_all([1, 2]) == [1, 2]
 
 
 def test_a_gateway_that_may_not_poll_stores_a_retry_twice_with_new_ids(rig):

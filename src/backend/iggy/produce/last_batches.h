@@ -9,7 +9,6 @@
 #include "base/range_set.h"
 
 #define LAST_BATCHES_MAX 5       /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
-#define BACKOFF_US_MIN   50000   /* clients wait longer than this before a retry */
 #define NEW_END_US       1000000 /* maximum age of the known end for a new producer (G-41) */
 #define NEW_TAIL_OFFSETS 8192    /* offsets before the end that are searched for a first batch */
 
@@ -38,10 +37,6 @@ struct last_batches {
     bool is_fenced;        /* the producer has begun its next epoch */
     const void *writer;    /* has a write in flight; only compared. NULL: none */
     int32_t writing_count; /* batches in that write */
-
-    int64_t refused_us; /* 0: the last attempt was not refused. Otherwise it had the next two */
-    uint64_t refused_connection;
-    int32_t refused_sequence;
 };
 
 /* Of one partition. Zeroed is empty. */
@@ -61,7 +56,7 @@ struct batch_attempt {
     bool is_cluster;   /* a former leader may still be writing */
     bool is_cut_off;   /* other gateways can write for the producer within this term */
     bool is_crowded;   /* the gateway may have removed the producer for lack of room */
-    bool begins_retry; /* on its connection, which counts as a refusal (G-30) */
+    bool begins_retry; /* sequence_gaps_begins_retry */
     bool is_different; /* from the batch that ATTEMPT_REPEATED has named */
 
     struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
@@ -95,8 +90,8 @@ enum attempt_verdict last_batches_judge(const struct last_batches *l, const stru
 enum attempt_verdict last_batches_look_up(const struct last_batches *l, const struct partition_tail *t,
                                           struct batch_attempt *a, int64_t from_offset) MUST_USE;
 
-/* The caller follows this verdict. After ATTEMPT_WRITE, it calls last_batches_end. */
-void last_batches_begin(struct last_batches *l, const struct batch_attempt *a, enum attempt_verdict verdict);
+/* The caller follows ATTEMPT_WRITE. It calls last_batches_end later. */
+void last_batches_begin(struct last_batches *l, const struct batch_attempt *a);
 
 /* The batch is no longer in flight. base_offset -1: unknown, or not stored. */
 void last_batches_end(struct last_batches *l, struct partition_tail *t, const struct batch_attempt *a,

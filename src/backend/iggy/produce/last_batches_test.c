@@ -50,8 +50,8 @@ static enum attempt_verdict model_judge(int gateway, struct batch_attempt *a, bo
     while ((verdict = last_batches_judge(&m.last[gateway], &m.tail[gateway], a)) > ATTEMPT_WAIT && !joins)
         model_read(gateway, a, verdict);
 
-    if (verdict == ATTEMPT_WRITE || !joins)
-        last_batches_begin(&m.last[gateway], a, verdict);
+    if (verdict == ATTEMPT_WRITE)
+        last_batches_begin(&m.last[gateway], a);
     return verdict;
 }
 
@@ -72,6 +72,12 @@ static enum attempt_verdict offer_attempt(int gateway, struct batch_attempt a) {
 
 static enum attempt_verdict offer(int gateway, uint64_t connection, int32_t sequence) {
     return offer_attempt(gateway, attempt_of(connection, sequence, &m));
+}
+
+static enum attempt_verdict offer_again(int32_t sequence) {
+    struct batch_attempt a = attempt_of(1, sequence, &m);
+    a.begins_retry = true;
+    return offer_attempt(0, a);
 }
 
 static void begin_with_one_batch(void) {
@@ -139,19 +145,14 @@ TEST(a_gap_is_refused_until_the_producer_repeats_it_first) {
     CHECK_EQ(offer(0, 1, 4), ATTEMPT_REFUSED);
     CHECK_EQ(offer(0, 1, 0), ATTEMPT_REPEATED);
     CHECK_EQ(offer(0, 1, 4), ATTEMPT_REFUSED);
-    CHECK_EQ(offer(0, 1, 4), ATTEMPT_WRITE);
-
-    CHECK_EQ(offer(0, 2, 8), ATTEMPT_REFUSED);
-    CHECK_EQ(offer(0, 3, 8), ATTEMPT_REFUSED);
-    m.now_us += BACKOFF_US_MIN;
-    CHECK_EQ(offer(0, 4, 8), ATTEMPT_WRITE);
+    CHECK_EQ(offer_again(4), ATTEMPT_WRITE);
 }
 
 TEST(a_batch_of_a_former_epoch_is_refused_once) {
     begin_with_one_batch();
     m.last[0].is_fenced = true;
     CHECK_EQ(offer(0, 1, 2), ATTEMPT_REFUSED);
-    CHECK_EQ(offer(0, 1, 2), ATTEMPT_WRITE);
+    CHECK_EQ(offer_again(2), ATTEMPT_WRITE);
 }
 
 TEST(an_unknown_producer_is_not_refused_while_active_ones_are_removed) {
@@ -175,6 +176,7 @@ TEST(a_batch_from_before_the_sequence_has_wrapped_is_no_first_attempt) {
 struct model_connection {
     int32_t next, end; /* batches that the gateway has not answered */
     int32_t writing;   /* how many of them are in flight to Iggy */
+    bool has_failed;   /* the next batch */
 };
 
 static struct retry_history {
@@ -212,12 +214,14 @@ static void model_end_write(struct model_connection *c, bool is_stored, bool is_
         c->next += c->writing;
     else
         c->end = c->next;
+    c->has_failed = !is_stored || !is_confirmed;
     c->writing = 0;
 }
 
 static void model_begin(struct model_connection *c) {
     struct batch_attempt a = attempt_on(c, c->next + c->writing);
     const bool joins = c->writing > 0;
+    a.begins_retry = c->has_failed && !joins;
     const enum attempt_verdict verdict = model_judge(h.gateway, &a, joins);
 
     if (verdict == ATTEMPT_WRITE) {
@@ -228,6 +232,7 @@ static void model_begin(struct model_connection *c) {
     } else if (verdict == ATTEMPT_REFUSED && !joins) {
         if (c == &h.all[h.open] && m.count > 0)
             fail_msg("seed %u: a batch of the open connection is refused", h.seed);
+        c->has_failed = true;
         c->end = c->next;
     }
 }
@@ -253,9 +258,9 @@ static void model_step(void) {
     if (h.open + 1 < CONNECTIONS && below(20) == 0) {
         if (below(3) == 0)
             model_take_over();
-        h.all[++h.open] = (struct model_connection){h.acked, h.acked, 0};
+        h.all[++h.open] = (struct model_connection){h.acked, h.acked, 0, false};
     }
-    m.now_us += below(BACKOFF_US_MIN);
+    m.now_us += below(50000);
 
     struct model_connection *c = &h.all[below(2) == 0 ? h.open : below(h.open + 1)];
     if (c->writing > 0 && below(2) == 0)

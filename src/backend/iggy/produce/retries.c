@@ -127,9 +127,8 @@ static enum attempt_verdict part_begin(struct producer_part *part, bool joins) {
             former->last.is_fenced = true;
         c->row = row;
         row->uses_count++;
+        last_batches_begin(&row->last, &c->attempt);
     }
-    if (row && (verdict == ATTEMPT_WRITE || !joins))
-        last_batches_begin(&row->last, &c->attempt, verdict);
 
     if (verdict >= ATTEMPT_WAIT && !joins)
         lane_wait(lane, row, &c->attempt, verdict);

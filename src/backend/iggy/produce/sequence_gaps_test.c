@@ -75,6 +75,35 @@ TEST(a_retry_that_begins_after_the_gap_shows_that_another_gateway_has_filled_it)
     close_gaps();
 }
 
+static bool begins_retry(struct sequence_gaps *g, uint64_t connection, int32_t sequence) {
+    sequence_gaps_arrive(g, connection, ten_from(&n, 7, 0, sequence), is_cluster);
+    return sequence_gaps_begins_retry(g, connection, &n.part);
+}
+
+TEST(only_the_first_refused_batch_of_a_connection_begins_a_retry) { /* D1-49, G-29 */
+    struct sequence_gaps *g = open_gaps();
+    CHECK(!begins_retry(g, 1, 20));
+    CHECK(!fails(g, 20));
+    CHECK(fails(g, 30));
+
+    CHECK(!begins_retry(g, 2, 20));
+    CHECK(!begins_retry(g, 1, 30));
+    CHECK(begins_retry(g, 1, 20));
+    close_gaps();
+}
+
+TEST(in_a_cluster_a_batch_that_has_only_waited_for_an_earlier_one_must_be_refused_itself) {
+    struct sequence_gaps *g = open_gaps();
+    is_cluster = true;
+    CHECK(!fails(g, 20));
+    CHECK(fails(g, 30));
+
+    CHECK(!begins_retry(g, 1, 30));
+    note(g, 30, false);
+    CHECK(begins_retry(g, 1, 30));
+    close_gaps();
+}
+
 TEST(retries_that_begin_with_the_same_later_batch_end_the_wait_for_that_batch_only) {
     struct sequence_gaps *g = open_gaps();
     CHECK(!fails(g, 10));
