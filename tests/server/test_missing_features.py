@@ -119,7 +119,7 @@ def test_other_reduced_values_are_logged(deploy):
     assert "name=replication.factor asked=33 used=32" in factor and "name=fetch.max.wait.ms asked=60001" in wait
 
 
-@pytest.mark.build("release")
+@pytest.mark.build("release", reason="10,050 members must join before the first session ends")
 def test_default_settings_admit_more_than_ten_thousand_members_in_many_groups_and_in_one(deploy):
     server = deploy("embedded", FSYNC="never")
     with connect(server) as conn:

@@ -218,7 +218,7 @@ def array(items):
     return struct.pack(">i", len(items)) + b"".join(items)
 
 
-@pytest.mark.build("release")
+@pytest.mark.build("release", reason="the time for 1,000 members; the other tests run this code with sanitizers")
 def test_a_group_of_1000_members_stores_10000_offsets():
     topics, group = [f"prod.payments.settlement-events.region-{n:02}" for n in range(40)], "settlement-workers"
     names = array([struct.pack(">h", len(topic)) + topic.encode() for topic in topics])
