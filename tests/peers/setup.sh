@@ -150,10 +150,13 @@ do_go() {
     done
 }
 
-do_steady() { # with the version of franz-go that clients/matrix/go has
+do_steady() { # with the versions of franz-go and sarama that clients/matrix/go has
     javac -nowarn -d "$H/steady" -cp "$H/kafka/libs/*" "$TESTS/clients/steady/Steady.java" || return 1
     find_go && cd "$TESTS/clients/matrix/go" || return 1
-    CGO_ENABLED=0 go build -mod=readonly -trimpath -buildvcs=false -o "$H/bin/steady-franz" ../../steady/franz.go
+    local program
+    for program in franz sarama; do
+        CGO_ENABLED=0 go build -mod=readonly -trimpath -buildvcs=false -o "$H/bin/steady-$program" "../../steady/$program.go" || return 1
+    done
 }
 
 cargo_build() { # FOLDER PROFILE NAME [OPTION...]: a locked program of tests/FOLDER, with these options for cargo rustc. Programs share the crates that
@@ -264,7 +267,7 @@ inputs() { # PART: files whose contents decide whether it must be done again
         iggy_python) echo peers/iggy/requirements-*.txt ;;
         iggy_rust) echo peers/iggy/{Cargo.*,judge} ../contrib/iggy-sdk/*.rs ;;
         standin) echo peers/iggy/{Cargo.*,standin/Cargo.toml,standin/src} ;;
-        steady) echo clients/steady/Steady.java clients/steady/franz.go ;;
+        steady) echo clients/steady/Steady.java clients/steady/{franz,sarama}.go ;;
     esac
 }
 
