@@ -68,11 +68,6 @@ static enum status read_records(const char *topic) {
     return st;
 }
 
-static void start_offsets(struct backend *b, struct turn *turn) {
-    turn->offsets.deadline_ms = clock_ms() + RIG_WAIT_MS;
-    backend_offsets(b, &turn->offsets);
-}
-
 static enum status find_end(const char *topic) {
     struct backend_offset_part part = {.topic = str_of(topic), .kind = OFFSET_LATEST};
     struct turn turn = {.offsets = {.user = &alice, .parts = &part, .parts_count = 1}};

@@ -8,11 +8,18 @@
 #define ARENA_MAX    ((size_t)256 << 20)
 #define TIMESTAMP_MS 1700000000000
 
+static void threads_prepare(struct bridge_rig *rig) {
+    CHECK_EQ(work_start(3), ST_OK);
+    for (int i = 0; i < rig->loops_count; i++) {
+        CHECK_EQ(loop_new(i, &rig->loops[i]), ST_OK);
+        arena_init(&rig->arenas[i], NULL, 0, ARENA_MAX);
+    }
+}
+
 void rig_prepare(struct bridge_rig *rig, struct rig_options o) {
     memset(rig, 0, sizeof *rig);
     fake_start(&rig->server, o.version ? o.version : IGGY_NEWEST);
     arena_init(&rig->made, NULL, 0, ARENA_MAX);
-    CHECK_EQ(work_start(3), ST_OK);
     CHECK_EQ(budget_new(INT64_C(1) << 30, &rig->budget), ST_OK);
     if (o.response_bytes_max > 0)
         budget_set_shares(rig->budget, 0, o.response_bytes_max);
@@ -23,10 +30,7 @@ void rig_prepare(struct bridge_rig *rig, struct rig_options o) {
     }
     CHECK_EQ(topic_map_seal(&rig->map), ST_OK);
     rig->loops_count = o.loops_count ? o.loops_count : 1;
-    for (int i = 0; i < rig->loops_count; i++) {
-        CHECK_EQ(loop_new(i, &rig->loops[i]), ST_OK);
-        arena_init(&rig->arenas[i], NULL, 0, ARENA_MAX);
-    }
+    threads_prepare(rig);
     rig->settings = (struct iggy_backend_settings){
         .cluster = fake_cluster(&rig->server),
         .username = "iggy",
@@ -84,7 +88,7 @@ void rig_stop(struct bridge_rig *rig) {
     rig->stopped = true;
 }
 
-void rig_close(struct bridge_rig *rig) {
+static void gateway_close(struct bridge_rig *rig) {
     if (rig->backend && !rig->stopped)
         rig_stop(rig);
     work_stop();
@@ -97,6 +101,22 @@ void rig_close(struct bridge_rig *rig) {
         arena_release(&rig->arenas[i]);
     }
     iggy_cluster_free(rig->settings.cluster);
+}
+
+void rig_restart(struct bridge_rig *rig, uint32_t version) {
+    gateway_close(rig);
+    fake_lock(&rig->server);
+    rig->server.version = version;
+    fake_unlock(&rig->server);
+
+    rig->stopped = false;
+    rig->settings.cluster = fake_cluster(&rig->server);
+    threads_prepare(rig);
+    rig_begin(rig);
+}
+
+void rig_close(struct bridge_rig *rig) {
+    gateway_close(rig);
     fake_stop(&rig->server);
     budget_free(rig->budget);
     topic_map_release(&rig->map);
@@ -173,6 +193,11 @@ void start_append(struct backend *b, struct turn *turn) {
     if (turn->append.deadline_ms == 0)
         turn->append.deadline_ms = clock_ms() + RIG_WAIT_MS;
     backend_append(b, &turn->append);
+}
+
+void start_offsets(struct backend *b, struct turn *turn) {
+    turn->offsets.deadline_ms = clock_ms() + RIG_WAIT_MS;
+    backend_offsets(b, &turn->offsets);
 }
 
 void start_commit(struct backend *b, struct turn *turn) {

@@ -43,6 +43,9 @@ void rig_open(struct bridge_rig *rig, struct rig_options options); /* all three 
 void rig_stop(struct bridge_rig *rig); /* the backend, before rig_close does; its loops go on */
 void rig_close(struct bridge_rig *rig);
 
+/* Replaces the backend and its loops. The server keeps its data, and has this version from now on. */
+void rig_restart(struct bridge_rig *rig, uint32_t version);
+
 /* One call of the backend; all begin with an op. */
 struct turn {
     union {
@@ -76,6 +79,7 @@ void start_delete(struct backend *b, struct turn *turn);
 void start_grow(struct backend *b, struct turn *turn);
 void start_configure(struct backend *b, struct turn *turn);
 void start_append(struct backend *b, struct turn *turn);
+void start_offsets(struct backend *b, struct turn *turn);
 void start_commit(struct backend *b, struct turn *turn);
 void start_committed(struct backend *b, struct turn *turn);
 void start_groups(struct backend *b, struct turn *turn);

@@ -100,6 +100,9 @@ void fake_on_poll(struct fake_call *c) {
                            .count_max = in->count,
                            .bytes_max = INT64_MAX,
                            .no_producer = f->version < IGGY_0_12_0};
+    if (in->strategy.kind == IGGY_FROM_LAST && t->next_offset[partition] > in->count)
+        cut.offset = t->next_offset[partition] - in->count;
+
     struct wbuf out;
     wbuf_init(&out, ANSWER_MAX);
     const enum status st = log_read(f, t, partition, from_us, &cut, &out);

@@ -273,6 +273,8 @@ static void on_get_stream(struct fake_call *c) {
 static void on_get_streams(struct fake_call *c) {
     struct iggy_stream streams[FAKE_STREAMS_MAX];
     struct iggy_get_streams_res res = {.streams = streams};
+    if (c->f->repeats_cursor)
+        res.next = (struct bytes){(const uint8_t *)"1", 1};
     for (uint32_t i = 0; i < FAKE_STREAMS_MAX; i++)
         if (c->f->streams[i][0])
             streams[res.streams_count++] = (struct iggy_stream){.id = i, .name = text(c->f->streams[i])};
