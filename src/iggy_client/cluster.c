@@ -1,3 +1,4 @@
+#include <fnmatch.h>
 #include <stdio.h>
 
 #include "base/address.h"
@@ -64,6 +65,10 @@ uint32_t iggy_cluster_version(struct iggy_cluster *c) {
     uint32_t version = cluster_lock(c)->version;
     cluster_unlock(c);
     return version;
+}
+
+bool iggy_cluster_is_before_0_9(struct iggy_cluster *c) {
+    return atomic_load(&c->is_before_0_9);
 }
 
 int64_t iggy_cluster_round_trip_us(struct iggy_cluster *c) {
@@ -160,6 +165,7 @@ void cluster_take_server_version(struct iggy_cluster *c, int32_t node, const cha
         is_first &= !c->server_versions[i][0];
     }
     snprintf(c->server_versions[node], sizeof c->server_versions[node], "%s", version);
+    atomic_store(&c->is_before_0_9, fnmatch("0.[0-8].*", version, 0) == 0);
     cluster_unlock(c);
 
     if (is_new)

@@ -12,7 +12,7 @@ from tests.bridge.test_bridge_start import refused
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
 from tests.operations.migration.target_disk import await_retention
 from tests.support.direct import STRING
-from tests.support.faults import HEADER, REGISTER, REPLY, Faults, Link
+from tests.support.faults import Faults, Link, name_release
 from tests.support.migration import Move, Side
 from tests.support.standin import Standin
 
@@ -33,9 +33,7 @@ class Named(Faults):
 
 class NamedLink(Link):
     def on_reply(self, frame, plan, draws):
-        if frame[60] == REPLY and frame[208] == REGISTER:
-            frame[HEADER + 20 :] = bytes([len(self.faults.name)]) + self.faults.name
-            frame[48:52] = len(frame).to_bytes(4, "little")
+        name_release(frame, self.faults.name)
         return super().on_reply(frame, plan, draws)
 
 

@@ -38,6 +38,13 @@ class Plan:
     view_long: float = 0.3
 
 
+def name_release(frame, release):
+    """If the frame is the reply to a successful login, it gets this version of the server."""
+    if frame[60] == REPLY and frame[208] == REGISTER and len(frame) > HEADER + 20:
+        frame[HEADER + 20 :] = bytes([len(release)]) + release
+        frame[48:52] = len(frame).to_bytes(4, "little")
+
+
 class _Cut(Exception):
     pass
 

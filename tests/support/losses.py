@@ -5,7 +5,7 @@ gap       A partition reserves offsets from its creation on. After a crash it sh
 rollback  Only on 0.10: a partition returns to its last sync, here its creation. Its stored offsets are lost
           too, unless the topic has consumer_offset_durability=persisted.
 
-On 0.10, the messages of a topic with durability=persisted are exempt from both rules.
+On 0.10, the messages of a topic with durability=persisted are exempt from both rules. Logins name that release.
 
 The server behind the proxy keeps everything, and must accept only one protocol. The proxy hides the lost
 messages, and translates between the server's offsets (stored) and those of its clients (shown). The stand-in can
@@ -25,7 +25,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.support import wire
-from tests.support.faults import BY_CODE, HEADER, REGISTER, REPLY, Faults, Link, Plan
+from tests.support.faults import BY_CODE, HEADER, REGISTER, REPLY, Faults, Link, Plan, name_release
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, Server
 
 BIND_SESSION, POLL, DEFERRED_POLL, FETCH, GET_OFFSET = 15, 100, 106, 109, 120
@@ -315,6 +315,7 @@ class _Translation(Link):
         return frame
 
     def on_reply(self, frame: bytearray, plan: Plan, draws: list[float]) -> bytearray:
+        name_release(frame, b"0.10.0" if self.is_0_12 else b"0.9.0")
         change = self.changes.pop(_get(frame, 200), None)
         result_bytes_min = 4 if frame[208] == STORE_OFFSET else 16  # errors and empty results are shorter
         if change and frame[60] == REPLY and len(frame) >= HEADER + result_bytes_min:

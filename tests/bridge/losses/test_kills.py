@@ -10,7 +10,7 @@ from tests.bridge.losses.cases import cases
 from tests.bridge.losses.members import GROUP, MEMBERS, SECONDS, TOPIC
 from tests.support import kwire
 from tests.support.application import RETRIED, read_log
-from tests.support.asks import EARLIEST, connect, done, offset_at, write
+from tests.support.asks import EARLIEST, LATEST, connect, done, offset_at, write
 from tests.support.deployment import deployment
 from tests.support.losses import FIRST
 from tests.support.metrics import metrics
@@ -205,6 +205,41 @@ def test_a_fetch_below_the_start_is_logged_and_counted(site):
 
 
 # ---- OFFSET_OUT_OF_RANGE ----
+
+
+def delete_records(bridge, count):
+    """The server deletes the first records of partition 0, as retention does."""
+    admin = AdminClient(settings_of(bridge.server))
+    (deletion,) = admin.delete_records([TopicPartition(TOPIC, 0, count)]).values()
+    deletion.result(SECONDS)
+
+
+@pytest.mark.parametrize(("site", "client"), cases(MEMBERS, sites=SITES[:4], usual=["0.11-librdkafka"]))
+def test_a_stopped_group_skips_nothing_when_retention_has_reached_the_gap(site, client):
+    with bridge_with_gaps(site, RETENTIONS["week"]) as bridge:
+        commit(bridge, ends_of(produce(bridge, "old", 100, [0])))
+        bridge.kill_iggy(is_synced=True)
+        new = produce(bridge, "new", 150, [0])
+        delete_records(bridge, 100)
+
+        with member_of(bridge, client) as member:
+            assert member.read_to(ends_of(new)) == new
+        assert any(one.lines("gets OFFSET_OUT_OF_RANGE") for one in bridge.brokers)
+
+
+@pytest.mark.parametrize("retention", RETENTIONS)
+def test_our_own_listener_skips_no_offsets_so_the_result_is_kafkas(deploy, retention):
+    """The gateway recognizes the listener by a version below 0.9. From our release 0.9.0 on, it needs another sign."""
+    bridge = deploy("0.11")
+    with connect(bridge.server) as conn:
+        assert kwire.mktopic(conn, TOPIC, 1, RETENTIONS[retention]) == 0
+        write(conn, TOPIC, [b"x"] * 30)
+    delete_records(bridge, 20)
+
+    with connect(bridge) as conn:
+        for offset in (0, 5):
+            assert kwire.perr(kwire.fetch(conn, [(TOPIC, 0, offset)]))["err"] == OUT_OF_RANGE
+            assert offset_at(conn, TOPIC, LATEST) == 30
 
 
 @pytest.mark.parametrize("site", cases(sites=["0.11", "0.12"], usual=["0.11"]))

@@ -36,7 +36,7 @@ def deny_brokers(response):
 
 @pytest.mark.parametrize(("copied", "is_restricted"), [(0, False), (5, False), (5, True)])
 def test_records_that_are_deleted_during_the_copy_stop_their_partition(deploy, embedded, tmp_path, copied, is_restricted):
-    bridge = deploy("0.11")
+    bridge = deploy("0.11", crash_rules=True)
     move = Move(Side(bridge.bootstrap), embedded, tmp_path)
     topic = move.name("orders")
     fill(move.source, topic, numbered(copied))

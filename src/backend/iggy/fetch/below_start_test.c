@@ -63,6 +63,41 @@ TEST(with_retention_only_offset_0_gets_the_first_record) {
     }
 }
 
+static int64_t latest_of(uint64_t connection) {
+    struct backend_offset_part part = {.topic = STR("t"), .kind = OFFSET_LATEST};
+    struct turn turn = {.offsets = {.parts = &part, .parts_count = 1, .connection = connection}};
+    turn_run(&rig, &turn, start_offsets);
+    CHECK_EQ(part.status, ST_OK);
+    return part.offset;
+}
+
+static int64_t latest_after_fetch(uint64_t connection, int64_t offset, enum status st) {
+    static struct reader reader;
+    reader_init(&reader, &rig, 0);
+    reader.read.connection = connection;
+    const struct backend_read_part *part = reader_add(&reader, "t", 0, offset);
+
+    reader_run(&reader);
+    CHECK_EQ(part->status, st);
+    reader_release(&reader);
+    return latest_of(connection);
+}
+
+TEST(only_the_reset_behind_a_possible_gap_finds_the_first_record) { /* D2-54 */
+    for (size_t v = 0; v < COUNT_OF(versions); v++) {
+        open_with_gap(versions[v], 1, "retention.ms", "5000000");
+        CHECK_EQ(latest_after_fetch(1, 900, ST_OUT_OF_RANGE), START);
+        CHECK_EQ(latest_of(2), START + 2);
+        CHECK_EQ(latest_after_fetch(1, START, ST_OK), START + 2);
+        CHECK_EQ(latest_after_fetch(0, 900, ST_OUT_OF_RANGE), START + 2); /* the console */
+
+        rig.settings.below_start = BELOW_START_ERROR;
+        rig_restart(&rig, versions[v]);
+        CHECK_EQ(latest_after_fetch(1, 900, ST_OUT_OF_RANGE), START + 2);
+        rig_close(&rig);
+    }
+}
+
 TEST(a_cached_page_is_cut_at_the_start_and_at_the_consumers_limit) {
     static struct reader reader;
     for (size_t v = 0; v < COUNT_OF(versions); v++) {
@@ -87,6 +122,7 @@ TEST(a_cached_page_is_cut_at_the_start_and_at_the_consumers_limit) {
 TEST(a_partition_with_several_replicas_has_no_gap_at_its_start) {
     open_with_gap(IGGY_0_12_2, 3, NULL, NULL);
     check_at(0, ST_OUT_OF_RANGE);
+    CHECK_EQ(latest_after_fetch(1, 900, ST_OUT_OF_RANGE), START + 2);
     rig_close(&rig);
 }
 

@@ -8,11 +8,13 @@
 #include <xxhash.h>
 
 #include "backend/iggy/fetch/reads.h"
+#include "backend/iggy/fetch/resets.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "net/loop.h"
 
-#define TRIES_MAX 6 /* claims of a part in one round */
+#define TRIES_MAX         6     /* claims of a part in one round */
+#define START_AFTER_CRASH 65537 /* with Iggy's default offset_reservation_lease */
 
 /* ---- places ---- */
 
@@ -53,14 +55,30 @@ static void part_report_gap(const struct read_part *p) {
                      LINT("offset", p->call->offset), LINT("start", p->position.read_from));
 }
 
-/* The cause can be a crash's gap here too, and a reset to the end then skips stored records. */
-static void part_report_reset(const struct read_part *p) {
-    const struct topic_metadata *m = p->topic->metadata;
-    if (m->facts.may_skip_offsets && p->start > p->call->offset && p->call->offset >= 0)
-        log_line_limited(LOG_WARN, "bridge",
-                         "a consumer below the start of a partition gets OFFSET_OUT_OF_RANGE",
-                         LSTR("topic", m->name), LINT("partition", p->call->partition),
-                         LINT("offset", p->call->offset), LINT("start", p->start));
+/*
+ * Whether a crash may have skipped the offsets before the first record (D2-79). Iggy skips offsets from 0.9.0
+ * on, and our own listener never does. A start exactly behind Iggy's first reservation outweighs the version.
+ */
+static bool part_may_be_in_gap(const struct read_part *p, int64_t start) {
+    struct iggy_cluster *iggy = p->topic->reading->loop->bridge->settings.cluster;
+    return p->topic->metadata->facts.may_skip_offsets &&
+           (!iggy_cluster_is_before_0_9(iggy) || start == START_AFTER_CRASH);
+}
+
+/* The consumer may have missed nothing, so its reset to the end must not skip the stored records (D2-54). */
+static void part_note_reset(const struct read_part *p) {
+    const struct reading *r = p->topic->reading;
+    if (p->call->offset < 0 || p->start <= p->call->offset || !part_may_be_in_gap(p, p->start))
+        return;
+
+    log_line_limited(LOG_WARN, "bridge", "a consumer below the start of a partition gets OFFSET_OUT_OF_RANGE",
+                     LSTR("topic", p->topic->metadata->name), LINT("partition", p->call->partition),
+                     LINT("offset", p->call->offset), LINT("start", p->start));
+
+    /* The console and the metrics have no connection, and need the true end. */
+    if (r->loop->bridge->settings.below_start == BELOW_START_AUTO && r->call->connection != 0 &&
+        !p->call->is_fenced)
+        resets_add_start(r->loop->fetch, p->position_key, p->start);
 }
 
 int64_t read_part_prefetch(const struct read_part *p, const struct page_place *from, int64_t message_bytes,
@@ -84,7 +102,7 @@ void read_part_served(struct read_part *p, const struct chunk *last) {
     if (p->has_position)
         read_part_keep_position(p, last);
     if (p->has_position && p->status == ST_OUT_OF_RANGE)
-        part_report_reset(p);
+        part_note_reset(p);
     if (!last)
         return;
     if (p->position.read_from > p->call->offset)
@@ -126,10 +144,10 @@ void read_part_fail(struct read_part *p, enum status st) {
  * A gap that a crash has left before the first message looks like retention (D2-79). This is decided for each
  * consumer, because a shared page from offset 0 would also answer those that retention has overtaken.
  */
-static bool part_may_move_to_start(const struct read_part *p) {
+static bool part_may_move_to_start(const struct read_part *p, int64_t start) {
     const struct topic_facts *facts = &p->topic->metadata->facts;
     return p->topic->reading->loop->bridge->settings.below_start == BELOW_START_AUTO &&
-           facts->may_skip_offsets && !p->position.is_reused &&
+           part_may_be_in_gap(p, start) && !p->position.is_reused &&
            (p->call->offset == 0 || !facts_have_retention(facts));
 }
 
@@ -140,7 +158,8 @@ static void part_conclude(struct read_part *p, bool is_open) {
     const bool has_chunks = p->claim.chunks.count > 0;
 
     const bool moves_to_start = !has_chunks && outcome.status == ST_OUT_OF_RANGE &&
-                                outcome.start > p->position.read_from && part_may_move_to_start(p);
+                                outcome.start > p->position.read_from &&
+                                part_may_move_to_start(p, outcome.start);
     if (moves_to_start) {
         p->position.read_from = outcome.start;
         outcome.status = ST_UNAVAILABLE; /* if no try is left */

@@ -33,6 +33,13 @@ void resets_add(struct fetch_loop *f, struct cache_key key, const struct positio
         kept->target.offset_max = position->lowest;
 }
 
+void resets_add_start(struct fetch_loop *f, struct cache_key key, int64_t start) {
+    assert(start > 0);
+    struct kept_reset *kept = cache_take(&f->resets, key, sizeof *kept, RESETS_MAX);
+    if (kept)
+        *kept = (struct kept_reset){.target = {.since_us = 0, .offset_max = start}, .added_us = clock_us()};
+}
+
 bool resets_find(const struct fetch_loop *f, struct cache_key key, struct reset_target *out) {
     const struct kept_reset *kept = cache_find(&f->resets, key);
     if (!kept || clock_us() - kept->added_us > RESET_US_MAX)

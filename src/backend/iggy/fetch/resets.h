@@ -1,5 +1,6 @@
 /*
- * Where a consumer continues after Iggy has reused the offsets below its position (D2-54).
+ * Where a consumer continues after Iggy has reused the offsets below its position (D2-54), or may have
+ * skipped those between its position and the first record (D2-79).
  *
  * Only the next write proves the reuse, so OFFSET_OUT_OF_RANGE comes after that write, and a reset to the end
  * of the log would skip it. So until the connection fetches another offset, its ListOffsets for the end gets
@@ -25,6 +26,9 @@ struct cache_key consumer_key(struct str topic, int32_t partition, uint64_t conn
 
 /* The consumer gets OFFSET_OUT_OF_RANGE for this position, which is reused. Without memory, nothing is kept. */
 void resets_add(struct fetch_loop *f, struct cache_key key, const struct position *position);
+
+/* The same for a position below `start`, the offset of the first record. All stored records are new. */
+void resets_add_start(struct fetch_loop *f, struct cache_key key, int64_t start);
 
 /* False: the consumer has no reset of the last RESET_US_MAX. */
 bool resets_find(const struct fetch_loop *f, struct cache_key key, struct reset_target *out) MUST_USE;
