@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/sorted.h"
 #include "iggy/errors.h"
+#include "iggy/list_cursor.h"
 #include "iggy_client/blocking.h"
 #include "mapping/error_map.h"
 #include "net/budget.h"
@@ -449,11 +450,12 @@ const struct access_source iggy_access = {.is_remote = true,
 
 /* Reads the ids of all streams, page by page. Statuses as ask. */
 static enum status streams_list(struct iggy_access *a, uint32_t *ids) {
-    uint8_t cursor[UINT8_MAX];
-    struct iggy_list_req in = {.page = {.entries_max = IGGY_PAGE_ENTRIES_MAX, .cursor = {cursor, 0}}};
+    struct list_cursor cursor = {.len = 0};
+    bool more = false;
     struct iggy_get_streams_res res;
     enum status st;
     do {
+        const struct iggy_list_req in = {.page = list_page(&cursor)};
         struct arena memory;
         arena_init(&memory, NULL, 0, ANSWER_BYTES_MAX);
         st = ask(&a->server, IGGY_CMD_get_streams, &in, clock_ms() + CALL_MS);
@@ -464,11 +466,10 @@ static enum status streams_list(struct iggy_access *a, uint32_t *ids) {
             if (number < a->streams_count)
                 ids[number] = res.streams[i].id;
         }
-        in.page.cursor.len = st ? 0 : res.next.len;
-        if (in.page.cursor.len > 0)
-            memcpy(cursor, res.next.ptr, (size_t)res.next.len);
+        if (!st)
+            st = list_advance(&cursor, res.next, &more);
         arena_release(&memory);
-    } while (in.page.cursor.len > 0);
+    } while (!st && more);
     return st;
 }
 
@@ -492,7 +493,8 @@ static enum status streams_read(struct iggy_access *a) {
 
 /* Lists the users, page by page. After an error the old names stay. */
 static void names_read(struct iggy_access *a) {
-    struct iggy_list_req in = {.page.entries_max = IGGY_PAGE_ENTRIES_MAX};
+    struct list_cursor cursor = {.len = 0};
+    bool more = false;
     struct iggy_get_users_res res = {0};
     struct sorted names = {0};
     struct arena memory;
@@ -500,14 +502,15 @@ static void names_read(struct iggy_access *a) {
 
     arena_init(&memory, NULL, 0, ANSWER_BYTES_MAX);
     do {
-        struct str cursor = arena_text(&memory, (struct str){(const char *)res.next.ptr, res.next.len});
-        in.page.cursor = (struct bytes){(const uint8_t *)cursor.ptr, cursor.len};
-        st = cursor.len < 0 ? ST_NO_MEMORY : ask(&a->server, IGGY_CMD_get_users, &in, clock_ms() + CALL_MS);
+        const struct iggy_list_req in = {.page = list_page(&cursor)};
+        st = ask(&a->server, IGGY_CMD_get_users, &in, clock_ms() + CALL_MS);
         if (!st)
             st = iggy_request_decode(&a->server.request, &memory, &res);
         for (uint32_t i = 0; !st && i < res.users_count; i++)
             st = names_add(&names, res.users[i].username);
-    } while (!st && res.next.len > 0);
+        if (!st)
+            st = list_advance(&cursor, res.next, &more);
+    } while (!st && more);
     arena_release(&memory);
 
     if (st) {

@@ -167,3 +167,15 @@ TEST(a_connection_of_a_deleted_user_gets_nothing_from_a_new_one_with_that_name_a
     CHECK(!iggy_access.is_active(logins, &alice));
     close_logins();
 }
+
+TEST(a_list_of_streams_that_stalls_at_one_page_is_given_up) {
+    open_logins(IGGY_0_12_3, "gateway");
+    fake_lock(&server);
+    server.repeats_cursor = true;
+    server.seen[IGGY_CMD_get_streams] = 0;
+    fake_unlock(&server);
+
+    /* The stop waits for the refresh that is running. */
+    fake_expect(&server, IGGY_CMD_get_streams, 2);
+    close_logins();
+}

@@ -1,5 +1,6 @@
 /* The requests of the state machine as requests to Iggy. Each partition finds its primary on its own. */
 #include "backend/iggy/cluster/log_impl.h"
+#include "backend/iggy/core/stalls.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "net/loop.h"
@@ -165,6 +166,8 @@ static void read_on_answer(struct op *op) {
             read_send(p);
             return;
         }
+        if (!st && page.count == 0 && (int64_t)p->poll.body.strategy.value < page_end(&page))
+            stall_note(&p->poll, (int64_t)p->poll.body.strategy.value);
         if (!st)
             st = page_deliver(p, &page);
         if (st)

@@ -22,6 +22,7 @@
 #include <stdatomic.h>
 
 #include "backend/iggy/core/backend_settings.h"
+#include "base/cache.h"
 #include "iggy_client/router.h"
 #include "mapping/error_map.h"
 #include "net/loop_call.h"
@@ -52,10 +53,12 @@ struct turns;
 struct bridge {
     struct backend base;
     struct backend_ops ops;
-    struct iggy_backend_settings settings; /* texts owned */
-    struct uuid cluster;                   /* what topic ids are derived from */
-    uint32_t version;                      /* at the start */
-    _Atomic bool has_warned_of_buffers;    /* topics_warn_of_buffers */
+    struct iggy_backend_settings settings;    /* texts owned */
+    struct uuid cluster;                      /* what topic ids are derived from */
+    uint32_t version;                         /* at the start */
+    uint64_t stream_created_us;               /* of the default stream at the start, by Iggy's clock */
+    uint64_t log_created_us;                  /* the same of the cluster log's topic */
+    _Atomic bool has_warned_of_buffers;       /* topics_warn_of_buffers */
     struct seen_producers *seen_producers;    /* owned; produce/seen_producers.h */
     struct budget *decoding, *decoding_small; /* D1-43: owned; what mapped records may hold at once */
     /* Owned. For answers to sends, lookups and changes, which must not wait for memory: they free some. */
@@ -93,6 +96,7 @@ struct bridge_loop {
     struct external_offsets *external_offsets; /* external_offsets.h */
     struct link topic_commits;                 /* groups/offsets_topic.c: in the order of the calls */
     struct link pauses;                        /* struct call_pause */
+    struct cache stalls;                       /* stalls.c */
     bool stopping;                             /* no connection is made any more */
     struct op stop_op, router_stopped, reads_stopped;
 };

@@ -3,7 +3,9 @@
 #include <sys/param.h>
 
 #include "backend/iggy/core/abilities.h"
+#include "backend/iggy/core/stalls.h"
 #include "base/logging.h"
+#include "iggy/errors.h"
 
 #define DECODED_BYTES_MAX 4096
 
@@ -32,6 +34,11 @@ void poll_report_too_big(const struct iggy_request *r, struct str topic, uint32_
                      LTEXT("setting", "IGGY_KAFKA_MAX_FRAME_SIZE and IGGY_KAFKA_MEMORY_BUDGET"));
 }
 
+/* -1: the poll names no offset. */
+static int64_t poll_offset(const struct poll_request *p) {
+    return p->body.strategy.kind == IGGY_FROM_OFFSET ? (int64_t)p->body.strategy.value : -1;
+}
+
 /* Ends the page of a truncated response after its last whole message. This changes the frame. */
 static enum status page_truncate(struct message_page *page, const struct poll_request *p) {
     const struct frame *f = p->request.frame;
@@ -44,9 +51,7 @@ static enum status page_truncate(struct message_page *page, const struct poll_re
     if (page->count > 0)
         return ST_OK;
 
-    const struct iggy_polling *from = &p->body.strategy;
-    poll_report_too_big(&p->request, p->body.topic.name, p->body.partition.id,
-                        from->kind == IGGY_FROM_OFFSET ? (int64_t)from->value : -1);
+    poll_report_too_big(&p->request, p->body.topic.name, p->body.partition.id, poll_offset(p));
     return ST_TOO_BIG;
 }
 
@@ -54,6 +59,9 @@ static enum status poll_decode(const struct poll_request *p, struct message_page
     struct iggy_poll_messages_res res;
     struct arena arena;
     enum status st = bridge_status(&p->request, IGGY_CALL_READ);
+    if (p->request.code == IGGY_ERR_CANNOT_READ_MESSAGE)
+        stall_report(p->body.topic.name, p->body.partition.id, poll_offset(p),
+                     iggy_error_name(p->request.code));
     if (st)
         return st;
     arena_init(&arena, NULL, 0, DECODED_BYTES_MAX);

@@ -11,9 +11,16 @@
  *
  * A scan that has used half of its time is far behind: it halves the rest of the partition, and goes on there.
  * The greatest time is searched in the whole partition.
+ *
+ * A scan can get an empty page below the end. Either a crash has left the end above the last message, or Iggy
+ * cannot read a batch, and the search fails. As for a Fetch (pages/answers.c), two polls decide that:
+ *
+ *   STEP_LAST     the offset before the end must have no message
+ *   STEP_FIRST    the counted messages must fit between the first one and the empty page
  */
 #include <sys/param.h>
 
+#include "backend/iggy/core/stalls.h"
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/fetch/resets.h"
 #include "backend/iggy/pages/topic_polls.h"
@@ -36,7 +43,9 @@ enum search_step {
     STEP_RESET, /* in place of the end: where the new records begin (resets.h) */
     STEP_ARRIVAL,
     STEP_HALVE,
-    STEP_SCAN
+    STEP_SCAN,
+    STEP_LAST,
+    STEP_FIRST
 };
 
 struct offsets_call;
@@ -51,6 +60,7 @@ struct offset_search {
     enum search_step step;
     int64_t end;               /* of the partition when the search began */
     int64_t low, high;         /* the offsets that are left to STEP_HALVE */
+    int64_t empty_at;          /* the offset of the empty page that has ended the scan */
     int64_t hurry_ms;          /* monotonic: half of the time is used */
     int64_t offset, time_ms;   /* the result so far; -1: none */
     int64_t message_bytes;     /* to expect after the last page; 0: there was none */
@@ -155,16 +165,37 @@ static void search_on_sample(struct offset_search *s, const struct message_page 
 
 static void search_on_scan(struct offset_search *s, const struct message_page *page, int64_t from) {
     int64_t next;
-    if (search_page(s, page->messages, &next) || next >= s->end) {
+    if (search_page(s, page->messages, &next) || MAX(next, from) >= s->end) {
         search_end(s, ST_OK);
-    } else if (next <= from) { /* a late copy does not prove that there is no such record */
-        search_end(s, s->end > 1 && page_end(page) < s->end ? ST_UNAVAILABLE : ST_OK);
+    } else if (next <= from && s->end > 1 && page_end(page) < s->end) {
+        search_end(s, ST_UNAVAILABLE); /* a late copy does not prove that there is no such record */
+    } else if (next <= from) {
+        s->empty_at = from;
+        search_poll(s, STEP_LAST, IGGY_FROM_OFFSET, s->end - 1);
     } else if (s->call->kind == OFFSET_BY_TIME && loop_now_ms(s->all->loop->loop) >= s->hurry_ms) {
         s->hurry_ms = INT64_MAX;
         search_halve(s, next, s->end);
     } else {
         search_poll(s, STEP_SCAN, IGGY_FROM_OFFSET, next);
     }
+}
+
+static void search_stall(struct offset_search *s, int64_t offset) {
+    stall_note(&s->poll, offset);
+    search_end(s, ST_UNAVAILABLE);
+}
+
+static void search_explain_empty(struct offset_search *s, const struct message_page *page) {
+    assert(s->step == STEP_LAST || s->step == STEP_FIRST);
+    struct page_head head;
+    const int64_t start = page_head(page, &head) ? head.offset : s->empty_at;
+
+    if (s->step == STEP_LAST && page->count == 0)
+        search_poll(s, STEP_FIRST, IGGY_FROM_FIRST, 0);
+    else if (s->step == STEP_FIRST && metadata_fits_between(search_partition(s), start, s->empty_at))
+        search_end(s, ST_OK);
+    else
+        search_stall(s, s->empty_at);
 }
 
 /*
@@ -183,16 +214,17 @@ static bool search_hides_end(const struct offset_search *s, int64_t end) {
 /* Without a first message, the start is the end. But Iggy also answers a read that has failed with none. */
 static void search_on_edge(struct offset_search *s, const struct message_page *page, int64_t end) {
     struct page_head head;
-    enum status st = ST_OK;
     if (s->call->kind == OFFSET_EPOCH_END || s->call->kind == OFFSET_LATEST) {
         s->offset = search_hides_end(s, end) ? INT64_MAX : end;
     } else if (page_head(page, &head)) {
         s->offset = head.offset;
-    } else {
+    } else if (page_end(page) == 0 || metadata_has_expired(search_partition(s), page_end(page))) {
         s->offset = page_end(page);
-        st = s->offset == 0 || metadata_has_expired(search_partition(s), s->offset) ? ST_OK : ST_UNAVAILABLE;
+    } else {
+        search_stall(s, 0);
+        return;
     }
-    search_end(s, st);
+    search_end(s, ST_OK);
 }
 
 /* An empty page with a lower end comes from a failed read, or from a replica that lags. */
@@ -225,8 +257,10 @@ static void search_on_page(struct op *op) {
         search_halve(s, 0, page_head(&page, &head) ? head.offset : end);
     else if (s->step == STEP_HALVE)
         search_on_sample(s, &page, from);
-    else
+    else if (s->step == STEP_SCAN)
         search_on_scan(s, &page, from);
+    else
+        search_explain_empty(s, &page);
 }
 
 static void search_start(struct offset_search *s) {

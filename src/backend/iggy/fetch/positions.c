@@ -5,6 +5,7 @@
  *
  *   read_part_find_position -> [read_part_validate -> validation_on_poll] -> read_part_keep_position
  */
+#include "backend/iggy/core/stalls.h"
 #include "backend/iggy/fetch/reads.h"
 #include "backend/iggy/fetch/resets.h"
 #include "backend/iggy/pages/page_loop.h"
@@ -160,7 +161,9 @@ static enum status validation_judge(const struct validation *v, struct position 
         return ST_UNAVAILABLE;
 
     struct page_head head = {.offset = -1};
-    (void)!page_head(&page, &head);
+    if (!page_head(&page, &head) && v->answer.has_records)
+        stall_note(&v->poll, position->offset - 1);
+
     const struct position_poll poll = {
         .asked_us = page.asked_us,
         .end = page_end(&page),

@@ -5,6 +5,7 @@
 #include "backend/iggy/metadata/topic_facts.h"
 #include "backend/iggy/metadata/waiters.h"
 #include "base/arena.h"
+#include "iggy/list_cursor.h"
 
 struct listed_topic {
     struct str name; /* Kafka's */
@@ -39,18 +40,6 @@ const struct listed_topic *listing_find(const struct listing *list, struct str n
 const struct listed_topic *listing_find_id(const struct listing *list, const struct uuid *id);
 
 void listing_unref(struct listing *list); /* takes NULL */
-
-/* The position in a list that the server sends in pages. Zeroed: the beginning. */
-struct list_cursor {
-    uint8_t bytes[UINT8_MAX];
-    uint8_t len;
-};
-
-/* Asks for the next page. Borrows c. */
-struct iggy_page list_page(const struct list_cursor *c);
-
-/* Continue after a page whose cursor is next. *more_out: whether there is another page. ST_REFUSED: the cursor leads to the same page again. */
-enum status list_advance(struct list_cursor *c, struct bytes next, bool *more_out) MUST_USE;
 
 enum status listings_new(struct bridge_loop *l, struct listings **out) MUST_USE;
 void listings_free(struct listings *ls); /* takes NULL */

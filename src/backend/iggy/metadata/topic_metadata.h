@@ -85,6 +85,11 @@ static inline bool metadata_has_expired(const struct partition_metadata *p, int6
     return p->messages_count == 0 && metadata_end(p) >= end;
 }
 
+/* Whether all counted messages can lie in the offsets from `start` to before `end`. */
+static inline bool metadata_fits_between(const struct partition_metadata *p, int64_t start, int64_t end) {
+    return start <= end && p->messages_count <= (uint64_t)(end - start);
+}
+
 void metadata_ref(struct topic_metadata *m);
 void metadata_unref(struct topic_metadata *m); /* takes NULL */
 

@@ -9,6 +9,7 @@
  */
 #include <sys/param.h>
 
+#include "backend/iggy/core/stalls.h"
 #include "backend/iggy/pages/page_request.h"
 #include "base/clock.h"
 #include "net/loop.h"
@@ -85,6 +86,12 @@ void request_part_omitted(struct request_part *p) {
 
 /* ---- questions ---- */
 
+/* The answers do not explain why the part has no records. The consumer asks again after a pause. */
+static void part_stall(struct request_part *p) {
+    p->status = ST_UNAVAILABLE;
+    stall_note(&p->poll, p->offset);
+}
+
 /* page: from the offset of the part. Its message is left for the next request. */
 static void part_on_end(struct request_part *p, const struct message_page *page) {
     int64_t shown = part_take_end(p, page);
@@ -111,7 +118,7 @@ static void part_on_start(struct request_part *p, const struct message_page *pag
     else if (!has_messages && p->offset > p->start && p->offset < p->shown_end)
         p->question = ASK_LAST;
     else if (!has_start || !has_messages)
-        p->status = ST_UNAVAILABLE;
+        part_stall(p);
 }
 
 /* page: from the last offset before the end. */
@@ -120,7 +127,7 @@ static void part_on_last(struct request_part *p, const struct message_page *page
     if (page->count == 0 && page_source(r->loop->bridge, r->metadata) != END_COPY)
         p->question = ASK_COUNT;
     else
-        p->status = ST_UNAVAILABLE;
+        part_stall(p);
 }
 
 /* After a crash, Iggy can restore an end without its last messages. Then the counters lack them, too. */
@@ -128,9 +135,10 @@ static void part_on_missing(struct request_part *p, const struct topic_metadata 
     const struct partition_metadata *seen = &m->partitions[p->partition];
     const struct end_report missing = {END_MISSING, p->read->place.now_us, clock_us(),
                                        .end = metadata_end(seen), .first = p->offset};
-    if (seen->messages_count <= (uint64_t)(p->offset - p->start) && p->read->place.end == p->end)
+    if (metadata_fits_between(seen, p->start, p->offset) && p->read->place.end == p->end)
         p->end = ends_report(p->request->loop->bridge->ends, p->request->metadata, p->partition, &missing);
-    p->status = p->end == p->offset ? ST_OK : ST_UNAVAILABLE;
+    if (p->end != p->offset)
+        part_stall(p);
 }
 
 static void part_on_poll(struct op *op) {
@@ -170,7 +178,7 @@ static void request_on_counts(struct op *op) {
             part_on_missing(p, m);
         else if ((uint32_t)p->partition >= m->partitions_count ||
                  !metadata_has_expired(&m->partitions[p->partition], p->offset + 1))
-            p->status = ST_UNAVAILABLE;
+            part_stall(p);
         else if (!request_ignores_start(r))
             p->status = ST_OUT_OF_RANGE;
         else

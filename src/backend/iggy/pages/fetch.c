@@ -3,6 +3,7 @@
  * names the incarnation of each partition, so the server refuses it for a topic that was recreated.
  * The response has a section only for a partition that was read or refused.
  */
+#include "backend/iggy/core/stalls.h"
 #include "backend/iggy/pages/page_loop.h"
 #include "backend/iggy/pages/page_request.h"
 #include "base/clock.h"
@@ -52,6 +53,9 @@ static void part_refuse(struct request_part *p, uint32_t code, enum status st) {
     else
         p->is_outdated = code == IGGY_ERR_HISTORY_UNAVAILABLE || code == IGGY_ERR_NOT_PRIMARY ||
                          code == IGGY_ERR_PARTITION_HISTORY_CHANGED;
+
+    if (code != 0 && (st == ST_REFUSED || st == ST_IO))
+        stall_report(r->metadata->topic, (uint32_t)p->partition, p->offset, iggy_error_name(code));
     request_part_fail(p, st);
 }
 

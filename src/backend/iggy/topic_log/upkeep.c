@@ -10,6 +10,7 @@
  */
 #include "backend/iggy/topic_log/topic_log_impl.h"
 
+#include "backend/iggy/core/stalls.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/random.h"
@@ -294,7 +295,11 @@ static void trim_on_first(struct op *op) {
     struct log_upkeep *u = &log->upkeep;
     struct message_page page;
     struct page_head head;
-    const bool has_head = !poll_result(&u->poll, &page) && page_head(&page, &head);
+    const enum status st = poll_result(&u->poll, &page);
+    const bool has_head = !st && page_head(&page, &head);
+    if (!st && !has_head)
+        stall_note(&u->poll, 0);
+
     iggy_request_release(&u->poll.request);
     if (!has_head) {
         upkeep_fail(log);
