@@ -40,6 +40,9 @@ void iggy_backend_load_settings(struct backend *b);
 enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
                               char reason_out[512]) MUST_USE;
 
+/* With has_cluster_log: whether that log is gone, so that the gateway needs a restart (G-63). Any thread. */
+bool iggy_backend_has_lost_log(struct backend *b);
+
 /*
  * Once after a successful join: release all slots and leave the list. Blocks for at most 4 s; 21 s while the
  * last gateway flushes the mirror of offsets.

@@ -112,6 +112,7 @@ static enum status log_in(struct start *s) {
 static void set_cluster(struct start *s, const struct iggy_stream *stream) {
     struct uuid *cluster = &s->bridge->cluster;
     uint8_t in[12];
+    s->bridge->stream_created_us = stream->created_at_us;
     memcpy(cluster->b, s->server.cluster.b, sizeof cluster->b);
     if (!iggy_u128_is_zero(&s->server.cluster))
         return;

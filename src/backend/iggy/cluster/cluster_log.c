@@ -253,6 +253,7 @@ static void log_on_step(struct op *op) {
 
     check_pause(log, now_ms);
     check_reach(log);
+    log_check_loss(log, now_ms);
     cluster_raise_epoch(log->state, atomic_load(&log->epoch_min));
     while (cluster_next(log->state, now_ms, &request))
         log_request_start(log, &request);

@@ -27,9 +27,10 @@ enum status cluster_log_join(struct cluster_log *log, const struct iggy_membersh
                              char reason_out[512]) MUST_USE;
 void cluster_log_leave(struct cluster_log *log);
 
-/* Whether Iggy has confirmed this gateway's place in the list lately. Any thread, as the next two. */
+/* Whether Iggy has confirmed this gateway's place in the list lately. Any thread, as the next three. */
 bool cluster_log_has_lease(const struct cluster_log *log);
 bool cluster_log_is_standby(const struct cluster_log *log); /* as cluster_is_standby */
+bool cluster_log_is_gone(const struct cluster_log *log);    /* as iggy_backend_has_lost_log */
 void cluster_log_write_metrics(const struct cluster_log *log, FILE *to);
 
 /*

@@ -5,6 +5,7 @@
  *   cluster_log.c   start, stop, and the steps and events of the machine
  *   requests.c      appends and polls
  *   coordination.c  struct coordination: members of groups, and what other loops read
+ *   loss.c          /live: whether the topic is gone
  *   health.c        /ready and metrics
  */
 #ifndef BACKEND_IGGY_LOG_IMPL_H
@@ -45,6 +46,17 @@ struct log_metrics {
     struct histogram loads, appends;
 };
 
+/* The lookups of loss.c. One is under way at a time. */
+struct log_loss {
+    _Atomic bool is_gone; /* read by any thread */
+    bool is_suspected;    /* the lease has ended since Iggy last showed the topic */
+    int64_t misses_count; /* lookups in a row that have found no topic */
+    int64_t due_ms;       /* of the next lookup; INT64_MAX: one is under way */
+    struct iggy_topic_req topic;
+    struct iggy_stream_req stream;
+    struct iggy_request request;
+};
+
 struct cluster_log {
     struct bridge_loop *loop;
     struct cluster_state *state; /* owned; NULL before the join and after the stop */
@@ -59,6 +71,7 @@ struct cluster_log {
     _Atomic int64_t step_due_ms;    /* without a step until then, the process stands still; 0: no steps */
     _Atomic int64_t awake_ms;       /* shortly after the end of the last such pause */
     struct log_metrics metrics;
+    struct log_loss loss;
 
     /* The main thread waits for `join` and `leave`, which end once each. */
     struct iggy_membership membership; /* the listeners are valid only during the join */
@@ -96,6 +109,11 @@ void cluster_log_wake(struct cluster_log *log);
 
 /* Starts the request, and passes its answer to the machine later. */
 void log_request_start(struct cluster_log *log, const struct cluster_request *request);
+
+/* ---- loss.c ---- */
+
+/* In each step: looks the topic up if the lease has ended, at most once a second. */
+void log_check_loss(struct cluster_log *log, int64_t now_ms);
 
 /* ---- coordination.c ---- */
 

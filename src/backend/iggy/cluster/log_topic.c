@@ -78,7 +78,7 @@ static bool keeps_records(const struct topic_facts *f) {
            (f->max_topic_size == 0 || f->max_topic_size / CLUSTER_PARTITIONS >= CLUSTER_RETAINED_BYTES);
 }
 
-enum status log_topic_find(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
+enum status log_topic_find(struct bridge *b, struct blocking *server, int64_t deadline_ms,
                            char reason_out[LOG_REASON_BYTES]) {
     struct topic_facts facts = {.partitions_count = 0};
     char stream[META_STREAM_BYTES];
@@ -103,6 +103,8 @@ enum status log_topic_find(const struct bridge *b, struct blocking *server, int6
                  stream, CLUSTER_PARTITIONS, CLUSTER_PARTITIONS * (CLUSTER_RETAINED_BYTES >> 20));
         return ST_INVALID;
     }
+
+    b->log_created_us = facts.created_us;
     if (topic_lacks_failover(b, facts.replicas_count))
         log_line(LOG_WARN, "cluster",
                  "the cluster log has too few replicas; the failure of one Iggy node can stop all groups",

@@ -9,10 +9,11 @@
 
 /*
  * Creates the topic if it does not exist, and checks that it keeps its records long enough. Blocks.
+ * Sets b->log_created_us.
  * reason_out  on failure: one sentence for the operator
  * ST_UNAVAILABLE, ST_TIMED_OUT: a later call may succeed; ST_INVALID: the topic's settings; ST_DENIED ...
  */
-enum status log_topic_find(const struct bridge *b, struct blocking *server, int64_t deadline_ms,
+enum status log_topic_find(struct bridge *b, struct blocking *server, int64_t deadline_ms,
                            char reason_out[LOG_REASON_BYTES]) MUST_USE;
 
 /*
