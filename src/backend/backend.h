@@ -495,6 +495,7 @@ struct backend_ops {
     struct backend_group_settings (*group_settings)(struct backend *b, struct str group);
     enum status (*configured_groups)(struct backend *b, struct arena *a, struct str **out,
                                      int32_t *count_out);
+    void (*producer_issued)(struct backend *b, int64_t id);
     void (*write_metrics)(const struct backend *b, const struct access_user *user, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
     const char *(*iggy_protocol)(struct backend *b);
@@ -552,6 +553,11 @@ static inline enum status backend_configured_groups(struct backend *b, struct ar
                                                     int32_t *count_out) {
     *count_out = 0;
     return b->ops->configured_groups ? b->ops->configured_groups(b, a, out, count_out) : ST_OK;
+}
+/* A client is about to get this new producer id, so no earlier batch has it (G-41). On a loop. */
+static inline void backend_producer_issued(struct backend *b, int64_t id) {
+    if (b->ops->producer_issued)
+        b->ops->producer_issued(b, id);
 }
 /* Write the metrics of this kind of backend (base/metrics.h). */
 static inline void backend_write_metrics(const struct backend *b, const struct access_user *user, FILE *to) {

@@ -16,7 +16,6 @@ struct sequence_gap {
     uint32_t retried; /* that of the batch with which the latest retries have begun */
     uint8_t retries;  /* how many those are, since the first missing batch has failed */
     bool is_final;    /* the refusal of the first missing batch */
-    bool is_presumed; /* a single retry has made it the first, and it has not failed since */
     int64_t until_ms;
     UT_hash_handle hh;
 };
@@ -72,7 +71,7 @@ static void gap_add(struct sequence_gaps *g, const struct sequence_gap *batch) {
 static void gap_begin_at(struct sequence_gap *gap, uint32_t sequence) {
     gap->first = sequence;
     gap->retries = 0;
-    gap->is_final = gap->is_presumed = false;
+    gap->is_final = false;
 }
 
 void sequence_gaps_note(struct sequence_gaps *g, uint64_t connection, const struct backend_append_part *part,
@@ -132,9 +131,6 @@ void sequence_gaps_arrive(struct sequence_gaps *g, uint64_t connection,
     gap->retried = batch.first;
     if (is_cluster || gap->is_final || gap->retries == SEQUENCE_GAP_RETRIES)
         gap_begin_at(gap, batch.first);
-
-    /* The earlier batches may still be in flight at another gateway. */
-    gap->is_presumed = is_cluster;
 }
 
 bool sequence_gaps_before(const struct sequence_gaps *g, uint64_t connection,
@@ -163,7 +159,7 @@ bool sequence_gaps_begins_retry(const struct sequence_gaps *g, uint64_t connecti
         return false;
 
     const struct sequence_gap *gap = gap_find(g, &batch);
-    return gap && gap->epoch == batch.epoch && gap->first == batch.first && !gap->is_presumed;
+    return gap && gap->epoch == batch.epoch && gap->first == batch.first;
 }
 
 bool sequence_gaps_may_lack(const struct sequence_gaps *g, uint64_t connection,

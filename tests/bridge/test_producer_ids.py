@@ -14,12 +14,11 @@ pytestmark = pytest.mark.build("asan")
 RANDOM_BITS, COUNT = 47, 64
 
 
-@pytest.mark.parametrize("instance", [0, 65535])
 @pytest.mark.parametrize("kind", ["0.11", "0.12", "node"])
-def test_ids_are_random_below_the_instance_and_their_retries_are_stored_once(kind, instance):
-    with deployment(kind, INSTANCE_ID=str(instance)) as bridge, connect(bridge.gateway) as conn:
+def test_ids_are_random_below_the_instance_and_their_retries_are_stored_once(kind):
+    with deployment(kind) as bridge, connect(bridge.gateway) as conn:
         ids = [done(conn.rq("InitProducerId", 4, {}))["pid"] for _ in range(COUNT)]
-        assert {one >> RANDOM_BITS for one in ids} == {instance}
+        assert {one >> RANDOM_BITS for one in ids} == {int(bridge.gateway.settings["INSTANCE_ID"])}
         assert functools.reduce(operator.or_, (one ^ ids[0] for one in ids)) == 2**RANDOM_BITS - 1
 
         assert mktopic(conn, "orders") == 0

@@ -67,6 +67,7 @@ static const struct backend_ops iggy_ops = {
     .watch = iggy_watch_op,
     .offsets = iggy_offsets_op,
     .producers = iggy_producers_op,
+    .producer_issued = iggy_producer_issued_op,
     .commit = iggy_commit_op,
     .committed = iggy_committed_op,
     .groups = iggy_groups_op,
@@ -254,6 +255,10 @@ enum status iggy_backend_join(struct backend *b, const struct iggy_membership *m
     return cluster_log_join(bridge_of(b)->log, membership, reason_out);
 }
 
+bool iggy_backend_has_lost_log(struct backend *b) {
+    return cluster_log_is_gone(bridge_of(b)->log);
+}
+
 void iggy_backend_leave(struct backend *b) {
     cluster_log_leave(bridge_of(b)->log);
 }
@@ -285,6 +290,7 @@ void iggy_backend_free(struct backend *backend) {
         metadata_cache_free(l->metadata);
         listings_free(l->listings);
         feed_free(l->feed);
+        cache_release(&l->stalls);
         iggy_router_free(l->router);
     }
     group_renewal_free(b->group_renewal);

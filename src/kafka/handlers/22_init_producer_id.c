@@ -34,6 +34,7 @@ void init_producer_id_handle(struct request *r) {
         out.producer_id =
             (int64_t)((uint64_t)r->kafka->settings.instance_id << RANDOM_BITS | random >> (64 - RANDOM_BITS));
         out.producer_epoch = 0;
+        backend_producer_issued(r->kafka->settings.backend, out.producer_id);
     }
     init_producer_id_reply(r, &out);
 }

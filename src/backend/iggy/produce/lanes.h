@@ -6,7 +6,7 @@
  *   lanes.c     decides which batches are converted ahead, which leave, and which are refused
  *   convert.c   reserves memory for a batch, checks it, and turns it into Iggy's messages
  *   retries.c   keeps a batch out of the write if it is stored already, or another lane may be writing it
- *   tail_read.c reads what retries.c needs to know about the producers of a partition
+ *   tail_read.c reads what retries.c needs to know about the producers of a partition; tail_search.h chooses its polls
  *   window.c    decides how large a write is, and whether it waits for more batches
  *   send.c      joins batches into one write, and gives each its result. Without a response, retries.c
  *               looks it up
@@ -198,10 +198,6 @@ void retries_end_write(const struct producer_part *part, bool is_stored);
 void retries_look_up(struct lane *lane);
 
 /* ---- tail_read.c ---- */
-
-/* Limits of ATTEMPT_READ_TAIL: the bytes read, and the age of a page relative to the newest one. */
-#define TAIL_BYTES_MAX ((int64_t)32 << 20)
-#define TAIL_AGE_US    ((uint64_t)300 * 1000000)
 
 /*
  * With the table's lock: starts the read for a producer's verdict (G-40). It can outlast the lane, and ends

@@ -10,7 +10,6 @@
 
 #define LAST_BATCHES_MAX 5       /* Kafka's limit of max.in.flight.requests.per.connection with idempotence */
 #define NEW_END_US       1000000 /* maximum age of the known end for a new producer (G-41) */
-#define NEW_TAIL_OFFSETS 8192    /* offsets before the end that are searched for a first batch */
 
 /* A batch that the gateway has written or read. Iggy may have lost it since. */
 struct logged_batch {
@@ -28,6 +27,7 @@ struct last_batches {
     struct logged_batch all[LAST_BATCHES_MAX + 1]; /* by offset */
     int32_t count;
     int64_t sought_offset, sought_us; /* the last_offset and the start of the last ATTEMPT_READ_BATCH */
+    int64_t from_offset;              /* the end before this gateway sent the first batch; otherwise 0 */
 
     uint64_t connection; /* of the last batch that this gateway has sent, as the next three */
     int64_t term;        /* 0: it has sent none */
@@ -37,13 +37,18 @@ struct last_batches {
     bool is_fenced;        /* the producer has begun its next epoch */
     const void *writer;    /* has a write in flight; only compared. NULL: none */
     int32_t writing_count; /* batches in that write */
+
+    bool is_refused; /* the last attempt, which had the next two */
+    uint64_t refused_connection;
+    int32_t refused_sequence;
 };
 
 /* Of one partition. Zeroed is empty. */
 struct partition_tail {
-    struct range_set known;    /* the offsets that the gateway has written or read */
-    int64_t end, end_us, term; /* the result, the start and the term of the last ATTEMPT_READ_END */
-    int64_t alone_us;          /* from that end until this time, only this gateway has written */
+    struct range_set known;     /* the offsets that the gateway has written or read */
+    int64_t end, end_us, term;  /* the result, the start and the term of the last ATTEMPT_READ_END */
+    int64_t alone_us;           /* from that end until this time, only this gateway has written */
+    int64_t first_batches_from; /* no first batch is searched below this offset (G-41) */
 };
 
 /* A batch that is about to be written. */
@@ -53,13 +58,16 @@ struct batch_attempt {
     const void *writer; /* has one write in flight at a time; not NULL */
     int64_t term;       /* above 0 */
     int64_t arrived_us, now_us;
-    bool is_cluster;   /* a former leader may still be writing */
-    bool is_cut_off;   /* other gateways can write for the producer within this term */
-    bool is_crowded;   /* the gateway may have removed the producer for lack of room */
-    bool begins_retry; /* sequence_gaps_begins_retry */
-    bool is_different; /* from the batch that ATTEMPT_REPEATED has named */
+    int64_t known_end;   /* with sequence 0: the partition has at least this end; otherwise 0 */
+    bool is_issued_here; /* with sequence 0: no other process can have written for the producer */
+    bool is_cluster;     /* a former leader may still be writing */
+    bool is_cut_off;     /* other gateways can write for the producer within this term */
+    bool is_crowded;     /* the gateway may have removed the producer for lack of room */
+    bool begins_retry;   /* sequence_gaps_begins_retry */
+    bool is_different;   /* from the batch that ATTEMPT_REPEATED has named */
 
-    struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
+    struct number_range wanted; /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
+    bool is_first;              /* out: as far as the gateway has seen, so the reads may take only one page */
     struct logged_batch repeated; /* out, with ATTEMPT_REPEATED */
     int64_t end;                  /* private, at first 0: later messages do not prolong the reads */
 };
@@ -90,8 +98,8 @@ enum attempt_verdict last_batches_judge(const struct last_batches *l, const stru
 enum attempt_verdict last_batches_look_up(const struct last_batches *l, const struct partition_tail *t,
                                           struct batch_attempt *a, int64_t from_offset) MUST_USE;
 
-/* The caller follows ATTEMPT_WRITE. It calls last_batches_end later. */
-void last_batches_begin(struct last_batches *l, const struct batch_attempt *a);
+/* The caller follows this verdict. After ATTEMPT_WRITE, it calls last_batches_end. */
+void last_batches_begin(struct last_batches *l, const struct batch_attempt *a, enum attempt_verdict verdict);
 
 /* The batch is no longer in flight. base_offset -1: unknown, or not stored. */
 void last_batches_end(struct last_batches *l, struct partition_tail *t, const struct batch_attempt *a,

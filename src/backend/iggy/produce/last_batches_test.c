@@ -25,7 +25,7 @@ static void model_read(int gateway, const struct batch_attempt *a, enum attempt_
     m.now_us++;
 
     if (kind == ATTEMPT_READ_END) {
-        *t = (struct partition_tail){t->known, (int64_t)m.count * 2, m.now_us, a->term, 0};
+        *t = (struct partition_tail){t->known, (int64_t)m.count * 2, m.now_us, a->term, 0, 0};
         return;
     }
     if (kind == ATTEMPT_READ_BATCH) {
@@ -50,8 +50,8 @@ static enum attempt_verdict model_judge(int gateway, struct batch_attempt *a, bo
     while ((verdict = last_batches_judge(&m.last[gateway], &m.tail[gateway], a)) > ATTEMPT_WAIT && !joins)
         model_read(gateway, a, verdict);
 
-    if (verdict == ATTEMPT_WRITE)
-        last_batches_begin(&m.last[gateway], a);
+    if (verdict == ATTEMPT_WRITE || !joins)
+        last_batches_begin(&m.last[gateway], a, verdict);
     return verdict;
 }
 
@@ -90,6 +90,19 @@ TEST(steady_writes_and_new_producers_read_nothing) {
     CHECK_EQ(offer(0, 1, 2), ATTEMPT_WRITE);
     m.last[0] = (struct last_batches){0};
     CHECK_EQ(offer(0, 2, 0), ATTEMPT_WRITE);
+    CHECK_EQ(m.reads_count, 1);
+}
+
+TEST(the_retry_of_a_failed_first_batch_is_not_searched_among_older_messages) { /* G-41 */
+    m = (struct model_log){.count = 20};
+    struct batch_attempt a = attempt_of(1, 0, &m);
+    a.known_end = 40;
+    a.is_issued_here = true;
+    CHECK_EQ(model_judge(0, &a, false), ATTEMPT_WRITE);
+    CHECK_EQ(m.reads_count, 0);
+
+    last_batches_end(&m.last[0], &m.tail[0], &a, false, -1);
+    CHECK_EQ(offer_again(0), ATTEMPT_WRITE);
     CHECK_EQ(m.reads_count, 1);
 }
 
@@ -144,8 +157,11 @@ TEST(a_gap_is_refused_until_the_producer_repeats_it_first) {
     begin_with_one_batch();
     CHECK_EQ(offer(0, 1, 4), ATTEMPT_REFUSED);
     CHECK_EQ(offer(0, 1, 0), ATTEMPT_REPEATED);
-    CHECK_EQ(offer(0, 1, 4), ATTEMPT_REFUSED);
+    CHECK_EQ(offer_again(4), ATTEMPT_REFUSED);
     CHECK_EQ(offer_again(4), ATTEMPT_WRITE);
+
+    CHECK_EQ(offer(0, 2, 8), ATTEMPT_REFUSED);
+    CHECK_EQ(offer(0, 3, 8), ATTEMPT_REFUSED);
 }
 
 TEST(a_batch_of_a_former_epoch_is_refused_once) {
@@ -227,6 +243,7 @@ static void model_begin(struct model_connection *c) {
     if (verdict == ATTEMPT_WRITE) {
         c->writing++;
     } else if (verdict == ATTEMPT_REPEATED && !joins) {
+        c->has_failed = false;
         if (a.repeated.last_offset / 2 != c->next++)
             fail_msg("seed %u: a retry gets the offset of another batch", h.seed);
     } else if (verdict == ATTEMPT_REFUSED && !joins) {

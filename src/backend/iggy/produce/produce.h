@@ -7,4 +7,5 @@
 /* As in backend.h. */
 void iggy_append_op(struct backend *b, struct backend_append *a);
 void iggy_producers_op(struct backend *b, struct backend_producers *call);
+void iggy_producer_issued_op(struct backend *b, int64_t id);
 #endif

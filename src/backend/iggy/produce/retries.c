@@ -7,7 +7,9 @@
  *                   '----------------------- lane_on_waited <-'
  */
 #include "backend/coordination.h"
+#include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/produce/lanes.h"
+#include "backend/iggy/produce/produce.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "mapping/message_id.h"
@@ -64,13 +66,36 @@ void retries_prepare(struct conversion *c) {
     c->attempt =
         (struct batch_attempt){batch.base_sequence, batch.records_count, part->call->append->connection,
                                part->lane, .arrived_us = part->call->arrived_us};
+    if (batch.base_sequence == 0)
+        c->attempt.known_end =
+            ends_get(part->lane->producer->loop->bridge->ends, part->metadata, part->lane->partition).offset;
+}
+
+static struct gateways gateways_of(struct bridge *b) {
+    return b->log ? b->base.coordination->gateways(b->base.coordination) : (struct gateways){0};
+}
+
+static int64_t term_of(const struct gateways *live) {
+    return (int64_t)(uint32_t)live->epoch + 1;
+}
+
+/* Beside other gateways the id proves nothing, because each of them takes writes for any partition. */
+void iggy_producer_issued_op(struct backend *backend, int64_t id) {
+    struct bridge *b = bridge_of(backend);
+    const struct gateways live = gateways_of(b);
+    const bool is_alone = live.count + live.standby_count == 1 && live.all[0].node_id == b->settings.node_id;
+    if (b->log && !(is_alone && live.has_epochs))
+        return;
+
+    pthread_mutex_lock(&b->seen_producers->lock);
+    seen_issue(b->seen_producers, id, term_of(&live));
+    pthread_mutex_unlock(&b->seen_producers->lock);
 }
 
 static void attempt_set_term(struct batch_attempt *a, const struct lane *lane) {
     struct bridge *b = lane->producer->loop->bridge;
-    const struct gateways live =
-        b->log ? b->base.coordination->gateways(b->base.coordination) : (struct gateways){0};
-    a->term = (int64_t)(uint32_t)live.epoch + 1;
+    const struct gateways live = gateways_of(b);
+    a->term = term_of(&live);
     a->is_cluster = b->log;
     a->is_cut_off = live.is_cut_off;
     a->now_us = clock_us();
@@ -117,6 +142,8 @@ static enum attempt_verdict part_begin(struct producer_part *part, bool joins) {
     pthread_mutex_lock(&seen_of(lane)->lock);
     struct seen_row *row = lane_has_row(lane) ? row_of(lane, c->producer_key) : NULL;
     c->attempt.is_crowded = c->attempt.now_us / 1000 < seen_of(lane)->crowded_until_ms;
+    c->attempt.is_issued_here =
+        c->attempt.sequence == 0 && seen_was_issued(seen_of(lane), c->producer.id, c->attempt.term);
     const enum attempt_verdict verdict =
         row ? last_batches_judge(&row->last, &lane->row->tail, &c->attempt) : ATTEMPT_WRITE;
 
@@ -127,8 +154,9 @@ static enum attempt_verdict part_begin(struct producer_part *part, bool joins) {
             former->last.is_fenced = true;
         c->row = row;
         row->uses_count++;
-        last_batches_begin(&row->last, &c->attempt);
     }
+    if (row && (verdict == ATTEMPT_WRITE || !joins))
+        last_batches_begin(&row->last, &c->attempt, verdict);
 
     if (verdict >= ATTEMPT_WAIT && !joins)
         lane_wait(lane, row, &c->attempt, verdict);

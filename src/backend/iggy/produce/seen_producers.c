@@ -89,6 +89,22 @@ struct seen_row *seen_take(struct seen_producers *s, struct seen_key key, int64_
     return row;
 }
 
+void seen_issue(struct seen_producers *s, int64_t id, int64_t term) {
+    assert(id >= 0 && term > 0);
+    if (s->issued_term != term)
+        s->issued_count = 0;
+
+    s->issued_term = term;
+    s->issued_ids[s->issued_count++ % ISSUED_IDS_MAX] = id;
+}
+
+bool seen_was_issued(const struct seen_producers *s, int64_t id, int64_t term) {
+    for (int64_t age = 1; age <= s->issued_count && age <= ISSUED_IDS_MAX; age++)
+        if (s->issued_ids[(s->issued_count - age) % ISSUED_IDS_MAX] == id)
+            return s->issued_term == term;
+    return false;
+}
+
 void seen_wake(struct seen_row *partition, enum status st) {
     assert(partition->key.producer == 0);
     for (struct link *l; (l = list_pop_head(&partition->waits));)

@@ -16,6 +16,8 @@
 #define SEEN_PRODUCERS_MAX 32768
 #define SEEN_ACTIVE_MS     ((int64_t)300 * 1000)
 
+#define ISSUED_IDS_MAX 4096 /* at the limit, a new id replaces the oldest */
+
 struct seen_key {
     uint64_t partition; /* seen_partition_key */
     uint64_t producer;  /* as in mapping/message_id.h; 0: the row of the partition itself */
@@ -42,6 +44,7 @@ struct seen_row {
         struct {
             struct partition_tail tail;
             struct link waits;
+            int64_t message_bytes; /* page_message_bytes of the last page that was read; 0: none */
             int32_t lookups_count; /* of writes without a result */
             bool is_reading;
             bool is_unsettled; /* a write without a result may still land */
@@ -54,6 +57,10 @@ struct seen_producers {
     struct sorted rows;       /* struct seen_row *, by key; owned */
     struct link recent;       /* the longest inactive first */
     int64_t crowded_until_ms; /* until then, the table may lack a producer that is active */
+
+    /* The producer ids that this process has issued in one term, as a ring. */
+    int64_t issued_ids[ISSUED_IDS_MAX];
+    int64_t issued_count, issued_term;
 };
 
 enum status seen_producers_new(struct seen_producers **out) MUST_USE; /* ST_NO_MEMORY */
@@ -66,6 +73,10 @@ struct seen_row *seen_find(const struct seen_producers *s, struct seen_key key);
 
 /* Finds or adds a row. Only one for a write replaces an active row. NULL: no room, or no memory. */
 struct seen_row *seen_take(struct seen_producers *s, struct seen_key key, int64_t now_ms, bool is_write);
+
+/* Adds a new producer id. Those of other terms are removed. */
+void seen_issue(struct seen_producers *s, int64_t id, int64_t term);
+bool seen_was_issued(const struct seen_producers *s, int64_t id, int64_t term);
 
 /* Ends the waits of a partition's row. */
 void seen_wake(struct seen_row *partition, enum status st);

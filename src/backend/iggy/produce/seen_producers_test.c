@@ -18,6 +18,19 @@ static struct seen_producers *full_table(void) {
     return s;
 }
 
+TEST(an_issued_id_counts_only_in_its_term_and_among_the_newest) { /* G-41 */
+    struct seen_producers *s = NULL;
+    CHECK_EQ(seen_producers_new(&s), ST_OK);
+    for (int64_t id = 0; id <= ISSUED_IDS_MAX; id++)
+        seen_issue(s, id, 1);
+    CHECK(seen_was_issued(s, 1, 1) && seen_was_issued(s, ISSUED_IDS_MAX, 1));
+    CHECK(!seen_was_issued(s, 0, 1) && !seen_was_issued(s, 1, 2));
+
+    seen_issue(s, 0, 2);
+    CHECK(seen_was_issued(s, 0, 2) && !seen_was_issued(s, 1, 2));
+    seen_producers_free(s);
+}
+
 TEST(the_longest_inactive_producer_without_a_write_is_removed_at_the_limit) {
     struct seen_producers *s = full_table();
     seen_find(s, key_of(1))->uses_count++;

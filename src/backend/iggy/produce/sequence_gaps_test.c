@@ -92,18 +92,6 @@ TEST(only_the_first_refused_batch_of_a_connection_begins_a_retry) { /* D1-49, G-
     close_gaps();
 }
 
-TEST(in_a_cluster_a_batch_that_has_only_waited_for_an_earlier_one_must_be_refused_itself) {
-    struct sequence_gaps *g = open_gaps();
-    is_cluster = true;
-    CHECK(!fails(g, 20));
-    CHECK(fails(g, 30));
-
-    CHECK(!begins_retry(g, 1, 30));
-    note(g, 30, false);
-    CHECK(begins_retry(g, 1, 30));
-    close_gaps();
-}
-
 TEST(retries_that_begin_with_the_same_later_batch_end_the_wait_for_that_batch_only) {
     struct sequence_gaps *g = open_gaps();
     CHECK(!fails(g, 10));

@@ -1,5 +1,6 @@
 /* G-28, G-40 */
 #include "backend/iggy/produce/lanes.h"
+#include "backend/iggy/produce/tail_search.h"
 #include "backend/iggy/testing/bridge_rig_test.h"
 #include "backend/iggy/testing/fake_log_test.h"
 #include "base/clock.h"
@@ -279,16 +280,39 @@ TEST(the_search_ends_at_the_start_that_retention_has_left) {
     rig_close(&rig);
 }
 
-TEST(a_first_batch_is_found_behind_messages_that_are_smaller_than_the_average) {
+TEST(a_first_batch_is_found_in_the_last_page) { /* G-41 */
     open_with_topic();
-    claim_large_messages();
-    attempt(0, 1);
+    attempt(0, 0);
     for (int i = 0; i < 10; i++)
         CHECK_EQ(append_run(&rig, "t", rig_batch(&rig, (struct batch_want){0})), ST_OK);
 
     rig_run(&rig, replace_table, NULL);
-    attempt(0, 1);
+    attempt(0, 0);
     rig_close(&rig);
+}
+
+TEST(a_retry_is_found_despite_short_pages_a_false_end_or_a_corrupt_batch) {
+    enum { SHORT_PAGES, FALSE_END, CORRUPT_BEFORE, CORRUPT_AFTER, CASES };
+    for (int fault = 0; fault < CASES; fault++) {
+        open_with_topic();
+        for (int32_t batch = 0; batch < 2; batch++) {
+            attempt(batch * RECORDS, (int64_t)batch * 20);
+            fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 20 - RECORDS});
+        }
+        rig_run(&rig, replace_table, NULL);
+
+        if (fault == SHORT_PAGES)
+            fake_shorten_pages(&rig.server, 4);
+        else if (fault == FALSE_END)
+            fake_raise_end(&rig.server, "t", 0, 5);
+        else
+            fake_corrupt(&rig.server, "t", 0, fault == CORRUPT_BEFORE ? 10 : 30, true);
+
+        const int polls = fake_seen(&rig.server, IGGY_CMD_poll_messages);
+        attempt(RECORDS, 20);
+        CHECK(fake_seen(&rig.server, IGGY_CMD_poll_messages) - polls < 50);
+        rig_close(&rig);
+    }
 }
 
 TEST(a_failed_read_for_a_new_producer_hides_no_other_one) {
