@@ -56,10 +56,11 @@ class Application:
         self.groups, self.errors = {}, collections.Counter()
         self.ack_times = []  # monotonic
         self.listeners = []
+        self.old_ends = {}  # by partition: the records before are not the producer's, and groups begin behind them
 
     def _group(self, name, protocol):
         if name not in self.groups:
-            self.ledger.add_reader(name)
+            self.ledger.add_reader(name, ends=self.old_ends)
             self.groups = self.groups | {name: Group(name, protocol)}  # other threads iterate
         return self.groups[name]
 
@@ -116,7 +117,7 @@ class Application:
     def check_logs(self, address):
         def records(partition):
             log = read_log(address, self.topic, partition, self.ledger.ends.get(partition, 0))
-            return [(offset, self._record(value)) for offset, value in log]
+            return [(offset, self._record(value)) for offset, value in log if offset >= self.old_ends.get(partition, 0)]
 
         self.ledger.check_logs(records)
 

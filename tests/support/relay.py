@@ -39,14 +39,19 @@ def naming_nodes(name: str) -> Callable[[socket.socket], Iterator[bytes]]:
     return lambda source: (frame.replace(b"127.0.0.1", name.encode()) for frame in _frames(source))
 
 
-def delayed(source: socket.socket, seconds: float, extra: Callable[[], float] = lambda: 0) -> Iterator[bytes]:
+def delayed(
+    source: socket.socket,
+    seconds: float,
+    extra: Callable[[], float] = lambda: 0,
+    split: Callable[[socket.socket], Iterator[bytes]] = _pieces,
+) -> Iterator[bytes]:
     """For Relay: yields each piece so long after its arrival, so the delays of several pieces overlap.
-    extra: returns further seconds for a piece that arrives now."""
+    extra: returns further seconds for a piece that arrives now. split: reads the pieces."""
     arrivals: queue.SimpleQueue[tuple[float, bytes] | None] = queue.SimpleQueue()
 
     def receive() -> None:
         with contextlib.suppress(OSError):
-            for piece in _pieces(source):
+            for piece in split(source):
                 arrivals.put((time.monotonic() + extra(), piece))
         arrivals.put(None)
 
@@ -85,12 +90,17 @@ class Relay:
                         self._join(client, target)
                         return
 
+    def _streams(self, client, target):
+        """The requests and the replies of one connection."""
+        return self.requests(client), self.replies(target)
+
     def _join(self, client, target):
         self.sockets.update((client, target))
         if not self.refuses:
-            back = threading.Thread(target=self._pump, args=(self.replies(target), client), daemon=True)
+            requests, replies = self._streams(client, target)
+            back = threading.Thread(target=self._pump, args=(replies, client), daemon=True)
             back.start()
-            self._pump(self.requests(client), target)
+            self._pump(requests, target)
             back.join()
         self.sockets.difference_update((client, target))
 

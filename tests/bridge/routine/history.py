@@ -8,18 +8,19 @@ import time
 from tests.bridge.cluster.faults.blows import EXTRA
 from tests.bridge.cluster.faults.ordeal import deck
 from tests.bridge.kinds import protocol_of
+from tests.bridge.routine import old_data
+from tests.bridge.routine.progress import ClientRelays, IggyRelay, Progress
 from tests.bridge.routine.timeline import Timeline
 from tests.support.application import PATIENCE, flow
 from tests.support.deployment import deployment
 from tests.support.kafka_cluster import KafkaCluster
-from tests.support.kwire import Conn
 from tests.support.ledger import AT_LEAST_ONCE, GAP, REREAD, Ledger
 from tests.support.relay import Distance
 from tests.support.standin import Standin
 from tests.support.steady import IDEMPOTENT, Steady
 from tests.support.wait import wait_until
 
-CLIENTS = ("java", "java-3.9", "franz-go", "librdkafka-idempotent", "librdkafka")
+CLIENTS = ("java", "java-3.9", "franz-go", "sarama-idempotent", "librdkafka-idempotent", "librdkafka")
 PARTITIONS = 6
 PAUSE_SECONDS = 0.005  # between two records of a client, so at 20 ms a write is always in flight
 DOWN_SECONDS_MAX = 3
@@ -47,8 +48,8 @@ def hold(server, seconds):
 class Gateway:
     """The events of one gateway without CLUSTER. Each returns when all servers run again."""
 
-    def __init__(self, servers, chance, note):
-        self.servers, self.chance, self.note = servers, chance, note
+    def __init__(self, servers, relays, chance, note):
+        self.servers, self.relays, self.chance, self.note = servers, relays, chance, note
         self.events = [self.restart_gateway, self.kill_gateway, self.restart_iggy, self.kill_iggy]
 
     def settle(self):
@@ -124,18 +125,28 @@ class Gateway:
             relay.mend()
 
 
+class Embedded(Gateway):
+    """A broker with the embedded log has the events of a gateway, and no Iggy."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.events = [self.restart_gateway, self.kill_gateway]
+
+
 class Cluster(Gateway):
     """Three gateways with CLUSTER=on."""
 
-    def __init__(self, servers, chance, note):
-        super().__init__(servers, chance, note)
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
         self.events.append(self.add_and_remove_gateway)
 
     def settle(self):
         self.servers.settle(PATIENCE)
 
     def add_and_remove_gateway(self, go_on):
-        self.servers.add(EXTRA).start()
+        gateway = self.servers.add(EXTRA)
+        self.relays.add(gateway.bootstrap)
+        gateway.start()
         go_on()
         self.servers.stop(EXTRA)
         del self.servers.nodes[EXTRA]
@@ -144,8 +155,8 @@ class Cluster(Gateway):
 class Control(Gateway):
     """Three brokers of Apache Kafka."""
 
-    def __init__(self, servers, chance, note):
-        super().__init__(servers, chance, note)
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
         self.events = [self.restart_broker, self.kill_broker, self.remove_and_add_broker]
 
     def settle(self):
@@ -168,19 +179,16 @@ class Control(Gateway):
         self.servers.elect_preferred()
 
 
-def create_topic(name, bootstrap):
-    with Conn(bootstrap.split(",")[0]) as conn:
-        creation = {"topics": [{"name": name, "n": PARTITIONS, "rf": -1}], "timeout": 60_000}
-        assert conn.rq("CreateTopics", 4, creation)["topics"][0]["err"] == 0
-
-
 def start_client(name, bootstrap, folder, has_gaps):
     """has_gaps: a kill can leave unused offsets. The ledger still finds each record that a group skips."""
     library = name.removesuffix("-idempotent")
     is_idempotent = library != name or name.startswith(IDEMPOTENT)
     ledger = Ledger(REREAD, *(() if is_idempotent else AT_LEAST_ONCE), *([GAP] if has_gaps else []))
     variables = {"IDEMPOTENT": "1"} if library != name else {}
-    return Steady(library, bootstrap, folder, PARTITIONS, PAUSE_SECONDS, ledger, name, variables)
+
+    client = Steady(library, bootstrap, folder, PARTITIONS, PAUSE_SECONDS, ledger, name, variables)
+    client.old_ends = old_data.ENDS
+    return client
 
 
 def catch_up(client):
@@ -193,35 +201,57 @@ def catch_up(client):
     )
 
 
-def servers_of(kind, folder, is_cluster, round_trip_ms):
+def create_topics(run, names):
+    """Our brokers then start again, so that they have seen none of the old records."""
+    for name in names:
+        old_data.create_topic(run.servers.bootstrap, name, PARTITIONS, f"{name}-readers")
+
+    for broker in [] if isinstance(run, Control) else run.servers.brokers:
+        assert broker.stop() == 0
+        broker.start()
+    run.settle()
+
+
+def check_first_reads(servers, topics_count):
+    """New producers and groups need no old record. A gateway may still read one page of each partition."""
+    if isinstance(relay := getattr(servers, "proxy", None), IggyRelay):
+        stored_count = topics_count * sum(old_data.ENDS.values())
+        print(f"{len(relay.old_records)} of {stored_count} old records were read")
+        assert len(relay.old_records) < stored_count / 2
+
+
+def servers_of(kind, folder, is_cluster, between):
     if kind == "kafka":
         return KafkaCluster(folder), Control
+    if kind == "embedded":
+        return deployment(kind, folder, AUTO_CREATE_TOPICS=None), Embedded
 
-    between = (lambda address: Distance(address, round_trip_ms / 1000)) if round_trip_ms else None
     settings = {"between": between, "crash_rules": kind in WITH_CRASH_RULES, "AUTO_CREATE_TOPICS": None}
     servers = deployment(kind, folder, gateways=3 if is_cluster else None, **settings)
     return servers, Cluster if is_cluster else Gateway
 
 
-def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=()):
-    """So many events. kind: a single Iggy server that Bridge knows, or "kafka". only: the names of the events,
-    instead of all short ones."""
+def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=(), has_short_pages=False):
+    """So many events. kind: a single Iggy server that Bridge knows, "embedded" or "kafka". only: the names of the
+    events, instead of all short ones. round_trip_ms: of the relays of progress.py; with 0 there are none."""
     timeline = Timeline(folder)
     timeline.note(f"--seed={seed}; logs and data: {folder}")
     chance, counts = random.Random(seed), collections.Counter()
-    servers, make = servers_of(kind, folder, is_cluster, round_trip_ms)
+    progress, seconds = Progress(), round_trip_ms / 1000
+    between = (lambda address: IggyRelay(address, seconds, progress, has_short_pages)) if seconds else None
+    servers, make = servers_of(kind, folder, is_cluster, between)
 
     with servers, contextlib.ExitStack() as stack:
-        run, bootstrap = make(servers, chance, timeline.note), servers.bootstrap
+        relays = stack.enter_context(contextlib.closing(ClientRelays(servers.bootstrap, seconds, progress)))
+        run, bootstrap = make(servers, relays, chance, timeline.note), servers.bootstrap
         events = [getattr(run, name) for name in only] or run.events
-        for name in names:
-            create_topic(name, bootstrap)
+        create_topics(run, names)
         if kind in WITH_CRASH_RULES:
             servers.kill_iggy()  # later kills meet no empty partition
 
         has_gaps = protocol_of(kind) == "0.11"
-        clients = [stack.enter_context(start_client(name, bootstrap, folder, has_gaps)) for name in names]
-        stack.callback(lambda: print(dict(counts), *clients, sep="\n"))
+        clients = [stack.enter_context(start_client(name, relays.bootstrap, folder, has_gaps)) for name in names]
+        stack.callback(lambda: print(dict(counts), f"most repeats: {dict(progress.highest)}", *clients, sep="\n"))
         stack.callback(timeline.explain, clients)
         for client in clients:
             client.join(f"{client.topic}-readers", "classic")
@@ -229,11 +259,13 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
         def go_on():
             timeline.note("  the servers run")
             run.settle()
-            for client in clients:
-                catch_up(client)
-            flow(clients, f"after {dict(counts)}")
+            with progress.judged([client.ledger for client in clients]):
+                for client in clients:
+                    catch_up(client)
+                flow(clients, f"after {dict(counts)}")
 
         go_on()
+        check_first_reads(servers, len(names))
         for event, _ in zip(deck(chance, events), range(count), strict=False):
             timeline.begin(event.__name__, clients)
             counts[event.__name__] += 1

@@ -13,6 +13,8 @@ SIZES = [pytest.param(kind, 8, marks=pytest.mark.release) for kind in ("0.11", "
 SIZES += [pytest.param("apache", 25, marks=pytest.mark.apache)]
 
 IDEMPOTENT_CLIENTS = "java", "franz-go", "librdkafka-idempotent"
+QUICK_CLIENTS = "franz-go", "sarama-idempotent", "librdkafka-idempotent"  # the start of Java takes longer than an event
+KILLS = {"round_trip_ms": 20, "only": ["kill_gateway"]}
 LONG_SETTINGS = [pytest.param(*one, marks=pytest.mark.release) for one in [("0.11", 0), ("0.11", 20), ("0.12", 20)]]
 LONG_SETTINGS += [pytest.param("apache", round_trip_ms, marks=pytest.mark.apache) for round_trip_ms in (0, 20)]
 
@@ -22,8 +24,23 @@ def test_each_event_once(tmp_path):
 
 
 def test_kills_of_a_single_gateway(tmp_path):
-    names = "franz-go", "librdkafka-idempotent"  # the start of Java would take most of the time
-    play("0.11", tmp_path, effort.seed(1), 2, is_cluster=False, round_trip_ms=20, names=names, only=["kill_gateway"])
+    play("0.11", tmp_path, effort.seed(1), 2, is_cluster=False, names=QUICK_CLIENTS, has_short_pages=True, **KILLS)
+
+
+def test_kills_of_the_embedded_log(tmp_path):
+    play("embedded", tmp_path, effort.seed(1), 4, names=QUICK_CLIENTS, **KILLS)
+
+
+@pytest.mark.parametrize(
+    ("kind", "gateways", "count"),
+    [
+        pytest.param("embedded", "single", 100, marks=pytest.mark.release("storage")),
+        pytest.param("apache", "single", 50, marks=pytest.mark.apache),
+        pytest.param("apache", "cluster", 50, marks=pytest.mark.apache),
+    ],
+)
+def test_many_kills(kind, gateways, count, tmp_path):
+    play(kind, tmp_path, effort.seed(), count, is_cluster=gateways == "cluster", names=("java", *QUICK_CLIENTS), **KILLS)
 
 
 @pytest.mark.parametrize("gateways", ["cluster", "single"])
@@ -43,6 +60,11 @@ def test_many_events(kind, count, gateways, round_trip_ms, tmp_path):
     play(kind, tmp_path, effort.seed(), count, is_cluster=gateways == "cluster", round_trip_ms=round_trip_ms)
 
 
+@pytest.mark.release("storage")
+def test_many_events_on_the_embedded_log(tmp_path):
+    play("embedded", tmp_path, effort.seed(), 8, round_trip_ms=2)
+
+
 @pytest.mark.release
 @pytest.mark.parametrize("gateways", ["cluster", "single"])
 def test_many_events_on_the_stand_in(gateways, tmp_path):
@@ -52,4 +74,4 @@ def test_many_events_on_the_stand_in(gateways, tmp_path):
 @pytest.mark.release
 @pytest.mark.build(None)
 def test_kafka_passes_the_same_checks(tmp_path):
-    play("kafka", tmp_path, effort.seed(), 8)
+    play("kafka", tmp_path, effort.seed(), 8, round_trip_ms=20)
