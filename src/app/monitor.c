@@ -5,6 +5,7 @@
 #include "access/access.h"
 #include "app/listen.h"
 #include "app/parts.h"
+#include "backend/iggy/iggy_backend.h"
 #include "base/address.h"
 #include "base/clock.h"
 #include "base/logging.h"
@@ -20,8 +21,15 @@
 /* ---- pages; on threads of the HTTP server ---- */
 
 static int write_live(void *user, const struct http_request *r, FILE *to) {
-    (void)user;
+    const struct monitor *m = user;
     (void)r;
+
+    if (atomic_load(&m->phase) == MONITOR_SERVING && m->config->cluster &&
+        iggy_backend_has_lost_log(m->parts->backend)) {
+        fputs("not live: the cluster log is gone; restart this gateway\n", to);
+        return 503;
+    }
+
     fputs("live\n", to);
     return 200;
 }

@@ -12,7 +12,7 @@ from tests.support.deployment import deployment
 from tests.support.gateways import SLOTS, group_in
 from tests.support.metrics import metrics
 from tests.support.sdk import Client, message
-from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
+from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
 pytestmark = pytest.mark.repeated("asan", "tsan")
@@ -194,9 +194,11 @@ def test_a_deleted_log_is_reported_and_the_next_start_creates_it(kind):
             iggy.delete_topic(**LOG)
         wait_until(lambda: "the next start of a gateway" in gateways[1].log(), "the error", SECONDS)
         wait_until(lambda: "cluster log" in ready(gateways[1].http_address)[1], "not ready", SECONDS)
+        wait_until(lambda: page(gateways[1].http_address, "/live")[0] == 503, "not live", SECONDS)
 
         gateways.add(2).start()
         assert set(gateways.settle()) == {1, 2}
+        wait_until(lambda: page(gateways[1].http_address, "/live")[0] == 200, "live again", SECONDS)
 
 
 @pytest.mark.parametrize("name", ["version-1"])
