@@ -1,12 +1,11 @@
 /* Each loop that polls Iggy makes progress or pauses, and a lasting stall is logged (G-62). */
 #include <unistd.h>
 
-#include "backend/coordination.h"
+#include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/fetch/reader_test.h"
-#include "backend/iggy/metadata/topic_facts.h"
+#include "backend/iggy/metadata/topic_metadata.h"
 #include "base/clock.h"
 #include "base/logging.h"
-#include "cluster/cluster.h"
 #include "net/loop.h"
 #include "testing/test.h"
 
