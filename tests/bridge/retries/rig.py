@@ -27,13 +27,14 @@ class Tap(Relay):
     """Stands between the gateways and Iggy, and acts only on the requests for one topic.
 
     polls, polled_bytes: count the polls and their replies. denies_polls: each poll is unauthorized.
-    hides: while it is set, a reply to a write stops its connection until drop(). hidden counts those replies."""
+    hides: while it is set, a reply to a write stops its connection until drop(). hidden counts those replies.
+    false_offsets: each reply to a poll shows an end that is higher by this number."""
 
     def __init__(self, target):
         self.places, self.pending = (), {}
         self.writers = set()  # the connections that have carried a write
         self.polls, self.polled_bytes, self.denies_polls = 0, 0, False
-        self.hides, self.hidden = False, 0
+        self.hides, self.hidden, self.false_offsets = False, 0, 0
         super().__init__([target], self._replies, self._requests)
 
     def _join(self, client, target):
@@ -69,7 +70,9 @@ class Tap(Relay):
 
             if command == POLL:
                 self.polled_bytes += len(frame)
-            yield _denial(frame) if command == POLL and self.denies_polls else frame
+                yield _denial(frame) if self.denies_polls else _with_higher_end(frame, self.false_offsets)
+            else:
+                yield frame
 
     def drop(self):
         """Closes the connections that stand, without their replies."""
@@ -85,6 +88,15 @@ def _denial(reply):
     struct.pack_into("<I", head, SIZE_AT, HEADER)
     struct.pack_into("<I", head, STATUS_AT, UNAUTHORIZED)
     return head
+
+
+def _with_higher_end(reply, count):
+    if not count or len(reply) == HEADER:
+        return reply
+
+    changed, at = bytearray(reply), HEADER + 4
+    struct.pack_into("<Q", changed, at, struct.unpack_from("<Q", reply, at)[0] + count)
+    return changed
 
 
 @contextlib.contextmanager
@@ -124,6 +136,7 @@ class Rig(contextlib.ExitStack):
         pairs = itertools.product((STREAM, stream["id"]), (self.topic, topic["id"]))
         self.tap.places = tuple(wire.ident(one) + wire.ident(other) for one, other in pairs)
         self.tap.polls, self.tap.polled_bytes, self.tap.denies_polls = 0, 0, False
+        self.tap.false_offsets = 0
 
     def _end(self):
         if self.tap:
