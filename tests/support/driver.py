@@ -20,7 +20,8 @@ The commands, with their effects and answers:
         the number of nodes, and yes if the controller is one of them
     produce TOPIC CODEC ACKS IDEMPOTENT COUNT, then COUNT records
         PARTITION:OFFSET for each record (offset -1: unknown). If all records have the partition -1, the
-        library's partitioner chooses, and the answer's fields have no meaning. rskafka has no partitioner
+        library's partitioner chooses, and the answer's fields have no meaning. rskafka has no partitioner.
+        With SINGLE_SENDS in the environment, KafkaJS and Platformatic send one record after the other
     backlog TOPIC COUNT
         hands COUNT records of 10 kB to a producer with the library's default settings. Their keys are 0, 1,
         2, ... Five of the drivers can do this

@@ -16,6 +16,20 @@ export const sasl = security['sasl.username'] &&
   { mechanism: security['sasl.mechanism'], username: security['sasl.username'], password: security['sasl.password'] }
 export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms))
 
+// For libraries that make one batch of each call. send(messages) returns the first offset by partition, as [partition, offset] pairs.
+export async function positionsOf (messages, send) {
+  const positions = []
+  for (const call of process.env.SINGLE_SENDS ? messages.map(one => [one]) : [messages]) {
+    const next = new Map(await send(call))
+    for (const { partition } of call) {
+      const offset = next.get(partition) ?? -1
+      if (offset >= 0) next.set(partition, offset + 1)
+      positions.push({ partition, offset })
+    }
+  }
+  return positions
+}
+
 export class Failure extends Error {
   constructor (code, text) {
     super(text)

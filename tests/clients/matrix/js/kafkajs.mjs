@@ -1,5 +1,5 @@
 // kafkajs behind the driver protocol: kafkajs.mjs BOOTSTRAP. It consumes in groups only.
-import { BOOTSTRAP, Failure, packagesOf, sasl, serve, sleep, tls } from './driver.mjs'
+import { BOOTSTRAP, Failure, packagesOf, positionsOf, sasl, serve, sleep, tls } from './driver.mjs'
 
 const require = packagesOf('js')
 const { Kafka, logLevel, CompressionTypes, CompressionCodecs } = require('kafkajs')
@@ -50,12 +50,9 @@ await serve({
       const messages = records.map(({ partition, timestamp, key, value, headers }) => ({
         partition, key, value, headers: Object.fromEntries(headers), ...(timestamp === null ? {} : { timestamp: String(timestamp) })
       }))
-      const sent = await producer.send({ topic, messages, acks, compression: codecs[codec], timeout: 15000 })
-      const next = new Map((sent ?? []).map(one => [one.partition, Number(one.baseOffset)]))
-      return records.map(({ partition }) => {
-        const offset = next.get(partition) ?? -1
-        if (offset >= 0) next.set(partition, offset + 1)
-        return { partition, offset }
+      return await positionsOf(messages, async call => {
+        const sent = await producer.send({ topic, messages: call, acks, compression: codecs[codec], timeout: 15000 })
+        return (sent ?? []).map(one => [one.partition, Number(one.baseOffset)])
       })
     } finally {
       await producer.disconnect()

@@ -1,6 +1,6 @@
 // @platformatic/kafka behind the driver protocol: platformatic.mjs BOOTSTRAP. Its streams consume in groups, its fetch() does not.
 import { pathToFileURL } from 'node:url'
-import { BOOTSTRAP, packagesOf, sasl, serve, tls } from './driver.mjs'
+import { BOOTSTRAP, packagesOf, positionsOf, sasl, serve, tls } from './driver.mjs'
 
 const { Admin, Consumer, Producer } = await import(pathToFileURL(packagesOf('js').resolve('@platformatic/kafka')).href)
 const base = { clientId: 'driver', bootstrapBrokers: [BOOTSTRAP], retries: 3, ...(tls && { tls }), ...(sasl && { sasl }) }
@@ -46,12 +46,9 @@ await serve({
         topic, partition, value, ...(key === null ? {} : { key }), ...(timestamp === null ? {} : { timestamp: BigInt(timestamp) }),
         headers: new Map(headers.map(([name, data]) => [Buffer.from(name), data]))
       }))
-      const sent = await producer.send({ messages, acks, compression: codec, autocreateTopics: true })
-      const next = new Map((sent.offsets ?? []).map(one => [one.partition, Number(one.offset)]))
-      return records.map(({ partition }) => {
-        const offset = next.get(partition) ?? -1
-        if (offset >= 0) next.set(partition, offset + 1)
-        return { partition, offset }
+      return await positionsOf(messages, async call => {
+        const sent = await producer.send({ messages: call, acks, compression: codec, autocreateTopics: true })
+        return (sent.offsets ?? []).map(one => [one.partition, Number(one.offset)])
       })
     } finally {
       await producer.close()
