@@ -12,7 +12,7 @@ SIZES = (10, 100, 100, 3000, 20_000, 100_000, 300_000, 700_000)  # of batches; t
 IN_FLIGHT_MAX = 5
 DELIVERY_TIMEOUT_S = 6 * 3600  # far below the age at which the server may drop the state of a producer
 LONG_RUN_BATCHES = 35  # of 1 MB each
-UNKNOWN_TOPIC, TOPIC_EXISTS, OUT_OF_ORDER, DUPLICATE, UNKNOWN_PRODUCER = 3, 36, 45, 46, 59
+UNKNOWN_TOPIC, TIMED_OUT, TOPIC_EXISTS, OUT_OF_ORDER, DUPLICATE, UNKNOWN_PRODUCER = 3, 7, 36, 45, 46, 59
 TOPIC_RESOURCE, LITERAL, DENY = 2, 3, 2
 
 SETTINGS = {
@@ -202,7 +202,7 @@ class Workload:
             if lane.pending and self.machine.travelled_s - lane.pending_since_s > DELIVERY_TIMEOUT_S:
                 lane.give_up()
 
-    def flush(self, random, producer, partition, lane, heard=IN_FLIGHT_MAX):
+    def flush(self, random, producer, partition, lane, heard=IN_FLIGHT_MAX, is_retry=False):
         """Sends all pending batches. The producer gets the first `heard` answers; the model gets all."""
         client, errors = f"producer {producer.number}", []
         is_apart = random.random() < 0.5  # each batch arrives after the one before was written
@@ -216,6 +216,10 @@ class Workload:
                     break
         if not is_apart:
             errors = [self.receive(client, partition, batch) for batch, _ in lane.pending]
+
+        # A gap is accepted only on the connection that has refused it (D1-49), and clients retry there.
+        if set(errors) == {TIMED_OUT} and heard > 0 and not self.is_hasty and not is_retry:
+            return f"after error {TIMED_OUT}, " + self.flush(random, producer, partition, lane, heard, is_retry=True)
         self.machine.disconnect(client)
 
         results = ", ".join(f"{batch} -> {error}" for (batch, _), error in zip(lane.pending, errors, strict=False))

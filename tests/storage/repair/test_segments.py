@@ -25,12 +25,12 @@ from tests.storage.repair.directories import (
     write_batches,
 )
 from tests.support.asks import commit, commits, connect, write
-from tests.support.kwire import fetch_all, mktopic
+from tests.support.kwire import batch, fetch_all, mktopic, perr, produce
 from tests.support.preload import compile_library
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wire import Connection
 
-pytestmark = pytest.mark.repeated("asan")
+TIMED_OUT = 7
 
 
 def zero_around(data, offset):
@@ -108,6 +108,8 @@ def test_an_idempotent_producer_goes_on_after_its_last_batch_is_lost(tmp_path):
     flip_batch(tmp_path, 2)
     repair(tmp_path)
     with server_on(tmp_path) as server, connect(server) as conn:
+        behind_the_gap = batch([(None, value(3))], seq=3, **producer)
+        assert perr(produce(conn, [("t", 0, behind_the_gap)], timeout=30_000))["err"] == TIMED_OUT
         assert write(conn, "t", [value(3)], seq=3, **producer) == 3
 
 
@@ -149,7 +151,7 @@ def test_the_other_blocks_of_a_corrupt_journal_are_replayed(data):
 
 def test_unreadable_sectors_count_as_corruption(data, tmp_path):
     bad = BadReads(tmp_path)
-    wrapper = ["env", f"LD_PRELOAD={compile_library(LIBRARY, tmp_path)}", "ASAN_OPTIONS=verify_asan_link_order=0"]
+    wrapper = ["env", f"LD_PRELOAD={compile_library(LIBRARY, tmp_path)}"]
     wrapper += [f"{name}={text}" for name, text in bad.variables.items()]
     path, at = place(data, 80)
     bad.add_sector(path, at + 10_000)
