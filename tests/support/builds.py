@@ -9,8 +9,11 @@ from tests import ROOT, TESTS
 from tests.support.peers import ENVIRONMENT, need_packages
 
 PROGRAM = "iggy-gateway-kafka"
-THREADED = ("net", "access", "store", "backend_embedded", "kafka")  # modules whose data is shared between threads
+ASAN_OPTIONS = "quarantine_size_mb=16:verify_asan_link_order=0"  # tests preload libraries
 FUZZERS = sorted(path.stem for path in TESTS.glob("fuzz/fuzz_*.c"))
+
+# The modules whose data is shared between threads.
+THREADED = ("net", "access", "store", "backend_embedded", "iggy_client", "backend_iggy", "kafka")
 
 # The preset and the targets; no target means all.
 BUILDS = {

@@ -65,7 +65,7 @@ def later(preload, tmp_path):
         os.truncate(file, minutes)
 
     file = joined(tmp_path / "minutes")
-    move.wrapper = preload("support/later_date", LATER_DATE=file, ASAN_OPTIONS="verify_asan_link_order=0")
+    move.wrapper = preload("support/later_date", LATER_DATE=file)
     return move
 
 

@@ -7,8 +7,6 @@ import pytest
 
 from tests.support.builds import binary
 
-pytestmark = pytest.mark.repeated("asan")
-
 
 @pytest.fixture
 def run(tmp_path):

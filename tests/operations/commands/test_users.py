@@ -20,8 +20,6 @@ from tests.support.deployment import deployment
 from tests.support.permissions import PASSWORD, Root, permissions
 from tests.support.server import ROOT_PASSWORD, reserve_port
 
-pytestmark = pytest.mark.repeated("asan")
-
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 
 

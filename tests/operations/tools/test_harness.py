@@ -42,6 +42,7 @@ def test_plain(): pass
 @mark.build("tsan")
 def test_alone(): pass
 @mark.idle
+@mark.build("release", reason="it judges memory")
 def test_idle(): pass
 @mark.release("packages")
 def test_package(): assert effort.size(1, 2) == 2
@@ -90,12 +91,12 @@ def run(tmp_path):
 SELECTIONS = {
     "--quick": "quick dev",
     "": "main[0.11] dev, quick dev",
-    "--all": "alone tsan, endless release, idle release, main[0.11] release, main[0.12] release, plain release, quick release",
+    "--all": "alone tsan, endless dev, idle release, main[0.11] dev, main[0.12] dev, plain dev, quick dev",
     "--release": "package release, plain tsan",
     "--release tsan": "plain tsan",
     "--release clean-debian-all": "by_name release",
     "--long 2": "endless release",
-    "sample.plain apache.server.sample.on_iggy": "on_iggy release, plain release",
+    "sample.plain apache.server.sample.on_iggy": "on_iggy release, plain dev",
 }
 
 
@@ -104,6 +105,15 @@ def test_a_selection_runs_its_tests_once_on_their_builds(run, arguments):
     done, begun = run(SAMPLES, arguments)
     assert (done.returncode, ", ".join(begun)) == (0, SELECTIONS[arguments])
     assert ("Left to ./test --all: " in done.stdout) == (arguments in ("", "--quick"))
+
+
+def test_the_closest_folder_decides_the_build_but_no_test_of_main_loses_its_sanitizer(run, tmp_path):
+    (tmp_path / "tests/clients/tls").mkdir(parents=True)
+    (tmp_path / "tests/clients/test_outer.py").write_text(HEAD + "def test_outer(): pass\n@mark.main\ndef test_main(): pass")
+    (tmp_path / "tests/clients/tls/test_inner.py").write_text(HEAD + "def test_inner(): pass")
+
+    done, begun = run("", "--all")
+    assert (done.returncode, begun) == (0, ["inner dev", "main dev", "outer release"])
 
 
 FAILURES = {
@@ -116,6 +126,7 @@ FAILURES = {
     "missing tool": ("def test_it(): peers.need('missing')", "setup.sh missing failed"),
     "java in main": ("@mark.main\ndef test_it(): peers.need('java')", "main or quick needs java"),
     "unmarked SDK in main": ("@mark.main\ndef test_it(): peers.need('iggy_python')", "lacks the marker needs"),
+    "release without a reason": ("@mark.build('release')\ndef test_it(): pass", "needs a reason"),
     "unknown marker": ("@mark.lnog\ndef test_it(): pass", "'lnog' not found"),
 }
 
@@ -196,7 +207,7 @@ def test_only_a_whole_all_leaves_out_the_tests_of_an_unchanged_tool(run, tmp_pat
         (tmp_path / "changed").write_text(changed)
 
     done, begun = run('pytestmark = mark.tool("tools")\ndef test_it(): pass', arguments)
-    assert (done.returncode, begun) == (0, ["it release"] * runs)
+    assert (done.returncode, begun) == (0, ["it dev"] * runs)
     assert ("--release tools: 1 tests" in done.stdout) != runs
 
 

@@ -15,8 +15,6 @@ from tests.server.acls.trial import RECORDING, Trial
 from tests.support.deployment import deployment
 from tests.support.permissions import Root
 
-pytestmark = pytest.mark.repeated("asan")
-
 # How many answers each rule of departures.py explains in the random sets.
 COUNTS = {
     "unnamed_group": 2549,

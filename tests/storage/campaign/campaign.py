@@ -17,7 +17,7 @@ from tests.storage.campaign.repair.corruption import CORRUPTIONS
 from tests.storage.campaign.repair.history import RepairHistory
 from tests.storage.campaign.volumes import new_volume
 from tests.storage.errors import bad_reads
-from tests.support.builds import binary, is_sanitized
+from tests.support.builds import binary
 from tests.support.preload import compile_library
 
 
@@ -48,8 +48,6 @@ def parse_arguments():
         parser.error(f"unknown faults: {unknown}")
     if arguments.repair and not arguments.faults:
         parser.error("--repair needs a fault")
-    if Path(arguments.program).is_file() and is_sanitized(arguments.program):
-        parser.error("the preloaded library needs a program without sanitizers")
     return arguments
 
 

@@ -13,6 +13,8 @@ import subprocess
 import time
 
 from tests.storage.campaign.model import Finding
+from tests.support.builds import ASAN_OPTIONS
+from tests.support.crashes import SANITIZER_STATUS
 from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn, encode
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, ready
@@ -69,6 +71,8 @@ class Machine:
 
         environment = volume.environment | {
             "LD_PRELOAD": library,
+            "ASAN_OPTIONS": f"{ASAN_OPTIONS}:exitcode={SANITIZER_STATUS}",
+            "UBSAN_OPTIONS": f"exitcode={SANITIZER_STATUS}",
             "CAMPAIGN_CONTROL": folder / "control",
             "CAMPAIGN_VOLUME": volume.path,
             "CAMPAIGN_BOOT_ID": self.boot_id,
@@ -134,6 +138,8 @@ class Machine:
     def is_running(self):
         status = self.server.process.poll()
         assert status != 99, self.server.log()[-500:]
+        if status == SANITIZER_STATUS:
+            raise Finding("a sanitizer reports a fault", self.server.log()[-6000:])
         if status is not None and status < 0 and status != -signal.SIGKILL:
             raise Finding("the server crashes", f"with signal {-status}")
         return status is None

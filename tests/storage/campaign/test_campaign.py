@@ -14,6 +14,7 @@ pytestmark = pytest.mark.slow
 
 SEEDS = "1-24"
 REPAIR_SEEDS = "206,221"
+SHIPPED = pytest.mark.build("release", reason="the program without assertions must survive the faults too")
 
 
 def campaign(*options):
@@ -30,8 +31,9 @@ def finds_nothing(*options):
     return output
 
 
-def test_fixed_seeds_find_nothing():
-    finds_nothing("--seeds", SEEDS)
+@pytest.mark.parametrize("seeds", ["1-12", pytest.param("13-24", marks=SHIPPED)])
+def test_fixed_seeds_find_nothing(seeds):
+    finds_nothing("--seeds", seeds)
 
 
 def test_a_server_that_does_not_sync_records_is_found(tmp_path):

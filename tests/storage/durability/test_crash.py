@@ -13,6 +13,8 @@ from tests import TESTS
 from tests.support.builds import binary
 from tests.support.deployment import deployment
 
+pytestmark = pytest.mark.build("release", reason="in the other builds, the sanitizer reports a crash")
+
 NO_CORE_FILE = ["prlimit", "--core=0", "--stack=8388608"]
 
 

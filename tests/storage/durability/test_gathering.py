@@ -1,6 +1,5 @@
 """On a slow disk, the requests that a producer has in flight share one sync."""
 
-import os
 import re
 import time
 
@@ -12,7 +11,7 @@ from tests.support.preload import compile_library
 from tests.support.server import Server, page
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.repeated("asan", "tsan")
+pytestmark = pytest.mark.repeated("tsan")
 
 IN_FLIGHT, ROUNDS = 5, 6
 FULL_BATCH = batch([(None, bytes(16_000))])
@@ -21,7 +20,6 @@ FULL_BATCH = batch([(None, bytes(16_000))])
 @pytest.fixture
 def server(tmp_path):
     wrapper = ["env", f"LD_PRELOAD={compile_library('support/slow_disk', tmp_path)}", "SLOW_SYNC_US=20000"]
-    wrapper += [f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"]
     with Server(tmp_path, HTTP_ADDR="127.0.0.1:0").start(wrapper) as running:
         yield running
 

@@ -1,7 +1,6 @@
 """Small requests are answered while bulk work is held in the disk, and occupies all threads that it may have."""
 
 import contextlib
-import os
 import struct
 
 import pytest
@@ -13,7 +12,7 @@ from tests.support.preload import compile_library
 from tests.support.server import Server, ready
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.repeated("asan", "tsan")
+pytestmark = pytest.mark.repeated("tsan")
 
 THREADS, ADMIN_THREADS, SYNC_THREADS = 16, 4, 64  # of a kind of work, when THREADS=1
 BULK_FILES = "topics/1/1/"
@@ -35,7 +34,6 @@ class Site:
         self.stack, self.gate, self.waiting = stack, folder / "gate", []
         self.wrapper = ["env", f"LD_PRELOAD={library}", f"HELD_SYNCS={self.gate}", f"HELD_READS={self.gate}"]
         self.wrapper += [f"HELD_PATHS={paths}", f"COLD_PATHS={paths}"]
-        self.wrapper += [f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"]
         self.server = Server(folder, iggy=True, THREADS=1, HTTP_ADDR="127.0.0.1:0")
         stack.enter_context(self.server.start(self.wrapper))
         stack.callback(self.gate.unlink, missing_ok=True)

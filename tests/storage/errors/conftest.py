@@ -15,7 +15,7 @@ def cleanup():
 
 @pytest.fixture
 def start(tmp_path, preload, cleanup):
-    """start(...) returns a running SteeredServer with these arguments. It is killed at the end of the test."""
+    """start(...) returns a running SteeredServer with these arguments. It is stopped at the end of the test."""
     from tests.storage.errors.steered import SteeredServer
 
     def started(*arguments, **settings):

@@ -58,9 +58,11 @@ class SteeredServer(Server):
         self.start()
 
     def end(self):
-        """Prints the last lines of the log, which pytest shows after a failure."""
+        """Only a stop lets the sanitizer find leaks. Prints the end of the log, which pytest shows after a failure."""
         if self.process:
-            self.kill()
+            if self.process.poll() is None:
+                self.process.expect_exit()  # a stop on a faulty disk can have any exit code
+            self.stop(PATIENCE_S)
             print(self.log()[-3000:])
 
     # ---- time ----

@@ -15,8 +15,6 @@ from tests.support.permissions import log_in
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.repeated("asan")
-
 PAGE_BYTES = 4096
 PAUSED = "retention and compaction are paused"
 

@@ -22,8 +22,6 @@ from tests.support import releases
 from tests.support.asks import EARLIEST, commits, connect, offset_at
 from tests.support.kwire import batch, mktopic, perr, produce
 
-pytestmark = pytest.mark.repeated("asan")
-
 MOVED_BACK = "committed offsets were moved back"
 
 

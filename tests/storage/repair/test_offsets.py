@@ -12,8 +12,6 @@ from tests.support.asks import commit, connect, offsets_of
 from tests.support.peers import need_packages
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.repeated("asan")
-
 GROUPS = [f"group-{number}" for number in range(50)]
 
 

@@ -32,7 +32,7 @@ def pytest_configure(config):
 
     if not hasattr(config, "workerinput"):  # a worker inherits the variables
         effort.choose(config.option.tier, config.option.seed, random.randrange(1_000_000))
-    os.environ["ASAN_OPTIONS"] = "quarantine_size_mb=16:verify_asan_link_order=0"  # tests preload libraries
+    os.environ["ASAN_OPTIONS"] = builds.ASAN_OPTIONS
     os.environ["TSAN_OPTIONS"] = "halt_on_error=1"
 
 

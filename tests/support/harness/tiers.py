@@ -5,6 +5,8 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
+import pytest
+
 from tests import TESTS
 
 TIERS = ("quick", "main", "all", "release", "long", "apache")
@@ -12,6 +14,18 @@ PYTHON_ONLY = ("quick", "main")
 ON_REQUEST = ("release", "long", "apache")  # ./test --all leaves these out
 BY_NAME = ("clean-debian-all",)  # ./test --release without a name leaves these parts out
 UNNAMED_FOLDERS = ("bridge", "operations", "storage")  # the names in their subfolders begin with the subfolder
+
+# In --all, a test without the marker `build` uses the build asan, except here. The closest folder decides.
+FOLDER_BUILDS = {
+    # The time of --all allows no more. Many files of these three have the marker build("asan").
+    "bridge": "release",
+    "clients": "release",
+    "operations": "release",
+    "clients/tls": "asan",
+    "operations/commands": "asan",
+    # These tests judge the broker's memory, to which a sanitizer adds its own.
+    "server/hostile": "release",
+}
 
 
 class Run(NamedTuple):
@@ -33,20 +47,34 @@ def _release_runs(item, builds, part=None):
     return [Run("release", one, one if one in ("asan", "tsan") else part or _path(item)[0]) for one in builds]
 
 
+def _build(item: pytest.Item, default: str) -> str | None:
+    """That of the marker `build`, if the test has one."""
+    marker = item.get_closest_marker("build")
+    if marker and marker.args[0] == "release" and not marker.kwargs.get("reason"):
+        raise pytest.UsageError(f'{item.nodeid}: build("release") needs a reason, because it has no assertions')
+    return marker.args[0] if marker else default
+
+
+def _folder_build(item: pytest.Item) -> str:
+    folders = map(str, Path(file_of(item)).parents)
+    return next((FOLDER_BUILDS[one] for one in folders if one in FOLDER_BUILDS), "asan")
+
+
 def runs(item):
     """Never empty, so no test can be left out by mistake."""
     marker = item.get_closest_marker
-    build = marker("build").args[0] if marker("build") else "release"
+    is_main = any(not one.args or one.args[0] in item.name for one in item.iter_markers("main"))
+    earlier = () if marker("costly") else PYTHON_ONLY if marker("quick") else ("main",) if is_main else ()
+    build = _build(item, "asan" if earlier else _folder_build(item))
 
     if apache := marker("apache"):
         return [Run("apache", apache.kwargs.get("build", "release"))]
     if release := marker("release"):
         return _release_runs(item, release.kwargs.get("builds") or [build and "release"], *release.args)
     if long := marker("long"):
-        return [Run(tier, build) for tier in (("all", "long") if "short" in long.kwargs else ("long",))]
+        short = [Run("all", build)] if "short" in long.kwargs else []
+        return [*short, Run("long", _build(item, "release"))]
 
-    is_main = any(not one.args or one.args[0] in item.name for one in item.iter_markers("main"))
-    earlier = () if marker("costly") else PYTHON_ONLY if marker("quick") else ("main",) if is_main else ()
     repeats = _release_runs(item, marker("repeated").args) if marker("repeated") else []
     if marker("tool"):
         repeats.append(Run("release", build, "tools"))
