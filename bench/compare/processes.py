@@ -104,6 +104,13 @@ def memory_mb(pid: int, field: str = "VmRSS") -> float:
     return int(found[1]) * 1024 / 1e6
 
 
+def drop_from_cache(files: list[Path]) -> None:
+    for path in files:
+        with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
+            os.fdatasync(file.fileno())  # a dirty page would stay
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 class DiskUse(NamedTuple):
     """Since the machine's start, by all processes."""
 

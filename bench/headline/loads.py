@@ -4,7 +4,6 @@ import contextlib
 import functools
 import itertools
 import math
-import os
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -37,13 +36,6 @@ DISTINCT_RECORDS = 50_000  # as in Clients.java. A repeated record would compres
 WARM_UP_RECORDS_PER_SECOND = 1000  # of the services
 WARM_UP_RUN_SECONDS = 1
 ONE_RECORD_SECONDS_MAX = 10
-
-
-def drop_from_cache(files: list[Path]) -> None:
-    for path in files:
-        with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
-            os.fdatasync(file.fileno())  # a dirty page would stay
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 class Load:
@@ -110,7 +102,7 @@ class Load:
 
         total: Counter[str] = Counter()
         while total["seconds"] < self.seconds:
-            drop_from_cache(cold_files)
+            processes.drop_from_cache(cold_files)
             total.update(self.ask("drain", topic, records, self.seconds - total["seconds"]))
 
         more = {"wire bytes/record": total["wire"] / total["consumed"]}
@@ -146,7 +138,7 @@ class Load:
         """The producer has its own topic, whose files stay in the page cache."""
         topic, records = self.backlog(COLD_RECORDS)
         files = self.files()
-        drop_from_cache(files)
+        processes.drop_from_cache(files)
 
         with self.flow(self.new_topic(), has_consumer=False) as delays:
             run = self.passes(topic, records, files)
