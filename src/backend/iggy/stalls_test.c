@@ -295,7 +295,7 @@ static void join(void) {
 static void leave_after_import(void) {
     while (read_commit())
         pause_client();
-    CHECK(reads_count() <= 20 * CLUSTER_PARTITIONS + 8 * periods_count(cluster_defaults().poll_ms));
+    CHECK(reads_count() <= INT64_C(20) * CLUSTER_PARTITIONS + 8 * periods_count(cluster_defaults().poll_ms));
     iggy_backend_leave(rig.backend);
 }
 
