@@ -158,6 +158,34 @@ enum status partition_producers_state(struct partition *p, struct store_state *o
     return st;
 }
 
+static void save_if_due(struct topic *t, struct partition *p) {
+    if (partition_write_failed(p) || partition_state_lag_bytes(p) < PRODUCERS_LAG_BYTES)
+        return;
+
+    const enum status st = partition_state_save(p);
+    if (st && st != ST_NOT_FOUND)
+        report_failure(t, p, "producer states can't be saved", st);
+}
+
+static void save_run(struct work *work) {
+    struct partition_writer *w = container_of(work, struct partition_writer, producers.save_work);
+    save_if_due(atomic_load(&w->producers.save_topic), w->partition);
+    topic_unref(atomic_exchange(&w->producers.save_topic, NULL)); /* may free the writer */
+}
+
+void partition_producers_note_synced(struct partition *p, struct topic *t, int64_t bytes) {
+    struct partition_producers *producers = &writer_of(p)->producers;
+    assert(bytes >= 0 && writer_of(p)->partition == p);
+
+    producers->synced_bytes += bytes;
+    if (producers->synced_bytes < PRODUCERS_SYNCED_BYTES || atomic_load(&producers->save_topic))
+        return;
+
+    producers->synced_bytes = 0;
+    atomic_store(&producers->save_topic, topic_ref(t));
+    work_submit(WORK_SYNCS, &producers->save_work, save_run);
+}
+
 void partition_producers_upkeep(struct embedded *b, struct topic *t, struct partition *p, void *user) {
     struct partition_producers *producers = &writer_of(p)->producers;
     const bool is_loaded = atomic_load(&producers->is_loaded);
@@ -171,12 +199,8 @@ void partition_producers_upkeep(struct embedded *b, struct topic *t, struct part
 
     /* An unused partition is not read: its lag does not grow. */
     const bool is_used = is_loaded || atomic_load(&producers->appended_from) != INT64_MAX;
-    if (!is_used || partition_write_failed(p) || partition_state_lag_bytes(p) < PRODUCERS_LAG_BYTES)
-        return;
-
-    const enum status st = partition_state_save(p);
-    if (st && st != ST_NOT_FOUND)
-        report_failure(t, p, "producer states can't be saved", st);
+    if (is_used)
+        save_if_due(t, p);
 }
 
 /* States of different partitions share pages, so the pages are free only after the last partition. */

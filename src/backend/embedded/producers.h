@@ -13,9 +13,13 @@
 #include <stdatomic.h>
 
 #include "backend/embedded/producer_states.h"
+#include "net/work.h"
 #include "store/store.h"
 
 #define PRODUCERS_LAG_BYTES ((int64_t)16 << 20) /* after this many appended bytes, a save is due */
+
+/* After this many bytes of synced appends, a save does not wait for the upkeep. It costs up to three syncs. */
+#define PRODUCERS_SYNCED_BYTES ((int64_t)64 << 20)
 
 /* A member of struct partition_writer. */
 struct partition_producers {
@@ -26,6 +30,10 @@ struct partition_producers {
     /* The offset of the first append since the start; INT64_MAX: none yet. Loading ends there. */
     _Atomic int64_t appended_from;
     int64_t started_ms; /* monotonic; no batch that is loaded was appended later */
+
+    int64_t synced_bytes; /* since save_work was last submitted; only the sync job uses this */
+    struct work save_work;
+    struct topic *_Atomic save_topic; /* held while that work is queued or runs; otherwise NULL */
 };
 
 void partition_producers_init(struct partition_producers *producers); /* on zeroed memory */
@@ -36,6 +44,12 @@ enum status partition_producers_load(struct partition *p) MUST_USE;
 
 /* store_settings.user_state */
 enum status partition_producers_state(struct partition *p, struct store_state *out) MUST_USE;
+
+/*
+ * Count appends that have become durable, and save the states in the background after PRODUCERS_SYNCED_BYTES.
+ * That limits what a load reads after a crash. Only for the partition's sync job. Does not block.
+ */
+void partition_producers_note_synced(struct partition *p, struct topic *t, int64_t bytes);
 
 struct embedded;
 

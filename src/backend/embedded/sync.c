@@ -130,8 +130,12 @@ static void sync_take(struct partition_writer *w) {
 static void sync_end(struct partition_writer *w, enum status st) {
     struct topic *topic = w->sync_topic;
     gathering_end(&w->backend->journal.gathering, items_weight(&w->syncing));
-    for (struct link *l; (l = list_pop_head(&w->syncing));)
-        append_item_done(container_of(l, struct append_item, link), st);
+    for (struct link *l; (l = list_pop_head(&w->syncing));) {
+        struct append_item *item = container_of(l, struct append_item, link);
+        if (!st)
+            partition_producers_note_synced(w->partition, topic, item->size_bytes);
+        append_item_done(item, st);
+    }
 
     pthread_mutex_lock(&w->lock);
     const bool has_more = w->is_syncing = !list_empty(&w->unsynced);

@@ -1,18 +1,22 @@
 """A start does not depend on the size of the log: after a kill -9 the server reads only the end of each partition."""
 
 import re
+from pathlib import Path
 
 import pytest
 
 from tests.storage.durability.load import PATIENCE_S, create, fetch
 from tests.support.deployment import deployment
-from tests.support.kwire import Conn, batch
+from tests.support.kwire import Conn, batch, perr, produce
+from tests.support.server import crash
+from tests.support.wait import wait_until
 
 MIB = 1 << 20
 LOG_BYTES = 256 * MIB
 VALUE_BYTES = 1_000_000
 TAIL_BYTES = 18 * MIB  # of a partition: the index is written every 16 MiB (src/store/partition.c)
 REST_BYTES = 4 * MIB  # program, libraries and catalog
+SAVE_BYTES = 64 * MIB  # PRODUCERS_SYNCED_BYTES of src/backend/embedded/producers.h
 IN_FLIGHT = 8
 
 
@@ -61,3 +65,24 @@ def test_a_start_after_kill_9_reads_only_the_end_of_each_partition(partitions):
             first, last = fetch(conn, "big", partition, 0), fetch(conn, "big", partition, end - 1)
             assert (first["err"], last["err"], last["hw"]) == (0, 0, end)
             assert first["rec"] and last["rec"]
+
+
+@pytest.mark.repeated("tsan")
+def test_synced_appends_save_the_producer_states_without_waiting_for_the_upkeep():
+    with deployment("embedded") as server:
+        create(server.bootstrap, "big", 1)
+        with Conn(server.bootstrap, timeout=PATIENCE_S) as conn:
+            first = [("big", 0, batch(pid=conn.rq("InitProducerId", 1, {})["pid"], epoch=0, seq=0))]
+            assert perr(produce(conn, first, timeout=PATIENCE_S * 1000))["base"] == 0
+
+            large = [("big", 0, batch([(None, bytes(VALUE_BYTES))]))]
+            for _ in range(SAVE_BYTES // VALUE_BYTES + 1):
+                assert perr(produce(conn, large, timeout=PATIENCE_S * 1000))["err"] == 0
+
+        # The next upkeep is a minute after the start.
+        wait_until(lambda: any(int(one.stem) for one in Path(server.data).rglob("*.producers")), "a save", 40)
+        crash(server)
+
+        with Conn(server.bootstrap, timeout=PATIENCE_S) as conn:
+            assert perr(produce(conn, first, timeout=PATIENCE_S * 1000))["base"] == 0
+        assert bytes_read(server) < SAVE_BYTES
