@@ -290,3 +290,34 @@ def test_records_that_one_node_has_in_the_wrong_order_come_from_another(tmp_path
                 log.write(last + between + first)
 
         assert [record.val for record in fetch_all(conn, "t")] == values
+
+
+# ---- a corrupt batch ----
+
+
+@pytest.mark.real_iggy
+def test_a_flipped_bit_stops_reads_and_searches_with_a_warning(deploy):
+    bridge = deploy("apache", **SETTINGS)
+    conn, first_ms = connect(bridge), int(time.time() * 1000)
+    assert mktopic(conn, "flipped") == 0
+    for number, value in enumerate(numbered("flipped", 10)):
+        write(conn, "flipped", [value], ts=first_ms + number)
+
+    # After their restarts, neither program has the batch in memory.
+    assert bridge.gateway.stop() == 0
+    bridge.server.stop()
+    bridge.server.start()
+    conn = connect(bridge.gateway.start())
+    wait_until(lambda: list_offset(conn, "flipped", 0, first_ms + 8)["off"] == 8, "the loaded partition", SECONDS)
+
+    (segment,) = (one for one in bridge.server.folder.glob("data-0/**/*.log") if b"flipped 5" in one.read_bytes())
+    with segment.open("r+b") as file:
+        file.seek(file.read().index(b"flipped 5"))
+        file.write(b"F")
+
+    def is_logged():
+        assert perr(fetch(conn, [("flipped", 0, 5)], wait=500))["err"] not in (0, OFFSET_OUT_OF_RANGE)
+        return warnings(bridge, "Iggy does not return stored messages")
+
+    assert list_offset(conn, "flipped", 0, first_ms + 8)["err"] != 0
+    assert 'topic="flipped" partition=0 offset=5' in wait_until(is_logged, "the warning", SECONDS)[0]
