@@ -117,7 +117,7 @@ def test_the_usual_values_reach_pods_and_services(cluster):
 
 @pytest.mark.parametrize("values", [EMBEDDED, IGGY | {"external": {"domain": "kafka.example", "insecure": True}}], ids=["embedded", "iggy"])
 @pytest.mark.parametrize("option", ["--reuse-values", "--reset-values"])
-@pytest.mark.parametrize("release", ["505e5669", "eb1382ec"])
+@pytest.mark.parametrize("release", ["505e5669", "eb1382ec", "bc2fb807"])
 def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_be_rolled_back(cluster, values, option, release):
     def state(*additions):
         """Without these variables, volumes and mounts, which the pod must have."""
@@ -137,7 +137,8 @@ def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_b
 
     helm(cluster, f"upgrade kafka {CHART} {option}", values | {"image": {"repository": "gateway", "tag": "new"}})
     password_file = [] if values is EMBEDDED else ["CHART_IGGY_PASSWORD_FILE", "chart-iggy-password"]
-    assert state("CHART_POD_IPS", *password_file) == before.replace("gateway:old", "gateway:new") != before
+    additions = [] if release == "bc2fb807" else ["CHART_POD_IPS", *password_file]
+    assert state(*additions) == before.replace("gateway:old", "gateway:new") != before
     cluster.run("helm rollback kafka")
     assert state() == before
 
@@ -146,7 +147,7 @@ def test_an_upgrade_of_the_released_chart_makes_only_the_known_changes_and_can_b
     assert template_of(cluster)["spec"]["securityContext"] == context | {"runAsUser": 1234}
 
 
-@pytest.mark.parametrize("release", ["8c11f9c", "505e5669", "eb1382ec"])
+@pytest.mark.parametrize("release", ["8c11f9c", "505e5669", "eb1382ec", "bc2fb807"])
 def test_the_manifests_apply_over_those_of_a_release(cluster, release):
     cluster.run(f"git -C '{ROOT}' show {release}:contrib/kubernetes.yaml | kubectl apply -f -")
     pods_of(cluster, 3)
