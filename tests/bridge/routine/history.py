@@ -215,9 +215,8 @@ def create_topics(run, names):
 def check_first_reads(servers, topics_count):
     """New producers and groups need no old record. A gateway may still read one page of each partition."""
     if isinstance(relay := getattr(servers, "proxy", None), IggyRelay):
-        stored_count = topics_count * sum(old_data.ENDS.values())
-        print(f"{len(relay.old_records)} of {stored_count} old records were read")
-        assert len(relay.old_records) < stored_count / 2
+        read_count, stored_count = len(relay.old_records), topics_count * sum(old_data.ENDS.values())
+        assert read_count < stored_count / 2, f"{read_count} of {stored_count} old records were read"
 
 
 def servers_of(kind, folder, is_cluster, between):
