@@ -66,8 +66,8 @@ struct batch_attempt {
     bool begins_retry;   /* sequence_gaps_begins_retry */
     bool is_different;   /* from the batch that ATTEMPT_REPEATED has named */
 
-    struct number_range wanted; /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
-    bool is_first;              /* out: as far as the gateway has seen, so the reads may take only one page */
+    struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
+    bool is_first;                /* out: the batch counts as a first one, and is searched in one page */
     struct logged_batch repeated; /* out, with ATTEMPT_REPEATED */
     int64_t end;                  /* private, at first 0: later messages do not prolong the reads */
 };

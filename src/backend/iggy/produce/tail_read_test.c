@@ -291,6 +291,17 @@ TEST(a_first_batch_is_found_in_the_last_page) { /* G-41 */
     rig_close(&rig);
 }
 
+TEST(a_first_batch_is_found_in_the_rest_of_a_short_page) {
+    open_with_topic();
+    fake_write(&rig.server, "t", 0, (struct fake_messages){.count = 10});
+    attempt(0, 10);
+
+    rig_run(&rig, replace_table, NULL);
+    fake_shorten_pages(&rig.server, 4);
+    attempt(0, 10);
+    rig_close(&rig);
+}
+
 TEST(a_retry_is_found_despite_short_pages_a_false_end_or_a_corrupt_batch) {
     enum { SHORT_PAGES, FALSE_END, CORRUPT_BEFORE, CORRUPT_AFTER, CASES };
     for (int fault = 0; fault < CASES; fault++) {
