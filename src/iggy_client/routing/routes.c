@@ -103,7 +103,10 @@ void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_par
         return;
     }
 
-    if (!is_same || res->view > route->view)
+    /* While a follower lags, the nodes can name two incarnations in turn. That must not end the backoff. */
+    const int32_t primary = node_of_replica(r, res->primary_replica);
+    const bool is_up = primary != ROUTING_NO_NODE && !r->nodes[primary].is_down;
+    if (is_same ? res->view > route->view : is_up)
         route->failures = 0;
     route->view = res->view;
     route->doubted_ms = 0;
@@ -112,7 +115,7 @@ void routing_on_route(struct routing *r, uint64_t key, const struct iggy_get_par
     if (!is_same || res->metadata_op < route->context.metadata_op)
         route->context =
             (struct iggy_partition_context){.incarnation = res->incarnation, .metadata_op = res->metadata_op};
-    route_take(r, route, node_of_replica(r, res->primary_replica), now_ms);
+    route_take(r, route, primary, now_ms);
 }
 
 void routing_on_refusal(struct routing *r, uint64_t key, int32_t node, int64_t now_ms) {

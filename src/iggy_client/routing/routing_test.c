@@ -312,6 +312,17 @@ TEST(a_route_keeps_the_first_metadata_operation_of_its_incarnation) {
     }
 }
 
+TEST(two_incarnations_without_a_primary_do_not_end_the_backoff) { /* G-62 */
+    start(IGGY_NEWEST);
+    struct routing_call c = begin(true);
+
+    for (uint64_t i = 0; i < 6; i++) {
+        const struct iggy_get_partition_route_res res = {.incarnation = 1 + i % 2, .primary_replica = 99};
+        routing_on_route(&r, KEY, &res, now);
+    }
+    CHECK_EQ(routing_next(&r, &c, ALL, now).action, ROUTING_WAIT);
+}
+
 /* ---- network partitions ---- */
 
 enum { SILENT = -2 };
