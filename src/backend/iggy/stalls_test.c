@@ -94,6 +94,19 @@ TEST(no_stall_of_a_search_with_short_pages_and_a_false_end) {
     }
 }
 
+TEST(no_stall_of_a_search_at_the_gap_of_a_repair_behind_our_listener) {
+    open_with(IGGY_0_11);
+    fake_lock(&rig.server);
+    rig.server.release = "0.6.0";
+    fake_unlock(&rig.server);
+    fake_set_end(&rig.server, "t", 0, COUNT + 5);
+    rig_restart(&rig, IGGY_0_11);
+
+    check_search(OFFSET_BY_TIME, COUNT, ST_OK, -1);
+    check_search(OFFSET_MAX_TIME, 0, ST_OK, COUNT - 1);
+    rig_close(&rig);
+}
+
 TEST(a_search_that_stalls_at_a_corrupt_batch_fails) {
     static const uint64_t offsets[] = {0, COUNT / 2, COUNT - 1};
     for (size_t v = 0; v < COUNT_OF(versions); v++) {

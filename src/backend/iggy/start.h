@@ -9,6 +9,7 @@
  *
  * Sets b->version, b->cluster, and b->settings.cluster_id if that is NULL. b->cluster is the id in the server's login reply.
  * Older servers have none; then it is derived from the number and the creation time of the default stream.
+ * Also sets b->stream_created_us.
  * Can replace the login and the topic map in b->settings by the literal ones (A-44).
  */
 enum status bridge_connect(struct bridge *b, char reason_out[512]) MUST_USE;

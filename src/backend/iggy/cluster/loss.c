@@ -63,7 +63,7 @@ static void loss_on_stream(struct op *op) {
     if (res.stream.created_at_us == log->loop->bridge->stream_created_us)
         loss_clear(&log->loss);
     else
-        loss_set(&log->loss, "Iggy has a new data directory");
+        loss_set(&log->loss, "its topic and the default stream were recreated, as in a new data directory");
 }
 
 static void loss_on_topic(struct op *op) {

@@ -6,8 +6,13 @@
 #include "base/logging.h"
 #include "net/loop.h"
 
-#define STALLS_MAX 10000 /* of a loop; at the limit, the oldest one is removed */
-#define LASTING_MS 3000  /* longer than the correction of a false end takes (END_MISSING_US) */
+#define STALLS_MAX 10000  /* of a loop; at the limit, the oldest one is removed */
+#define LASTING_MS 3000   /* longer than the correction of a false end takes (END_MISSING_US) */
+#define EXPIRY_MS  300000 /* after this time without an empty page, the next one begins a new stall */
+
+struct read_stall {
+    int64_t lasting_ms, expiry_ms;
+};
 
 void stall_report(struct str topic, uint32_t partition, int64_t offset, const char *cause) {
     log_line_limited(LOG_WARN, "iggy", "Iggy does not return stored messages", LNAME("topic", topic),
@@ -25,12 +30,15 @@ void stall_note(const struct poll_request *poll, int64_t offset) {
     const XXH128_hash_t hash = XXH3_128bits(place, sizeof place);
 
     const struct cache_key key = {hash.low64, hash.high64};
-    int64_t *lasting_ms = cache_take(&l->stalls, key, sizeof *lasting_ms, STALLS_MAX);
-    if (!lasting_ms)
+    struct read_stall *stall = cache_take(&l->stalls, key, sizeof *stall, STALLS_MAX);
+    if (!stall)
         return;
 
-    if (*lasting_ms == 0)
-        *lasting_ms = loop_now_ms(l->loop) + LASTING_MS;
-    else if (loop_now_ms(l->loop) >= *lasting_ms)
+    const int64_t now_ms = loop_now_ms(l->loop);
+    if (now_ms >= stall->expiry_ms)
+        stall->lasting_ms = now_ms + LASTING_MS;
+    stall->expiry_ms = now_ms + EXPIRY_MS;
+
+    if (now_ms >= stall->lasting_ms)
         stall_report(topic, poll->body.partition.id, offset, "empty");
 }

@@ -169,6 +169,8 @@ static void search_on_scan(struct offset_search *s, const struct message_page *p
         search_end(s, ST_OK);
     } else if (next <= from && s->end > 1 && page_end(page) < s->end) {
         search_end(s, ST_UNAVAILABLE); /* a late copy does not prove that there is no such record */
+    } else if (next <= from && iggy_cluster_is_before_0_9(s->all->loop->bridge->settings.cluster)) {
+        search_end(s, ST_OK); /* our listener reports corruption, and counts the offsets of a repair's gap */
     } else if (next <= from) {
         s->empty_at = from;
         search_poll(s, STEP_LAST, IGGY_FROM_OFFSET, s->end - 1);

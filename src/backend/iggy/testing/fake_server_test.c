@@ -198,8 +198,9 @@ static void on_login(struct fake_call *c) {
         evict(c->f, c->conn, IGGY_EVICTED_INVALID_CREDENTIALS);
         return;
     }
-    struct iggy_login_res res = {
-        .session = SESSION + c->f->era, .protocol = c->f->version, .server_version = STR("fake")};
+    struct iggy_login_res res = {.session = SESSION + c->f->era,
+                                 .protocol = c->f->version,
+                                 .server_version = str_of(c->f->release ? c->f->release : "fake")};
     for (uint32_t i = 0; i < FAKE_USERS_MAX; i++) {
         const struct fake_user *user = &c->f->users[i];
         if (str_equal(login.password.username, text(user->alias ? user->alias : user->name)))

@@ -139,6 +139,7 @@ struct fake_server {
     uint32_t page_examined;  /* a page of a list is chosen from this many places; 0: from all */
     uint32_t poll_count_max; /* a poll for more is hung up on; 0: none is */
     bool repeats_cursor;     /* each page of streams names the same next one */
+    const char *release;     /* that logins name; NULL: "fake" */
     uint32_t page_count_max; /* fake_shorten_pages */
     struct fake_held waiting[FAKE_HELD_MAX]; /* fetches that wait for messages */
     int waiting_count;
