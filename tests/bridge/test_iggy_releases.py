@@ -12,7 +12,7 @@ from tests.bridge.test_bridge_start import refused
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
 from tests.operations.migration.target_disk import await_retention
 from tests.support.direct import STRING
-from tests.support.faults import Faults, Link, name_release
+from tests.support.faults import Faults, Named
 from tests.support.migration import Move, Side
 from tests.support.standin import Standin
 
@@ -20,21 +20,6 @@ pytestmark = pytest.mark.build("asan")
 
 VERSION = "the Iggy server's version"
 CHANGED = "Iggy runs another version now"
-
-
-class Named(Faults):
-    """Logins report `name` as the server's version."""
-
-    name = b"0.10.1-edge.2"
-
-    def _link(self, number, client, server):
-        return NamedLink(self, number, client, server)
-
-
-class NamedLink(Link):
-    def on_reply(self, frame, plan, draws):
-        name_release(frame, self.faults.name)
-        return super().on_reply(frame, plan, draws)
 
 
 def test_the_log_names_each_version_of_iggy_once(deploy):

@@ -16,7 +16,7 @@ from tests.support import effort, wire
 from tests.support.asks import write
 from tests.support.deployment import deployment
 from tests.support.direct import Direct, Record
-from tests.support.faults import Faults
+from tests.support.faults import Named
 from tests.support.kwire import NOW, batch, mktopic, perr, produce
 from tests.support.permissions import PASSWORD, log_in, permissions
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -33,14 +33,15 @@ ONLY_USERS = b"\1" * 4 + b"\0" * 7  # permissions for the server and its users, 
 
 # The direct read has protocol 0.11. So our server accepts all versions, and a proxy refuses the newer ones.
 BRIDGES = {
-    "0.11": ("any", functools.partial(Faults, version=wire.VERSION)),
+    "0.11": ("any", functools.partial(Named, version=wire.VERSION)),
     "0.12": ("any", None),
     "cluster": ("any", Standin),
     "apache": ("apache", None),
 }
 
-# The topics for which Iggy may reserve offsets. None has retention.
-RESERVING = {"0.11": PARTITIONS, "0.12": ["by-iggy"], "cluster": [], "apache": PARTITIONS}
+# The topics for which Iggy may reserve offsets. None has retention. Our listener reserves none, unless it has
+# the name of a release of Iggy.
+RESERVING = {"0.11": PARTITIONS, "0.12": [], "cluster": [], "apache": PARTITIONS}
 
 
 class Story:

@@ -295,3 +295,18 @@ def _eviction(request, reason, version=0):
     struct.pack_into("<II", head, 144, version, version)  # the newest and the oldest that the server takes
     head[255] = reason
     return bytes(head)
+
+
+class Named(Faults):
+    """Logins report `name` as the server's version."""
+
+    name = b"0.10.1-edge.2"
+
+    def _link(self, number, client, server):
+        return NamedLink(self, number, client, server)
+
+
+class NamedLink(Link):
+    def on_reply(self, frame, plan, draws):
+        name_release(frame, self.faults.name)
+        return super().on_reply(frame, plan, draws)

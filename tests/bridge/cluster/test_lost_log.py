@@ -13,7 +13,7 @@ from tests.support.sdk import Client
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.spread
+pytestmark = [pytest.mark.spread, pytest.mark.build("asan")]
 
 GONE = "the cluster log is gone"
 MISSES_MAX = 10  # lookups in a row, one a second
@@ -37,7 +37,7 @@ def replace_directory(gateways):
     gateways.server.start()
 
 
-@pytest.mark.repeated("asan", "tsan")
+@pytest.mark.repeated("tsan")
 @pytest.mark.parametrize(
     "kind",
     [
