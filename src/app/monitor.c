@@ -20,13 +20,17 @@
 
 /* ---- pages; on threads of the HTTP server ---- */
 
-static int write_live(void *user, const struct http_request *r, FILE *to) {
-    const struct monitor *m = user;
-    (void)r;
+#define LOG_IS_GONE "the cluster log is gone; restart this gateway"
 
-    if (atomic_load(&m->phase) == MONITOR_SERVING && m->config->cluster &&
-        iggy_backend_has_lost_log(m->parts->backend)) {
-        fputs("not live: the cluster log is gone; restart this gateway\n", to);
+static bool has_lost_log(const struct monitor *m) {
+    return atomic_load(&m->phase) == MONITOR_SERVING && m->config->cluster &&
+           iggy_backend_has_lost_log(m->parts->backend);
+}
+
+static int write_live(void *user, const struct http_request *r, FILE *to) {
+    (void)r;
+    if (has_lost_log(user)) {
+        fputs("not live: " LOG_IS_GONE "\n", to);
         return 503;
     }
 
@@ -42,7 +46,9 @@ static const char *phase_text(const struct monitor *m, enum monitor_phase phase)
 /* out->summary: why clients cannot be served now. NULL: they are served. */
 static void find_problem(const struct monitor *m, struct backend_check *out) {
     enum monitor_phase phase = atomic_load(&m->phase);
-    if (phase == MONITOR_SERVING) {
+    if (has_lost_log(m)) {
+        *out = (struct backend_check){.summary = LOG_IS_GONE};
+    } else if (phase == MONITOR_SERVING) {
         kafka_check(m->parts->kafka, out);
         if (out->summary || !config_takes_only_tokens(m->config) || oauth_has_had_key(m->parts->oauth))
             return;

@@ -56,6 +56,7 @@ def test_each_gateway_fails_after_iggy_has_got_a_new_directory(deploy, kind):
     def restart_after_failure(node):
         wait_until(lambda: live(gateways[node]) == 503, "/live fails", SECONDS, pause=0.2)
         gateways[node].wait_for_line(GONE)
+        assert GONE in ready(gateways[node].http_address)[1]
         gateways.stop(node)
         gateways.restart(node)
 
