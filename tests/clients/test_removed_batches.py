@@ -18,7 +18,7 @@ from tests.support.losses import cut_log
 from tests.support.records import big_record
 from tests.support.wait import wait_until
 
-pytestmark = pytest.mark.spread
+pytestmark = [pytest.mark.spread, pytest.mark.build("asan")]
 
 RECORDS = [big_record(0, 600_000, seed) for seed in range(4)]  # no library puts two of them into one batch
 REMOVED = 1  # the index of that record, and its offset

@@ -278,3 +278,4 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
             client.check_logs(bootstrap.split(",")[0])
         faults = [f"{client.topic}: {line}" for client in clients for line in client.verdict() + client.undelivered()]
         assert not faults, faults
+        assert not seconds or progress.highest["Produce"], "the relays have counted nothing"

@@ -34,13 +34,15 @@ def test_kills_of_the_embedded_log(tmp_path):
 @pytest.mark.parametrize(
     ("kind", "gateways", "count"),
     [
-        pytest.param("embedded", "single", 100, marks=pytest.mark.release("storage")),
-        pytest.param("apache", "single", 50, marks=pytest.mark.apache),
-        pytest.param("apache", "cluster", 50, marks=pytest.mark.apache),
+        pytest.param("embedded", "single", 50, marks=pytest.mark.release("storage")),
+        pytest.param("apache", "single", 25, marks=pytest.mark.apache),
+        pytest.param("apache", "cluster", 25, marks=pytest.mark.apache),
     ],
 )
-def test_many_kills(kind, gateways, count, tmp_path):
-    play(kind, tmp_path, effort.seed(), count, is_cluster=gateways == "cluster", names=("java", *QUICK_CLIENTS), **KILLS)
+@pytest.mark.parametrize("half", [0, 1])  # each within the time limit of a test
+def test_many_kills(kind, gateways, count, half, tmp_path):
+    names = "java", *QUICK_CLIENTS
+    play(kind, tmp_path, effort.seed() + half, count, is_cluster=gateways == "cluster", names=names, **KILLS)
 
 
 @pytest.mark.parametrize("gateways", ["cluster", "single"])
