@@ -40,7 +40,7 @@ void iggy_backend_load_settings(struct backend *b);
 enum status iggy_backend_join(struct backend *b, const struct iggy_membership *membership,
                               char reason_out[512]) MUST_USE;
 
-/* With has_cluster_log: whether that log is gone, so that the gateway needs a restart (G-63). Any thread. */
+/* With has_cluster_log: whether that log was deleted, so the gateway needs a restart (G-63). Any thread. */
 bool iggy_backend_has_lost_log(struct backend *b);
 
 /*

@@ -18,7 +18,7 @@ static struct bridge_rig rig;
 
 static const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_2};
 
-/* What has happened since the last call of count_from_now. */
+/* The time and the counters at the last call of count_from_now. */
 static struct {
     int64_t ms, lines;
     int reads;

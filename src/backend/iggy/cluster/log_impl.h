@@ -5,7 +5,7 @@
  *   cluster_log.c   start, stop, and the steps and events of the machine
  *   requests.c      appends and polls
  *   coordination.c  struct coordination: members of groups, and what other loops read
- *   loss.c          /live: whether the topic is gone
+ *   loss.c          /live: whether the topic was deleted
  *   health.c        /ready and metrics
  */
 #ifndef BACKEND_IGGY_LOG_IMPL_H

@@ -1,9 +1,9 @@
 /*
- * Finds out whether the cluster log is gone for good, so that this gateway needs a restart (G-63). Only
+ * Finds out whether the cluster log was deleted, so that this gateway needs a restart (G-63). Only
  * answers of Iggy's leader count, because a failed append or poll can also come from a node that loads.
  *
  *   log_check_loss -> GetTopic -+- the same topic                       the log exists
- *                               +- none, MISSES_MAX times in a row      it is gone, until a start creates it
+ *                               +- none, MISSES_MAX times in a row      deleted, until a start creates it
  *                               `- another one -> GetStream -+- same    only the topic was recreated
  *                                                            `- other   Iggy has a new data directory
  *

@@ -72,7 +72,7 @@ enum tail_result tail_search_step(struct tail_search *s, struct range_set *known
     assert(!has_messages || (page->offsets.from >= s->poll.from && !page->has_failed));
     assert(page->found_offset < s->wanted.until);
 
-    /* A later batch of the producer can follow a find, so the search goes on above it. */
+    /* The producer can have a later batch than the one found, so higher offsets are still searched. */
     struct number_range unread;
     s->wanted.from = MAX(s->wanted.from, page->found_offset);
     range_set_add(known, search_cover(s, page));

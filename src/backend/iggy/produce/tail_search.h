@@ -23,7 +23,7 @@ struct tail_page {
 };
 
 struct tail_search {
-    struct number_range wanted; /* what is left; a find raises its start */
+    struct number_range wanted; /* the offsets left to search, from the producer's last batch found */
     struct number_range poll;   /* the offsets to ask for next */
     uint64_t newest_us;         /* the highest appended_us so far */
 
@@ -44,7 +44,7 @@ int64_t tail_page_count(int64_t read_bytes, int64_t message_bytes);
 /* wanted: not empty. */
 void tail_search_init(struct tail_search *s, struct number_range wanted, int64_t message_bytes);
 
-/* Takes the response to s->poll. Adds to `known` what is read, unused or unreadable. */
+/* Takes the response to s->poll. Adds to `known` the offsets that are read, unused or unreadable. */
 enum tail_result tail_search_step(struct tail_search *s, struct range_set *known,
                                   const struct tail_page *page) MUST_USE;
 #endif
