@@ -139,7 +139,11 @@ module(kafka igk_oauth igk_backend igk_access igk_coordinator igk_wire igk_net P
 module(iggy_server igk_access igk_backend_embedded igk_users igk_store igk_iggy igk_net)
 include(cmake/console_page.cmake)
 module(console igk_console_page igk_http igk_kafka PkgConfig::jansson)
-module(app igk_console igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)
+module(config igk_kafka igk_backend_embedded igk_backend_iggy)
+module(app igk_config igk_console igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)
+if(KGW_TESTS)
+  target_link_libraries(config_tests PRIVATE igk_app) # they check what --help and --check-config print
+endif()
 
 add_custom_target(commit BYPRODUCTS commit.c VERBATIM
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=commit.c -P ${CMAKE_SOURCE_DIR}/cmake/commit.cmake)

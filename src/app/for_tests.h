@@ -2,7 +2,7 @@
 #ifndef APP_FOR_TESTS_H
 #define APP_FOR_TESTS_H
 
-#include "app/config.h"
+#include "config/config.h"
 
 /*
  * Runs the server in a child process until SIGINT, SIGTERM, or the end of the parent or of the server.

@@ -2,7 +2,7 @@
 #ifndef APP_LISTEN_H
 #define APP_LISTEN_H
 
-#include "app/config.h"
+#include "config/config.h"
 
 enum listen_side { LISTEN_KAFKA, LISTEN_IGGY, LISTEN_HTTP };
 

@@ -2,7 +2,7 @@
 #ifndef APP_LISTEN_TLS_H
 #define APP_LISTEN_TLS_H
 
-#include "app/config.h"
+#include "config/config.h"
 
 struct tls;
 

@@ -5,7 +5,6 @@
 #include "app/authorities.h"
 #include "app/commands/commands.h"
 #include "app/commands/config_print.h"
-#include "app/config.h"
 #include "app/for_tests.h"
 #include "app/monitor.h"
 #include "app/parts.h"
@@ -15,6 +14,7 @@
 #include "base/crash.h"
 #include "base/logging.h"
 #include "base/standard_streams.h"
+#include "config/config.h"
 
 static void print_report(enum log_level level, const char *kind, const struct config_report *report) {
     for (int i = 0; i < report->count && i < CONFIG_REPORT_MAX; i++)

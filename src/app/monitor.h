@@ -4,8 +4,8 @@
 
 #include <stdatomic.h>
 
-#include "app/config.h"
 #include "app/metrics.h"
+#include "config/config.h"
 
 #define MONITOR_WAITS_FOR_IGGY "starting: Iggy is unreachable" /* a reason for monitor_waits */
 

@@ -2,8 +2,8 @@
 #ifndef APP_PARTS_H
 #define APP_PARTS_H
 
-#include "app/config.h"
 #include "app/listen_tls.h"
+#include "config/config.h"
 #include "mapping/topic_map.h"
 
 struct monitor;

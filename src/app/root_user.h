@@ -2,7 +2,7 @@
 #ifndef APP_ROOT_USER_H
 #define APP_ROOT_USER_H
 
-#include "app/config.h"
+#include "config/config.h"
 #include "users/users.h"
 
 /*

@@ -2,7 +2,7 @@
 #ifndef APP_SERVER_H
 #define APP_SERVER_H
 
-#include "app/config.h"
+#include "config/config.h"
 
 #define EXIT_SETTINGS 2 /* a setting is wrong, or a file that a setting names */
 

@@ -78,7 +78,7 @@ SETTINGS = {
     "log.retention.minutes": ("RETENTION_MS", "min"),
     "log.roll.hours": ("SEGMENT_MS", "h"),
 }
-for name, ours in re.findall(r'\{"([a-z.]+)", CONFIG_(\w+), NULL\}', (ROOT / "src/app/config_kafka.c").read_text()):
+for name, ours in re.findall(r'\{"([a-z.]+)", CONFIG_(\w+), NULL\}', (ROOT / "src/config/config_kafka.c").read_text()):
     SETTINGS[name] = (ours, "")
 TOPIC_DEFAULTS = re.findall(r',\s+"((?:[a-z0-9]+\.)+[a-z]+)",', (ROOT / "src/kafka/configs/configs.def").read_text())
 

@@ -1,7 +1,7 @@
 /* The input is the content of a file, and then the value of every setting that is not a path. */
-#include "app/config_impl.h"
-#include "app/text.h"
 #include "base/utf8.h"
+#include "config/config_impl.h"
+#include "config/text.h"
 #include "kafka/configs/defaults.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

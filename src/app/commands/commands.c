@@ -9,8 +9,8 @@
 #include "app/commands/import_command.h"
 #include "app/commands/repair_command.h"
 #include "app/commands/user_commands.h"
-#include "app/config_impl.h"
 #include "base/arena.h"
+#include "config/config_impl.h"
 
 static const struct app_command *const commands[] = {
     &users_list_command,

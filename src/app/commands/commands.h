@@ -2,7 +2,7 @@
 #ifndef APP_COMMANDS_COMMANDS_H
 #define APP_COMMANDS_COMMANDS_H
 
-#include "app/config.h"
+#include "config/config.h"
 
 #define EXIT_USAGE          2 /* the command line is wrong; EXIT_FAILURE: the work failed */
 #define COMMAND_OPTIONS_MAX 28

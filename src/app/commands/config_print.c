@@ -1,7 +1,7 @@
 /* -h, --help and --check-config. */
 #include "app/commands/config_print.h"
 #include "app/commands/commands.h"
-#include "app/config_impl.h"
+#include "config/config_impl.h"
 
 enum { HELP_COLUMNS = 100, DESCRIPTION_INDENT = 6 };
 
@@ -105,7 +105,7 @@ void config_print_help(FILE *to) {
     int v = 0;
 #define GROUP(title)  fprintf(to, "\n%s\n", title);
 #define VARIABLE(...) print_variable(&config_variables[v++], to);
-#include "app/config.def"
+#include "config/config.def"
 #undef VARIABLE
     fputs(
         "\nExit codes: 0: stopped by SIGINT or SIGTERM. 1: the server failed to start. 2: invalid setting.\n",

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "app/config.h"
+#include "config/config.h"
 
 /* For --help: the commands and all settings. */
 void config_print_help(FILE *to);

@@ -5,8 +5,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "app/text.h"
 #include "base/utf8.h"
+#include "config/text.h"
 #include "iggy/iggy.h"
 
 #define TERMINAL_LINE_BYTES 4096 /* Linux cuts a longer line */

@@ -17,7 +17,7 @@ from tests.support.migration import Side
 from tests.support.peers import need_packages
 
 NAME = "iggy-gateway-kafka"
-SETTINGS = re.findall(r"^VARIABLE\((\w+),", (ROOT / "src/app/config.def").read_text(), re.MULTILINE)
+SETTINGS = re.findall(r"^VARIABLE\((\w+),", (ROOT / "src/config/config.def").read_text(), re.MULTILINE)
 
 
 def run(*command):

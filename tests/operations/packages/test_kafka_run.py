@@ -63,8 +63,8 @@ def test_variables_become_settings(variables, wanted):
 
 def test_each_translation_is_the_one_that_the_server_advises():
     table = re.search(r"^settings=\((.*?)\)", SCRIPT.read_text(), re.M | re.S)[1].split()
-    advice = dict(re.findall(r'\{"([a-z.]+)", CONFIG_(\w+), NULL\}', (ROOT / "src/app/config_kafka.c").read_text()))
-    names = re.findall(r"^VARIABLE\((\w+),", (ROOT / "src/app/config.def").read_text(), re.M)
+    advice = dict(re.findall(r'\{"([a-z.]+)", CONFIG_(\w+), NULL\}', (ROOT / "src/config/config_kafka.c").read_text()))
+    names = re.findall(r"^VARIABLE\((\w+),", (ROOT / "src/config/config.def").read_text(), re.M)
 
     for theirs, _, ours in (entry.partition(":") for entry in table):
         assert advice.get(theirs.lower().replace("_", "."), theirs) == (ours or theirs) in names

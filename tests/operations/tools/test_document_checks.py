@@ -55,7 +55,7 @@ def test_a_setting_in_the_manual_has_its_prefix(tmp_path, text):
         ("net/x.c", 'goto fail;\nfail:\n    log_line_limited(/* why */ level, "net", TEXT);', ["it broke"]),
         ("net/x.c", 'log_line(a ? LOG_INFO : LOG_ERROR, "net", f(a, b) ? "one" : "two");', ["one", "two"]),
         ("cluster/x.c", 'context_report(x, FULL, "at %" PRId64 " of %.*s", a, b, c);', ["at … of …"]),
-        ("app/x.c", 'report_add(report, CONFIG_PREFIX "%s is odd", name);', ["IGGY_KAFKA_… is odd"]),
+        ("config/x.c", 'report_add(report, CONFIG_PREFIX "%s is odd", name);', ["IGGY_KAFKA_… is odd"]),
         ("backend/iggy/x.c", 'owner.contents = "keys";', ["the Iggy server has lost keys"]),
     ],
 )

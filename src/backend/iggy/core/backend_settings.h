@@ -11,7 +11,7 @@ struct iggy_cluster;
 
 #define IGGY_START_PAUSE_MS 1000
 
-/* TOPIC_DURABILITY (D6-20) and FETCH_BELOW_START (D2-24), in the order of the choices in app/config.def. */
+/* TOPIC_DURABILITY (D6-20) and FETCH_BELOW_START (D2-24), in the order of the choices in config/config.def. */
 enum topic_durability { DURABILITY_REPLICATED, DURABILITY_PERSISTED, DURABILITY_BUFFERED, DURABILITY_AUTO };
 enum below_start { BELOW_START_ERROR, BELOW_START_READ, BELOW_START_AUTO };
 

@@ -1,9 +1,0 @@
-/* Reads IGGY_PASSWORD_FILE while the gateway runs (G-61). */
-#ifndef APP_PASSWORD_FILE_H
-#define APP_PASSWORD_FILE_H
-
-#include "iggy_client/password.h"
-
-/* An iggy_password_read_fn: the first line of a regular file, after text_clean. */
-bool password_file_reread(const char *path, char out[IGGY_OWN_PASSWORD_BYTES]) MUST_USE;
-#endif

@@ -1,0 +1,78 @@
+/* The backend that other settings than BACKEND choose, and whose files the data directory has. */
+#include <errno.h>
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "config/config_impl.h"
+#include "config/text.h"
+
+/* A damaged or unreadable log counts, too: the start must report it, and not serve other records instead. */
+static bool may_hold_log(const char *data_dir) {
+    static const char *const names[] = {"catalog.db", "offsets.log", "topics"};
+
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        char path[PATH_MAX];
+        struct stat unused;
+        snprintf(path, sizeof path, "%s/%s", data_dir, names[i]);
+        if (lstat(path, &unused) == 0 || (errno != ENOENT && errno != ENOTDIR))
+            return true;
+    }
+    return false;
+}
+
+bool config_data_is_of_kafka(const struct config *c) {
+    static const char *const names[] = {"meta.properties", "bootstrap.checkpoint", "__cluster_metadata-0",
+                                        "recovery-point-offset-checkpoint", "replication-offset-checkpoint"};
+    assert(c->backend == BACKEND_EMBEDDED);
+
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        char path[PATH_MAX];
+        struct stat unused;
+        snprintf(path, sizeof path, "%s/%s", c->data_dir, names[i]);
+        if (lstat(path, &unused) == 0)
+            return !may_hold_log(c->data_dir);
+    }
+    return false;
+}
+
+/* Templates often leave unused variables empty. */
+static bool has_value(const struct config *c, int v) {
+    return c->sources[v] != FROM_DEFAULT && text_clean(str_of(c->texts[v])).len > 0;
+}
+
+/* The first setting with Iggy's address or password, or -1. */
+static int find_iggy_setting(const struct config *c) {
+    static const int settings[] = {CONFIG_IGGY_ADDR, CONFIG_IGGY_PASSWORD, CONFIG_IGGY_PASSWORD_FILE};
+
+    for (size_t i = 0; i < COUNT_OF(settings); i++)
+        if (has_value(c, settings[i]))
+            return settings[i];
+    return -1;
+}
+
+int config_find_backend_cause(const struct config *c, const char **backend_out) {
+    assert(c->backend == BACKEND_EMBEDDED && c->data_dir);
+    if (c->sources[CONFIG_BACKEND] != FROM_DEFAULT || c->is_for_tests)
+        return -1;
+
+    /* Apache's gateway then only lets Iggy check the passwords of its clients. */
+    const bool has_password = has_value(c, CONFIG_IGGY_PASSWORD) || has_value(c, CONFIG_IGGY_PASSWORD_FILE);
+    *backend_out = c->sasl_enabled && !has_password ? "stub" : "iggy";
+
+    const int cause = find_iggy_setting(c);
+    return cause >= 0 && !may_hold_log(c->data_dir) ? cause : -1;
+}
+
+/* BRIDGE_ENABLED is an older form of BACKEND. Both may be set if they agree. */
+void config_settle_backend(struct config *c, struct config_report *report) {
+    if (c->sources[CONFIG_BRIDGE_ENABLED] == FROM_DEFAULT)
+        return;
+
+    int meant = c->bridge_enabled ? BACKEND_IGGY : BACKEND_STUB;
+    if (c->sources[CONFIG_BACKEND] != FROM_DEFAULT && c->backend != meant)
+        report_add(report,
+                   "IGGY_KAFKA_BACKEND=%s and IGGY_KAFKA_BRIDGE_ENABLED=%s contradict each other: "
+                   "true means the backend iggy, false means stub; set one of them",
+                   c->texts[CONFIG_BACKEND], c->texts[CONFIG_BRIDGE_ENABLED]);
+    c->backend = meant;
+}
