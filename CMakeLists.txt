@@ -88,7 +88,7 @@ enable_testing()
 # module(folder deps...): src/<folder>/*.c is one static library; its *_test.c files are one test binary.
 function(module folder)
   string(REPLACE "/" "_" name ${folder})
-  file(GLOB sources CONFIGURE_DEPENDS src/${folder}/*.c src/${folder}/*.cc src/${folder}/*/*.c)
+  file(GLOB sources CONFIGURE_DEPENDS src/${folder}/*.c src/${folder}/*.cc src/${folder}/*/*.c src/${folder}/*/*/*.c)
   set(tests ${sources})
   list(FILTER tests INCLUDE REGEX "_test\\.c$")
   list(FILTER sources EXCLUDE REGEX "_test\\.c$|/main\\.c$|/test_main\\.c$")
@@ -153,11 +153,11 @@ target_link_libraries(iggy-gateway-kafka PRIVATE igk_app)
 # The commands import, topics and groups are a second program, so that the server does not link librdkafka.
 pkg_check_modules(rdkafka IMPORTED_TARGET rdkafka>=2.0)
 if(rdkafka_FOUND)
-  module(import igk_backend PkgConfig::rdkafka PkgConfig::jansson PkgConfig::sqlite3 PkgConfig::libxxhash)
-  add_executable(iggy-gateway-kafka-import src/import/main.c)
-  target_link_libraries(iggy-gateway-kafka-import PRIVATE igk_import)
+  module(cli igk_backend PkgConfig::rdkafka PkgConfig::jansson PkgConfig::sqlite3 PkgConfig::libxxhash)
+  add_executable(iggy-gateway-kafka-import src/cli/main.c)
+  target_link_libraries(iggy-gateway-kafka-import PRIVATE igk_cli)
   add_dependencies(iggy-gateway-kafka iggy-gateway-kafka-import)
-  target_link_libraries(igk_import PUBLIC igk_users ${CMAKE_DL_LIBS}) # users/acl.h, and dlsym
+  target_link_libraries(igk_cli PUBLIC igk_users ${CMAKE_DL_LIBS}) # users/acl.h, and dlsym
 else()
   message(WARNING "The commands import, topics and groups are left out: they need librdkafka 2.0 or newer, with its headers. "
     "After its installation, run: cmake ${CMAKE_BINARY_DIR}")

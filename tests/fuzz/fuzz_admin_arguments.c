@@ -1,6 +1,6 @@
 /* Each line of the input is one argument of the commands topics and groups, and a value of each kind. */
-#include "import/admin/arguments.h"
-#include "import/admin/values.h"
+#include "cli/admin/arguments.h"
+#include "cli/admin/values.h"
 
 #define INPUT_BYTES_MAX 1024
 

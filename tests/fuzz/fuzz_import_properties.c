@@ -1,6 +1,6 @@
 /* The input is a file for --from-config or --to-config. */
 #include "base/utf8.h"
-#include "import/client/properties.h"
+#include "cli/client/properties.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* The input is a trust store or a key store that a client file names. make_stores writes the seeds. */
 #include <openssl/err.h>
 
-#include "import/client/cert_store_advice.h"
+#include "cli/client/cert_store_advice.h"
 
 #define PASSWORD       "s3cret-sample"
 #define ITERATIONS_MAX 100

@@ -11,7 +11,7 @@
 
 enum import_argument {
 #define IMPORT_OPTION(id, ...) ARGUMENT_##id,
-#include "import/options.def"
+#include "cli/import/options.def"
 #undef IMPORT_OPTION
     ARGUMENTS_COUNT
 };
@@ -97,7 +97,7 @@ const struct app_command import_command = {
     .options =
         {
 #define IMPORT_OPTION(id, name, value, help) {name, value, help},
-#include "import/options.def"
+#include "cli/import/options.def"
 #undef IMPORT_OPTION
         },
     .run = run,
@@ -171,7 +171,7 @@ const struct app_command topics_command = {
 #define COMMON_OPTION(id, name, value, actions, help) {name, value, help},
 #define TOPICS_OPTION                                 COMMON_OPTION
 #define GROUPS_OPTION(...)
-#include "import/admin/options.def"
+#include "cli/admin/options.def"
         },
     .run_words = run_tool,
 };
@@ -187,7 +187,7 @@ const struct app_command groups_command = {
 #define COMMON_OPTION(id, name, value, actions, help) {name, value, help},
 #define GROUPS_OPTION                                 COMMON_OPTION
 #define TOPICS_OPTION(...)
-#include "import/admin/options.def"
+#include "cli/admin/options.def"
         },
     .run_words = run_tool,
 };

@@ -1,0 +1,8 @@
+/* The commands topics and groups, with the options and output of kafka-topics.sh and kafka-consumer-groups.sh. */
+#ifndef CLI_ADMIN_ADMIN_H
+#define CLI_ADMIN_ADMIN_H
+
+/* words: the command's name, then its arguments, up to NULL. Each returns the exit code, or ends the process. */
+int topics_tool_run(char **words);
+int groups_tool_run(char **words);
+#endif

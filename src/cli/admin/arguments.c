@@ -1,0 +1,115 @@
+#include "cli/admin/arguments.h"
+
+#include <stdlib.h>
+
+#include "cli/client/report.h"
+
+#define MISTAKE(a, ...) ((const char *)needed((char *)arena_printf(a, __VA_ARGS__).ptr))
+
+static const struct {
+    const char *command, *name, *value;
+    int actions;
+} options[ARGS_COUNT] = {
+#define COMMON_OPTION(id, name, value, actions, help) {NULL, name, value, actions},
+#define TOPICS_OPTION(id, name, value, actions, help) {"topics", name, value, actions},
+#define GROUPS_OPTION(id, name, value, actions, help) {"groups", name, value, actions},
+#include "cli/admin/options.def"
+};
+
+const char *admin_option_name(enum admin_option option) {
+    return options[option].name;
+}
+
+int admin_arguments_count(const struct admin_arguments *args, enum admin_option first,
+                          enum admin_option last) {
+    int count = 0;
+    for (enum admin_option i = first; i <= last; i++)
+        count += args->value[i] != NULL;
+    return count;
+}
+
+static int compare_names(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+void admin_names_sort(struct admin_names *names) {
+    int kept = 0;
+    qsort(names->items, (size_t)names->count, sizeof *names->items, compare_names);
+
+    for (int i = 0; i < names->count; i++)
+        if (kept == 0 || strcmp(names->items[kept - 1], names->items[i]) != 0)
+            names->items[kept++] = names->items[i];
+    names->count = kept;
+}
+
+/* Kafka's tools also take a name after a single dash. -1: unknown. */
+static int find_option(const char *command, const char *word) {
+    assert(word[0] == '-');
+    word += word[1] == '-' ? 2 : 1;
+    const struct str name = {word, (int32_t)strcspn(word, "=")};
+
+    for (int i = 0; i < ARGS_COUNT; i++)
+        if (str_equal(name, str_of(options[i].name + 2)) &&
+            (!options[i].command || strcmp(options[i].command, command) == 0))
+            return i;
+    return -1;
+}
+
+static const char *take_action(struct arena *a, struct admin_arguments *args) {
+    if (admin_arguments_count(args, ARG_TOPICS_LIST, ARG_GROUPS_DELETE) != 1)
+        return "give exactly one action, such as --list or --describe";
+
+    int action = ARG_TOPICS_LIST;
+    while (!args->value[action])
+        action++;
+    args->action = (enum admin_action)options[action].actions;
+
+    if (args->value[ARG_CONFIG] && args->action != DO_CREATE)
+        return MISTAKE(a, "--config cannot be used with %s. %s", options[action].name,
+                       strchr(args->value[ARG_CONFIG], '=')
+                           ? "Change a topic's settings with kafka-configs.sh"
+                           : ADMIN_NO_SETTINGS_FILE);
+
+    for (int i = 0; i < ARGS_COUNT; i++)
+        if (args->value[i] && !(options[i].actions & options[action].actions))
+            return MISTAKE(a, "%s cannot be used with %s", options[i].name, options[action].name);
+
+    /* Kafka's tools ignore such words, even in "--execute false". */
+    if (args->has_stray_words && (args->action & (DO_DELETE | DO_RESET)))
+        return "an argument belongs to no option";
+    return NULL;
+}
+
+const char *admin_arguments_read(struct arena *a, const char *command, char *const *words,
+                                 struct admin_arguments *out) {
+    size_t words_count = 0;
+    while (words[words_count])
+        words_count++;
+    *out = (struct admin_arguments){0};
+
+    while (*words) {
+        const char *word = *words++;
+        if (word[0] != '-') {
+            out->has_stray_words = true;
+            continue;
+        }
+
+        const int i = find_option(command, word);
+        if (i < 0 && find_option("topics", word) == ARG_CONFIG)
+            return "the option --config is not supported. " ADMIN_NO_SETTINGS_FILE;
+        if (i < 0)
+            return MISTAKE(a, "the option %.*s is not supported", (int)strcspn(word, "= \t\r\n"), word);
+
+        const char *form = options[i].value, *sign = strchr(word, '=');
+        const char *value = sign ? sign + 1 : form && *words && strncmp(*words, "--", 2) != 0 ? *words++ : "";
+        if (form ? !value[0] && form[0] != '[' : sign != NULL)
+            return MISTAKE(a, "%s %s value", options[i].name, form ? "needs a" : "takes no");
+        if (out->value[i] && form && !strstr(form, "..."))
+            return MISTAKE(a, "%s is given twice", options[i].name);
+
+        if (!out->values[i].items)
+            out->values[i].items = NEEDED_ARRAY(a, const char *, words_count);
+        out->value[i] = out->values[i].items[out->values[i].count++] = value;
+    }
+    return take_action(a, out);
+}

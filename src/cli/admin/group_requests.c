@@ -1,0 +1,249 @@
+#include "cli/admin/group_requests.h"
+
+#include "base/clock.h"
+
+/* ---- the list ---- */
+
+static const rd_kafka_ConsumerGroupListing_t **listed_groups(struct admin_tool *t, size_t *count_out) {
+    static struct admin_call call;
+    if (call.result)
+        return rd_kafka_ListConsumerGroups_result_valid(call.result, count_out);
+
+    rd_kafka_resp_err_t error;
+    do {
+        call = tool_call_begin(t, SIDE_PEEKER);
+        rd_kafka_ListConsumerGroups(call.client, call.options, call.queue);
+        error = tool_attempt_wait(t, &call);
+
+        /* A broker that fails would leave its groups out. */
+        size_t count = 0;
+        const rd_kafka_error_t **errors =
+            error ? NULL : rd_kafka_ListConsumerGroups_result_errors(call.result, &count);
+        if (count > 0)
+            error = rd_kafka_error_code(errors[0]);
+    } while (tool_repeats(t, &call, error));
+
+    if (error)
+        report_fatal("the broker does not list its groups: %s", rd_kafka_err2str(error));
+    return rd_kafka_ListConsumerGroups_result_valid(call.result, count_out);
+}
+
+struct admin_names admin_groups_select(struct admin_tool *t) {
+    struct admin_names names = t->args.values[ARG_GROUP];
+    if (names.count == 0) {
+        size_t count = 0;
+        const rd_kafka_ConsumerGroupListing_t **listed = listed_groups(t, &count);
+        names.items = NEEDED_ARRAY(&t->arena, const char *, count);
+        for (size_t i = 0; i < count; i++)
+            names.items[names.count++] = rd_kafka_ConsumerGroupListing_group_id(listed[i]);
+    }
+
+    admin_names_sort(&names);
+    return names;
+}
+
+rd_kafka_consumer_group_state_t admin_group_listed_state(struct admin_tool *t, const char *name) {
+    size_t count = 0;
+    const rd_kafka_ConsumerGroupListing_t **listed = listed_groups(t, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(rd_kafka_ConsumerGroupListing_group_id(listed[i]), name) == 0)
+            return rd_kafka_ConsumerGroupListing_state(listed[i]);
+    return RD_KAFKA_CONSUMER_GROUP_STATE_DEAD;
+}
+
+/* ---- one group ---- */
+
+static const char *copied(struct admin_tool *t, const char *text) {
+    return needed_text(&t->arena, text ? text : "").ptr;
+}
+
+static rd_kafka_topic_partition_list_t *sorted_copy(const rd_kafka_topic_partition_list_t *list) {
+    if (!list || list->cnt == 0)
+        return rd_kafka_topic_partition_list_new(1);
+
+    rd_kafka_topic_partition_list_t *copy = rd_kafka_topic_partition_list_copy(list);
+    rd_kafka_topic_partition_list_sort(copy, NULL, NULL);
+    return copy;
+}
+
+static rd_kafka_resp_err_t take_description(struct admin_tool *t, const rd_kafka_event_t *result,
+                                            struct admin_group *g) {
+    size_t count = 0;
+    const rd_kafka_ConsumerGroupDescription_t **all =
+        rd_kafka_DescribeConsumerGroups_result_groups(result, &count);
+    if (count != 1)
+        return RD_KAFKA_RESP_ERR__PARTIAL;
+    if (rd_kafka_ConsumerGroupDescription_error(all[0]))
+        return rd_kafka_error_code(rd_kafka_ConsumerGroupDescription_error(all[0]));
+
+    const rd_kafka_Node_t *node = rd_kafka_ConsumerGroupDescription_coordinator(all[0]);
+    if (node)
+        g->coordinator = TOOL_TEXT(t, "%s:%d  (%d)", rd_kafka_Node_host(node), rd_kafka_Node_port(node),
+                                   rd_kafka_Node_id(node));
+    g->assignor = copied(t, rd_kafka_ConsumerGroupDescription_partition_assignor(all[0]));
+    g->state = rd_kafka_ConsumerGroupDescription_state(all[0]);
+
+    g->members_count = rd_kafka_ConsumerGroupDescription_member_count(all[0]);
+    g->members = NEEDED_ARRAY(&t->arena, struct admin_member, g->members_count);
+    for (size_t i = 0; i < g->members_count; i++) {
+        const rd_kafka_MemberDescription_t *m = rd_kafka_ConsumerGroupDescription_member(all[0], i);
+        g->members[i] = (struct admin_member){
+            .id = copied(t, rd_kafka_MemberDescription_consumer_id(m)),
+            .instance_id = copied(t, rd_kafka_MemberDescription_group_instance_id(m)),
+            .host = copied(t, rd_kafka_MemberDescription_host(m)),
+            .client_id = copied(t, rd_kafka_MemberDescription_client_id(m)),
+            .assigned =
+                sorted_copy(rd_kafka_MemberAssignment_partitions(rd_kafka_MemberDescription_assignment(m)))};
+    }
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* Releases the call, and prints its error. */
+static bool finish(struct admin_tool *t, struct admin_call *call, const char *name, const char *participle,
+                   rd_kafka_resp_err_t error) {
+    admin_call_release(call);
+    return !error || tool_fail(t, "Group '%s' could not be %s due to: %s", name, participle,
+                               error == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID ? "The group has active members"
+                                                                            : rd_kafka_err2str(error));
+}
+
+bool admin_group_describe(struct admin_tool *t, const char *name, struct admin_group *out) {
+    *out =
+        (struct admin_group){.name = name, .coordinator = "?", .state = RD_KAFKA_CONSUMER_GROUP_STATE_DEAD};
+    struct admin_call call;
+    rd_kafka_resp_err_t error;
+    do {
+        call = tool_call_begin(t, SIDE_GROUPS);
+        rd_kafka_DescribeConsumerGroups(call.client, &name, 1, call.options, call.queue);
+        error = tool_attempt_wait(t, &call);
+        error = error ? error : take_description(t, call.result, out);
+    } while (tool_repeats(t, &call, error));
+
+    if (error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND)
+        error = RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    /* DescribeGroups reports a group of the consumer protocol as Dead (D11-60), but the list has its state. */
+    if (!error && out->state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD) {
+        out->state = admin_group_listed_state(t, name);
+        out->assignor = "?";
+        out->hides_members = out->state != RD_KAFKA_CONSUMER_GROUP_STATE_DEAD &&
+                             out->state != RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY;
+    }
+    return finish(t, &call, name, "described", error);
+}
+
+static rd_kafka_resp_err_t first_error(const rd_kafka_topic_partition_list_t *list) {
+    for (int i = 0; list && i < list->cnt; i++)
+        if (list->elems[i].err)
+            return list->elems[i].err;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+typedef const rd_kafka_group_result_t **group_results_fn(const rd_kafka_event_t *result, size_t *count_out);
+
+/* The error of the call, of its group, or of a partition. out can be NULL. */
+static rd_kafka_resp_err_t wait_for_group(struct admin_tool *t, struct admin_call *call,
+                                          group_results_fn *results_of,
+                                          rd_kafka_topic_partition_list_t **out) {
+    const rd_kafka_resp_err_t error = tool_call_wait(t, call);
+    if (error)
+        return error;
+
+    size_t count = 0;
+    const rd_kafka_group_result_t **results = results_of(call->result, &count);
+    if (count != 1)
+        return RD_KAFKA_RESP_ERR__PARTIAL;
+    if (rd_kafka_group_result_error(results[0]))
+        return rd_kafka_error_code(rd_kafka_group_result_error(results[0]));
+
+    if (out)
+        *out = sorted_copy(rd_kafka_group_result_partitions(results[0]));
+    return first_error(rd_kafka_group_result_partitions(results[0]));
+}
+
+rd_kafka_topic_partition_list_t *admin_group_offsets(struct admin_tool *t, const char *name) {
+    rd_kafka_ListConsumerGroupOffsets_t *request = rd_kafka_ListConsumerGroupOffsets_new(name, NULL);
+    rd_kafka_topic_partition_list_t *offsets = NULL;
+    struct admin_call call;
+    rd_kafka_resp_err_t error;
+    do {
+        call = tool_call_begin(t, SIDE_GROUPS);
+        rd_kafka_ListConsumerGroupOffsets(call.client, &request, 1, call.options, call.queue);
+        error = wait_for_group(t, &call, rd_kafka_ListConsumerGroupOffsets_result_groups, &offsets);
+    } while (tool_repeats(t, &call, error));
+
+    rd_kafka_ListConsumerGroupOffsets_destroy(request);
+    return finish(t, &call, name, "described", error) ? offsets : NULL;
+}
+
+bool admin_group_commit(struct admin_tool *t, const char *name,
+                        const rd_kafka_topic_partition_list_t *offsets) {
+    assert(t->args.value[ARG_EXECUTE] && offsets->cnt > 0);
+    rd_kafka_AlterConsumerGroupOffsets_t *request = rd_kafka_AlterConsumerGroupOffsets_new(name, offsets);
+    struct admin_call call;
+    rd_kafka_resp_err_t error;
+    do {
+        call = tool_call_begin(t, SIDE_GROUPS);
+        rd_kafka_AlterConsumerGroupOffsets(call.client, &request, 1, call.options, call.queue);
+        error = wait_for_group(t, &call, rd_kafka_AlterConsumerGroupOffsets_result_groups, NULL);
+    } while (tool_repeats(t, &call, error));
+
+    rd_kafka_AlterConsumerGroupOffsets_destroy(request);
+    return finish(t, &call, name, "reset", error);
+}
+
+bool admin_group_delete(struct admin_tool *t, const char *name) {
+    rd_kafka_DeleteGroup_t *request = rd_kafka_DeleteGroup_new(name);
+    struct admin_call call;
+    rd_kafka_resp_err_t error;
+    do {
+        call = tool_call_begin(t, SIDE_GROUPS);
+        rd_kafka_DeleteGroups(call.client, &request, 1, call.options, call.queue);
+        error = wait_for_group(t, &call, rd_kafka_DeleteGroups_result_groups, NULL);
+    } while (tool_repeats(t, &call, error));
+
+    rd_kafka_DeleteGroup_destroy(request);
+    return finish(t, &call, name, "deleted", error);
+}
+
+/* ---- partitions ---- */
+
+rd_kafka_topic_partition_list_t *
+admin_log_offsets(struct admin_tool *t, const rd_kafka_topic_partition_list_t *partitions, int64_t at) {
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(partitions->cnt);
+    for (int i = 0; i < partitions->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &partitions->elems[i];
+        const rd_kafka_metadata_partition_t *known = tool_partition(tool_topic(t, p->topic), p->partition);
+        if (known && known->leader >= 0)
+            rd_kafka_topic_partition_list_add(list, p->topic, p->partition);
+    }
+    if (list->cnt == 0)
+        return list;
+
+    t->retry_until_ms = clock_ms() + t->side.timeout_ms;
+    rd_kafka_resp_err_t error;
+    do {
+        for (int i = 0; i < list->cnt; i++)
+            list->elems[i].offset = at;
+        error =
+            rd_kafka_offsets_for_times(side_client(&t->side, SIDE_PEEKER), list, side_attempt_ms(&t->side));
+        error = error ? error : first_error(list);
+    } while (tool_repeats(t, NULL, error));
+
+    if (error)
+        tool_fail(t, "The offsets of the partitions could not be listed due to: %s", rd_kafka_err2str(error));
+    return error ? NULL : list;
+}
+
+int64_t admin_offset_in(const rd_kafka_topic_partition_list_t *list, const rd_kafka_topic_partition_t *p) {
+    const rd_kafka_topic_partition_t *found =
+        rd_kafka_topic_partition_list_find(list, p->topic, p->partition);
+    return found ? found->offset : RD_KAFKA_OFFSET_INVALID;
+}
+
+rd_kafka_topic_partition_t *admin_partition_put(rd_kafka_topic_partition_list_t *list, const char *topic,
+                                                int32_t index) {
+    rd_kafka_topic_partition_t *found = rd_kafka_topic_partition_list_find(list, topic, index);
+    return found ? found : rd_kafka_topic_partition_list_add(list, topic, index);
+}

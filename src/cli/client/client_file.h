@@ -1,0 +1,13 @@
+/* The file of --from-config or --to-config, with the stores that it names. */
+#ifndef IMPORT_CLIENT_FILE_H
+#define IMPORT_CLIENT_FILE_H
+
+#include "base/arena.h"
+#include "cli/client/side.h"
+
+/*
+ * Sets side->properties, with texts in the arena. Converted stores are files in memory, which stay open until
+ * the process ends. Call it before any client exists. False: an error has been printed.
+ */
+bool client_file_read(struct arena *a, struct import_side *side, const char *path) MUST_USE;
+#endif

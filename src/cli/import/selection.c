@@ -1,0 +1,50 @@
+/* Which topics and groups an import takes. */
+#include <fnmatch.h>
+
+#include "cli/import/run.h"
+
+/* Platforms keep writing to these. The topics of ksqlDB, MSK Connect and schema registries hold users' data. */
+static const char *const platform_topics[] = {
+    "__amazon_msk_canary*",
+    "__CruiseControlMetrics",
+    "__KafkaCruiseControl*",
+    "strimzi.cruisecontrol.*",
+    "__strimzi[-_]*",
+    "_confluent-command",
+    "_confluent-controlcenter-*",
+    "_confluent-link-metadata",
+    "_confluent-metrics",
+    "_confluent-monitoring",
+    "_confluent-telemetry-metrics",
+    "_confluent-tier-state",
+    "_confluent_balancer_*",
+    "_redpanda.audit_log",
+    "_redpanda_e2e_probe",
+};
+
+bool name_pattern_matches(const struct name_pattern *pattern, const char *name) {
+    return pattern && regexec(&pattern->compiled, name, 0, NULL, 0) == 0;
+}
+
+bool topic_is_internal(const char *name) {
+    const struct str internal = STR("__consumer_offsets, __transaction_state, __share_group_state,"
+                                    "__cluster_metadata, __remote_log_metadata, __kafka_offsets");
+    return str_list_has(internal, str_of(name));
+}
+
+bool job_excludes_by_default(const struct import_job *job, const char *topic) {
+    for (size_t i = 0; !job->topics && i < COUNT_OF(platform_topics); i++)
+        if (fnmatch(platform_topics[i], topic, 0) == 0)
+            return true;
+    return false;
+}
+
+bool job_selects_topic(const struct import_job *job, const char *name) {
+    return (!job->topics || name_pattern_matches(job->topics, name)) && !topic_is_internal(name) &&
+           !name_pattern_matches(job->excluded_topics, name) && !job_excludes_by_default(job, name);
+}
+
+bool job_selects_group(const struct import_job *job, const char *name) {
+    return (!job->groups || name_pattern_matches(job->groups, name)) &&
+           !name_pattern_matches(job->excluded_groups, name);
+}

@@ -1,9 +1,0 @@
-/* The step of --dry-run that lists what no run copies. See run.h for the result. */
-#ifndef IMPORT_LEFT_BEHIND_H
-#define IMPORT_LEFT_BEHIND_H
-
-#include "import/run.h"
-
-/* Prints notes, with names where the source and the loaded librdkafka give them. Comes after groups_read. */
-bool left_behind_note(struct import_run *r) MUST_USE;
-#endif

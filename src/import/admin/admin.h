@@ -1,8 +1,0 @@
-/* The commands topics and groups, with the options and output of kafka-topics.sh and kafka-consumer-groups.sh. */
-#ifndef IMPORT_ADMIN_ADMIN_H
-#define IMPORT_ADMIN_ADMIN_H
-
-/* words: the command's name, then its arguments, up to NULL. Each returns the exit code, or ends the process. */
-int topics_tool_run(char **words);
-int groups_tool_run(char **words);
-#endif
