@@ -19,5 +19,6 @@ def build_wheel(*arguments: Any, **options: Any) -> str:
     except SystemExit:
         if missing := subprocess.check_output(["sh", "tools/setup", "--missing", "build"], text=True).strip():
             print("\nThe build needs packages that were not found. On Debian 12, root installs them with:\n"
-                  f"  apt-get update && apt-get install -y --no-install-recommends {missing}", file=sys.stderr)
+                  f"  apt-get update && apt-get install -y --no-install-recommends --no-remove {missing}",
+                  file=sys.stderr)
         raise

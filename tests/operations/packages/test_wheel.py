@@ -137,7 +137,7 @@ def test_the_wheel_imports_a_record_over_tls_with_the_authorities_of_the_system(
 def test_pip_names_the_missing_build_packages(debian):
     run("git", "clone", "-q", "--no-hardlinks", ROOT, debian.path / "checkout")
     failed = debian.run("/venv/bin/pip install --force-reinstall git+file:///checkout", check=False)
-    named = re.search(r"apt-get install -y --no-install-recommends (.*)", failed.stderr)
+    named = re.search(r"apt-get install -y --no-install-recommends --no-remove (.*)", failed.stderr)
     assert failed.returncode != 0 and named, failed.stderr
 
     needed = set(re.findall(r"^build +(\S+)", (ROOT / "tools/packages").read_text(), re.M))

@@ -1,8 +1,9 @@
-"""tools/setup on machines of other kinds: with apt-get and without, as root and not. Every program it calls is a stand-in."""
+"""tools/setup on machines of other kinds: with apt-get and without, as root and not. No test changes the packages of this machine."""
 import pathlib
 import shutil
 import stat
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -10,7 +11,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = [pytest.mark.tool("run", "test", "tools"), pytest.mark.build(None)]
+pytestmark = [pytest.mark.tool("run", "test", "tools", "tests/support/harness"), pytest.mark.build(None)]
 
 SETUP = ROOT / "tools/setup"
 
@@ -37,6 +38,25 @@ class Setup(unittest.TestCase):
         log = self.bin / "log"
         self.stand_in("apt-get", f'echo "$@" >> {log}')
         self.stand_in("dpkg-query", f'[ "$4" != {package} ] && echo "install ok installed"')
+        return log
+
+    def conflict(self, wanted, installed):
+        """The real apt-get decides, as a simulation on a private database. Returns the log of its changes."""
+        def entry(name, more):
+            return f"Package: {name}\nVersion: 1\nArchitecture: all\n{more}\n\n"
+
+        log, home, there = self.only_missing(wanted), self.bin / "apt", "Status: install ok installed"
+        for folder in ("lists/partial", "apt.conf.d", "sources.list.d", "preferences.d"):
+            (home / folder).mkdir(parents=True, exist_ok=True)
+        (home / "status").write_text(entry(installed, there) + entry("editor", f"{there}\nDepends: {installed}"))
+        (home / "Packages").write_text(entry(wanted, f"Conflicts: {installed}\nFilename: none.deb\nSize: 1"))
+        folders = "".join(f'Dir::{name} "{home}";' for name in ("Etc", "State", "Cache", "Log"))
+        (home / "settings").write_text(f'{folders} Dir::State::status "{home}/status";\n')
+
+        self.stand_in("apt-get", f"""
+            case " $* " in *" update "*) exit ;; *" --simulate "*) ;; *) exec >> {log} ;; esac
+            APT_CONFIG={home}/settings {shutil.which("apt-get")} --simulate --with-source {home}/Packages "$@"
+        """)
         return log
 
     def build_commands(self):
@@ -104,6 +124,78 @@ class Setup(unittest.TestCase):
         self.assertTrue(update.startswith("update "))
         self.assertTrue(install.startswith("install ") and install.endswith(" libuv1-dev"), install)
 
+    def test_a_conflict_removes_nothing_and_is_named_with_a_remedy(self):
+        for group, wanted, installed, remedy in (
+            ("build", "libcurl4-openssl-dev", "libcurl4-gnutls-dev", "container"),
+            ("rust", "rustc-web", "rustc", "rustup"),
+        ):
+            log = self.conflict(wanted, installed)
+            code, text = self.run_setup(group)
+
+            self.assertNotRegex(log.read_text(), "Remv|Inst")
+            self.assertEqual(code, 1)
+            self.assertIn(f"would remove these packages: editor {installed}\n", text)
+            self.assertIn(remedy, text)
+
+    def test_any_libcurl_that_pkg_config_finds_is_enough(self):
+        self.only_missing("libcurl4-openssl-dev")
+        self.stand_in("pkg-config", "exit 1")
+        self.assertEqual(self.run_setup("--missing", "build"), (0, "libcurl4-openssl-dev\n"))
+        self.stand_in("pkg-config", '[ "$*" = "--exists libcurl" ]')
+        self.assertEqual(self.run_setup("build"), (0, ""))
+
+    def test_another_libcurl_is_enough_before_pkg_config_is_installed(self):
+        self.stand_in("dpkg-query", """case $* in
+            --search*) echo libcurl4-gnutls-dev: /usr/lib/pkgconfig/libcurl.pc ;;
+            *pkg-config | *libcurl4-openssl-dev) exit 1 ;;
+            *) echo install ok installed ;;
+        esac""")
+        self.assertEqual(self.run_setup("--missing", "build"), (0, "pkg-config\n"))
+
+    def test_kcat_is_worth_no_password_and_only_the_tests_fail_without_it(self):
+        self.only_missing("kcat")
+        self.stand_in("id", "echo 1000")
+        self.assertEqual([self.run_setup("build", group)[0] for group in ("try", "test")], [0, 1])
+
+        self.stand_in("sudo", '[ "$1" = -n ] || echo Password:; exit 1')
+        code, text = self.run_setup("build", "try")
+        self.assertEqual(code, 0)
+        self.assertIn("--no-remove kcat\n", text)
+        self.assertNotIn("Password", text)
+
+    def test_a_kcat_that_apt_cannot_install_does_not_stop_the_build(self):
+        log = self.only_missing("kcat")
+        self.stand_in("apt-get", f'case $* in *kcat*) exit 100 ;; esac; echo "$@" > {log}')
+        self.assertEqual(self.run_setup("build", "try")[0], 0)
+
+        self.stand_in("dpkg-query", 'case $4 in kcat | libuv1-dev) exit 1 ;; esac; echo install ok installed')
+        self.assertEqual(self.run_setup("build", "try")[0], 0)
+        self.assertRegex(log.read_text(), "^install .* libuv1-dev$")
+
+    def test_help_installs_nothing(self):
+        clone = self.bin / "clone"
+        for name in ("run", "test", "tools/make_deb", "tests/__init__.py"):
+            (clone / name).parent.mkdir(exist_ok=True)
+            shutil.copy(ROOT / name, clone / name)
+        (clone / "tests/support").symlink_to(ROOT / "tests/support")
+        self.stand_in("clone/tools/setup", "exit 1")
+
+        def output(line):
+            script, *words = line.split()
+            return subprocess.check_output([clone / script, *words], env={"PATH": str(self.bin)}, text=True)
+
+        for line in ("run --help", "run -h", "run help", "run topics --help", "run --build-only --help"):
+            self.assertIn("./run --build-only", output(line))
+        self.assertIn("--quick", output("test --help"))
+        self.assertIn("make_deb", output("tools/make_deb --help"))
+
+        self.stand_in("python3", f'exec {sys.executable} -S "$@"')  # without pytest
+        self.assertIn("--seed", output("test --all -h"))
+
+        (clone / "build/release").mkdir(parents=True)
+        self.stand_in("clone/build/release/iggy-gateway-kafka", 'echo "$@"')
+        self.assertEqual(output("run topics --help"), "topics --help\n")
+
     def test_it_shows_progress(self):
         self.only_missing("libuv1-dev")
         self.stand_in("apt-get", "echo dlstatus:1:60.5:Retrieving; echo pmstatus:libuv1-dev:20.0:Unpacking; echo pmstatus:libuv1-dev:100.0:Installed")
@@ -135,7 +227,7 @@ class Setup(unittest.TestCase):
                 self.stand_in("sudo", sudo)
             code, text = self.run_setup("build")
             self.assertEqual(code, 1)
-            self.assertEqual(text.splitlines()[-1], "  apt-get update && apt-get install -y --no-install-recommends libuv1-dev")
+            self.assertEqual(text.splitlines()[-1], "  apt-get update && apt-get install -y --no-install-recommends --no-remove libuv1-dev")
         self.assertFalse(log.exists())
 
     def test_it_is_silent_when_all_is_there(self):

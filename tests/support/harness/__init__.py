@@ -8,5 +8,6 @@ costs         the CPU time of phases and files
 wheels        the tests that ./test leaves out where Iggy's SDK has no wheel
 versions      the tests that --apache leaves out for the version of its server
 rotation      the age of each long part, for --oldest
+arguments     the command line of ./test
 command       ./test
 """

@@ -1,14 +1,9 @@
-"""Builds, installs and runs the tests of one tier. A tool that cannot be installed is a failure.
+"""Builds, installs and runs the tests of one tier. A tool that cannot be installed is a failure."""
 
-Without an option: the unit tests, and the main job on both backends. That installs libraries with apt, and
-Python's clients with pip."""
-
-import argparse
 import collections
 import contextlib
 import io
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -21,6 +16,7 @@ import pytest
 from tests import ROOT, TESTS
 from tests.support import builds, effort
 from tests.support.harness import inconclusive, rotation, schedule, tiers, versions, wheels
+from tests.support.harness.arguments import parse
 from tests.support.harness.costs import Costs
 
 WORKERS = len(os.sched_getaffinity(0)) + 2  # many tests wait most of the time
@@ -29,45 +25,6 @@ TIMEOUT_SECONDS = {"release": 7200, "apache": 2400, "idle": 7200}  # of one test
 LEFT_TO_ALL = """\
 Left to ./test --all: the clients of other languages, Apache Kafka, clusters, most disk faults, the browser,
 the release build, the thread sanitizer, the fuzzers' corpus, promtool, the linters and the type checker."""
-
-
-def parse(arguments):
-    parser = argparse.ArgumentParser("./test", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    choice = parser.add_mutually_exclusive_group()
-    for tier, text in {
-        "quick": "unit tests, checks, and a short run of the real server",
-        "all": "everything that a change must pass",
-        "release": "the finite long tests; a NAME can be one of their parts",
-        "long": f"[MINUTES]: fuzzers, campaigns and the soak test share this time ({effort.LONG_MINUTES})",
-        "apache": "the bridge in front of Apache Iggy's server, whose program IGGY_SERVER names",
-    }.items():
-        choice.add_argument(f"--{tier}", dest="tier", action="store_const", const=tier, help=text)
-    choice.add_argument("--oldest", action="store_true", help="print the rotating parts instead, the one with the oldest pass first")
-    parser.add_argument("--any-version", action="store_true", help="with --apache: only the tests for any version of Iggy")
-    parser.add_argument("--list", action="store_true", help="print the names of the tests instead")
-    parser.add_argument("--seed", type=int, help="repeats the choices of a test that has printed this seed")
-    parser.add_argument("--minutes", type=float, help="the time of --long, or of apache.cluster.faults")
-    parser.add_argument("names", metavar="NAME", nargs="*", help="a regular expression for names or paths of tests")
-
-    # argparse knows no option whose value is present only if it is a number.
-    words = list(arguments)
-    for at in range(1, len(words)):
-        if words[at - 1] == "--long" and re.fullmatch(r"-?[\d.]+", words[at]):
-            words[at] = f"--minutes={words[at]}"
-    options = parser.parse_intermixed_args(words)
-
-    if options.any_version and options.tier != "apache":
-        parser.error("--any-version needs --apache")
-    if options.oldest and options.names:
-        parser.error("--oldest takes no NAME")
-    if options.minutes is not None and not 0 < options.minutes < 1e6:
-        parser.error("the minutes must be a positive number")
-    for name in options.names:
-        try:
-            re.compile(name)
-        except re.error as error:
-            parser.error(f"{name} is no regular expression: {error}")
-    return options
 
 
 def collect(tier):
