@@ -139,7 +139,8 @@ module(kafka igk_oauth igk_backend igk_access igk_coordinator igk_wire igk_net P
 module(iggy_server igk_access igk_backend_embedded igk_users igk_store igk_iggy igk_net)
 include(cmake/console_page.cmake)
 module(console igk_console_page igk_http igk_kafka PkgConfig::jansson)
-module(config igk_kafka igk_backend_embedded igk_backend_iggy)
+module(properties igk_backend)
+module(config igk_properties igk_kafka igk_backend_embedded igk_backend_iggy)
 module(app igk_config igk_console igk_access igk_http igk_kafka igk_iggy_server igk_users igk_backend_embedded igk_backend_iggy igk_backend_stub igk_net)
 if(KGW_TESTS)
   target_link_libraries(config_tests PRIVATE igk_app) # they check what --help and --check-config print
@@ -153,7 +154,7 @@ target_link_libraries(iggy-gateway-kafka PRIVATE igk_app)
 # The commands import, topics and groups are a second program, so that the server does not link librdkafka.
 pkg_check_modules(rdkafka IMPORTED_TARGET rdkafka>=2.0)
 if(rdkafka_FOUND)
-  module(cli igk_backend PkgConfig::rdkafka PkgConfig::jansson PkgConfig::sqlite3 PkgConfig::libxxhash)
+  module(cli igk_properties PkgConfig::rdkafka PkgConfig::jansson PkgConfig::sqlite3 PkgConfig::libxxhash)
   add_executable(iggy-gateway-kafka-import src/cli/main.c)
   target_link_libraries(iggy-gateway-kafka-import PRIVATE igk_cli)
   add_dependencies(iggy-gateway-kafka iggy-gateway-kafka-import)

@@ -2,11 +2,9 @@
 #ifndef IMPORT_PROPERTIES_H
 #define IMPORT_PROPERTIES_H
 
-#include "backend/topic_settings.h"
-#include "base/arena.h"
+#include "properties/syntax.h"
 
 #define PROPERTIES_BYTES_MAX (1 << 20)
-#define PROPERTIES_COUNT_MAX 1000
 
 /* What the result depends on besides the file. */
 struct properties_context {
@@ -30,9 +28,6 @@ struct client_properties {
  */
 const char *properties_read(struct arena *a, const struct properties_context *context, struct str text,
                             struct client_properties *out) MUST_USE;
-
-/* Appends to items, which has room for it, or replaces the key's earlier value. */
-void properties_put(struct backend_setting *items, int32_t *count, struct str key, struct str value);
 
 /* Whether the key is set and its value, which is terminated, has the part. Case is ignored. */
 bool properties_value_has(struct setting_list list, const char *key, const char *part);
