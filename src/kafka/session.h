@@ -55,6 +55,7 @@ struct session {
     bool closing;                          /* a response that closes the connection was reached */
     bool will_close;             /* such a response waits; no later batch may pass its request (G-6) */
     bool overlaps;               /* it has had several requests in flight */
+    bool is_librdkafka;          /* or a client around it, by the name in ApiVersions */
     bool may_expect_logins;      /* librdkafka has only asked for ApiVersions, which listed no logins */
     const struct request *alone; /* later requests wait until its response is written; NULL: none */
 };

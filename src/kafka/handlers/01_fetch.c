@@ -16,11 +16,13 @@
  * - From v13 on, topics have ids (KIP-516).
  */
 #include "base/clock.h"
+#include "base/mem.h"
 #include "kafka/brokers.h"
 #include "kafka/errors.h"
 #include "kafka/fetch_session.h"
 #include "kafka/fetch_turn.h"
 #include "kafka/fetch_window.h"
+#include "kafka/hidden_epochs.h"
 #include "kafka/metrics.h"
 #include "kafka/missing.h"
 #include "kafka/names.h"
@@ -62,6 +64,7 @@ struct fetch {
     int64_t room_bytes;  /* reserved in kafka->fetches */
     int64_t worth_bytes; /* a larger response makes no sense; 0: not known yet */
     struct fetch_res out;
+    void *headers;                /* owned; of hidden_epochs_apply */
     struct fetch_target *targets; /* in the order of the response */
     int32_t targets_count;
     int32_t first_part;  /* the place in the request of read.parts[0] */
@@ -190,6 +193,7 @@ static void fetch_on_read(struct op *op) {
                          now_us);
         traffic_add(metrics_traffic(request_metrics(r)), now_us,
                     (int64_t[TRAFFIC_VALUES]){[TRAFFIC_BYTES_OUT] = f->read.bytes});
+        f->headers = hidden_epochs_apply(r, &f->out);
         if (f->has_session)
             fetch_session_reply(r, &f->out);
         else
@@ -387,6 +391,7 @@ static bool fetch_rotate(struct fetch *f) {
 static void fetch_at_end(struct request *r) {
     struct fetch *f = r->state;
     backend_read_release(r->kafka->settings.backend, &f->read);
+    mem_free(f->headers);
     fetch_set_room(f, 0);
     if (f->has_session)
         fetch_session_done(r);

@@ -17,6 +17,7 @@
 #include "base/search.h"
 #include "kafka/brokers.h"
 #include "kafka/errors.h"
+#include "kafka/hidden_epochs.h"
 #include "kafka/names.h"
 #include "kafka/request.h"
 
@@ -84,7 +85,7 @@ static void list_offsets_on_found(struct op *op) {
             continue;
         out->timestamp = part->timestamp_ms;
         out->offset = part->offset;
-        out->leader_epoch = part->leader_epoch;
+        out->leader_epoch = hidden_epochs_in_offsets(l->request) ? -1 : part->leader_epoch;
     }
     list_offsets_ask(l);
 }

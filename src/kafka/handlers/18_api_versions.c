@@ -62,7 +62,8 @@ static bool is_librdkafka(const struct request *r) {
 static void note_library(struct request *r) {
     const struct api_versions_req *in = api_versions_in(r);
     struct session *s = r->session;
-    s->may_expect_logins = !r->listener->has_logins && is_librdkafka(r);
+    s->is_librdkafka = is_librdkafka(r);
+    s->may_expect_logins = !r->listener->has_logins && s->is_librdkafka;
     utf8_copy(in->client_software_name, s->library, sizeof s->library);
     utf8_copy(in->client_software_version, s->library_version, sizeof s->library_version);
 }

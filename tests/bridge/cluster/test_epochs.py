@@ -1,7 +1,10 @@
 """Leaders and their epoch are agreed, clients can choose brokers, and a new leader answers as the old one."""
 
 import concurrent.futures
+import contextlib
+import re
 
+import confluent_kafka
 import pytest
 
 from tests.support.asks import LATEST, write
@@ -115,6 +118,54 @@ def test_reads_fit_the_epoch(gateways):  # D4-11
             body = {"topics": [{"name": topic, "parts": [{"p": 0, "cle": epoch, "epoch": asked}]}]}
             answer = perr(conn.rq("OffsetForLeaderEpoch", 3, body))
             assert (answer["err"], (answer["epoch"], answer["end"])) == (0, expected)
+
+
+def test_only_a_recent_librdkafka_gets_offsets_without_an_epoch(gateways):  # D4-28
+    places = [(topic, partition, 0) for topic in (new_topic(gateways, 2), new_topic(gateways, 2)) for partition in (0, 1)]
+    with gateways.connect(1) as conn:
+        for topic, partition, _ in places[1:]:
+            write(conn, topic, [b"a" * 5000] * 20, partition)
+
+    for name, fetch_version, list_version, epoch in (
+        ("librdkafka", 12, 7, -1),
+        ("librdkafka", 11, 5, 0),
+        ("apache-kafka-java", 12, 7, 0),
+    ):
+        with gateways.connect(1) as conn:
+            assert conn.rq("ApiVersions", 3, {"name": name, "ver": "1"})["err"] == 0
+            topics = fetch(conn, places, fetch_version, wait=30_000)["topics"]
+            found = [one for topic in topics for part in topic["parts"] for one in batches(part["rec"])]
+
+            assert {(one["ple"], record.val) for one in found for record in one["recs"]} == {(epoch, b"a" * 5000)}
+            assert list_offset(conn, places[0][0], 0, LATEST, list_version)["epoch"] == epoch
+
+
+def test_librdkafka_follows_a_new_leader_without_the_request_that_can_deadlock_it(gateways, capfd):  # D4-28
+    """The position in partition 0 comes from a batch, and that in partition 1 from ListOffsets."""
+    topic, ends = new_topic(gateways, 2), {}
+    settings = {"bootstrap.servers": gateways.bootstrap, "group.id": topic, "enable.auto.commit": False}
+    settings |= {"enable.partition.eof": True, "debug": "protocol"}
+
+    def poll():
+        while (event := consumer.poll(0)) is not None:
+            if event.error():
+                ends[event.partition()] = event.offset()
+        return ends
+
+    with gateways.connect(1) as conn, contextlib.closing(confluent_kafka.Consumer(settings)) as consumer:
+        write(conn, topic, [b"before"])
+        consumer.assign([confluent_kafka.TopicPartition(topic, p, confluent_kafka.OFFSET_BEGINNING) for p in (0, 1)])
+        wait_until(lambda: poll() == {0: 1, 1: 0}, "the first ends")
+
+        gateways.stop(2)
+        agreed(gateways, topic)
+        for partition in 0, 1:
+            write(conn, topic, [b"after"], partition)
+        wait_until(lambda: poll() == {0: 2, 1: 1}, "the new ends")
+    gateways.restart(2)
+
+    sent = set(re.findall(r"Sent (\w+)Request", capfd.readouterr().err))
+    assert "Fetch" in sent and "OffsetForLeaderEpoch" not in sent
 
 
 def test_an_epoch_has_no_end_while_iggy_may_still_load_the_partition(gateways):  # D4-11
