@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.bridge.apache import verdict
-from tests.bridge.cluster.faults import blows
+from tests.bridge.cluster.faults import blows, stalls
 from tests.bridge.cluster.faults.log_audit import Audit
 from tests.bridge.cluster.faults.witness import GROUPS, ONCE, PARTITIONS, TOPIC, Witness
 from tests.support.application import PATIENCE, PROTOCOLS
@@ -297,6 +297,7 @@ def ordeal(kind, folder, seed, ballast=20_000, names=blows.TOPICS, make=Ordeal, 
                 task.result()
             run.check()
         except (TimedOut, JoinFailed) as stall:
+            stalls.explain(run, folder)
             if kind == "apache-cluster":
                 run.judge(stall)
             raise
