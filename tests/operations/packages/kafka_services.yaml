@@ -1,5 +1,7 @@
 # The shapes of 20 public single-broker services for apache/kafka and apache/kafka-native, in Compose's format.
 # They are the first results of a code search, without clusters, stubs and the fixtures of other programs' tests.
+# Ten more, named confluent-*, are for confluentinc/cp-kafka: the last ten such single brokers among the first
+# hundred repositories with a docker-compose.kafka.yml. None of those has an init step.
 # Names and values are ours. A service that needs more than the image's name has `advice`, which its log must
 # contain, and `change`, which follows that advice.
 
@@ -37,6 +39,17 @@ parts:
     KAFKA_ADVERTISED_LISTENERS: OUTER://localhost:9092,INNER://kafka:9093
     KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9091
     KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
+  - &zookeeper
+    KAFKA_BROKER_ID: 1
+    KAFKA_ZOOKEEPER_CONNECT: zookeeper:2181
+    KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
+  - &advertised-only
+    <<: *zookeeper
+    KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:29092,OUTER://localhost:9092
+    KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: OUTER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+  - &jmx
+    KAFKA_JMX_HOSTNAME: localhost
+    KAFKA_JMX_PORT: 9999
   - &volume ["records:/var/lib/kafka/data"]
 
 cases:
@@ -223,4 +236,105 @@ cases:
       environment:
         <<: [*node, *map]
         KAFKA_LISTENERS: PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093
+      volumes: *volume
+
+  # Confluent's image. The ZooKeeper services keep their image, and are left out here.
+  confluent-jmx-and-volume:
+    kafka:
+      environment:
+        <<: [*advertised-only, *one-replica, *no-delay, *jmx]
+        KAFKA_AUTO_CREATE_TOPICS_ENABLE: "true"
+        KAFKA_DELETE_TOPIC_ENABLE: "true"
+      volumes: *volume
+
+  confluent-netcat:
+    kafka:
+      environment:
+        <<: *advertised-only
+        KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092,OUTER://localhost:9093
+        KAFKA_INTER_BROKER_LISTENER_NAME: PLAINTEXT
+      healthcheck:
+        test: [CMD, nc, -z, localhost, "9092"]
+
+  confluent-one-listener:
+    kafka:
+      environment:
+        <<: *zookeeper
+        KAFKA_LISTENERS: PLAINTEXT://0.0.0.0:9092
+        KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092
+
+  confluent-kraft:
+    kafka:
+      environment:
+        <<: [*two-listeners, *one-replica, *no-delay]
+        CLUSTER_ID: c2hvcC1jbHVzdGVyLTAwMk
+        KAFKA_LISTENERS: INNER://kafka:29092,OUTER://0.0.0.0:9092,CONTROLLER://kafka:9093
+        KAFKA_ADVERTISED_LISTENERS: INNER://kafka:29092,OUTER://127.0.0.2:9092
+        KAFKA_AUTO_CREATE_TOPICS_ENABLE: "true"
+        KAFKA_DEFAULT_REPLICATION_FACTOR: 1
+        KAFKA_NUM_PARTITIONS: 3
+      volumes: *volume
+
+  confluent-tuned:
+    kafka:
+      environment:
+        <<: [*advertised-only, *one-replica, *no-delay, *jmx]
+        KAFKA_COMPRESSION_TYPE: gzip
+        KAFKA_DEFAULT_REPLICATION_FACTOR: 1
+        KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS: 300000
+        KAFKA_LOG_RETENTION_HOURS: 24
+        KAFKA_LOG_SEGMENT_BYTES: 1073741824
+        KAFKA_MESSAGE_MAX_BYTES: 1048576
+        KAFKA_NUM_PARTITIONS: 4
+        KAFKA_REPLICA_FETCH_MAX_BYTES: 1048576
+        KAFKA_SOCKET_REQUEST_MAX_BYTES: 1048576
+      volumes: *volume
+      healthcheck:
+        test: [CMD-SHELL, "kafka-topics --list --bootstrap-server localhost:9092 > /dev/null 2>&1"]
+
+  confluent-host-first:
+    kafka:
+      environment:
+        <<: *zookeeper
+        KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://localhost:9092,INNER://kafka:29092
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,INNER:PLAINTEXT
+        KAFKA_INTER_BROKER_LISTENER_NAME: INNER
+        KAFKA_AUTO_CREATE_TOPICS_ENABLE: "true"
+
+  confluent-host-on-9093:
+    kafka:
+      environment:
+        <<: [*advertised-only, *one-replica]
+        KAFKA_LISTENERS: PLAINTEXT://0.0.0.0:9092,OUTER://0.0.0.0:9093
+        KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092,OUTER://localhost:9093
+        KAFKA_INTER_BROKER_LISTENER_NAME: PLAINTEXT
+        KAFKA_AUTO_CREATE_TOPICS_ENABLE: "true"
+      volumes: *volume
+
+  confluent-no-broker-id:
+    kafka:
+      environment:
+        <<: *zookeeper
+        KAFKA_BROKER_ID: null
+        KAFKA_LISTENERS: INNER://:9092,OUTER://:19092
+        KAFKA_ADVERTISED_LISTENERS: INNER://kafka:9092,OUTER://localhost:19092
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: OUTER:PLAINTEXT,INNER:PLAINTEXT
+        KAFKA_INTER_BROKER_LISTENER_NAME: INNER
+
+  confluent-jmx:
+    kafka:
+      environment:
+        <<: [*advertised-only, *one-replica, *no-delay, *jmx]
+        KAFKA_AUTO_CREATE_TOPICS_ENABLE: "true"
+
+  confluent-localhost-twice:
+    kafka:
+      environment:
+        <<: *advertised-only
+        KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://localhost:9092,OUTER://localhost:29092
+        KAFKA_INTER_BROKER_LISTENER_NAME: PLAINTEXT
+        KAFKA_AUTO_CREATE_TOPICS_ENABLE: "true"
+        KAFKA_DELETE_TOPIC_ENABLE: "true"
+        KAFKA_LOG_RETENTION_BYTES: 1073741824
+        KAFKA_LOG_RETENTION_HOURS: 168
       volumes: *volume

@@ -59,8 +59,8 @@ def open_ports():
     return {line.split()[3] for line in subprocess.check_output(["ss", "-Hltn"], text=True).splitlines()}
 
 
-def test_at_most_two_of_twenty_public_services_need_more_than_the_name():
-    assert len(CASES) == 20 and sum("change" in case for case in CASES.values()) <= 2
+def test_at_most_two_of_thirty_public_services_need_more_than_the_name():
+    assert len(CASES) == 30 and sum("change" in case for case in CASES.values()) <= 2
 
 
 @pytest.mark.parametrize("name", CASES)
@@ -119,6 +119,14 @@ def test_a_health_check_asks_the_address_that_it_is_given(start, check):
         asking = start(command=f"{BIN}/kafka-{check} --bootstrap-server=127.0.0.1:{silent.getsockname()[1]}".split())
         silent.accept()[0].close()
         assert asking.process.poll() != 0
+
+
+def test_the_tools_are_in_the_path_with_both_names(start):
+    topic = "--bootstrap-server kafka:9092 --topic orders"
+    kafka = start(environment=NODE).ready()
+    kafka.execute(f"cub kafka-ready -b kafka:9092 1 60; echo tea | kafka-console-producer {topic}")
+    assert kafka.execute(f"kafka-console-consumer.sh {topic} --from-beginning --max-messages 1") == "tea\n"
+    kafka.execute("! cub kafka-ready 1 1 -b kafka:9")
 
 
 def test_a_health_check_fails_with_its_request(start):
