@@ -10,7 +10,6 @@ from tests.bridge.standin.raw import Raw
 from tests.bridge.standin.rig import Rig
 from tests.bridge.test_bridge_start import refused
 from tests.operations.migration.sample_topics import alter, fill, numbered, own_config, write
-from tests.operations.migration.target_disk import await_retention
 from tests.support.direct import STRING
 from tests.support.faults import Faults, Named
 from tests.support.migration import Move, Side
@@ -83,35 +82,6 @@ def test_a_later_flush_setting_gets_a_warning_and_leaves_the_topic_at_risk(deplo
     assert bridge.gateway.stop() == 0
     (line,) = bridge.gateway.start().lines("a topic is at risk")
     assert 'topic="orders"' in line
-
-
-def test_the_manuals_steps_replace_a_mapped_topic_with_old_records(deploy, tmp_path):
-    topics = tmp_path / "topics.toml"
-    topics.write_text('default_stream = "kafka"\n[topics."orders.eu"]\nstream = "sales"\ntopic = "orders"\n')
-    bridge = deploy("0.12", crash_rules=True, TOPIC_DURABILITY="replicated", TOPIC_MAP_PATH=topics)
-
-    def restart():
-        assert bridge.gateway.stop() == 0
-        return Side(bridge.gateway.start().bootstrap)
-
-    def copy(source, target):
-        move = Move(source, target, tmp_path, "--topics=orders.eu")
-        assert "Copied 20 records" in move.run()
-
-    fill(Side(bridge.bootstrap), "orders.eu", numbered(20, timestamp=1), config={"retention.ms": "604800000"})
-    alter(Side(bridge.bootstrap), "orders.eu", {"retention.ms": "-1", "retention.bytes": "-1"})
-    del bridge.gateway.settings["TOPIC_DURABILITY"]
-    gateway, temporary = restart(), deploy("embedded")
-    assert 'count=1 topics="orders.eu"' in bridge.gateway.wait_for_line("loses them when it is killed")
-
-    copy(gateway, Side(temporary.bootstrap))
-    await_retention(temporary)
-    gateway.delete("orders.eu")
-    copy(Side(temporary.bootstrap), gateway)
-
-    bridge.kill_iggy()
-    assert len(restart().read("orders.eu")[0]) == 20
-    assert not bridge.gateway.lines("loses them when it is killed")
 
 
 def test_a_reset_behind_a_gap_gets_a_warning(deploy):

@@ -22,10 +22,19 @@ def commands_of(block):
     return re.findall(r"^(?:.*&&\n|.* -ec '\n[^']*)*.+", re.sub(r"  +#.*", "", block), re.M)
 
 
+def _section(document, heading):
+    return re.search(rf"^#+ {heading}\n(.*?)(?=^##+ |\Z)", (ROOT / document).read_text(encoding="utf-8"), re.M | re.S)[1]
+
+
 def commands_under(document, heading):
     """The commands between this heading and the next one of any level."""
-    section = re.search(rf"^#+ {heading}\n(.*?)(?=^##+ |\Z)", (ROOT / document).read_text(encoding="utf-8"), re.M | re.S)[1]
-    return [line for _, language, content in _blocks_of(section) if language == "sh" for line in commands_of(content)]
+    found = _blocks_of(_section(document, heading))
+    return [line for _, language, content in found if language == "sh" for line in commands_of(content)]
+
+
+def quoted_under(document, heading, program):
+    """The same for the commands of this program that stand in backticks within a sentence."""
+    return re.findall(rf"`({program} [^`\n]+)`", _section(document, heading))
 
 
 def recipe(name, document="docs/TESTING.md"):

@@ -1,21 +1,19 @@
-"""The manual's backup, restore and repair, with the commands taken from its pages.
+"""The manual's procedures for a whole data directory, with the commands taken from its pages.
 
 Mocks of docker and kubectl run a container's commands on this machine, below the test's directory.
 """
 
-import os
 import re
-import subprocess
 
 import pytest
 
-from tests.storage.durability.load import PATIENCE_S, create, stored
-from tests.storage.durability.test_disk import produce
-from tests.support.builds import binary
-from tests.support.deployment import deployment
-from tests.support.kwire import Conn, batch
-from tests.support.manual import commands_under
+from tests.support.manual import commands_under, quoted_under
+from tests.support.migration import PATIENCE_S
+from tests.support.peers import need_packages
+from tests.support.production import TOPIC, Production
 from tests.support.wait import wait_until
+
+pytestmark = pytest.mark.spread
 
 VALUES = [b"order number %d." % number for number in range(11)]
 
@@ -41,61 +39,51 @@ kubectl() {
 """
 
 
-class Operator:
-    def __init__(self, place, folder):
+class Operator(Production):
+    def __init__(self, place, folder, authority):
         page, data, headings = PLACES[place]
+        super().__init__("embedded", folder, authority, data)
         self.backup, self.restore, self.repair = (commands_under(page, heading) for heading in headings)
-        self.folder, self.data = folder, folder / data
+        self.is_container = place != "host"
 
-        for name in "bin", "tmp", "data":
+        for name in "tmp", "data":
             (folder / name).mkdir()
-        (folder / "bin/iggy-gateway-kafka").symlink_to(binary())
-
-        self.broker = deployment("embedded", folder, data=str(self.data), HTTP_ADDR="127.0.0.1:0")
 
     def paste(self, *commands):
-        """The last exit code. As in a terminal, a command that fails does not stop the next one."""
+        """The commands of a container have the broker's variables."""
         script = re.sub(r"(?<=[ =])/(tmp|data)\b", rf"{self.folder}/\1", "\n".join(commands))
-        variables = {
-            "PATH": f"{self.folder}/bin:{os.environ['PATH']}",
-            "IGGY_KAFKA_DATA_DIR": str(self.data),
-            "IGGY_KAFKA_HTTP_ADDR": self.broker.http_address,
-        }
-        return subprocess.call(["bash", "-c", MOCKS + script], cwd=self.folder, env=variables, stdin=subprocess.DEVNULL)
+        settings = self.broker.settings if self.is_container else {}
+        settings = settings | {"DATA_DIR": str(self.data), "HTTP_ADDR": self.broker.http_address}
+        return super().paste(MOCKS, script, **{f"IGGY_KAFKA_{key}": value for key, value in settings.items()})
 
-    def write(self, values):
-        conn = Conn(self.broker.bootstrap, timeout=PATIENCE_S)
-        for value in values:
-            assert produce(conn, "orders", 0, batch([(None, value)]))[0] == 0
-        conn.close()
-
-    def values_after_a_start(self):
-        conn = Conn(self.broker.start().bootstrap, timeout=PATIENCE_S)
-        batches = b"".join(data for _, _, data in stored(conn, "orders", 0))
-        conn.close()
-        self.broker.stop()
-        return re.findall(rb"order number \d+\.", batches)
+    def state_after_a_start(self):
+        with self.broker.start():
+            return self.state()
 
 
 @pytest.fixture(params=PLACES)
-def operator(request, tmp_path):
-    """The broker runs with all values. A backup has only the first, and the write-ahead log all but the first two."""
-    operator = Operator(request.param, tmp_path)
-    with operator.broker:
-        create(operator.broker.bootstrap, "orders", 1)
-        operator.write(VALUES[:1])
+def operator(request, tmp_path, authority):
+    """The broker runs with all values, in the state `latest`. A backup has the state `saved`, with only the
+    first value. The write-ahead log has all but the first two."""
+    with Operator(request.param, tmp_path, authority) as operator:
+        operator.create()
+        operator.write(VALUES[:1], committed=1)
+        operator.saved = operator.state()
         assert operator.paste(*operator.backup) == 0
 
         # The broker creates that log in the background. The first file is ready when the second one appears.
-        operator.write(VALUES[1:2])
+        operator.write(VALUES[1:2], committed=2)
         wait_until(lambda: len(list(operator.data.glob("journal-*"))) == 2, "there is no write-ahead log", PATIENCE_S)
 
-        operator.write(VALUES[2:])
+        operator.write(VALUES[2:], committed=4)
+        operator.latest = operator.state()
+        for state, values in (operator.saved, VALUES[:1]), (operator.latest, VALUES):
+            assert [value for _, (_, value, _, _) in state[TOPIC].records] == values
         yield operator
 
 
 def corrupt(paths, value):
-    (path,) = paths
+    (path,) = (path for path in paths if value in path.read_bytes())
     with path.open("r+b") as file:
         file.seek(file.read().index(value))
         file.write(b"X")
@@ -113,7 +101,7 @@ def test_the_repair_saves_a_record_that_only_the_write_ahead_log_has(operator):
     apply = apply or [plan.replace(" repair ", " repair --apply ")]
     assert operator.paste(plan) == 3
     assert operator.paste(*apply) == 0
-    assert operator.values_after_a_start() == VALUES
+    assert operator.state_after_a_start() == operator.latest
 
 
 @pytest.mark.parametrize("operator", ["host"], indirect=True)
@@ -125,17 +113,17 @@ def test_a_scheduled_backup_keeps_the_only_good_copy_of_a_record(operator):
 
     apply = operator.repair[-1]
     assert operator.paste(apply, apply.replace("backup.new", "backup.partial")) == 0
-    assert operator.values_after_a_start() == VALUES
+    assert operator.state_after_a_start() == operator.latest
 
 
 def test_the_restore_replaces_the_data_only_when_the_broker_is_stopped(operator):
     (replace,) = (command for command in operator.restore if " verify " in command)
     assert operator.paste(replace) != 0
     operator.broker.stop()
-    assert operator.values_after_a_start() == VALUES
+    assert operator.state_after_a_start() == operator.latest
 
     assert operator.paste(replace) == 0
-    assert operator.values_after_a_start() == VALUES[:1]
+    assert operator.state_after_a_start() == operator.saved
 
 
 def test_the_restore_of_a_corrupt_backup_keeps_the_data(operator):
@@ -144,4 +132,35 @@ def test_the_restore_of_a_corrupt_backup_keeps_the_data(operator):
 
     (replace,) = (command for command in operator.restore if " verify " in command)
     assert operator.paste(replace) != 0
-    assert operator.values_after_a_start() == VALUES
+    assert operator.state_after_a_start() == operator.latest
+
+
+@pytest.mark.parametrize("operator", ["host"], indirect=True)
+def test_a_move_takes_along_the_changes_after_the_first_copy(operator):
+    need_packages("rsync")
+    (copy,) = quoted_under("docs/OPERATING.md", "Move to another machine", "rsync")
+    operator.words |= {"NEW_HOST:DATA": "moved", "DATA": operator.data}
+
+    operator.clients().create("deleted")
+    assert operator.paste(copy) in (0, 24)  # 24: the broker has deleted a file meanwhile
+    operator.clients().delete("deleted")
+    operator.write([b"late"], committed=5)
+    latest = operator.state()
+
+    operator.broker.stop()
+    assert operator.paste(f"{copy} && iggy-gateway-kafka verify --data-dir=moved") == 0
+    operator.broker.data = str(operator.folder / "moved")
+    assert operator.state_after_a_start() == latest
+
+
+@pytest.mark.parametrize("operator", ["host"], indirect=True)
+def test_a_new_superuser_password_deleted_indexes_and_accept_loss_keep_the_topics(operator):
+    operator.broker.stop()
+    operator.words["secure-data"] = operator.data
+    assert operator.paste(*commands_under("docs/SECURITY.md", "A lost superuser password")) == 0
+    operator.login["sasl.password"] = (operator.folder / "root.password").read_text().strip()
+    assert operator.state_after_a_start() == operator.latest
+
+    for remedy in "rm iggy-kafka-data/topics/*/*/*/*.idx", "touch iggy-kafka-data/accept-loss":
+        assert operator.paste(remedy) == 0
+        assert operator.state_after_a_start() == operator.latest

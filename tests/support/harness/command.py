@@ -20,7 +20,7 @@ from tests.support.harness.arguments import parse
 from tests.support.harness.costs import Costs
 
 WORKERS = len(os.sched_getaffinity(0)) + 2  # many tests wait most of the time
-PACKAGES_OF_ALL = ("browser", "cppcheck", "format", "groff", "lint-c", "lint-shell", "network", "prometheus")
+PACKAGES_OF_ALL = ("browser", "cppcheck", "format", "groff", "lint-c", "lint-shell", "network", "prometheus", "rsync")
 TIMEOUT_SECONDS = {"release": 7200, "apache": 2400, "idle": 7200}  # of one test; otherwise as in pytest.ini
 LEFT_TO_ALL = """\
 Left to ./test --all: the clients of other languages, Apache Kafka, clusters, most disk faults, the browser,
