@@ -8,11 +8,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/address.h"
 #include "base/crash.h"
 #include "base/standard_streams.h"
 #include "cli/admin/admin.h"
 #include "cli/client/client_file.h"
+#include "cli/client/option_values.h"
 #include "cli/import/job/job.h"
 
 #define WRONG_USE     2
@@ -55,60 +55,44 @@ static bool take_options(char **argv) {
            REFUSE("--follow, --verify, --verify-new, --dry-run and --translate exclude each other");
 }
 
-/* False: the text is not a whole number from 0 to max. */
-static bool parse_number(const char *text, int64_t max, int64_t *out) {
-    char *end = NULL;
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    return text[0] >= '0' && text[0] <= '9' && !*end && !errno && *out <= max;
-}
-
 static bool compile_pattern(enum import_option option, const struct name_pattern **out) {
     if (!options[option])
         return true;
 
-    /* Java's patterns have \d, which would match the letter here. */
-    if (strcasestr(options[option], "\\d"))
-        return REFUSE("%s is an extended regular expression of POSIX: write [0-9] for a digit",
-                      option_names[option]);
-
-    /* No topic has a comma in its name. */
-    const bool names_topics =
-        option == OPTION_EXCLUDE_TOPICS || option == OPTION_ACCEPT_GAPS || option == OPTION_REPLACE_TIMES;
-    if (names_topics && strchr(options[option], ',') && !strpbrk(options[option], "{["))
-        return REFUSE("%s is a regular expression: separate names with |", option_names[option]);
-
+    const char *name = option_names[option], *text = options[option];
+    const bool names_topics = option != OPTION_GROUPS && option != OPTION_EXCLUDE_GROUPS;
     struct name_pattern *pattern = NEEDED_ARRAY(&arena, struct name_pattern, 1);
-    pattern->text = options[option];
-    const char *whole = needed((char *)arena_printf(&arena, "^(%s)$", options[option]).ptr);
-    const int error = regcomp(&pattern->compiled, whole, REG_EXTENDED | REG_NOSUB);
-    *out = pattern;
+    const char *refusal =
+        name_pattern_compile(&arena, text, names_topics ? PATTERN_POSIX_OR_LIST : PATTERN_POSIX, pattern);
+    if (refusal)
+        return REFUSE("%s is no extended regular expression of POSIX: %s", name, refusal);
 
-    char reason[200];
-    if (error)
-        regerror(error, &pattern->compiled, reason, sizeof reason);
-    return !error ||
-           REFUSE("%s is no extended regular expression of POSIX: %s", option_names[option], reason);
+    /* No topic has a comma in its name. The forms that a release has accepted get only a note. */
+    if (names_topics && pattern->has_literal_comma) {
+        if (option != OPTION_TOPICS && !strpbrk(text, "{["))
+            return REFUSE("%s is a regular expression: separate names with |", name);
+        report_note("%s: a comma in this regular expression matches no topic; separate names with |", name);
+    }
+
+    *out = pattern;
+    return true;
 }
 
 static bool make_side(const char *name, enum import_option address, enum import_option config,
                       struct import_side *out) {
     int64_t timeout_s = TIMEOUT_S;
     if (options[OPTION_TIMEOUT] &&
-        (!parse_number(options[OPTION_TIMEOUT], TIMEOUT_S_MAX, &timeout_s) || !timeout_s))
+        !option_parse_number(options[OPTION_TIMEOUT], 1, TIMEOUT_S_MAX, &timeout_s))
         return REFUSE("--timeout needs a number of seconds from 1 to %d", TIMEOUT_S_MAX);
     if (!options[address])
         return REFUSE("import needs %s=HOST:PORT; see import --help", option_names[address]);
 
-    char one[ADDRESS_TEXT_BYTES];
-    for (struct str list = str_of(options[address]); address_list_next(&list, one);)
-        if (address_parse(one).port <= 0 || address_parse(one).host.len <= 0 || strpbrk(one, "/@"))
-            return REFUSE("%s needs HOST:PORT, or several with commas", option_names[address]);
+    const char *list = option_parse_addresses(&arena, options[address]);
+    if (!list)
+        return REFUSE("%s needs HOST:PORT, or several with commas", option_names[address]);
 
-    *out = (struct import_side){.name = name,
-                                .option = option_names[address],
-                                .address = options[address],
-                                .timeout_ms = timeout_s * 1000};
+    *out = (struct import_side){
+        .name = name, .option = option_names[address], .address = list, .timeout_ms = timeout_s * 1000};
     return !options[config] || client_file_read(&arena, out, options[config]);
 }
 
@@ -122,7 +106,8 @@ static int translate(struct import_job *job) {
     char *rest = (char *)needed_text(&arena, options[OPTION_TRANSLATE]).ptr;
     const char *topic = strsep(&rest, ":"), *index_text = strsep(&rest, ":");
     int64_t index = 0, offset = 0;
-    if (!rest || !parse_number(index_text, INT32_MAX, &index) || !parse_number(rest, INT64_MAX, &offset)) {
+    if (!rest || !option_parse_number(index_text, 0, INT32_MAX, &index) ||
+        !option_parse_number(rest, 0, INT64_MAX, &offset)) {
         report_error("--translate needs TOPIC:PARTITION:OFFSET, such as orders:0:1500");
         return WRONG_USE;
     }

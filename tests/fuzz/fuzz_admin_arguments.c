@@ -1,22 +1,40 @@
 /* Each line of the input is one argument of the commands topics and groups, and a value of each kind. */
 #include "cli/admin/arguments.h"
 #include "cli/admin/values.h"
+#include "cli/client/name_pattern.h"
+#include "cli/client/option_values.h"
 
 #define INPUT_BYTES_MAX 1024
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* Without regcomp, which needs gigabytes for some short patterns. */
+static void translate_pattern(struct arena *a, const char *word) {
+    struct name_pattern p;
+    if (!name_pattern_translate(a, word, PATTERN_KAFKA, &p))
+        ASSERT_ALWAYS(!strpbrk(p.text, "\\, ") && (strchr(word, '[') || !strstr(p.text, "**")));
+
+    const bool has_digit_escape = strcasestr(word, "\\d");
+    const bool is_kept = !name_pattern_translate(a, word, PATTERN_POSIX, &p) && strcmp(p.text, word) == 0;
+    ASSERT_ALWAYS(is_kept || has_digit_escape);
+
+    if (!name_pattern_translate(a, word, PATTERN_POSIX_OR_LIST, &p))
+        ASSERT_ALWAYS(strcmp(p.text, word) == 0 || has_digit_escape || strchr(word, ','));
+}
+
 static void parse_value(struct arena *a, char *word) {
     int64_t number = 0;
-    admin_parse_datetime(word, &number);
+    ASSERT_ALWAYS(!admin_parse_datetime(word, &number) || number >= 0);
     ASSERT_ALWAYS(!admin_parse_duration(word, &number) || number >= 0);
+    ASSERT_ALWAYS(!option_parse_number(word, 1, 9, &number) || (number >= 1 && number <= 9));
 
-    const char *addresses = admin_parse_addresses(a, word), *pattern = admin_parse_pattern(a, word);
+    const char *addresses = option_parse_addresses(a, word);
     ASSERT_ALWAYS(!addresses || !strchr(addresses, '/'));
-    ASSERT_ALWAYS(!pattern || !strchr(pattern, '\\'));
+    translate_pattern(a, word);
 
     struct planned_offset planned;
-    ASSERT_ALWAYS(!admin_parse_plan_line(word, &planned) || (planned.topic && planned.partition >= 0));
+    ASSERT_ALWAYS(!admin_parse_plan_line(word, &planned) ||
+                  (planned.topic && planned.partition >= 0 && planned.offset >= 0));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "cli/admin/group_requests.h"
 #include "cli/admin/values.h"
+#include "cli/client/option_values.h"
 
 #define PLAN_LINE_BYTES 70000 /* the longest name of a group, quoted, and the other fields */
 
@@ -40,7 +41,7 @@ static struct plan_line *read_plan(struct admin_tool *t, const char *path) {
             tool_refuse(t,
                         TOOL_TEXT(t,
                                   "line %d of %s needs GROUP,TOPIC,PARTITION,OFFSET, where GROUP is optional "
-                                  "with one --group",
+                                  "with one --group, and no number is negative",
                                   number, path));
         end = &(*end)->next;
     }
@@ -67,12 +68,15 @@ static struct offset_reset read_options(struct admin_tool *t) {
     if (r.mode == ARG_TO_OFFSET || r.mode == ARG_SHIFT_BY)
         r.number = tool_number(t, r.mode, INT64_MIN, INT64_MAX, 0);
     if (r.mode == ARG_TO_DATETIME && !admin_parse_datetime(given[r.mode], &r.number))
-        tool_refuse(
-            t, "--to-datetime needs a time such as 2026-05-01T12:00:00.000 or 2026-05-01T14:00:00.000+02:00");
+        tool_refuse(t, "--to-datetime needs a time from 1970 on, such as 2026-05-01T12:00:00.000 or "
+                       "2026-05-01T14:00:00.000+02:00");
     if (r.mode == ARG_BY_DURATION && !admin_parse_duration(given[r.mode], &r.number))
         tool_refuse(t, "--by-duration needs a duration such as PT15M or P1DT12H");
     if (r.mode == ARG_BY_DURATION)
         r.number = clock_wall_ms() - r.number;
+    if (r.mode == ARG_BY_DURATION && r.number < 0)
+        tool_refuse(
+            t, "--by-duration leads to a time before 1970; --to-earliest resets to the log start offset");
     if (r.mode == ARG_FROM_FILE)
         r.lines = read_plan(t, given[r.mode]);
     return r;
@@ -93,7 +97,7 @@ static bool add_topic(struct admin_tool *t, const char *text, rd_kafka_topic_par
 
     while (indexes) {
         int64_t index = 0;
-        if (!admin_parse_number(strsep(&indexes, ","), 0, INT32_MAX, &index))
+        if (!option_parse_number(strsep(&indexes, ","), 0, INT32_MAX, &index))
             tool_refuse(t, "--topic needs NAME, or NAME:0,1 for some partitions");
         admin_partition_put(plan, name, (int32_t)index);
     }
@@ -134,8 +138,8 @@ static int64_t within_log(const rd_kafka_topic_partition_t *p, int64_t offset, i
 static bool set_offsets(struct admin_tool *t, const struct offset_reset *r,
                         const rd_kafka_topic_partition_list_t *committed,
                         rd_kafka_topic_partition_list_t *plan) {
-    /* Negative times have special meanings in ListOffsets. */
     const bool is_timed = r->mode == ARG_TO_DATETIME || r->mode == ARG_BY_DURATION;
+    assert(!is_timed || r->number >= 0); /* negative times have special meanings in ListOffsets */
     const int64_t from = is_timed && r->number > 0 ? r->number : RD_KAFKA_OFFSET_BEGINNING;
 
     /* The ends come first, so that a reset by time skips no record that arrives between the two requests. */

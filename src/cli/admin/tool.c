@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/admin/values.h"
 #include "cli/client/client_file.h"
+#include "cli/client/option_values.h"
 
 #define WRONG_USE      2
 #define TIMEOUT_MS     60000
@@ -35,7 +35,7 @@ void tool_init(struct admin_tool *t, char **words, const char *error_prefix) {
 int64_t tool_number(struct admin_tool *t, enum admin_option option, int64_t min, int64_t max,
                     int64_t absent) {
     int64_t number = absent;
-    if (t->args.value[option] && !admin_parse_number(t->args.value[option], min, max, &number))
+    if (t->args.value[option] && !option_parse_number(t->args.value[option], min, max, &number))
         tool_refuse(t, TOOL_TEXT(t, "%s needs a number from %" PRId64 " to %" PRId64,
                                  admin_option_name(option), min, max));
     return number;
@@ -66,7 +66,7 @@ void tool_connect(struct admin_tool *t) {
     const int64_t timeout_ms = tool_number(t, ARG_TIMEOUT, 1, TIMEOUT_MS_MAX, TIMEOUT_MS);
     t->side = (struct import_side){.name = "broker",
                                    .option = "--command",
-                                   .address = address ? admin_parse_addresses(&t->arena, address) : NULL,
+                                   .address = address ? option_parse_addresses(&t->arena, address) : NULL,
                                    .timeout_ms = timeout_ms,
                                    .client_id = TOOL_TEXT(t, "iggy-gateway-kafka-%s", t->command)};
     if (!t->side.address)

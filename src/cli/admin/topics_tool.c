@@ -1,9 +1,8 @@
-#include <regex.h>
 #include <stdio.h>
 
 #include "cli/admin/admin.h"
 #include "cli/admin/tool.h"
-#include "cli/admin/values.h"
+#include "cli/client/name_pattern.h"
 
 #define INTERNAL_TOPICS "__consumer_offsets, __transaction_state, __share_group_state, __kafka_offsets"
 #define BROKER_DEFAULT  (-1)
@@ -187,21 +186,22 @@ static void describe(struct admin_tool *t, const rd_kafka_metadata_topic_t *topi
 /* Checks --topic, connects, and returns the sorted names that it matches. */
 static struct admin_names select_topics(struct admin_tool *t) {
     const char *given = t->args.value[ARG_TOPIC];
-    const char *text = admin_parse_pattern(&t->arena, given ? given : ".*");
-    regex_t pattern;
-    if (!text || regcomp(&pattern, text, REG_EXTENDED) != 0)
-        tool_refuse(t, "--topic needs a regular expression in the syntax that Java and POSIX share");
+    struct name_pattern pattern;
+    const char *refusal = name_pattern_compile(&t->arena, given ? given : ".*", PATTERN_KAFKA, &pattern);
+    if (refusal)
+        tool_refuse(
+            t, TOOL_TEXT(t, "--topic needs a regular expression in the syntax that Java and POSIX share: %s",
+                         refusal));
     tool_connect(t);
 
     struct admin_names names = {NEEDED_ARRAY(&t->arena, const char *, t->metadata->topic_cnt), 0};
     for (int i = 0; i < t->metadata->topic_cnt; i++) {
         const char *name = t->metadata->topics[i].topic;
-        regmatch_t match;
-        if (regexec(&pattern, name, 1, &match, 0) == 0 && match.rm_so == 0 && !name[match.rm_eo] &&
+        if (name_pattern_matches(&pattern, name) &&
             !(t->args.value[ARG_EXCLUDE_INTERNAL] && str_list_has(STR(INTERNAL_TOPICS), str_of(name))))
             names.items[names.count++] = name;
     }
-    regfree(&pattern);
+    regfree(&pattern.compiled);
     admin_names_sort(&names);
 
     if (names.count == 0 && given && t->args.action != DO_LIST && !t->args.value[ARG_IF_EXISTS])

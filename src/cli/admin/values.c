@@ -1,23 +1,17 @@
 #include "cli/admin/values.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/address.h"
-#include "cli/client/report.h"
+#include "cli/client/option_values.h"
 
 #define DIGITS          "0123456789"
 #define DURATION_MS_MAX 1e18
-#define WORD_CLASS      "[:alnum:]_"
 
-bool admin_parse_number(const char *text, int64_t min, int64_t max, int64_t *out) {
-    char *end = NULL;
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    return end != text && !*end && !errno && *out >= min && *out <= max;
-}
+/* The whole hours of the zones that Kafka's tool accepts. */
+#define ZONE_HOURS_MIN (-13)
+#define ZONE_HOURS_MAX 14
 
 bool admin_parse_datetime(const char *text, int64_t *wall_ms_out) {
     struct tm time = {0}, zone = {0};
@@ -31,10 +25,14 @@ bool admin_parse_datetime(const char *text, int64_t *wall_ms_out) {
     if (*rest)
         rest = strptime(rest, "%z", &zone);
 
+    const long zone_hours = zone.tm_gmtoff / 3600;
+    if (time.tm_sec > 59 || zone_hours < ZONE_HOURS_MIN || zone_hours > ZONE_HOURS_MAX)
+        return false;
+
     /* timegm turns 30 February into a day of March. */
     const int day = time.tm_mday;
     *wall_ms_out = ((int64_t)timegm(&time) - zone.tm_gmtoff) * 1000 + ms;
-    return rest && !*rest && time.tm_mday == day;
+    return rest && !*rest && time.tm_mday == day && *wall_ms_out >= 0;
 }
 
 bool admin_parse_duration(const char *text, int64_t *ms_out) {
@@ -66,63 +64,6 @@ bool admin_parse_duration(const char *text, int64_t *ms_out) {
     return is_complete && !*text;
 }
 
-const char *admin_parse_addresses(struct arena *a, const char *text) {
-    const char *all = NULL;
-    char one[ADDRESS_TEXT_BYTES];
-
-    for (struct str list = str_of(text); address_list_next(&list, one);) {
-        const char *prefix_end = strstr(one, "://");
-        const char *bare = prefix_end ? prefix_end + strlen("://") : one;
-        if (bare[0] == ':')
-            bare = needed((char *)arena_printf(a, "localhost%s", bare).ptr);
-        if (address_parse(bare).port <= 0 || strpbrk(bare, "/@"))
-            return NULL;
-
-        all = needed((char *)arena_printf(a, "%s%s%s", all ? all : "", all ? "," : "", bare).ptr);
-    }
-    return all;
-}
-
-/* The characters that \c matches, as the inside of a bracket expression. */
-static const char *escape_class(char c) {
-    return c == 'd' ? "0-9" : c == 'w' ? WORD_CLASS : c == '-' ? "[.-.]" : c == '.' ? "[...]" : NULL;
-}
-
-/* As in Kafka, the ends lose their white space first, and then their quotes. */
-static const char *trimmed_pattern(struct arena *a, const char *text) {
-    static const char *const layers[] = {" \t\r\n\f\v", " \"'"};
-    char *copy = needed((char *)arena_printf(a, "%s", text).ptr);
-
-    for (size_t i = 0; i < COUNT_OF(layers); i++) {
-        copy += strspn(copy, layers[i]);
-        for (size_t len = strlen(copy); len > 0 && strchr(layers[i], copy[len - 1]); len--)
-            copy[len - 1] = '\0';
-    }
-    return copy;
-}
-
-const char *admin_parse_pattern(struct arena *a, const char *text) {
-    char *pattern = NEEDED_ARRAY(a, char, strlen(text) * sizeof WORD_CLASS + 1), *end = pattern;
-    bool is_in_class = false;
-
-    for (const char *c = trimmed_pattern(a, text); *c; c++) {
-        if (*c == '\\') {
-            const char *class = escape_class(*++c);
-            if (!class)
-                return NULL;
-            end = is_in_class ? stpcpy(end, class) : stpcpy(stpcpy(stpcpy(end, "["), class), "]");
-        } else if (is_in_class ? *c == '[' || *c == '&'
-                               : strchr("(*+?}", *c) && (c[1] == '+' || (c[1] == '?' && *c != '*'))) {
-            /* Nested classes, lookarounds, and possessive or lazy quantifiers. */
-            return NULL;
-        } else if (*c != ' ') {
-            is_in_class = *c == '[' || (is_in_class && *c != ']');
-            *end++ = (char)(*c == ',' ? '|' : *c);
-        }
-    }
-    return pattern;
-}
-
 /* Cuts the last field off *line. A topic or a number has no comma. */
 static char *cut_field(char **line) {
     char *field = *line, *comma = field ? strrchr(field, ',') : NULL;
@@ -135,23 +76,30 @@ static char *cut_field(char **line) {
     return comma + 1;
 }
 
-static const char *unquoted(char *field) {
+/* False: the closing quote is missing, or text follows it. */
+static bool unquote(char *field) {
     if (!field || field[0] != '"')
-        return field;
+        return true;
 
     char *end = field;
-    for (const char *c = field + 1; *c && (*c != '"' || *++c == '"'); c++)
+    for (const char *c = field + 1; *c; c++) {
+        if (*c == '"' && *++c != '"') {
+            *end = '\0';
+            return !c[strspn(c, " \t")];
+        }
         *end++ = *c;
-    *end = '\0';
-    return field;
+    }
+    return false;
 }
 
 bool admin_parse_plan_line(char *line, struct planned_offset *out) {
     line[strcspn(line, "\r\n")] = '\0';
     const char *offset = cut_field(&line), *partition = cut_field(&line);
-    out->topic = unquoted(cut_field(&line));
-    out->group = unquoted(line);
+    char *topic = cut_field(&line);
+    out->topic = topic;
+    out->group = line;
 
-    return out->topic && admin_parse_number(partition, 0, INT32_MAX, &out->partition) &&
-           admin_parse_number(offset, INT64_MIN, INT64_MAX, &out->offset);
+    return topic && unquote(topic) && unquote(line) &&
+           option_parse_number(partition, 0, INT32_MAX, &out->partition) &&
+           option_parse_number(offset, 0, INT64_MAX, &out->offset);
 }

@@ -13,19 +13,13 @@
 #define CLI_IMPORT_RUN_H
 
 #include <inttypes.h>
-#include <regex.h>
 
+#include "cli/client/name_pattern.h"
 #include "cli/client/report.h"
 #include "cli/client/side.h"
 #include "cli/import/settings.h"
 #include "cli/import/state.h"
 #include "cli/import/verdict.h"
-
-/* The value of an option such as --topics. */
-struct name_pattern {
-    const char *text;
-    regex_t compiled;
-};
 
 struct refused_part;
 
@@ -203,9 +197,6 @@ static inline bool job_writes(const struct import_job *job) {
 }
 
 /* ---- selection.c ---- */
-
-/* NULL matches no name. */
-bool name_pattern_matches(const struct name_pattern *pattern, const char *name);
 
 /* Kafka's own topics, which are never copied. */
 bool topic_is_internal(const char *name);

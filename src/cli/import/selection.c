@@ -22,10 +22,6 @@ static const char *const platform_topics[] = {
     "_redpanda_e2e_probe",
 };
 
-bool name_pattern_matches(const struct name_pattern *pattern, const char *name) {
-    return pattern && regexec(&pattern->compiled, name, 0, NULL, 0) == 0;
-}
-
 bool topic_is_internal(const char *name) {
     const struct str internal = STR("__consumer_offsets, __transaction_state, __share_group_state,"
                                     "__cluster_metadata, __remote_log_metadata, __kafka_offsets");

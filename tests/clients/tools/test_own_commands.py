@@ -56,6 +56,7 @@ def prepare(side, folder):
     wait_for_state(side, "left", ConsumerGroupState.EMPTY)
 
     (folder / "one.csv").write_text('log,0,7\n"log",1,99\n')
+    (folder / "negative.csv").write_text("log,1,0\nlog,0,-1\n")
     for prefix in OURS, THEIRS:
         (folder / f"{prefix}two.csv").write_text(f'{prefix}g,log,0,6\n"{prefix}h",log,1,2\n')
 

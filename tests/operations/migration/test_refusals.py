@@ -475,7 +475,7 @@ def run_alone(folder, *words, **settings):
     [
         ("", "import needs --from=HOST:PORT"),
         ("--from=", "--from needs a value"),
-        ("--from=SASL_SSL://{0}", "--from needs HOST:PORT"),
+        ("--from=SASL_SSL://topsecret@{0}", "--from needs HOST:PORT"),
         ("--from=alice:topsecret@{0}", "--from needs HOST:PORT"),
         ("--from={0} --follow --verify", "exclude each other"),
         ("--from={0} --verify --verify-new", "exclude each other"),
@@ -484,7 +484,8 @@ def run_alone(folder, *words, **settings):
         ("--from={0} --timeout=0", "--timeout needs a number"),
         ("--from={0} --timeout=5s", "--timeout needs a number"),
         ("--from={0} --topics=*", "--topics is no extended regular expression"),
-        ("--from={0} --groups=app-\\d+", "write [0-9]"),
+        ("--from={0} --groups=app-[\\d]+", "write [0-9]"),
+        ("--from={0} --exclude-topics=a,b|c", "separate names with |"),
         ("--from={0} --from-config=missing", "--from-config missing: No such file"),
         ("--from={0} --to-config=.", "--to-config .: Is a directory"),
         ("--from={0} --password=topsecret", "unknown option --password"),

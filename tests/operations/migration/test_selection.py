@@ -118,3 +118,16 @@ def test_repeated_exclusions_add_up(whole):
 
     whole.run("--exclude-topics=a", "--exclude-topics=b", "--exclude-groups=a", "--exclude-groups=b")
     assert list(whole.target.topics()) == whole.target.groups() == ["ab"]
+
+
+def test_the_forms_of_the_command_topics_work_and_a_group_keeps_its_comma(whole):
+    for name in ("a", "b1", "bd"):
+        fill(whole.source, name, numbered(3))
+    for group in ("x, 1", "x", "1"):
+        whole.source.commit(group, ("a", 0, 1))
+
+    selection = [r"--topics=a, b\d", r"--groups=x, \d", "--exclude-topics=a,[c]", "--accept-gaps=c{1,2}[,]"]
+    output = whole.run(f"--from=PLAINTEXT://{whole.source.bootstrap}", *selection)
+
+    assert (sorted(whole.target.topics()), whole.target.groups()) == (["a", "b1"], ["x, 1"])
+    assert "--exclude-topics: a comma" in output and output.count("a comma") == 1

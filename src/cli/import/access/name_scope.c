@@ -2,24 +2,11 @@
 
 #include <assert.h>
 
+#include "cli/client/name_pattern.h"
 #include "cli/client/report.h"
 
 #define SPECIAL     ".[]()*+?{}|^$\\"
 #define REPETITIONS "*+?{"
-
-/* The ']' that ends the bracket expression at `at`. */
-static const char *bracket_end(const char *at, const char *end) {
-    at += at[1] == '^' ? 2 : 1;
-    for (const char *first = at; at < end && (*at != ']' || at == first); at++) {
-        if (*at != '[' || at + 1 == end || !strchr(":.=", at[1]))
-            continue;
-
-        const char closing[] = {at[1], ']', '\0'};
-        const char *close = strstr(at + 2, closing);
-        at = close ? close + 1 : at;
-    }
-    return at;
-}
 
 /* The first `wanted` outside of brackets and parentheses, or end. */
 static const char *find_outside(const char *at, const char *end, char wanted) {
@@ -30,7 +17,7 @@ static const char *find_outside(const char *at, const char *end, char wanted) {
         if (*at == '\\')
             at++;
         else if (*at == '[')
-            at = bracket_end(at, end);
+            at = name_pattern_bracket_end(at, end);
         else
             depth += (*at == '(') - (*at == ')');
     }
