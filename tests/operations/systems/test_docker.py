@@ -95,7 +95,7 @@ def read(guest, port):
 
 
 def assert_another_container_imports(guest, network, address):
-    """The import, with librdkafka, is the image's only Kafka client. It uses the address that the source advertises."""
+    """The import uses the address that the source advertises."""
     script = f"""{NAME} & until {NAME} --check-ready; do kill -0 $!; sleep 0.5; done
         {NAME} import --from={address} --state=/data/import.db && {NAME} verify"""
     assert "Copied 1 record " in guest.run(f"docker run --rm --network {network} {NAME} sh -ec '{script}'").stdout
@@ -165,7 +165,7 @@ def start_public_service(guest, case, port):
     guest.run("grep -qw kafka /etc/hosts || echo 127.0.0.1 kafka >> /etc/hosts; docker compose up --wait kafka")
 
 
-@pytest.mark.parametrize(("case", "port"), [("volume-at-log-dirs", 9092), ("root-and-netcat", 9094)])
+@pytest.mark.parametrize(("case", "port"), [("volume-at-log-dirs", 9092), ("root-and-netcat", 9094), ("confluent-tuned", 9092)])
 def test_a_public_service_keeps_its_records_in_its_volume(guest, case, port):
     start_public_service(guest, case, port)
     write(guest, port, "tea")
@@ -186,6 +186,38 @@ def test_the_init_step_of_a_public_service_creates_its_topic(guest):
 
     write(guest, 9092, "tea")
     assert read(guest, 9092) == ["tea"]
+
+
+def test_docker_exec_writes_and_shows_records_with_kafkas_console_tools(guest):
+    start_public_service(guest, "confluent-tuned", 9092)
+    topic = "--bootstrap-server localhost:9092 --topic orders"
+    guest.run(f"docker exec root-kafka-1 sh -ec 'cub kafka-ready -b kafka:29092 1 60; /usr/bin/kafka-topics {topic} --create --partitions 1'")
+    guest.run(f"printf 'a\\ttea\\n' | docker exec -i root-kafka-1 kafka-console-producer {topic} --property parse.key=true")
+    write(guest, 9092, "milk")
+
+    options = f"{topic} --from-beginning --group shop --max-messages 1 --property print.key=true"
+    for tool, line in ("kafka-console-consumer", "a\ttea\n"), ("/opt/kafka/bin/kafka-console-consumer.sh", "null\tmilk\n"):
+        assert guest.run(f"docker exec root-kafka-1 {tool} {options}").stdout == line
+
+
+def test_a_service_with_sasl_stops_or_authenticates(guest):
+    variables = KAFKAS_SERVICE["environment"] | {
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT,PLAINTEXT_HOST:SASL_PLAINTEXT",
+        "IGGY_KAFKA_ROOT_PASSWORD": "two-coffees",
+    }
+    options = " ".join(f"-e {name}={value}" for name, value in variables.items())
+    stopped = guest.run(f"timeout 300 docker run {options} {NAME} 2>&1", check=False)
+    assert stopped.returncode == 2 and re.search("command.* /etc/kafka/docker/run", stopped.stdout), stopped.stdout
+
+    guest.write("compose.yaml", json.dumps({"services": {"broker": KAFKAS_SERVICE | {"environment": variables}}}))
+    guest.run("docker compose up --wait")
+    guest.write("client", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=iggy\nsasl.password=two-coffees\n")
+    guest.run("chmod 644 client; docker cp client root-broker-1:/tmp/client")
+
+    producer = "kafka-console-producer --bootstrap-server localhost:9092 --topic orders --command-config /tmp/client"
+    guest.run(f"echo tea | docker exec -i root-broker-1 {producer}")
+    assert guest.run("echo open | kcat -b 127.0.0.1:9092 -P -t orders -X message.timeout.ms=20000", check=False).returncode == 1
+    assert guest.run("kcat -F client -b 127.0.0.1:9092 -m 60 -q -C -t orders -e").stdout == "tea\n"
 
 
 def test_the_kafka_container_of_java_serves_a_record(guest):
