@@ -14,6 +14,7 @@
 #include "store/catalog/catalog_witness.h"
 #include "store/core/file.h"
 #include "store/partition.h"
+#include "store/store_image.h"
 #include "store/store_impl.h"
 
 #define MIB             ((int64_t)1024 * 1024)
@@ -87,6 +88,7 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
     *t = (struct backup_target){.path = path, .error = error, .dir_fd = -1, .segment_fd = -1};
     if (fstat(source_fd, &source) != 0 || fstatat(source_fd, CATALOG_FILE, &t->source_catalog, 0) != 0)
         return described(t, file_status(errno));
+    t->has_image_file = file_exists(source_fd, STORE_IMAGE_FILE);
 
     snprintf(above, sizeof above, "%s", path);
     if (is_within(access(path, F_OK) == 0 ? path : dirname(above), &source))
@@ -107,9 +109,9 @@ enum status backup_target_init(struct backup_target *t, const char *path, int so
 
 /* The mark is removed last, so that no rest can be started. */
 static void remove_copy(struct backup_target *t) {
-    static const char *const files[] = {CATALOG_FILE,     CATALOG_SUM_FILE,   CATALOG_WITNESS_FILE,
-                                        BACKUP_LIST_FILE, OFFSETS_FILE,       OFFSETS_FILE_NEW,
-                                        STORE_PAUSE_FILE, RUN_FILE_INCOMPLETE};
+    static const char *const files[] = {CATALOG_FILE,     CATALOG_SUM_FILE, CATALOG_WITNESS_FILE,
+                                        BACKUP_LIST_FILE, OFFSETS_FILE,     OFFSETS_FILE_NEW,
+                                        STORE_PAUSE_FILE, STORE_IMAGE_FILE, RUN_FILE_INCOMPLETE};
     bool is_removed = !file_remove_tree(t->dir_fd, "topics");
     for (size_t i = 0; is_removed && i < COUNT_OF(files); i++)
         is_removed = unlinkat(t->dir_fd, files[i], 0) == 0 || errno == ENOENT;
@@ -309,6 +311,8 @@ enum status backup_target_finish(struct backup_target *t, const struct catalog_s
         return st;
 
     st = write_catalog_and_list(t, catalog);
+    if (!st && t->has_image_file) /* after the list, because a start can remove this file */
+        st = file_make_empty(t->dir_fd, STORE_IMAGE_FILE);
     if (!st)
         st = hand_over(t, t->dir_fd, ".");
     if (!st)

@@ -17,6 +17,7 @@ struct backup_target {
     int dir_fd, segment_fd;    /* owned; -1: not open */
     bool is_created;           /* the folder did not exist */
     bool shares_disk;          /* with the source */
+    bool has_image_file;       /* the source has STORE_IMAGE_FILE */
     bool has_other_owner;
     struct stat source_catalog; /* its owner gets the copy */
     struct run_file run;

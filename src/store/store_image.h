@@ -1,0 +1,20 @@
+/*
+ * The container image's marker: an empty file in a data directory, to whose log Kafka's variables apply. The store
+ * does not read it, but a backup copies it. Calls block.
+ */
+#ifndef STORE_STORE_IMAGE_H
+#define STORE_STORE_IMAGE_H
+
+#include "base/base.h"
+
+#define STORE_IMAGE_FILE "kafka-variables"
+
+/*
+ * Creates the marker durably, and a missing directory. Call it before the log is created, so that a crash cannot
+ * leave the log without it. The statuses are those of file_status.
+ */
+enum status store_image_mark(const char *data_dir) MUST_USE;
+
+/* Removes the marker durably, unless another process has the store open. The same statuses. */
+enum status store_image_unmark(const char *data_dir) MUST_USE;
+#endif
