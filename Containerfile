@@ -22,8 +22,8 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 999 gateway \
     && install -d -o gateway -g root -m 775 /data
-# Health checks that were written for Kafka's image use nc.
-RUN apt-get update && apt-get install -y --no-install-recommends netcat-openbsd && rm -rf /var/lib/apt/lists/*
+# Health checks that were written for Kafka's image use nc, and the console tools run on kcat.
+RUN apt-get update && apt-get install -y --no-install-recommends kcat netcat-openbsd && rm -rf /var/lib/apt/lists/*
 COPY --from=build /source/build/release/iggy-gateway-kafka /source/build/release/iggy-gateway-kafka-import /usr/local/bin/
 # Apache's Helm chart starts the program by this path.
 RUN ln -s /usr/local/bin/iggy-gateway-kafka /iggy-gateway-kafka
@@ -32,14 +32,16 @@ COPY packaging/image/with-settings /usr/local/sbin/iggy-gateway-kafka
 
 # The paths that Compose files and Testcontainers expect of Kafka's images.
 COPY packaging/image/kafka-run /etc/kafka/docker/run
-COPY packaging/image/data-directory packaging/image/refusals packaging/image/kafka-tool /etc/kafka/docker/
+COPY packaging/image/kafka-console packaging/image/kafka-tool /etc/kafka/docker/
 # A new volume gets the mode of its directory, and a service may set Kafka's user, 1000:1000.
 # Testcontainers writes into /opt/kafka, and appends commands to Confluent's scripts, which skip them here.
 RUN install -d -o gateway -g root -m 1777 /var/lib/kafka /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs \
     && install -d -o gateway -g root -m 775 /opt/kafka /opt/kafka/bin /etc/confluent/docker \
     && for tool in topics consumer-groups broker-api-versions cluster metadata-quorum \
         acls configs console-consumer console-producer get-offsets server-start storage; do \
-        ln -s /etc/kafka/docker/kafka-tool /opt/kafka/bin/kafka-$tool.sh; done \
+        for link in /opt/kafka/bin/kafka-$tool.sh /usr/local/bin/kafka-$tool.sh /usr/local/bin/kafka-$tool; do \
+        ln -s /etc/kafka/docker/kafka-tool $link; done; done \
+    && ln -s /etc/kafka/docker/kafka-tool /usr/local/bin/cub \
     && cd /etc/confluent/docker \
     && printf '#!/bin/bash\nreturn 0 2> /dev/null || exit 0\n' | tee bash-config configure > ensure \
     && chown gateway bash-config configure ensure \
@@ -47,8 +49,9 @@ RUN install -d -o gateway -g root -m 1777 /var/lib/kafka /var/lib/kafka/data /tm
     && ln -s /etc/kafka/docker/run run \
     && ln -s /etc/kafka/docker/run launch
 # Health checks for Kafka's image use `&>`. dash would run such a check in the background, and always succeed.
+# Some name a tool by its path in Confluent's image, /usr/bin.
 # /bin is read-only only where a test imitates this stage with the programs of its host.
-RUN [ ! -w /bin ] || ln -sf bash /bin/sh
+RUN [ ! -w /bin ] || { ln -sf bash /bin/sh; cp -P /usr/local/bin/kafka-* /usr/bin; }
 
 # A label cannot read CMakeLists.txt, so test_conventions.py and tools/release compare the two versions.
 LABEL org.opencontainers.image.title="iggy-gateway-kafka" \

@@ -6,6 +6,7 @@
 #include "app/commands/commands.h"
 #include "app/commands/config_print.h"
 #include "app/for_tests.h"
+#include "app/image_start.h"
 #include "app/monitor.h"
 #include "app/parts.h"
 #include "app/root_user.h"
@@ -16,9 +17,12 @@
 #include "base/standard_streams.h"
 #include "config/config.h"
 
+static struct image_start image;
+
 static void print_report(enum log_level level, const char *kind, const struct config_report *report) {
+    const char *name = level == LOG_ERROR && image.plan.translates ? IMAGE_RUN : "iggy-gateway-kafka";
     for (int i = 0; i < report->count && i < CONFIG_REPORT_MAX; i++)
-        fprintf(stderr, "%siggy-gateway-kafka: %s%s\n", log_journal_prefix(level), kind, report->lines[i]);
+        fprintf(stderr, "%s%s: %s%s\n", log_journal_prefix(level), name, kind, report->lines[i]);
 }
 
 static int refuse(enum status st, const struct config_report *report) {
@@ -36,6 +40,7 @@ static int check(const struct config *config, struct config_report *report) {
     if (!parts_check(config))
         return EXIT_SETTINGS;
     config_print(config, stdout);
+    print_report(LOG_WARN, "warning: ", &image.plan.warnings);
     config_warnings(config, report);
     print_report(LOG_WARN, "warning: ", report);
     report->count = 0;
@@ -53,6 +58,7 @@ static void log_report(enum log_level level, const struct config_report *report)
 
 static int run(struct config *config, struct config_report *report) {
     log_setup((enum log_level)config->log_level, config->log_format == 1);
+    log_report(LOG_WARN, &image.plan.warnings);
     config_warnings(config, report);
     log_report(LOG_WARN, report);
     report->count = 0;
@@ -61,7 +67,15 @@ static int run(struct config *config, struct config_report *report) {
     log_report(LOG_WARN, report);
     config_notes(environ, report);
     log_report(LOG_INFO, report);
-    return config->is_for_tests ? for_tests_run(config) : server_run(config, NULL);
+    if (config->is_for_tests)
+        return for_tests_run(config);
+    return server_run(config, image.plan.translates ? image_start_announce : NULL);
+}
+
+static int print_restore_directory(struct config_report *report) {
+    const char *path;
+    const enum status st = image_restore_directory(&image.call, &image.plan, &path, report);
+    return st ? refuse(st, report) : puts(path) < 0;
 }
 
 int main(int argc, char **argv) {
@@ -73,13 +87,17 @@ int main(int argc, char **argv) {
     standard_streams_open();
     crash_setup();
     authorities_find();
-    argv = argc > 0 ? argv : none;
+    argv = image_start_init(&image, argc > 0 ? argv : none);
+    if (image.asks_directory)
+        return print_restore_directory(&report);
     if (!commands_parse(argv, &call, &code))
         return code;
-    if (call.command && call.command->run_words)
-        return call.command->run_words(argv + 1);
+    if (call.command && call.command->run_words) {
+        const enum status st = image_start_load(&image, none, true, NULL, &report);
+        return st ? refuse(st, &report) : call.command->run_words(argv + 1);
+    }
 
-    enum status st = config_load(argv, environ, &config, &report);
+    enum status st = image_start_load(&image, argv, call.command != NULL, &config, &report);
     if (st) {
         code = refuse(st, &report);
         if (config.action == CONFIG_CHECK_LIVE || config.action == CONFIG_CHECK_READY)

@@ -6,37 +6,44 @@
 #include "config/config_impl.h"
 #include "config/text.h"
 
-/* A damaged or unreadable log counts, too: the start must report it, and not serve other records instead. */
-static bool may_hold_log(const char *data_dir) {
-    static const char *const names[] = {"catalog.db", "offsets.log", "topics"};
+/* ST_OK: one of the names exists. ST_NOT_FOUND; ST_IO */
+static enum status find_any(const char *data_dir, const char *const *names, size_t count) {
+    enum status st = ST_NOT_FOUND;
 
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
+    for (size_t i = 0; i < count; i++) {
         char path[PATH_MAX];
         struct stat unused;
         snprintf(path, sizeof path, "%s/%s", data_dir, names[i]);
-        if (lstat(path, &unused) == 0 || (errno != ENOENT && errno != ENOTDIR))
-            return true;
+        if (lstat(path, &unused) == 0)
+            return ST_OK;
+        if (errno != ENOENT && errno != ENOTDIR)
+            st = ST_IO;
     }
-    return false;
+    return st;
+}
+
+enum status config_find_log(const char *data_dir) {
+    static const char *const names[] = {"catalog.db", "offsets.log", "topics"};
+    return find_any(data_dir, names, COUNT_OF(names));
+}
+
+bool config_has_kafka_files(const char *data_dir) {
+    static const char *const names[] = {"meta.properties", "bootstrap.checkpoint", "__cluster_metadata-0",
+                                        "recovery-point-offset-checkpoint", "replication-offset-checkpoint"};
+    return find_any(data_dir, names, COUNT_OF(names)) == ST_OK;
+}
+
+/* A damaged or unreadable log counts, too: the start must report it, and not serve other records instead. */
+static bool may_hold_log(const char *data_dir) {
+    return config_find_log(data_dir) != ST_NOT_FOUND;
 }
 
 bool config_data_is_of_kafka(const struct config *c) {
-    static const char *const names[] = {"meta.properties", "bootstrap.checkpoint", "__cluster_metadata-0",
-                                        "recovery-point-offset-checkpoint", "replication-offset-checkpoint"};
     assert(c->backend == BACKEND_EMBEDDED);
-
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        char path[PATH_MAX];
-        struct stat unused;
-        snprintf(path, sizeof path, "%s/%s", c->data_dir, names[i]);
-        if (lstat(path, &unused) == 0)
-            return !may_hold_log(c->data_dir);
-    }
-    return false;
+    return config_has_kafka_files(c->data_dir) && !may_hold_log(c->data_dir);
 }
 
-/* Templates often leave unused variables empty. */
-static bool has_value(const struct config *c, int v) {
+bool config_has_value(const struct config *c, int v) {
     return c->sources[v] != FROM_DEFAULT && text_clean(str_of(c->texts[v])).len > 0;
 }
 
@@ -45,7 +52,7 @@ static int find_iggy_setting(const struct config *c) {
     static const int settings[] = {CONFIG_IGGY_ADDR, CONFIG_IGGY_PASSWORD, CONFIG_IGGY_PASSWORD_FILE};
 
     for (size_t i = 0; i < COUNT_OF(settings); i++)
-        if (has_value(c, settings[i]))
+        if (config_has_value(c, settings[i]))
             return settings[i];
     return -1;
 }
@@ -56,7 +63,8 @@ int config_find_backend_cause(const struct config *c, const char **backend_out) 
         return -1;
 
     /* Apache's gateway then only lets Iggy check the passwords of its clients. */
-    const bool has_password = has_value(c, CONFIG_IGGY_PASSWORD) || has_value(c, CONFIG_IGGY_PASSWORD_FILE);
+    const bool has_password =
+        config_has_value(c, CONFIG_IGGY_PASSWORD) || config_has_value(c, CONFIG_IGGY_PASSWORD_FILE);
     *backend_out = c->sasl_enabled && !has_password ? "stub" : "iggy";
 
     const int cause = find_iggy_setting(c);

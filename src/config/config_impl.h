@@ -55,6 +55,26 @@ int apache_variable_find(char *const *environment, const char *entry, size_t len
 /* config_apache.c: settles c->cluster with BROKERS and COORDINATOR_LOG. c->node_id must be settled. */
 void apache_settle_cluster(struct config *c, char *const *environment, struct config_report *report);
 
+/* How the image turns the value of Kafka's variable into ours. */
+enum property_translation {
+    NOT_TRANSLATED,
+    AS_IT_IS,
+    IN_HOURS,
+    IN_MINUTES,
+    IN_MS_IF_NEW, /* not where 0.5.0 may have run, which has ignored it */
+    AS_FSYNC,
+};
+
+/* config_kafka.c: the settings of Kafka's broker that have a counterpart, sorted by name. */
+struct broker_property {
+    const char *name;
+    enum config_variable ours;
+    enum property_translation translation;
+    const char *note; /* for the advice; NULL: the value stays as it is */
+};
+extern const struct broker_property broker_properties[];
+extern const size_t broker_properties_count;
+
 /* config_kafka.c: what to set instead of an unknown name in this style. False: Apache Kafka has no such setting. */
 #define CONFIG_ADVICE_BYTES 192
 bool kafka_setting_advice(struct str name, enum setting_source style, char out[CONFIG_ADVICE_BYTES]);
@@ -71,6 +91,9 @@ void config_warn_of_limits(const struct config *c, struct config_report *report)
 /* config_variables.c: whether the operator has set v. A variable with the image's value does not count. */
 bool config_is_chosen(const struct config *c, int v);
 
+/* config_variables.c: whether "NAME=value" is one of the image's own variables. */
+bool config_is_image_entry(const char *entry);
+
 /* config_variables.c: adds a warning for each line of the file that a variable of the image overrides. */
 void config_warn_of_image(const struct config *c, struct config_report *report);
 
@@ -83,6 +106,15 @@ bool kafka_properties_report(const char *path, const char *text, struct config_r
  * backend_out  the value of BACKEND that it stands for
  */
 int config_find_backend_cause(const struct config *c, const char **backend_out);
+
+/* config_backend.c: whether v is set and not empty, as templates often leave unused variables. */
+bool config_has_value(const struct config *c, int v);
+
+/* config_backend.c: ST_OK: the directory has an embedded log. ST_NOT_FOUND; ST_IO: it is unreadable. Blocks. */
+enum status config_find_log(const char *data_dir) MUST_USE;
+
+/* config_backend.c: whether the directory has files of Apache Kafka. Blocks. */
+bool config_has_kafka_files(const char *data_dir);
 
 /* config_backend.c: replaces BRIDGE_ENABLED by the BACKEND it stands for. */
 void config_settle_backend(struct config *c, struct config_report *report);

@@ -1,79 +1,82 @@
 /*
- * Settings of Apache Kafka, as variables of its images or as lines of server.properties. They have no effect
- * here, so the messages name the setting that has (A-55). No message shows a value, which could be a secret.
+ * Settings of Apache Kafka, as variables of its images or as lines of server.properties. Unless the image
+ * translates them, they have no effect, and the messages name the setting that has (A-55). No message shows a
+ * value, which could be a secret.
  */
 #include <ctype.h>
 
 #include "config/config_impl.h"
 #include "config/text.h"
 
-static const struct broker_property {
-    const char *name;
-    enum config_variable ours;
-    const char *note; /* NULL: the value stays as it is */
-} properties[] = {
-    {"advertised.listeners", CONFIG_ADVERTISED_LISTENERS, NULL},
-    {"authorizer.class.name", CONFIG_LISTENERS, "with SASL_PLAINTEXT or SASL_SSL, so that ACLs apply"},
-    {"auto.create.topics.enable", CONFIG_AUTO_CREATE_TOPICS, NULL},
-    {"broker.id", CONFIG_NODE_ID, NULL},
-    {"broker.rack", CONFIG_BROKER_RACK, NULL},
-    {"compression.type", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"connections.max.idle.ms", CONFIG_IDLE_TIMEOUT_SECS, "in seconds"},
-    {"connections.max.reauth.ms", CONFIG_SASL_MAX_REAUTH_SECS, "in seconds"},
-    {"default.replication.factor", CONFIG_ACCEPT_ANY_REPLICATION,
+const struct broker_property broker_properties[] = {
+    {"advertised.listeners", CONFIG_ADVERTISED_LISTENERS, AS_IT_IS, NULL},
+    {"authorizer.class.name", CONFIG_LISTENERS, NOT_TRANSLATED,
+     "with SASL_PLAINTEXT or SASL_SSL, so that ACLs apply"},
+    {"auto.create.topics.enable", CONFIG_AUTO_CREATE_TOPICS, AS_IT_IS, NULL},
+    {"broker.id", CONFIG_NODE_ID, AS_IT_IS, NULL},
+    {"broker.rack", CONFIG_BROKER_RACK, AS_IT_IS, NULL},
+    {"compression.type", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"connections.max.idle.ms", CONFIG_IDLE_TIMEOUT_SECS, IN_MS_IF_NEW, "in seconds"},
+    {"connections.max.reauth.ms", CONFIG_SASL_MAX_REAUTH_SECS, IN_MS_IF_NEW, "in seconds"},
+    {"default.replication.factor", CONFIG_ACCEPT_ANY_REPLICATION, NOT_TRANSLATED,
      "if clients ask for more copies than the storage has"},
-    {"group.consumer.heartbeat.interval.ms", CONFIG_GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS, NULL},
-    {"group.consumer.session.timeout.ms", CONFIG_GROUP_CONSUMER_SESSION_TIMEOUT_MS, NULL},
-    {"group.initial.rebalance.delay.ms", CONFIG_GROUP_INITIAL_REBALANCE_DELAY_MS, NULL},
-    {"group.max.session.timeout.ms", CONFIG_GROUP_MAX_SESSION_TIMEOUT_MS, NULL},
-    {"group.max.size", CONFIG_GROUP_MAX_SIZE, NULL},
-    {"group.min.session.timeout.ms", CONFIG_GROUP_MIN_SESSION_TIMEOUT_MS, NULL},
-    {"listener.security.protocol.map", CONFIG_LISTENER_SECURITY_PROTOCOL_MAP, NULL},
-    {"listeners", CONFIG_LISTENERS, NULL},
-    {"log.cleaner.delete.retention.ms", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"log.cleaner.max.compaction.lag.ms", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"log.cleaner.min.cleanable.ratio", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"log.cleaner.min.compaction.lag.ms", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"log.cleanup.policy", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"log.dir", CONFIG_DATA_DIR, "as a new folder"},
-    {"log.dirs", CONFIG_DATA_DIR, "as one new folder"},
-    {"log.flush.interval.messages", CONFIG_FSYNC, "such as always"},
-    {"log.flush.interval.ms", CONFIG_FSYNC, "such as interval:1000"},
-    {"log.message.timestamp.type", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"log.retention.bytes", CONFIG_RETENTION_BYTES, NULL},
-    {"log.retention.check.interval.ms", CONFIG_RETENTION_CHECK_MS, "up to one minute"},
-    {"log.retention.hours", CONFIG_RETENTION_MS, "with a unit such as 168h"},
-    {"log.retention.minutes", CONFIG_RETENTION_MS, "with a unit such as 30m"},
-    {"log.retention.ms", CONFIG_RETENTION_MS, NULL},
-    {"log.roll.hours", CONFIG_SEGMENT_MS, "with a unit such as 168h"},
-    {"log.roll.ms", CONFIG_SEGMENT_MS, NULL},
-    {"log.segment.bytes", CONFIG_SEGMENT_BYTES, NULL},
-    {"max.connections", CONFIG_MAX_CONNECTIONS, NULL},
-    {"max.connections.per.ip", CONFIG_MAX_CONNECTIONS_PER_IP, NULL},
-    {"message.max.bytes", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"min.insync.replicas", CONFIG_TOPIC_DEFAULTS, NULL},
-    {"node.id", CONFIG_NODE_ID, NULL},
-    {"num.partitions", CONFIG_DEFAULT_PARTITIONS, NULL},
-    {"offsets.retention.minutes", CONFIG_OFFSETS_RETENTION_MINUTES, NULL},
-    {"sasl.enabled.mechanisms", CONFIG_SASL_MECHANISMS, NULL},
-    {"sasl.oauthbearer.allow.unverified.audience", CONFIG_SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE, NULL},
-    {"sasl.oauthbearer.clock.skew.seconds", CONFIG_SASL_OAUTHBEARER_CLOCK_SKEW_SECS, NULL},
-    {"sasl.oauthbearer.expected.audience", CONFIG_SASL_OAUTHBEARER_EXPECTED_AUDIENCE, NULL},
-    {"sasl.oauthbearer.expected.issuer", CONFIG_SASL_OAUTHBEARER_EXPECTED_ISSUER, NULL},
-    {"sasl.oauthbearer.jwks.endpoint.refresh.ms", CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS, NULL},
-    {"sasl.oauthbearer.jwks.endpoint.url", CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL, NULL},
-    {"sasl.oauthbearer.sub.claim.name", CONFIG_SASL_OAUTHBEARER_SUB_CLAIM_NAME, NULL},
-    {"socket.request.max.bytes", CONFIG_MAX_FRAME_SIZE, NULL},
-    {"ssl.client.auth", CONFIG_TLS_CLIENT_AUTH, NULL},
-    {"ssl.keystore.location", CONFIG_TLS_CERT_FILE, "and the key, as PEM files"},
-    {"ssl.principal.mapping.rules", CONFIG_TLS_PRINCIPAL_MAPPING_RULES, NULL},
-    {"ssl.truststore.location", CONFIG_TLS_CLIENT_CA_FILE, "as a PEM file"},
-    {"super.users", CONFIG_ROOT_USERNAME, "for one user"},
+    {"group.consumer.heartbeat.interval.ms", CONFIG_GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS, AS_IT_IS, NULL},
+    {"group.consumer.migration.policy", CONFIG_GROUP_CONSUMER_MIGRATION_POLICY, AS_IT_IS, NULL},
+    {"group.consumer.session.timeout.ms", CONFIG_GROUP_CONSUMER_SESSION_TIMEOUT_MS, AS_IT_IS, NULL},
+    {"group.initial.rebalance.delay.ms", CONFIG_GROUP_INITIAL_REBALANCE_DELAY_MS, AS_IT_IS, NULL},
+    {"group.max.session.timeout.ms", CONFIG_GROUP_MAX_SESSION_TIMEOUT_MS, AS_IT_IS, NULL},
+    {"group.max.size", CONFIG_GROUP_MAX_SIZE, AS_IT_IS, NULL},
+    {"group.min.session.timeout.ms", CONFIG_GROUP_MIN_SESSION_TIMEOUT_MS, AS_IT_IS, NULL},
+    {"listener.security.protocol.map", CONFIG_LISTENER_SECURITY_PROTOCOL_MAP, AS_IT_IS, NULL},
+    {"listeners", CONFIG_LISTENERS, AS_IT_IS, NULL},
+    {"log.cleaner.delete.retention.ms", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"log.cleaner.max.compaction.lag.ms", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"log.cleaner.min.cleanable.ratio", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"log.cleaner.min.compaction.lag.ms", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"log.cleanup.policy", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"log.dir", CONFIG_DATA_DIR, NOT_TRANSLATED, "as a new folder"},
+    {"log.dirs", CONFIG_DATA_DIR, NOT_TRANSLATED, "as one new folder"},
+    {"log.flush.interval.messages", CONFIG_FSYNC, AS_FSYNC, "such as always"},
+    {"log.flush.interval.ms", CONFIG_FSYNC, NOT_TRANSLATED, "such as interval:1000"},
+    {"log.message.timestamp.type", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"log.retention.bytes", CONFIG_RETENTION_BYTES, AS_IT_IS, NULL},
+    {"log.retention.check.interval.ms", CONFIG_RETENTION_CHECK_MS, IN_MS_IF_NEW, "up to one minute"},
+    {"log.retention.hours", CONFIG_RETENTION_MS, IN_HOURS, "with a unit such as 168h"},
+    {"log.retention.minutes", CONFIG_RETENTION_MS, IN_MINUTES, "with a unit such as 30m"},
+    {"log.retention.ms", CONFIG_RETENTION_MS, AS_IT_IS, NULL},
+    {"log.roll.hours", CONFIG_SEGMENT_MS, IN_HOURS, "with a unit such as 168h"},
+    {"log.roll.ms", CONFIG_SEGMENT_MS, AS_IT_IS, NULL},
+    {"log.segment.bytes", CONFIG_SEGMENT_BYTES, AS_IT_IS, NULL},
+    {"max.connections", CONFIG_MAX_CONNECTIONS, AS_IT_IS, NULL},
+    {"max.connections.per.ip", CONFIG_MAX_CONNECTIONS_PER_IP, AS_IT_IS, NULL},
+    {"message.max.bytes", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"min.insync.replicas", CONFIG_TOPIC_DEFAULTS, AS_IT_IS, NULL},
+    {"node.id", CONFIG_NODE_ID, AS_IT_IS, NULL},
+    {"num.partitions", CONFIG_DEFAULT_PARTITIONS, AS_IT_IS, NULL},
+    {"offsets.retention.minutes", CONFIG_OFFSETS_RETENTION_MINUTES, AS_IT_IS, NULL},
+    {"sasl.enabled.mechanisms", CONFIG_SASL_MECHANISMS, NOT_TRANSLATED, NULL},
+    {"sasl.oauthbearer.allow.unverified.audience", CONFIG_SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE,
+     NOT_TRANSLATED, NULL},
+    {"sasl.oauthbearer.clock.skew.seconds", CONFIG_SASL_OAUTHBEARER_CLOCK_SKEW_SECS, NOT_TRANSLATED, NULL},
+    {"sasl.oauthbearer.expected.audience", CONFIG_SASL_OAUTHBEARER_EXPECTED_AUDIENCE, NOT_TRANSLATED, NULL},
+    {"sasl.oauthbearer.expected.issuer", CONFIG_SASL_OAUTHBEARER_EXPECTED_ISSUER, NOT_TRANSLATED, NULL},
+    {"sasl.oauthbearer.jwks.endpoint.refresh.ms", CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS,
+     NOT_TRANSLATED, NULL},
+    {"sasl.oauthbearer.jwks.endpoint.url", CONFIG_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL, NOT_TRANSLATED, NULL},
+    {"sasl.oauthbearer.sub.claim.name", CONFIG_SASL_OAUTHBEARER_SUB_CLAIM_NAME, NOT_TRANSLATED, NULL},
+    {"socket.request.max.bytes", CONFIG_MAX_FRAME_SIZE, AS_IT_IS, NULL},
+    {"ssl.client.auth", CONFIG_TLS_CLIENT_AUTH, NOT_TRANSLATED, NULL},
+    {"ssl.keystore.location", CONFIG_TLS_CERT_FILE, NOT_TRANSLATED, "and the key, as PEM files"},
+    {"ssl.principal.mapping.rules", CONFIG_TLS_PRINCIPAL_MAPPING_RULES, NOT_TRANSLATED, NULL},
+    {"ssl.truststore.location", CONFIG_TLS_CLIENT_CA_FILE, NOT_TRANSLATED, "as a PEM file"},
+    {"super.users", CONFIG_ROOT_USERNAME, NOT_TRANSLATED, "for one user"},
 };
+const size_t broker_properties_count = COUNT_OF(broker_properties);
 
 /* Ignores the case, and takes '_' and '-' for a dot. NULL: not found. */
 static const struct broker_property *property_find(struct str name) {
-    for (const struct broker_property *p = properties; p < properties + COUNT_OF(properties); p++) {
+    for (const struct broker_property *p = broker_properties; p < broker_properties + broker_properties_count;
+         p++) {
         bool is_equal = strlen(p->name) == (size_t)name.len;
         for (int32_t i = 0; is_equal && i < name.len; i++)
             is_equal = p->name[i] == (strchr("_-", name.ptr[i]) ? '.' : tolower((unsigned char)name.ptr[i]));

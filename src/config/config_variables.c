@@ -13,6 +13,12 @@ static bool is_of_image(const struct config *c, int v) {
     return c->sources[v] == FROM_ENVIRONMENT && image_values[v] && strcmp(c->texts[v], image_values[v]) == 0;
 }
 
+bool config_is_image_entry(const char *entry) {
+    const size_t len = strcspn(entry, "=");
+    const int v = entry[len] ? variable_find(entry, len, FROM_ENVIRONMENT) : -1;
+    return v >= 0 && image_values[v] && strcmp(entry + len + 1, image_values[v]) == 0;
+}
+
 bool config_is_chosen(const struct config *c, int v) {
     assert(v >= 0 && v < CONFIG_COUNT);
     return c->sources[v] != FROM_DEFAULT && !is_of_image(c, v);

@@ -72,13 +72,12 @@ LISTENER_NAMES = ["in.side", "a b", 'a"b', "iggy", "ü", "n" * 100]
 SETTINGS = {
     "connections.max.idle.ms": ("IDLE_TIMEOUT_SECS", "ms"),
     "connections.max.reauth.ms": ("SASL_MAX_REAUTH_SECS", "ms"),
-    "group.consumer.migration.policy": ("GROUP_CONSUMER_MIGRATION_POLICY", ""),
     "log.retention.check.interval.ms": ("RETENTION_CHECK_MS", ""),
     "log.retention.hours": ("RETENTION_MS", "h"),
     "log.retention.minutes": ("RETENTION_MS", "min"),
     "log.roll.hours": ("SEGMENT_MS", "h"),
 }
-for name, ours in re.findall(r'\{"([a-z.]+)", CONFIG_(\w+), NULL\}', (ROOT / "src/config/config_kafka.c").read_text()):
+for name, ours in re.findall(r'\{"([a-z.]+)",\s+CONFIG_(\w+),\s+\w+,\s+NULL\}', (ROOT / "src/config/config_kafka.c").read_text()):
     SETTINGS[name] = (ours, "")
 TOPIC_DEFAULTS = re.findall(r',\s+"((?:[a-z0-9]+\.)+[a-z]+)",', (ROOT / "src/kafka/configs/configs.def").read_text())
 

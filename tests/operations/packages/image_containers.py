@@ -42,6 +42,10 @@ def inside(root, words, user="0", variables=VARIABLES, mounts=()):
     return ["unshare", "--mount", "--uts", "sh", "-ec", script, "-", f"--userspec={user}", root, "env", "-i", *settings, *words]
 
 
+def open_ports():
+    return {line.split()[3] for line in subprocess.check_output(["ss", "-Hltn"], text=True).splitlines()}
+
+
 def build_image(root):
     """The built programs become empty files, on which each container mounts those under test."""
     root.chmod(0o755)

@@ -83,9 +83,9 @@ class Pod:
         for name in PROGRAM, f"{PROGRAM}-import":
             (self.root / "image/bin" / name).touch()
 
-        for name, source in {ENTRY_POINT[0]: ENTRY_POINT[0], PROGRAM: "with-settings", "data-directory": "data-directory"}.items():
+        for name, source in {ENTRY_POINT[0]: ENTRY_POINT[0], PROGRAM: "with-settings"}.items():
             script = (ROOT / "packaging/image" / source).read_text()
-            (self.root / "image" / name).write_text(re.sub("/etc/kafka/docker|/usr/local", "/image", script))
+            (self.root / "image" / name).write_text(script.replace("/usr/local", "/image"))
             (self.root / "image" / name).chmod(0o755)
 
     def _add_volume(self, mount, claims):

@@ -315,3 +315,17 @@ def test_a_gateway_follows_the_password_of_its_secret(network, tmp_path):
 
     # Until the gateway has recovered, its refused login blocks this address (D13-23).
     assert ROOT_USER in gateway.execute("iggy-gateway-kafka users list")
+
+
+@pytest.mark.root
+def test_an_injected_password_wins_over_the_text_of_its_secret(network, tmp_path):
+    _, cluster = iggy_and_gateway(network, tmp_path)
+    (gateway,) = cluster.pods
+    gateway.stop()
+
+    cluster.secrets["user"]["password"] = "vault:iggy#password"
+    gateway.update_secrets()
+    gateway.container["args"] = ["env", f"IGGY_KAFKA_IGGY_PASSWORD={ROOT_PASSWORD}", "entrypoint"]
+    gateway.start()
+    gateway.wait_for_probes()
+    assert_serves(cluster)

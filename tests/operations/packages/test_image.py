@@ -1,10 +1,8 @@
 """The image in the place of apache/kafka: its start, its data directory and Kafka's scripts."""
 
-import contextlib
 import re
 import shlex
 import socket
-import subprocess
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -13,7 +11,7 @@ import pytest
 import yaml
 
 from tests import ROOT
-from tests.operations.packages.image_containers import HEALTH_CHECK, Container, build_image
+from tests.operations.packages.image_containers import HEALTH_CHECK, open_ports
 
 pytestmark = pytest.mark.root
 
@@ -23,22 +21,6 @@ RUN, DATA, BIN, CONFLUENT = "/etc/kafka/docker/run", "/var/lib/kafka/data", "/op
 VOLUME, OWN_VOLUME = f"records:{DATA}", "own:/data"
 CREATE = "iggy-gateway-kafka topics --create --topic orders"
 HEALTHY = shlex.join(HEALTH_CHECK)
-
-
-@pytest.fixture(scope="module")
-def image(tmp_path_factory):
-    return build_image(tmp_path_factory.mktemp("image"))
-
-
-@pytest.fixture
-def start(network, image, tmp_path):
-    def start_one(**service):
-        container = Container(image, tmp_path, service)
-        started.callback(container.remove)
-        return container
-
-    with contextlib.ExitStack() as started:
-        yield start_one
 
 
 def write(container, port=9092):
@@ -53,10 +35,6 @@ def read(container, address="127.0.0.1:9092"):
 def restore_command():
     section = (ROOT / "docs/OPERATING.md").read_text().partition("### Restore a container")[2]
     return ["sh", "-ec", "exec < /opt/kafka/backup.tar" + re.search("sh -ec '(.*?)'", section, re.S)[1]]
-
-
-def open_ports():
-    return {line.split()[3] for line in subprocess.check_output(["ss", "-Hltn"], text=True).splitlines()}
 
 
 def test_at_most_two_of_thirty_public_services_need_more_than_the_name():
@@ -229,7 +207,7 @@ def test_a_wrong_setting_marks_no_directory(start, tmp_path):
 
 
 @pytest.mark.parametrize("volume", [VOLUME, OWN_VOLUME])
-def test_the_manuals_restore_works_in_the_same_volume_and_a_new_one_needs_the_command(start, volume):
+def test_the_manuals_restore_works_in_the_same_volume_and_in_a_new_one(start, tmp_path, volume):
     restore = restore_command()
     same, new = ({"environment": NODE, "volumes": [name, "backups:/opt/kafka"]} for name in (volume, f"new-{volume}"))
 
@@ -244,6 +222,11 @@ def test_the_manuals_restore_works_in_the_same_volume_and_a_new_one_needs_the_co
 
     start(**new, command=restore).ends(0)
     start(**new, command=["verify"]).ends(0)
+    kafka = start(**new)
+    assert read(kafka) == "tea\n"
+    kafka.remove()
+
+    (tmp_path / f"new-{volume.partition(':')[0]}/kafka-variables").unlink()  # as in a backup of 0.6.0
     start(**new).says(f"or restored.*{RUN}").remove()
     assert read(start(**new, command=[RUN])) == "tea\n"
 
@@ -274,7 +257,6 @@ def test_a_protocol_map_protects_the_default_listener_too(start):
         ("CONTROLLER_QUORUM_BOOTSTRAP_SERVERS", "kafka:9093,second:9093"),
         ("CONTROLLER_QUORUM_BOOTSTRAP_SERVERS", "second:9093"),
         ("INITIAL_CONTROLLERS", "1@kafka:9093:a,2@second:9093:b"),
-        ("ZOOKEEPER_CONNECT", "zookeeper:2181"),
         ("OFFSETS_TOPIC_REPLICATION_FACTOR", " 3 "),
         ("DEFAULT_REPLICATION_FACTOR", "2"),
         ("AUTHORIZER_CLASS_NAME", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
@@ -311,7 +293,27 @@ def test_a_mounted_properties_file_is_not_ignored(start, tmp_path, variables):
     (tmp_path / "config/server.properties").write_text("listeners=SASL_PLAINTEXT://:9092\n")
     service = {"environment": variables, "volumes": ["./config:/mnt/shared/config"]}
     start(**service).says("server.properties is not read").ends(2)
+    start(**service, command=[RUN]).says("server.properties is not read").ends(2)
+
+    (tmp_path / "config/server.properties").write_text("listeners=PLAINTEXT://:9092\n")
+    start(**service).says("server.properties is not read").ends(2)
     start(**service, command=[RUN]).ready().says("server.properties is not read")
+
+
+def test_a_second_broker_of_a_zookeeper_starts_only_with_the_command(start):
+    variables = {"KAFKA_ZOOKEEPER_CONNECT": "zookeeper:2181", "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka:9092", "KAFKA_BROKER_ID": 2}
+    assert "KAFKA_BROKER_ID above 1" in start(environment=variables).ends(2)
+    assert read(write(start(environment=variables, command=[RUN]).says("shares no records"))) == "tea\n"
+
+
+def test_an_empty_address_of_iggy_leaves_the_log_in_the_volume(start):
+    service = {"environment": NODE | {"IGGY_KAFKA_IGGY_ADDR": ""}, "volumes": [VOLUME], "command": [RUN]}
+    write(start(**service)).remove()
+    assert read(start(**service)) == "tea\n"
+
+
+def test_redpandas_command_is_refused_by_name(start):
+    assert "Redpanda's settings are not translated" in start(command=["redpanda", "start"]).ends(2)
 
 
 def test_our_variables_do_not_hide_the_log_in_kafkas_volume(start):

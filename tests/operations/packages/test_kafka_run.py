@@ -28,7 +28,7 @@ def path():
 def check(**variables):
     """The script's run with --check-config, and with the image's own variables."""
     given = {f"IGGY_KAFKA_{name}": value for name, value in IMAGE.items()} | variables
-    given["IGGY_KAFKA_HTTP_ADDR"] = "off"  # the script would ask another server whether it is ready
+    given["IGGY_KAFKA_HTTP_ADDR"] = "off"  # another server may have the default port
     return subprocess.run([SCRIPT, "--check-config"], env=given | {"PATH": path()}, capture_output=True, text=True, timeout=60, check=False)
 
 
@@ -59,17 +59,6 @@ def settings(**variables):
 def test_variables_become_settings(variables, wanted):
     found = settings(**variables)
     assert {name: found.get(name) for name in wanted} == wanted
-
-
-def test_each_translation_is_the_one_that_the_server_advises():
-    table = re.search(r"^settings=\((.*?)\)", SCRIPT.read_text(), re.M | re.S)[1].split()
-    advice = dict(re.findall(r'\{"([a-z.]+)", CONFIG_(\w+), NULL\}', (ROOT / "src/config/config_kafka.c").read_text()))
-    names = re.findall(r"^VARIABLE\((\w+),", (ROOT / "src/config/config.def").read_text(), re.M)
-
-    for theirs, _, ours in (entry.partition(":") for entry in table):
-        assert advice.get(theirs.lower().replace("_", "."), theirs) == (ours or theirs) in names
-    for theirs in re.search(r"^topic_settings=\((.*?)\)", SCRIPT.read_text(), re.M | re.S)[1].split():
-        assert advice[theirs.lower().replace("_", ".")] == "TOPIC_DEFAULTS"
 
 
 def test_other_variables_are_named_without_their_values():

@@ -1,0 +1,271 @@
+/* The table of the image's starts, on a container whose directories and files are described by words. */
+#include "base/mem.h"
+#include "config/config_impl.h"
+#include "config/image/image.h"
+#include "testing/test.h"
+
+#define WORDS_MAX 40
+
+#define NODE       "KAFKA_PROCESS_ROLES=broker,controller "
+#define ZOOKEEPER  "KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:29092 "
+#define SASL_PORT  "KAFKA_LISTENERS=SASL_PLAINTEXT://:9094 "
+#define TLS_PORT   "KAFKA_LISTENERS=SSL://:9094 "
+#define AUTHORIZER "KAFKA_AUTHORIZER_CLASS_NAME=any "
+#define CERTIFIED  "IGGY_KAFKA_TLS_CERT_FILE=/dev/null IGGY_KAFKA_TLS_KEY_FILE=/dev/null "
+#define CLIENT_CA  "IGGY_KAFKA_TLS_CLIENT_CA_FILE=/dev/null "
+#define VOLUME     "/var/lib/kafka/data:volume"
+#define MOUNTED    "/mnt/shared/config/server.properties:"
+#define CHART      "IGGY_KAFKA_BACKEND=iggy CHART_IGGY_PASSWORD_FILE=/secret "
+
+/*
+ * given   variables, options, the word `backup`, "DIRECTORY:FACT,..." and "FILE:CONTENT"
+ * wanted  a part of the result: "stops: MESSAGES", or "DIRECTORY PORT... MARKER; WARNINGS; VARIABLES"
+ */
+static const struct image_case {
+    enum image_entry entry;
+    const char *given, *wanted;
+} cases[] = {
+    /* When Kafka's variables apply. */
+    {ENTRY_DEFAULT, "", "/data 9093 stays; the Kafka port is 9093"},
+    {ENTRY_DEFAULT, NODE, "/data 9092 create"},
+    {ENTRY_DEFAULT, NODE "/data:log,marker", "/data 9092 stays"},
+    {ENTRY_DEFAULT, NODE "/data:log", "/data 9093 stays; KAFKA_* variables have no effect"},
+    {ENTRY_DEFAULT, NODE "IGGY_KAFKA_THREADS=1", "/data 9093 stays"},
+    {ENTRY_DEFAULT, NODE "--threads=1", "followed by its present options"},
+    {ENTRY_DEFAULT, NODE "--sasl-enabled", "first give them your TLS and SASL"},
+    {ENTRY_DEFAULT, NODE "--threads=1 /data:log,marker", "stops: KAFKA_* variables have no effect"},
+    {ENTRY_DEFAULT, "/data:log,marker", "/data 9093 remove"},
+    {ENTRY_NAME, NODE "/data:log,marker", "/data 9093 remove"},
+    {ENTRY_PATH, NODE "/data:log,marker", "/data 9093 stays"},
+    {ENTRY_RUN, "/data:log", "/data 9092 stays"},
+    {ENTRY_NAME, "backup " VOLUME ",log,marker", "/var/lib/kafka/data 9092 stays"},
+    {ENTRY_NAME, "backup " SASL_PORT "/data:log", "/data 9093 stays"},
+    {ENTRY_NAME, "--check-ready " TLS_PORT "/data:log,marker", "/data 9093 stays"},
+    {ENTRY_DEFAULT, "KAFKA_CFG_NODE_ID=1", "Bitnami's variables are not translated"},
+    {ENTRY_DEFAULT, "REDPANDA_ENVIRONMENT=test", "Redpanda's settings are not translated"},
+
+    /* Values. */
+    {ENTRY_RUN, "KAFKA_NODE_ID=1 KAFKA_BROKER_ID=7", "IGGY_KAFKA_NODE_ID=1"},
+    {ENTRY_RUN, "KAFKA_LOG_RETENTION_HOURS=2 KAFKA_LOG_RETENTION_MS=5", "IGGY_KAFKA_RETENTION_MS=5"},
+    {ENTRY_RUN, "KAFKA_LOG_ROLL_HOURS=2\r", "IGGY_KAFKA_SEGMENT_MS=2h"},
+    {ENTRY_RUN, "KAFKA_CONNECTIONS_MAX_IDLE_MS=5000", "IGGY_KAFKA_IDLE_TIMEOUT_SECS=5000ms"},
+    {ENTRY_RUN, "KAFKA_CONNECTIONS_MAX_IDLE_MS=5000 /data:log", "no effect: KAFKA_CONNECTIONS_MAX_IDLE_MS"},
+
+    /* The directory. */
+    {ENTRY_DEFAULT, NODE VOLUME, "/var/lib/kafka/data 9092 create"},
+    {ENTRY_DEFAULT, NODE VOLUME " /data:named", "/data 9092 create; the log is in /data"},
+    {ENTRY_DEFAULT, NODE VOLUME ",foreign", "/data 9092 create; the log is in /data, because user"},
+    {ENTRY_DEFAULT, NODE "KAFKA_LOG_DIRS=/a,/b /b:volume,foreign", "stops: user"},
+    {ENTRY_DEFAULT, NODE VOLUME ",kafka", "stops: /var/lib/kafka/data has the files of Apache Kafka"},
+    {ENTRY_DEFAULT, VOLUME ",log,marker", "stops: a new log in /data would hide"},
+    {ENTRY_DEFAULT, "IGGY_KAFKA_IGGY_ADDR= " VOLUME ",log", "stops: a new log in /data would hide"},
+    {ENTRY_RUN, "IGGY_KAFKA_IGGY_ADDR= " VOLUME, "/var/lib/kafka/data 9092 create"},
+    {ENTRY_RUN, "IGGY_KAFKA_IGGY_ADDR= /data:log " VOLUME, "/data 9092 stays"},
+    {ENTRY_RUN, "--backend=stub " VOLUME ",kafka", "/data 9092 stays"},
+
+    /* Clusters. */
+    {ENTRY_DEFAULT, ZOOKEEPER "KAFKA_BROKER_ID=1", "/data 29092 create"},
+    {ENTRY_DEFAULT, ZOOKEEPER "/data:log", "/data 9093 stays"},
+    {ENTRY_DEFAULT, "KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181", "/data 9093 stays"},
+    {ENTRY_DEFAULT, "KAFKA_ZOOKEEPER_CONNECT=a:1,b:1 KAFKA_ADVERTISED_HOST_NAME=kafka",
+     "=PLAINTEXT://kafka:9092"},
+    {ENTRY_DEFAULT, ZOOKEEPER "KAFKA_BROKER_ID=2", "stops: KAFKA_BROKER_ID above 1"},
+    {ENTRY_DEFAULT, ZOOKEEPER "KAFKA_BROKER_ID=2 /data:log,marker", "/data 29092 stays"},
+    {ENTRY_RUN, ZOOKEEPER "KAFKA_BROKER_ID=2", "/data 29092 create; this broker shares no records"},
+    {ENTRY_CONFLUENT, "KAFKA_ZOOKEEPER_CONNECT=localhost:2181 KAFKA_BROKER_ID=2", "/data 9092 create"},
+    {ENTRY_DEFAULT, NODE "KAFKA_DEFAULT_REPLICATION_FACTOR=3", "stops: KAFKA_DEFAULT_REPLICATION_FACTOR"},
+    {ENTRY_RUN, "KAFKA_DEFAULT_REPLICATION_FACTOR=3", "create; this broker shares no records"},
+    {ENTRY_RUN, "KAFKA_PROCESS_ROLES=broker", "create; this broker shares no records"},
+    {ENTRY_RUN, "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1", "stops: KAFKA_CONTROLLER_QUORUM_VOTERS"},
+
+    /* Protection. */
+    {ENTRY_DEFAULT, NODE SASL_PORT, "/data 9094+sasl create"},
+    {ENTRY_DEFAULT, NODE TLS_PORT, "also set the container's command"},
+    {ENTRY_DEFAULT, NODE TLS_PORT CERTIFIED, "/data 9093+tls stays"},
+    {ENTRY_DEFAULT, NODE TLS_PORT "--threads=1", "stops: a KAFKA_* variable asks for TLS"},
+    {ENTRY_DEFAULT, NODE SASL_PORT "--sasl-enabled", "/data 9093+sasl stays"},
+    {ENTRY_DEFAULT, NODE SASL_PORT "--listeners=PLAINTEXT://:1",
+     "/data 1 stays; a listener has less protection"},
+    {ENTRY_RUN, "KAFKA_LISTENERS=PLAINTEXT://:1,SASL_PLAINTEXT://:2", "/data 1 2+sasl create"},
+    {ENTRY_RUN, "KAFKA_LISTENERS=PLAINTEXT://:1,SSL://:2 KAFKA_CONTROLLER_LISTENER_NAMES=ssl",
+     "/data 1 create"},
+    {ENTRY_NAME, "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,SSL:SSL", "/data 9093 stays"},
+    {ENTRY_NAME, "KAFKA_SECURITY_PROTOCOL=SASL_SSL KAFKA_SASL_MECHANISM=PLAIN", "/data 9093 stays"},
+    {ENTRY_RUN, SASL_PORT "IGGY_KAFKA_LISTENERS=", "Remove each empty IGGY_KAFKA_* variable"},
+    {ENTRY_RUN, AUTHORIZER SASL_PORT, "/data 9094+sasl create"},
+    {ENTRY_RUN, AUTHORIZER "KAFKA_SUPER_USERS=User:a;User:ANONYMOUS", "/data 9092 create"},
+    {ENTRY_RUN, AUTHORIZER TLS_PORT CERTIFIED CLIENT_CA, "stops: KAFKA_AUTHORIZER_CLASS_NAME asks for ACLs"},
+    {ENTRY_RUN, AUTHORIZER TLS_PORT CERTIFIED CLIENT_CA "--tls-principal-mapping-rules=DEFAULT",
+     "9094+tls+mtls create"},
+    {ENTRY_RUN, MOUNTED "#listeners=SSL://:1\nnum.partitions=2",
+     "/data 9092 create; a mounted file has no effect"},
+    {ENTRY_RUN, SASL_PORT MOUNTED "listeners=SASL_PLAINTEXT://:9094", "/data 9094+sasl create"},
+    {ENTRY_DEFAULT, NODE MOUNTED "num.partitions=2",
+     "stops: /mnt/shared/config/server.properties is not read"},
+
+    /* The chart. Its file does not exist for config_load, whose error shows that the file was chosen. */
+    {ENTRY_DEFAULT, CHART "/secret:same IGGY_KAFKA_IGGY_PASSWORD=same",
+     "stops: IGGY_KAFKA_IGGY_PASSWORD_FILE"},
+    {ENTRY_DEFAULT, CHART "/secret:vault IGGY_KAFKA_IGGY_PASSWORD=injected",
+     "IGGY_KAFKA_IGGY_PASSWORD=injected"},
+    {ENTRY_NAME, CHART "backup /secret:new IGGY_KAFKA_IGGY_PASSWORD=old",
+     "stops: IGGY_KAFKA_IGGY_PASSWORD_FILE"},
+    {ENTRY_DEFAULT, "CHART_POD_IPS=fd00::1", "IGGY_KAFKA_BIND_ADDR=[::]:9093"},
+    {ENTRY_DEFAULT, "CHART_POD_IPS=fd00::1 IGGY_KAFKA_LISTENERS=PLAINTEXT://10.0.0.0:1", "//10.0.0.0:1"},
+};
+
+/* ---- the container ---- */
+
+static char *places[WORDS_MAX];
+
+static const char *facts_of(const char *path) {
+    for (char **each = places; *each; each++)
+        if (str_equal(str_of(path), (struct str){*each, (int32_t)strcspn(*each, ":")}))
+            return strchr(*each, ':') + 1;
+    return "";
+}
+
+static struct image_directory fake_directory(const char *path) {
+    const char *facts = facts_of(path);
+    const bool is_data = strcmp(path, "/data") == 0;
+    return (struct image_directory){.path = path,
+                                    .has_log = strstr(facts, "log"),
+                                    .has_marker = strstr(facts, "marker"),
+                                    .has_kafka_files = strstr(facts, "kafka"),
+                                    .is_mount_point = is_data || strstr(facts, "volume"),
+                                    .is_anonymous = is_data && !strstr(facts, "named"),
+                                    .is_writable = !strstr(facts, "foreign"),
+                                    .is_on_volume = strstr(facts, "volume")};
+}
+
+static enum status fake_read(const char *path, char **out) {
+    const char *content = facts_of(path);
+    if (!content[0] || strcmp(content, "unreadable") == 0)
+        return content[0] ? ST_INVALID : ST_NOT_FOUND;
+
+    *out = mem_text(str_of(content));
+    return *out ? ST_OK : ST_NO_MEMORY;
+}
+
+static bool fake_is_own_host(const char *host) {
+    return strcmp(host, "localhost") == 0;
+}
+
+static void print_lines(FILE *to, const struct config_report *report) {
+    for (int i = 0; i < report->count && i < CONFIG_REPORT_MAX; i++)
+        (void)fprintf(to, " %s;", report->lines[i]);
+}
+
+static void print_start(FILE *to, const struct config *config, const struct image_plan *plan) {
+    static const char *const markers[] = {"stays", "create", "remove"};
+    (void)fputs(config->data_dir, to);
+    for (const struct config_listener *l = config->kafka; l < config->kafka + config->kafka_count; l++)
+        (void)fprintf(to, " %d%s%s%s", address_parse(l->address).port, l->has_tls ? "+tls" : "",
+                      l->has_logins ? "+sasl" : "", l->asks_certificates ? "+mtls" : "");
+
+    (void)fprintf(to, " %s;", markers[plan->marker]);
+    print_lines(to, &plan->warnings);
+    for (char **entry = plan->environment; *entry; entry++)
+        (void)fprintf(to, " %s", *entry);
+}
+
+/* The result is valid until the next call. */
+static const char *decide(enum image_entry entry, const char *given) {
+    static const struct image_system system = {fake_directory, fake_read, fake_is_own_host};
+    static char result[8192], text[1024];
+    char *argv[WORDS_MAX] = {"gateway"}, *environment[WORDS_MAX] = {0};
+    char **option = argv + 1, **variable = environment, **place = places;
+    struct image_call call = {entry, false, argv, environment, &system};
+
+    (void)snprintf(text, sizeof text,
+                   "IGGY_KAFKA_DATA_DIR=/data IGGY_KAFKA_BIND_ADDR=0.0.0.0:9093 "
+                   "IGGY_KAFKA_ADVERTISED_HOST=localhost IGGY_KAFKA_HTTP_ADDR=0.0.0.0:9096 %s",
+                   given);
+    for (char *rest = text, *word; (word = strsep(&rest, " "));) {
+        if (word[0] == '/')
+            *place++ = word;
+        else if (word[0] == '-')
+            *option++ = word;
+        else if (strchr(word, '='))
+            *variable++ = word;
+        else
+            call.has_command |= word[0] != '\0';
+    }
+    *place = NULL;
+
+    struct image_plan plan;
+    struct config config = {0};
+    struct config_report report;
+    FILE *to = fmemopen(result, sizeof result, "w");
+    CHECK(to);
+    if (image_decide(&call, &plan, &config, &report)) {
+        (void)fputs("stops:", to);
+        print_lines(to, &report);
+    } else {
+        print_start(to, &config, &plan);
+    }
+
+    (void)fclose(to);
+    config_release(&config);
+    arena_release(&plan.arena);
+    return result;
+}
+
+TEST(each_start_of_the_image_has_the_result_of_its_row) {
+    int wrong_count = 0;
+    for (const struct image_case *row = cases; row < cases + COUNT_OF(cases); row++) {
+        const char *result = decide(row->entry, row->given);
+        if (!strstr(result, row->wanted)) {
+            print_error("entry %d with %s\n  wanted: %s\n  found:  %s\n", row->entry, row->given, row->wanted,
+                        result);
+            wrong_count++;
+        }
+    }
+    CHECK_EQ(wrong_count, 0);
+}
+
+static void check_is_closed(enum image_entry entry, const char *given) {
+    const char *result = decide(entry, given);
+    if (!strstr(result, "stops:") && !strstr(result, "+sasl") && !strstr(result, "+mtls"))
+        fail_msg("entry %d with %s: %s", entry, given, result);
+}
+
+TEST(no_start_of_the_image_drops_a_protection) {
+    static const char *const asked[] = {
+        SASL_PORT,
+        "\xef\xbb\xbfKAFKA_LISTENERS=\"sasl_ssl://:9094\"\r",
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:SASL_PLAINTEXT",
+        "KAFKA_ADVERTISED_LISTENERS=A://kafka:1 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=B:SSL,\na:\tSASL_SSL",
+        (TLS_PORT "KAFKA_SSL_CLIENT_AUTH=required"),
+        "KAFKA_LISTENERS=A_B:SSL://:1 KAFKA_LISTENER_NAME_A__B_SSL_CLIENT_AUTH=REQUIRED",
+        (AUTHORIZER "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=true"),
+        "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:9092",
+        "KAFKA_CFG_LISTENERS=SSL://:9092 KAFKA_TLS_CLIENT_AUTH=required",
+        (MOUNTED "listeners:CONTROLLER://:1,\\\r\n\tSASL_SSL\\://\\:2"),
+        (MOUNTED "listener.security.protocol.map=PLAINTEXT:SASL_SSL KAFKA_LISTENERS=PLAINTEXT://:1"),
+        (MOUNTED "unreadable"),
+        "/etc/kafka/server.properties:authorizer.class.name=any",
+    };
+    static const char *const own[] = {"",
+                                      NODE,
+                                      (NODE CERTIFIED),
+                                      "--root-password=secret",
+                                      "IGGY_KAFKA_LISTENERS=",
+                                      "--backend=stub",
+                                      "--bind-addr=0.0.0.0:1",
+                                      "--for-tests"};
+    static const char *const logs[] = {"", "/data:log", "/data:log,marker", (VOLUME ",log")};
+
+    for (size_t i = 0; i < COUNT_OF(asked) * COUNT_OF(own) * COUNT_OF(logs); i++) {
+        char given[512];
+        (void)snprintf(given, sizeof given, "%s %s %s", asked[i % COUNT_OF(asked)],
+                       own[i / COUNT_OF(asked) % COUNT_OF(own)], logs[i / COUNT_OF(asked) / COUNT_OF(own)]);
+        for (enum image_entry entry = ENTRY_PATH; entry <= ENTRY_RUN; entry++)
+            check_is_closed(entry, given);
+    }
+}
+
+TEST_OOM(a_lack_of_memory_opens_no_listener_of_the_image) {
+    check_is_closed(ENTRY_DEFAULT, NODE SASL_PORT VOLUME);
+    check_is_closed(ENTRY_RUN, MOUNTED "listeners=SASL_PLAINTEXT://:1");
+}
