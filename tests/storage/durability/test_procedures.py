@@ -148,7 +148,7 @@ def test_a_move_takes_along_the_changes_after_the_first_copy(operator):
     latest = operator.state()
 
     operator.broker.stop()
-    assert operator.paste(f"{copy} && iggy-gateway-kafka verify --data-dir=moved") == 0
+    assert operator.paste(f"{copy} && iggy-gateway-kafka verify --data-dir=moved && diff -r DATA moved") == 0
     operator.broker.data = str(operator.folder / "moved")
     assert operator.state_after_a_start() == latest
 
