@@ -113,7 +113,7 @@ bool kafka_setting_advice(struct str name, enum setting_source style, char out[C
 static bool has_logins(const struct config *c) {
     bool found = false;
     for (int i = 0; i < c->kafka_count; i++)
-        found |= c->kafka[i].has_logins;
+        found |= c->kafka[i].has_logins || config_certificates_name_users(c, &c->kafka[i]);
     return found;
 }
 

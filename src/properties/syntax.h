@@ -7,7 +7,10 @@
 
 #define PROPERTIES_COUNT_MAX 1000
 
-/* Keys and trimmed values, as terminated texts in the arena. Returns NULL, or a constant text with the error. */
+/*
+ * Keys and trimmed values, as terminated texts in the arena. Returns NULL, or a constant text with the error.
+ * After a wrong escape, *out is set too.
+ */
 const char *properties_parse(struct arena *a, struct str text, struct setting_list *out) MUST_USE;
 
 /* Appends to items, which has room for it, or replaces the key's earlier value. */

@@ -12,7 +12,8 @@ struct container {
     bool lacks_memory; /* a text is empty instead, so the decision fails */
     int variables_count, variables_max;
 
-    bool starts_broker;
+    bool starts_broker;               /* or --check-config asks what a start would do */
+    bool has_options;                 /* other than --check-config */
     bool is_implicit;                 /* the user has not named IMAGE_RUN, and expects only Kafka's ports */
     bool keeps_old_settings;          /* a gateway, or a log that 0.5.0 may have served with IMAGE_RUN */
     bool is_translated[CONFIG_COUNT]; /* the user has not set this variable */

@@ -25,7 +25,7 @@ static bool has_own_settings(const struct container *c) {
     for (char **entry = c->call->environment; *entry; entry++)
         if (str_begins_with(str_of(*entry), STR(CONFIG_PREFIX)) && !config_is_image_entry(*entry))
             return true;
-    return c->call->argv[1] != NULL;
+    return c->has_options;
 }
 
 /* A leftover variable must not move the port of a broker, or shorten the retention of its log. NULL: none. */
@@ -39,6 +39,20 @@ static const char *reason_to_ignore(struct container *c) {
     return is_kafka_broker(c) ? NULL : "KAFKA_PROCESS_ROLES is not set";
 }
 
+static bool has_translated_log(const struct container *c) {
+    return c->directory.has_marker || (c->is_elsewhere && c->directory.has_log);
+}
+
+/* `docker compose run` replaces the service's command, which a translated log may have had. */
+static void read_arguments(struct container *c) {
+    const bool checks_start = c->call->entry == ENTRY_DEFAULT && container_has_option(c, "--check-config") &&
+                              !has_translated_log(c);
+    c->starts_broker = !c->call->has_command && (checks_start || !container_has_option(c, "--check-"));
+
+    for (char **each = c->call->argv + 1; *each; each++)
+        c->has_options |= strcmp(*each, "--check-config") != 0;
+}
+
 static bool should_translate(struct container *c) {
     const enum image_entry entry = c->call->entry;
     if (entry == ENTRY_RUN || entry == ENTRY_CONFLUENT)
@@ -47,7 +61,7 @@ static bool should_translate(struct container *c) {
         return false;
     if (c->starts_broker)
         return entry == ENTRY_DEFAULT && !reason_to_ignore(c);
-    return c->directory.has_marker || (c->is_elsewhere && c->directory.has_log);
+    return has_translated_log(c);
 }
 
 /* ---- with Kafka's variables ---- */
@@ -133,7 +147,10 @@ static void explain_default_start(struct container *c, const struct config *conf
         assert(reason);
         if (has_protection(config))
             advice = container_printf(
-                c, "Kafka's listeners can replace yours, so first give them your TLS and SASL. %s", advice);
+                c,
+                "Kafka's listeners can replace yours, so first give them your TLS and SASL in "
+                "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP. %s",
+                advice);
 
         /* The broker would hide the volume's records, or serve them on another port. */
         if (d->has_log && (c->is_elsewhere || (d->has_marker && is_kafka_broker(c))))
@@ -167,7 +184,7 @@ static void check_untranslated_start(struct container *c, const struct config *c
 
 /* Later starts and commands must treat Kafka's variables as this start does. */
 static enum image_marker choose_marker(const struct container *c, const struct config *config) {
-    if (!c->starts_broker || config->is_for_tests)
+    if (!c->starts_broker || config->action != CONFIG_RUN || config->is_for_tests)
         return MARKER_STAYS;
 
     if (c->plan->translates) {
@@ -207,11 +224,11 @@ enum status image_decide(const struct image_call *call, struct image_plan *plan_
     if (st)
         return st;
 
-    c.starts_broker = !call->has_command && !container_has_option(&c, "--check-");
+    directory_find(&c);
+    read_arguments(&c);
     assert(config_asked_text(call->argv) == CONFIG_RUN && (config_out || !c.starts_broker));
     if (call->entry != ENTRY_PATH)
         chart_apply(&c);
-    directory_find(&c);
 
     plan_out->translates = should_translate(&c);
     if (plan_out->translates)

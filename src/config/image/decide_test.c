@@ -79,6 +79,14 @@ static const struct image_case {
     {ENTRY_RUN, "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1", "stops: KAFKA_CONTROLLER_QUORUM_VOTERS"},
 
     /* Protection. */
+    {ENTRY_DEFAULT, NODE SASL_PORT "--check-config", "/data 9094+sasl stays"},
+    {ENTRY_DEFAULT, NODE SASL_PORT "--check-config --threads=1", "stops: a KAFKA_* variable asks for SASL"},
+    {ENTRY_DEFAULT, NODE SASL_PORT "--check-config --threads=1 /data:log,marker", "/data 9094+sasl stays"},
+    {ENTRY_RUN, CERTIFIED "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT", "stops:"},
+    {ENTRY_RUN, CERTIFIED CLIENT_CA "KAFKA_LISTENERS=PLAINTEXT://:1", "stops: IGGY_KAFKA_TLS_CLIENT_CA_FILE"},
+    {ENTRY_RUN, "/bitnami/kafka/config/server.properties:closed", "/data 9092 create"},
+    {ENTRY_RUN, MOUNTED "closed", "stops: a mounted file is unreadable"},
+    {ENTRY_RUN, MOUNTED "log.dirs=C:\\users", "/data 9092 create"},
     {ENTRY_DEFAULT, NODE SASL_PORT, "/data 9094+sasl create"},
     {ENTRY_DEFAULT, NODE TLS_PORT, "also set the container's command"},
     {ENTRY_DEFAULT, NODE TLS_PORT CERTIFIED, "/data 9093+tls stays"},
@@ -140,6 +148,8 @@ static struct image_directory fake_directory(const char *path) {
 
 static enum status fake_read(const char *path, char **out) {
     const char *content = facts_of(path);
+    if (strcmp(content, "closed") == 0)
+        return ST_DENIED;
     if (!content[0] || strcmp(content, "unreadable") == 0)
         return content[0] ? ST_INVALID : ST_NOT_FOUND;
 

@@ -208,7 +208,7 @@ const char *protection_command_advice(struct container *c) {
     return container_printf(c, "To apply Kafka's variables%s, set the container's command to " IMAGE_RUN "%s",
                             c->directory.has_log && !c->directory.has_marker ? ", including their retention"
                                                                              : "",
-                            c->call->argv[1] ? ", followed by its present options" : "");
+                            c->has_options ? ", followed by its present options" : "");
 }
 
 /* The listeners then differ from Kafka's on purpose. */
@@ -247,16 +247,24 @@ static void report_missing(const struct protection_source *s, const char *asker,
                      s->open->address, advice, protections[s->missing].remedy, last);
 }
 
+/* A closed directory may be a volume for data, except the first one, which exists only for this file. */
+static enum status read_mounted(const struct container *c, const char *path, char **out) {
+    const enum status st = c->call->system->read(path, out);
+    return st == ST_DENIED && path != files[0] ? ST_NOT_FOUND : st;
+}
+
 /* Returns whether it has reported something. */
 static bool check_file(struct protection_source *s, const char *path) {
     struct container *c = s->container;
     struct setting_list settings = {0};
     char *text = NULL;
-    const enum status st = c->call->system->read(path, &text);
+    const enum status st = read_mounted(c, path, &text);
     if (st == ST_NOT_FOUND)
         return false;
 
-    const bool is_read = !st && !properties_parse(&c->plan->arena, str_of(text), &settings);
+    /* After a wrong escape, the other values are still known. */
+    const bool is_read =
+        !st && (!properties_parse(&c->plan->arena, str_of(text), &settings) || settings.count > 0);
     text_free(text);
     if (is_read && compare(s, settings))
         report_missing(s, "a mounted file", container_printf(c, ". " FILE_ADVICE, path));
@@ -273,7 +281,11 @@ void protection_check(struct container *c, const struct config *config) {
         .container = c, .config = config, .variables = variables_with(c, STR("KAFKA_"))};
     assert(config->kafka_count > 0);
 
-    if (compare(&s, s.variables)) {
+    if (config->tls_client_ca_file && !config_checks_clients(config) && !has_own_listeners(&s)) {
+        container_refuse(
+            c, "IGGY_KAFKA_TLS_CLIENT_CA_FILE asks for client certificates, but Kafka's listeners lack TLS. "
+               "Give them the protocol SSL in KAFKA_LISTENER_SECURITY_PROTOCOL_MAP");
+    } else if (compare(&s, s.variables)) {
         report_missing(
             &s, s.missing >= WITH_PRINCIPALS ? "KAFKA_AUTHORIZER_CLASS_NAME" : "a KAFKA_* variable", "");
     } else if (compare(&s, variables_with(c, STR("KAFKA_CFG_")))) {
@@ -311,7 +323,7 @@ void protection_check_variables(struct container *c, const struct config *own) {
 void protection_check_mounts(struct container *c, bool refuses) {
     for (size_t i = 0; i < COUNT_OF(files); i++) {
         char *text = NULL;
-        const enum status st = c->call->system->read(files[i], &text);
+        const enum status st = read_mounted(c, files[i], &text);
         text_free(text);
 
         if (st != ST_NOT_FOUND && refuses && i < APACHE_FILES_COUNT)

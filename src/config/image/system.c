@@ -83,7 +83,7 @@ static struct image_directory inspect_directory(const char *path) {
 static enum status read_file(const char *path, char **out) {
     struct stat file;
     if (stat(path, &file) != 0)
-        return errno == EACCES ? ST_INVALID : ST_NOT_FOUND;
+        return errno == EACCES ? ST_DENIED : ST_NOT_FOUND;
 
     const char *why;
     return S_ISREG(file.st_mode) && file.st_size > 0 ? text_file_read(path, out, &why) : ST_NOT_FOUND;

@@ -19,7 +19,10 @@ struct image_directory {
 struct image_system {
     struct image_directory (*directory)(const char *path);
 
-    /* The caller frees *out with text_free. ST_NOT_FOUND: missing or empty; ST_INVALID: unreadable; ST_NO_MEMORY */
+    /*
+     * The caller frees *out with text_free. ST_NOT_FOUND: missing or empty; ST_DENIED: its directory is closed;
+     * ST_INVALID: unreadable; ST_NO_MEMORY
+     */
     enum status (*read)(const char *path, char **out);
 
     /* Whether the name or IP address is one of this container. */

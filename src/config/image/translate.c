@@ -95,7 +95,8 @@ static void settle_listeners(struct container *c, const struct config *own) {
 
     const char *advertised = container_value(c, ADVERTISED);
     const bool has_own =
-        config_has_value(own, CONFIG_LISTENERS) || config_has_value(own, CONFIG_INTERNAL_LISTENER);
+        config_has_value(own, CONFIG_LISTENERS) || config_has_value(own, CONFIG_INTERNAL_LISTENER) ||
+        config_has_value(own, CONFIG_TLS_CERT_FILE) || config_is_chosen(own, CONFIG_BIND_ADDR);
     if (advertised[0])
         container_set(c, LISTENERS, listeners_of_advertised(c, advertised));
     else if (container_value(c, "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP")[0] && (c->is_implicit || !has_own))
