@@ -87,10 +87,11 @@ def tools(request, server):
     [
         ("--producer-property acks=1", b"a\tb \r\n\\n00\n" + b"x" * 5000, 0, [(None, "a\tb "), (None, "\\n00"), (None, "x" * 5000)]),
         (KEYS, b"a\tb\tc\n\td\ne\t\nnone\nf\tg\n", 1, [("a", "b\tc"), ("", "d"), ("e", "")]),
+        ("--compression-codec gzip --request-required-acks 1", b"x" * 1_020_000, 0, [(None, "x" * 1_020_000)]),
         (KEYS, b"a\tb\n\n", 1, [("a", "b")]),
         (r"--property parse.key=true --property ignore.error=TRUE --property='key.separator=.|/[\'", b"a.|/[\\b\nc\n", 0, [("a", "b"), (None, "c")]),
     ],
-    ids=["values", "no-separator", "empty-line", "own-separator"],
+    ids=["values", "no-separator", "large", "empty-line", "own-separator"],
 )
 def test_each_line_becomes_a_record(tools, options, text, code, records):
     ends(tools.start("producer", options), code, text, "No key separator found" * code)
@@ -132,7 +133,7 @@ def test_a_typed_line_reaches_a_consumer_that_started_before_the_topic(tools):
 @pytest.mark.parametrize(
     ("options", "properties", "output"),
     [
-        ("--from-beginning --max-messages=5", "", VALUES),
+        ("--from-beginning --max-messages=5 --isolation-level read_committed", "", VALUES),
         ("--from-beginning --max-messages 4", "print.key=true", b"a\ttea\nnull\tNULL\n\t\n\xff\tnull\n"),
         ("--from-beginning --max-messages 0", "", b""),
         ("--timeout-ms 1000", "", b""),
@@ -216,7 +217,25 @@ def test_options_that_exclude_each_other_fail(tools, options):
     ends(tools.start("consumer", options), 1, says="partition" * ("beginning" not in options))
 
 
+def test_a_new_group_gets_the_records_that_arrive_between_two_runs(tools):
+    tools.write([(None, b"before")])
+    assert ends(tools.start("consumer", f"--group {tools.topic} --timeout-ms 1000")) == b""
+
+    tools.write([(None, b"between")])
+    assert ends(tools.start("consumer", f"--group {tools.topic} --max-messages 1")) == b"between\n"
+
+
+def test_a_closed_output_ends_the_consumer(tools):
+    tools.write([(None, b"x" * 20_000)] * 5)
+    consumer = tools.start("consumer", "--from-beginning")
+    assert consumer.stdout.read(1) == b"x"
+
+    consumer.stdout.close()
+    assert consumer.wait(120) == 1
+
+
 def test_other_options_are_refused_by_name(tools, tmp_path):
+    assert b"--from-beginning" in ends(tools.start("consumer", "--help"))
     for role, options in ("producer", "--from-beginning"), ("consumer", "--max-messages"), ("consumer", "--property print.headers=true"):
         ends(tools.start(role, options), 2, says=f"not support {options.partition('=')[0]},")
 
