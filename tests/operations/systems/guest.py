@@ -97,7 +97,9 @@ class Guest:
         with ours:
             ours.settimeout(600)
             self.agent = ours.makefile("rw")
-        self.run("systemctl is-system-running --wait || systemctl --failed")
+
+        # On a busy host, --wait can return before the start has ended.
+        self.run("until [[ $(systemctl is-system-running --wait) =~ running|degraded ]]; do sleep 1; done")
 
     def kill(self):
         """As a power cut for the guest's memory. What it has given to its disk stays, also without a flush."""
