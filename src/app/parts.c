@@ -258,6 +258,7 @@ static enum status build_bridge(struct parts *p) {
         .batch_bytes_max = batch_bytes_max(c),
         .slots_max = batch_bytes_max(c) / RECORD_BYTES_MIN,
         .produce_sessions = (int32_t)c->produce_sessions,
+        .join_idempotent_batches = c->join_idempotent_batches,
         .produce_session_idle_ms = c->produce_session_idle_secs * 1000,
         .beyond_end_ms = c->fetch_beyond_end_wait_ms,
         .below_start = (enum below_start)c->fetch_below_start,

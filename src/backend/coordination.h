@@ -87,7 +87,8 @@ struct gateways {
      */
     int32_t rotation;
     bool is_cut_off;
-    int32_t standby_count; /* other gateways that run but lead nothing; they follow in `all` */
+    int32_t standby_count;      /* other gateways that run but lead nothing; they follow in `all` */
+    bool has_one_without_joins; /* its release cannot find the retry of a joined batch (G-49) */
 };
 
 /* ---- calls ---- */

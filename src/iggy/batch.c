@@ -367,7 +367,9 @@ uint32_t iggy_batch_builders_join(struct iggy_batch_builder *const *builders, in
     size_t bytes = IGGY_BATCH_HEADER_BYTES;
     for (int32_t i = 0; i < count; i++) {
         const struct iggy_batch_builder *b = builders[i];
-        assert(b->messages_count > 0 && (count == 1 || !b->producer.present));
+        assert(b->messages_count > 0 && b->producer.present == all.producer.present);
+        ASSERT_ALWAYS(!b->producer.present ||
+                      b->producer.base_sequence == all.producer.base_sequence + all.messages_count);
         if (b->origin_timestamp_us < all.origin_timestamp_us)
             all.origin_timestamp_us = b->origin_timestamp_us;
         all.messages_count += b->messages_count;

@@ -133,7 +133,7 @@ void iggy_batch_builder_finish(struct iggy_batch_builder *b, struct bytes *batch
  * Makes one batch for a send of count >= 1 finished builders, without a copy: it consists of all bytes of the
  * first one, and the frames of the others. Renumbers the messages, and writes the checksums and the first
  * header. A builder may be joined again, also alone. Returns the number of messages.
- * Together they have at most 2 GiB and IGGY_BATCH_SPAN_US_MAX, and only a single one may have a producer.
+ * Together they have at most 2 GiB and IGGY_BATCH_SPAN_US_MAX, and no producer, or consecutive sequences of one.
  */
 uint32_t iggy_batch_builders_join(struct iggy_batch_builder *const *builders, int32_t count);
 

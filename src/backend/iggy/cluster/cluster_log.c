@@ -276,14 +276,15 @@ void cluster_log_wake(struct cluster_log *log) {
 static enum status state_new(struct cluster_log *log) {
     const struct gateway *self = &log->membership.self;
     struct cluster_listener listeners[CLUSTER_LISTENERS_MAX];
-    assert(self->listeners_count <= CLUSTER_LISTENERS_MAX);
+    assert(self->listeners_count < CLUSTER_LISTENERS_MAX);
     for (int32_t i = 0; i < self->listeners_count; i++) {
         const struct gateway_listener *l = &self->listeners[i];
         listeners[i] = (struct cluster_listener){l->name, l->host, l->port};
     }
+    listeners[self->listeners_count] = (struct cluster_listener){LISTENER_JOINS, STR(""), 0};
 
     struct cluster_settings settings = cluster_defaults();
-    settings.self = (struct cluster_gateway){self->node_id, listeners, self->listeners_count, self->rack};
+    settings.self = (struct cluster_gateway){self->node_id, listeners, self->listeners_count + 1, self->rack};
 
     /* A single server has no election to overlap with, and gateways return to it at very different times. */
     if (iggy_cluster_nodes_count(log->loop->bridge->settings.cluster) == 1)

@@ -37,6 +37,7 @@ struct gateway_list {
     struct arena memory;
     struct cluster_epoch epoch;
     int64_t cut_off_ms; /* since when; 0: this gateway is not cut off */
+    bool has_one_without_joins;
     int32_t count, leaders_count;
     struct gateway all[];
 };
@@ -88,6 +89,17 @@ static void gateway_list_on_delivery(struct op *op) {
     *list->place = list;
 }
 
+static bool has_one_without_joins(const struct cluster_gateway *all, int32_t count) {
+    for (const struct cluster_gateway *g = all; g < all + count; g++) {
+        bool has_joins = false;
+        for (int32_t i = 0; i < g->listeners_count; i++)
+            has_joins |= str_equal(g->listeners[i].name, LISTENER_JOINS);
+        if (!has_joins)
+            return true;
+    }
+    return false;
+}
+
 /* Without memory, or until a view outranks the shown one, lists_are_old stays set for the next step. */
 static void publish_gateways(struct cluster_log *log) {
     struct cluster_epoch epoch = cluster_epoch(log->state);
@@ -116,6 +128,7 @@ static void publish_gateways(struct cluster_log *log) {
         if (!list)
             return;
         list->leaders_count = count;
+        list->has_one_without_joins = has_one_without_joins(all, listed_count);
         list->epoch = epoch;
         list->cut_off_ms = log->is_cut_off ? clock_ms() : 0;
         list->place = &log->lists[i];
@@ -144,7 +157,8 @@ static struct gateways coordination_gateways(struct coordination *c) {
                              .has_epochs = list->epoch.is_agreed,
                              .rotation = (int32_t)(steps % list->leaders_count),
                              .is_cut_off = list->cut_off_ms > 0,
-                             .standby_count = list->count - list->leaders_count};
+                             .standby_count = list->count - list->leaders_count,
+                             .has_one_without_joins = list->has_one_without_joins};
 }
 
 static bool coordination_is_changing(struct coordination *c) {

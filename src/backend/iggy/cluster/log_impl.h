@@ -17,6 +17,9 @@
 #include "backend/iggy/core/sends.h"
 #include "base/logging.h"
 
+/* A gateway lists this listener if it can find the retry of a joined batch (G-49). No client matches the name. */
+#define LISTENER_JOINS STR("\1joins")
+
 /* Values of log_slot.here_until_ms that are no times. */
 #define SLOT_ELSEWHERE (-1)
 #define SLOT_LOADING   0

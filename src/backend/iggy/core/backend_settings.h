@@ -22,6 +22,7 @@ struct iggy_backend_settings {
     int64_t send_bytes_max;             /* of one send: the server's message_bus.max_message_size */
     int64_t batch_bytes_max, slots_max; /* D1-40 */
     int32_t produce_sessions; /* connections for one producer each; 0: the producers of a loop share one */
+    bool join_idempotent_batches; /* with protocol 0.12 (G-49) */
     int64_t produce_session_idle_ms;
     int64_t beyond_end_ms; /* until a read beyond the end is out of range (D2-26) */
     enum below_start below_start;

@@ -58,9 +58,8 @@ static enum status batch_convert(struct conversion *c, struct scratch *scratch) 
 
     /* A join changes the checksums, so a batch that is likely to be joined is hashed only then. */
     c->builder.is_unsealed = body.len < WINDOW_BYTES_MIN / 2;
-    st =
-        records_to_messages_at(&report.batch, body, c->with_producer, part->append_ms,
-                               c->with_producer ? 0 : c->producer_key, &c->builder, &c->bytes, &part->reason);
+    st = records_to_messages_at(&report.batch, body, c->with_producer, part->append_ms, c->producer_key,
+                                &c->builder, &c->bytes, &part->reason);
     if (st)
         return st;
 
@@ -101,9 +100,7 @@ static void conversion_finish(struct conversion *c, enum status st) {
     }
     c->status = !st && call_is_over_budget(call) ? ST_OVER_BUDGET : st;
     c->phase = CONVERSION_DONE;
-
-    /* Iggy recognizes a repeated batch by its first and last sequence number. */
-    c->goes_alone = c->batch.producer.present;
+    c->goes_alone = c->batch.producer.present && !retries_allow_joined_stamps(loop_of(c)->bridge);
 
     if (c->status)
         iggy_batch_builder_release(&c->builder);

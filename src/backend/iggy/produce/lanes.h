@@ -103,6 +103,7 @@ struct conversion {
 struct lane_linger {
     int32_t expected_count; /* batches for the next write; 0: that write does not wait */
     struct timer timer;     /* set with expected_count */
+    int64_t trip_ms;        /* of the last write, with its time in Iggy */
     bool has_begun;         /* the first batch could have left */
 };
 
@@ -185,6 +186,12 @@ void conversion_drop(struct producer_part *part);
 void retries_prepare(struct conversion *c); /* before it begins */
 void retries_release(struct lane *lane);
 
+/* The row of the batch's producer and user, with this epoch. */
+struct seen_key retries_key(const struct conversion *c, int32_t epoch);
+
+/* Whether batches with protocol 0.12's sequence numbers may be joined at all (G-49). */
+bool retries_allow_joined_stamps(struct bridge *b);
+
 /* Whether the first part, which is converted, must be written now. False: run the lane again. */
 bool retries_may_send(struct lane *lane) MUST_USE;
 
@@ -222,6 +229,9 @@ bool window_lingers(struct lane *lane) MUST_USE;
 void window_end_linger(struct lane *lane); /* the caller then runs the lane */
 
 /* ---- send.c ---- */
+
+/* Whether one stamp, or none, can cover this part and the one before it. Both are converted. */
+bool part_continues_stamp(const struct producer_part *part);
 
 /* Writes the first part, which is converted, and those that can join it. Runs the lane after the response. */
 void lane_send(struct lane *lane);

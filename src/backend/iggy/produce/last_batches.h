@@ -28,6 +28,8 @@ struct last_batches {
     int32_t count;
     int64_t sought_offset, sought_us; /* the last_offset and the start of the last ATTEMPT_READ_BATCH */
     int64_t from_offset;              /* the end before this gateway sent the first batch; otherwise 0 */
+    int64_t searched_until; /* of a search for the next one, whose result no verdict has used yet; 0: none */
+    int32_t searched_sequence;
 
     uint64_t connection; /* of the last batch that this gateway has sent, as the next three */
     int64_t term;        /* 0: it has sent none */
@@ -65,6 +67,7 @@ struct batch_attempt {
     bool is_crowded;     /* the gateway may have removed the producer for lack of room */
     bool begins_retry;   /* sequence_gaps_begins_retry */
     bool is_different;   /* from the batch that ATTEMPT_REPEATED has named */
+    int64_t refused_us;  /* when Iggy has refused its sequence; 0: it has not */
 
     struct number_range wanted;   /* out: the offsets for ATTEMPT_READ_TAIL and ATTEMPT_READ_BATCH */
     bool is_first;                /* out: the batch counts as a first one, and is searched in one page */
@@ -77,7 +80,8 @@ enum attempt_verdict {
     ATTEMPT_WRITE,
     ATTEMPT_REPEATED, /* Iggy has a batch with these sequence numbers; compare the content */
     ATTEMPT_REFUSED,  /* with an error that clients retry (G-29) */
-    ATTEMPT_WAIT,     /* for the write in flight, which may hold the same batch */
+    ATTEMPT_OUT_OF_ORDER,
+    ATTEMPT_WAIT, /* for the write in flight, which may hold the same batch */
     ATTEMPT_READ_END,
     ATTEMPT_READ_TAIL,
     ATTEMPT_READ_BATCH,
@@ -86,6 +90,13 @@ enum attempt_verdict {
 /* After INT32_MAX comes 0. */
 static inline int32_t sequence_plus(int32_t sequence, int64_t count) {
     return (int32_t)((sequence + count) & INT32_MAX);
+}
+
+/* Sequence numbers wrap, so they are compared by the shorter distance. */
+#define SEQUENCES_HALF (INT32_C(1) << 30)
+
+static inline bool sequence_is_after(int32_t sequence, int32_t other) {
+    return sequence_plus(other, -(int64_t)sequence) >= SEQUENCES_HALF;
 }
 
 enum attempt_verdict last_batches_judge(const struct last_batches *l, const struct partition_tail *t,
@@ -97,6 +108,20 @@ enum attempt_verdict last_batches_judge(const struct last_batches *l, const stru
  */
 enum attempt_verdict last_batches_look_up(const struct last_batches *l, const struct partition_tail *t,
                                           struct batch_attempt *a, int64_t from_offset) MUST_USE;
+
+/*
+ * The same for a batch with refused_us (G-50). Never ATTEMPT_WRITE or ATTEMPT_WAIT. Its ATTEMPT_READ_TAIL also
+ * reads the offsets that are known, and ends with last_batches_searched.
+ */
+enum attempt_verdict last_batches_explain(struct last_batches *l, const struct partition_tail *t,
+                                          struct batch_attempt *a) MUST_USE;
+
+/*
+ * Replaces the batches from offsets.from on, which Iggy may have lost, by those that the search has found.
+ * last_sequence: of the batch that was sought.
+ */
+void last_batches_searched(struct last_batches *l, const struct last_batches *found,
+                           struct number_range offsets, int32_t last_sequence);
 
 /* The caller follows this verdict. After ATTEMPT_WRITE, it calls last_batches_end. */
 void last_batches_begin(struct last_batches *l, const struct batch_attempt *a, enum attempt_verdict verdict);

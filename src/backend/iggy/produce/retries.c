@@ -1,5 +1,6 @@
 /*
  * Retries of idempotent producers (G-22), and writes without a result (G-28), with protocol 0.11.
+ * With 0.12: which batches may be joined (G-49), and the retries of those (G-50).
  * last_batches.h decides, and tail_read.c reads what it needs.
  *
  *   retries_may_send, lookup_continue -+-> the batch is sent, acknowledged or refused
@@ -15,6 +16,9 @@
 #include "mapping/message_id.h"
 #include "net/loop.h"
 #include "wire/records.h"
+
+/* Of the write before a joined one. It must stay well within the reach of a search. */
+#define CONTINUED_AGE_US ((int64_t)60 * 1000000)
 
 static void lane_on_waited(struct op *op);
 
@@ -45,7 +49,7 @@ void retries_release(struct lane *lane) {
     pthread_mutex_unlock(&seen_of(lane)->lock);
 }
 
-static struct seen_key key_of(const struct conversion *c, int32_t epoch) {
+struct seen_key retries_key(const struct conversion *c, int32_t epoch) {
     const struct access_user *user = c->part->call->append->user;
     const uint64_t partition = c->part->lane->partition_key;
     return (struct seen_key){
@@ -61,7 +65,7 @@ void retries_prepare(struct conversion *c) {
     const int64_t time_ms = part->part->append_ms >= 0 ? part->part->append_ms : batch.max_timestamp;
     const int32_t last = sequence_plus(batch.base_sequence, (int64_t)batch.records_count - 1);
     c->producer = (struct backend_producer){batch.producer_id, batch.producer_epoch, last, time_ms};
-    c->producer_key = key_of(c, batch.producer_epoch).producer;
+    c->producer_key = retries_key(c, batch.producer_epoch).producer;
 
     c->attempt =
         (struct batch_attempt){batch.base_sequence, batch.records_count, part->call->append->connection,
@@ -126,6 +130,49 @@ static void lane_wait(struct lane *lane, const struct seen_row *row, const struc
         tail_read_start(lane, row, a, verdict);
 }
 
+/* ---- protocol 0.12 ---- */
+
+bool retries_allow_joined_stamps(struct bridge *b) {
+    return b->settings.join_idempotent_batches && !gateways_of(b).has_one_without_joins;
+}
+
+static bool continues_confirmed_write(const struct producer_part *part) {
+    const struct conversion *c = part->conversion;
+    struct seen_producers *s = seen_of(part->lane);
+
+    pthread_mutex_lock(&s->lock);
+    const struct seen_row *partition = seen_find(s, (struct seen_key){part->lane->partition_key, 0});
+    const struct seen_row *row = seen_find(s, (struct seen_key){part->lane->partition_key, c->producer_key});
+    const bool continues = row && uuid_equal(&row->topic_id, &part->metadata->facts.id) &&
+                           clock_us() - row->stored_us < CONTINUED_AGE_US &&
+                           sequence_plus(row->producer.last_sequence, 1) == c->attempt.sequence &&
+                           !(partition && partition->is_denied);
+    pthread_mutex_unlock(&s->lock);
+    return continues;
+}
+
+/* Iggy judges the batch. Only after its refusal can the log tell a retry from a gap. */
+static enum attempt_verdict stamped_part_begin(struct producer_part *part) {
+    struct lane *lane = part->lane;
+    struct conversion *c = part->conversion;
+    assert(c->producer_key != 0);
+    if (c->attempt.refused_us == 0) {
+        c->goes_alone = c->goes_alone || !continues_confirmed_write(part);
+        return ATTEMPT_WRITE;
+    }
+
+    attempt_set_term(&c->attempt, lane);
+    pthread_mutex_lock(&seen_of(lane)->lock);
+    struct seen_row *row = lane_has_row(lane) ? row_of(lane, c->producer_key) : NULL;
+    const enum attempt_verdict verdict =
+        row ? last_batches_explain(&row->last, &lane->row->tail, &c->attempt) : ATTEMPT_REFUSED;
+
+    if (verdict > ATTEMPT_WAIT)
+        lane_wait(lane, row, &c->attempt, verdict);
+    pthread_mutex_unlock(&seen_of(lane)->lock);
+    return verdict;
+}
+
 /* ---- before a write ---- */
 
 /* A part that joins a write changes nothing, unless it is written. Without a row, it is not recorded. */
@@ -149,7 +196,7 @@ static enum attempt_verdict part_begin(struct producer_part *part, bool joins) {
 
     if (row && verdict == ATTEMPT_WRITE) {
         struct seen_row *former =
-            row->last.term != 0 ? NULL : seen_find(seen_of(lane), key_of(c, c->producer.epoch - 1));
+            row->last.term != 0 ? NULL : seen_find(seen_of(lane), retries_key(c, c->producer.epoch - 1));
         if (former)
             former->last.is_fenced = true;
         c->row = row;
@@ -167,10 +214,13 @@ static enum attempt_verdict part_begin(struct producer_part *part, bool joins) {
 bool retries_may_send(struct lane *lane) {
     struct producer_part *part = lane_first(lane);
     struct batch_attempt *a = &part->conversion->attempt;
-    const enum attempt_verdict verdict = part_begin(part, false);
+    const enum attempt_verdict verdict =
+        part->conversion->batch.producer.present ? stamped_part_begin(part) : part_begin(part, false);
 
     if (verdict == ATTEMPT_REFUSED) {
         part_end(part, ST_TIMED_OUT);
+    } else if (verdict == ATTEMPT_OUT_OF_ORDER) {
+        part_end(part, ST_BAD_SEQUENCE);
     } else if (verdict == ATTEMPT_REPEATED &&
                message_run_of(&part->conversion->batch).content != a->repeated.content) {
         a->is_different = true;
@@ -213,6 +263,11 @@ void retries_end_write(const struct producer_part *part, bool is_stored) {
         row->topic_id = part->metadata->facts.id;
         row->producer = c->producer;
     }
+    if (row && base >= 0 && c->with_producer)
+        last_batches_add(&row->last,
+                         &(struct logged_batch){base + count - 1, c->producer.last_sequence, c->attempt.count,
+                                                .confirmed_us = 1},
+                         1);
 
     if (c->row) {
         last_batches_end(&c->row->last, &lane->row->tail, &c->attempt, is_stored, base);

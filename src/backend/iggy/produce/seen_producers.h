@@ -47,6 +47,7 @@ struct seen_row {
             int64_t message_bytes; /* page_message_bytes of the last page that was read; 0: none */
             int32_t lookups_count; /* of writes without a result */
             bool is_reading;
+            bool is_denied;    /* the last poll of a read */
             bool is_unsettled; /* a write without a result may still land */
         };
     };

@@ -10,6 +10,7 @@
 #include "backend/iggy/fetch/fetch.h"
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/produce/lanes.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "iggy/errors.h"
 #include "net/loop.h"
@@ -28,13 +29,24 @@ static int64_t deadline_of(const struct producer_part *part) {
 
 /* ---- joining (G-7) ---- */
 
+bool part_continues_stamp(const struct producer_part *part) {
+    assert(part != lane_first(part->lane));
+    const struct conversion *before = container_of(part->link.prev, struct producer_part, link)->conversion;
+    const struct iggy_producer *a = &before->batch.producer, *b = &part->conversion->batch.producer;
+    if (!a->present || !b->present)
+        return a->present == b->present;
+
+    return a->id == b->id && a->epoch == b->epoch && before->producer_key == part->conversion->producer_key &&
+           a->base_sequence + before->batch.messages_count == b->base_sequence;
+}
+
 static bool part_may_join(const struct producer_part *first, struct producer_part *part) {
     const struct conversion *c = part->conversion;
     int64_t loss_ms = deadline_of(part) - deadline_of(first);
     const int64_t left_ms = deadline_of(first) - loop_now_ms(first->lane->producer->loop->loop);
 
     return c && c->phase == CONVERSION_DONE && !c->status && !c->goes_alone &&
-           !first->conversion->goes_alone &&
+           !first->conversion->goes_alone && part_continues_stamp(part) &&
            uuid_equal(&part->metadata->facts.id, &first->metadata->facts.id) && loss_ms >= 0 &&
            loss_ms <= MAX(left_ms, JOINED_LOSS_MS) && part_refusal(part) == ST_OK;
 }
@@ -145,7 +157,7 @@ static void send_release(struct lane *lane) {
     lane_run(lane);
 }
 
-/* Nothing of a joined write was stored, and not all parts may be to blame. Each is sent alone. */
+/* Not all parts of a joined write may be to blame, so each goes alone. None is stored, or each has a stamp. */
 static void send_split(struct lane *lane) {
     const struct producer_part *part = lane_first(lane);
     for (int32_t i = 0; i < lane->sent_count; i++, part = lane_after(lane, &part->link)) {
@@ -240,6 +252,19 @@ void send_end_lookup(struct lane *lane, int64_t last_offset) {
     send_end(lane, offset >= 0 ? ST_OK : send_status(lane), offset);
 }
 
+/*
+ * Whether a write with a stamp may repeat some batches of another one (G-50). Our listener up to 0.6.0 confirms
+ * those with an invalid offset. A response without a body confirms a repeated request, but gives no offsets.
+ */
+static bool send_may_be_retry(const struct lane *lane, enum status st) {
+    const struct iggy_request *r = &lane->request;
+    if (!lane_first(lane)->conversion->batch.producer.present)
+        return false;
+    if (st)
+        return st == ST_BAD_SEQUENCE;
+    return iggy_request_base_offset(r) < 0 && (lane->sent_count > 1 || r->payload.len > 0);
+}
+
 static void send_on_answer(struct op *op) {
     struct lane *lane = container_of(op, struct lane, request.op);
     struct bridge_loop *l = lane->producer->loop;
@@ -254,7 +279,13 @@ static void send_on_answer(struct op *op) {
     if (st == ST_TIMED_OUT && lane->request.may_have_landed)
         counter_add(&l->metrics.sends_in_doubt, lane->sent_count);
 
-    if (may_repeat && lane->sent_count > 1 && (is_outdated || st == ST_TOO_BIG || st == ST_REFUSED))
+    const bool may_be_retry = send_may_be_retry(lane, st);
+    if (may_be_retry && lane->sent_count == 1)
+        lane_first(lane)->conversion->attempt.refused_us = clock_us();
+
+    const bool blames_one =
+        is_outdated || st == ST_TOO_BIG || st == ST_REFUSED || st == ST_FENCED || st == ST_UNKNOWN_PRODUCER;
+    if (may_be_retry || (may_repeat && lane->sent_count > 1 && blames_one))
         send_split(lane);
     else if (may_repeat && is_outdated)
         send_look_up(lane);

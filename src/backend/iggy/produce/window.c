@@ -1,6 +1,6 @@
 /*
  * How much a lane puts into one write (G-7). A lane has one write in each round trip to Iggy, so both
- * rules follow that time, and neither has an effect on a local network.
+ * rules follow that time. For lingering, a sync in Iggy counts too.
  *
  * A client with a limit on its requests in flight sends the next ones right after their responses. If the
  * first of them left at once, the others would wait for a whole round trip, again and again. So the lane
@@ -11,11 +11,13 @@
 #include <sys/param.h>
 
 #include "backend/iggy/produce/lanes.h"
+#include "base/clock.h"
 #include "net/loop.h"
 
 #define WINDOW_BYTES_PER_US 250 /* of the round trip */
 
-#define ROUND_TRIP_MS_MIN      4 /* for lingering */
+#define ROUND_TRIP_MS_MIN      2 /* for lingering */
+#define WRITE_MS_MAX           4 /* counts as a round trip; a longer wait after a slow write raises the p99 */
 #define LINGERS_PER_ROUND_TRIP 2
 #define DEADLINE_ROUND_TRIPS   8 /* a batch with less time than this does not linger */
 
@@ -50,7 +52,8 @@ static void linger_on_time(struct timer *t) {
 void window_expect(struct lane *lane) {
     struct loop *loop = lane->producer->loop->loop;
     struct lane_linger *g = &lane->linger;
-    const int64_t trip_ms = round_trip_us(lane) / 1000;
+    const int64_t write_ms = MIN((clock_us() - lane->request.began_us) / 1000, WRITE_MS_MAX);
+    const int64_t trip_ms = g->trip_ms = MAX(round_trip_us(lane) / 1000, write_ms);
     assert(lane->is_busy && g->expected_count == 0);
 
     if (trip_ms < ROUND_TRIP_MS_MIN || !lane->producer->writer)
@@ -75,7 +78,7 @@ static bool write_is_complete(const struct lane *lane) {
         const struct conversion *c = part->conversion;
         if (c && c->phase == CONVERSION_RUNNING)
             return false;
-        if (!c || c->status || c->goes_alone)
+        if (!c || c->status || c->goes_alone || (count > 0 && !part_continues_stamp(part)))
             return true;
 
         bytes += c->bytes.len;
@@ -88,7 +91,7 @@ static bool write_is_complete(const struct lane *lane) {
 bool window_lingers(struct lane *lane) {
     struct loop *loop = lane->producer->loop->loop;
     struct lane_linger *g = &lane->linger;
-    const int64_t now_ms = loop_now_ms(loop), trip_ms = round_trip_us(lane) / 1000;
+    const int64_t now_ms = loop_now_ms(loop), trip_ms = g->trip_ms;
     assert(!lane->is_busy && g->expected_count > 1);
 
     bool lingers = !write_is_complete(lane);

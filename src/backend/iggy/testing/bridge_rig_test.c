@@ -40,6 +40,7 @@ void rig_prepare(struct bridge_rig *rig, struct rig_options o) {
         .batch_bytes_max = o.batch_bytes_max ? o.batch_bytes_max : 1 << 20,
         .slots_max = 1 << 14,
         .produce_sessions = o.sessions,
+        .join_idempotent_batches = true,
         .produce_session_idle_ms = 600000,
         .cluster_id = "rig",
         .start_ms = RIG_WAIT_MS,
