@@ -76,10 +76,8 @@ bool producer_states_leave_gap(const struct producer_states *ps, const struct nu
  * Check the batch that would be stored next (D1-13). Changes nothing.
  *
  * ST_OK                the batch is new. Kafka: it may skip sequence numbers that the log may have lost
- * ST_EXISTS            it is stored already, at *offset_out. Iggy: also if it is older than the kept batches;
- *                      *offset_out is -1 then
- * ST_BAD_SEQUENCE      an earlier batch is missing, or a part of this one is stored. Kafka: also if it is
- *                      older than the kept batches
+ * ST_EXISTS            it is stored already, at *offset_out
+ * ST_BAD_SEQUENCE      it is neither the next batch, nor exactly one of the kept ones
  * ST_UNKNOWN_PRODUCER  Iggy: the first batch of an unknown producer must have sequence 0. Kafka accepts any
  * ST_FENCED            the producer has a newer epoch
  */
