@@ -18,7 +18,7 @@
 #define CLUSTER_SLOTS          16
 #define CLUSTER_PARTITIONS     (1 + CLUSTER_SLOTS) /* 0 lists the gateways; slot s is partition s + 1 */
 #define CLUSTER_GATEWAYS_MAX   64
-#define CLUSTER_LISTENERS_MAX  32 /* of a record; two of them hold the rack and the view */
+#define CLUSTER_LISTENERS_MAX  32 /* of a record; three of them hold other data */
 #define CLUSTER_EPOCH_MAX      (1 << 30)
 #define CLUSTER_RETAINED_BYTES (64 << 20) /* with the default limits, each partition must keep this much */
 

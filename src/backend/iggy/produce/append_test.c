@@ -228,7 +228,7 @@ TEST(a_write_that_waits_for_its_connection_takes_the_batches_of_other_producers)
     }
 }
 
-TEST(batches_whose_sequence_numbers_the_server_checks_are_not_joined) {
+TEST(batches_with_sequence_numbers_are_joined_with_both_protocols) {
     const uint32_t versions[] = {IGGY_0_11, IGGY_0_12_2};
     for (int v = 0; v < 2; v++) {
         struct turn turns[3];
@@ -236,7 +236,7 @@ TEST(batches_whose_sequence_numbers_the_server_checks_are_not_joined) {
         fake_let_go(&rig.server);
         for (int i = 0; i < 3; i++)
             check_end(&turns[i], ST_OK, i);
-        CHECK_EQ(rig.server.sends_count, 2 + v);
+        CHECK_EQ(rig.server.sends_count, 2);
         rig_close(&rig);
     }
 }
@@ -346,9 +346,9 @@ static void far_store_one_of_two(struct turn *turns, uint32_t version, int64_t r
     check_end(&turns[0], ST_OK, 0);
 }
 
-TEST(five_requests_in_flight_take_one_round_trip) {
+static void check_five_share_a_write(uint32_t version) {
     struct turn turns[16];
-    far_open(IGGY_0_11, FAR_US, 0);
+    far_open(version, FAR_US, 0);
     for (int i = 0; i < 5; i++)
         far_begin(turns, i, 1, i + 1);
     answer_send(1, 0);
@@ -365,6 +365,11 @@ TEST(five_requests_in_flight_take_one_round_trip) {
             far_begin(turns, first + 5 + i, 1, i + 1);
     }
     rig_close(&rig);
+}
+
+TEST(five_requests_in_flight_take_one_round_trip) {
+    check_five_share_a_write(IGGY_0_11);
+    check_five_share_a_write(IGGY_0_12_2);
 }
 
 TEST(one_batch_at_a_time_never_lingers) {
@@ -407,10 +412,44 @@ TEST(a_lane_lingers_again_after_waits_in_vain) { /* the lanes of one request mus
     rig_close(&rig);
 }
 
+static void forbid_joins(struct bridge_loop *l, void *unused) {
+    (void)unused;
+    l->bridge->settings.join_idempotent_batches = false;
+}
+
+static void read_linger_trip(struct bridge_loop *l, void *trip_ms) {
+    const struct producer_call *call =
+        container_of(l->producers->shared.calls.next, struct producer_call, link);
+    *(int64_t *)trip_ms = call->parts[0].lane->linger.trip_ms;
+}
+
+TEST(a_slow_write_of_a_near_iggy_counts_as_a_round_trip) { /* G-35 */
+    struct turn turns[2];
+    int64_t trip_ms = 0;
+    far_open(IGGY_0_12_2, 0, 0);
+    far_begin(turns, 0, 1, 1);
+    far_begin(turns, 1, 1, 2);
+
+    usleep(5000); /* the sync */
+    answer_send(1, 0);
+    check_end(&turns[0], ST_OK, 0);
+    rig_run(&rig, read_linger_trip, &trip_ms);
+    CHECK(trip_ms >= 4);
+
+    answer_send(2, 0);
+    check_end(&turns[1], ST_OK, 1);
+    rig_close(&rig);
+}
+
 TEST(a_batch_that_cannot_be_joined_or_has_little_time_does_not_linger) {
     struct turn turns[2];
     for (int i = 0; i < 2; i++) {
-        far_store_one_of_two(turns, i ? IGGY_0_11 : IGGY_0_12_2, i ? 2 * FAR_US : FAR_US);
+        far_open(i ? IGGY_0_11 : IGGY_0_12_2, i ? 2 * FAR_US : FAR_US, 0);
+        rig_run(&rig, forbid_joins, NULL);
+        far_begin(turns, 0, 1, 1);
+        far_begin(turns, 1, 1, 2);
+        answer_send(1, 0);
+        check_end(&turns[0], ST_OK, 0);
         answer_send(2, 0);
         check_end(&turns[1], ST_OK, 1);
         rig_close(&rig);

@@ -28,8 +28,8 @@ struct last_batches {
     int32_t count;
     int64_t sought_offset, sought_us; /* the last_offset and the start of the last ATTEMPT_READ_BATCH */
     int64_t from_offset;              /* the end before this gateway sent the first batch; otherwise 0 */
-    int64_t searched_until; /* of a search for the next one, whose result no verdict has used yet; 0: none */
-    int32_t searched_sequence;
+    int64_t searched_until;           /* the end of a search whose result no verdict has used yet; 0: none */
+    int32_t searched_sequence;        /* the last one of the batch that it has sought */
 
     uint64_t connection; /* of the last batch that this gateway has sent, as the next three */
     int64_t term;        /* 0: it has sent none */

@@ -133,7 +133,8 @@ static void lane_wait(struct lane *lane, const struct seen_row *row, const struc
 /* ---- protocol 0.12 ---- */
 
 bool retries_allow_joined_stamps(struct bridge *b) {
-    return b->settings.join_idempotent_batches && !gateways_of(b).has_one_without_joins;
+    const struct gateways live = gateways_of(b);
+    return b->settings.join_idempotent_batches && !live.has_one_without_joins && !live.is_cut_off;
 }
 
 static bool continues_confirmed_write(const struct producer_part *part) {
@@ -157,7 +158,8 @@ static enum attempt_verdict stamped_part_begin(struct producer_part *part) {
     struct conversion *c = part->conversion;
     assert(c->producer_key != 0);
     if (c->attempt.refused_us == 0) {
-        c->goes_alone = c->goes_alone || !continues_confirmed_write(part);
+        c->goes_alone = c->goes_alone || !retries_allow_joined_stamps(lane->producer->loop->bridge) ||
+                        !continues_confirmed_write(part);
         return ATTEMPT_WRITE;
     }
 
