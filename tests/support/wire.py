@@ -90,6 +90,8 @@ def read_batches(data):
     while start < len(data):
         partition, base, stored, origin, length, checksum, count = struct.unpack_from("<QQQQQQI", data, start)
         at, sums, messages = start + HEADER, b"", []
+        if data[start + 52]:  # the checksum covers a producer's id, epoch and sequence
+            sums = struct.pack("<BQHI", *struct.unpack_from("<B3xQH2xI", data, start + 52))
         while at < start + length:
             (own,) = struct.unpack_from("<Q", data, at)
             identity = int.from_bytes(data[at + 8 : at + 24], "little")

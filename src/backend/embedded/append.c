@@ -61,8 +61,9 @@ void writer_release(void *memory) {
 void append_item_done(struct append_item *item, enum status st) {
     struct append_call *call = item->call;
     struct topic *topic = item->topic;
-    item->part->status = st;
-    if (st)
+    if (st) /* a refusal that has waited for a sync keeps its status */
+        item->part->status = st;
+    if (item->part->status)
         item->part->base_offset = -1;
     if (atomic_fetch_sub(&call->items_left, 1) == 1)
         op_complete(&call->append->op, ST_OK); /* frees the items */
@@ -333,7 +334,8 @@ static enum status write_items(struct partition_writer *w, struct append_item **
             continue;
         if (assigned) {
             item->part->status = assigned;
-            item->is_good = false;
+            /* A gateway acknowledges such a batch if a poll shows it, so the refusal waits too (L-45). */
+            item->is_good = assigned == ST_BAD_SEQUENCE && item_format(item) == STORE_FORMAT_IGGY;
             note_result(w, item, assigned);
             continue;
         }

@@ -18,7 +18,7 @@ struct append_item {
     int32_t size_bytes;
     struct scratch recoded; /* owned until it is written; empty: the batch is stored as it came */
     bool was_read;          /* the response may say where the log starts (K2-1) */
-    bool is_good;           /* to be stored in this round */
+    bool is_good;           /* its result depends on the write and the sync of this round */
 };
 
 /* A backend_append until it is done, in the request's arena. */

@@ -43,14 +43,15 @@ def sections_in(reply):
     return found
 
 
-def send_body(partition, payload=b"x", sequence=None, broken=None):
-    """One message. sequence: it is from an idempotent producer."""
-    batch = bytearray(wire.batch([(1, 1, payload, b"")], 1, broken))
+def send_body(partition, payload=b"x", sequence=None, broken=None, count=1):
+    """sequence: the messages are from an idempotent producer."""
+    batch = bytearray(wire.batch([(1, 1, payload, b"")] * count, 1, broken))
     if sequence is not None:
         struct.pack_into("<B3xQH2xI", batch, 52, 1, 77, 0, sequence)
-        hashed = batch[:40] + batch[48:52] + struct.pack("<BQHI", 1, 77, 0, sequence) + batch[256:264]
+        hashed = batch[:40] + batch[48:52] + struct.pack("<BQHI", 1, 77, 0, sequence)
+        hashed += b"".join(batch[at : at + 8] for at in range(256, len(batch), (len(batch) - 256) // count))
         struct.pack_into("<Q", batch, 40, wire.xxh3(hashed))
-    target = NAMES + wire.to_partition(partition) + struct.pack("<I", 1)
+    target = NAMES + wire.to_partition(partition) + struct.pack("<I", count)
     return struct.pack("<I", len(target)) + target + batch
 
 

@@ -40,6 +40,16 @@ def test_the_java_producer_continues_after_iggy_has_forgotten_it(cluster, rig):
     assert [value for partition in range(6) for value in stored(rig, partition)] == [b"before", b"after"]
 
 
+def test_a_batch_before_the_last_five_is_out_of_order(rig):
+    def send(number):
+        result = rig.produce(0, 4, pid=7, epoch=0, seq=4 * number)
+        return result["err"], result["base"]
+
+    assert [send(number) for number in range(8)] == [(0, 4 * number) for number in range(8)]
+    assert [send(number) for number in (3, 2, 1)] == [(0, 12), (45, -1), (45, -1)]
+    assert rig.offset(0)["off"] == 32
+
+
 class Stream(logging.Handler):
     """librdkafka with numbers for three partitions. Its log tells how many batches have failed."""
 

@@ -145,6 +145,16 @@ def test_an_unknown_producer_must_begin_at_sequence_0(cluster, nodes):
     assert refusal(nodes[1].send, 0, sequence=2) == 94
 
 
+def test_a_retry_must_match_both_ends_of_one_of_the_last_five_sends(nodes):
+    sequences = list(range(0, 18, 3))
+    assert [nodes[1].send(0, sequence=sequence, count=3) for sequence in sequences] == sequences
+    assert [nodes[1].send(0, sequence=sequence, count=3) for sequence in sequences[1:]] == sequences[1:]
+
+    for sequence, count in (0, 3), (15, 1), (16, 1), (17, 1), (12, 6), (17, 2), (19, 1):
+        assert refusal(nodes[1].send, 0, sequence=sequence, count=count) == 92
+    assert nodes[1].poll(0) == list(range(18))
+
+
 def test_a_partition_without_new_messages_has_no_section(nodes):
     nodes[1].send(0)
     assert nodes[1].fetch({0: 0, 3: 0}) == {0: (0, [0])}

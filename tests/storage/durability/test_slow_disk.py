@@ -3,6 +3,7 @@
 
 import pytest
 
+from tests.bridge.standin.raw import Raw, refusal
 from tests.storage.durability.load import PATIENCE_S
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, mktopic, pparts, produce
@@ -77,3 +78,24 @@ def test_a_server_that_shuts_down_is_not_ready(held, tmp_path):
         wait_until(lambda: ready(address) == (503, "not ready: the server is shutting down"), "it is still ready", PATIENCE_S, pause=0.005)
         held.unlink()
         assert server.process.wait(PATIENCE_S) == 0
+
+
+def test_the_refusal_of_a_repeated_part_waits_for_the_sync_of_its_first_attempt(held, tmp_path):
+    """Polls show the unsynced batch, so a gateway would acknowledge it after the refusal (L-45)."""
+    with deployment("embedded", tmp_path, iggy=True) as server:
+        first, second = Raw(server.iggy_address), Raw(server.iggy_address)
+        first.create(1, [(b"durability", 2, b"persisted")])
+        assert first.send(0, sequence=0) == 0
+
+        held.touch()
+        try:
+            first.begin_send(0, sequence=1, count=2)
+            wait_until(lambda: second.poll(0) == [0, 1, 2], "the first attempt")
+
+            retry = second.begin_send(0, sequence=1)
+            second.begin_send(0, sequence=3)
+            wait_until(lambda: second.poll(0) == [0, 1, 2, 3], "the batch behind the retry")
+            assert retry not in second.replies
+        finally:
+            held.unlink()
+        assert refusal(second.end, retry) == 92
