@@ -19,6 +19,7 @@ static const struct error_row {
     {IGGY_ERR_SHADOW_STREAM_READ_ONLY, .status = ST_DENIED},
     {IGGY_ERR_TIERED_READ_FAILED, .status = ST_IO},
     {IGGY_ERR_CANNOT_APPEND_MESSAGE, .status = ST_IO},
+    {IGGY_ERR_CANNOT_READ_MESSAGE, .status = ST_IO},
     {IGGY_ERR_IO_ERROR, .status = ST_IO},
     {IGGY_ERR_INVALID_CREDENTIALS, .status = ST_LOGIN_REFUSED},
     {IGGY_ERR_INVALID_USERNAME, .status = ST_LOGIN_REFUSED},

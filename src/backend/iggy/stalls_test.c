@@ -59,7 +59,7 @@ static void open_with(uint32_t version) {
 }
 
 static enum status status_of_corruption(uint32_t version) {
-    return version == IGGY_0_11 ? ST_UNAVAILABLE : ST_REFUSED;
+    return version == IGGY_0_11 ? ST_UNAVAILABLE : ST_IO;
 }
 
 /* ---- searches by time ---- */

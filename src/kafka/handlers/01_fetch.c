@@ -9,7 +9,7 @@
  * - Memory for the records is reserved before they are read, and released when the response was sent. So thousands of consumers that wake up for one large
  *   batch take turns. A Fetch reads only after all earlier requests of its connection were answered. Otherwise its records would occupy memory for which an
  *   earlier request may be waiting.
- * - It answers when min_bytes are there, when a partition has an error other than 6 and -1 (D2-40), or after max_wait_ms.
+ * - It answers when min_bytes are there, when a partition has an error other than 6, -1 and the bridge's 56 (D2-40), or after max_wait_ms.
  * - In a session, fetch_session.h makes the request a full one, and shortens the response (D2-5, KIP-227).
  * - Partitions take turns when a response has no room for all (D2-4).
  * - A repeated partition is answered once, by its last entry (D2-6).
@@ -173,7 +173,10 @@ static bool fetch_take(struct fetch *f) {
         out->log_start_offset = is_good ? part->start_offset : -1;
         out->records =
             is_good ? (struct slices){part->records, part->records_count, part->bytes} : (struct slices){0};
-        is_urgent |= !is_good && out->error_code != KERR_NOT_LEADER_OR_FOLLOWER &&
+
+        /* Java's consumer would repeat the Fetch without a pause, and Iggy the failed read. */
+        const bool is_unreadable = part->status == ST_IO && !f->request->kafka->settings.keeps_log;
+        is_urgent |= !is_good && !is_unreadable && out->error_code != KERR_NOT_LEADER_OR_FOLLOWER &&
                      out->error_code != KERR_UNKNOWN_SERVER_ERROR;
     }
     return is_urgent;
