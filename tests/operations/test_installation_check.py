@@ -4,10 +4,11 @@ import contextlib
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -16,11 +17,13 @@ import yaml
 from confluent_kafka.admin import AdminClient
 
 from tests import ROOT
+from tests.bridge.retries.rig import STATUS_AT
 from tests.support import releases
 from tests.support.authority import Authority, files_of
 from tests.support.bridge import Bridge
 from tests.support.compose import settings_of
 from tests.support.manual import commands_under
+from tests.support.relay import Relay, _frames
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 from tests.support.wait import wait_until
 
@@ -32,6 +35,7 @@ RELEASE = pytest.mark.release
 LOST = "acknowledged records are kept"
 SKIPPED = "consumers get the first records of an empty partition"
 COMMIT = "the committed offset is kept"
+RETRY = "a repeated batch is stored once and gets its offset"
 
 # As a kill command, this waits while the test acts.
 HAND_OVER = "touch asked; while [ -e asked ]; do sleep 0.05; done"
@@ -125,6 +129,27 @@ def test_skipped_records_are_found(deploy: Deploy) -> None:
     assert "offset 65537" in report.text and "IGGY_KAFKA_FETCH_BELOW_START=read" in report.text
 
 
+@pytest.mark.parametrize("joins", ["true", pytest.param("false", marks=RELEASE)])
+def test_another_answer_to_a_part_of_a_joined_write_is_found(deploy: Deploy, joins: str) -> None:
+    def replies(source: socket.socket) -> Iterator[bytes]:
+        for frame in map(bytearray, _frames(source)):
+            if frame[STATUS_AT : STATUS_AT + 4] == (92).to_bytes(4, "little"):
+                frame[STATUS_AT] = 94  # ProducerUnknown
+            yield bytes(frame)
+
+    bridge = deploy("0.12", between=lambda address: Relay([address], replies), JOIN_IDEMPOTENT_BATCHES=joins)
+    report = check(bridge.bootstrap)
+
+    assert (report.status, report.failures) == ((1, {RETRY}) if joins == "true" else (0, set()))
+    assert ("IGGY_KAFKA_JOIN_IDEMPOTENT_BATCHES=false" in report.text) == (joins == "true")
+
+
+@pytest.mark.release("upgrades")
+@pytest.mark.parametrize("kind", ["0.11", "0.12"])
+def test_the_gateway_0_6_0_passes(deploy: Deploy, kind: str) -> None:
+    assert check_with_kill(deploy(kind, program=releases.program("bc2fb807"), crash_rules=True)).status == 0
+
+
 @pytest.mark.release("upgrades")
 @pytest.mark.parametrize(("kind", "faults"), [("0.11", {SKIPPED}), ("0.12", {LOST, SKIPPED, COMMIT})])
 def test_an_earlier_gateway_fails_until_the_advice_is_followed(deploy: Deploy, kind: str, faults: set[str]) -> None:
@@ -133,7 +158,9 @@ def test_an_earlier_gateway_fails_until_the_advice_is_followed(deploy: Deploy, k
     assert faults <= report.failures
 
     advice = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\w+)", report.text))
-    assert check_with_kill(deploy(kind, **earlier, **advice)).status == 0
+    needs_upgrade = {RETRY} if kind == "0.11" else set()
+    advice.pop("JOIN_IDEMPOTENT_BATCHES", None)  # only for Iggy 0.10
+    assert check_with_kill(deploy(kind, **earlier, **advice)).failures == needs_upgrade
 
 
 @pytest.mark.apache
@@ -187,13 +214,22 @@ def test_tls_and_sasl_pass_only_with_the_right_password_and_ca(deploy: Deploy, t
         return report
 
     report = check_with(ROOT_PASSWORD, authority.ca)
-    assert report.status == 0 and "Durability was not checked" in report.text
+    assert report.status == 0 and "Durability was not checked" in report.text and RETRY in report.text
 
     report = check_with("wrong-s3cret", authority.ca)
     assert report.status == 3 and "SASL authentication error" in report.text
 
     report = check_with(ROOT_PASSWORD, Authority(tmp_path, "wrong").ca)
     assert report.status == 3 and "certificate verify failed" in report.text
+
+
+@RELEASE
+def test_retries_are_left_out_without_a_verified_certificate(deploy: Deploy, tmp_path: Path) -> None:
+    bridge, file = deploy("0.12", **files_of(Authority(tmp_path, "unknown").issue())), tmp_path / "client.conf"
+    file.write_text("security.protocol=SSL\nenable.ssl.certificate.verification=false")
+
+    report = check(bridge.bootstrap, f"--command-config={file}")
+    assert report.status == 0 and "Retries were not checked" in report.text and RETRY not in report.text
 
 
 @RELEASE

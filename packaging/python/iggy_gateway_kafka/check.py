@@ -14,6 +14,9 @@ import os
 import platform
 import re
 import signal
+import socket
+import ssl
+import struct
 import subprocess
 import sys
 import tempfile
@@ -47,6 +50,10 @@ RECORDS = 100  # for each partition; Iggy saves a buffered partition at 1,024 me
 # consumer, which would put its records into the gateway's page cache.
 CONSUMED, UNREAD, EMPTY = PARTITIONS = range(3)
 
+IN_FLIGHT = 5  # batches of an idempotent producer
+PRODUCE, SASL_HANDSHAKE, INIT_PRODUCER_ID, SASL_AUTHENTICATE = (0, 3), (17, 1), (22, 0), (36, 0)  # key, version
+RETRIABLE = {3, 5, 6, 7, 14, 15, 16, 19, 20, 56}  # Kafka's error codes
+
 CONNECTION_KEYS = ("security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.", "broker.address.")
 JAVA_KEYS = ("sasl.jaas.", "sasl.login.", "ssl.truststore.", "ssl.keystore.type")
 SHOWN_SETTINGS = ("iggy.protocol.version", "default.replication.factor", "flush.messages", "retention.ms",
@@ -66,10 +73,17 @@ LOST_COMMIT = (
     "Iggy acknowledged a commit that it had not stored durably, so a group would repeat or skip records. Set "
     "IGGY_KAFKA_TOPIC_DURABILITY=persisted. It applies only to new topics, also for the internal ones "
     "(docs/BRIDGE.md).")
+UNKNOWN_RETRY = (
+    "A producer that loses a response could store its records twice. Iggy 0.9 needs a gateway of 0.6.0 or later. "
+    "With Iggy 0.10, set IGGY_KAFKA_JOIN_IDEMPOTENT_BATCHES=false, and report this failure.")
 
 
 class Incomplete(Exception):
     """A step could not finish, so it has no verdict."""
+
+
+class NotChecked(Exception):
+    """A step cannot run with this client file. That does not change the exit status."""
 
 
 class Record(NamedTuple):
@@ -106,6 +120,86 @@ def missing(expected: set[Record], received: set[Record]) -> str:
     assert expected
     count = len(expected - received)
     return f"{count} of {len(expected)} are missing or changed" if count else ""
+
+
+# ---- Kafka's protocol, because librdkafka cannot be made to repeat a batch ----
+
+
+def sized(data: bytes, length_bytes: int = 2) -> bytes:
+    return len(data).to_bytes(length_bytes, "big") + data
+
+
+def crc32c(data: bytes) -> int:
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = (crc >> 1) ^ (0x82F63B78 if crc & 1 else 0)
+    return crc ^ 0xFFFFFFFF
+
+
+def produce_request(topic: str, producer: bytes, sequence: int, value: bytes, time_ms: int) -> bytes:
+    """A batch of one record for the partition UNREAD, with acks=all. producer: its id and epoch."""
+    record = bytes([0, 0, 0, 1, 2 * len(value)]) + value + b"\0"  # without a key and headers
+    assert len(record) < 64, "each length must be a varint of one byte"
+
+    checked = struct.pack(">hiqq10siiB", 0, 0, time_ms, time_ms, producer, sequence, 1, 2 * len(record)) + record
+    batch = bytes(8) + sized(struct.pack(">ibI", -1, 2, crc32c(checked)) + checked, 4)
+
+    partitions = struct.pack(">ii", 1, UNREAD) + sized(batch, 4)
+    return struct.pack(">hhii", -1, -1, CONNECT_S * 1000, 1) + sized(topic.encode()) + partitions
+
+
+def tls_context(settings: dict[str, Any]) -> ssl.SSLContext:
+    if settings.keys() & {"ssl.keystore.location", "ssl.certificate.pem", "ssl.key.pem"}:
+        raise NotChecked("a client certificate needs ssl.certificate.location and ssl.key.location")
+
+    ca = settings.get("ssl.ca.location")
+    is_directory = ca and os.path.isdir(ca)
+    context = ssl.create_default_context(cafile=None if is_directory else ca, capath=ca if is_directory else None,
+                                         cadata=settings.get("ssl.ca.pem"))
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as in librdkafka, and in Python before 3.13
+    context.check_hostname = settings.get("ssl.endpoint.identification.algorithm") != "none"
+
+    if certificate := settings.get("ssl.certificate.location"):
+        context.load_cert_chain(certificate, settings.get("ssl.key.location"), settings.get("ssl.key.password", ""))
+    return context
+
+
+def exchange(connection: socket.socket, api: tuple[int, int], bodies: list[bytes]) -> list[bytes]:
+    """Sends the requests together, and returns the bodies of their responses."""
+    requests = [struct.pack(">hhi", *api, number) + sized(NAME.encode()) + body for number, body in enumerate(bodies)]
+    connection.sendall(b"".join(sized(request, 4) for request in requests))
+
+    with connection.makefile("rb") as stream:
+        def read(size_bytes: int) -> bytes:
+            if len(data := stream.read(size_bytes)) < size_bytes:
+                raise ConnectionError("the broker has closed the connection")
+            return data
+
+        return [read(int.from_bytes(read(4), "big"))[4:] for _ in bodies]
+
+
+def open_connection(stack: contextlib.ExitStack, broker: Any, settings: dict[str, Any]) -> socket.socket:
+    """Connects and authenticates with librdkafka's settings. The stack closes the connection."""
+    protocol = settings.get("security.protocol", "").upper()
+    if "SASL" in protocol and settings.get("sasl.mechanism", settings.get("sasl.mechanisms")) != "PLAIN":
+        raise NotChecked("with SASL, that needs the mechanism PLAIN")
+
+    connection = stack.enter_context(socket.create_connection((broker.host, broker.port), 2 * CONNECT_S))
+    if protocol.endswith("SSL"):
+        try:
+            secured = tls_context(settings).wrap_socket(connection, server_hostname=broker.host)
+        except (ssl.SSLError, FileNotFoundError) as error:
+            raise NotChecked(f"Python's TLS fails with this client file ({error})") from None
+        connection = stack.enter_context(secured)
+
+    if "SASL" in protocol:
+        token = "\0".join(["", settings["sasl.username"], settings["sasl.password"]]).encode()
+        for api, body in (SASL_HANDSHAKE, sized(b"PLAIN")), (SASL_AUTHENTICATE, sized(token, 4)):
+            if any(exchange(connection, api, [body])[0][:2]):
+                raise ConnectionError("the authentication has failed")
+    return connection
 
 
 class Check:
@@ -310,6 +404,11 @@ class Check:
             self.kill()
         self.compare(running, early, commit.offset)
 
+        try:
+            self.verdict("a repeated batch is stored once and gets its offset", self.repeat(), UNKNOWN_RETRY)
+        except NotChecked as reason:
+            say("note", f"Retries were not checked: {reason}.")
+
     def compare(self, running: Any, early: set[Record], commit: int) -> None:
         is_killed = bool(self.options.kill_command)
 
@@ -343,6 +442,63 @@ class Check:
         fault = f"the group has {kept.offset if kept.offset >= 0 else 'none'} instead of {commit}"
         self.verdict("the committed offset is kept", fault if kept.offset != commit else "",
                      LOST_COMMIT if is_killed else UNKNOWN_CAUSE)
+
+    # ---- retries ----
+
+    def ask_leader(self, api: tuple[int, int], bodies: list[bytes], layout: str) -> list[tuple[Any, ...]]:
+        """Uses a new connection. layout: the wanted fields of a response, of which the error code is the first."""
+        def attempt() -> list[tuple[Any, ...]]:
+            cluster = self.admin.list_topics(self.name)
+            partition = cluster.topics[self.name].partitions.get(UNREAD)
+            if not partition or partition.leader not in cluster.brokers:
+                raise ConnectionError("the partition has no leader")
+
+            with contextlib.ExitStack() as stack:
+                connection = open_connection(stack, cluster.brokers[partition.leader], self.settings)
+                return [struct.unpack_from(layout, body) for body in exchange(connection, api, bodies)]
+
+        while True:
+            try:
+                results = self.result(in_background(attempt))
+                code = next((result[0] for result in results if result[0]), 0)  # later errors follow from it
+                if code not in RETRIABLE:
+                    return results
+                cause = kafka.KafkaError(code).name()
+            except OSError as error:
+                cause = str(error)
+
+            self.step = f"repeat batches (last error: {cause})"
+            self.pause(0.2)
+
+    def repeat(self) -> str:
+        """Acts as an idempotent producer that has lost the responses to its batches. Returns the fault, if any."""
+        self.step = "repeat batches"
+        ((code, producer),) = self.ask_leader(INIT_PRODUCER_ID, [struct.pack(">hi", -1, 0)], ">4xh10s")
+        if code:
+            raise Incomplete(kafka.KafkaError(code).name())
+
+        time_ms, values = int(time.time() * 1000), [uuid.uuid4().bytes for _ in range(IN_FLIGHT + 2)]
+        requests = [produce_request(self.name, producer, *batch, time_ms) for batch in enumerate(values)]
+        send = functools.partial(self.ask_leader, PRODUCE, layout=f">{14 + len(self.name)}xhq")
+
+        def store(bodies: list[bytes]) -> list[int]:
+            codes, offsets = zip(*send(bodies), strict=True)
+            if any(codes):
+                raise Incomplete(kafka.KafkaError(next(filter(None, codes))).name())
+            return list(offsets)
+
+        # The gateway joins batches into one write only behind a confirmed batch of their producer.
+        together = requests[1:-1]
+        offsets = store(requests[:1]) + store(together)
+        for (code, offset), first in zip(send(together), offsets[1:], strict=True):
+            if code or offset != first:
+                return f"it got {kafka.KafkaError(code).name() if code else offset} instead of the offset {first}"
+
+        # A second copy would lie before this last batch.
+        offsets += store(requests[-1:])
+        sent = {Record(UNREAD, at, (None, value, (), time_ms)) for at, value in zip(offsets, values, strict=True)}
+        stored = self.consume(self.new_consumer(offsets[0], UNREAD), sent)
+        return missing(sent, stored) or (f"{len(stored - sent)} are stored twice" if stored - sent else "")
 
     # ---- clean-up ----
 
