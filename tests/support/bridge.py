@@ -25,10 +25,11 @@ class Bridge:
     between is made with the server's address and has an `address` of its own (faults.py), or is None. Settings are the gateway's.
     With one of STANDINS, `cluster` is the stand-in between the two, and an invalid request fails the test.
     network: each gateway has a `host` of this Network, and Iggy's nodes have `iggy_hosts`. iggy_tls: an Authority, for TLS to Iggy.
-    crash_rules: the proxy `losses` stands directly in front of the server, for kill_iggy()."""
+    crash_rules: the proxy `losses` stands directly in front of the server, for kill_iggy().
+    front: like between, but in front of the stand-in too. It is then the `proxy`."""
 
-    def __init__(self, generation, folder=None, between=None, server_settings=None, network=None, iggy_tls=None, crash_rules=False, **settings):
-        assert not ((network or iggy_tls) and (between or crash_rules or generation in PINNED)), "a proxy has no host and no TLS"
+    def __init__(self, generation, folder=None, between=None, server_settings=None, network=None, iggy_tls=None, crash_rules=False, front=None, **settings):
+        assert not ((network or iggy_tls) and (between or front or crash_rules or generation in PINNED)), "a proxy has no host and no TLS"
         nodes = (STANDINS | APACHE_NODES).get(generation, 1)
         self.network = network
         self.iggy_hosts = [network.host(f"iggy-{node}") for node in range(nodes)] if network else []
@@ -44,6 +45,7 @@ class Bridge:
             generation, access = "0.12", {}
         self.server = iggy_server(generation, self._folder("server"), **access, **(server_settings or {}))
         self.between, self.proxy = between, None
+        self.front, self.cluster = front, None
         self.has_crash_rules, self.losses = crash_rules, None
         self.settings = {"IGGY_USERNAME": ROOT_USER, "IGGY_PASSWORD": ROOT_PASSWORD} | settings
         if iggy_tls:
@@ -61,15 +63,19 @@ class Bridge:
         if self.between and self.network:
             self.network.watchers.append(functools.partial(self.proxy.follow, self.network))
 
+        self.cluster = self.proxy
+        if self.front:
+            self.proxy = self.front(self.proxy.address if self.proxy else self.server.iggy_address)
+
     def _close_proxy(self) -> None:
         with contextlib.ExitStack() as stack:
-            for proxy in dict.fromkeys(filter(None, (self.losses, self.proxy))):
+            for proxy in dict.fromkeys(filter(None, (self.losses, self.cluster, self.proxy))):
                 stack.callback(proxy.close)
 
     @contextlib.contextmanager
     def iggy_outage(self) -> Iterator[None]:
         """With crash_rules: no gateway reaches the single node during the block, in which the server restarts."""
-        standin = self.proxy if isinstance(self.proxy, Standin) else None
+        standin = self.cluster if isinstance(self.cluster, Standin) else None
         if standin:
             assert len(standin.addresses) == 1, "the crash rules are those of a single node"
             standin.stop(0, failover=False)
@@ -112,10 +118,6 @@ class Bridge:
     @property
     def iggy_server(self):
         return self.server
-
-    @property
-    def cluster(self):
-        return self.proxy
 
     def start(self):
         self.server.start()
