@@ -73,3 +73,15 @@ def test_it_reads_across_a_gap(cluster, sdk):
     assert begin_send(sdk, 0, "after").end() == [0, 65537]
     assert offsets(poll(sdk, 0, 1)) == [65537]
     assert offsets(sdk.consume(**TOPIC, group="g", count=2)) == [0, 65537]
+
+
+def test_its_idempotent_producer_repeats_a_whole_send_in_a_new_session(cluster, sdk):
+    def begin():
+        return sdk.begin("produce", **TOPIC, to={"partition": 0}, messages=[message("a"), message("b")], idempotent=True)
+
+    with mishaps.during_a_send(cluster, mishaps.sessions_end, 1, begin) as sending:
+        sending.end()
+
+    counters = cluster.counters()
+    assert counters.requests["message.send"] > 1 and 92 not in counters.refusals
+    assert payloads(poll(sdk, 0)) == [b"a", b"b"]
