@@ -12,7 +12,7 @@ from . import processes
 from .results import Run
 from .servers import Gateway, Subject
 
-REQUEST_COUNTS = re.compile(r"^\w+_iggy_request_duration_seconds_count\{.*\} (\d+)$", re.M)
+REQUEST_COUNTS = re.compile(r"^\w+_iggy_request_duration_seconds_count\{(.*)\} (\d+)$", re.M)
 
 
 class Meter:
@@ -36,11 +36,12 @@ class Meter:
         return Run(value, cpu_seconds / records * 1e6, processes.peak_memory_mb(self.pid), iggy_cpu_us=iggy_cpu_us)
 
 
-def requests_to_iggy(gateway: Gateway) -> int:
+def requests_to_iggy(gateway: Gateway, command: str = "") -> int:
+    """command: as in the metrics; empty: all."""
     counts = REQUEST_COUNTS.findall(gateway.metrics())
     if not counts:
         raise RuntimeError("the gateway's metrics do not count its requests to Iggy")
-    return sum(map(int, counts))
+    return sum(int(count) for labels, count in counts if command in labels)
 
 
 def bytes_from_iggy(gateway: Gateway) -> dict[str, int]:

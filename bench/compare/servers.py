@@ -128,7 +128,7 @@ def start_kafka(stack: contextlib.ExitStack, folder: Path, port: int, settings: 
 
 def iggy_description() -> str:
     if not os.environ.get("IGGY_SERVER"):
-        return "in front of our own Iggy listener, which syncs only for bridge-sync"
+        return "in front of our own Iggy listener, which syncs only for bridge-sync and the rows with slow syncs"
 
     version = subprocess.check_output([apache.program(), "--version"], text=True, env={})
     shards = int(os.environ.get("SHARDS", "1"))
@@ -139,11 +139,12 @@ class Servers:
     """Starts each process when the first subject needs it. The stack ends them."""
 
     def __init__(self, stack: contextlib.ExitStack, folder: Path, old_program: str | None, cleaner_ms: int = 60_000,
-                 is_persisted: bool = False, wrapper: tuple[str, ...] = ()) -> None:
+                 is_persisted: bool = False, wrapper: tuple[str, ...] = (), is_simulated: bool = False) -> None:
         """cleaner_ms: between two checks of retention in the Iggy server. is_persisted: Iggy syncs each write
-        to the topics of the gateways. wrapper: a command that runs our program."""
+        to the topics of the gateways. wrapper: a command that runs our program. is_simulated: the Iggy server
+        is our listener with protocol 0.12, even with IGGY_SERVER."""
         self.stack, self.folder, self.old_program, self.cleaner_ms = stack, folder, old_program, cleaner_ms
-        self.is_persisted, self.wrapper = is_persisted, wrapper
+        self.is_persisted, self.wrapper, self.is_simulated = is_persisted, wrapper, is_simulated
         self.authority = Authority(folder, "bench")
         self.certificate = self.authority.issue()
         self.pids: list[int] = []
@@ -213,9 +214,10 @@ class Servers:
     def iggy(self) -> tuple[int, str]:
         """The process id and the address of the server behind the gateways."""
         folder = self.subfolder("iggy")
-        if not os.environ.get("IGGY_SERVER"):
-            fsync = "acks" if self.is_persisted else "never"
-            server = self.launch(Server(str(folder), iggy=True, FSYNC=fsync, RETENTION_CHECK_MS=self.cleaner_ms))
+        if self.is_simulated or not os.environ.get("IGGY_SERVER"):
+            settings = {"FSYNC": "acks" if self.is_persisted else "never", "RETENTION_CHECK_MS": self.cleaner_ms}
+            settings |= {"IGGY_LISTEN_VERSIONS": "0.12"} if self.is_simulated else {}
+            server = self.launch(Server(str(folder), iggy=True, **settings))
             return server.pid, server.iggy_address
 
         node = apache.Apache(folder, cleaner=f"{self.cleaner_ms} ms")

@@ -50,6 +50,9 @@ def measure(options: argparse.Namespace) -> Results:
 
     with clean_end() as stack:
         call = Call(stack, options, VIEWS, names, rounds)
+        if any(row.is_simulated for row in rows):
+            call.results.about["simulated"] = "in these rows, the bridge is in front of our own Iggy listener"
+
         loads = Loads(stack, Sites(stack, call.folder, options.old, seconds), services_count)
         has_kafka = any(name.startswith("kafka") for name in names)
         rehearsed = [row for row in rows if row.has_perf_test or (row.load == "one_record" and has_kafka)]

@@ -183,9 +183,9 @@ class Loads:
         with self.sites.open(name, row) as site, contextlib.ExitStack() as stack:
             yield Services(stack, self.services_program, site, row, self.services_count, seconds)
 
-    def start(self, name: str) -> Run:
+    def start(self, row: Row, name: str) -> Run:
         """The time of a start without data, and the resident size after a while without clients."""
-        with self.sites.new_servers(name) as servers:
+        with self.sites.new_servers(name, row) as servers:
             if name.endswith("bridge"):
                 assert servers.iggy_address  # Iggy runs before the clock starts
 
@@ -209,7 +209,7 @@ class Loads:
 
     def run(self, row: Row, name: str, seconds: float) -> Run:
         if row.load == "start":
-            return self.start(name)
+            return self.start(row, name)
         if row.has_services:
             with self.services(row, name, seconds) as services:
                 return getattr(services, row.load)()

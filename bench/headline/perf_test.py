@@ -5,15 +5,17 @@ import math
 import os
 import random
 import statistics
+from dataclasses import replace
 from pathlib import Path
 
+from compare.meter import requests_to_iggy
 from compare.results import Run
 
 from tests.support.kwire import rnd
 
 from .costs import Costs, Figures
 from .jvm import Jvm
-from .rows import RECORDS_IN_MB, VALUE_BYTES, Row
+from .rows import RECORDS_IN_MB, SENDS, VALUE_BYTES, Row
 from .sites import Site
 
 # A topic has no retention, so these two limit its size on disk.
@@ -24,6 +26,11 @@ LEAD_IN = 1 / 6  # its last step lasts at least this share of a run's time
 BACKLOG_RECORDS = 200_000  # for each second of a run
 CONSUMERS = 2
 DISTINCT_VALUES = 1000
+
+
+def sends_to_iggy(site: Site) -> int:
+    """0 for a server that is no gateway."""
+    return requests_to_iggy(site.subject.gateway, "send_messages") if site.subject.gateway else 0
 
 
 class PerfTest:
@@ -63,14 +70,17 @@ class PerfTest:
 
         # After a low estimate, the producer's start would be too large a part of the run.
         while True:
-            costs = Costs(site, self.jvm.process)
+            sends_before, costs = sends_to_iggy(site), Costs(site, self.jvm.process)
             found = self._produce(site, topic, rate * seconds)
             rate = found["rate"]
             if found["records"] >= min(rate * seconds, RECORDS_MAX) / 2:
                 break
 
         more = {"MB": found["records"] / RECORDS_IN_MB, "p99 ms": found["p99"]}
-        return costs.finish(rate / RECORDS_IN_MB, found["records"], more)
+        run = costs.finish(rate / RECORDS_IN_MB, found["records"], more)
+
+        sends = sends_to_iggy(site) - sends_before
+        return replace(run, more=run.more | {SENDS: sends / more["MB"]}) if sends else run
 
     def perf_read(self, stack: contextlib.ExitStack, site: Site, row: Row, seconds: float) -> Run:
         topic = site.new_topic(stack, row.partitions)

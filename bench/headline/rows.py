@@ -12,7 +12,7 @@ SLOW_SYNC_MS = 2  # by which each sync of a slow disk is longer
 MEDIAN_MS_MAX = 1000  # of the delays. Above it, a server has not kept up with a fixed rate
 
 # Labels of Run.more.
-P50, REQUESTS, MISSING = "p50 ms", "requests to Iggy/record", "records missing"
+P50, REQUESTS, SENDS, MISSING = "p50 ms", "requests to Iggy/record", "sends to Iggy/MB", "records missing"
 
 LOGS, BRIDGES = ("log", "old-log"), ("bridge", "old-bridge")
 ALL = ("kafka", *LOGS, *BRIDGES)
@@ -40,6 +40,7 @@ class Row:
     segments_kept: int = 0  # by retention, in each partition; 0: all
     codec: str = ""  # of the topic and the producer
     has_slow_disk: bool = False
+    is_simulated: bool = False  # our listener stands in for Iggy 0.10, even with IGGY_SERVER
 
     @property
     def has_perf_test(self) -> bool:
@@ -65,17 +66,37 @@ def services(title: str, servers: tuple[str, ...], *goals: Goal, round_trip_ms: 
     return Row(title, "services", servers, goals, "p99 ms", round_trip_ms=round_trip_ms)
 
 
-def perf_test(partitions: int, bridge_write: float, bridge_read: float, slow_to_old: float) -> tuple[Row, ...]:
+def perf_title(kind: str, partitions: int) -> str:
+    return f"perf-test, {kind}, {partitions} partition{'s' * (partitions > 1)}"
+
+
+def perf_test(partitions: int, bridge_write: float, bridge_read: float, slow_to_old: float,
+              write_to_old: float = 1) -> tuple[Row, ...]:
     """The ratios are the goals that depend on the number of partitions."""
 
     def row(kind: str, load: str, servers: tuple[str, ...], *goals: Goal, has_slow_disk: bool = False) -> Row:
-        title = f"perf-test, {kind}, {partitions} partition{'s' * (partitions > 1)}"
-        return Row(title, load, servers, goals, partitions=partitions, has_slow_disk=has_slow_disk)
+        return Row(perf_title(kind, partitions), load, servers, goals, partitions=partitions, has_slow_disk=has_slow_disk)
 
     return (
-        row("write", "perf_write", WRITERS, at_least(1), at_least(bridge_write, server="bridge")),
+        row("write", "perf_write", WRITERS, at_least(1), at_least(bridge_write, server="bridge"),
+            at_least(write_to_old, "old-bridge", "bridge")),
         row("slow disk", "perf_write", SLOW_WRITERS, at_least(slow_to_old, "old-log"), has_slow_disk=True),
-        row("read", "perf_read", ALL, at_least(1.1), at_least(bridge_read, server="bridge")),
+        row("read", "perf_read", ALL, at_least(1.1), at_least(bridge_read, server="bridge"),
+            Goal("bridge", Bound("old-bridge", 0.85, cpu=True))),
+    )
+
+
+def simulated(partitions: int, slow_to_old: float, far_to_old: float) -> tuple[Row, ...]:
+    """The ratios are the goals. Kafka has no part, so that no simulated figure gets into the chart."""
+
+    def row(kind: str, to_old: float, *goals: Goal) -> Row:
+        return Row(perf_title(f"simulated Iggy 0.10, {kind}", partitions), "perf_write", BRIDGES,
+                   (at_least(to_old, "old-bridge", "bridge"), *goals), partitions=partitions, is_simulated=True)
+
+    few_sends = Goal("bridge", Cap(SENDS, 28, "sends to Iggy for a MB"))
+    return (
+        replace(row("slow syncs", slow_to_old, few_sends), has_slow_disk=True),
+        replace(row("round trip of 2 ms", far_to_old), round_trip_ms=2),
     )
 
 
@@ -103,14 +124,16 @@ FAR_SERVICES = services("services, 20 ms away", ("kafka", *BRIDGES), Goal("bridg
 SYNCED_SERVICES = services("services with syncs", SYNCING)
 HIGHEST_RATE = Row("services, highest rate", "highest_rate", ("kafka-sync", *ALL, "bridge-sync"), unit="records/s")
 
-# The goals against old-log are for release 0.5.0.
+# The goals against old-log are for release 0.5.0, and those against old-bridge for 0.6.0.
 PERF_WRITE, PERF_SLOW_DISK, PERF_READ = perf_test(12, bridge_write=0.9, bridge_read=0.6, slow_to_old=1.8)
 PERF_TESTS = (
     *perf_test(1, bridge_write=1.2, bridge_read=1, slow_to_old=1.8),
     PERF_WRITE,
     PERF_SLOW_DISK,
     PERF_READ,
-    *perf_test(100, bridge_write=0.8, bridge_read=0.6, slow_to_old=1.3),
+    *perf_test(100, bridge_write=0.8, bridge_read=0.6, slow_to_old=1.3, write_to_old=1.15),
+    *simulated(1, slow_to_old=2.8, far_to_old=2.5),
+    *simulated(12, slow_to_old=2, far_to_old=1.5),
 )
 ONE_RECORD = Row("one record at a time", "one_record", WRITERS, (at_least(1 / 1.05, "old-log"),), "ms", partitions=1)
 

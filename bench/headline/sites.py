@@ -90,10 +90,11 @@ class Sites:
         return {0: Site(near, near, folder / "data")} | far
 
     @contextlib.contextmanager
-    def new_servers(self, name: str, has_slow_disk: bool = False) -> Iterator[Servers]:
+    def new_servers(self, name: str, row: Row) -> Iterator[Servers]:
         with tempfile.TemporaryDirectory(dir=self.folder) as folder, contextlib.ExitStack() as stack:
-            yield Servers(stack, Path(folder), self.old_program, self.check_ms, is_persisted=name == "bridge-sync",
-                          wrapper=self.slow_disk if has_slow_disk else ())
+            yield Servers(stack, Path(folder), self.old_program, self.check_ms,
+                          is_persisted=name == "bridge-sync" or row.has_slow_disk,
+                          wrapper=self.slow_disk if row.has_slow_disk else (), is_simulated=row.is_simulated)
 
     def ours(self, servers: Servers, name: str, row: Row) -> Site:
         # As in Kafka's settings. The consumer's rate leaves out this wait.
@@ -105,7 +106,7 @@ class Sites:
             log = servers.ours(name, **settings)[0]
             return Site(log, log, servers.folder / name / "data")
 
-        assert not row.has_slow_disk
+        assert row.is_simulated or not row.has_slow_disk  # the library cannot delay the syncs of Apache's server
         folder = servers.folder / "iggy"
         if not row.round_trip_ms:
             bridge = servers.bridge(name, **settings)
@@ -131,7 +132,7 @@ class Sites:
             if name.startswith("kafka"):
                 site = self.kafka[row.round_trip_ms]
             else:
-                site = self.ours(stack.enter_context(self.new_servers(name, row.has_slow_disk)), name, row)
+                site = self.ours(stack.enter_context(self.new_servers(name, row)), name, row)
 
             prefix = SLOW_PREFIX if row.has_slow_disk else site.near.topic_prefix
             yield replace(site, near=replace(site.near, topic_prefix=prefix, topic_settings=self.topic_settings(name, row)))
