@@ -158,9 +158,7 @@ def test_an_earlier_gateway_fails_until_the_advice_is_followed(deploy: Deploy, k
     assert faults <= report.failures
 
     advice = dict(re.findall(r"IGGY_KAFKA_(\w+)=(\w+)", report.text))
-    needs_upgrade = {RETRY} if kind == "0.11" else set()
-    advice.pop("JOIN_IDEMPOTENT_BATCHES", None)  # only for Iggy 0.10
-    assert check_with_kill(deploy(kind, **earlier, **advice)).failures == needs_upgrade
+    assert check_with_kill(deploy(kind, **earlier, **advice)).status == 0
 
 
 @pytest.mark.apache

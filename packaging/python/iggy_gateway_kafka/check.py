@@ -74,8 +74,8 @@ LOST_COMMIT = (
     "IGGY_KAFKA_TOPIC_DURABILITY=persisted. It applies only to new topics, also for the internal ones "
     "(docs/BRIDGE.md).")
 UNKNOWN_RETRY = (
-    "A producer that loses a response could store its records twice. Iggy 0.9 needs a gateway of 0.6.0 or later. "
-    "With Iggy 0.10, set IGGY_KAFKA_JOIN_IDEMPOTENT_BATCHES=false, and report this failure.")
+    "A producer that loses a response could store its records twice. Please report it. With Iggy 0.10, set "
+    "IGGY_KAFKA_JOIN_IDEMPOTENT_BATCHES=false meanwhile.")
 
 
 class Incomplete(Exception):
