@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import itertools
 import random
 import time
 
@@ -11,6 +12,7 @@ from tests.bridge.kinds import protocol_of
 from tests.bridge.routine import old_data
 from tests.bridge.routine.progress import ClientRelays, IggyRelay, Progress
 from tests.bridge.routine.timeline import Timeline
+from tests.support import releases
 from tests.support.application import PATIENCE, flow
 from tests.support.deployment import deployment
 from tests.support.kafka_cluster import KafkaCluster
@@ -25,6 +27,9 @@ PARTITIONS = 6
 PAUSE_SECONDS = 0.005  # between two records of a client, so at 20 ms a write is always in flight
 DOWN_SECONDS_MAX = 3
 WITH_CRASH_RULES = ("0.11", "0.12", "node")
+RELEASE_WITHOUT_JOINS = "bc2fb807"  # 0.6.0
+BRIEF_PAUSE_SECONDS_MAX = 8  # the longer ones cause a takeover
+QUEUEING_SECONDS = 0.1  # with responses so late, several batches of each partition wait
 
 LONG_EVENTS = ("pause_gateway", "slow_iggy", "wake_iggy_slowly", "pause_iggy", "restart_iggy_slowly")
 GATEWAY_PAUSE_SECONDS = 45  # longer than the request timeouts of Java and franz-go
@@ -80,7 +85,7 @@ class Gateway:
         hold(self.choose_gateway(), GATEWAY_PAUSE_SECONDS)
 
     def _restart_iggy(self, wait):
-        with self.servers.iggy_outage() if isinstance(self.servers.proxy, Standin) else contextlib.nullcontext():
+        with self.servers.iggy_outage() if isinstance(self.servers.cluster, Standin) else contextlib.nullcontext():
             self.servers.server.stop()
             self.note("  Iggy has stopped")
             wait()
@@ -124,6 +129,60 @@ class Gateway:
         if relay:
             relay.mend()
 
+    # ---- joined writes: with protocol 0.12, behind the relay ----
+
+    @contextlib.contextmanager
+    def _queueing(self):
+        self.servers.proxy.extra_seconds = QUEUEING_SECONDS
+        yield
+        self.servers.proxy.extra_seconds = 0
+
+    @contextlib.contextmanager
+    def _in_join(self):
+        with self._queueing(), self.servers.proxy.joins.held():
+            time.sleep(self.chance.uniform(0, 5 * QUEUEING_SECONDS))  # for those of other producers
+            yield
+
+    def kill_gateway_in_join(self, _go_on, program=None):
+        gateway = self.choose_gateway()
+        with self._in_join():
+            gateway.kill()
+
+        self.stay_down()
+        gateway.program = program
+        gateway.start()
+
+    def pause_gateway_in_join(self, _go_on):
+        gateway = self.choose_gateway()
+        with self._in_join():
+            hold(gateway, self.chance.uniform(0, BRIEF_PAUSE_SECONDS_MAX))
+
+    def kill_iggy_in_join(self, go_on):
+        with self._in_join():
+            self.kill_iggy(go_on)
+
+    def pause_stand_in(self, _go_on):
+        self.servers.cluster.hang(0, failover=False)
+        time.sleep(self.chance.uniform(0, BRIEF_PAUSE_SECONDS_MAX))
+        self.servers.cluster.start(0)
+
+    def _replace(self, gateway, program, go_on):
+        self.note(f"  {gateway.bootstrap} gets {program or 'the current program'}")
+        assert gateway.stop() == 0
+        gateway.program = program
+        gateway.start()
+        go_on()
+
+    def roll_back_and_upgrade(self, go_on):
+        programs = releases.program(RELEASE_WITHOUT_JOINS), None
+        with self._queueing():
+            self.servers.proxy.joins.wait()
+            for program, gateway in itertools.product(programs, self.servers.brokers):
+                self._replace(gateway, program, go_on)
+
+    def kill_and_roll_back(self, go_on):
+        self.kill_gateway_in_join(go_on, releases.program(RELEASE_WITHOUT_JOINS))
+
 
 class Embedded(Gateway):
     """A broker with the embedded log has the events of a gateway, and no Iggy."""
@@ -150,6 +209,25 @@ class Cluster(Gateway):
         go_on()
         self.servers.stop(EXTRA)
         del self.servers.nodes[EXTRA]
+
+    def kill_beside_old_gateway(self, go_on):
+        joins = self.servers.proxy.joins
+        old, *others = self.chance.sample(self.servers.brokers, len(self.servers.brokers))
+        with self._queueing():
+            self._replace(old, releases.program(RELEASE_WITHOUT_JOINS), go_on)
+            before = joins.count()
+            for gateway in others:
+                gateway.kill()
+                go_on()
+                gateway.start()
+                go_on()
+            assert joins.count() == before, "writes were joined beside a gateway that cannot find their retries"
+
+            assert old.stop() == 0
+            joins.wait()
+
+        old.program = None
+        old.start()
 
 
 class Control(Gateway):
@@ -179,14 +257,15 @@ class Control(Gateway):
         self.servers.elect_preferred()
 
 
-def start_client(name, bootstrap, folder, has_gaps):
-    """has_gaps: a kill can leave unused offsets. The ledger still finds each record that a group skips."""
+def start_client(name, bootstrap, folder, has_gaps, load):
+    """has_gaps: a kill can leave unused offsets. The ledger still finds each record that a group skips.
+    load: the number of partitions that get records, and the seconds between two records."""
     library = name.removesuffix("-idempotent")
     is_idempotent = library != name or name.startswith(IDEMPOTENT)
     ledger = Ledger(REREAD, *(() if is_idempotent else AT_LEAST_ONCE), *([GAP] if has_gaps else []))
     variables = {"IDEMPOTENT": "1"} if library != name else {}
 
-    client = Steady(library, bootstrap, folder, PARTITIONS, PAUSE_SECONDS, ledger, name, variables)
+    client = Steady(library, bootstrap, folder, *load, ledger, name, variables)
     client.old_ends = old_data.ENDS
     return client
 
@@ -219,29 +298,35 @@ def check_first_reads(servers, topics_count):
         assert read_count < stored_count / 2, f"{read_count} of {stored_count} old records were read"
 
 
-def servers_of(kind, folder, is_cluster, between):
+def servers_of(kind, folder, is_cluster, relay):
     if kind == "kafka":
         return KafkaCluster(folder), Control
     if kind == "embedded":
         return deployment(kind, folder, AUTO_CREATE_TOPICS=None), Embedded
 
-    settings = {"between": between, "crash_rules": kind in WITH_CRASH_RULES, "AUTO_CREATE_TOPICS": None}
+    settings = {"front": relay, "crash_rules": kind in WITH_CRASH_RULES, "AUTO_CREATE_TOPICS": None}
     servers = deployment(kind, folder, gateways=3 if is_cluster else None, **settings)
     return servers, Cluster if is_cluster else Gateway
 
 
-def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=(), has_short_pages=False):
+def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=CLIENTS, only=(), has_short_pages=False,
+         has_near_clients=False, listener=None, loads=None):
     """So many events. kind: a single Iggy server that Bridge knows, "embedded" or "kafka". only: the names of the
-    events, instead of all short ones. round_trip_ms: of the relays of progress.py; with 0 there are none."""
+    events, instead of all short ones. round_trip_ms: of the relays of progress.py; with 0 there are none.
+    has_near_clients: only Iggy has a relay. listener: the program that serves as Iggy.
+    loads: for start_client, by the name of a client. Returns the stopped servers."""
     timeline = Timeline(folder)
     timeline.note(f"--seed={seed}; logs and data: {folder}")
     chance, counts = random.Random(seed), collections.Counter()
     progress, seconds = Progress(), round_trip_ms / 1000
-    between = (lambda address: IggyRelay(address, seconds, progress, has_short_pages)) if seconds else None
-    servers, make = servers_of(kind, folder, is_cluster, between)
+    relay = (lambda address: IggyRelay(address, seconds, progress, has_short_pages)) if seconds else None
+    servers, make = servers_of(kind, folder, is_cluster, relay)
+    if listener:
+        servers.server.program = listener
 
     with servers, contextlib.ExitStack() as stack:
-        relays = stack.enter_context(contextlib.closing(ClientRelays(servers.bootstrap, seconds, progress)))
+        client_seconds = 0 if has_near_clients else seconds
+        relays = stack.enter_context(contextlib.closing(ClientRelays(servers.bootstrap, client_seconds, progress)))
         run, bootstrap = make(servers, relays, chance, timeline.note), servers.bootstrap
         events = [getattr(run, name) for name in only] or run.events
         create_topics(run, names)
@@ -249,7 +334,8 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
             servers.kill_iggy()  # later kills meet no empty partition
 
         has_gaps = protocol_of(kind) == "0.11"
-        clients = [stack.enter_context(start_client(name, relays.bootstrap, folder, has_gaps)) for name in names]
+        loads = dict.fromkeys(names, (PARTITIONS, PAUSE_SECONDS)) | (loads or {})
+        clients = [stack.enter_context(start_client(one, relays.bootstrap, folder, has_gaps, loads[one])) for one in names]
         stack.callback(lambda: print(dict(counts), f"most repeats: {dict(progress.highest)}", *clients, sep="\n"))
         stack.callback(timeline.explain, clients)
         for client in clients:
@@ -278,4 +364,5 @@ def play(kind, folder, seed, count, *, is_cluster=True, round_trip_ms=0, names=C
             client.check_logs(bootstrap.split(",")[0])
         faults = [f"{client.topic}: {line}" for client in clients for line in client.verdict() + client.undelivered()]
         assert not faults, faults
-        assert not seconds or progress.highest["Produce"], "the relays have counted nothing"
+        assert not client_seconds or progress.highest["Produce"], "the relays have counted nothing"
+    return servers

@@ -7,10 +7,11 @@ import threading
 import time
 
 from tests.bridge.routine import old_data
+from tests.bridge.routine.joined_writes import JoinedWrites
 from tests.support import kwire
 from tests.support.faults import BY_CODE, HEADER, REPLY
 from tests.support.kafka_relay import KafkaRelay
-from tests.support.losses import DEFERRED_POLL, FROM_OFFSET, POLL
+from tests.support.losses import DEFERRED_POLL, FROM_OFFSET, POLL, SEND
 from tests.support.relay import Distance, _frames
 
 STALLED = "repeated without an effect"
@@ -119,19 +120,25 @@ class IggyRelay(Distance):
     def __init__(self, target, seconds, progress, has_short_pages):
         self.progress, self.has_short_pages = progress, has_short_pages
         self.old_records = set()  # (topic, partition, offset) of those that a poll has returned
+        self.joins = JoinedWrites()
         super().__init__(target, seconds)
 
     def _streams(self, client, target):
-        polls = {}  # their bodies, by the request's number
+        polls, sends = {}, {}  # bodies and whole frames, by the request's number
 
         def requests(source):
             for frame in _frames(source):
                 if frame[176] == BY_CODE and struct.unpack_from("<I", frame, 196)[0] in (POLL, DEFERRED_POLL):
                     polls[frame[168:176]] = frame[HEADER:]
+                elif frame[176] == SEND:
+                    sends[frame[168:176]] = frame
                 yield frame
 
         def replies(source):
             for frame in _frames(source):
+                if frame[208] == SEND and (send := sends.pop(frame[200:208], None)):
+                    self.joins.note(send, frame)
+
                 poll = polls.pop(frame[200:208], None)
                 is_page = poll and frame[60] == REPLY and len(frame) >= HEADER + 16
                 yield self._page(poll, frame) if is_page else frame

@@ -1,0 +1,77 @@
+"""Counts the joined writes of protocol 0.12 (G-49), and Iggy's refusals of their retries (G-50), from a relay's frames."""
+
+import collections
+import contextlib
+import struct
+import threading
+
+from tests.support.application import PATIENCE
+from tests.support.faults import HEADER
+from tests.support.wait import wait_until
+
+OUT_OF_ORDER = 92
+NO_OFFSET = b"\xff" * 8  # our listener of 0.6.0 confirms with this offset where Iggy refuses
+IS_LAST = 1 << 31  # in a message's id (docs/internals/MAPPING.md)
+
+
+def batches_of(send):
+    """(producer, sequence number) of each Kafka batch in a request. Without a stamp, or from 0.6.0, there is none."""
+    start = HEADER + 4 + struct.unpack_from("<I", send, HEADER)[0]
+    batches, at = [], start + HEADER
+    while send[start + 52] and at < len(send):
+        low, high, headers_bytes, payload_bytes = struct.unpack_from("<8xI4xQ8xII", send, at)
+        if low & IS_LAST and not high >> 63:
+            batches.append((high % (1 << 47), low - IS_LAST))
+        at += 48 + headers_bytes + payload_bytes
+    return batches
+
+
+class JoinedWrites:
+    """`joined` and `refused` count by producer id. Any thread may call."""
+
+    def __init__(self):
+        self.lock, self.flows = threading.Lock(), threading.Event()
+        self.joined, self.refused = collections.Counter(), collections.Counter()
+        self.stored = set()  # the batches of joined writes
+        self.flows.set()
+
+    def note(self, send, reply):
+        """Call this before the reply goes on. It waits during held()."""
+        batches = batches_of(send)
+        (producer,) = struct.unpack_from("<Q", send, HEADER + 60 + struct.unpack_from("<I", send, HEADER)[0])
+        (status,) = struct.unpack_from("<I", reply, 216)
+        is_refused = status == OUT_OF_ORDER or reply.endswith(NO_OFFSET)
+        is_joined = len(batches) > 1 and not status and not is_refused
+
+        with self.lock:
+            if is_joined:
+                self.joined[producer] += 1
+                self.stored.update(batches)
+            elif is_refused and self.stored.intersection(batches):
+                self.refused[producer] += 1
+
+        if is_joined:
+            self.flows.wait()
+
+    def count(self):
+        with self.lock:
+            return self.joined.total()
+
+    def wait(self):
+        before = self.count()
+        wait_until(lambda: self.count() > before, "a joined write", PATIENCE)
+
+    @contextlib.contextmanager
+    def held(self):
+        """The block begins when Iggy has stored a joined write, whose reply waits for the block's end."""
+        self.flows.clear()
+        try:
+            self.wait()
+            yield
+        finally:
+            self.flows.set()
+
+    def __str__(self):
+        with self.lock:
+            counts = [(count, self.refused[producer]) for producer, count in self.joined.items()]
+        return f"joined writes and refused retries of each producer: {counts}"
