@@ -222,6 +222,17 @@ def test_tls_and_sasl_pass_only_with_the_right_password_and_ca(deploy: Deploy, t
 
 
 @RELEASE
+def test_retries_are_checked_with_a_client_certificate(deploy: Deploy, tmp_path: Path) -> None:
+    authority, file = Authority(tmp_path, "right"), tmp_path / "client.conf"
+    bridge, own = deploy("0.12", **files_of(authority.issue(), authority.ca)), authority.issue()
+    file.write_text(f"security.protocol=SSL\nssl.ca.location={authority.ca}\n"
+                    f"ssl.certificate.location={own.cert}\nssl.key.location={own.key}")
+
+    report = check(bridge.bootstrap, f"--command-config={file}")
+    assert report.status == 0 and RETRY in report.text
+
+
+@RELEASE
 def test_retries_are_left_out_without_a_verified_certificate(deploy: Deploy, tmp_path: Path) -> None:
     bridge, file = deploy("0.12", **files_of(Authority(tmp_path, "unknown").issue())), tmp_path / "client.conf"
     file.write_text("security.protocol=SSL\nenable.ssl.certificate.verification=false")
