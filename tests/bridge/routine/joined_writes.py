@@ -30,7 +30,7 @@ class JoinedWrites:
     """`joined` and `refused` count by producer id. Any thread may call."""
 
     def __init__(self):
-        self.lock, self.flows = threading.Lock(), threading.Event()
+        self.lock, self.flows, self.holds = threading.Lock(), threading.Event(), threading.Event()
         self.joined, self.refused = collections.Counter(), collections.Counter()
         self.stored = set()  # the batches of joined writes
         self.flows.set()
@@ -50,7 +50,8 @@ class JoinedWrites:
             elif is_refused and self.stored.intersection(batches):
                 self.refused[producer] += 1
 
-        if is_joined:
+        if is_joined and not self.flows.is_set():
+            self.holds.set()
             self.flows.wait()
 
     def count(self):
@@ -64,9 +65,10 @@ class JoinedWrites:
     @contextlib.contextmanager
     def held(self):
         """The block begins when Iggy has stored a joined write, whose reply waits for the block's end."""
+        self.holds.clear()
         self.flows.clear()
         try:
-            self.wait()
+            assert self.holds.wait(PATIENCE), "no write is joined"
             yield
         finally:
             self.flows.set()
