@@ -89,10 +89,10 @@ def test_retries_of_joined_batches_get_their_offsets_behind_much_data_and_a_kill
     with started() as gateways:
         gateways.proxy.confirms_parts, polls = confirms_parts, gateways.proxy.polls
         numbers = write_until_joined(gateways)
-        assert gateways.proxy.polls == polls
+        assert gateways.proxy.polls == polls + 1, "only the permission is checked"
 
         assert [results(gateways, [number])[0] for number in numbers] == stored(numbers)
-        assert gateways.proxy.polls > polls
+        assert gateways.proxy.polls > polls + 1
 
         megabytes = 2 if confirms_parts else 48
         with connect(gateways[1]) as conn:

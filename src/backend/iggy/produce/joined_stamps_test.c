@@ -204,6 +204,26 @@ TEST(a_joined_batch_that_iggy_lacks_is_not_acknowledged) {
     rig_close(&rig);
 }
 
+TEST(a_failed_read_lets_the_client_repeat_a_joined_batch) {
+    leave_join_in_doubt(FAKE_UNCERTAIN);
+    fake_refuse_part(&rig.server, "t", 0, IGGY_ERR_TIERED_READ_FAILED);
+    retry(1, ST_UNAVAILABLE);
+
+    fake_refuse_part(&rig.server, "t", 0, 0);
+    retry(1, ST_OK);
+    rig_close(&rig);
+}
+
+TEST(nothing_is_joined_without_a_successful_poll) {
+    const uint32_t codes[] = {IGGY_ERR_UNAUTHORIZED, IGGY_ERR_NOT_CONNECTED};
+    for (size_t i = 0; i < COUNT_OF(codes); i++) {
+        open_with_topic();
+        fake_refuse_part(&rig.server, "t", 0, codes[i]);
+        CHECK_EQ(store_four(0), 4);
+        rig_close(&rig);
+    }
+}
+
 TEST(nothing_is_joined_after_a_denied_poll_and_the_next_search_begins_again) {
     leave_join_in_doubt(FAKE_UNCERTAIN);
     fake_refuse_part(&rig.server, "t", 0, IGGY_ERR_UNAUTHORIZED);

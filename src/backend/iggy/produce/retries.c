@@ -7,6 +7,8 @@
  *                   ^                  +-> lane_wait -> [tail_read_start]
  *                   '----------------------- lane_on_waited <-'
  */
+#include <sys/param.h>
+
 #include "backend/coordination.h"
 #include "backend/iggy/metadata/ends.h"
 #include "backend/iggy/produce/lanes.h"
@@ -19,6 +21,9 @@
 
 /* Of the write before a joined one. It must stay well within the reach of a search. */
 #define CONTINUED_AGE_US ((int64_t)60 * 1000000)
+
+/* Of the poll that has shown whether the gateway may search the partition. */
+#define PERMISSION_AGE_US ((int64_t)300 * 1000000)
 
 static void lane_on_waited(struct op *op);
 
@@ -137,37 +142,44 @@ bool retries_allow_joined_stamps(struct bridge *b) {
     return b->settings.join_idempotent_batches && !live.has_one_without_joins && !live.is_cut_off;
 }
 
-static bool continues_confirmed_write(const struct producer_part *part) {
-    const struct conversion *c = part->conversion;
-    struct seen_producers *s = seen_of(part->lane);
+/* With the lock. Sets goes_alone unless others may join the first part. ATTEMPT_READ_END: ask again. */
+static enum attempt_verdict stamped_part_prepare(struct lane *lane, const struct seen_row *row) {
+    const struct producer_part *part = lane_first(lane);
+    struct conversion *c = part->conversion;
+    const int64_t now_us = c->attempt.now_us;
+    const bool continues = uuid_equal(&row->topic_id, &part->metadata->facts.id) &&
+                           now_us - row->stored_us < CONTINUED_AGE_US &&
+                           sequence_plus(row->producer.last_sequence, 1) == c->attempt.sequence;
 
-    pthread_mutex_lock(&s->lock);
-    const struct seen_row *partition = seen_find(s, (struct seen_key){part->lane->partition_key, 0});
-    const struct seen_row *row = seen_find(s, (struct seen_key){part->lane->partition_key, c->producer_key});
-    const bool continues = row && uuid_equal(&row->topic_id, &part->metadata->facts.id) &&
-                           clock_us() - row->stored_us < CONTINUED_AGE_US &&
-                           sequence_plus(row->producer.last_sequence, 1) == c->attempt.sequence &&
-                           !(partition && partition->is_denied);
-    pthread_mutex_unlock(&s->lock);
-    return continues;
+    const bool has_polled = lane->row->tail.end_us > MAX(now_us - PERMISSION_AGE_US, 0);
+    const bool may_check = !lane->row->is_reading && now_us >= lane->row->next_check_us;
+    if (continues && !has_polled && may_check && lane_after(lane, &part->link))
+        return ATTEMPT_READ_END;
+
+    c->goes_alone = !continues || !has_polled || lane->row->is_denied;
+    return ATTEMPT_WRITE;
 }
 
 /* Iggy judges the batch. Only after its refusal can the log tell a retry from a gap. */
 static enum attempt_verdict stamped_part_begin(struct producer_part *part) {
     struct lane *lane = part->lane;
     struct conversion *c = part->conversion;
+    const bool is_refused = c->attempt.refused_us > 0;
     assert(c->producer_key != 0);
-    if (c->attempt.refused_us == 0) {
-        c->goes_alone = c->goes_alone || !retries_allow_joined_stamps(lane->producer->loop->bridge) ||
-                        !continues_confirmed_write(part);
+    c->goes_alone |= !retries_allow_joined_stamps(lane->producer->loop->bridge);
+    if (c->goes_alone && !is_refused)
         return ATTEMPT_WRITE;
-    }
 
+    enum attempt_verdict verdict = is_refused ? ATTEMPT_REFUSED : ATTEMPT_WRITE;
     attempt_set_term(&c->attempt, lane);
     pthread_mutex_lock(&seen_of(lane)->lock);
     struct seen_row *row = lane_has_row(lane) ? row_of(lane, c->producer_key) : NULL;
-    const enum attempt_verdict verdict =
-        row ? last_batches_explain(&row->last, &lane->row->tail, &c->attempt) : ATTEMPT_REFUSED;
+    if (!row)
+        c->goes_alone = true;
+    else if (is_refused)
+        verdict = last_batches_explain(&row->last, &lane->row->tail, &c->attempt);
+    else
+        verdict = stamped_part_prepare(lane, row);
 
     if (verdict > ATTEMPT_WAIT)
         lane_wait(lane, row, &c->attempt, verdict);
@@ -331,8 +343,13 @@ static void lane_on_waited(struct op *op) {
     /* The part that has waited may have timed out. */
     struct producer_part *part = lane_first(lane);
     const bool has_failed = op->status == ST_UNAVAILABLE || op->status == ST_LOGIN_REFUSED;
-    if (has_failed && part && part->conversion && part->conversion->attempt.term != 0)
-        part_end(part, op->status);
+    struct conversion *c = has_failed && part ? part->conversion : NULL;
+    if (c && c->attempt.term != 0) {
+        if (c->with_producer && c->attempt.refused_us == 0)
+            c->goes_alone = true; /* only a join needs the poll */
+        else
+            part_end(part, op->status);
+    }
     lane->is_busy = false;
     lane_run(lane);
 }

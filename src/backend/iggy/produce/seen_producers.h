@@ -45,6 +45,7 @@ struct seen_row {
             struct partition_tail tail;
             struct link waits;
             int64_t message_bytes; /* page_message_bytes of the last page that was read; 0: none */
+            int64_t next_check_us; /* no poll checks the permission earlier, because one has failed */
             int32_t lookups_count; /* of writes without a result */
             bool is_reading;
             bool is_denied;    /* the last poll of a read */

@@ -21,6 +21,9 @@
 #define LINGERS_PER_ROUND_TRIP 2
 #define DEADLINE_ROUND_TRIPS   8 /* a batch with less time than this does not linger */
 
+/* With more lanes in a session, a write mostly waits for the other writes, and lingering saves no send. */
+#define SLOW_WRITE_LANES_MAX 16
+
 static int64_t round_trip_us(const struct lane *lane) {
     const struct bridge_loop *l = lane->producer->loop;
     return MAX(iggy_cluster_round_trip_us(l->bridge->settings.cluster), l->producers->round_trip_us_min);
@@ -52,17 +55,21 @@ static void linger_on_time(struct timer *t) {
 void window_expect(struct lane *lane) {
     struct loop *loop = lane->producer->loop->loop;
     struct lane_linger *g = &lane->linger;
-    const int64_t write_ms = MIN((clock_us() - lane->request.began_us) / 1000, WRITE_MS_MAX);
+    const int64_t write_ms_max = lane->producer->lanes_count <= SLOW_WRITE_LANES_MAX ? WRITE_MS_MAX : 0;
+    const int64_t write_ms = MIN((clock_us() - lane->request.began_us) / 1000, write_ms_max);
     const int64_t trip_ms = g->trip_ms = MAX(round_trip_us(lane) / 1000, write_ms);
     assert(lane->is_busy && g->expected_count == 0);
 
     if (trip_ms < ROUND_TRIP_MS_MIN || !lane->producer->writer)
         return;
 
+    /* A stamp covers only one producer. */
+    const struct producer_part *first = lane_first(lane);
     int32_t count = 0;
-    for (const struct producer_part *part = lane_first(lane); part && count < JOINED_BATCHES_MAX;
+    for (const struct producer_part *part = first; part && count < JOINED_BATCHES_MAX;
          part = lane_after(lane, &part->link))
-        count++;
+        count +=
+            !first->conversion->batch.producer.present || part->call->producer_id == first->call->producer_id;
 
     if (count > 1 && !timer_set(loop_timers(loop), &g->timer, linger_on_time, loop_now_ms(loop) + trip_ms))
         g->expected_count = count;
