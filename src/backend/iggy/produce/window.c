@@ -21,8 +21,9 @@
 #define LINGERS_PER_ROUND_TRIP 2
 #define DEADLINE_ROUND_TRIPS   8 /* a batch with less time than this does not linger */
 
-/* With more lanes in a session, a write mostly waits for the other writes, and lingering saves no send. */
-#define SLOW_WRITE_LANES_MAX 16
+/* With many partitions, a write mostly waits for the other writes. Lingering then pays only for a distant Iggy. */
+#define FEW_PARTITIONS_MAX 16
+#define DISTANT_MS_MIN     4
 
 static int64_t round_trip_us(const struct lane *lane) {
     const struct bridge_loop *l = lane->producer->loop;
@@ -55,12 +56,13 @@ static void linger_on_time(struct timer *t) {
 void window_expect(struct lane *lane) {
     struct loop *loop = lane->producer->loop->loop;
     struct lane_linger *g = &lane->linger;
-    const int64_t write_ms_max = lane->producer->lanes_count <= SLOW_WRITE_LANES_MAX ? WRITE_MS_MAX : 0;
-    const int64_t write_ms = MIN((clock_us() - lane->request.began_us) / 1000, write_ms_max);
+    const bool has_few =
+        MAX((int64_t)lane->metadata->partitions_count, lane->producer->lanes_count) <= FEW_PARTITIONS_MAX;
+    const int64_t write_ms = has_few ? MIN((clock_us() - lane->request.began_us) / 1000, WRITE_MS_MAX) : 0;
     const int64_t trip_ms = g->trip_ms = MAX(round_trip_us(lane) / 1000, write_ms);
     assert(lane->is_busy && g->expected_count == 0);
 
-    if (trip_ms < ROUND_TRIP_MS_MIN || !lane->producer->writer)
+    if (trip_ms < (has_few ? ROUND_TRIP_MS_MIN : DISTANT_MS_MIN) || !lane->producer->writer)
         return;
 
     /* A stamp covers only one producer. */
