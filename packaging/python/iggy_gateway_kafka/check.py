@@ -490,7 +490,10 @@ class Check:
         # The gateway joins batches into one write only behind a confirmed batch of their producer.
         together = requests[1:-1]
         offsets = store(requests[:1]) + store(together)
-        for (code, offset), first in zip(send(together), offsets[1:], strict=True):
+
+        # Retries that are sent together can form the same write again, which Iggy recognizes by itself.
+        results = send(together) + [send([body])[0] for body in together]
+        for (code, offset), first in zip(results, offsets[1:] * 2, strict=True):
             if code or offset != first:
                 return f"it got {kafka.KafkaError(code).name() if code else offset} instead of the offset {first}"
 
