@@ -133,7 +133,7 @@ enum iggy_changes_start {
 enum iggy_changes_status {
     IGGY_CHANGES_OK = 0,
     IGGY_CHANGES_BEHIND = 1,  /* this node does not know yet what the cursor names */
-    IGGY_CHANGES_EXPIRED = 2, /* the cursor is older than what is kept */
+    IGGY_CHANGES_EXPIRED = 2, /* the cursor is before the last five batches */
     IGGY_CHANGES_RESET = 3,   /* the cursor is of another list */
 };
 

@@ -48,7 +48,7 @@ TEST(batches_in_a_row_are_new_and_the_same_again_is_not) {
     CHECK_EQ(offset, 700);
     CHECK_EQ(ten(&ps, from(1, 0, 30), &offset), ST_EXISTS);
     CHECK_EQ(offset, 300);
-    CHECK_EQ(ten(&ps, from(1, 0, 20), &offset), ST_BAD_SEQUENCE); /* older than what is kept */
+    CHECK_EQ(ten(&ps, from(1, 0, 20), &offset), ST_BAD_SEQUENCE); /* before the last five batches */
     CHECK_EQ(ten(&ps, from(1, 0, 65), &offset), ST_BAD_SEQUENCE); /* parts of two kept batches */
     CHECK_EQ(ten(&ps, from(1, 0, 80), &offset), ST_OK);
     producer_states_release(&ps);

@@ -19,7 +19,7 @@ struct container {
     bool is_translated[CONFIG_COUNT]; /* the user has not set this variable */
 
     /* From directory_find. */
-    struct image_directory directory; /* of the log; its path is "" if there is none */
+    struct image_directory directory; /* of the log; its path is "" for a gateway */
     bool is_elsewhere;                /* than IGGY_KAFKA_DATA_DIR says */
     bool has_own_volume;              /* the user has mounted /data */
     struct image_directory volume;    /* for Kafka's data; the log's, or the first; path NULL: none */
@@ -47,7 +47,7 @@ const char *container_get(const struct container *c, const char *name);
 /* The value without the blanks and quotes around it. "": the variable is empty, or not set. */
 const char *container_value(struct container *c, const char *name);
 
-/* The value as a whole number. 0: it is none. */
+/* The value as a whole number. 0 also for any other text. */
 int64_t container_number(struct container *c, const char *name);
 
 /* value NULL: removes the variable. */

@@ -118,7 +118,7 @@ static bool listener_has(const struct config *config, const struct config_listen
     }
 }
 
-/* The listener with this name needs the protection. If there is none, each could take its place, so all do. */
+/* The listener with this name needs the protection. If no listener has the name, all listeners need it. */
 static void demand(struct protection_source *s, const char *name, enum kafka_protection p) {
     const struct config *config = s->config;
     const struct config_listener *named = config_find_listener((struct config *)config, str_of(name));

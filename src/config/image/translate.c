@@ -134,7 +134,7 @@ static void spell_property(const struct broker_property *p, char out[CONFIG_NAME
         *out = (char)(*out == '.' ? '_' : toupper((unsigned char)*out));
 }
 
-/* Our value for Kafka's variable `name`. "": there is none. */
+/* Our value for Kafka's variable `name`. "": the variable is empty, or not translated. */
 static const char *translated_value(struct container *c, const struct broker_property *p, const char *name) {
     const char *value = container_value(c, name), *unit = "";
     const int64_t number = container_number(c, name);
