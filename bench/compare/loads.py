@@ -226,7 +226,8 @@ class Loads:
         place = [job.subject.bootstrap, *job.topics, shape.partitions]
 
         with contextlib.ExitStack() as stack:
-            client = processes.spawn(stack, self.readers_program, *place, job.row.readers, shape.size, job.seconds)
+            client = processes.spawn(stack, self.readers_program, *place, job.row.readers, shape.size, job.seconds,
+                                     shape.stored)
             if (line := processes.read_line(client)) != "ready":
                 raise RuntimeError(f"a client has printed: {line}")
 

@@ -16,6 +16,9 @@ from . import HOME, ROOT
 SOURCES = Path(__file__).resolve().parent
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
+KAFKA_CLASSES = f"{HOME}/kafka/libs/*"
+JAVA_LOGGING = ("-Dkll=OFF", f"-Dlog4j2.configurationFile={ROOT}/tests/peers/kafka/log4j2.properties")
+
 
 def compile_c(name: str, folder: Path, sources: Path = SOURCES) -> Path:
     """NAME.c of the sources, as a program in the folder."""
@@ -28,8 +31,7 @@ def compile_c(name: str, folder: Path, sources: Path = SOURCES) -> Path:
 
 def java_command(source: Path, *options: str) -> list[object]:
     """For a program with Kafka's clients."""
-    logging = ["-Dkll=OFF", f"-Dlog4j2.configurationFile={ROOT}/tests/peers/kafka/log4j2.properties"]
-    return ["java", "-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", *options, *logging, "-cp", f"{HOME}/kafka/libs/*", source]
+    return ["java", "-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", *options, *JAVA_LOGGING, "-cp", KAFKA_CLASSES, source]
 
 
 def spawn(stack: contextlib.ExitStack, *command: object, new_session: bool = False) -> subprocess.Popen[str]:

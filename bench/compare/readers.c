@@ -1,7 +1,7 @@
 /*
- * Many readers of the newest records, with the default settings of librdkafka.
+ * Many readers of the newest records or of a backlog, with the default settings of librdkafka.
  *
- *   readers BOOTSTRAP TOPIC PARTITIONS READERS VALUE_BYTES SECONDS
+ *   readers BOOTSTRAP TOPIC PARTITIONS READERS VALUE_BYTES SECONDS BACKLOG
  *
  * One producer writes to the partitions in turn, as fast as the slowest reader allows. Each reader is a
  * client with a thread of its own, and reads all partitions. Each partition must have one record or more.
@@ -9,6 +9,9 @@
  * Prints "ready" when each reader has the last record of each partition, and starts after a line of input. At
  * the end it prints the records that all readers have received together, and the seconds. An error of a
  * client ends the program with status 1.
+ *
+ * A BACKLOG above 0 is the number of records in each partition. Then nothing is written: the readers begin at
+ * offset 0, are ready after their first records, and the run ends early when all have read the backlog.
  */
 #include "wire.h"
 
@@ -33,11 +36,12 @@ struct load {
     const char *bootstrap, *topic;
     int partitions_count, readers_count;
     size_t value_bytes;
+    int64_t backlog_count; /* records in each partition */
 };
 
 struct follower {
     const struct load *load;
-    _Atomic int64_t records_count; /* of the producer's records; negative until the reader is ready */
+    _Atomic int64_t records_count; /* negative until the reader is ready */
 };
 
 static rd_kafka_t *client_new(const struct load *l, rd_kafka_type_t type) {
@@ -57,8 +61,9 @@ static void *follower_run(void *argument) {
     rd_kafka_t *client = client_new(f->load, RD_KAFKA_CONSUMER);
     rd_kafka_topic_t *topic = rd_kafka_topic_new(client, f->load->topic, NULL);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(client);
+    const int64_t offset = f->load->backlog_count ? 0 : RD_KAFKA_OFFSET_TAIL(1);
     for (int partition = 0; partition < f->load->partitions_count; partition++)
-        if (rd_kafka_consume_start_queue(topic, partition, RD_KAFKA_OFFSET_TAIL(1), queue))
+        if (rd_kafka_consume_start_queue(topic, partition, offset, queue))
             errx(1, "a reader does not start: %s", rd_kafka_err2str(rd_kafka_last_error()));
 
     for (;;) {
@@ -81,6 +86,13 @@ static int64_t slowest_count(const struct load *l, const struct follower *follow
         least = count < least ? count : least;
     }
     return least;
+}
+
+static int64_t total_count(const struct load *l, const struct follower *followers) {
+    int64_t total = 0;
+    for (int i = 0; i < l->readers_count; i++)
+        total += followers[i].records_count;
+    return total;
 }
 
 static void followers_start(const struct load *l, struct follower *followers) {
@@ -117,12 +129,24 @@ static int64_t produce_until(const struct load *l, const struct follower *follow
     return sent_count;
 }
 
-int main(int count, char **words) {
-    if (count != 7)
-        errx(2, "usage: readers BOOTSTRAP TOPIC PARTITIONS READERS VALUE_BYTES SECONDS");
+/* Returns the records_count of a reader that has the whole backlog. */
+static int64_t drain_until(const struct load *l, const struct follower *followers, double end) {
+    const int64_t whole_count = (l->backlog_count - 1) * l->partitions_count;
+    while (now() < end && slowest_count(l, followers) < whole_count)
+        usleep(TAKE_WAIT_MS * 1000);
+    return whole_count;
+}
 
-    const struct load l = {words[1], words[2], (int)argument_number(words[3]), (int)argument_number(words[4]),
-                           (size_t)argument_number(words[5])};
+int main(int count, char **words) {
+    if (count != 8)
+        errx(2, "usage: readers BOOTSTRAP TOPIC PARTITIONS READERS VALUE_BYTES SECONDS BACKLOG");
+
+    const struct load l = {words[1],
+                           words[2],
+                           (int)argument_number(words[3]),
+                           (int)argument_number(words[4]),
+                           (size_t)argument_number(words[5]),
+                           (int64_t)argument_number(words[7])};
     const double length = argument_number(words[6]);
     if (l.partitions_count < 1 || l.readers_count < 1 || l.readers_count > READERS_MAX)
         errx(2, "PARTITIONS or READERS is out of range");
@@ -140,10 +164,11 @@ int main(int count, char **words) {
     getchar();
 
     const double start = now();
-    const int64_t sent_count = produce_until(&l, followers, producer, topic, start + length);
-    int64_t received_count = 0;
-    for (int i = 0; i < l.readers_count; i++)
-        received_count += followers[i].records_count;
+    const int64_t early_count = total_count(&l, followers);
+    const int64_t sent_count = l.backlog_count
+                                   ? drain_until(&l, followers, start + length)
+                                   : produce_until(&l, followers, producer, topic, start + length);
+    const int64_t received_count = total_count(&l, followers) - early_count;
     assert(received_count <= sent_count * l.readers_count);
 
     printf("records=%lld seconds=%.6f\n", (long long)received_count, now() - start);

@@ -42,13 +42,19 @@ def about_text(about: dict[str, str], legend: str) -> str:
     return "".join(f"{key + ':':9}{value}\n" for key, value in about.items()) + f"\n{legend}\n"
 
 
+def cpu_remark(result: Result, server: str, peer: str) -> str:
+    spread = result.ratio(server, peer, cpu=True)
+    return f", CPU {spread}" if spread else ""
+
+
 def server_line(result: Result, server: str) -> str:
     cpu_us = statistics.median(run.cpu_us for run in result.runs_of(server))
     speed, cpu = str(result.ratio(server, "kafka") or ""), median_of(result.ratio(server, "kafka", cpu=True))
     cpu_text, mb = f"{cpu_us:.3f}" if cpu_us else "", result.memory_mb(server)
     costs = f"{cpu_text:>9} {cpu:>8} {mb:6.0f}" if mb else ""
 
-    others = [f"  {spread} of {peer}" for peer in OTHER_PEERS.get(server, ()) if (spread := result.ratio(server, peer))]
+    others = [f"  {spread} of {peer}{cpu_remark(result, server, peer)}"
+              for peer in OTHER_PEERS.get(server, ()) if (spread := result.ratio(server, peer))]
     return f"  {server:18} {figure(result, server):>11}  {speed:20} {costs}{''.join(others)}".rstrip()
 
 

@@ -76,6 +76,11 @@ def newest(count: int, *goals: Goal) -> Row:
     return Row(title, "readers", Shape(6, size=1024), PLAIN, goals, readers=count, length=max(1.5, count / 16))
 
 
+def backlog(count: int) -> Row:
+    title = f"librdkafka backlog, {count} consumer{'s' * (count > 1)}"
+    return Row(title, "readers", Shape(12, 16, 1024, backlog=5000), PLAIN, (at_least(1, "old-log"),), readers=count, length=2)
+
+
 def bytes_at_most(ratio: float, base: str) -> Goal:
     return Goal("bridge", Cap("iggy_excess", ratio, f"times {base}"))
 
@@ -109,6 +114,8 @@ ROWS = (
     consume(SMALL_BACKLOG),
     consume(LARGE_BACKLOG),
     Row(f"TLS, consume, {describe(LARGE)}", "consume", LARGE_BACKLOG, PLAIN, (at_least(1.1),), tls=True),
+    backlog(1),
+    backlog(10),
     newest(1),
     newest(10, at_least(1.1), at_least(0.85, server="bridge")),
     newest(50),

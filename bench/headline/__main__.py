@@ -3,6 +3,7 @@
 import argparse
 import os
 import sys
+from dataclasses import replace
 
 from compare.command import Call, Views, main
 from compare.method import in_turn
@@ -18,6 +19,7 @@ from .sites import Sites
 
 # Seconds of a run, seconds of the warm-up, and the number of services.
 FULL, QUICK = (60, 30, 500), (2, 2, 50)
+QUICK_RECORDS_MAX = 20_000  # of a row with a fixed size
 VIEWS = Views(report.LEGEND, report.row_text, report.markdown, report.chart)
 
 
@@ -43,6 +45,8 @@ def measure(options: argparse.Namespace) -> Results:
 
     rows = [row for row in ROWS if selects(options.only, row.title) and set(row.servers) & set(options.servers)]
     names = [name for name in options.servers if any(name in row.servers for row in rows)]
+    if options.quick:
+        rows = [replace(row, records=min(row.records, QUICK_RECORDS_MAX)) for row in rows]
 
     rounds = f"{repeats}, with runs of {seconds:g} s"
     if first_services := next((row for row in rows if row.has_services), None):
@@ -55,7 +59,8 @@ def measure(options: argparse.Namespace) -> Results:
 
         loads = Loads(stack, Sites(stack, call.folder, options.old, seconds), services_count)
         has_kafka = any(name.startswith("kafka") for name in names)
-        rehearsed = [row for row in rows if row.has_perf_test or (row.load == "one_record" and has_kafka)]
+        rehearsed = [row for row in rows
+                     if (row.has_perf_test and not row.is_first_run) or (row.load == "one_record" and has_kafka)]
 
         if any(row.load not in ("start", "compressed", "one_record") and not (row.has_services or row.has_perf_test)
                for row in rows):

@@ -40,6 +40,6 @@ class Costs:
             raise RuntimeError("the records have gone around the link")
 
         more = (more or {}) | {f"{key} CPU": spent[key] / records * 1e6 for key in ("clients", "relay") if key in spent}
-        if spent.get(disk):
+        if self.before.get(disk):  # 0 if Linux has no counters for this disk
             more[f"disk bytes {disk}"] = spent[disk] / records / self.value_bytes
         return replace(run, more=more)

@@ -5,7 +5,7 @@ import functools
 import itertools
 import math
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -17,8 +17,8 @@ from compare.results import Run
 from compare.rows import Shape
 
 from .costs import Costs, Figures
-from .jvm import Jvm
-from .perf_test import PerfTest
+from .jvm import Jvm, script_command
+from .perf_test import PerfTest, first_run
 from .rows import BULK, DURABLE, LATENCY, MEDIAN_MS_MAX, P50, RECORDS_IN_MB, SERVICES, SLOW_SYNC_MS, VALUE_BYTES, Row
 from .services import Services
 from .sites import Site, Sites
@@ -151,7 +151,7 @@ class Load:
 
     def write(self) -> Run:
         with self.flow(self.new_topic(), has_consumer=False):
-            return self.window("acknowledged", LEAD_IN)
+            return self.window("acknowledged", LEAD_IN, "written")
 
     def compressed(self) -> Run:
         topic = self.new_topic()
@@ -165,6 +165,11 @@ class Loads:
     def __init__(self, stack: contextlib.ExitStack, sites: Sites, services_count: int) -> None:
         self.stack, self.sites, self.services_count = stack, sites, services_count
         self.services_program = processes.compile_c("services", sites.folder, Path(__file__).parent)
+        self.first_reads: dict[str, list[Run]] = defaultdict(list)  # by server, in the order of the rounds
+
+    @functools.cached_property
+    def script_command(self) -> list[object]:
+        return script_command("Tools", self.sites.folder)
 
     @functools.cached_property
     def jvm(self) -> Jvm:
@@ -207,9 +212,32 @@ class Loads:
             raise RuntimeError("the server has answered without a slow sync")
         return meter.finish(found["ms"], found["records"])
 
+    def first_write(self, row: Row, name: str) -> Run:
+        """Also measures the read, which would otherwise need the same write again."""
+        command = self.script_command
+        with self.sites.open(name, row) as site:
+            write, read = first_run(command, site, row)
+
+        self.first_reads[name].append(read)
+        return write
+
+    def first_read(self, row: Row, name: str) -> Run:
+        if not self.first_reads[name]:
+            self.first_write(row, name)
+        return self.first_reads[name].pop(0)
+
+    def small_producer(self, stack: contextlib.ExitStack, site: Site, row: Row, seconds: float) -> Run:
+        """The p99 of the time until the acknowledgement, while the row's tool runs in another JVM."""
+        load = Load(stack, self.jvm, site, replace(row, partitions=1), seconds)
+        with load.flow(load.new_topic(), has_consumer=False) as delays:
+            run = getattr(self.perf_test, row.load)(stack, site, row, seconds, lambda: self.jvm.ask("begin"))
+
+        more = {P50: delays["acknowledgement_p50"], "tool's MB/s": run.value}
+        return replace(run, value=delays["acknowledgement_p99"], more=more, kept_up=more[P50] <= MEDIAN_MS_MAX)
+
     def run(self, row: Row, name: str, seconds: float) -> Run:
-        if row.load == "start":
-            return self.start(row, name)
+        if row.load == "start" or row.is_first_run:
+            return getattr(self, row.load)(row, name)
         if row.has_services:
             with self.services(row, name, seconds) as services:
                 return getattr(services, row.load)()
@@ -217,6 +245,8 @@ class Loads:
         with self.sites.open(name, row) as site, contextlib.ExitStack() as stack:
             if row.load == "one_record":
                 return self.one_record(stack, site, row, seconds)
+            if row.has_small_producer:
+                return self.small_producer(stack, site, row, seconds)
             if row.has_perf_test:
                 return getattr(self.perf_test, row.load)(stack, site, row, seconds)
             return getattr(Load(stack, self.jvm, site, row, seconds), row.load)()
@@ -237,7 +267,7 @@ class Loads:
                 break
 
             name = next(name for name in row.servers if name in names)
-            self.run(replace(row, has_slow_disk=False), name, min(run_seconds, WARM_UP_RUN_SECONDS))
+            self.run(replace(row, has_slow_disk=False, records=0), name, min(run_seconds, WARM_UP_RUN_SECONDS))
 
     def warm_up_kafka_with_services(self, seconds: float) -> None:
         """Kafka's JVM compiles the code for groups and for many connections."""

@@ -4,12 +4,12 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from compare.chart import SERIES, Bars, picture
-from compare.report import about_list, outcome_lines, size_table, table
+from compare.report import about_list, cpu_remark, outcome_lines, size_table, table
 from compare.results import Result, Results, Spread
 from compare.rows import START
 
-from .rows import (COLD, DURABLE, FAR_READ, FAR_WRITE, LIGHT_LATENCY, PERF_READ, PERF_WRITE, ROWS, SERVICES,
-                   SUSTAINED, SYNCED_SERVICES, SYNCING, Row)
+from .rows import (COLD, DURABLE, FAR_READ, FAR_WRITE, FIRST_READ, FIRST_WRITE, LIGHT_LATENCY, PERF_LONG, PERF_READ,
+                   PERF_WRITE, PERF_ZSTD, ROWS, SERVICES, SUSTAINED, SYNCED_SERVICES, SYNCING, Row)
 
 LEGEND = """\
 A ratio above 1 is better, also for times and bytes. CPU is in microseconds for each record.
@@ -37,7 +37,11 @@ class Line:
 
 
 CHART = (
+    Line(FIRST_WRITE, "kafka", "kafka-producer-perf-test, first run", "Only the embedded log syncs"),
+    Line(FIRST_READ, "kafka", "kafka-consumer-perf-test, first run", "From the page cache"),
     Line(PERF_WRITE, "kafka", "kafka-producer-perf-test, 12 partitions", "Only the embedded log syncs"),
+    Line(PERF_LONG, "kafka", "The same, 3 GB", "Only the embedded log syncs"),
+    Line(PERF_ZSTD, "kafka", "kafka-producer-perf-test, JSON with zstd", "Only the embedded log syncs"),
     Line(PERF_READ, "kafka", "kafka-consumer-perf-test, 12 partitions", "From the page cache"),
     Line(SUSTAINED, "kafka", "Sustained with a consumer, acks=1", "No side syncs"),
     Line(DURABLE, "kafka-sync", "The same, acks=all, Kafka with flush.messages=1", "Both sides sync"),
@@ -116,7 +120,8 @@ def row_text(result: Result) -> str:
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
 
     aligned = ["  " + "  ".join(map(str.ljust, line, widths)).rstrip() for line in lines]
-    to_old = [f"  {name} to old-{name}: {spread}" for name in SERIES if (spread := result.ratio(name, f"old-{name}"))]
+    to_old = [f"  {name} to old-{name}: {spread}{cpu_remark(result, name, f'old-{name}')}"
+              for name in SERIES if (spread := result.ratio(name, f"old-{name}"))]
     return "\n".join([result.title, *aligned, *to_old, *outcome_lines(result)]) + "\n"
 
 

@@ -29,7 +29,7 @@ PROMPT = ("acks=1", "linger.ms=1")
 @dataclass(frozen=True)
 class Row:
     title: str
-    load: str  # a method of loads.Load, services.Services or perf_test.PerfTest, or "start" or "one_record"
+    load: str  # a method of loads.Load, loads.Loads, services.Services or perf_test.PerfTest
     servers: tuple[str, ...]
     goals: tuple[Goal, ...] = ()
     unit: str = RATE
@@ -38,13 +38,22 @@ class Row:
     mb_per_second: int = 0  # of a producer with a fixed rate
     round_trip_ms: int = 0  # between the gateway and Iggy, or in front of Kafka
     segments_kept: int = 0  # by retention, in each partition; 0: all
-    codec: str = ""  # of the topic and the producer
+    codec: str = ""  # of the producer; except with Kafka's tools, also of the topic
+    records: int = 0  # that Kafka's tool writes; 0: the length of a run decides
     has_slow_disk: bool = False
     is_simulated: bool = False  # our listener stands in for Iggy 0.10, even with IGGY_SERVER
 
     @property
     def has_perf_test(self) -> bool:
-        return self.load in ("perf_write", "perf_read")
+        return self.load in ("perf_write", "perf_read") or self.is_first_run
+
+    @property
+    def is_first_run(self) -> bool:
+        return self.load in ("first_write", "first_read")
+
+    @property
+    def has_small_producer(self) -> bool:
+        return self.has_perf_test and self.mb_per_second > 0
 
     @property
     def has_services(self) -> bool:
@@ -70,8 +79,21 @@ def perf_title(kind: str, partitions: int) -> str:
     return f"perf-test, {kind}, {partitions} partition{'s' * (partitions > 1)}"
 
 
+def to_old_log(rate: float, cpu: float) -> tuple[Goal, ...]:
+    return at_least(rate, "old-log"), Goal("log", Bound("old-log", cpu, cpu=True))
+
+
+def first_run(kind: str) -> Row:
+    return Row(f"perf-test, first run, {kind}", f"first_{kind}", ALL, (at_least(1.3),), partitions=12, records=1_000_000)
+
+
+def small_producer(neighbour: str, row: Row) -> Row:
+    return replace(row, title=f"small producer beside {neighbour}", servers=LOGS, goals=(at_least(1, "old-log"),),
+                   unit="p99 ms", producer=PROMPT, mb_per_second=1)
+
+
 def perf_test(partitions: int, bridge_write: float, bridge_read: float, slow_to_old: float,
-              write_to_old: float = 1) -> tuple[Row, ...]:
+              write_to_old: float = 1, read_to_old: float = 1.2) -> tuple[Row, ...]:
     """The ratios are the goals that depend on the number of partitions."""
 
     def row(kind: str, load: str, servers: tuple[str, ...], *goals: Goal, has_slow_disk: bool = False) -> Row:
@@ -82,7 +104,7 @@ def perf_test(partitions: int, bridge_write: float, bridge_read: float, slow_to_
             at_least(write_to_old, "old-bridge", "bridge")),
         row("slow disk", "perf_write", SLOW_WRITERS, at_least(slow_to_old, "old-log"), has_slow_disk=True),
         row("read", "perf_read", ALL, at_least(1.1), at_least(bridge_read, server="bridge"),
-            Goal("bridge", Bound("old-bridge", 0.85, cpu=True))),
+            Goal("bridge", Bound("old-bridge", 0.85, cpu=True)), *to_old_log(read_to_old, cpu=1)),
     )
 
 
@@ -124,14 +146,23 @@ FAR_SERVICES = services("services, 20 ms away", ("kafka", *BRIDGES), Goal("bridg
 SYNCED_SERVICES = services("services with syncs", SYNCING)
 HIGHEST_RATE = Row("services, highest rate", "highest_rate", ("kafka-sync", *ALL, "bridge-sync"), unit="records/s")
 
-# The goals against old-log are for release 0.5.0, and those against old-bridge for 0.6.0.
+# The goals against an old program are for release 0.6.0, but for 0.5.0 in the rows "slow disk".
 PERF_WRITE, PERF_SLOW_DISK, PERF_READ = perf_test(12, bridge_write=0.9, bridge_read=0.6, slow_to_old=1.8)
+PERF_LONG = Row("perf-test, write of 3 GB", "perf_write", ALL, (at_least(1),), partitions=12, records=3_000_000)
+PERF_ZSTD = Row("perf-test, write with zstd", "perf_write", ALL, to_old_log(1.15, cpu=0.85), partitions=12, codec="zstd")
+FIRST_WRITE, FIRST_READ = first_run("write"), first_run("read")
 PERF_TESTS = (
+    FIRST_WRITE,
+    FIRST_READ,
     *perf_test(1, bridge_write=1.2, bridge_read=1, slow_to_old=1.8),
     PERF_WRITE,
     PERF_SLOW_DISK,
     PERF_READ,
-    *perf_test(100, bridge_write=0.8, bridge_read=0.6, slow_to_old=1.3, write_to_old=1.15),
+    *perf_test(100, bridge_write=0.8, bridge_read=0.6, slow_to_old=1.3, write_to_old=1.15, read_to_old=1.05),
+    PERF_ZSTD,
+    PERF_LONG,
+    small_producer("a backlog reader", PERF_READ),
+    small_producer("a zstd producer", PERF_ZSTD),
     *simulated(1, slow_to_old=2.8, far_to_old=2.5),
     *simulated(12, slow_to_old=2, far_to_old=1.5),
 )

@@ -1,4 +1,4 @@
-"""The servers of a run. Kafka stays for all runs, so that its code stays compiled. All others are new in each run."""
+"""The servers of a run. Except in a first run, Kafka stays, so that its code stays compiled. All others are always new."""
 
 import contextlib
 import functools
@@ -96,9 +96,16 @@ class Sites:
                           is_persisted=name == "bridge-sync" or row.has_slow_disk,
                           wrapper=self.slow_disk if row.has_slow_disk else (), is_simulated=row.is_simulated)
 
+    def new_kafka(self, servers: Servers) -> Site:
+        folder, port = servers.subfolder("kafka"), free_ports()
+        kafka = Subject("kafka", port, start_kafka(servers.stack, folder, port).pid)
+        return Site(kafka, kafka, folder / "data")
+
     def ours(self, servers: Servers, name: str, row: Row) -> Site:
         # As in Kafka's settings. The consumer's rate leaves out this wait.
         settings = {"GROUP_INITIAL_REBALANCE_DELAY_MS": "0"} if row.has_perf_test else {}
+        if row.has_small_producer:
+            settings["THREADS"] = "1"  # otherwise the two clients would share an event loop only in some runs
 
         if name.endswith("log"):
             assert not row.round_trip_ms
@@ -121,7 +128,7 @@ class Sites:
         if row.segments_kept:
             settings["segment.bytes"] = str(self.segment_bytes)
             settings["retention.bytes"] = str(row.segments_kept * self.segment_bytes)
-        if row.codec:
+        if row.codec and not row.has_perf_test:
             settings["compression.type"] = row.codec
         return settings
 
@@ -129,7 +136,9 @@ class Sites:
     def open(self, name: str, row: Row) -> Iterator[Site]:
         """The topics that `near` creates have the row's settings."""
         with contextlib.ExitStack() as stack:
-            if name.startswith("kafka"):
+            if name.startswith("kafka") and row.is_first_run:
+                site = self.new_kafka(stack.enter_context(self.new_servers(name, row)))
+            elif name.startswith("kafka"):
                 site = self.kafka[row.round_trip_ms]
             else:
                 site = self.ours(stack.enter_context(self.new_servers(name, row)), name, row)
