@@ -25,6 +25,7 @@ struct loop {
     struct link later;  /* struct op to run after a poll */
     struct timers *timers;
     struct op stop;
+    uint64_t polls_count;
     int index;
     bool started;
     pthread_t thread;
@@ -90,6 +91,7 @@ static void loop_on_before_poll(uv_prepare_t *handle) {
 
 static void loop_on_after_poll(uv_check_t *handle) {
     struct loop *loop = handle->data;
+    loop->polls_count++;
     loop_take_mail(loop, false);
     loop_run_all(loop);
 }
@@ -211,6 +213,10 @@ void loop_free(struct loop *loop) {
 
 int64_t loop_now_ms(const struct loop *loop) {
     return (int64_t)uv_now(&loop->uv);
+}
+
+uint64_t loop_polls_count(const struct loop *loop) {
+    return loop->polls_count;
 }
 
 struct loop *loop_current(void) {

@@ -27,6 +27,9 @@ void loop_free(struct loop *loop); /* after loop_stop, or never started; takes N
 /* Monotonic, updated once in each iteration. On the loop. */
 int64_t loop_now_ms(const struct loop *loop);
 
+/* How often the loop has polled its sockets. On the loop. */
+uint64_t loop_polls_count(const struct loop *loop);
+
 /* The loop of this thread; NULL: the thread has none. */
 struct loop *loop_current(void);
 

@@ -8,7 +8,8 @@
  * So batches are stored in the order of the calls, and one write serves all batches that have been queued.
  *
  * The job begins on the caller's loop, which saves two changes of thread. It moves to the work pool for a
- * batch that is large or compressed, for an append that needs more than one write, and while writes are slow.
+ * batch that is large before or after decompression, for an append that needs more than one write, and while
+ * writes are slow.
  * After some rounds a job gives its thread back, so that partitions share the pool.
  *
  * A slow disk must not block all threads that write records. A write that may have to read much first
@@ -23,17 +24,14 @@
 
 #include "backend/embedded/convert.h"
 #include "base/clock.h"
-#include "mapping/message_map.h"
 #include "net/loop.h"
 
 #define ROUND_BATCHES_MAX 256
 #define ROUND_BYTES_MAX   ((int64_t)8 << 20)
 #define ROUNDS_MAX        8
-#define REQUEST_CAPS      8 /* a request may decompress this many times the limit of a batch (D1-41) */
-/* Up to this size a batch is decompressed without a reservation: each thread of the pool has one batch at a time. */
-#define UNRESERVED_BYTES ((int64_t)4 << 20)
 
-#define LOOP_BYTES_MAX ((int64_t)512 << 10) /* that a loop checks and writes in one round */
+#define LOOP_BYTES_MAX            ((int64_t)512 << 10) /* that a loop checks and writes in one round */
+#define LOOP_COMPRESSED_BYTES_MAX (32 << 10)           /* of one batch; twice Java's batch.size */
 
 /* After a write of this duration, loops leave all writes to the pool for SLOW_PAUSES times as long. */
 #define SLOW_WRITE_US 10000
@@ -68,137 +66,6 @@ void append_item_done(struct append_item *item, enum status st) {
     if (atomic_fetch_sub(&call->items_left, 1) == 1)
         op_complete(&call->append->op, ST_OK); /* frees the items */
     topic_unref(topic);
-}
-
-/* ---- check a batch ---- */
-
-static uint8_t item_format(const struct append_item *item) {
-    return item->call->append->format == FORMAT_IGGY ? STORE_FORMAT_IGGY : STORE_FORMAT_KAFKA;
-}
-
-static bool is_over_budget(struct append_call *call, const struct embedded_settings *settings) {
-    return atomic_load(&call->used_bytes) > settings->batch_bytes_max * REQUEST_CAPS ||
-           atomic_load(&call->used_slots) > settings->slots_max * REQUEST_CAPS;
-}
-
-/* Set the timestamp of a good batch: the greatest of its records, or now (D1-12). */
-static enum status set_time(const struct partition_writer *w, struct append_item *item,
-                            const struct batch_report *report) {
-    item->max_timestamp = report->max_timestamp;
-    if (w->rules.append_time && report->batch.log_append_time) {
-        item->part->reason = "A producer can't say when its records are appended";
-        return ST_BAD_TIMESTAMP;
-    }
-    if (w->rules.append_time) {
-        item->max_timestamp = item->part->append_ms = clock_wall_ms();
-        batch_set_append_time(item->batch, item->size_bytes, item->max_timestamp);
-    } else if (report->max_timestamp != report->batch.max_timestamp) {
-        batch_set_max_timestamp(item->batch, item->size_bytes, report->max_timestamp);
-    }
-    return ST_OK;
-}
-
-/* Compress a good batch again if the topic has another codec (D1-16). */
-static enum status recode(const struct partition_writer *w, struct append_item *item,
-                          const struct batch_report *report) {
-    if (!w->rules.recodes || w->rules.codec == report->batch.codec)
-        return ST_OK;
-    enum status st = batch_recode(item->batch, report->body, w->rules.codec, &item->recoded);
-    if (!st && (int64_t)item->recoded.len > w->rules.message_bytes_max)
-        st = ST_TOO_BIG;
-    if (st == ST_TOO_BIG) {
-        item->part->reason = "In the compression of the topic the batch is larger than is allowed";
-        item->part->size_setting = "max.message.bytes";
-    }
-    if (st)
-        return st;
-    item->batch = item->recoded.ptr;
-    item->size_bytes = (int32_t)item->recoded.len;
-    return ST_OK;
-}
-
-/*
- * Call batch_check. The few batches that are larger than UNRESERVED_BYTES after decompression are checked a second time, with reserved memory that the
- * caller releases. ST_OVER_BUDGET: there is too little memory now.
- */
-static enum status check_with_budget(const struct embedded_settings *settings, struct bytes records,
-                                     struct batch_limits *limits, struct scratch *scratch,
-                                     struct batch_report *report, int64_t *reserved_out) {
-    const int64_t most = settings->batch_bytes_max;
-    const int64_t unreserved = most < UNRESERVED_BYTES ? most : UNRESERVED_BYTES;
-    *reserved_out = 0;
-    limits->bytes_max = records.len > unreserved ? records.len : unreserved;
-    enum status st = batch_check(records, limits, scratch, report);
-    if (st != ST_TOO_BIG || limits->bytes_max >= most)
-        return st;
-    if (!budget_grow(settings->budget, most)) {
-        report->reason = NULL;
-        return ST_OVER_BUDGET;
-    }
-    *reserved_out = limits->bytes_max = most;
-    return batch_check(records, limits, scratch, report);
-}
-
-/* Check a Kafka batch and the request's budget (D1-6..D1-12, D1-40, D1-41), and convert it to the form that is stored. */
-static enum status check_kafka(const struct partition_writer *w, struct append_item *item) {
-    struct append_call *call = item->call;
-    struct backend_append_part *part = item->part;
-    const struct embedded_settings *settings = &w->backend->settings;
-    if (is_over_budget(call, settings))
-        return ST_OVER_BUDGET;
-    if (part->records.len > w->rules.message_bytes_max) {
-        part->reason = "The batch is larger than max.message.bytes of the topic";
-        part->size_setting = "max.message.bytes";
-        return ST_TOO_BIG;
-    }
-    struct batch_limits limits = {
-        .slots_max = settings->slots_max,
-        .zstd_allowed = call->append->zstd_allowed,
-        .keys_required = w->rules.keys_required,
-    };
-    topic_rules_limit_times(&w->rules, clock_wall_ms(), &limits);
-    part->timestamp_min = limits.timestamp_min;
-    part->timestamp_max = limits.timestamp_max;
-
-    struct batch_report report;
-    struct scratch *scratch = scratch_of_thread();
-    int64_t reserved;
-    if (!scratch)
-        return ST_NO_MEMORY;
-    enum status st = check_with_budget(settings, part->records, &limits, scratch, &report, &reserved);
-    part->reason = report.reason;
-    atomic_fetch_add(&call->used_bytes, report.used_bytes);
-    atomic_fetch_add(&call->used_slots, report.used_slots);
-    if (!st && is_over_budget(call, settings))
-        st = ST_OVER_BUDGET;
-    if (!st) {
-        item->records_count = report.batch.last_offset_delta + 1;
-        item->size_bytes = report.batch.size_bytes;
-        st = set_time(w, item, &report);
-    }
-    if (!st)
-        st = recode(w, item, &report);
-    scratch_put_back(scratch);
-    if (reserved > 0)
-        budget_give(settings->budget, reserved);
-    item->was_read = report.framed && st != ST_BAD_CODEC && st != ST_TOO_BIG;
-    return st;
-}
-
-/* The caller has checked the Iggy batch already. */
-static enum status check_iggy(struct append_item *item) {
-    struct any_batch b;
-    struct message_map map = {0};
-    enum status st = any_batch_read(item->part->records, STORE_FORMAT_IGGY, &b);
-    if (st || b.size_bytes != item->part->records.len)
-        return ST_BAD_RECORD;
-    item->was_read = true;
-    item->records_count = b.numbered.count;
-    item->size_bytes = b.size_bytes;
-    item->append_us = b.iggy.base_timestamp_us = (uint64_t)clock_wall_us();
-    st = message_map_max_time(&map, &b.iggy, &item->max_timestamp);
-    message_map_release(&map);
-    return st;
 }
 
 /* ---- write ---- */
@@ -391,37 +258,49 @@ static void rules_refresh(struct partition_writer *w) {
     }
 }
 
-static void write_round(struct partition_writer *w, struct append_item **items, int32_t count) {
-    enum status opened = partition_open(w->partition, NULL);
-    for (int32_t checked; count > 0; items += checked, count -= checked) {
-        /* Batches that were compressed again are written before they use too much memory. */
-        size_t recoded_bytes = 0;
-        for (checked = 0; checked < count && recoded_bytes < ROUND_BYTES_MAX; checked++) {
-            struct append_item *item = items[checked];
-            item->batch = (uint8_t *)(uintptr_t)item->part->records.ptr;
-            item->part->status = opened                                          ? opened
-                                 : clock_ms() >= item->call->append->deadline_ms ? ST_TIMED_OUT /* D1-3 */
-                                 : item_format(item) == STORE_FORMAT_IGGY        ? check_iggy(item)
-                                                                                 : check_kafka(w, item);
-            item->is_good = item->part->status == ST_OK;
-            recoded_bytes += item->recoded.room;
-        }
-        const enum status written = write_items(w, items, checked), st = opened ? opened : written;
-        if (st && st != ST_NOT_FOUND) {
-            report_failure(w->write_topic, w->partition, "append failed", st);
-            counter_add_shared(&w->backend->failed_appends, 1);
-            atomic_store(&w->failure_ms, clock_ms());
-        }
-        atomic_store(&w->failure, st);
-        if (!st)
-            watchers_wake(w, false);
-        if (!st && w->rules.compacts)
-            cleaner_wake(&w->backend->cleaner, w->write_topic, w->partition);
-        if (st == ST_NO_SPACE)
-            atomic_store(&w->backend->disk_was_full, true);
-        items_written(w, items, checked, st);
+/* Check the items for one write, and return their number. Only on a loop can it be 0. */
+static int32_t check_items(struct partition_writer *w, struct append_item **items, int32_t count,
+                           enum status opened) {
+    int32_t checked = 0;
+
+    /* Batches that were compressed again are written before they use too much memory. */
+    for (size_t recoded_bytes = 0; checked < count && recoded_bytes < ROUND_BYTES_MAX; checked++) {
+        struct append_item *item = items[checked];
+        item->batch = (uint8_t *)(uintptr_t)item->part->records.ptr;
+        const enum status st = opened ? opened : append_item_check(w, item);
+        if (st == ST_AGAIN && loop_current())
+            break;
+
+        item->part->status = st;
+        item->is_good = st == ST_OK;
+        recoded_bytes += item->recoded.room;
     }
+    return checked;
+}
+
+/* One write. Returns how many of the first items it has handled. */
+static int32_t write_some(struct partition_writer *w, struct append_item **items, int32_t count) {
+    const enum status opened = partition_open(w->partition, NULL);
+    const int32_t checked = check_items(w, items, count, opened);
+    if (checked == 0)
+        return 0;
+
+    const enum status written = write_items(w, items, checked), st = opened ? opened : written;
+    if (st && st != ST_NOT_FOUND) {
+        report_failure(w->write_topic, w->partition, "append failed", st);
+        counter_add_shared(&w->backend->failed_appends, 1);
+        atomic_store(&w->failure_ms, clock_ms());
+    }
+    atomic_store(&w->failure, st);
+    if (!st)
+        watchers_wake(w, false);
+    if (!st && w->rules.compacts)
+        cleaner_wake(&w->backend->cleaner, w->write_topic, w->partition);
+    if (st == ST_NO_SPACE)
+        atomic_store(&w->backend->disk_was_full, true);
+    items_written(w, items, checked, st);
     writer_write_back(w);
+    return checked;
 }
 
 /*
@@ -457,7 +336,8 @@ void writer_write_run(struct work *work) {
         if (count <= 0)
             return;
         rules_refresh(w);
-        write_round(w, items, count);
+        for (int32_t done = 0; done < count;)
+            done += write_some(w, items + done, count - done);
     }
     work_submit(WORK_RECORDS, &w->write_work, writer_write_run);
 }
@@ -467,8 +347,13 @@ void writer_write_run(struct work *work) {
 /* Whether the check of an item takes little time, and needs nothing from the disk. */
 static bool is_cheap(const struct partition_writer *w, const struct append_item *item) {
     struct any_batch b;
-    return any_batch_read(item->part->records, item_format(item), &b) == ST_OK &&
-           (!b.is_kafka || b.kafka.codec == CODEC_NONE) && (!b.is_numbered || w->holds_producers);
+    if (any_batch_read(item->part->records, item_format(item), &b) || (b.is_numbered && !w->holds_producers))
+        return false;
+    if (!b.is_kafka)
+        return true;
+
+    const bool is_recoded = w->rules.recodes && w->rules.codec != b.kafka.codec;
+    return !is_recoded && (b.kafka.codec == CODEC_NONE || b.size_bytes <= LOOP_COMPRESSED_BYTES_MAX);
 }
 
 /* Take the queued items that a loop may write, and reserve the partition for them. 0: there are none. */
@@ -494,12 +379,20 @@ static int32_t take_cheap(struct partition_writer *w, struct append_item **items
     return count;
 }
 
-/* One round, unless the disk is slow. False: nothing was written. */
+/* Return taken items to the head of the queue. */
+static void put_back(struct partition_writer *w, struct append_item **items, int32_t count) {
+    pthread_mutex_lock(&w->lock);
+    struct link *first = w->queue.next;
+    for (int32_t i = 0; i < count; i++)
+        list_push_tail(first, &items[i]->link);
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* One round, unless the disk is slow. False: the pool must write the next item. */
 static bool write_cheap(struct partition_writer *w) {
     struct append_item *items[ROUND_BATCHES_MAX];
     rules_refresh(w);
-    if (clock_us() < atomic_load(&w->backend->slow_until_us) ||
-        (w->rules.recodes && w->rules.codec != CODEC_NONE))
+    if (clock_us() < atomic_load(&w->backend->slow_until_us))
         return false;
 
     w->holds_producers =
@@ -509,15 +402,19 @@ static bool write_cheap(struct partition_writer *w) {
         producers_unlock(w);
         return false;
     }
-    write_round(w, items, count);
+
+    const int32_t done = write_some(w, items, count);
+    producers_unlock(w);
     partition_unreserve(w->partition);
-    return true;
+    if (done < count)
+        put_back(w, items + done, count - done);
+    return done == count;
 }
 
 static void write_on_loop(struct op *op) {
     struct partition_writer *w = container_of(op, struct partition_writer, write_op);
     struct topic *topic = w->write_topic;
-    const bool has_written = write_cheap(w);
+    const bool may_stay = write_cheap(w);
 
     pthread_mutex_lock(&w->lock);
     const bool has_more = w->is_writing = !list_empty(&w->queue);
@@ -525,7 +422,7 @@ static void write_on_loop(struct op *op) {
 
     if (!has_more)
         topic_unref(topic); /* may free the writer */
-    else if (has_written)
+    else if (may_stay)
         loop_post_later(&w->write_op);
     else
         work_submit(WORK_RECORDS, &w->write_work, writer_write_run);

@@ -1,4 +1,4 @@
-/* What append.c and sync.c share: an append on its way through the jobs of its partitions. Any thread. */
+/* An append on its way through the jobs of its partitions. Any thread. */
 #ifndef BACKEND_EMBEDDED_APPEND_H
 #define BACKEND_EMBEDDED_APPEND_H
 
@@ -29,6 +29,16 @@ struct append_call {
     _Atomic int64_t used_bytes, used_slots; /* after decompression (D1-41) */
     struct append_item items[];
 };
+
+static inline uint8_t item_format(const struct append_item *item) {
+    return item->call->append->format == FORMAT_IGGY ? STORE_FORMAT_IGGY : STORE_FORMAT_KAFKA;
+}
+
+/*
+ * From the write job: check the item's batch, and set the fields that its write needs. Statuses as
+ * backend_append. ST_AGAIN, only on a loop: nothing has changed, and the work pool must check the item.
+ */
+enum status append_item_check(const struct partition_writer *w, struct append_item *item) MUST_USE;
 
 /* Set the result of an item, which is in no list. The last item of a call completes the call. */
 void append_item_done(struct append_item *item, enum status st);

@@ -10,6 +10,7 @@
 #include "backend/embedded/embedded.h"
 #include "backend/embedded/gathering.h"
 #include "backend/embedded/producers.h"
+#include "backend/embedded/read_ahead.h"
 #include "backend/embedded/refused_batches.h"
 #include "backend/embedded/shared_pages.h"
 #include "backend/embedded/uptime.h"
@@ -56,6 +57,7 @@ struct journal_jobs {
     struct link queue;    /* partition_writer.sync_work.link */
     bool is_writing;      /* the job is queued or runs */
     struct work write_work, checkpoint_work;
+    struct op submit_op; /* submits write_work from a loop */
     struct gathering gathering;
     _Atomic bool is_checkpointing; /* the same for the other job */
     enum status checkpoint_status; /* of the last one; only that job uses this */
@@ -103,6 +105,7 @@ struct embedded {
     _Atomic int32_t syncing_count; /* partitions with a sync job */
     struct refused_batches refused;
     struct shared_pages pages;
+    struct read_ahead ahead;
     int64_t expired_producers_count; /* since the last mem_trim; only upkeep uses this */
     _Atomic int64_t slow_until_us;   /* monotonic; until then no loop writes records */
     struct offset_changes offset_changes;

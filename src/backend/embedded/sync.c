@@ -10,6 +10,7 @@
  */
 #include "backend/embedded/append.h"
 #include "base/clock.h"
+#include "net/loop.h"
 #include "store/store_journal.h"
 
 /*
@@ -66,6 +67,10 @@ static bool is_bulk(const struct partition_writer *w) {
     return partition_undurable_bytes(w->partition) > (count > 1 ? several_bytes : BULK_BYTES_ALONE);
 }
 
+static void journal_submit(struct op *op) {
+    work_submit(WORK_JOURNAL, &container_of(op, struct journal_jobs, submit_op)->write_work, journal_run);
+}
+
 /* The job continues in the journal's queue, or else on a thread of its own. */
 static void sync_submit(struct partition_writer *w) {
     struct embedded *b = w->backend;
@@ -82,8 +87,13 @@ static void sync_submit(struct partition_writer *w) {
     jobs->is_writing = true;
     pthread_mutex_unlock(&jobs->lock);
 
-    if (is_first)
+    /* A loop first writes the other partitions of the request, so that all share one block. */
+    if (is_first && loop_current()) {
+        op_init(&jobs->submit_op, loop_current(), journal_submit);
+        loop_at_end(loop_current(), &jobs->submit_op);
+    } else if (is_first) {
         work_submit(WORK_JOURNAL, &jobs->write_work, journal_run);
+    }
 }
 
 /* Move written items to `unsynced`. True: the partition had no job, and the caller must submit it. */

@@ -179,7 +179,7 @@ def test_the_work_pool_wakes_its_threads_without_its_lock(counted):
     with connect(counted.server) as conn:
         before = len(counted.calls("signal")), len(counted.calls("locked-signal"))
         for _ in range(20):
-            store(conn, batch_of(100, codec="gzip"), acks=1)
+            store(conn, batch_of(40 * KIB, codec="gzip"), acks=1)  # too large for a loop
 
         assert len(counted.calls("signal")) > before[0]
         assert len(counted.calls("locked-signal")) == before[1]
