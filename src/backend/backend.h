@@ -249,6 +249,8 @@ struct backend_read {
     bool comes_back;
     bool is_immediate;   /* the client does not wait, and takes an empty result for the end */
     uint64_t connection; /* as in backend_append */
+    /* For backend_read_release: the part with which the next read will probably begin. NULL: unknown. */
+    const struct backend_read_part *next_part;
     void *backend_state;
 };
 

@@ -56,3 +56,14 @@ void fetch_turn_end(struct fetch_turn *turn, const struct backend_read *read, in
     next.is_fixed = turn->is_fixed && next.backlogs > 1;
     *turn = next;
 }
+
+const struct backend_read_part *fetch_turn_next(const struct fetch_turn *turn,
+                                                const struct backend_read *read, int32_t first) {
+    if (turn->is_owed)
+        return &read->parts[(turn->place + read->parts_count - first) % read->parts_count];
+
+    for (int32_t i = 0; read->bytes > 0 && i < read->parts_count; i++)
+        if (!read->parts[i].status && read->parts[i].bytes > 0)
+            return &read->parts[i];
+    return NULL;
+}

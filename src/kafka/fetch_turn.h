@@ -28,4 +28,8 @@ int32_t fetch_turn_shares(const struct fetch_turn *turn);
 /* Notes a finished read, whose parts were rotated by `first`. asked_bytes: the request's max_bytes. */
 void fetch_turn_end(struct fetch_turn *turn, const struct backend_read *read, int32_t first,
                     int64_t asked_bytes);
+
+/* After fetch_turn_end: the part that is owed its turn, or else the first with records. NULL: none. */
+const struct backend_read_part *fetch_turn_next(const struct fetch_turn *turn,
+                                                const struct backend_read *read, int32_t first);
 #endif

@@ -10,10 +10,10 @@
 #include "store/partition.h"
 #include "store/scan.h"
 
-#define SMALL_BATCH_BYTES 4096          /* smaller payloads are moved behind the previous one */
-#define BUFFER_BYTES_MIN  (16 * 1024)   /* so that a small limit has room for the headers of tiny batches */
-#define NOWAIT_BYTES_MAX  (1088 * 1024) /* on a loop: 1 MiB of payloads, which takes about 120 us */
-#define AHEAD_SHARE       16            /* a read grows by at least 1/16, so small batches share calls */
+#define SMALL_BATCH_BYTES 4096        /* smaller payloads are moved behind the previous one */
+#define BUFFER_BYTES_MIN  (16 * 1024) /* so that a small limit has room for the headers of tiny batches */
+#define STEP_BYTES        ((int64_t)128 << 10) /* on a loop: verified while in the processor's cache */
+#define AHEAD_SHARE       16 /* a read grows by at least 1/16, so small batches share calls */
 
 /* Where to begin: at a batch that is not after the wanted offset. */
 struct log_position {
@@ -267,7 +267,7 @@ static struct read_plan plan_read(struct partition *p, const struct read_progres
                                   const struct read_query *q) {
     const struct log_position *at = &w->at;
     const int64_t skipped_bytes_max = at->offset != q->offset ? INDEX_INTERVAL_BYTES : 0;
-    const int64_t allowed_bytes = q->wait ? INT64_MAX : NOWAIT_BYTES_MAX;
+    const int64_t allowed_bytes = q->wait ? INT64_MAX : STORE_NOWAIT_BYTES_MAX;
     const int64_t fitting_bytes = least(q->bytes_max + BATCH_HEADER_BYTES, allowed_bytes);
     const int64_t payloads_bytes = most(q->bytes_max, BUFFER_BYTES_MIN) + skipped_bytes_max;
     const int64_t headers_bytes = payloads_bytes / 64 + BATCH_HEADER_BYTES;
@@ -303,8 +303,9 @@ static enum status read_planned(struct store_read *r, struct read_progress *w, c
     const int fd = w->at.segment->fd;
     const int64_t begin = w->at.position;
     for (int64_t filled = 0;;) {
+        const int64_t end_max = q->wait ? plan.bytes_max : least(plan.bytes_max, filled + STEP_BYTES);
         const int64_t end =
-            least(most(plan.sure_bytes + BATCH_HEADER_BYTES, filled + filled / AHEAD_SHARE), plan.bytes_max);
+            least(most(plan.sure_bytes + BATCH_HEADER_BYTES, filled + filled / AHEAD_SHARE), end_max);
         assert(end > filled);
         size_t got = 0;
         const size_t want = (size_t)(end - filled);
@@ -317,10 +318,11 @@ static enum status read_planned(struct store_read *r, struct read_progress *w, c
 
         const int64_t passed = w->at.position - begin;
         const enum status st = take_batches(r, w, q, r->memory + passed, filled - passed);
-        plan.sure_bytes = w->at.position - begin + w->need_bytes;
+        const int64_t needed_bytes = w->at.position - begin + w->need_bytes;
+        plan.sure_bytes = most(plan.sure_bytes, needed_bytes);
         if (st || read)
             return st ? st : read;
-        if (w->bad || w->is_full || w->is_short || plan.sure_bytes > plan.bytes_max)
+        if (w->bad || w->is_full || w->is_short || needed_bytes > plan.bytes_max)
             return ST_OK;
     }
 }
@@ -345,7 +347,7 @@ static enum status read_batches(struct partition *p, struct read_progress *w, co
 
         const bool is_damaged = w->bad || meets_bad_sector ||
                                 w->need_bytes > atomic_load(&w->at.segment->size_bytes) - w->at.position;
-        if (!q->wait && (round > 0 || is_damaged || w->is_short || w->need_bytes > NOWAIT_BYTES_MAX))
+        if (!q->wait && (round > 0 || is_damaged || w->is_short || w->need_bytes > STORE_NOWAIT_BYTES_MAX))
             return ST_AGAIN;
         if (is_damaged) {
             st = pass_damage(p, w, q->offset);
@@ -428,6 +430,10 @@ int64_t partition_active_start(struct partition *p) {
     const int64_t start = count > 0 ? p->segments[count - 1]->base_offset : atomic_load(&p->end);
     pthread_mutex_unlock(&p->lock);
     return start;
+}
+
+uint32_t partition_merges_count(const struct partition *p) {
+    return atomic_load(&p->merges_count);
 }
 
 enum status partition_read_stored(struct partition *p, int64_t offset, int64_t bytes_max,

@@ -398,6 +398,9 @@ struct store_read {
     int64_t next_offset; /* after the last batch */
 };
 
+/* The memory of a read without `wait`: 1 MiB of payloads, which takes about 120 us. */
+#define STORE_NOWAIT_BYTES_MAX ((int64_t)1088 << 10)
+
 /*
  * Read whole batches, beginning with the one that contains offset.
  *
@@ -428,6 +431,9 @@ int64_t partition_bytes_after(struct partition *p, int64_t offset);
 
 /* The first offset of the active segment. Compaction changes no batch from there on. Allowed on a loop. */
 int64_t partition_active_start(struct partition *p);
+
+/* Changes whenever compaction replaces batches. Allowed on a loop. */
+uint32_t partition_merges_count(const struct partition *p);
 
 /*
  * Find the first batch that ends after `from` and after the start, and whose greatest timestamp is at least timestamp_ms. INT64_MAX: the first one with the

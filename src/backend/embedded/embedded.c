@@ -111,23 +111,28 @@ static void backgrounds_init(struct embedded *b) {
         .backend = b, .kind = WORK_COMPACTION, .run = cleaner_run, .period_ms = CLEANER_PERIOD_MS};
 }
 
-enum status embedded_new(const struct embedded_settings *settings, struct backend **out,
-                         struct store_error *error) {
-    struct embedded *b = mem_take_zeroed(1, sizeof *b);
-    enum status st = ST_NO_MEMORY;
-    if (!b)
-        goto fail;
+static void embedded_init(struct embedded *b, const struct embedded_settings *settings) {
     b->base.ops = &embedded_ops;
     offset_changes_init(&b->offset_changes, clock_ms, clock_wall_ms());
     pthread_mutex_init(&b->stored_groups.saving, NULL);
     journal_jobs_init(&b->journal);
     refused_batches_init(&b->refused);
     shared_pages_init(&b->pages);
+    read_ahead_init(&b->ahead, settings->budget, settings->home);
     configured_groups_init(&b->configured_groups);
     defaults_init(&b->defaults);
     b->settings = *settings;
     backgrounds_init(b);
     cleaner_init(&b->cleaner);
+}
+
+enum status embedded_new(const struct embedded_settings *settings, struct backend **out,
+                         struct store_error *error) {
+    struct embedded *b = mem_take_zeroed(1, sizeof *b);
+    enum status st = ST_NO_MEMORY;
+    if (!b)
+        goto fail;
+    embedded_init(b, settings);
     const struct store_settings store = {
         .data_dir = settings->data_dir,
         .segment_bytes = settings->segment_bytes,
@@ -248,6 +253,7 @@ static void upkeep_run(struct embedded *b) {
     report_pause(b);
 
     shared_pages_trim(&b->pages);
+    read_ahead_trim(&b->ahead);
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
     store_upkeep(b->store);
@@ -334,6 +340,7 @@ void embedded_free(struct backend *backend) {
         return;
     struct embedded *b = embedded_of(backend);
     cleaner_release(&b->cleaner);
+    read_ahead_release(&b->ahead);
     store_close(b->store);
     journal_jobs_release(&b->journal);
     refused_batches_release(&b->refused);

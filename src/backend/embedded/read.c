@@ -1,7 +1,7 @@
 /*
  * Reads. The parts are read one after the other on the caller's loop, as long as the data is in the page cache and already in the format that the
  * client wants. The first part that would block, and all after it, are read in the work pool. Connections that read the same newest
- * records share them (shared_pages.h).
+ * records share them (shared_pages.h), and a backlog is read ahead (read_ahead.h).
  *
  * In the pool, a read moves on to the next kind of work only when a part needs that (enum read_stage). So readers
  * of the page cache do not queue behind readers of the disk.
@@ -13,6 +13,8 @@
 #define LOOP_BYTES_MAX ((int64_t)1 << 20) /* that a loop copies and checks for one request */
 /* After this many partitions whose next batch did not fit, the response counts as full. */
 #define MISSES_MAX 4
+/* A smaller read takes too little time to be worth doing ahead. */
+#define AHEAD_BYTES_MIN ((int64_t)128 << 10)
 
 /* Where a part is read, and its records. */
 struct read_source {
@@ -198,6 +200,10 @@ static enum status part_read(struct read_state *state, struct backend_read_part 
             return ST_AGAIN;
 
         room = room > 0 ? room : 0;
+        if (r->bytes == 0 && s->data.runs_count == 0)
+            read_ahead_take(&state->backend->ahead,
+                            (struct predicted_read){r->connection, s->partition, part->offset, room},
+                            &s->data);
         st = part_borrow(state, part, s, room, end, wait) ? ST_OK : part_fill(state, part, s, room, wait);
         if (st)
             return st;
@@ -279,11 +285,38 @@ void embedded_read(struct backend *backend, struct backend_read *r) {
     read_run(&state->work);
 }
 
+/* The topic of the client's next read, held. NULL: that read is unknown, small, or better shared. */
+static struct topic *read_predict(const struct read_state *state, struct predicted_read *out) {
+    const struct backend_read *r = state->call;
+    const struct backend_read_part *part = r->next_part;
+    if (!part || r->bytes < AHEAD_BYTES_MIN)
+        return NULL;
+
+    assert(part >= r->parts && part < r->parts + r->parts_count && !part->status);
+    const struct read_source *s = &state->sources[part - r->parts];
+    *out = (struct predicted_read){
+        .connection = r->connection,
+        .partition = s->partition,
+        .offset = part->bytes > 0 ? s->data.next_offset : part->offset,
+        .bytes_max = part->bytes_max < r->bytes_max ? part->bytes_max : r->bytes_max,
+    };
+
+    /* Converted or borrowed records need not end where s->data ends. */
+    if (out->bytes_max < AHEAD_BYTES_MIN || (part->bytes > 0 && !s->records))
+        return NULL;
+    if (shared_pages_apply(&writer_of(s->partition)->pages, s->partition, r->connection, out->offset) &&
+        partition_bytes_after(s->partition, out->offset) <= SHARED_PAGES_BYTES_MAX)
+        return NULL;
+    return topic_ref(s->topic);
+}
+
 void embedded_read_release(struct backend *backend, struct backend_read *r) {
-    (void)backend;
     struct read_state *state = r->backend_state;
     if (!state)
         return;
+
+    struct predicted_read next;
+    struct topic *next_topic = read_predict(state, &next);
     for (int32_t i = 0; i < r->parts_count; i++) {
         if (r->parts[i].bytes > 0) { /* the client got them; otherwise read_drop_records was called */
             topic_add_read(state->sources[i].topic, r->parts[i].bytes);
@@ -294,6 +327,11 @@ void embedded_read_release(struct backend *backend, struct backend_read *r) {
     }
     mem_free(state);
     r->backend_state = NULL;
+
+    /* Last, so that it reuses the memory of the response, which is still in the processor's cache. */
+    if (next_topic)
+        read_ahead_predict(&embedded_of(backend)->ahead, next_topic, next);
+    topic_unref(next_topic);
 }
 
 void read_drop_records(struct backend_read *r) {

@@ -203,16 +203,23 @@ static enum status loan_read(struct page_loan *loan, const struct shared_page_qu
     return ST_OK;
 }
 
+/* A single reader adds no pages: it would only move its records out of the processor's caches. */
+static bool has_other_reader(struct partition_pages *pages, uint64_t connection) {
+    const uint64_t last_reader = atomic_load(&pages->last_reader);
+    return last_reader != 0 && last_reader != connection;
+}
+
+bool shared_pages_apply(struct partition_pages *pages, struct partition *p, uint64_t connection,
+                        int64_t offset) {
+    return (has_other_reader(pages, connection) || atomic_load(&pages->count) > 0) &&
+           offset >= partition_active_start(p);
+}
+
 struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct shared_page_query *request,
                                       struct store_read *data_out) {
     assert(request->offset < request->end && data_out->runs_count == 0);
 
-    /* A single reader adds no pages: it would only move its records out of the processor's caches. */
-    const uint64_t last_reader = atomic_load(&request->pages->last_reader);
-    const bool has_company = last_reader != 0 && last_reader != request->connection;
-    if (!has_company && atomic_load(&request->pages->count) == 0)
-        return NULL;
-    if (request->offset < partition_active_start(request->partition))
+    if (!shared_pages_apply(request->pages, request->partition, request->connection, request->offset))
         return NULL;
 
     struct page_loan *loan = mem_take(sizeof *loan);
@@ -225,7 +232,7 @@ struct page_loan *shared_pages_borrow(struct shared_pages *home, const struct sh
         has_room = loan_take(loan, request, page);
 
     enum status st = ST_OK;
-    if (has_room && (has_company || loan->pages_count > 0) &&
+    if (has_room && (has_other_reader(request->pages, request->connection) || loan->pages_count > 0) &&
         partition_bytes_after(request->partition, loan->next_offset) <= SHARED_PAGES_BYTES_MAX)
         st = loan_read(loan, request, data_out);
 

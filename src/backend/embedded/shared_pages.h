@@ -72,6 +72,10 @@ void shared_pages_trim(struct shared_pages *home);
 void partition_pages_init(struct partition_pages *pages);
 void partition_pages_release(struct partition_pages *pages);
 
+/* Whether the offset is in the active segment of a partition that has pages or another reader. */
+bool shared_pages_apply(struct partition_pages *pages, struct partition *p, uint64_t connection,
+                        int64_t offset);
+
 /*
  * Borrow the batches from the pages, and read at most one new page. The loan is valid until
  * page_loan_free, and the partition must be held until then.

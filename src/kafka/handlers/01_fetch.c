@@ -191,6 +191,7 @@ static void fetch_on_read(struct op *op) {
     bool is_enough = found_bytes >= fetch_in(r)->min_bytes || (f->is_woken && found_bytes > 0);
     if (is_urgent || is_enough || f->answer_now || request_must_end(r)) {
         fetch_turn_end(request_fetch_turn(r), &f->read, f->first_part, fetch_in(r)->max_bytes);
+        f->read.next_part = fetch_turn_next(request_fetch_turn(r), &f->read, f->first_part);
         const int64_t now_us = clock_us();
         fetch_window_end(request_fetch_window(r), found_bytes, backend_distance(r->kafka->settings.backend),
                          now_us);
