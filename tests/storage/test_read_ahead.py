@@ -6,7 +6,7 @@ import os
 import pytest
 
 from tests.storage.durability.load import PATIENCE_S
-from tests.storage.durability.test_wasted_work import KIB, MIB, batch_of, io_count, store
+from tests.storage.durability.test_wasted_work import KIB, MIB, PARTITIONS, batch_of, consume, io_count, store
 from tests.storage.errors.steered import SteeredServer
 from tests.support.kwire import Conn, fetch, perr, pparts
 from tests.support.wait import wait_until
@@ -60,6 +60,17 @@ def begin_backlog(server, partitions=1):
 def test_the_partition_whose_turn_is_next_is_read_ahead(server):
     fill(server, partitions=3)
     begin_backlog(server, partitions=3)
+
+
+def test_librdkafka_makes_the_log_read_little_more_than_its_backlog(server):
+    server.create("t", PARTITIONS, segment_bytes=4 * MIB)  # sealed segments have no shared pages
+    data, count = batch_of(100 * KIB), 200
+    for _ in range(count):
+        store(server.conn, data, acks=1)
+
+    before = io_count(server, "rchar")
+    consume(server, PARTITIONS * count, {})
+    assert 1 <= (io_count(server, "rchar") - before) / (PARTITIONS * count * len(data)) <= 1.1
 
 
 def test_a_seek_and_removed_records_get_the_same_answers_as_without_read_ahead(server):

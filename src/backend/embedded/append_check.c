@@ -11,7 +11,7 @@
 
 /* The bytes that a loop decompresses: of one batch, and between two polls of its sockets. */
 #define LOOP_BATCH_BYTES_MAX ((int64_t)256 << 10)
-#define LOOP_POLL_BYTES_MAX  ((int64_t)1 << 20)
+#define LOOP_POLL_BYTES_MAX  ((int64_t)256 << 10) /* the last batch can exceed it */
 
 static _Thread_local struct {
     uint64_t polls_count;
@@ -92,7 +92,7 @@ static enum status check_on_loop(struct bytes records, struct batch_limits *limi
         decompressed.polls_count = polls_count;
         decompressed.bytes = 0;
     }
-    if (decompressed.bytes + LOOP_BATCH_BYTES_MAX > LOOP_POLL_BYTES_MAX)
+    if (decompressed.bytes >= LOOP_POLL_BYTES_MAX)
         return ST_AGAIN;
 
     limits->bytes_max = LOOP_BATCH_BYTES_MAX;
@@ -137,8 +137,10 @@ static enum status check_kafka(const struct partition_writer *w, struct append_i
     enum status st = loop_current() && is_compressed(part->records)
                          ? check_on_loop(part->records, &limits, scratch, &report)
                          : check_with_budget(settings, part->records, &limits, scratch, &report, &reserved);
-    if (st == ST_AGAIN)
+    if (st == ST_AGAIN) {
+        scratch_put_back(scratch);
         return st;
+    }
 
     part->reason = report.reason;
     atomic_fetch_add(&call->used_bytes, report.used_bytes);

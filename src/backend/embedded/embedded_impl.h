@@ -53,11 +53,12 @@ struct offset_changes {
 
 /* The partitions that wait for the journal, and its two jobs (sync.c). */
 struct journal_jobs {
-    pthread_mutex_t lock; /* for the next two; never held over I/O */
-    struct link queue;    /* partition_writer.sync_work.link */
-    bool is_writing;      /* the job is queued or runs */
+    pthread_mutex_t lock;   /* for the next three; never held over I/O */
+    struct loop *submitter; /* runs submit_op at the end of its iteration; NULL: none */
+    struct link queue;      /* partition_writer.sync_work.link */
+    bool is_writing;        /* the job is queued or runs */
     struct work write_work, checkpoint_work;
-    struct op submit_op; /* submits write_work from a loop */
+    struct op submit_op;
     struct gathering gathering;
     _Atomic bool is_checkpointing; /* the same for the other job */
     enum status checkpoint_status; /* of the last one; only that job uses this */

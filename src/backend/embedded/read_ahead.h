@@ -3,7 +3,7 @@
  * the first partition of the next one.
  *
  * Each large response leaves a prediction of the next read. Records are read only if the connection has
- * followed its last prediction soon, so a consumer that seeks or is slow costs no extra reads.
+ * followed its last prediction soon, so a consumer that begins to seek or slows down wastes one read.
  *
  * All functions are allowed on any thread, and none waits for the disk. A failure only means that the next
  * Fetch reads the records itself, and reports the error.

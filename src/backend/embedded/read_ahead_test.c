@@ -25,7 +25,6 @@ static _Atomic bool is_revoked;
 struct response {
     enum status status;
     int64_t offset, timestamp_ms;
-    uintptr_t address;
 };
 
 static enum status may_until_revoked(void *ctx, const struct access_user *asker, enum user_action action,
@@ -50,8 +49,7 @@ static struct response fetch_at(uint64_t connection, int64_t offset) {
     struct batch b;
     if (part.bytes > 0) {
         CHECK_EQ(batch_read(part.records[0], &b), ST_OK);
-        response =
-            (struct response){part.status, b.base_offset, b.max_timestamp, (uintptr_t)part.records[0].ptr};
+        response = (struct response){part.status, b.base_offset, b.max_timestamp};
         call.next_part = &part;
     }
 
@@ -115,9 +113,11 @@ static void with_read_ahead(void (*check)(void)) {
     static void check_##name(void)
 
 AHEAD_TEST(the_next_fetch_gets_the_records_that_were_read_ahead) { /* D2-91 */
-    const uintptr_t address = (uintptr_t)ahead->slots[1].records.data.runs[0].bytes.ptr;
-    CHECK(fetch_at(1 + READ_AHEAD_SLOTS, AHEAD_OFFSET).address != address);
-    CHECK(fetch_at(1, AHEAD_OFFSET).address == address);
+    const struct bytes batch = ahead->slots[1].records.data.runs[0].bytes;
+    batch_set_max_timestamp((uint8_t *)(uintptr_t)batch.ptr, batch.len, TIMESTAMP_MS + 1);
+
+    CHECK(fetch_at(1 + READ_AHEAD_SLOTS, AHEAD_OFFSET).timestamp_ms == TIMESTAMP_MS);
+    CHECK(fetch_at(1, AHEAD_OFFSET).timestamp_ms == TIMESTAMP_MS + 1);
 }
 
 AHEAD_TEST(the_end_of_the_log_is_not_read_ahead) {

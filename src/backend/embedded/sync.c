@@ -67,8 +67,22 @@ static bool is_bulk(const struct partition_writer *w) {
     return partition_undurable_bytes(w->partition) > (count > 1 ? several_bytes : BULK_BYTES_ALONE);
 }
 
+/* With the lock. True: the caller must submit the journal's job. */
+static bool journal_claim(struct journal_jobs *jobs) {
+    const bool is_due = !jobs->is_writing && !list_empty(&jobs->queue);
+    jobs->is_writing |= is_due;
+    return is_due;
+}
+
 static void journal_submit(struct op *op) {
-    work_submit(WORK_JOURNAL, &container_of(op, struct journal_jobs, submit_op)->write_work, journal_run);
+    struct journal_jobs *jobs = container_of(op, struct journal_jobs, submit_op);
+    pthread_mutex_lock(&jobs->lock);
+    jobs->submitter = NULL;
+    const bool is_due = journal_claim(jobs);
+    pthread_mutex_unlock(&jobs->lock);
+
+    if (is_due)
+        work_submit(WORK_JOURNAL, &jobs->write_work, journal_run);
 }
 
 /* The job continues in the journal's queue, or else on a thread of its own. */
@@ -83,17 +97,19 @@ static void sync_submit(struct partition_writer *w) {
 
     pthread_mutex_lock(&jobs->lock);
     list_push_tail(&jobs->queue, &w->sync_work.link);
-    const bool is_first = !jobs->is_writing;
-    jobs->is_writing = true;
+
+    /* A loop first writes the request's other partitions, so all share a block. No other thread waits for it. */
+    struct loop *loop = loop_current();
+    if (loop && !jobs->submitter && !jobs->is_writing) {
+        jobs->submitter = loop;
+        op_init(&jobs->submit_op, loop, journal_submit);
+        loop_at_end(loop, &jobs->submit_op);
+    }
+    const bool is_due = (!loop || loop != jobs->submitter) && journal_claim(jobs);
     pthread_mutex_unlock(&jobs->lock);
 
-    /* A loop first writes the other partitions of the request, so that all share one block. */
-    if (is_first && loop_current()) {
-        op_init(&jobs->submit_op, loop_current(), journal_submit);
-        loop_at_end(loop_current(), &jobs->submit_op);
-    } else if (is_first) {
+    if (is_due)
         work_submit(WORK_JOURNAL, &jobs->write_work, journal_run);
-    }
 }
 
 /* Move written items to `unsynced`. True: the partition had no job, and the caller must submit it. */

@@ -77,7 +77,7 @@ def test_a_loop_decompresses_only_a_part_of_a_request_that_expands_a_thousandfol
 
     def is_begun_on_a_loop():
         count = watched.append_to_all("wide", 50, data, acks=1)
-        assert count * 200 * KIB <= MIB
+        assert count <= 2
         return count > 0
 
     wait_until(is_begun_on_a_loop, "no loop writes", PATIENCE_S, pause=0.005)
@@ -85,7 +85,8 @@ def test_a_loop_decompresses_only_a_part_of_a_request_that_expands_a_thousandfol
 
 def test_batches_keep_their_order_when_a_loop_leaves_some_to_the_pool(watched):
     producer = watched.conn.rq("InitProducerId", 1, {})["pid"]
-    for _ in range(20):
+
+    def is_split():
         for size_bytes in (10, 10, MIB, 10, 200 * KIB):
             watched.sent.append(batch([(None, bytes(size_bytes))], codec="zstd", pid=producer, epoch=0, seq=len(watched.sent)))
 
@@ -94,7 +95,9 @@ def test_batches_keep_their_order_when_a_loop_leaves_some_to_the_pool(watched):
             send(watched.conn, data, 0, acks=-1)
         watched.server.resume()
         assert [perr(watched.conn.recv())["err"] for _ in range(5)] == [0] * 5
+        return watched.threads()[-2:] == ["loop", "records"]
 
+    wait_until(is_split, "no loop writes the first batches", PATIENCE_S, pause=0.005)
     watched.server.kill()
     watched.check_after_start()
 

@@ -1,6 +1,7 @@
 """Small requests are answered while bulk work is held in the disk, and occupies all threads that it may have."""
 
 import contextlib
+import os
 import struct
 
 import pytest
@@ -77,7 +78,8 @@ class Site:
         assert commits(self.conn, "bystander") == {("small", 0): 1}
         assert self.store_iggy_offset("small") == b""
 
-        done(perr(produce(self.conn, [("small", 0, batch([(None, b"packed")], codec="gzip"))], acks=1)))
+        packed = batch([(None, os.urandom(40_000))], codec="gzip")  # too large for a loop
+        done(perr(produce(self.conn, [("small", 0, packed)], acks=1)))
         assert (offset_at(self.conn, "small", EARLIEST), offset_at(self.conn, "small", LATEST)) == (0, 2)
 
 
