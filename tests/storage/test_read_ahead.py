@@ -54,7 +54,7 @@ def begin_backlog(server, partitions=1):
         server.conn.rq("ApiVersions", 0, {})  # the loop answers after its read
         return (io_count(server, "rchar") - before) // len(DATA) == sum(offsets.values()) + 1
 
-    wait_until(has_read_ahead, "nothing is read ahead", PATIENCE_S)
+    wait_until(has_read_ahead, "nothing is read ahead", PATIENCE_S, pause=0.005)
 
 
 def test_the_partition_whose_turn_is_next_is_read_ahead(server):

@@ -9,6 +9,8 @@
 #define KEEP_MS  1000
 #define TIMER_MS 250
 
+#define WASTE_PENALTY 16 /* in the long run, at most one read is wasted for this many responses */
+
 /* ---- records ---- */
 
 /* Requests come first: the read takes neither their shares of the budget, nor bytes that they wait for. */
@@ -75,6 +77,7 @@ static void expiry_on_time(struct timer *t) {
         if (slot->records.topic && (!a->has_timer || now_ms - slot->predicted_ms >= a->keep_ms)) {
             ASSERT_ALWAYS(count < READ_AHEAD_READS_MAX);
             expired[count++] = slot_clear(slot);
+            slot->penalty += WASTE_PENALTY;
         }
     }
     pthread_mutex_unlock(&a->lock);
@@ -115,16 +118,19 @@ void read_ahead_release(struct read_ahead *a) {
 void read_ahead_predict(struct read_ahead *a, struct topic *t, struct predicted_read next) {
     struct read_ahead_slot *slot = &a->slots[next.connection % READ_AHEAD_SLOTS];
     pthread_mutex_lock(&a->lock);
-    const bool was_followed = slot->was_followed && slot->prediction.connection == next.connection;
+    const bool is_reliable = slot->was_followed && slot->penalty <= WASTE_PENALTY &&
+                             slot->prediction.connection == next.connection;
     pthread_mutex_unlock(&a->lock);
 
     struct prefetched_records records = {0};
-    if (was_followed)
+    if (is_reliable)
         records = records_read(a, t, &next);
 
     pthread_mutex_lock(&a->lock);
     const bool is_free = !slot->records.topic;
     if (is_free) {
+        if (slot->prediction.connection != next.connection)
+            slot->penalty = 0;
         slot->prediction = next;
         slot->predicted_ms = clock_ms();
         slot->records = records;
@@ -156,6 +162,10 @@ void read_ahead_take(struct read_ahead *a, struct predicted_read read, struct st
     if (predicted->connection == read.connection) {
         records = slot_clear(slot);
         slot->was_followed = is_same && clock_ms() - slot->predicted_ms <= a->soon_ms;
+        if (records.topic && !is_same)
+            slot->penalty += WASTE_PENALTY;
+        else if (slot->was_followed && slot->penalty > 0)
+            slot->penalty--;
     }
     pthread_mutex_unlock(&a->lock);
 

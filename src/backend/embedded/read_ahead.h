@@ -3,7 +3,7 @@
  * the first partition of the next one.
  *
  * Each large response leaves a prediction of the next read. Records are read only if the connection has
- * followed its last prediction soon, so a consumer that begins to seek or slows down wastes one read.
+ * followed its last prediction soon, and has wasted few reads by seeking or pausing.
  *
  * All functions are allowed on any thread, and none waits for the disk. A failure only means that the next
  * Fetch reads the records itself, and reports the error.
@@ -38,6 +38,8 @@ struct prefetched_records {
 struct read_ahead_slot {
     _Atomic bool is_pending; /* the prediction awaits the next read; can be read without the lock */
     bool was_followed;
+    int32_t
+        penalty; /* rises with each wasted read of the connection, and falls with each followed prediction */
     struct predicted_read prediction;
     int64_t predicted_ms; /* monotonic */
     struct prefetched_records records;

@@ -134,6 +134,15 @@ AHEAD_TEST(a_seek_gets_its_own_offset_and_ends_the_read_ahead) {
     }
 }
 
+AHEAD_TEST(a_consumer_that_seeks_again_and_again_wastes_few_reads) {
+    int32_t wasted_count = 0;
+    for (int i = 0; i < 48; i++) {
+        fetch_twice(1);
+        wasted_count += ahead->reads_count;
+    }
+    CHECK_EQ(wasted_count, 1 + 48 / 16);
+}
+
 AHEAD_TEST(nothing_is_read_ahead_for_a_slow_consumer) {
     set_times(-1, INT64_MAX);
     CHECK_EQ(fetch_at(1, AHEAD_OFFSET).offset, AHEAD_OFFSET);
@@ -203,12 +212,14 @@ AHEAD_TEST(nothing_is_read_ahead_beyond_the_memory_budget) {
 
 AHEAD_TEST(read_ahead_survives_each_failing_allocation) {
     for (int64_t nth = 1; nth < 10; nth++) {
-        fetch_twice(1);
+        const uint64_t connection = 1 + (uint64_t)nth;
+        fetch_twice(connection);
         mem_fail_at(nth);
-        const struct response response = fetch_at(1, AHEAD_OFFSET);
+        const struct response response = fetch_at(connection, AHEAD_OFFSET);
         mem_fail_at(0);
 
         CHECK_EQ(response.offset, response.status ? -1 : AHEAD_OFFSET);
-        CHECK_EQ(fetch_at(1, AHEAD_OFFSET + 1).offset, AHEAD_OFFSET + 1);
+        CHECK_EQ(fetch_at(connection, AHEAD_OFFSET + 1).offset, AHEAD_OFFSET + 1);
+        CHECK_EQ(fetch_at(connection, 0).offset, 0);
     }
 }
