@@ -3,6 +3,8 @@
 #include <malloc.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 static _Atomic int64_t fail_in; /* 0: off */
 
@@ -53,6 +55,13 @@ char *mem_text(struct str s) {
 
 void mem_free(void *ptr) {
     free(ptr);
+}
+
+void mem_discard(void *ptr, size_t size) {
+    const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE), head_bytes = -(uintptr_t)ptr % page_bytes;
+    if (size >= head_bytes + page_bytes)
+        (void)madvise((uint8_t *)ptr + head_bytes, (size - head_bytes) / page_bytes * page_bytes,
+                      MADV_DONTNEED);
 }
 
 void mem_trim(void) {

@@ -25,6 +25,12 @@ void mem_free(void *ptr); /* takes NULL */
 /* Give free pages back to the system, after many small blocks were freed. Can take milliseconds. */
 void mem_trim(void);
 
+/*
+ * Before mem_free of a large block: give its pages back to the system, and lose its content. mem_trim would
+ * miss a block at the end of a thread's heap.
+ */
+void mem_discard(void *ptr, size_t size);
+
 /* For tests with one thread: the nth allocation from now on fails (1: the next one; 0: none). */
 void mem_fail_at(int64_t nth);
 bool mem_fail_pending(void); /* that allocation has not happened yet */

@@ -25,7 +25,7 @@ def server(tmp_path, preload):
         except OSError:
             pytest.skip("the file system lacks RWF_NOWAIT")
 
-    server = SteeredServer(tmp_path, preload, MAX_CONNECTIONS=2000).start()
+    server = SteeredServer(tmp_path, preload, MAX_CONNECTIONS=2000, THREADS=1).start()
     yield server
     server.end()
 
@@ -103,4 +103,5 @@ def test_consumers_that_stop_in_a_backlog_take_little_memory_and_give_it_back(se
             assert [len(fetch_at(conn, offset)["rec"]) for offset in (0, 1)] == [len(DATA)] * 2
             assert server.rss() - before <= 32_000_000
 
-        server.upkeep_until(lambda: server.rss() - before < 2 * MIB, "the memory stays")
+        # The allocator keeps the buffers of ordinary responses. Those of read-ahead would be 8 MiB more.
+        wait_until(lambda: server.rss() - before < 4 * MIB, "the memory stays", PATIENCE_S)

@@ -253,7 +253,6 @@ static void upkeep_run(struct embedded *b) {
     report_pause(b);
 
     shared_pages_trim(&b->pages);
-    read_ahead_trim(&b->ahead);
     journal_jobs_check(b);
     each_partition(b, partition_upkeep, NULL);
     store_upkeep(b->store);

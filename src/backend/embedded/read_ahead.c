@@ -82,19 +82,14 @@ static void expiry_on_time(struct timer *t) {
     }
     pthread_mutex_unlock(&a->lock);
 
-    for (int32_t i = 0; i < count; i++)
+    for (int32_t i = 0; i < count; i++) {
+        mem_discard(expired[i].data.memory, expired[i].data.memory_bytes);
         records_release(a, &expired[i]);
-    if (count > 0)
-        atomic_store(&a->has_expired, true);
+    }
 }
 
 static void expiry_begin(struct op *op) {
     expiry_on_time(&container_of(op, struct read_ahead, timer_op)->timer);
-}
-
-void read_ahead_trim(struct read_ahead *a) {
-    if (atomic_exchange(&a->has_expired, false))
-        mem_trim();
 }
 
 /* ---- predictions ---- */

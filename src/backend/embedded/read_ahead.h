@@ -50,7 +50,6 @@ struct read_ahead {
     struct loop *home;        /* runs the timer */
     int64_t soon_ms, keep_ms; /* after a prediction: to follow it, and until its records are freed */
     _Atomic int32_t reads_count;
-    _Atomic bool has_expired; /* records, since the last read_ahead_trim */
     struct op timer_op;
     struct timer timer;
 
@@ -71,7 +70,4 @@ void read_ahead_predict(struct read_ahead *a, struct topic *t, struct predicted_
  * result. The caller has checked the permission, and that the offset is in the log.
  */
 void read_ahead_take(struct read_ahead *a, struct predicted_read read, struct store_read *out);
-
-/* Give the memory of expired records back to the system. Can take milliseconds. */
-void read_ahead_trim(struct read_ahead *a);
 #endif
