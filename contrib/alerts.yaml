@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: A listener uses over 90 % of its connections. Check IGGY_KAFKA_MAX_CONNECTIONS and open files.
 
+      - alert: IggyKafkaNearLimit
+        expr: iggy_kafka_gateway_limit_used_ratio >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: At least 80 % of a limit is used. OPERATING.md has the remedy for each, under "Limits that fill up".
+
       - alert: IggyKafkaCertificateExpires
         expr: iggy_kafka_gateway_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

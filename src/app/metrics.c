@@ -124,6 +124,11 @@ static void write_connections(const struct parts *p, FILE *to) {
                          {"cause", str_of(conn_cause_name((enum conn_cause)cause))});
 }
 
+static void write_limits(const struct parts *p, FILE *to) {
+    metric_limits_begin(to);
+    backend_write_limits(p->backend, to);
+}
+
 void metrics_write(const struct parts *p, const struct access_user *user, FILE *to) {
     metric_begin(to, GATEWAY "build_info", METRIC_GAUGE, "Always 1.");
     metric_write(to, GATEWAY "build_info", 1, {"version", STR(KGW_VERSION)},
@@ -137,6 +142,7 @@ void metrics_write(const struct parts *p, const struct access_user *user, FILE *
                   "Memory that requests and responses may use.", p->config->memory_budget);
     metric_single(to, GATEWAY "memory_used_bytes", METRIC_GAUGE, "Memory that requests and responses use.",
                   p->config->memory_budget - budget_free_bytes(p->budget));
+    write_limits(p, to);
     access_write_metrics(p->access, to);
     if (p->oauth)
         oauth_write_metrics(p->oauth, to);

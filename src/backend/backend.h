@@ -499,6 +499,7 @@ struct backend_ops {
                                      int32_t *count_out);
     void (*producer_issued)(struct backend *b, int64_t id);
     void (*write_metrics)(const struct backend *b, const struct access_user *user, FILE *to);
+    void (*write_limits)(const struct backend *b, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
     const char *(*iggy_protocol)(struct backend *b);
     struct backend_distance (*distance)(struct backend *b);
@@ -565,6 +566,11 @@ static inline void backend_producer_issued(struct backend *b, int64_t id) {
 static inline void backend_write_metrics(const struct backend *b, const struct access_user *user, FILE *to) {
     if (b->ops->write_metrics)
         b->ops->write_metrics(b, user, to);
+}
+/* Call metric_limit for each limit of this backend, and write nothing else. Any thread. */
+static inline void backend_write_limits(const struct backend *b, FILE *to) {
+    if (b->ops->write_limits)
+        b->ops->write_limits(b, to);
 }
 /* The id of the stream that new Kafka topics belong to, for access_may. */
 #define BACKEND_NO_STREAM UINT32_MAX /* it does not exist yet: only global permissions apply */

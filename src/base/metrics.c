@@ -51,6 +51,18 @@ void metric_single(FILE *to, const char *name, enum metric_type type, const char
     metric_write(to, name, value, {0});
 }
 
+void metric_limits_begin(FILE *to) {
+    metric_begin(to, GATEWAY "limit_used_ratio", METRIC_GAUGE,
+                 "Used share of a limit on something that accumulates. 1 is full, and it can exceed 1.");
+}
+
+void metric_limit(FILE *to, const char *limit, int64_t used, int64_t max) {
+    assert(used >= 0 && max > 0);
+
+    write_name(to, GATEWAY "limit_used_ratio", (const struct metric_label[]){{"limit", str_of(limit)}, {0}});
+    fprintf(to, " %.6f\n", (double)used / (double)max);
+}
+
 static void write_row(FILE *to, const struct metric_row *row, const char *label,
                       const struct metric_source *sources, size_t sources_count) {
     int64_t others = 0;

@@ -33,6 +33,11 @@ void metric_sample_us(FILE *to, const char *name, const struct metric_label *lab
 /* A metric with one sample, without labels. */
 void metric_single(FILE *to, const char *name, enum metric_type type, const char *help, int64_t value);
 
+/* Begin the gauge of the limits on things that accumulate (base/limit.h). */
+void metric_limits_begin(FILE *to);
+/* One sample of that gauge: used / max, which can exceed 1. Both have the same unit, and max is at least 1. */
+void metric_limit(FILE *to, const char *limit, int64_t used, int64_t max);
+
 /* A metric whose value is the int64_t at this offset of a struct. */
 struct metric_row {
     const char *name, *help;

@@ -1,4 +1,4 @@
-"""Resource limits of the test process, which its servers inherit."""
+"""Limits that servers inherit from the test process."""
 
 import contextlib
 import resource
@@ -19,3 +19,8 @@ def many_open_files():
 def with_all_open_files(command: list[str]) -> list[str]:
     """The command with its soft limit raised to the hard one. Apache's server does not raise it itself."""
     return ["prlimit", f"--nofile={resource.getrlimit(resource.RLIMIT_NOFILE)[1]}", *command]
+
+
+def lower_limits(monkeypatch, **limits):
+    """Sets limits of src/base/limit.h for servers that start later. All others have their real values."""
+    monkeypatch.setenv("KGW_TEST_LIMITS", ",".join(f"{name}={value}" for name, value in limits.items()))

@@ -29,6 +29,13 @@ def metrics(server, arguments=""):
     return found
 
 
+def used_shares(server):
+    """{"users": 0.5}: the gauge of the limits."""
+    status, text = page(server.http_address, "/metrics")
+    assert status == 200
+    return {limit: float(share) for limit, share in re.findall(r'limit_used_ratio\{limit="(\w+)"\} (\S+)', text)}
+
+
 def log_dir(bootstrap, topics=None):
     """The only log dir, and {(topic, partition): size}."""
     admin = KafkaAdminClient(bootstrap_servers=bootstrap)

@@ -1,15 +1,8 @@
 """contrib/alerts.yaml: promtool evaluates each rule. In ../systems, Prometheus does so with real servers."""
 
-import json
 import re
-import subprocess
-from pathlib import Path
 
-from tests import TESTS
-from tests.support.peers import need_packages
-
-RULES = Path(TESTS).parent / "contrib/alerts.yaml"
-PREFIX = "iggy_kafka_gateway_"
+from tests.support.alerts import PREFIX, RULES, check_query
 
 # alert: {series: (values of a healthy server, values that raise the alert)}, one for each of 30 minutes
 CASES = {
@@ -19,6 +12,7 @@ CASES = {
     "NotReady": {"ready": ("1x28 0 0", "1x25 0x4")},
     "LogsErrors": {'log_lines_total{level="error"}': ("0 3x29", "0x28 1 1")},
     "ConnectionsNearLimit": {"connections_open": ("89x30", "91x30"), "connections_limit": ("100x30",) * 2},
+    "NearLimit": {'limit_used_ratio{limit="users"}': ("0.79x30", "0.8x30")},
     "CertificateExpires": {"tls_certificate_expiry_timestamp_seconds": ("1300000x30", "1200000x30")},
     "OAuthKeysExpire": {"oauth_keys_valid_seconds": ("82800x30", "0x30")},
     "GroupFallsBehind": {"group_lag_records": ("90000-1000x30", "20000x30")},
@@ -49,13 +43,8 @@ def series_of(alert, is_raised):
         yield {"series": f'{name}{{namespace="{namespace}",{labels}}}', "values": values[is_raised]}
 
 
-def test_each_alert_fires_for_its_fault_and_not_for_a_healthy_server(tmp_path):
+def test_each_alert_fires_for_its_fault_and_not_for_a_healthy_server():
     assert re.findall(r"alert: IggyKafka(\w+)", RULES.read_text()) == list(CASES)
     series = [one for alert in CASES for is_raised in (False, True) for one in series_of(alert, is_raised)]
-    firing = [{"labels": f'{{alertname="IggyKafka{alert}",namespace="{alert}"}}', "value": 1} for alert in CASES]
-    query = {"expr": 'count by (alertname, namespace) (ALERTS{alertstate="firing"})', "eval_time": "30m"}
-    tests = [{"interval": "1m", "input_series": series, "promql_expr_test": [query | {"exp_samples": firing}]}]
-
-    (tmp_path / "tests.yaml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
-    need_packages("prometheus")
-    subprocess.run(["promtool", "test", "rules", tmp_path / "tests.yaml"], check=True)
+    firing = [f'{{alertname="IggyKafka{alert}",namespace="{alert}"}}' for alert in CASES]
+    check_query(series, 'count by (alertname, namespace) (ALERTS{alertstate="firing"})', firing)
