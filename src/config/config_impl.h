@@ -41,6 +41,16 @@ enum quantity_unit variable_unit(const char *name);
 /* Index of the setting with this spelling, or -1. name has len bytes and need not be terminated. */
 int variable_find(const char *name, size_t len, enum setting_source style);
 
+/* Finds the known name that is most similar to a mistyped one. Case is ignored, and - counts as _. */
+struct name_search {
+    const char *nearest; /* borrowed from name_search_offer; NULL: no name so far is similar */
+    int distance;        /* a name must be nearer than this, in edits */
+    char typed[CONFIG_NAME_BYTES];
+    size_t typed_len;
+};
+void name_search_init(struct name_search *search, struct str typed);
+void name_search_offer(struct name_search *search, const char *known); /* shorter than CONFIG_NAME_BYTES */
+
 /* The known name that is most similar to an unknown one, in the same style. False: none is similar. out: CONFIG_NAME_BYTES */
 bool variable_nearest(const char *name, size_t len, enum setting_source style, char *out);
 

@@ -63,38 +63,54 @@ static int edit_distance(const char *a, size_t a_len, const char *b, size_t b_le
     return up[b_len];
 }
 
-/* The name as config.def spells it: without prefix, in capitals. Returns its length; 0 if it is too long or empty. */
-static size_t name_normalize(const char *name, size_t len, enum setting_source style, char *out) {
-    size_t skip = style == FROM_ENVIRONMENT ? strlen(CONFIG_PREFIX) : style == FROM_OPTION ? 2 : 0;
-    if (len <= skip || len - skip >= CONFIG_NAME_BYTES)
+/* The name as config.def would spell it, in capitals. Returns its length; 0 if it is too long or empty. */
+static size_t name_normalize(struct str name, char *out) {
+    if (name.len <= 0 || name.len >= CONFIG_NAME_BYTES)
         return 0;
-    for (size_t i = 0; i < len - skip; i++)
-        out[i] = name[skip + i] == '-' ? '_' : (char)toupper((unsigned char)name[skip + i]);
-    return len - skip;
+    for (int32_t i = 0; i < name.len; i++)
+        out[i] = name.ptr[i] == '-' ? '_' : (char)toupper((unsigned char)name.ptr[i]);
+    return (size_t)name.len;
+}
+
+void name_search_init(struct name_search *search, struct str typed) {
+    *search = (struct name_search){0};
+    search->typed_len = name_normalize(typed, search->typed);
+    search->distance = 2 + (int)search->typed_len / 3; /* a name with a larger distance is unrelated */
+}
+
+void name_search_offer(struct name_search *search, const char *known) {
+    char name[CONFIG_NAME_BYTES];
+    const size_t len = name_normalize(str_of(known), name), typed_len = search->typed_len;
+    assert(len > 0);
+
+    const bool is_beginning =
+        typed_len >= 4 && typed_len < len && memcmp(name, search->typed, typed_len) == 0;
+    const int distance = is_beginning ? 1 : edit_distance(search->typed, typed_len, name, len);
+    if (distance < search->distance) {
+        search->distance = distance;
+        search->nearest = known;
+    }
 }
 
 bool variable_nearest(const char *name, size_t len, enum setting_source style, char *out) {
-    char meant[CONFIG_NAME_BYTES];
-    size_t meant_len = name_normalize(name, len, style, meant);
-    if (str_list_has(STR("PORT,HOST,ADDR,ADDRESS,LISTEN"), (struct str){meant, (int32_t)meant_len})) {
+    const size_t skip = style == FROM_ENVIRONMENT ? strlen(CONFIG_PREFIX) : style == FROM_OPTION ? 2 : 0;
+    struct name_search search;
+    if (len <= skip)
+        return false;
+
+    name_search_init(&search, (struct str){name + skip, (int32_t)(len - skip)});
+    if (str_list_has(STR("PORT,HOST,ADDR,ADDRESS,LISTEN"),
+                     (struct str){search.typed, (int32_t)search.typed_len})) {
         variable_spell(config_variables[CONFIG_BIND_ADDR].name, style, out);
         return true;
     }
 
-    int others = style == FROM_OPTION ? (int)COUNT_OF(other_options) : 0;
-    int best = 2 + (int)meant_len / 3; /* a name with a larger distance is unrelated */
-    const char *found = NULL;
-    for (int v = 0; v < CONFIG_COUNT + others && meant_len > 0; v++) {
-        const char *known = v < CONFIG_COUNT ? config_variables[v].name : other_options[v - CONFIG_COUNT];
-        size_t known_len = strlen(known);
-        bool is_beginning = meant_len >= 4 && meant_len < known_len && memcmp(known, meant, meant_len) == 0;
-        int distance = is_beginning ? 1 : edit_distance(meant, meant_len, known, known_len);
-        if (distance < best) {
-            best = distance;
-            found = known;
-        }
-    }
-    if (found)
-        variable_spell(found, style, out);
-    return found != NULL;
+    for (int v = 0; v < CONFIG_COUNT; v++)
+        name_search_offer(&search, config_variables[v].name);
+    for (size_t i = 0; style == FROM_OPTION && i < COUNT_OF(other_options); i++)
+        name_search_offer(&search, other_options[i]);
+
+    if (search.nearest)
+        variable_spell(search.nearest, style, out);
+    return search.nearest != NULL;
 }

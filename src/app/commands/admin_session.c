@@ -137,6 +137,7 @@ static const char *refusal_reason(uint32_t code) {
         {IGGY_ERR_INVALID_CREDENTIALS, "the old password is wrong"},
         {IGGY_ERR_USERS_LIMIT_REACHED, "the server has reached its limit of users"},
         {IGGY_ERR_CANNOT_DELETE_USER, "the root user cannot be deleted"},
+        {IGGY_ERR_CANNOT_CHANGE_PERMISSIONS, "the root user always has all permissions"},
         {IGGY_ERR_CANNOT_MODIFY_ROOT_USER, "no other user can set the password of the root user"},
         {IGGY_ERR_INVALID_COMMAND, "this server needs the old password; give --old-password-file=FILE"},
     };
@@ -153,7 +154,7 @@ int admin_session_call(struct admin_session *s, uint32_t command, const void *in
 
     if (r->op.status)
         return commands_fail(EXIT_FAILURE, "no response from %s: %s%s", s->address, status_text(r->op.status),
-                             name ? "; the change may have been made" : "");
+                             name && command != IGGY_CMD_get_user ? "; the change may have been made" : "");
     if (r->code == IGGY_ERR_UNAUTHORIZED)
         return commands_fail(EXIT_FAILURE, "%s lacks the permission %s; --login=NAME selects another user",
                              s->user, name ? "manage_users" : "read_users");

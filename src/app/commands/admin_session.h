@@ -31,7 +31,7 @@ struct admin_session {
 int admin_session_open(struct admin_session *s, const struct config *config, const char *user,
                        const char *password_file) MUST_USE;
 
-/* Sends one request about the user `name`, or about all users (NULL). command, in: as blocking_call. */
+/* Sends one request for a change of the user `name`, or for the list (NULL). command, in: as blocking_call. */
 int admin_session_call(struct admin_session *s, uint32_t command, const void *in, const char *name) MUST_USE;
 
 void admin_session_close(struct admin_session *s); /* s may be zeroed */

@@ -15,6 +15,8 @@
 static const struct app_command *const commands[] = {
     &users_list_command,
     &users_add_command,
+    &users_grant_command,
+    &users_revoke_command,
     &users_passwd_command,
     &users_delete_command,
     &backup_command,
@@ -72,7 +74,10 @@ static void print_help(const struct app_command *command) {
     print_synopsis(command, stdout);
     printf(" [--OPTION=VALUE]...\n\n%s\n", command->help);
 
-    for (int i = 0; i < COMMAND_OPTIONS_MAX && command->options[i].name; i++) {
+    for (int i = 0; i < COMMAND_OPTIONS_MAX; i++) {
+        if (!command->options[i].name)
+            continue;
+
         const char *value = command->options[i].value;
         const int width = printf("  %s%s%s", command->options[i].name, value ? "=" : "", value ? value : "");
         printf("%*s%s\n", width < 28 ? 30 - width : 2, "", command->options[i].help);
@@ -97,8 +102,8 @@ static struct command_words words_of(char **argv) {
 }
 
 static int own_option(const struct app_command *command, struct str name) {
-    for (int i = 0; i < COMMAND_OPTIONS_MAX && command->options[i].name; i++)
-        if (str_equal(name, str_of(command->options[i].name)))
+    for (int i = 0; i < COMMAND_OPTIONS_MAX; i++)
+        if (command->options[i].name && str_equal(name, str_of(command->options[i].name)))
             return i;
     return -1;
 }
@@ -107,9 +112,14 @@ static int own_option(const struct app_command *command, struct str name) {
 static const char *repeated_value(const struct command_option *option, const char *earlier,
                                   const char *value) {
     static struct arena arena = {.bytes_max = SIZE_MAX};
-    if (!earlier || !option->value || strcmp(option->value, "REGEX...") != 0)
+    if (!earlier || !option->value)
         return value;
-    return arena_printf(&arena, "%s|%s", earlier, value).ptr;
+
+    if (strcmp(option->value, "REGEX...") == 0)
+        return arena_printf(&arena, "%s|%s", earlier, value).ptr;
+    if (strcmp(option->value, "NAME,...") == 0)
+        return arena_printf(&arena, "%s,%s", earlier, value).ptr;
+    return value;
 }
 
 /* Leaves only the options for config_load in argv. Returns an exit code. */

@@ -9,7 +9,7 @@
 
 struct invocation;
 
-/* An option of a command that is not a setting. Repeated values of the form "REGEX..." are joined. */
+/* An option of a command that is not a setting. Repeated values "REGEX..." or "NAME,..." are joined. */
 struct command_option {
     const char *name, *value, *help; /* "--user", "NAME" or NULL if it takes no value, one line */
 };
@@ -20,7 +20,7 @@ struct app_command {
     const char *operand; /* "DIR": one word must follow; NULL: none may */
     const char *summary; /* for the list of commands: lower case, at most 60 characters */
     const char *help;    /* for COMMAND --help: lines of at most 100 characters, each ends with \n */
-    struct command_option options[COMMAND_OPTIONS_MAX];
+    struct command_option options[COMMAND_OPTIONS_MAX]; /* a place without a name is unused */
 
     /* Returns the exit code. config is loaded as for the server. Main thread; blocks. */
     int (*run)(const struct config *config, const struct invocation *call);

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "app/commands/admin_session.h"
+#include "app/commands/permission_names.h"
 #include "app/commands/stopped_folder.h"
 #include "base/logging.h"
 #include "base/utf8.h"
@@ -12,13 +13,14 @@
 #define LIST_BYTES_MAX ((size_t)64 << 20)
 
 /* The places in app_command.options. */
-enum user_option { OPTION_LOGIN, OPTION_LOGIN_FILE, OPTION_NEW_FILE, OPTION_OLD_FILE };
+enum user_option { OPTION_LOGIN, OPTION_LOGIN_FILE, OPTION_NEW_FILE, OPTION_OLD_FILE, OPTION_PERMISSIONS };
 
 struct user_job {
     const struct config *config;
     const struct invocation *call;
     const char *name; /* of the user to change; "" for users list */
     struct admin_session session;
+    struct arena user_memory; /* for the last result of job_read_user */
     char old_password[PASSWORD_INPUT_BYTES], new_password[PASSWORD_INPUT_BYTES];
 };
 
@@ -38,6 +40,19 @@ static int job_read_password(struct user_job *job, enum user_option option) {
     return password_input_read(&input, is_new ? job->new_password : job->old_password);
 }
 
+/* The texts of out are valid until the next request, and its lists until the next call of this function. */
+static int job_read_user(struct user_job *job, struct iggy_identifier user, struct iggy_get_user_res *out) {
+    const struct iggy_user_req in = {user};
+    const int code = admin_session_call(&job->session, IGGY_CMD_get_user, &in, job->call->operand);
+    if (code)
+        return code;
+
+    arena_release(&job->user_memory);
+    arena_init(&job->user_memory, NULL, 0, LIST_BYTES_MAX);
+    const enum status st = iggy_request_decode(&job->session.server.request, &job->user_memory, out);
+    return st ? commands_fail(EXIT_FAILURE, "can't read a user's permissions: %s", status_text(st)) : 0;
+}
+
 static int job_run(const struct config *config, const struct invocation *call,
                    int (*work)(struct user_job *)) {
     struct user_job job = {.config = config, .call = call, .name = call->operand ? call->operand : ""};
@@ -51,6 +66,7 @@ static int job_run(const struct config *config, const struct invocation *call,
     const int code = work(&job);
 
     admin_session_close(&job.session);
+    arena_release(&job.user_memory);
     explicit_bzero(&job, sizeof job);
     return code;
 }
@@ -75,10 +91,22 @@ static void print_user(const struct iggy_user *user) {
     putchar('\n');
 }
 
+/* Iggy's list has no permissions, so each user needs a request. A user deleted since then is left out. */
+static int print_user_with_permissions(struct user_job *job, uint32_t id) {
+    struct iggy_get_user_res res = {0};
+    const int code = job_read_user(job, iggy_by_id(id), &res);
+    if (code || !res.found)
+        return code;
+
+    print_user(&res.details.user);
+    permission_names_print(&res.details.permissions);
+    return 0;
+}
+
 /* Prints the page at in->page.cursor, and moves the cursor on. The new cursor is in the arena. */
 static int list_page(struct user_job *job, struct arena *memory, struct iggy_list_req *in) {
     struct iggy_get_users_res res = {0};
-    const int code = admin_session_call(&job->session, IGGY_CMD_get_users, in, NULL);
+    int code = admin_session_call(&job->session, IGGY_CMD_get_users, in, NULL);
     if (code)
         return code;
 
@@ -91,10 +119,15 @@ static int list_page(struct user_job *job, struct arena *memory, struct iggy_lis
 
     if (in->page.cursor.len == 0)
         puts("ID     STATUS    CREATED     NAME");
-    for (uint32_t i = 0; i < res.users_count; i++)
-        print_user(&res.users[i]);
+    for (uint32_t i = 0; !code && i < res.users_count; i++) {
+        if (job->call->options[OPTION_PERMISSIONS])
+            code = print_user_with_permissions(job, res.users[i].id);
+        else
+            print_user(&res.users[i]);
+    }
+
     in->page.cursor = (struct bytes){(const uint8_t *)next.ptr, next.len};
-    return 0;
+    return code;
 }
 
 static int list_users(struct user_job *job) {
@@ -125,8 +158,6 @@ static void print_how_to_grant(const struct user_job *job) {
            "  kafka-acls.sh --bootstrap-server HOST:PORT --command-config admin.properties --add \\\n"
            "    --allow-principal \"User:%s\" --producer --consumer --topic TOPIC --group GROUP\n",
            job->name);
-    if (!job->config->sasl_enabled)
-        puts("Kafka clients log in only if the server has --sasl-enabled, or a SASL listener.");
 }
 
 static int add_user(struct user_job *job) {
@@ -134,20 +165,67 @@ static int add_user(struct user_job *job) {
         if (is_control(*c))
             return commands_fail(EXIT_USAGE, "the user name has a control character, such as a line end");
 
-    int code = job_log_in(job);
+    const char *granted = job->call->options[OPTION_PERMISSIONS];
+    int code = granted ? permission_names_check(granted) : 0;
+    if (!code)
+        code = job_log_in(job);
     if (!code)
         code = job_read_password(job, OPTION_NEW_FILE);
     if (code)
         return code;
 
-    const struct iggy_create_user_req in = {
-        .username = str_of(job->name), .password = str_of(job->new_password), .status = IGGY_USER_ACTIVE};
+    struct iggy_create_user_req in = {.username = str_of(job->name),
+                                      .password = str_of(job->new_password),
+                                      .status = IGGY_USER_ACTIVE,
+                                      .has_permissions = granted != NULL};
+    if (granted)
+        permission_names_apply(granted, true, &in.permissions);
     code = admin_session_call(&job->session, IGGY_CMD_create_user, &in, job->name);
     if (code)
         return code;
 
     printf("Added the user %s at %s.\n", job->name, job->session.address);
-    print_how_to_grant(job);
+    if (granted)
+        permission_names_print(&in.permissions);
+    else
+        print_how_to_grant(job);
+    if (job->config->backend == BACKEND_EMBEDDED && !job->config->sasl_enabled)
+        puts("Kafka clients log in only if the server has --sasl-enabled, or a SASL listener.");
+    return 0;
+}
+
+/* ---- grant and revoke ---- */
+
+/* Iggy can only replace all permissions of a user, so those of streams and topics are read and sent back. */
+static int change_permissions(struct user_job *job) {
+    const struct app_command *command = job->call->command;
+    const char *names = job->call->options[OPTION_PERMISSIONS];
+    assert(command == &users_grant_command || command == &users_revoke_command);
+    if (!names)
+        return commands_fail(EXIT_USAGE, "%s needs --permissions; see %s --help", command->name,
+                             command->name);
+
+    struct iggy_update_permissions_req in = {.user = iggy_by_name(str_of(job->name)),
+                                             .has_permissions = true};
+    struct iggy_get_user_res old = {0};
+    int code = permission_names_check(names);
+    if (!code)
+        code = job_log_in(job);
+    if (!code)
+        code = job_read_user(job, in.user, &old);
+    if (code)
+        return code;
+    if (!old.found)
+        return commands_fail(EXIT_FAILURE, "%s: no such user", job->name);
+
+    in.permissions = old.details.permissions;
+    permission_names_apply(names, command == &users_grant_command, &in.permissions);
+    code = admin_session_call(&job->session, IGGY_CMD_update_permissions, &in, job->name);
+    if (code)
+        return code;
+
+    printf("The user %s at %s now has these permissions:\n", job->name, job->session.address);
+    permission_names_print(&in.permissions);
     return 0;
 }
 
@@ -249,6 +327,10 @@ static int run_add(const struct config *config, const struct invocation *call) {
     return job_run(config, call, add_user);
 }
 
+static int run_grant_or_revoke(const struct config *config, const struct invocation *call) {
+    return job_run(config, call, change_permissions);
+}
+
 static int run_passwd(const struct config *config, const struct invocation *call) {
     return job_run(config, call, change_password);
 }
@@ -264,12 +346,20 @@ static int run_delete(const struct config *config, const struct invocation *call
                            "the password of that user [from the settings, or a prompt]"}
 #define NEW_FILE_OPTION \
     [OPTION_NEW_FILE] = {"--password-file", "FILE", "the new password, in the first line [a prompt]"}
+#define PERMISSIONS_OPTION(help) [OPTION_PERMISSIONS] = {"--permissions", "NAME,...", help}
+#define PERMISSIONS_HELP                                                                               \
+    "\nIggy's global permissions are send_messages (produce), poll_messages (consume), read_topics,\n" \
+    "manage_topics, read_streams, manage_streams, read_users, manage_users, read_servers and\n"        \
+    "manage_servers. The four for topics and streams also allow consuming, and manage_topics and\n"    \
+    "manage_streams also allow producing.\n"
 
 const struct app_command users_list_command = {
     .name = "users list",
     .summary = "show the users",
     .help = "Shows the users of a running server.\n" LOGIN_HELP,
-    .options = {LOGIN_OPTIONS},
+    .options =
+        {LOGIN_OPTIONS, [OPTION_PERMISSIONS] = {"--permissions", NULL,
+                                                "also show each user's Iggy permissions, but no ACLs"}},
     .run = run_list,
 };
 
@@ -277,9 +367,32 @@ const struct app_command users_add_command = {
     .name = "users add",
     .operand = "NAME",
     .summary = "add a user",
-    .help = "Adds a user to a running server, and shows how to grant permissions.\n" LOGIN_HELP,
-    .options = {LOGIN_OPTIONS, NEW_FILE_OPTION},
+    .help =
+        "Adds a user to a running server. Without --permissions, it shows how to grant access.\n" LOGIN_HELP
+            PERMISSIONS_HELP,
+    .options = {LOGIN_OPTIONS, NEW_FILE_OPTION, PERMISSIONS_OPTION("the user's global permissions [none]")},
     .run = run_add,
+};
+
+const struct app_command users_grant_command = {
+    .name = "users grant",
+    .operand = "NAME",
+    .summary = "give global permissions to a user",
+    .help = "Gives global permissions to a user of a running server. The user's other permissions "
+            "stay.\n" LOGIN_HELP PERMISSIONS_HELP,
+    .options = {LOGIN_OPTIONS, PERMISSIONS_OPTION("the permissions to add; required")},
+    .run = run_grant_or_revoke,
+};
+
+const struct app_command users_revoke_command = {
+    .name = "users revoke",
+    .operand = "NAME",
+    .summary = "take global permissions from a user",
+    .help =
+        "Takes global permissions from a user of a running server. The user's other permissions and ACLs\n"
+        "stay, and can still allow the same operations.\n" LOGIN_HELP PERMISSIONS_HELP,
+    .options = {LOGIN_OPTIONS, PERMISSIONS_OPTION("the permissions to remove; required")},
+    .run = run_grant_or_revoke,
 };
 
 const struct app_command users_passwd_command = {

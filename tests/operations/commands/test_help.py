@@ -37,7 +37,7 @@ def test_no_line_of_a_help_text_is_wider_than_100_columns(run):
 
 def test_each_command_has_help(run):
     names = commands_in(run("-h").stdout)
-    assert names[:4] == commands_in(run("users", "-h").stdout) != []
+    assert names[:6] == commands_in(run("users", "-h").stdout) != []
 
     for name in names:
         done = run(*name.split(), "--help")
@@ -62,6 +62,12 @@ def test_each_command_has_help(run):
         ("--iggy-listen-addr off users list", "IGGY_LISTEN_ADDR is off"),
         ("users list --iggy-listen-addr=127.0.0.1:0", "no fixed port"),
         ("users add al", "3 to 50 bytes"),
+        ("users grant alice", "users grant needs --permissions"),
+        ("users grant alice --permissions Send-Messages", "did you mean send_messages?"),
+        ("users revoke alice --permissions poll", "did you mean poll_messages?"),
+        ("users add alice --permissions streams", 'unknown permission "streams"; users grant --help lists'),
+        ("users add alice --permissions read_users,", 'unknown permission ""'),
+        ("users passwd alice --permissions read_users", "unknown option --permissions"),
     ],
 )
 def test_wrong_use_is_refused_without_showing_a_password(run, line, message):

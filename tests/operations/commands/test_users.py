@@ -212,6 +212,9 @@ def test_the_bridge_changes_the_users_of_its_iggy_server(kind, tmp_path):
         assert "the user exists" in operator.run("add alice", 1, password="other")
         assert operator.names() == ["iggy", "alice"]
 
+        operator.run("grant alice --permissions=read_users")
+        assert operator.run("list --permissions").endswith("alice\n       global: read_users\n")
+
         assert "old password is wrong" in operator.run("passwd alice", 1, old_password="other", password="second")
         operator.run("passwd alice", old_password="first", password="second")
         assert logs_in(bridge, "alice", "second")
@@ -232,7 +235,9 @@ def test_the_list_has_all_pages(tmp_path):
             catalog.executemany(copy, zip(names))
         Path(server.data, "accept-loss").touch()  # an edit looks like damage
 
-        assert operator_of(server.start(), tmp_path).names() == ["iggy", *names]
+        operator = operator_of(server.start(), tmp_path)
+        assert operator.names() == ["iggy", *names]
+        assert operator.run("list --permissions").splitlines()[1::2] == operator.run("list").splitlines()[1:]
 
 
 def files_in(folder):
