@@ -12,6 +12,7 @@
 #define IGGY_SERVER_COMMAND_H
 
 #include "base/arena.h"
+#include "base/limit.h"
 #include "iggy/commands.h"
 #include "iggy/errors.h"
 #include "iggy_server/server.h"
@@ -111,4 +112,7 @@ uint32_t code_of_status(enum status st);
 #define HANDLER(name, where) void command_##name(struct command *cmd);
 #include "iggy_server/handlers.def"
 #undef HANDLER
+
+/* handlers/topics.c: the topics of one stream. Kafka clients can create more. */
+extern struct limit stream_topics_limit;
 #endif

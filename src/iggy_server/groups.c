@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include "base/limit.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/sorted.h"
@@ -11,6 +12,8 @@
 #include "iggy_server/owner.h"
 #include "store/store_offsets.h"
 #include "store/store_users.h"
+
+static struct limit groups_limit = {.name = "iggy_consumer_groups", .max = GROUPS_MAX};
 
 struct member {
     struct topic_group *group;
@@ -40,6 +43,7 @@ struct iggy_groups {
     pthread_mutex_t changes, lock;
     struct sorted by_id, by_name; /* struct topic_group; owned */
     struct sorted members;        /* struct member by session and group */
+    uint64_t swept_change;        /* the store's newest change at the last groups_sweep */
 };
 
 /* ---- keys ---- */
@@ -217,6 +221,12 @@ static void group_remove(struct iggy_groups *g, const struct group_key *key) {
 
 /* Removes the groups of topics that were deleted without groups_forget_topic, for example by a Kafka client. */
 static void groups_sweep(struct iggy_groups *g) {
+    uint64_t oldest, newest;
+    store_changes_known(g->store, &oldest, &newest);
+    if (newest == g->swept_change)
+        return;
+
+    g->swept_change = newest;
     for (size_t at = 0; at < g->by_id.count;) {
         uint64_t topic = ((const struct topic_group *)g->by_id.rows[at])->topic;
         size_t first, count = topic_range(g, topic, topic, &first);
@@ -418,6 +428,10 @@ uint32_t groups_of_session(struct iggy_groups *g, uint64_t session_number, struc
     return list ? 0 : IGGY_ERR_TRANSIENT_NOT_ACCEPTED;
 }
 
+void groups_write_limit(struct iggy_groups *g, FILE *to) {
+    limit_write(&groups_limit, groups_count(g), to);
+}
+
 uint32_t groups_count(struct iggy_groups *g) {
     pthread_mutex_lock(&g->lock);
     groups_sweep(g);
@@ -442,11 +456,11 @@ static uint32_t group_prepare(struct iggy_groups *g, const struct topic *t, stru
     struct iggy_identifier by_name = iggy_by_name(name);
     uint32_t code;
     pthread_mutex_lock(&g->lock);
-    if (g->by_id.count >= GROUPS_MAX)
+    if ((int64_t)g->by_id.count >= limit_max(&groups_limit))
         groups_sweep(g);
     if (group_find(g, t, &by_name))
         code = IGGY_ERR_CONSUMER_GROUP_NAME_ALREADY_EXISTS;
-    else if (g->by_id.count >= GROUPS_MAX)
+    else if (limit_is_exceeded(&groups_limit, (int64_t)g->by_id.count + 1, LSTR("group", name)))
         code = IGGY_ERR_TOO_MANY_CONSUMER_GROUPS;
     else
         code = code_of_status(groups_reserve(g));

@@ -10,6 +10,8 @@
 #ifndef IGGY_SERVER_GROUPS_H
 #define IGGY_SERVER_GROUPS_H
 
+#include <stdio.h>
+
 #include "base/arena.h"
 #include "iggy/message.h"
 #include "store/store.h"
@@ -68,4 +70,6 @@ void groups_forget_session(struct iggy_groups *g, uint64_t session_number);
 /* Drops the groups of a deleted topic, or with topic_id UINT32_MAX of a deleted stream. The store deletes its rows itself. */
 void groups_forget_topic(struct iggy_groups *g, uint32_t stream_id, uint32_t topic_id);
 uint32_t groups_count(struct iggy_groups *g);
+/* Calls limit_write for the number of groups. */
+void groups_write_limit(struct iggy_groups *g, FILE *to);
 #endif

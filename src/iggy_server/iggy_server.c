@@ -7,9 +7,11 @@
 #include "base/random.h"
 #include "iggy/header.h"
 #include "iggy_server/client.h"
+#include "iggy_server/command.h"
 #include "iggy_server/groups.h"
 #include "net/listener.h"
 #include "net/loop.h"
+#include "store/store_limits.h"
 
 #define CHECK_MS 2000 /* between checks for silent members and old sessions */
 
@@ -85,6 +87,14 @@ enum status iggy_server_new(const struct iggy_server_settings *settings, struct 
 
 int iggy_server_port(const struct iggy_server *s) {
     return listener_port(s->listener);
+}
+
+void iggy_server_write_limits(struct iggy_server *s, FILE *to) {
+    /* Kafka clients may exceed the limit in their stream, which must not raise the alert. */
+    const uint32_t kafka_stream_id = backend_stream_id(s->settings.backend);
+
+    limit_write(&stream_topics_limit, store_most_topics(s->settings.store, kafka_stream_id), to);
+    groups_write_limit(s->groups, to);
 }
 
 const struct listener *iggy_server_listener(const struct iggy_server *s) {

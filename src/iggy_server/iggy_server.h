@@ -35,6 +35,8 @@ struct iggy_server_settings {
 enum status iggy_server_new(const struct iggy_server_settings *settings, struct iggy_server **out) MUST_USE;
 int iggy_server_port(const struct iggy_server *s); /* that was bound */
 const struct listener *iggy_server_listener(const struct iggy_server *s);
+/* Calls limit_write for the limits that only Iggy clients have. Waits for no I/O. Any thread. */
+void iggy_server_write_limits(struct iggy_server *s, FILE *to);
 /* Starts to accept connections. access checks the logins of users; both are borrowed. Call it once, on any thread. */
 void iggy_server_open(struct iggy_server *s, struct users *users, struct access *access);
 

@@ -198,6 +198,21 @@ TEST(memory_is_limited_and_what_is_there_can_still_move) {
     box_close(&b);
 }
 
+TEST(above_the_limit_a_repeated_shorter_offset_makes_no_room) {
+    struct box b = box_open(log_dir());
+    struct store_offset o[] = {offset_of("a", 1, 0, 1), offset_of("a", 1, 0, 2), offset_of("a", 1, 0, 3)};
+    o[0].metadata = o[1].metadata = STR("");
+    o[2].metadata = STR("long");
+    CHECK_EQ(store_offsets_set(&b.s, o, COUNT_OF(o)), ST_OK);
+
+    b.s.offsets->memory_max = b.s.offsets->table.memory_bytes - 1;
+    CHECK_EQ(store_offsets_set(&b.s, o, COUNT_OF(o)), ST_OK);
+
+    o[2].metadata = STR("longer");
+    CHECK_EQ(store_offsets_set(&b.s, o, COUNT_OF(o)), ST_POLICY);
+    box_close(&b);
+}
+
 /* ---- expiring ---- */
 
 static int32_t expire(struct box *b, const struct store_offset *o, int32_t count, int64_t before_ms) {

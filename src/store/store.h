@@ -182,13 +182,15 @@ enum status store_topic_delete(struct store *s, struct topic *t) MUST_USE;
 /* ST_NOT_FOUND; ST_EXISTS; ST_BAD_NAME; ST_POLICY: renamed 10,000 times since the start, or STORE_PARTS_MAX. Others as store_topic_create. */
 enum status store_topic_rename(struct store *s, struct topic *t, struct str name) MUST_USE;
 
-/* Add partitions. ST_INVALID: the topic has as many already; ST_NOT_FOUND; ST_POLICY: STORE_PARTS_MAX. Others as store_topic_create. */
+/*
+ * Add partitions. ST_INVALID: the topic has as many already; ST_NOT_FOUND; ST_POLICY: STORE_PARTS_MAX, or over
+ * 10,000 were removed since the start, whose memory is freed with the topic. Others as store_topic_create.
+ */
 enum status store_topic_grow(struct store *s, struct topic *t, int32_t partitions_count) MUST_USE;
 
 /*
  * Remove partitions from the end, with their records and committed offsets. Their readers and writers get ST_NOT_FOUND.
- * ST_INVALID: the topic does not have more; ST_NOT_FOUND; ST_POLICY: 10,000 partitions were removed since the start, whose memory is freed with the topic.
- * Others as store_topic_create.
+ * ST_INVALID: the topic does not have more; ST_NOT_FOUND. Others as store_topic_create.
  */
 enum status store_topic_shrink(struct store *s, struct topic *t, int32_t partitions_count) MUST_USE;
 

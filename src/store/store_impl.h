@@ -31,7 +31,7 @@ struct store {
     struct offsets *offsets; /* owned; committed offsets */
     struct journal journal;
     struct change_list changes;
-    int64_t parts_count; /* topic_parts of all topics; under catalog_lock */
+    _Atomic int64_t parts_count; /* topic_parts of all topics; changed under catalog_lock */
     int32_t leftovers_removed;
     bool follows_crash;           /* store_follows_crash */
     bool accepts_loss;            /* the start has found the file accept-loss */

@@ -11,9 +11,7 @@
 #include "store/core/file.h"
 #include "store/offsets.h"
 #include "store/store_impl.h"
-
-#define MEMORY_BYTES_MAX \
-    ((int64_t)1024 * 1024 * 1024) /* about 8 million offsets. store_open loads more if there are more */
+#include "store/store_limits.h"
 
 /* ---- open and close ---- */
 
@@ -129,7 +127,7 @@ enum status offsets_open(struct reserve *reserve, int64_t synced_bytes,
     const int dir_fd = o->dir_fd = reserve->dir_fd;
     o->reserve = reserve;
     o->file.fd = -1;
-    o->memory_max = MEMORY_BYTES_MAX;
+    o->memory_max = limit_max(&store_offsets_limit);
     pthread_mutex_init(&o->write_lock, NULL);
     pthread_mutex_init(&o->sync_lock, NULL);
     fair_lock_init(&o->lock);
@@ -298,17 +296,25 @@ static enum status prepare_nodes(const struct store_offset *offsets, int32_t cou
     return st;
 }
 
-/* Whether the offsets fit into memory, without those that they replace. */
+/*
+ * Whether the offsets fit into memory. Those that add nothing fit even above the limit. A shorter one makes no
+ * room for the others, because it may occur twice.
+ */
 static bool fits(const struct offsets *o, const struct pending *pending, int32_t count) {
-    int64_t bytes = o->table.memory_bytes;
+    const int64_t free_bytes = o->memory_max - o->table.memory_bytes;
+    int64_t added_bytes = 0;
     for (int32_t i = 0; i < count; i++)
-        bytes += offset_node_bytes(pending[i].node);
-    for (int32_t i = 0; bytes > o->memory_max && i < count; i++) {
-        const struct offset_node *n = pending[i].node, *old;
-        if ((old = offset_owner_find(pending[i].owner, &n->topic, n->partition)))
-            bytes -= offset_node_bytes(old);
+        added_bytes += offset_node_bytes(pending[i].node);
+
+    for (int32_t i = 0; added_bytes > free_bytes && i < count; i++) {
+        const struct offset_node *n = pending[i].node;
+        const struct offset_node *old = offset_owner_find(pending[i].owner, &n->topic, n->partition);
+        if (old)
+            added_bytes -= offset_node_bytes(old->metadata_len < n->metadata_len ? old : n);
     }
-    return bytes <= o->memory_max;
+
+    assert(added_bytes >= 0);
+    return added_bytes == 0 || added_bytes <= free_bytes;
 }
 
 static enum status prepare_owners(struct offsets *o, const struct store_offset *offsets, int32_t count,
@@ -345,8 +351,10 @@ static enum status set_locked(struct offsets *o, const struct store_offset *offs
                               struct pending *pending, const struct offsets_entry *e,
                               enum reserve_share share) {
     enum status st = prepare_owners(o, offsets, count, pending);
-    if (!st && !fits(o, pending, count))
+    if (!st && !fits(o, pending, count)) {
+        limit_warn(&store_offsets_limit, LINT("offsets", count));
         st = ST_POLICY;
+    }
     if (!st)
         st = write_entry(o, e, share);
     if (st) {

@@ -18,8 +18,8 @@ enum status store_offset_check(const struct store *s, struct partition *p, struc
 /*
  * Set offsets. Readers see all of them or none. They are written to the file, but not synced (store_offsets_sync). If an offset occurs twice, the last one counts.
  * The next start removes offsets of topics and partitions that do not exist.
- * ST_IO, ST_NO_SPACE, ST_READ_ONLY, ST_NO_MEMORY: nothing has changed; ST_INVALID: the length of an owner or metadata, or a negative partition; ST_POLICY: all
- * offsets together would need more than 1 GiB of memory; ST_TOO_BIG: more than 64 MiB in one call.
+ * ST_IO, ST_NO_SPACE, ST_READ_ONLY, ST_NO_MEMORY: nothing has changed; ST_INVALID: the length of an owner or metadata, or a negative partition; ST_POLICY: one
+ * is new or longer, and all together would need more than 1 GiB of memory; ST_TOO_BIG: more than 64 MiB in one call.
  * After a failed sync every change returns ST_IO until the next start (fsyncgate). A few calls also rewrite the file.
  */
 enum status store_offsets_set(struct store *s, const struct store_offset *offsets, int32_t count) MUST_USE;

@@ -4,16 +4,17 @@
 #include <unistd.h>
 
 #include "store/store_impl.h"
+#include "store/store_limits.h"
 
 bool store_name_is_possible(struct str name) {
     return name.len >= 1 && name.len <= NAME_BYTES_MAX && !memchr(name.ptr, '\0', (size_t)name.len);
 }
 
-static enum status create_locked(struct store *s, struct str name, uint32_t count_max,
-                                 struct stream_info *out) {
+static enum status create_locked(struct store *s, struct str name, bool is_limited, struct stream_info *out) {
     if (registry_stream(&s->registry, name))
         return ST_EXISTS;
-    if (registry_streams_count(&s->registry) >= count_max)
+    if (is_limited && limit_is_exceeded(&store_streams_limit, registry_streams_count(&s->registry) + 1,
+                                        LNAME("stream", name)))
         return ST_POLICY;
     struct stream_info info = {.created_us = s->env.settings.now_wall_ms() * 1000,
                                .created_change = store_changes_next(s)};
@@ -38,21 +39,20 @@ static enum status create_locked(struct store *s, struct str name, uint32_t coun
     return ST_OK;
 }
 
-static enum status stream_create(struct store *s, struct str name, uint32_t count_max,
-                                 struct stream_info *out) {
+static enum status stream_create(struct store *s, struct str name, bool is_limited, struct stream_info *out) {
     if (!store_name_is_possible(name))
         return ST_BAD_NAME;
     store_lock(s);
-    return store_unlock(s, create_locked(s, name, count_max, out));
+    return store_unlock(s, create_locked(s, name, is_limited, out));
 }
 
 enum status store_stream_create(struct store *s, struct str name, struct stream_info *out) {
-    return stream_create(s, name, STORE_STREAMS_MAX, out);
+    return stream_create(s, name, true, out);
 }
 
 /* Without the limit: streams of clients must not prevent the server from starting. */
 enum status store_stream_ensure(struct store *s, struct str name) {
-    enum status st = stream_create(s, name, UINT32_MAX, NULL);
+    enum status st = stream_create(s, name, false, NULL);
     return st == ST_EXISTS ? ST_OK : st;
 }
 

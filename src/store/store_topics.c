@@ -11,6 +11,7 @@
 #include "store/offsets.h"
 #include "store/partition.h"
 #include "store/store_impl.h"
+#include "store/store_limits.h"
 
 /* ---- create ---- */
 
@@ -63,7 +64,8 @@ static enum status create_locked(struct store *s, const struct store_topic_new *
     topic_unref(t);
     if (t)
         return ST_EXISTS;
-    if (s->parts_count + 1 + topic->partitions_count > STORE_PARTS_MAX)
+    if (limit_is_exceeded(&store_parts_limit, s->parts_count + 1 + topic->partitions_count,
+                          LNAME("topic", topic->name)))
         return ST_POLICY;
     struct catalog_topic row = {
         .number = {stream->id, next_number(s, stream)},
@@ -164,7 +166,9 @@ static enum status rename_locked(struct store *s, struct topic *t, struct str na
     topic_unref(other);
     if (other)
         return ST_EXISTS;
-    if (t->names_count >= TOPIC_NAMES_MAX || s->parts_count >= STORE_PARTS_MAX)
+    const struct log_field subject = LNAME("topic", topic_info(t)->name_str);
+    if (limit_is_exceeded(&store_names_limit, t->names_count + 1, subject) ||
+        limit_is_exceeded(&store_parts_limit, s->parts_count + 1, subject))
         return ST_POLICY;
     struct topic_name *n = topic_name_new(topic_info(t), name);
     if (!n)
@@ -198,7 +202,9 @@ static enum status grow_locked(struct store *s, struct topic *t, int32_t partiti
     int32_t before = t->partitions_count;
     if (topic_deleted(t))
         return ST_NOT_FOUND;
-    if (s->parts_count + partitions_count - before > STORE_PARTS_MAX)
+    const struct log_field subject = LNAME("topic", topic_info(t)->name_str);
+    if (limit_is_exceeded(&store_retired_limit, t->retired_count, subject) ||
+        limit_is_exceeded(&store_parts_limit, s->parts_count + partitions_count - before, subject))
         return ST_POLICY;
     enum status st = topic_partitions_prepare(t, partitions_count, &partitions);
     if (st)
@@ -244,8 +250,6 @@ static enum status shrink_locked(struct store *s, struct topic *t, int32_t parti
         return ST_NOT_FOUND;
     if (partitions_count < 0 || partitions_count >= before)
         return ST_INVALID;
-    if (t->retired_count + (before - partitions_count) > TOPIC_RETIRED_MAX)
-        return ST_POLICY;
     enum status st = catalog_topic_shrink(s->catalog, t->number, before, partitions_count);
     if (st)
         return deletion_failed(s, st);

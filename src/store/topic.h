@@ -38,14 +38,14 @@ struct topic {
     _Atomic int32_t refs;              /* one is the registry's */
     _Atomic bool deleted;
     pthread_mutex_t change_lock;   /* held while the topic grows, shrinks or is deleted, including file I/O */
-    int32_t names_count;           /* under the store's catalog_lock */
+    _Atomic int32_t names_count;   /* changed under the store's catalog_lock */
     int32_t stale_end;             /* under change_lock: removed partitions below this may have left files */
     bool has_stale_entries;        /* under change_lock: or entries in the journal */
     pthread_rwlock_t lock;         /* for the following */
     struct partition **partitions; /* owned */
     int32_t partitions_count;
     struct partition *retired; /* owned: removed by shrinking */
-    int32_t retired_count;
+    _Atomic int32_t retired_count;
     struct store_setting *settings; /* owned; see settings_new */
     int32_t settings_count;
     _Atomic uint64_t settings_version;
@@ -65,8 +65,8 @@ struct stream_name {
 /* Changed under both the store's catalog_lock and the registry's lock, so it can be read under either. */
 struct stream {
     uint32_t id;
-    uint32_t next_topic_id; /* this and the next: only under catalog_lock */
-    int32_t topics_count;
+    uint32_t next_topic_id;       /* only under catalog_lock */
+    _Atomic int32_t topics_count; /* changed under catalog_lock alone */
     int64_t created_us;
     uint64_t created_change;
     struct stream_name *name; /* owned */

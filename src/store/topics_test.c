@@ -509,9 +509,11 @@ TEST(partitions_kept_of_one_topic_have_a_limit) {
     CHECK_EQ(t->retired_count, 2);
     CHECK_EQ(store_topic_grow(s, t, 3), ST_OK);
     t->retired_count = TOPIC_RETIRED_MAX - 1;
-    CHECK_EQ(store_topic_shrink(s, t, 1), ST_POLICY);
-    CHECK_EQ(topic_partitions_count(t), 3);
     CHECK_EQ(store_topic_shrink(s, t, 2), ST_OK);
+    CHECK_EQ(store_topic_grow(s, t, 3), ST_OK);
+    CHECK_EQ(store_topic_shrink(s, t, 2), ST_OK);
+    CHECK_EQ(store_topic_grow(s, t, 3), ST_POLICY);
+    CHECK_EQ(topic_partitions_count(t), 2);
     topic_unref(t);
     store_close(s);
 }

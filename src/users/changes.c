@@ -34,7 +34,7 @@ static uint32_t user_add(struct users *u, const struct store_user *row, uint32_t
     struct user *user = NULL;
     if (user_by_name(u, row->name))
         return IGGY_ERR_USER_ALREADY_EXISTS;
-    if (u->by_id.count >= USERS_MAX)
+    if (limit_is_exceeded(&users_limit, (int64_t)u->by_id.count + 1, LSTR("user", row->name)))
         return IGGY_ERR_USERS_LIMIT_REACHED;
     enum status st = user_new(row, &user);
     if (st)
@@ -343,7 +343,8 @@ static uint32_t token_remove(struct users *u, struct store_token *token) {
 static uint32_t token_add(struct users *u, const struct store_token *row, int64_t now_us) {
     struct store_token *token = NULL;
     size_t first;
-    if (!user_by_id(u, row->user_id))
+    const struct user *user = user_by_id(u, row->user_id);
+    if (!user)
         return IGGY_ERR_RESOURCE_NOT_FOUND;
     for (size_t i = user_tokens(u, row->user_id, &first); i-- > 0;) {
         struct store_token *old = u->tokens_by_name.rows[first + i];
@@ -353,7 +354,8 @@ static uint32_t token_add(struct users *u, const struct store_token *row, int64_
     }
     if (token_by_name(u, row->user_id, row->name))
         return IGGY_ERR_PERSONAL_ACCESS_TOKEN_ALREADY_EXISTS;
-    if (user_tokens(u, row->user_id, &first) >= USERS_TOKENS_MAX)
+    if (limit_is_exceeded(&tokens_limit, (int64_t)user_tokens(u, row->user_id, &first) + 1,
+                          LSTR("user", user->row.name)))
         return IGGY_ERR_PERSONAL_ACCESS_TOKENS_LIMIT_REACHED;
     enum status st = token_new(row, &token);
     if (st)

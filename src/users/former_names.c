@@ -5,17 +5,24 @@
 #include "base/mem.h"
 #include "users/users_impl.h"
 
-/* With this many, every name that a user can have counts as a former one. */
-#define FORMER_NAMES_MAX 100000
-
 struct former_name {
     struct str name; /* first, for compare_str */
     char text[];
 };
 
+static bool is_full(const struct users *u) {
+    return (int64_t)u->former_names.count >= limit_max(&former_names_limit);
+}
+
+static void warn_if_full(const struct users *u) {
+    if (is_full(u))
+        log_line(LOG_WARN, "users",
+                 "too many users were deleted or renamed, so principals of mTLS and OAuth need a user",
+                 LTEXT("limit", former_names_limit.name), LINT("max", limit_max(&former_names_limit)));
+}
+
 static bool is_former(const struct users *u, struct str name) {
-    return (u->former_names.count >= FORMER_NAMES_MAX && username_is_valid(name)) ||
-           sorted_find(&u->former_names, compare_str, &name);
+    return (is_full(u) && username_is_valid(name)) || sorted_find(&u->former_names, compare_str, &name);
 }
 
 static enum status name_put(void *users, struct str name) {
@@ -38,7 +45,10 @@ static enum status name_put(void *users, struct str name) {
 
 enum status former_names_load(struct users *u) {
     assert(u->former_names.count == 0);
-    return store_each_former_user(u->store, name_put, u);
+    const enum status st = store_each_former_user(u->store, name_put, u);
+
+    warn_if_full(u);
+    return st;
 }
 
 enum status former_names_add(struct users *u, struct str name) {
@@ -46,8 +56,12 @@ enum status former_names_add(struct users *u, struct str name) {
     if (is_former(u, name))
         return ST_OK;
 
-    const enum status st = store_former_user_add(u->store, name);
-    return st ? st : name_put(u, name);
+    enum status st = store_former_user_add(u->store, name);
+    if (!st)
+        st = name_put(u, name);
+
+    warn_if_full(u);
+    return st;
 }
 
 void former_names_release(struct users *u) {

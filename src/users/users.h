@@ -7,6 +7,8 @@
 #ifndef USERS_USERS_H
 #define USERS_USERS_H
 
+#include <stdio.h>
+
 #include "base/arena.h"
 #include "base/scram_keys.h"
 #include "iggy/message.h"
@@ -30,6 +32,9 @@ struct users;
 enum status users_open(struct store *store, const char *root_name, const char *root_password,
                        struct users **out, char generated_out[USERS_PASSWORD_BYTES]) MUST_USE;
 void users_close(struct users *u); /* takes NULL */
+
+/* Calls limit_write for users, ACLs, former names and tokens. Waits for no I/O. */
+void users_write_limits(struct users *u, FILE *to);
 
 /* Whether users_open has created the root user, and so has used its name and password. */
 bool users_root_is_new(const struct users *u);

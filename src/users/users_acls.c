@@ -22,7 +22,8 @@ enum status users_load_acls(struct users *u) {
 
 /* With `changes` held. batch: the new ones of the ACLs. */
 static enum status batch_add(struct users *u, struct bindings *batch, const struct acl *acls, size_t count) {
-    if (u->bindings.by_name.count + batch->by_name.count > ACLS_MAX)
+    const size_t added = batch->by_name.count;
+    if (limit_is_exceeded(&acls_limit, (int64_t)(u->bindings.by_name.count + added), LINT("acls", added)))
         return ST_OUT_OF_RANGE;
 
     pthread_rwlock_wrlock(&u->lock);

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "base/limit.h"
 #include "base/sorted.h"
 #include "store/store_users.h"
 #include "users/bindings.h"
@@ -38,6 +39,9 @@ struct users {
     bool root_is_new;                             /* users_open has created the root user */
     char salt_secret[SALT_SECRET_BYTES]; /* the salts of users who do not exist follow from this text */
 };
+
+/* users_limits.c. tokens_limit applies to each user. */
+extern struct limit users_limit, acls_limit, former_names_limit, tokens_limit;
 
 /* With a lock held. NULL: not found. */
 struct user *user_find(const struct users *u, const struct iggy_identifier *id);

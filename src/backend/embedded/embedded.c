@@ -56,6 +56,7 @@ static const struct backend_ops embedded_ops = {
     .configured_groups = embedded_configured_groups,
     .check = embedded_check,
     .usage = embedded_usage,
+    .write_limits = embedded_write_limits,
     .write_metrics = embedded_write_metrics,
     .stream_id = embedded_stream_id,
 };

@@ -308,6 +308,7 @@ struct backend_group_settings embedded_group_settings(struct backend *b, struct 
 enum status embedded_configured_groups(struct backend *b, struct arena *a, struct str **out,
                                        int32_t *count_out);
 uint32_t embedded_stream_id(struct backend *b);
+void embedded_write_limits(const struct backend *b, FILE *to);
 void embedded_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
 
 /* ---- group_settings.c ---- */
@@ -316,6 +317,7 @@ void configured_groups_init(struct configured_groups *c);
 /* Load the settings of the store. ST_NO_MEMORY, ST_CORRUPT, ST_IO. */
 enum status configured_groups_load(struct configured_groups *c, struct store *s) MUST_USE;
 void configured_groups_change(struct embedded *b, void *call); /* backend_configure_groups. Blocks */
+void configured_groups_write_limit(struct configured_groups *c, FILE *to); /* any thread */
 void configured_groups_release(struct configured_groups *c);
 
 /* ---- group_members.c ---- */

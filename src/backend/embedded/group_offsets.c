@@ -257,7 +257,20 @@ static void commit_rows(struct embedded *b, struct backend_commit *call, const s
                         int32_t count, int32_t first, int32_t end) {
     enum status st = store_offsets_set(b->store, rows, count);
     report_offsets(b, st);
-    parts_fail(&call->parts[first], end - first, sizeof *call->parts, st);
+    if (st != ST_POLICY || count == 1) {
+        parts_fail(&call->parts[first], end - first, sizeof *call->parts, st);
+        return;
+    }
+
+    /* At the limit, a new offset must not keep the group's existing ones from advancing. */
+    const struct store_offset *row = rows;
+    for (struct backend_commit_part *part = &call->parts[first]; part < &call->parts[end]; part++) {
+        if (part->status)
+            continue;
+        part->status = store_offsets_set(b->store, row++, 1);
+        report_offsets(b, part->status);
+    }
+    assert(row == rows + count);
 }
 
 /* Set offsets together, but in the order of the parts: a part that deletes an offset comes between those before and after it. */

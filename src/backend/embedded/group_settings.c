@@ -4,8 +4,11 @@
  */
 #include "backend/embedded/embedded_impl.h"
 #include "base/clock.h"
+#include "base/limit.h"
 #include "base/mem.h"
 #include "store/store_users.h"
+
+static struct limit groups_limit = {.name = "groups_with_settings", .max = BACKEND_CONFIGURED_GROUPS_MAX};
 
 struct configured_group {
     struct backend_group_settings settings;
@@ -41,6 +44,14 @@ void configured_groups_release(struct configured_groups *c) {
     sorted_release(&c->rows);
     pthread_mutex_destroy(&c->lock);
     pthread_mutex_destroy(&c->changes);
+}
+
+void configured_groups_write_limit(struct configured_groups *c, FILE *to) {
+    pthread_mutex_lock(&c->lock);
+    const size_t count = c->rows.count;
+    pthread_mutex_unlock(&c->lock);
+
+    limit_write(&groups_limit, (int64_t)count, to);
 }
 
 /* A new row, and room for it. */
@@ -128,8 +139,9 @@ static enum status change_one(struct embedded *b, const struct backend_group_cha
         return ST_OK;
     enum status st = ST_OK;
     if (are_equal(now, (struct backend_group_settings){0}))
-        st = c->rows.count >= BACKEND_CONFIGURED_GROUPS_MAX ? ST_POLICY
-                                                            : row_prepare(c, change->group, to, &new_row);
+        st = limit_is_exceeded(&groups_limit, (int64_t)c->rows.count + 1, LSTR("group", change->group))
+                 ? ST_POLICY
+                 : row_prepare(c, change->group, to, &new_row);
     if (!st)
         st = store_group_settings_set(
             b->store, &(struct store_group_settings){change->group, to.session_ms, to.heartbeat_ms});

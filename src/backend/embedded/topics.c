@@ -62,7 +62,7 @@ static enum status topic_create(struct embedded *b, const struct store_topic_new
                                 struct uuid *id_out) {
     struct topic *t;
     enum status st = store_topic_create(b->store, topic, &t);
-    if (st && st != ST_EXISTS)
+    if (st && st != ST_EXISTS && st != ST_POLICY)
         log_line_limited(LOG_ERROR, "store", "topic not created", LSTR("topic", topic->name),
                          LTEXT("cause", status_text(st)));
     if (st)

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "store/store_limits.h"
 #include "store/store_offsets.h"
 
 #define FREE_BYTES_MIN   ((int64_t)16 << 20) /* a disk that was full counts as full until this much is free */
@@ -207,4 +208,10 @@ void embedded_write_metrics(const struct backend *backend, const struct access_u
                   "1 while the operator has not confirmed a catalog that may have lost changes.",
                   store_is_paused(b->store));
     cleaner_write_metrics(&b->cleaner, to);
+}
+
+void embedded_write_limits(const struct backend *backend, FILE *to) {
+    struct embedded *b = embedded_of((struct backend *)backend); /* only locks change */
+    store_write_limits(b->store, to);
+    configured_groups_write_limit(&b->configured_groups, to);
 }

@@ -13,6 +13,8 @@
 #define DELETE_MS  ((int64_t)30000)
 #define TOPICS_MAX 4096 /* in a stream */
 
+struct limit stream_topics_limit = {.name = "stream_topics", .max = TOPICS_MAX};
+
 static uint32_t topic_code(enum status st) {
     switch (st) {
     case ST_EXISTS:
@@ -176,7 +178,7 @@ void command_create_topic(struct command *cmd) {
     if (!code)
         code = code_of_status(store_topics_in(cmd->server->settings.store, stream.id, &topics, &count));
     topics_release(topics, count);
-    if (!code && count >= TOPICS_MAX)
+    if (!code && limit_is_exceeded(&stream_topics_limit, count + 1, LNAME("stream", str_of(stream.name))))
         code = IGGY_ERR_TOO_MANY_TOPICS;
     if (!code)
         code = topic_create(cmd, &stream);
