@@ -378,6 +378,18 @@ bool access_name_is_taken(const struct access *a, struct str name) {
     return a->settings.source->has_user && a->settings.source->has_user(a->settings.ctx, name);
 }
 
+enum status access_hold(const struct access_user *user) {
+    const struct access_settings *settings = &user->access->settings;
+    assert(!settings->source->hold == !settings->source->drop);
+    return settings->source->hold ? settings->source->hold(settings->ctx, user->id) : ST_OK;
+}
+
+void access_drop(const struct access_user *user) {
+    const struct access_settings *settings = &user->access->settings;
+    if (settings->source->drop)
+        settings->source->drop(settings->ctx, user->id);
+}
+
 bool access_is_active(const struct access_user *user) {
     if (!user || user->id == ACCESS_ANONYMOUS || user->id == ACCESS_READ_WRITE)
         return true;

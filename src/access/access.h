@@ -91,6 +91,9 @@ struct access_source {
     bool (*has_user)(void *ctx, struct str name);
     /* As access_is_active. NULL: always true. */
     bool (*is_active)(void *ctx, const struct access_user *user);
+    /* As access_hold and access_drop. Both NULL: no user expires. */
+    enum status (*hold)(void *ctx, uint32_t user_id);
+    void (*drop)(void *ctx, uint32_t user_id);
     /* As users_find; finds at least the user who asks, by id. NULL: permissions cannot be shown. */
     enum status (*find)(void *ctx, const struct iggy_identifier *id, struct arena *a,
                         struct iggy_user_details *out);
@@ -166,7 +169,17 @@ enum verdict access_verdict(const struct access_user *user, const struct questio
 /* Whether a user has this name, which contains a dot. Inactive users count. Any thread; does not block. */
 bool access_name_is_taken(const struct access *a, struct str name);
 
-/* False: the user was deleted or deactivated after the login, so the connection must be closed. Any thread; does not block. */
+/*
+ * Keeps the user of an accepted login from expiring, until one call of access_drop. Any thread; neither
+ * blocks. ST_NOT_FOUND: the user has expired since the login, which must be repeated.
+ */
+enum status access_hold(const struct access_user *user) MUST_USE;
+void access_drop(const struct access_user *user);
+
+/*
+ * False: the user was deleted or deactivated after the login, so the connection must be closed. Without
+ * access_hold, the user may also have expired. Any thread; does not block.
+ */
 bool access_is_active(const struct access_user *user /* NULL, and a client without a user: true */);
 
 /* ---- users, for administrators: these block ---- */

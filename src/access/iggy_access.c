@@ -7,6 +7,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/clock.h"
@@ -23,7 +24,7 @@
 #define LOGIN_MS         ((int64_t)10000)
 #define CALL_MS          ((int64_t)2000)
 #define PAUSE_MS         ((int64_t)500)     /* between two refreshes */
-#define KEEP_MS          ((int64_t)3600000) /* after this time without a request, a user is removed */
+#define KEEP_MS          ((int64_t)3600000) /* after this time without a connection, a user is removed */
 #define USERS_KNOWN_MAX  10000
 #define PASSWORD_BYTES   256 /* terminated */
 #define ANSWER_BYTES_MAX ((size_t)64 << 20)
@@ -35,7 +36,7 @@
 /* While the Iggy server answers, a login trusts a user only for so long after a read of that user. */
 #define RECALL_MS ((int64_t)1500)
 
-/* Only used_ms and the name change in place. Any other change of the user replaces the struct. */
+/* Only the name and the atomics change in place. Any other change of the user replaces the struct. */
 struct known_user {
     uint32_t id;
     uint64_t created_us;
@@ -43,7 +44,8 @@ struct known_user {
     int64_t read_ms;                 /* monotonic: before the request that has read this */
     bool active;                     /* false: deleted or deactivated */
     struct permissions *permissions; /* owned; NULL: none */
-    _Atomic int64_t used_ms;         /* monotonic: the last login or request */
+    _Atomic int64_t used_ms;         /* monotonic: the last login, or the last end of a hold */
+    _Atomic int64_t holds_count;     /* of the id, so also those of a deleted user that had it */
 };
 
 struct iggy_access {
@@ -88,21 +90,28 @@ static void user_free(struct known_user *user) {
 static void users_expire(struct iggy_access *a, int64_t unused_since_ms) {
     for (size_t i = a->users.count; i-- > 0;) {
         struct known_user *user = a->users.rows[i];
-        if (atomic_load(&user->used_ms) > unused_since_ms)
+        if (atomic_load(&user->holds_count) > 0 || atomic_load(&user->used_ms) > unused_since_ms)
             continue;
         sorted_take(&a->users, i, 1);
         user_free(user);
     }
 }
 
-/* Takes ownership of user. ST_NO_MEMORY; ST_UNAVAILABLE: too many users. */
+/*
+ * Takes ownership of user. The later of two reads stays: a slow response about a deleted user must not
+ * replace the next user of that id. ST_NO_MEMORY; ST_UNAVAILABLE: too many users.
+ */
 static enum status user_put(struct iggy_access *a, struct known_user *user) {
     enum status st = ST_OK;
     pthread_rwlock_wrlock(&a->lock);
     struct known_user *old = sorted_find(&a->users, user_by_id, &user->id);
     size_t place = sorted_place(&a->users, user_by_id, &user->id);
     if (old) {
-        a->users.rows[place] = user;
+        struct known_user *kept = user->read_ms >= old->read_ms ? user : old;
+        atomic_store(&kept->holds_count, atomic_load(&old->holds_count));
+        atomic_store(&kept->used_ms, MAX(atomic_load(&old->used_ms), atomic_load(&user->used_ms)));
+        a->users.rows[place] = kept;
+        old = kept == user ? old : user;
     } else {
         if (a->users.count == USERS_KNOWN_MAX)
             users_expire(a, clock_ms() - KEEP_MS);
@@ -116,14 +125,13 @@ static enum status user_put(struct iggy_access *a, struct known_user *user) {
 }
 
 /* Raises *id to the first id of a known user from there on. False: no such user is known. */
-static bool users_next(struct iggy_access *a, uint32_t *id, int64_t *used_ms_out) {
+static bool users_next(struct iggy_access *a, uint32_t *id) {
     pthread_rwlock_rdlock(&a->lock);
     size_t place = sorted_place(&a->users, user_by_id, id);
     bool found = place < a->users.count;
     if (found) {
         const struct known_user *user = a->users.rows[place];
         *id = user->id;
-        *used_ms_out = atomic_load(&user->used_ms);
     }
     pthread_rwlock_unlock(&a->lock);
     return found;
@@ -231,7 +239,6 @@ static enum status user_read(struct blocking *server, struct iggy_identifier id,
         return ST_NO_MEMORY;
     user->id = id.id;
     user->read_ms = read_ms;
-    atomic_store(&user->used_ms, clock_ms());
     arena_init(&a, NULL, 0, ANSWER_BYTES_MAX);
     st = iggy_request_decode(&server->request, &a, &res);
     if (!st && res.found) {
@@ -308,6 +315,7 @@ static enum status finder_open(struct iggy_access *a) {
 static enum status user_admit(struct iggy_access *a, struct access_login *l, struct known_user *user) {
     l->user.id = user->id;
     l->user.created_us = user->created_us;
+    atomic_store(&user->used_ms, clock_ms());
     enum status st = user_put(a, user);
     if (st)
         return st;
@@ -391,9 +399,8 @@ static enum status user_may(void *ctx, const struct access_user *who, enum user_
     enum status st = ST_UNAVAILABLE;
     int64_t now_ms = clock_ms();
     pthread_rwlock_rdlock(&a->lock);
-    struct known_user *user = sorted_find(&a->users, user_by_id, &who->id);
+    const struct known_user *user = sorted_find(&a->users, user_by_id, &who->id);
     if (user && (!a->refreshes || now_ms - a->refreshed_ms < TRUST_MS)) {
-        atomic_store(&user->used_ms, now_ms);
         bool is_same = user->created_us == who->created_us;
         st = is_same && user_allows(a, user, action, stream, topic_id) ? ST_OK : ST_DENIED;
     }
@@ -401,7 +408,27 @@ static enum status user_may(void *ctx, const struct access_user *who, enum user_
     return st;
 }
 
-/* The connections of expired users are closed as well. Their clients log in again. */
+static enum status user_hold(void *ctx, uint32_t user_id) {
+    struct iggy_access *a = ctx;
+    pthread_rwlock_rdlock(&a->lock);
+    struct known_user *user = sorted_find(&a->users, user_by_id, &user_id);
+    if (user)
+        atomic_fetch_add(&user->holds_count, 1);
+    pthread_rwlock_unlock(&a->lock);
+    return user ? ST_OK : ST_NOT_FOUND;
+}
+
+static void user_drop(void *ctx, uint32_t user_id) {
+    struct iggy_access *a = ctx;
+    pthread_rwlock_rdlock(&a->lock);
+    struct known_user *user = sorted_find(&a->users, user_by_id, &user_id);
+    assert(user && atomic_load(&user->holds_count) > 0);
+
+    atomic_store(&user->used_ms, clock_ms());
+    atomic_fetch_sub(&user->holds_count, 1);
+    pthread_rwlock_unlock(&a->lock);
+}
+
 static bool user_is_active(void *ctx, const struct access_user *who) {
     struct iggy_access *a = ctx;
     pthread_rwlock_rdlock(&a->lock);
@@ -444,6 +471,8 @@ const struct access_source iggy_access = {.is_remote = true,
                                           .may = user_may,
                                           .has_user = names_have,
                                           .is_active = user_is_active,
+                                          .hold = user_hold,
+                                          .drop = user_drop,
                                           .find = user_find};
 
 /* ---- refresh ---- */
@@ -525,14 +554,12 @@ static void names_read(struct iggy_access *a) {
 }
 
 static enum status users_read(struct iggy_access *a) {
-    int64_t used_ms;
     enum status st = ST_OK;
-    for (uint32_t id = 0; !st && users_next(a, &id, &used_ms); id++) {
+    for (uint32_t id = 0; !st && users_next(a, &id); id++) {
         struct known_user *user;
         st = user_read(&a->server, iggy_by_id(id), clock_ms() + CALL_MS, &user);
         if (st)
             break;
-        atomic_store(&user->used_ms, used_ms);
         st = user_put(a, user);
         if (id == UINT32_MAX)
             break;
@@ -657,6 +684,7 @@ void iggy_access_free(struct iggy_access *a) {
     if (a->has_finder)
         blocking_close(&a->finder);
     users_expire(a, INT64_MAX);
+    assert(a->users.count == 0); /* each hold has ended */
     sorted_release(&a->users);
     names_release(&a->names);
     mem_free(a->stream_ids);

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/logging.h"
+#include "base/mem.h"
 #include "base/scram_keys.h"
 #include "kafka/session.h"
 #include "net/loop.h"
@@ -70,6 +71,26 @@ void login_open(struct session *s) {
     conn_set_idle_ms(s->conn, k->settings.login_idle_ms);
     if (k->settings.request_bytes_max > LOGIN_REQUEST_BYTES_MAX)
         conn_set_frame_bytes_max(s->conn, LOGIN_REQUEST_BYTES_MAX);
+}
+
+void login_release(struct login *l) {
+    if (l->holds_user)
+        access_drop(&l->user);
+    mem_free(l->scram);
+}
+
+bool login_set_user(struct request *r, const struct access_user *user) {
+    struct login *l = &r->session->login;
+    assert(!l->holds_user);
+
+    l->holds_user = access_hold(user) == ST_OK;
+    if (!l->holds_user) {
+        request_close(r, "the login could not be checked");
+        return false;
+    }
+
+    l->user = *user;
+    return true;
 }
 
 const struct access_user *login_user(const struct session *s) {
@@ -140,8 +161,10 @@ void login_accept(struct request *r, const struct access_user *user, struct str 
     if (expires_ms)
         lifetime_ms = MIN(MAX(expires_ms - clock_ms(), 1), lifetime_ms ? lifetime_ms : INT64_MAX);
 
-    if (!s->login.user.access) /* otherwise it is the same user, and other requests may be reading it */
-        s->login.user = *user;
+    /* A later login has the same user, and other requests may be reading it. */
+    if (!s->login.user.access && !login_set_user(r, user))
+        return;
+
     s->login.state = LOGIN_DONE;
     s->login.expires_ms = lifetime_ms ? loop_now_ms(r->loop) + lifetime_ms : 0;
     if (s->conn) {

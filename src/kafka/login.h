@@ -42,11 +42,18 @@ struct login {
     struct login_scram *scram;               /* owned; between the two tokens of SCRAM; otherwise NULL */
     bool is_refused;                         /* OAUTHBEARER has sent its error, and awaits the answer */
     struct access_user user;                 /* set at the first LOGIN_DONE */
+    bool holds_user;                         /* by access_hold */
     int64_t expires_ms; /* monotonic; after this time only another login is allowed; 0: never */
 };
 
 /* Call this when a connection opens. May close it, because of its certificate. */
 void login_open(struct session *s);
+
+/* Call this when the connection has closed and its last request has ended. */
+void login_release(struct login *l);
+
+/* Gives the session the user of its first accepted login (D13-32). False: r has closed the connection. */
+bool login_set_user(struct request *r, const struct access_user *user) MUST_USE;
 
 /* Valid as long as the session. NULL: not logged in, or the clients of the listener may do everything. */
 const struct access_user *login_user(const struct session *s);

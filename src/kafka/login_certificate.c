@@ -80,7 +80,8 @@ static void lookup_on_done(struct op *op) {
         return;
     }
 
-    s->login.user = lookup->login.user;
+    if (!login_set_user(r, &lookup->login.user))
+        return;
     s->login.state = LOGIN_DONE;
     request_run(r);
 }

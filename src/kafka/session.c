@@ -100,7 +100,7 @@ static void session_free_if_done(struct session *s) {
     list_remove(&s->link);
     fetch_session_release(&s->fetch_session, s->kafka);
     client_table_leave(s->kafka->clients, s->client);
-    mem_free(s->login.scram);
+    login_release(&s->login);
     mem_free(s);
 }
 

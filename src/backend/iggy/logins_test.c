@@ -1,6 +1,10 @@
 /* Logins that an Iggy server checks (access/iggy_access.h), and what its users may do. */
 #include "access/iggy_access.h"
+
+#include <unistd.h>
+
 #include "backend/iggy/testing/fake_server_test.h"
+#include "base/clock.h"
 #include "iggy/errors.h"
 #include "testing/test.h"
 
@@ -165,6 +169,33 @@ TEST(a_connection_of_a_deleted_user_gets_nothing_from_a_new_one_with_that_name_a
     expect_refresh();
     CHECK_EQ(may(&alice, ACTION_POLL, 1), ST_DENIED);
     CHECK(!iggy_access.is_active(logins, &alice));
+    close_logins();
+}
+
+TEST(a_late_response_about_a_deleted_user_does_not_replace_the_next_one_with_that_id) {
+    open_logins(IGGY_NEWEST, "gateway");
+    add_user(1, "alice", (struct iggy_permissions){0});
+    CHECK_EQ(log_in("alice", "secret"), ST_OK);
+
+    const int64_t began_ms = clock_wall_ms();
+    fake_hold(&server, IGGY_CMD_get_user);
+    fake_lock(&server);
+    while (server.held_count == 0)
+        fake_wait_for_change(&server, began_ms);
+    server.hold = IGGY_CMD_get_streams; /* no further refresh reads a user */
+    const int refreshes_count = server.seen[IGGY_CMD_get_streams];
+    fake_unlock(&server);
+
+    usleep(20000); /* the login reads at a later tick of the clock */
+    CHECK_EQ(log_in("alice", "secret"), ST_OK);
+    add_user(1, "", (struct iggy_permissions){0}); /* for the held request */
+    fake_lock(&server);
+    fake_decide(&server, 0, FAKE_DONE, 0);
+    fake_unlock(&server);
+
+    fake_expect(&server, IGGY_CMD_get_streams, refreshes_count + 1);
+    CHECK(iggy_access.is_active(logins, &alice));
+    fake_let_go(&server);
     close_logins();
 }
 
