@@ -238,7 +238,18 @@ static bool is_group_member(const struct client *c) {
     return code || count > 0; /* an error means that there are more groups than fit */
 }
 
+/* Whether a ping could be stuck behind a request. A deferred poll does not hold back later requests. */
+static bool client_is_in_request(const struct client *c) {
+    for (const struct link *l = c->commands.next; l != &c->commands; l = l->next)
+        if (!container_of(l, struct command, link)->deferred)
+            return true;
+    return c->conn && conn_is_receiving(c->conn);
+}
+
 void client_check_silence(struct client *c, int64_t now_ms) {
+    if (client_is_in_request(c))
+        c->heard_ms = now_ms;
+
     bool silent = c->conn && !c->closing && now_ms - c->heard_ms >= CLIENT_SILENT_MS;
     if (!silent || !client_has_session(c) || !is_group_member(c))
         return;

@@ -25,7 +25,7 @@ struct client {
     int64_t polls_bytes; /* memory of its polls whose responses were not written yet; handlers/polls.c */
     struct link polls;   /* polls that wait until polls_bytes is smaller */
     struct link sends;   /* sends that were not passed to the backend yet, in order; handlers/messages.c */
-    int64_t heard_ms;    /* monotonic time of the last frame */
+    int64_t heard_ms;    /* monotonic time of the last frame, or of a check during a request */
     bool alone;          /* a command runs alone */
     bool ending;         /* no more frames are read */
     bool closing;        /* client_close was called */
@@ -53,7 +53,7 @@ void client_cancel_number(struct client *c, uint64_t number);
 /* Closes the connection because of an error. */
 void client_close(struct client *c, const char *why);
 
-/* Evicts a group member that has sent nothing for CLIENT_SILENT_MS. */
+/* Evicts a group member that has had no request under way for CLIENT_SILENT_MS, except deferred polls. */
 void client_check_silence(struct client *c, int64_t now_ms);
 
 /* ---- command.c ---- */

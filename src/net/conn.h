@@ -138,6 +138,9 @@ void conn_write(struct conn *c, struct conn_write *w);
 /* Grows while the peer's kernel acknowledges bytes. One system call. */
 int64_t conn_arrived_bytes(const struct conn *c);
 
+/* Whether a frame has begun to arrive, or waits for memory. */
+bool conn_is_receiving(const struct conn *c);
+
 /* Whether the peer's kernel has acknowledged this write; NULL: all writes. One system call. */
 bool conn_has_delivered(const struct conn *c, const struct conn_write *w);
 

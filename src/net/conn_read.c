@@ -30,6 +30,10 @@ bool conn_reads(const struct conn *c) {
            !link_in_list(&c->resume.link); /* the stash comes first */
 }
 
+bool conn_is_receiving(const struct conn *c) {
+    return c->frame || c->wait.op.pending;
+}
+
 /* ---- frames ---- */
 
 void conn_truncate_frames(struct conn *c) {
