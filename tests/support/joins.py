@@ -5,11 +5,11 @@ import struct
 from tests.support.asks import done
 
 
-def join_classic(conn, group, topic, instance=None, assignor="range", user_data=None):
+def join_classic(conn, group, topic, instance=None, assignor="range", user_data=None, session_ms=600_000):
     """The only classic member of its group. As the leader, it assigns partition 0 to itself."""
     names = struct.pack(">hih", 0, 1, len(topic)) + topic.encode()
     protocols = [{"name": assignor, "meta": names + struct.pack(">i", -1)}]
-    request = {"group": group, "inst": instance, "session": 600_000, "ptype": "consumer", "protos": protocols}
+    request = {"group": group, "inst": instance, "session": session_ms, "ptype": "consumer", "protos": protocols}
     joined = done(conn.rq("JoinGroup", 5 if instance else 3, request))
 
     member = {"group": group, "inst": instance, "member": joined["member"], "gen": joined["gen"]}
