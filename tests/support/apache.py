@@ -32,6 +32,10 @@ NEWEST_PROTOCOL_AT = 144  # in the header of that eviction
 RELEASE_AT = 16  # in the reply to a login
 TRANSIENT = (57, 58)
 
+# As in docs/BRIDGE.md. With the first, glibc returns the memory of each login's password hash. Without the
+# second, it would then also return the buffers of each poll, which doubles the CPU time of reads.
+ALLOCATOR = {"MALLOC_MMAP_THRESHOLD_": "16777216", "MALLOC_TRIM_THRESHOLD_": "33554432"}
+
 CONFIG = """\
 http.enabled = false
 quic.enabled = false
@@ -170,6 +174,8 @@ class Apache:
         }
         if is_standin():
             environment = _standin_environment() | environment
+        else:
+            environment |= ALLOCATOR
 
         with (self.folder / f"node-{node}.log").open("ab") as log, on(self.hosts[node]):
             command = with_all_open_files([self.program, f"--replica-id={node}"])
