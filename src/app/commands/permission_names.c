@@ -68,6 +68,11 @@ static bool print_scope(const char *scope, const struct iggy_schema *schema, con
 }
 
 void permission_names_print(const struct iggy_permissions *p) {
+    if (!p) {
+        puts(INDENT "global: all");
+        return;
+    }
+
     char scope[sizeof "stream 4294967295, topic 4294967295"];
     if (!print_scope("global", iggy_permissions_schema(), p))
         puts(INDENT "global: none");

@@ -13,6 +13,9 @@ int permission_names_check(const char *list) MUST_USE;
 /* Sets the global permissions of a checked list to is_granted. The rest of p stays as it is. */
 void permission_names_apply(const char *list, bool is_granted, struct iggy_permissions *p);
 
-/* Prints indented lines to stdout: the global permissions, then each stream and topic that has any. */
+/*
+ * Prints indented lines to stdout: the global permissions, then each stream and topic that has any.
+ * p  NULL for the superuser, who has all permissions although the embedded log stores none for that user
+ */
 void permission_names_print(const struct iggy_permissions *p);
 #endif

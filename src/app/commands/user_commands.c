@@ -99,7 +99,7 @@ static int print_user_with_permissions(struct user_job *job, uint32_t id) {
         return code;
 
     print_user(&res.details.user);
-    permission_names_print(&res.details.permissions);
+    permission_names_print(id == USERS_ROOT_ID ? NULL : &res.details.permissions);
     return 0;
 }
 

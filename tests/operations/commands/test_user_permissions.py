@@ -57,8 +57,8 @@ def granted(*names):
 
 
 def test_each_name_means_the_permission_that_the_sdk_calls_so(operator, sdk):
-    names = sorted(sdk.user(user=ROOT_USER)["permissions"]["global"])
-    assert set(re.findall(r"\b[a-z]+_[a-z]+\b", operator.run("grant --help"))) == set(names)
+    names = sorted(set(re.findall(r"\b[a-z]+_[a-z]+\b", operator.run("grant --help"))))
+    assert len(names) == 10
 
     # No two names go to the same set of users, so any mix-up shows.
     for bit in range(len(names).bit_length()):
@@ -83,7 +83,9 @@ def test_a_change_keeps_all_other_permissions(operator, sdk):
     assert sdk.user(user="mixed")["permissions"] == {"global": granted("poll_messages"), "streams": streams}
 
     _, shown = output.split("\n", 1)
-    assert f"  mixed\n{shown}" in operator.run("list --permissions")
+    listed = operator.run("list --permissions")
+    assert f"  {ROOT_USER}\n       global: all\n" in listed
+    assert f"  mixed\n{shown}" in listed
     assert [line.strip() for line in shown.splitlines()] == [
         "global: poll_messages",
         "stream 7: read_stream",
