@@ -66,13 +66,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         len = len < size ? len : size;
         (void)offsets_table_differs(&k, (struct bytes){data, (int32_t)len});
         enum status st = offsets_table_apply(&k, (struct bytes){data, (int32_t)len});
-        require(st == ST_OK || st == ST_INVALID || st == ST_POLICY);
-        require(k.bytes >= 0 && k.bytes <= OFFSETS_TABLE_BYTES_MAX + (1 << 20));
+        require(st == ST_OK || st == ST_INVALID);
+        require(k.bytes >= 0);
         data += len;
         size -= len;
     }
-    if (k.bytes < 1 << 20) /* the check of a larger table takes seconds */
-        check(&k);
+    check(&k);
     offsets_table_clear(&k);
     require(k.bytes == 0);
     return 0;

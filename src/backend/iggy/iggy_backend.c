@@ -48,6 +48,13 @@ static uint32_t iggy_stream_id(struct backend *b) {
     return 0;
 }
 
+static uint32_t iggy_stream_id_of(struct backend *b, struct str topic) {
+    const struct topic_map *map = bridge_of(b)->settings.topic_map;
+    struct iggy_place place;
+    topic_map_find(map, topic, &place);
+    return topic_map_stream_number(map, place.stream);
+}
+
 static const char *iggy_protocol(struct backend *b) {
     return protocol_has_producers(iggy_cluster_version(bridge_of(b)->settings.cluster)) ? "0.12" : "0.11";
 }
@@ -77,7 +84,9 @@ static const struct backend_ops iggy_ops = {
     .check = iggy_check_op,
     .usage = iggy_usage_op,
     .write_metrics = iggy_write_metrics,
+    .write_limits = iggy_write_limits,
     .stream_id = iggy_stream_id,
+    .stream_id_of = iggy_stream_id_of,
     .iggy_protocol = iggy_protocol,
     .topic_name = metadata_topic_name,
     .distance = iggy_distance_op,

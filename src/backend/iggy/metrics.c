@@ -2,7 +2,10 @@
 
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/commits/commits.h"
+#include "backend/iggy/groups/offsets_topic.h"
 #include "backend/iggy/metadata/ends.h"
+#include "backend/iggy/settings/group_settings.h"
+#include "backend/iggy/settings/settings_log.h"
 
 static void write_durations(const struct bridge *b, FILE *to) {
     metric_begin(to, GATEWAY "iggy_request_duration_seconds", METRIC_HISTOGRAM,
@@ -60,4 +63,28 @@ void iggy_write_metrics(const struct backend *backend, const struct access_user 
                   "Reads below the start of a partition that got its first record, because a crash of Iggy "
                   "may have skipped offsets.",
                   below_start);
+}
+
+static void offsets_renew(struct bridge_loop *l, struct str name, int32_t partition) {
+    (void)name;
+    (void)partition;
+    if (!l->stopping)
+        topic_log_refresh(offsets_topic_log(l->bridge));
+}
+
+/* A table that fills is read again, so that an idle gateway's alert ends when another one has made room. */
+void iggy_write_limits(const struct backend *backend, FILE *to) {
+    struct bridge *b = container_of(backend, const struct bridge, base)->per_loop[0].bridge;
+    offsets_topic_write_limits(b, to);
+    if (offsets_topic_is_filling(b))
+        bridge_run_on(&b->per_loop[b->settings.loops_count - 1], offsets_renew, STR(""), 0);
+
+    const bool is_filling = settings_log_write_limits(b->settings_log, to);
+    if (group_settings_write_limits(b, to) || is_filling)
+        group_settings_renew(b);
+
+    if (b->commits)
+        commits_write_limits(b->commits, to);
+    if (b->log)
+        cluster_log_write_limits(b->log, to);
 }

@@ -6,4 +6,5 @@
 
 /* As in backend.h. */
 void iggy_write_metrics(const struct backend *b, const struct access_user *user, FILE *to);
+void iggy_write_limits(const struct backend *b, FILE *to);
 #endif

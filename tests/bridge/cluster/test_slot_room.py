@@ -5,14 +5,15 @@ import struct
 
 import pytest
 
+from tests.support.alerts import check_limit_alerts
 from tests.support.asks import commit, commits
 from tests.support.deployment import deployment
 from tests.support.faults import BY_CODE, HEADER, REPLY
-from tests.support.gateways import group_in
+from tests.support.gateways import group_in, slot_of
 from tests.support.joins import heartbeat
 from tests.support.kwire import Conn, mktopic, pparts
 from tests.support.limits import many_open_files
-from tests.support.metrics import metrics
+from tests.support.metrics import metrics, used_shares
 from tests.support.permissions import Root, error
 from tests.support.relay import Relay, _frames
 from tests.support.wait import wait_until
@@ -170,13 +171,24 @@ def test_offsets_go_with_a_deleted_topic_but_not_with_a_hidden_one(one, tmp_path
         assert (found["off"], found["meta"]) == (1, "only in the log")
 
 
-def test_one_commit_cannot_pass_the_limit(conn):
+def test_one_commit_cannot_pass_the_limit_and_a_deletion_makes_room(one, conn):
     assert mktopic(conn, "t", 1000) == 0
     fitting = HALF // (217 + len("t") + len(METADATA) + 2 * len("g"))
     found = stored(conn, offsets("g", "t", 1000))
     assert found == sorted(found, reverse=True)
     assert set(found) == {0, REFUSED}
     assert fitting - 1 <= len(commits(conn, "g")) == found.count(0) <= fitting
+    assert used_shares(one[1])["slot_offsets"] == 1
+
+    late = offsets(group_in(slot_of("g")), "t", 1)
+    with restarted(one) as again:
+        assert stored(again, late) == [REFUSED]
+        assert len(commits(again, "g")) == found.count(0)
+        assert used_shares(one[1])["slot_offsets"] == 1
+
+        assert error(again.rq("DeleteGroups", 2, {"groups": ["g"]})) == 0
+        assert stored(again, late) == [0]
+        wait_until(lambda: used_shares(one[1])["slot_offsets"] < 0.1)
 
 
 def test_commits_in_flight_count_each_offset_once(conn):
@@ -206,12 +218,21 @@ def test_members_leave_half_of_the_slot_to_offsets(one):
         assert set(stored(conn, offsets(group_in(0), "t", 900))) == {0}
         assert [heartbeat(conn, member) for member in members] == [0] * 8
         assert "cannot save the members of a group" in one[1].log()
+        assert used_shares(one[1])["slot_members"] == 1
 
     one.kill(1)
     one.restart(1)
     one.settle()
     with one.connect(1) as conn:
         assert [heartbeat(conn, member) for member in members] == [0] * 4 + [25] * 4
+        wait_until(lambda: min(used_shares(one[1])[name] for name in ("slot_members", "slot_offsets")) > 0.9)
+        check_limit_alerts(used_shares(one[1]), "slot_members", "slot_offsets")
+
+        for member in members[:3]:
+            assert conn.rq("LeaveGroup", 1, {"group": member["group"], "member": member["member"]})["err"] == 0
+        wait_until(lambda: used_shares(one[1])["slot_members"] < 0.3)
+        join_large(conn, groups[-1])
+        wait_until(lambda: 0.4 < used_shares(one[1])["slot_members"] < 0.5)
 
 
 def array(items):

@@ -49,6 +49,10 @@ uint64_t cluster_log_tenure(const struct cluster_log *log, int32_t slot);
 /* Has the confirmed writes. NULL: no tenure. Valid until the caller returns to its loop. */
 const struct slot_table *cluster_log_table(const struct cluster_log *log, int32_t slot);
 
+/* Measures the members of a slot. cluster_log_write_limits shows the fullest slot, on any thread. */
+void cluster_log_gauge_members(struct cluster_log *log, int32_t slot);
+void cluster_log_write_limits(const struct cluster_log *log, FILE *to);
+
 /* As cluster_era; known before the first tenure. */
 uint64_t cluster_log_era(const struct cluster_log *log);
 

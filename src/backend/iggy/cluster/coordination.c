@@ -352,20 +352,35 @@ static int64_t members_bytes(const struct slot_table *table, struct str group) {
     return state.len > 0 ? (int64_t)SLOT_KEY_OVERHEAD_BYTES + group.len + members_key.len + state.len : 0;
 }
 
+static int64_t slot_members_bytes(const struct slot_table *table) {
+    int64_t bytes = 0;
+    for (size_t i = 0; i < slot_table_count(table); i++)
+        bytes += members_bytes(table, slot_group_name(slot_table_at(table, i)));
+    return bytes;
+}
+
+void cluster_log_gauge_members(struct cluster_log *log, int32_t slot) {
+    const struct slot_table *table = cluster_log_table(log, slot);
+    limit_use_set(&log->slots[slot].members, table ? slot_members_bytes(table) : 0);
+}
+
 /* False: the members would take room that belongs to offsets. added_bytes: not yet in the table. */
-static bool members_admit(const struct slot_table *table, const struct coordination_save_part *part,
+static bool members_admit(struct cluster_log *log, int32_t slot, const struct coordination_save_part *part,
                           int64_t *added_bytes) {
+    const struct slot_table *table = cluster_log_table(log, slot);
     const int64_t growth = (int64_t)SLOT_KEY_OVERHEAD_BYTES + part->group.len + members_key.len +
                            part->state.len - members_bytes(table, part->group);
     if (growth <= 0)
         return true;
 
-    int64_t room = CLUSTER_LOG_MEMBERS_BYTES_MAX - *added_bytes - growth;
-    const bool is_small = slot_table_bytes(table) <= room;
-    for (size_t i = 0; !is_small && i < slot_table_count(table); i++)
-        room -= members_bytes(table, slot_group_name(slot_table_at(table, i)));
-    *added_bytes += room >= 0 ? growth : 0;
-    return room >= 0;
+    const int64_t room = CLUSTER_LOG_MEMBERS_BYTES_MAX - *added_bytes - growth;
+    const int64_t used =
+        slot_table_bytes(table) <= room ? slot_table_bytes(table) : slot_members_bytes(table);
+    if (used <= room)
+        *added_bytes += growth;
+    else /* the coordinator then deletes the group's earlier members, which is no relief */
+        limit_use_refuse(&log->slots[slot].members, used - members_bytes(table, part->group));
+    return used <= room;
 }
 
 static void save_part(struct cluster_log *log, const struct coordination_save_part *part,
@@ -388,7 +403,7 @@ static void save_part(struct cluster_log *log, const struct coordination_save_pa
 
     op_init(&w->write.op, log->loop->loop, save_on_written);
     if (is_empty || w->write.tenure == 0 ||
-        members_admit(cluster_log_table(log, w->write.slot), part, &w->all->added_bytes[w->write.slot])) {
+        members_admit(log, w->write.slot, part, &w->all->added_bytes[w->write.slot])) {
         cluster_log_write(log, &w->write);
     } else {
         op_start(&w->write.op, NULL);

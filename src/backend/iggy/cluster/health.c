@@ -1,4 +1,6 @@
 /* What /ready and /metrics say about the cluster log. */
+#include <sys/param.h>
+
 #include "backend/iggy/cluster/log_impl.h"
 #include "base/clock.h"
 #include "base/metrics.h"
@@ -66,4 +68,11 @@ void cluster_log_write_metrics(const struct cluster_log *log, FILE *to) {
                   counter_get(&m->appended_bytes));
     metric_single(to, GATEWAY "cluster_request_failures_total", METRIC_COUNTER,
                   "Appends and reads of the cluster log that have failed.", counter_get(&m->failures));
+}
+
+void cluster_log_write_limits(const struct cluster_log *log, FILE *to) {
+    int64_t bytes = 0;
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
+        bytes = MAX(bytes, limit_use_bytes(&log->slots[i].members, CLUSTER_LOG_MEMBERS_BYTES_MAX));
+    metric_limit(to, "slot_members", bytes, CLUSTER_LOG_MEMBERS_BYTES_MAX);
 }

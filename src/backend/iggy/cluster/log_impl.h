@@ -13,6 +13,7 @@
 
 #include "backend/iggy/cluster/cluster_log.h"
 #include "backend/iggy/cluster/log_topic.h"
+#include "backend/iggy/core/limit_use.h"
 #include "backend/iggy/core/polls.h"
 #include "backend/iggy/core/sends.h"
 #include "base/logging.h"
@@ -32,6 +33,7 @@ struct log_slot {
     int64_t held_ms;               /* when the load began */
     bool is_restored;              /* the coordinator has the groups */
     bool is_leaving;
+    struct limit_use members; /* of CLUSTER_LOG_MEMBERS_BYTES_MAX */
 };
 
 /* The one open request of a partition. An append uses poll.request, too. */

@@ -208,7 +208,7 @@ static void job_submit(struct backend *b, const struct commits_job *plan) {
 /* Clients do not retry the status that is returned (D12-4). */
 static enum status job_refuse(const struct commits_job *job) {
     log_line_limited(LOG_ERROR, "cluster", "a commit was refused for good", LSTR("group", job->group),
-                     LTEXT("cause", "the group's slot of the log is full"));
+                     LTEXT("cause", "the group's slot of the log is full: delete unused groups"));
     return ST_POLICY;
 }
 
@@ -313,6 +313,7 @@ static void commit_take_room(struct commits_job *job) {
         const int64_t bytes = part_room_needed(job, part);
         if (!room_has(job->commits, job->slot, bytes)) {
             part->status = job_refuse(job);
+            room_refuse(&job->slot->room);
         } else if (bytes > 0) {
             room_promise(&job->slot->room, bytes);
             job->added_bytes += bytes;

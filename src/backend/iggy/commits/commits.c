@@ -43,6 +43,9 @@ static void commits_on_tick(struct timer *t) {
     group_settings_renew(c->loop->bridge); /* any group may move here, with the next heartbeat due at once */
     if (now_ms >= c->upkeep_ms)
         upkeep_next(c, now_ms);
+
+    c->gauged_slot = (c->gauged_slot + 1) % CLUSTER_SLOTS;
+    room_gauge(c, &c->slots[c->gauged_slot]);
 }
 
 /* ---- slots ---- */

@@ -32,4 +32,5 @@ void commits_groups_op(struct backend *b, struct backend_groups *call);
 bool commits_group_has_offsets(struct backend *b, struct str group);
 
 void commits_write_metrics(const struct commits *c, FILE *to); /* any thread */
+void commits_write_limits(const struct commits *c, FILE *to);  /* the same; of the fullest slot here */
 #endif

@@ -4,6 +4,7 @@
 
 #include "backend/iggy/commits/commits.h"
 #include "backend/iggy/commits/edit.h"
+#include "backend/iggy/core/limit_use.h"
 #include "base/sorted.h"
 
 #define GONE_TOPICS 256
@@ -20,6 +21,9 @@ struct commits_room {
     int64_t free_bytes;     /* at least this much is free; may be negative */
     int64_t promised_bytes; /* to commits that are being written */
     bool is_measured;       /* nothing was written since free_bytes was measured */
+
+    struct limit_use use;
+    int64_t gauged_bytes; /* slot_table_bytes when `use` was set; -1: set it again */
 };
 
 struct commits_slot {
@@ -55,7 +59,7 @@ struct commits {
 
     struct timer tick;
     int64_t upkeep_ms; /* when the next slot has its upkeep */
-    int32_t upkeep_slot;
+    int32_t upkeep_slot, gauged_slot;
 
     bool is_sweeping;      /* sweep.c */
     uint64_t sweeps_count; /* that have begun; the number of the last one */
@@ -103,6 +107,12 @@ void room_written(struct commits_room *room, int64_t promised_bytes);
 
 /* Entries were added without a promise. */
 void room_invalidate(struct commits_room *room);
+
+/* An offset was refused after room_has. */
+void room_refuse(struct commits_room *room);
+
+/* Measures the offsets and the members of a slot for /metrics, if its size has changed. */
+void room_gauge(const struct commits *c, struct commits_slot *s);
 
 /* ---- sweep.c ---- */
 

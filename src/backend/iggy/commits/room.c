@@ -4,6 +4,8 @@
  *
  * A slot keeps an upper bound of its use, and is measured only when a commit does not fit below that bound.
  */
+#include <sys/param.h>
+
 #include "backend/iggy/commits/commits_impl.h"
 
 static int64_t room_bytes(void) {
@@ -35,12 +37,16 @@ static void entry_measure(void *bytes, struct str group, const struct commit_ent
     *(int64_t *)bytes += entry_share_bytes(group, e);
 }
 
+static int64_t stored_bytes(const struct commits *c, const struct commits_slot *s) {
+    int64_t bytes = 0;
+    entries_of_slot(c->log, s->index, entry_measure, &bytes);
+    return bytes;
+}
+
 bool room_has(const struct commits *c, struct commits_slot *s, int64_t bytes) {
     struct commits_room *room = &s->room;
     if (bytes > room->free_bytes && !room->is_measured) {
-        int64_t used_bytes = room->promised_bytes;
-        entries_of_slot(c->log, s->index, entry_measure, &used_bytes);
-        room->free_bytes = room_bytes() - used_bytes;
+        room->free_bytes = room_bytes() - room->promised_bytes - stored_bytes(c, s);
         room->is_measured = true;
     }
     return bytes == 0 || bytes <= room->free_bytes;
@@ -59,6 +65,40 @@ void room_written(struct commits_room *room, int64_t promised_bytes) {
 }
 
 void room_invalidate(struct commits_room *room) {
+    room->gauged_bytes = -1;
     room->free_bytes = 0;
     room->is_measured = false;
+}
+
+/* ---- the gauge ---- */
+
+void room_refuse(struct commits_room *room) {
+    assert(room->is_measured);
+    limit_use_refuse(&room->use, room_bytes() - room->free_bytes);
+    room->gauged_bytes = -1;
+}
+
+void room_gauge(const struct commits *c, struct commits_slot *s) {
+    const struct slot_table *table = cluster_log_table(c->log, s->index);
+    const int64_t table_bytes = table ? slot_table_bytes(table) : 0;
+    if (table_bytes == s->room.gauged_bytes)
+        return;
+
+    /* A refusal has counted the commits in flight, so a lower use during their writes does not end it. */
+    const int64_t bytes = table ? stored_bytes(c, s) : 0;
+    if (s->room.promised_bytes > 0) {
+        atomic_store(&s->room.use.bytes, bytes);
+        s->room.gauged_bytes = -1;
+    } else {
+        limit_use_set(&s->room.use, bytes);
+        s->room.gauged_bytes = table_bytes;
+    }
+    cluster_log_gauge_members(c->log, s->index);
+}
+
+void commits_write_limits(const struct commits *c, FILE *to) {
+    int64_t bytes = 0;
+    for (int32_t i = 0; i < CLUSTER_SLOTS; i++)
+        bytes = MAX(bytes, limit_use_bytes(&c->slots[i].room.use, room_bytes()));
+    metric_limit(to, "slot_offsets", bytes, room_bytes());
 }

@@ -27,8 +27,9 @@ void commit_complete(struct backend_commit *call, enum status st) {
             continue;
         log_line_limited(/* D12-4: clients do not try again */
                          LOG_ERROR, "iggy", "a commit was refused for good", LSTR("group", call->group),
-                         LTEXT("cause",
-                               st == ST_POLICY ? "the server's table of offsets is full" : status_text(st)));
+                         LTEXT("cause", st == ST_POLICY
+                                            ? "the server's table of offsets is full: delete unused groups"
+                                            : status_text(st)));
         break;
     }
     op_complete(&call->op, ST_OK);

@@ -53,11 +53,15 @@ static enum status groups_give(struct stored_groups_job *job) {
     struct sorted *names = &job->scan.names;
     enum status st = ST_OK;
 
+    /* Offsets of topics that Iggy clients have deleted take room, and only a known group can be deleted. */
+    const bool shows_all = !job->is_mirrored && offsets_topic_is_filling(job->loop->bridge);
+
     const struct offsets_table *table = offsets_topic_lock(job->loop->bridge);
     const size_t count = call->wanted ? (size_t)call->wanted_count : table->groups.count;
     for (size_t i = 0; !st && job->read.has_offsets && i < count; i++) {
         struct str name = call->wanted ? call->wanted[i] : offsets_table_group(table, i);
-        if (offsets_table_each(table, name, entry_exists, job->read.listing) == ST_EXISTS)
+        if (shows_all ? offsets_table_has(table, name)
+                      : offsets_table_each(table, name, entry_exists, job->read.listing) == ST_EXISTS)
             st = group_scan_add_name(&job->scan, name) ? ST_OK : ST_NO_MEMORY;
     }
     offsets_topic_unlock(job->loop->bridge);

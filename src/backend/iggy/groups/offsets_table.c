@@ -11,14 +11,22 @@
 #define KIND_DELETE_GROUP 2
 #define MESSAGE_BYTES_MAX ((size_t)1 << 30)
 #define ROOM_MIN          8
+#define BLOCK_OFFSETS     8
+#define TOPIC_BYTES       48 /* what offsets_table.bytes counts for a topic, without its name and offsets */
 
 static const uint8_t magic[MAGIC_BYTES] = {'k', 'g', 'o', 1}; /* 1: the version */
+
+struct offsets_block {
+    uint32_t number; /* the first partition, divided by BLOCK_OFFSETS; first, for compare_u32 */
+    int64_t offsets[BLOCK_OFFSETS]; /* -1: none */
+};
 
 struct topic_offsets {
     struct topic_incarnation topic; /* name owned */
     int32_t count;                  /* partitions with an offset */
-    uint32_t room;
-    int64_t *offsets; /* owned; by partition; -1: none */
+    uint32_t room;                  /* partitions that offsets_table.bytes counts */
+    uint32_t blocks_count, blocks_room;
+    struct offsets_block *blocks; /* owned; by number */
 };
 
 struct table_group {
@@ -104,14 +112,14 @@ void offsets_message_release(struct offsets_message *w) {
 /* ---- the table ---- */
 
 static int64_t topic_bytes(const struct topic_offsets *t) {
-    return (int64_t)sizeof *t + t->topic.name.len + (int64_t)t->room * (int64_t)sizeof t->offsets[0];
+    return TOPIC_BYTES + t->topic.name.len + (int64_t)t->room * (int64_t)sizeof(int64_t);
 }
 
 static void topic_drop(struct offsets_table *k, struct table_group *g, struct topic_offsets *t) {
     sorted_take(&g->topics, sorted_place(&g->topics, compare_str, &t->topic.name), 1);
     k->bytes -= topic_bytes(t);
     mem_free((void *)(uintptr_t)t->topic.name.ptr);
-    mem_free(t->offsets);
+    mem_free(t->blocks);
     mem_free(t);
 }
 
@@ -165,27 +173,62 @@ static struct topic_offsets *topic_of(struct offsets_table *k, struct table_grou
     return t;
 }
 
+/* NULL: no block has this partition. */
+static struct offsets_block *block_find(const struct topic_offsets *t, uint32_t partition) {
+    const uint32_t number = partition / BLOCK_OFFSETS;
+    if (number < t->blocks_count && t->blocks[number].number == number)
+        return &t->blocks[number];
+
+    return search_find(&number, t->blocks, t->blocks_count, sizeof *t->blocks, compare_u32);
+}
+
+/* NULL: no memory. */
+static struct offsets_block *block_add(struct topic_offsets *t, uint32_t partition) {
+    assert(!block_find(t, partition));
+    if (t->blocks_count == t->blocks_room) {
+        const uint32_t room = t->blocks_room > 0 ? 2 * t->blocks_room : 1;
+        struct offsets_block *blocks = mem_grow(t->blocks, room * sizeof *blocks);
+        if (!blocks)
+            return NULL;
+        t->blocks = blocks;
+        t->blocks_room = room;
+    }
+
+    struct offsets_block *block = &t->blocks[t->blocks_count++];
+    for (; block > t->blocks && block[-1].number > partition / BLOCK_OFFSETS; block--)
+        *block = block[-1];
+
+    block->number = partition / BLOCK_OFFSETS;
+    memset(block->offsets, 0xff, sizeof block->offsets); /* -1 */
+    return block;
+}
+
 static enum status offset_set(struct offsets_table *k, struct topic_offsets *t, uint32_t partition,
                               int64_t offset) {
-    if (offset < 0 && partition >= t->room)
+    struct offsets_block *block = block_find(t, partition);
+    if (!block && offset < 0)
         return ST_OK;
-    if (partition >= t->room) {
-        uint32_t room = t->room * 2 > ROOM_MIN ? t->room * 2 : ROOM_MIN;
-        room = room > partition ? room : partition + 1;
-        int64_t more = ((int64_t)room - (int64_t)t->room) * (int64_t)sizeof t->offsets[0];
-        if (k->bytes + more > OFFSETS_TABLE_BYTES_MAX)
-            return ST_POLICY;
-        int64_t *offsets = mem_grow(t->offsets, room * sizeof *offsets);
-        if (!offsets)
-            return ST_NO_MEMORY;
-        memset(offsets + t->room, 0xff, (size_t)more); /* -1 */
-        t->offsets = offsets;
-        t->room = room;
-        k->bytes += more;
+    if (!block)
+        block = block_add(t, partition);
+    if (!block)
+        return ST_NO_MEMORY;
+
+    if (offset >= 0 && partition >= t->room) {
+        const uint32_t room = t->room * 2 > ROOM_MIN ? t->room * 2 : ROOM_MIN;
+        k->bytes -= topic_bytes(t);
+        t->room = room > partition ? room : partition + 1;
+        k->bytes += topic_bytes(t);
     }
-    t->count += (offset >= 0) - (t->offsets[partition] >= 0);
-    t->offsets[partition] = offset < 0 ? -1 : offset;
+
+    int64_t *stored = &block->offsets[partition % BLOCK_OFFSETS];
+    t->count += (offset >= 0) - (*stored >= 0);
+    *stored = offset < 0 ? -1 : offset;
     return ST_OK;
+}
+
+int64_t offsets_table_growth_max(struct str group, struct str topic, uint32_t partitions_count) {
+    const struct topic_offsets largest = {.topic.name = topic, .room = ROOM_MIN + 2 * partitions_count};
+    return (int64_t)sizeof(struct table_group) + group.len + topic_bytes(&largest);
 }
 
 /* ---- applying ---- */
@@ -255,8 +298,6 @@ static enum status offsets_apply(struct offsets_table *k, struct str group, stru
     uint64_t count;
     if (!entries_are_good(in))
         return ST_INVALID;
-    if (k->bytes > OFFSETS_TABLE_BYTES_MAX)
-        return ST_POLICY;
     struct table_group *g = group_of(k, group);
     enum status st = g ? ST_OK : ST_NO_MEMORY;
     while (!st && rbuf_left(&in) > 0 && get_topic(&in, &topic, &count))
@@ -331,11 +372,25 @@ enum status offsets_table_apply(struct offsets_table *k, struct bytes message) {
 
 /* ---- reading ---- */
 
-int64_t offsets_table_get(const struct offsets_table *k, struct str group,
-                          const struct topic_incarnation *topic, uint32_t partition) {
+/* NULL: the group has no offset for this topic. */
+static const struct topic_offsets *topic_find(const struct offsets_table *k, struct str group,
+                                              const struct topic_incarnation *topic) {
     const struct table_group *g = sorted_find(&k->groups, compare_str, &group);
     const struct topic_offsets *t = g ? sorted_find(&g->topics, compare_str, &topic->name) : NULL;
-    return t && topic_is_same(&t->topic, topic) && partition < t->room ? t->offsets[partition] : -1;
+    return t && topic_is_same(&t->topic, topic) ? t : NULL;
+}
+
+bool offsets_table_has_room(const struct offsets_table *k, struct str group,
+                            const struct topic_incarnation *topic, uint32_t partition) {
+    const struct topic_offsets *t = topic_find(k, group, topic);
+    return t && partition < t->room;
+}
+
+int64_t offsets_table_get(const struct offsets_table *k, struct str group,
+                          const struct topic_incarnation *topic, uint32_t partition) {
+    const struct topic_offsets *t = topic_find(k, group, topic);
+    const struct offsets_block *block = t ? block_find(t, partition) : NULL;
+    return block ? block->offsets[partition % BLOCK_OFFSETS] : -1;
 }
 
 enum status offsets_table_each(const struct offsets_table *k, struct str group, offsets_table_fn *fn,
@@ -344,9 +399,12 @@ enum status offsets_table_each(const struct offsets_table *k, struct str group, 
     enum status st = ST_OK;
     for (size_t i = 0; g && i < g->topics.count; i++) {
         const struct topic_offsets *t = g->topics.rows[i];
-        for (uint32_t p = 0; !st && p < t->room; p++)
-            if (t->offsets[p] >= 0)
-                st = fn(user, &t->topic, p, t->offsets[p]);
+        for (uint32_t b = 0; !st && b < t->blocks_count; b++) {
+            const struct offsets_block *block = &t->blocks[b];
+            for (uint32_t p = 0; !st && p < BLOCK_OFFSETS; p++)
+                if (block->offsets[p] >= 0)
+                    st = fn(user, &t->topic, block->number * BLOCK_OFFSETS + p, block->offsets[p]);
+        }
     }
     return st;
 }

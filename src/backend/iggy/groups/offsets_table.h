@@ -8,9 +8,8 @@
 #include "base/sorted.h"
 #include "base/wbuf.h"
 
-#define OFFSETS_TABLE_BYTES_MAX ((int64_t)256 << 20) /* of a table */
-#define TABLE_PARTITIONS_MAX    1000000              /* Iggy's limit */
-#define TABLE_GROUP_BYTES_MAX   32767                /* D12-3 */
+#define TABLE_PARTITIONS_MAX  1000000 /* Iggy's limit */
+#define TABLE_GROUP_BYTES_MAX 32767   /* D12-3 */
 
 /* A topic that was recreated under the same name has another id or time. */
 struct topic_incarnation {
@@ -22,7 +21,12 @@ bool topic_is_same(const struct topic_incarnation *a, const struct topic_incarna
 
 struct offsets_table {
     struct sorted groups; /* struct table_group, owned, in name order */
-    int64_t bytes;        /* approximate size */
+
+    /*
+     * The size as release 0.6.0 counts it, which has an array up to the highest partition. The memory is
+     * less where a group has few partitions of a topic, so that a short message cannot take much of it.
+     */
+    int64_t bytes;
 };
 
 /* Build a message: begin, put each offset (negative: delete it), end. Consecutive offsets of a topic share its name. Errors as wbuf_put. */
@@ -54,9 +58,16 @@ bool offsets_table_differs(const struct offsets_table *k, struct bytes message);
 
 /*
  * Apply a message to the table. ST_INVALID: the message is from another program, or has an unknown version; the table is unchanged.
- * ST_POLICY: over OFFSETS_TABLE_BYTES_MAX, or ST_NO_MEMORY: half of the message may have been applied, so clear the table.
+ * ST_NO_MEMORY: half of the message may have been applied, so clear the table. Only writers limit the size.
  */
 enum status offsets_table_apply(struct offsets_table *k, struct bytes message) MUST_USE;
+
+/* Whether an offset for this partition leaves the size of the table as it is. */
+bool offsets_table_has_room(const struct offsets_table *k, struct str group,
+                            const struct topic_incarnation *topic, uint32_t partition);
+
+/* The most bytes that a group's offsets for one topic can add to a table. */
+int64_t offsets_table_growth_max(struct str group, struct str topic, uint32_t partitions_count);
 
 /* -1: there is none. */
 int64_t offsets_table_get(const struct offsets_table *k, struct str group,

@@ -167,21 +167,22 @@ TEST(foreign_messages_are_refused) {
     offsets_table_clear(&k);
 }
 
-/* A message of a few bytes can name the last partition there may be: the table's limit ends that. */
-TEST(the_table_has_a_limit) {
+/* With arrays up to the highest partition, these 200 KB of messages would take 8 GB. */
+TEST(a_reader_applies_every_message_and_counts_as_earlier_releases) {
+    static const uint32_t partitions[] = {TABLE_PARTITIONS_MAX - 1, 17, 0, 9};
     struct offsets_table k = {0};
-    enum status st = ST_OK;
-    int count = 0;
-    for (; !st && count < 100; count++) {
+    for (int n = 0; n < 4000; n++) {
         char group[16];
-        snprintf(group, sizeof group, "g%d", count);
-        struct bytes m = message_of(group, &orders, TABLE_PARTITIONS_MAX - 1, 5);
-        st = offsets_table_apply(&k, m);
+        snprintf(group, sizeof group, "g%03d", n / 4);
+        struct bytes m = message_of(group, &orders, partitions[n % 4], n);
+        CHECK_EQ(offsets_table_apply(&k, m), ST_OK);
         message_free(m);
     }
-    CHECK_EQ(st, ST_POLICY);
-    CHECK(count > 30);
-    CHECK(k.bytes <= OFFSETS_TABLE_BYTES_MAX);
+
+    CHECK_EQ(k.bytes, 1000 * (88 + 4 + orders.name.len + (int64_t)8 * TABLE_PARTITIONS_MAX));
+    for (int n = 0; n < 4; n++)
+        CHECK_EQ(offsets_table_get(&k, STR("g999"), &orders, partitions[n]), 3996 + n);
+    CHECK_EQ(offsets_table_get(&k, STR("g999"), &orders, 24), -1);
     offsets_table_clear(&k);
 }
 

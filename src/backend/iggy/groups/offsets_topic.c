@@ -1,15 +1,21 @@
 /*
  *   offsets_topic_read   -> topic_log_read_start -> [listing_get] -> done
- *   offsets_topic_commit -> parts_look_up -> wait for earlier commits -> offsets_topic_append -> done
+ *   offsets_topic_commit -> parts_look_up -> wait for earlier commits -> [new offsets: read]
+ *                        -> offsets_topic_append -> done
+ *
+ * The table lacks the appends since the last read, of this gateway and of others. So a commit with new offsets
+ * reads first if the table may be full, or if this gateway has added UNREAD_BYTES_MAX since it last did so.
  */
 #include "backend/iggy/groups/offsets_topic.h"
 
 #define XXH_INLINE_ALL
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "backend/iggy/groups/group_offsets.h"
 #include "backend/iggy/groups/offsets_kind.h"
 #include "backend/iggy/metadata/parts_lookup.h"
+#include "base/limit.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "net/loop.h"
@@ -18,10 +24,19 @@
 #define CHANGE_BUCKETS     4096
 #define US_PER_MS          1000
 
+/* Release 0.6.0 cannot read over 256 MiB. The rest is for what several gateways add at the same time. */
+#define OFFSETS_TABLE_BYTES_MAX ((int64_t)248 << 20)
+#define UNREAD_BYTES_MAX        ((int64_t)512 << 10)
+#define COMMIT_READ_MS          1000 /* after this wait, a commit goes on with the known table */
+
 struct offsets_topic {
     struct topic_log_owner owner;
     struct topic_log *log; /* owned */
     _Atomic bool use_logged;
+
+    _Atomic int64_t unread_bytes;   /* added_bytes of the commits that no commit's read has covered */
+    _Atomic int64_t appended_bytes; /* the share of them that the next such read will cover */
+    int64_t bytes_max;              /* of the table */
 
     /* Only on the log's loop. Groups share a bucket, so that deleted groups need no memory. */
     bool foreign_logged;
@@ -107,6 +122,22 @@ void offsets_topic_read(struct bridge_loop *l, struct offsets_topic_read *read, 
     topic_log_read_start(l->bridge->offsets_topic->log, &read->round, read->deadline_ms, read_on_round);
 }
 
+/* ---- the limit ---- */
+
+static int64_t table_bytes(struct bridge *b) {
+    const int64_t bytes = offsets_topic_lock(b)->bytes;
+    offsets_topic_unlock(b);
+    return bytes;
+}
+
+bool offsets_topic_is_filling(struct bridge *b) {
+    return table_bytes(b) >= b->offsets_topic->bytes_max / 2;
+}
+
+void offsets_topic_write_limits(struct bridge *b, FILE *to) {
+    metric_limit(to, "offsets_table", table_bytes(b), b->offsets_topic->bytes_max);
+}
+
 /* ---- appends ---- */
 
 static void append_on_stored(struct op *op) {
@@ -138,8 +169,14 @@ struct topic_commit {
     struct link link; /* in bridge_loop.topic_commits, until its append begins */
     struct bridge_loop *loop;
     struct backend_commit *call;
-    bool deletes_only, is_looked_up;
+    bool deletes_only;
+    bool is_ready;           /* neither `lookup` nor `read` is under way */
+    bool is_covered;         /* a read has begun after this commit */
+    enum status read_status; /* of that read */
+    int64_t added_bytes;     /* to the table, at most */
+    int64_t read_bytes;      /* the share of unread_bytes that `read` covers */
     struct parts_lookup lookup;
+    struct topic_log_call read;
     struct offsets_topic_append append;
     struct topic_metadata *topics[]; /* for each part: a counted reference, or NULL */
 };
@@ -156,12 +193,17 @@ static void commit_end(struct topic_commit *c, enum status st) {
             call->parts[i].status = c->deletes_only ? ST_UNAVAILABLE : st;
         metadata_unref(c->topics[i]);
     }
+    atomic_fetch_add(&c->loop->bridge->offsets_topic->appended_bytes, c->added_bytes);
     mem_free(c);
     commit_complete(call, ST_OK);
 }
 
 static void commit_on_appended(struct op *op) {
     commit_end(container_of(op, struct topic_commit, append.op), op->status);
+}
+
+static struct topic_incarnation incarnation_of(const struct topic_metadata *m) {
+    return (struct topic_incarnation){m->name, m->facts.topic_id, m->facts.created_us};
 }
 
 static void commit_append(struct topic_commit *c) {
@@ -174,8 +216,7 @@ static void commit_append(struct topic_commit *c) {
         if (!commit_has(c, part))
             continue;
 
-        const struct topic_metadata *m = c->topics[i];
-        const struct topic_incarnation topic = {m->name, m->facts.topic_id, m->facts.created_us};
+        const struct topic_incarnation topic = incarnation_of(c->topics[i]);
         st = offsets_message_put(&message, &topic, (uint32_t)part->partition, part->offset);
         has_offsets = true;
     }
@@ -191,12 +232,94 @@ static void commit_append(struct topic_commit *c) {
     offsets_message_release(&message);
 }
 
+/* The most bytes that the commit adds to the table. Each part that adds some gets the status `refusal`. */
+static int64_t commit_measure(struct topic_commit *c, const struct offsets_table *table,
+                              enum status refusal) {
+    const struct topic_metadata *counted = NULL;
+    int64_t bytes = 0;
+
+    for (int32_t i = 0; i < c->call->parts_count; i++) {
+        struct backend_commit_part *part = &c->call->parts[i];
+        if (!commit_has(c, part) || part->offset < 0)
+            continue;
+
+        const struct topic_incarnation topic = incarnation_of(c->topics[i]);
+        if (offsets_table_has_room(table, c->call->group, &topic, (uint32_t)part->partition))
+            continue;
+
+        part->status = refusal;
+        if (!refusal && c->topics[i] != counted)
+            bytes +=
+                offsets_table_growth_max(c->call->group, topic.name, c->topics[i]->facts.partitions_count);
+        counted = c->topics[i];
+    }
+    return bytes;
+}
+
+/* False: the commit needs a read first. Clients do not retry ST_POLICY, so only a current table gives it. */
+static bool commit_admit(struct topic_commit *c, bool has_just_read) {
+    struct offsets_topic *topic = c->loop->bridge->offsets_topic;
+    const struct offsets_table *table = topic_log_lock(topic->log);
+    const int64_t free_bytes = topic->bytes_max - table->bytes;
+    const enum status refusal = c->read_status ? ST_UNAVAILABLE : ST_POLICY;
+    c->added_bytes = commit_measure(c, table, free_bytes <= 0 && c->is_covered ? refusal : ST_OK);
+
+    const bool is_admitted = c->added_bytes == 0 || has_just_read || c->read_status ||
+                             atomic_load(&topic->unread_bytes) < MIN(free_bytes, UNREAD_BYTES_MAX);
+    if (is_admitted)
+        atomic_fetch_add(&topic->unread_bytes, c->added_bytes);
+    topic_log_unlock(topic->log);
+    return is_admitted;
+}
+
+static void commit_on_read(struct op *op);
+
+static void commit_read(struct topic_commit *c) {
+    struct offsets_topic *topic = c->loop->bridge->offsets_topic;
+    struct link *commits = &c->loop->topic_commits;
+    for (struct link *l = commits->next; l != commits; l = l->next)
+        container_of(l, struct topic_commit, link)->is_covered = true;
+
+    c->is_ready = false;
+    c->read_bytes = atomic_exchange(&topic->appended_bytes, 0);
+    topic_log_read_start(topic->log, &c->read,
+                         MIN(c->call->deadline_ms, loop_now_ms(c->loop->loop) + COMMIT_READ_MS),
+                         commit_on_read);
+}
+
+/* Appends the commits that are ready, in their order. has_just_read: the first one has. */
+static void commits_advance(struct link *commits, bool has_just_read) {
+    for (; !list_empty(commits); has_just_read = false) {
+        struct topic_commit *c = container_of(commits->next, struct topic_commit, link);
+        if (!c->is_ready)
+            return;
+        if (!commit_admit(c, has_just_read)) {
+            commit_read(c);
+            return;
+        }
+
+        commit_append(container_of(list_pop_head(commits), struct topic_commit, link));
+    }
+}
+
+static void commit_on_read(struct op *op) {
+    struct topic_commit *c = container_of(op, struct topic_commit, read.op);
+    struct link *commits = &c->loop->topic_commits;
+    assert(commits->next == &c->link);
+    for (struct link *l = commits->next; l != commits; l = l->next) {
+        struct topic_commit *waiting = container_of(l, struct topic_commit, link);
+        waiting->read_status = waiting->is_covered ? op->status : ST_OK;
+    }
+
+    atomic_fetch_sub(&c->loop->bridge->offsets_topic->unread_bytes, c->read_bytes);
+    c->is_ready = true;
+    commits_advance(commits, true);
+}
+
 static void commit_on_topics(struct op *op) {
     struct topic_commit *c = container_of(op, struct topic_commit, lookup.op);
-    struct link *commits = &c->loop->topic_commits;
-    c->is_looked_up = true;
-    while (!list_empty(commits) && container_of(commits->next, struct topic_commit, link)->is_looked_up)
-        commit_append(container_of(list_pop_head(commits), struct topic_commit, link));
+    c->is_ready = true;
+    commits_advance(&c->loop->topic_commits, false);
 }
 
 void offsets_topic_commit(struct bridge_loop *l, struct backend_commit *call, bool deletes_only) {
@@ -234,6 +357,7 @@ enum status offsets_topic_new(struct bridge_loop *l, struct offsets_topic **out)
     if (!topic)
         return ST_NO_MEMORY;
 
+    topic->bytes_max = limit_of("offsets_table", OFFSETS_TABLE_BYTES_MAX);
     topic->owner = (struct topic_log_owner){.kind = &offsets_table_kind,
                                             .contents = "committed offsets",
                                             .request_ms = CALL_MS,

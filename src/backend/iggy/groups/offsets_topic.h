@@ -16,6 +16,7 @@
  * Stores the offsets of a commit in the topic, and completes the call. Commits of a loop keep their order.
  * deletes_only  only deleted offsets, and only if the topic exists: external groups have the others. Without
  *               this, an older offset in the topic would be valid again
+ * A part gets ST_POLICY if it would enlarge a full table (D12-9).
  */
 void offsets_topic_commit(struct bridge_loop *l, struct backend_commit *call, bool deletes_only);
 
@@ -45,6 +46,10 @@ struct topic_log *offsets_topic_log(struct bridge *b);
 /* The table does not change until the unlock. Any thread. */
 const struct offsets_table *offsets_topic_lock(struct bridge *b);
 void offsets_topic_unlock(struct bridge *b);
+
+/* Whether the table has used half of its limit. Any thread, as the next; not with the table locked. */
+bool offsets_topic_is_filling(struct bridge *b);
+void offsets_topic_write_limits(struct bridge *b, FILE *to); /* for backend_ops.write_limits */
 
 /* The topic of an entry of the table. NULL: the topic was deleted or recreated, or lacks the partition. */
 const struct listed_topic *offsets_listed_topic(const struct listing *list,

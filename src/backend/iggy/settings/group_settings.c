@@ -6,11 +6,13 @@
 
 #include <stdlib.h>
 
+#include "backend/iggy/core/limit_use.h"
 #include "backend/iggy/settings/settings.h"
 #include "backend/iggy/settings/settings_view.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/le.h"
+#include "base/limit.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/search.h"
@@ -70,6 +72,7 @@ static bool settings_equal(struct backend_group_settings a, struct backend_group
 struct group_renewal {
     _Atomic int64_t begun_ms;
     struct settings_read read; /* on the first loop */
+    struct limit_use names;    /* of GROUP_NAMES_BYTES_MAX */
 };
 
 static void renewal_on_read(struct op *op) {
@@ -140,6 +143,9 @@ enum status iggy_configured_groups_op(struct backend *b, struct arena *a, struct
 
 /* ---- changing ---- */
 
+static struct limit count_limit = {.name = "groups_with_settings", .max = BACKEND_CONFIGURED_GROUPS_MAX};
+static struct limit names_limit = {.name = "group_settings_ids", .max = GROUP_NAMES_BYTES_MAX};
+
 struct groups_use {
     int64_t count, names_bytes;
 };
@@ -180,6 +186,11 @@ static void entry_end(struct groups_change *c, enum status st) {
     c->index++;
 }
 
+static void part_refuse_name(struct groups_change *c, int32_t i) {
+    limit_use_refuse(&c->loop->bridge->group_renewal->names, c->use.names_bytes);
+    part_end(c, i, ST_INVALID, FULL);
+}
+
 /* False: the part needs no record, and has its outcome. */
 static bool part_admit(struct groups_change *c, int32_t i, struct setting_list stored) {
     const struct backend_group_change *part = &c->call->parts[i];
@@ -196,10 +207,10 @@ static bool part_admit(struct groups_change *c, int32_t i, struct setting_list s
         part_end(c, i, ST_OK, NULL);
     else if (!utf8_is_valid(part->group.ptr, (size_t)part->group.len))
         part_end(c, i, ST_INVALID, NOT_UTF8);
-    else if (added > 0 && after.count > BACKEND_CONFIGURED_GROUPS_MAX)
+    else if (added > 0 && limit_is_exceeded(&count_limit, after.count, LSTR("group", part->group)))
         part_end(c, i, ST_POLICY, NULL);
-    else if (added > 0 && after.names_bytes > GROUP_NAMES_BYTES_MAX)
-        part_end(c, i, ST_INVALID, FULL);
+    else if (added > 0 && limit_is_exceeded(&names_limit, after.names_bytes, LSTR("group", part->group)))
+        part_refuse_name(c, i);
     else
         c->use_after = after;
     return c->indexes[i] >= 0;
@@ -271,7 +282,7 @@ static void groups_on_stored(struct op *op) {
     groups_next(c);
 }
 
-static enum status groups_measure(struct groups_change *c) {
+static enum status groups_measure(const struct bridge *b, struct groups_use *use) {
     enum status st = ST_OK;
     for (int32_t i = 0; !st && i < GROUP_ENTRIES; i++) {
         struct settings_entry entry;
@@ -279,14 +290,26 @@ static enum status groups_measure(struct groups_change *c) {
         struct arena a;
         arena_init(&a, first, sizeof first, ENTRY_BYTES_MAX);
 
-        st = entry_copy(c->loop->bridge, i, &a, &entry);
+        st = entry_copy(b, i, &a, &entry);
         for (int32_t k = 0; !st && k < entry.settings.count; k++) {
-            c->use.count++;
-            c->use.names_bytes += entry.settings.items[k].key.len;
+            use->count++;
+            use->names_bytes += entry.settings.items[k].key.len;
         }
         arena_release(&a);
     }
     return st;
+}
+
+bool group_settings_write_limits(const struct bridge *b, FILE *to) {
+    struct limit_use *names = &b->group_renewal->names;
+    struct groups_use use = {0};
+    if (groups_measure(b, &use))
+        return false;
+
+    limit_use_set(names, use.names_bytes);
+    limit_write(&count_limit, use.count, to);
+    limit_write(&names_limit, limit_use_bytes(names, limit_max(&names_limit)), to);
+    return use.count >= limit_max(&count_limit) / 2 || use.names_bytes >= limit_max(&names_limit) / 2;
 }
 
 static void groups_on_read(struct op *op);
@@ -298,7 +321,7 @@ static void groups_read(struct call_pause *pause) {
 
 static void groups_on_read(struct op *op) {
     struct groups_change *c = container_of(op, struct groups_change, read.op);
-    enum status st = op->status ? op->status : groups_measure(c);
+    enum status st = op->status ? op->status : groups_measure(c->loop->bridge, &c->use);
     if (bridge_repeats(c->loop, container_of(&c->call->op, struct backend_call, op), &st, &c->pause,
                        groups_read))
         return;

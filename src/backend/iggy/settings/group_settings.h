@@ -20,6 +20,9 @@
  */
 void group_settings_renew(struct bridge *b);
 
+/* For backend_ops.write_limits. Returns whether half of a limit is used. Any thread. */
+bool group_settings_write_limits(const struct bridge *b, FILE *to);
+
 /* The settings in a stored value. A number that is missing or malformed counts as not set. */
 struct backend_group_settings group_settings_parse(struct str value);
 

@@ -11,6 +11,7 @@
 #include "backend/iggy/metadata/meta_topic.h"
 #include "backend/iggy/settings/settings.h"
 #include "base/clock.h"
+#include "base/limit.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/random.h"
@@ -181,22 +182,35 @@ bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *met
 /* ---- writes ---- */
 
 /* Gateways fill only half of the table, so that records which they write at the same time still fit. */
+static int64_t table_bytes_max(void) {
+    return limit_of("settings_table", SETTINGS_TABLE_BYTES_MAX / 2);
+}
+
+bool settings_log_write_limits(struct settings_log *log, FILE *to) {
+    const int64_t bytes = settings_table_kind.bytes(topic_log_lock(log->topic));
+    topic_log_unlock(log->topic);
+
+    metric_limit(to, "settings_table", bytes, table_bytes_max());
+    return bytes >= table_bytes_max() / 2;
+}
+
 enum status settings_write_prepare(struct settings_log *log, struct settings_entry entry, struct arena *a,
                                    struct settings_write *out) {
     assert(entry.revision != REVISION_MARK);
-    const struct settings_table *table = topic_log_lock(log->topic);
-    const bool is_full = table->bytes >= SETTINGS_TABLE_BYTES_MAX / 2;
-    topic_log_unlock(log->topic);
-    if (is_full && entry.revision != REVISION_DELETED) {
-        log_line_limited(LOG_ERROR, "iggy", "the stored topic settings have reached their limit",
-                         LTEXT("stream", log->stream), LTEXT("topic", SETTINGS_TOPIC));
-        return ST_POLICY;
-    }
-
     random_fill(&entry.nonce, sizeof entry.nonce);
     *out = (struct settings_write){.log = log, .id = entry.id, .nonce = entry.nonce, .outcome = ST_TIMED_OUT};
     const enum status st = settings_record_write(&entry, a, &out->record);
-    return st == ST_TOO_BIG ? ST_POLICY : st;
+    if (st)
+        return st == ST_TOO_BIG ? ST_POLICY : st;
+
+    const struct settings_table *table = topic_log_lock(log->topic);
+    const bool is_refused =
+        (int64_t)table->bytes >= table_bytes_max() && settings_table_would_grow(table, &entry, out->record);
+    topic_log_unlock(log->topic);
+    if (is_refused)
+        log_line_limited(LOG_ERROR, "iggy", "the stored topic settings have reached their limit",
+                         LTEXT("stream", log->stream), LTEXT("topic", SETTINGS_TOPIC));
+    return is_refused ? ST_POLICY : ST_OK;
 }
 
 static void write_on_sent(struct op *op);

@@ -48,7 +48,7 @@ void settings_read_start(struct bridge_loop *l, struct settings_read *read, enum
 
 /*
  * Encodes the record for settings_write_start, into an arena that stays until the write is done.
- * ST_POLICY: the record or the table would be too large; ST_NO_MEMORY.
+ * ST_POLICY: the record is too large, or would enlarge a full table; ST_NO_MEMORY.
  */
 enum status settings_write_prepare(struct settings_log *log, struct settings_entry entry, struct arena *a,
                                    struct settings_write *out) MUST_USE;
@@ -91,6 +91,9 @@ bool settings_are_recent(struct bridge_loop *l, const struct topic_metadata *met
 
 /* settings_log_rules, cached in the metadata. On the loop of the metadata; valid until the next call. */
 const struct topic_rules *settings_cached_rules(struct settings_log *log, struct topic_metadata *metadata);
+
+/* For backend_ops.write_limits. Returns whether half of the limit is used. Any thread. */
+bool settings_log_write_limits(struct settings_log *log, FILE *to);
 
 /* As iggy_backend_load_settings. Blocks, so do not call it on a loop. */
 void settings_log_load(struct settings_log *log);

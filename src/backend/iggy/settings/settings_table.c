@@ -79,6 +79,11 @@ static bool items_read(struct rbuf in, int32_t count, struct backend_setting *ou
     return rbuf_left(&in) == 0;
 }
 
+static size_t row_bytes(size_t items_count, struct bytes record) {
+    return sizeof(struct settings_row) + items_count * sizeof(struct backend_setting) + (size_t)record.len -
+           HEAD_BYTES;
+}
+
 static enum status row_new(struct bytes record, struct settings_row **out) {
     if (record.len < AT_ID || memcmp(record.ptr, magic, AT_VERSION) != 0)
         return ST_INVALID;
@@ -90,7 +95,7 @@ static enum status row_new(struct bytes record, struct settings_row **out) {
     if (count > SETTINGS_RECORD_KEYS_MAX)
         return ST_INVALID;
 
-    const size_t bytes = sizeof(struct settings_row) + count * sizeof(struct backend_setting) + len;
+    const size_t bytes = row_bytes(count, record);
     struct settings_row *row = mem_take(bytes);
     if (!row)
         return ST_NO_MEMORY;
@@ -174,6 +179,14 @@ enum status settings_table_apply(struct settings_table *t, struct bytes record, 
 struct settings_entry settings_table_find(const struct settings_table *t, const struct uuid *id) {
     const struct settings_row *row = sorted_find(&t->rows, compare_id, id);
     return row ? row->entry : (struct settings_entry){.id = *id};
+}
+
+bool settings_table_would_grow(const struct settings_table *t, const struct settings_entry *e,
+                               struct bytes record) {
+    assert(record.len >= HEAD_BYTES);
+    const struct settings_row *old = sorted_find(&t->rows, compare_id, &e->id);
+    return e->revision != REVISION_DELETED &&
+           (!old || row_bytes((size_t)e->settings.count, record) > old->bytes);
 }
 
 void settings_table_release(struct settings_table *t) {
@@ -272,7 +285,6 @@ static int32_t kind_mark(uint64_t nonce, uint8_t out[LOG_MARK_BYTES_MAX]) {
 }
 
 const struct table_kind settings_table_kind = {.size = sizeof(struct settings_table),
-                                               .skips_overflow = true,
                                                .apply = kind_apply,
                                                .check_copy = kind_check_copy,
                                                .copy = kind_copy,

@@ -55,5 +55,9 @@ enum status settings_table_apply(struct settings_table *t, struct bytes record, 
 /* The settings are valid until the table changes. Revision 0: the table has no such entry. */
 struct settings_entry settings_table_find(const struct settings_table *t, const struct uuid *id);
 
+/* Whether the entry needs more memory than the one that it replaces. record: the entry, encoded. */
+bool settings_table_would_grow(const struct settings_table *t, const struct settings_entry *e,
+                               struct bytes record);
+
 void settings_table_release(struct settings_table *t); /* leaves an empty table */
 #endif

@@ -119,10 +119,6 @@ static void search_end_page(struct log_replay *r, uint64_t last_offset) {
 
 /* ---- tables ---- */
 
-static bool is_damage(const struct log_replay *r, enum status st) {
-    return st == ST_NO_MEMORY || (st == ST_POLICY && !r->kind->skips_overflow);
-}
-
 static int64_t window_bytes(const struct log_replay *r) {
     return r->window_bytes + 2 * r->kind->bytes(r->table);
 }
@@ -224,7 +220,7 @@ static enum status follow_add(struct log_replay *r, const struct log_message *m,
 
     range_add(r, m);
     const enum status st = has_rows(m) ? r->kind->apply(r->shadow, m->payload) : ST_OK;
-    if (is_damage(r, st)) {
+    if (st == ST_NO_MEMORY) {
         r->stale_until = 0;
         shadow_restart(r);
     }
@@ -301,7 +297,7 @@ enum status replay_add(struct log_replay *r, const struct log_message *m, enum s
         st = restore_add(r, m, outcome_out);
     else
         st = follow_add(r, m, outcome_out);
-    return is_damage(r, *outcome_out) ? *outcome_out : st;
+    return *outcome_out == ST_NO_MEMORY ? ST_NO_MEMORY : st;
 }
 
 bool replay_end_page(struct log_replay *r, uint64_t last_offset) {

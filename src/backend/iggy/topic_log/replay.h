@@ -108,7 +108,7 @@ uint64_t replay_wanted(const struct log_replay *r);
 
 /*
  * outcome_out  the result of table_kind.apply for r->table; ST_NOT_FOUND: the message was not applied
- * ST_AGAIN: skip the rest of the page. ST_POLICY, ST_NO_MEMORY: the table is damaged; call replay_reset.
+ * ST_AGAIN: skip the rest of the page. ST_NO_MEMORY: the table is damaged; call replay_reset.
  */
 enum status replay_add(struct log_replay *r, const struct log_message *m, enum status *outcome_out) MUST_USE;
 

@@ -168,7 +168,7 @@ static enum status message_add(struct topic_log *log, const struct log_message *
     return st;
 }
 
-/* ST_POLICY, ST_NO_MEMORY: the table is damaged. Other errors: the page is. */
+/* ST_NO_MEMORY: the table is damaged. Other errors: the page is. */
 static enum status page_add(struct topic_log *log, const struct message_page *page) {
     struct page_iter i = {.left = page->messages};
     int32_t left_bytes = page->messages.len;
@@ -209,7 +209,7 @@ static void page_adapt_count(struct log_round *r, const struct message_page *pag
 static bool pass_survives(struct topic_log *log, enum status st) {
     if (st == ST_DENIED) {
         round_end(log, log_deny(log, st) ? ST_OK : st);
-    } else if (st == ST_POLICY || st == ST_NO_MEMORY) {
+    } else if (st == ST_NO_MEMORY) {
         log->is_loaded = false;
         replay_reset(&log->anew);
         round_end(log, st);

@@ -37,12 +37,11 @@ struct log_rows {
 enum status log_copies_walk(struct log_copies *out, const struct log_rows *rows) MUST_USE;
 
 struct table_kind {
-    size_t size;         /* of the table's struct, which is an empty table when it is zeroed */
-    bool skips_overflow; /* ST_POLICY from apply leaves the table unchanged, and the read goes on */
+    size_t size; /* of the table's struct, which is an empty table when it is zeroed */
 
     /*
      * ST_AGAIN: the message does not count; ST_INVALID: it is from another program; ST_UNSUPPORTED: it has a
-     * later version; ST_POLICY: the table would be too large; ST_NO_MEMORY.
+     * later version; ST_POLICY: the table would be too large, and is unchanged; ST_NO_MEMORY.
      */
     enum status (*apply)(void *table, struct bytes payload);
 

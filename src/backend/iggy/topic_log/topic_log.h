@@ -83,7 +83,7 @@ struct topic_log_call {
 
 /*
  * Updates the table with all messages that were stored before the call.
- * op.status  ST_UNAVAILABLE, ST_TIMED_OUT, ST_DENIED; ST_POLICY: the table is too large; ST_NO_MEMORY
+ * op.status  ST_UNAVAILABLE, ST_TIMED_OUT, ST_DENIED, ST_NO_MEMORY
  */
 void topic_log_read_start(struct topic_log *log, struct topic_log_call *read, int64_t deadline_ms,
                           op_fn *done);
