@@ -58,6 +58,22 @@ groups:
         annotations:
           summary: The TLS certificate has less than 14 days left.
 
+      # "unless" leaves the broker's own certificate to the alert above.
+      - alert: IggyKafkaOtherCertificateExpires
+        expr: >-
+          iggy_kafka_gateway_tls_earliest_expiry_timestamp_seconds{kind="certificate"} - time() < 14 * 86400
+          unless iggy_kafka_gateway_tls_earliest_expiry_timestamp_seconds{setting="IGGY_KAFKA_TLS_CERT_FILE"}
+          == ignoring (setting, kind) group_left iggy_kafka_gateway_tls_certificate_expiry_timestamp_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate of {{ $labels.setting }} has less than 14 days left. The log names its subject.
+
+      - alert: IggyKafkaRevocationListOutdated
+        expr: iggy_kafka_gateway_tls_earliest_expiry_timestamp_seconds{kind="revocation_list"} < time()
+        labels: {severity: warning}
+        annotations:
+          summary: A revocation list in {{ $labels.setting }} is out of date, so newer revocations are not known.
+
       - alert: IggyKafkaOAuthKeysExpire
         expr: iggy_kafka_gateway_oauth_keys_valid_seconds < 12 * 3600
         for: 5m

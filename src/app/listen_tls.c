@@ -2,13 +2,13 @@
 
 #include <sys/stat.h>
 
+#include "app/certificates.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "net/tls.h"
+#include "oauth/key_source.h"
 
-#define DAY_S            ((int64_t)24 * 3600)
-#define EXPIRY_WARN_DAYS 14
-#define PAUSE_S_MAX      3600
+#define PAUSE_S_MAX 3600
 
 static void log_failed(const char *message, const struct config *c, const char *reason) {
     const char *roots = c->tls_client_ca_file;
@@ -16,34 +16,6 @@ static void log_failed(const char *message, const struct config *c, const char *
              LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file),
              LTEXT("IGGY_KAFKA_TLS_KEY_FILE", c->tls_key_file),
              LTEXT("IGGY_KAFKA_TLS_CLIENT_CA_FILE", roots ? roots : "none"));
-}
-
-/* Whether the time of day of date_s has come in (since_s, now_s]. True once a day, and at that date itself. */
-static bool day_turned(int64_t date_s, int64_t since_s, int64_t now_s) {
-    int64_t ago_s = ((now_s - date_s) % DAY_S + DAY_S) % DAY_S;
-    return now_s - ago_s > since_s;
-}
-
-/* since_s: the time of the previous call; 0 for a file that was just read. t: may be NULL. */
-static void warn_of_lists(const struct tls *t, const char *file, int64_t since_s, int64_t now_s) {
-    if (t && tls_lists_due_s(t) <= now_s && day_turned(tls_lists_due_s(t), since_s, now_s))
-        log_line(LOG_WARN, "app", "a revocation list is out of date, so newer revocations are not known",
-                 LTEXT("file", file));
-}
-
-/* Parameters as of warn_of_lists. */
-static void warn_of_dates(struct tls *t, const struct config *c, int64_t since_s, int64_t now_s) {
-    warn_of_lists(t, c->tls_client_ca_file, since_s, now_s);
-    if (!t || !day_turned(tls_expiry_s(t), since_s, now_s))
-        return;
-
-    int64_t left_s = tls_expiry_s(t) - now_s;
-    if (left_s <= 0)
-        log_line(LOG_WARN, "app", "the TLS certificate has expired, so clients refuse it",
-                 LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file));
-    else if (left_s <= EXPIRY_WARN_DAYS * DAY_S)
-        log_line(LOG_WARN, "app", "the TLS certificate expires soon",
-                 LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file), LINT("days_left", left_s / DAY_S));
 }
 
 /* Returns whether the file has changed since the last call. stat follows links, because Kubernetes replaces a link. */
@@ -66,6 +38,18 @@ static bool take_stamps(struct listen_tls *t, const struct config *c) {
     return changed;
 }
 
+/* libcurl reads this file for each download of the keys, and oauth/ reports a file that is not usable. */
+static void read_oauth_dates(struct listen_tls *t, const struct config *c) {
+    char reason[TLS_REASON_BYTES];
+    if (!take_stamp(&t->oauth_stamp, c->oauth_ca_file))
+        return;
+
+    const enum status st =
+        t->oauth ? tls_reload(t->oauth, reason) : tls_client_new(c->oauth_ca_file, &t->oauth, reason);
+    if (!st)
+        certificates_warn_of(t, c, t->oauth);
+}
+
 enum status listen_tls_build(struct listen_tls *t, const struct config *c) {
     struct tls_server_settings settings = {
         .cert_file = c->tls_cert_file,
@@ -78,25 +62,28 @@ enum status listen_tls_build(struct listen_tls *t, const struct config *c) {
     (void)take_stamps(t, c);
     (void)take_stamp(&t->bridge_stamp, c->iggy_tls_ca_file);
     t->looked_ms = clock_ms();
-    t->warned_s = clock_wall_ms() / 1000;
     if (c->tls_cert_file)
         st = tls_server_new(&settings, &t->kafka, reason);
     settings.client_ca_file = NULL;
     if (!st && c->tls_cert_file && (c->iggy_listen_tls || c->tls_client_auth_listeners))
         st = tls_server_new(&settings, &t->one_way, reason);
-    if (st)
+    if (st) {
         log_failed("can't use the TLS files", c, reason);
-    else
-        warn_of_dates(t->kafka, c, 0, t->warned_s);
-    return st;
+        return st;
+    }
+
+    certificates_warn_of(t, c, t->kafka);
+    if (c->oauth_source && key_source_kind(c->oauth_source) != KEY_SOURCE_FILE)
+        read_oauth_dates(t, c);
+    return ST_OK;
 }
 
 void listen_tls_watch_bridge(struct listen_tls *t, const struct config *c, struct tls *bridge) {
     t->bridge = bridge;
-    warn_of_lists(bridge, c->iggy_tls_ca_file, 0, t->warned_s);
+    certificates_warn_of(t, c, bridge);
 }
 
-static void reload_bridge(const struct listen_tls *t, const struct config *c) {
+static void reload_bridge(struct listen_tls *t, const struct config *c) {
     char reason[TLS_REASON_BYTES] = "";
     if (tls_reload(t->bridge, reason)) {
         log_line(LOG_ERROR, "app", "can't use the new authorities for Iggy, so the old ones stay in use",
@@ -106,10 +93,10 @@ static void reload_bridge(const struct listen_tls *t, const struct config *c) {
 
     log_line(LOG_INFO, "app", "read the authorities for Iggy again for new connections",
              LTEXT("IGGY_KAFKA_IGGY_TLS_CA_FILE", c->iggy_tls_ca_file));
-    warn_of_lists(t->bridge, c->iggy_tls_ca_file, 0, t->warned_s);
+    certificates_warn_of(t, c, t->bridge);
 }
 
-static bool reload_listeners(const struct listen_tls *t, const struct config *c, bool by_signal) {
+static bool reload_listeners(struct listen_tls *t, const struct config *c, bool by_signal) {
     char reason[TLS_REASON_BYTES] = "";
     /* The second context reads a subset of these files, so it does not fail alone. */
     enum status st = tls_reload(t->kafka, reason);
@@ -122,15 +109,15 @@ static bool reload_listeners(const struct listen_tls *t, const struct config *c,
     log_line(LOG_INFO, "app", "read the TLS files again for new connections",
              LTEXT("cause", by_signal ? "SIGHUP" : "changed files"),
              LTEXT("IGGY_KAFKA_TLS_CERT_FILE", c->tls_cert_file));
-    warn_of_dates(t->kafka, c, 0, t->warned_s);
+    certificates_warn_of(t, c, t->kafka);
     return true;
 }
 
 bool listen_tls_reload(struct listen_tls *t, const struct config *c, bool by_signal) {
-    int64_t now_s = clock_wall_ms() / 1000, interval_ms = c->tls_reload_interval_secs * 1000;
-    warn_of_dates(t->kafka, c, t->warned_s, now_s);
-    warn_of_lists(t->bridge, c->iggy_tls_ca_file, t->warned_s, now_s);
-    t->warned_s = now_s;
+    const int64_t interval_ms = c->tls_reload_interval_secs * 1000;
+    if (t->oauth)
+        read_oauth_dates(t, c);
+    certificates_warn(t, c);
 
     if (!by_signal && (interval_ms == 0 || clock_ms() - t->looked_ms < interval_ms))
         return false;
@@ -163,5 +150,6 @@ const char *listen_tls_name(const struct config_listener *l) {
 void listen_tls_release(struct listen_tls *t) {
     tls_free(t->kafka);
     tls_free(t->one_way);
+    tls_free(t->oauth);
     *t = (struct listen_tls){0};
 }

@@ -7,6 +7,7 @@
 struct tls;
 
 #define LISTEN_TLS_FILES 3
+#define LISTEN_TLS_DATES 8 /* that certificates.c watches */
 
 /* Identifies a version of a file. Zeroed: there is no file. */
 struct file_stamp {
@@ -23,8 +24,11 @@ struct listen_tls {
 
     struct tls *bridge;             /* borrowed; the context with IGGY_TLS_CA_FILE, or NULL */
     struct file_stamp bridge_stamp; /* of that file */
-    int64_t looked_ms;              /* monotonic: the last look for changed files */
-    int64_t warned_s;               /* wall: the last look at the dates */
+    struct tls *oauth;              /* owned, or NULL; only for the dates of OAuth's CA file */
+    struct file_stamp oauth_stamp;
+    int64_t looked_ms;                 /* monotonic: the last look for changed files */
+    int64_t warned_s;                  /* wall: the last look at the dates */
+    int64_t dates_s[LISTEN_TLS_DATES]; /* as of that look */
 };
 
 /* Read the files that c names. Logs one error line on failure; then call listen_tls_release. Blocks. */

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "access/access.h"
+#include "app/certificates.h"
 #include "app/parts.h"
 #include "backend/backend.h"
 #include "base/logging.h"
@@ -15,7 +16,6 @@
 #include "mapping/record_map.h"
 #include "net/budget.h"
 #include "net/listener.h"
-#include "net/tls.h"
 #include "oauth/oauth.h"
 
 /* ---- topics and groups ---- */
@@ -127,6 +127,10 @@ static void write_connections(const struct parts *p, FILE *to) {
 static void write_limits(const struct parts *p, FILE *to) {
     metric_limits_begin(to);
     backend_write_limits(p->backend, to);
+    if (p->users)
+        users_write_limits(p->users, to);
+    if (p->iggy_server)
+        iggy_server_write_limits(p->iggy_server, to);
 }
 
 void metrics_write(const struct parts *p, const struct access_user *user, FILE *to) {
@@ -134,10 +138,7 @@ void metrics_write(const struct parts *p, const struct access_user *user, FILE *
     metric_write(to, GATEWAY "build_info", 1, {"version", STR(KGW_VERSION)},
                  {"backend", str_of(p->backend->ops->name)});
     write_connections(p, to);
-    if (p->listen_tls.kafka)
-        metric_single(to, GATEWAY "tls_certificate_expiry_timestamp_seconds", METRIC_GAUGE,
-                      "When the certificate of TLS_CERT_FILE expires, in seconds since 1970.",
-                      tls_expiry_s(p->listen_tls.kafka));
+    certificates_write_metrics(&p->listen_tls, p->config, to);
     metric_single(to, GATEWAY "memory_budget_bytes", METRIC_GAUGE,
                   "Memory that requests and responses may use.", p->config->memory_budget);
     metric_single(to, GATEWAY "memory_used_bytes", METRIC_GAUGE, "Memory that requests and responses use.",

@@ -14,6 +14,7 @@
 
 #include <uv.h>
 
+#include "app/certificates.h"
 #include "app/listen_tls.h"
 #include "app/monitor.h"
 #include "app/notify.h"
@@ -265,6 +266,7 @@ static int wait_for_stop(struct parts *p) {
     sigset_t awaited, stopping;
     int signal_number = 0;
     awaited_signals(&awaited);
+    certificates_warn(&p->listen_tls, p->config); /* Iggy has presented its certificate by now */
     while (signal_number != SIGINT && signal_number != SIGTERM) {
         signal_number = sigtimedwait(&awaited, NULL, &pause);
         if (atomic_load(&is_expelled))

@@ -42,7 +42,7 @@ struct cert cert_make(struct cert_wish wish) {
     X509_set_version(c.x509, X509_VERSION_3);
     ASN1_INTEGER_set(X509_get_serialNumber(c.x509), serial);
     X509_gmtime_adj(X509_getm_notBefore(c.x509), -2 * DAY_S);
-    X509_gmtime_adj(X509_getm_notAfter(c.x509), wish.expired ? -DAY_S : DAY_S);
+    X509_gmtime_adj(X509_getm_notAfter(c.x509), wish.expired ? -DAY_S : (1 + wish.more_days) * DAY_S);
     X509_NAME_add_entry_by_txt(X509_get_subject_name(c.x509), "CN", MBSTRING_ASC, (const unsigned char *)name,
                                -1, -1, 0);
     X509_set_issuer_name(c.x509, X509_get_subject_name(wish.issuer ? wish.issuer->x509 : c.x509));

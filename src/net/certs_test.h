@@ -17,6 +17,7 @@ struct cert_wish {
     const struct cert *issuer; /* NULL: signed by itself, and an authority */
     const char *subject;       /* its common name; NULL: any */
     bool expired;
+    int more_days; /* of validity */
 };
 struct cert cert_make(struct cert_wish wish);
 void cert_free(struct cert *c);

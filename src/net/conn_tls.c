@@ -6,6 +6,7 @@
 #include <openssl/err.h>
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/logging.h"
 #include "base/mem.h"
@@ -15,6 +16,7 @@
 #include "net/tls_impl.h"
 
 #define NO_CERTIFICATE   "the client sent no certificate"
+#define NOT_ACCEPTED     "the client does not accept the server's certificate"
 #define WARNING_PAUSE_MS 60000 /* between two warnings about handshakes that fail for the same reason */
 
 struct conn_tls {
@@ -23,7 +25,9 @@ struct conn_tls {
     bool wants_write; /* what goes on when the socket takes more: the handshake, or reading */
     bool more;        /* reading stopped before OpenSSL had nothing left */
     bool broken;      /* it failed: nothing goes in or out any more */
-    char failed[128];
+    char failed[168];
+    char untimely[TLS_SUBJECT_BYTES]; /* the subject of a certificate that failed for its dates */
+    struct tls_peer *server;          /* a reference, of an outgoing connection */
 };
 
 enum status conn_tls_new(struct conn *c, const char *name) {
@@ -31,7 +35,8 @@ enum status conn_tls_new(struct conn *c, const char *name) {
     if (!tls)
         return ST_NO_MEMORY;
     tls->ssl = tls_open(c->home->settings->tls, c->fd, name);
-    if (!tls->ssl) {
+    if (!tls->ssl || !SSL_set_app_data(tls->ssl, tls->untimely)) {
+        SSL_free(tls->ssl);
         mem_free(tls);
         return ST_NO_MEMORY;
     }
@@ -45,6 +50,7 @@ void conn_tls_free(struct conn *c) {
     if (!c->tls)
         return;
     SSL_free(c->tls->ssl);
+    tls_peer_unref(c->tls->server);
     mem_free(c->tls);
     c->tls = NULL;
 }
@@ -81,7 +87,7 @@ static const char *client_mistake(unsigned long error) {
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
-        return "the client does not accept the server's certificate";
+        return NOT_ACCEPTED;
     default:
         return NULL;
     }
@@ -90,14 +96,19 @@ static const char *client_mistake(unsigned long error) {
 /*
  * Each reason has its own limit, so a port scanner does not hide an expired certificate. A probe that sends
  * nothing causes no warning. The caller of an outgoing connection logs that connection's failure.
+ * A subject is no part of the limit's key, so many expired clients do not hide other reasons either.
  */
-static void handshake_log(const struct conn *c, const char *reason) {
+static void handshake_log(const struct conn *c, const char *cause) {
     static struct log_limit limits[256];
-    struct log_limit *limit = &limits[crc32c(0, reason, strlen(reason)) % COUNT_OF(limits)];
+    struct log_limit *limit = &limits[crc32c(0, cause, strlen(cause)) % COUNT_OF(limits)];
     const SSL *ssl = c->tls->ssl;
     int64_t suppressed = 0;
     bool is_refusal = SSL_is_server(ssl) && BIO_number_read(SSL_get_rbio(ssl)) > 0;
     bool warns = is_refusal && log_limit_pass(limit, WARNING_PAUSE_MS, &suppressed);
+
+    const char *subject = c->tls->untimely;
+    char reason[sizeof c->tls->failed + TLS_SUBJECT_BYTES + 2];
+    snprintf(reason, sizeof reason, "%s%s%s", cause, subject[0] ? ": " : "", subject);
 
     if (is_refusal)
         refusals_add(c->peer, "", "", reason);
@@ -123,7 +134,17 @@ static enum status handshake_fails(struct conn *c, int error) {
     tls->broken = true;
     snprintf(tls->failed, sizeof tls->failed, "%s: %s",
              st == ST_INVALID ? "the certificate is not good" : "no TLS", why);
+
+    const struct tls_expiry own = tls_expiry_of(c->home->settings->tls, TLS_CHAIN);
+    if (mistake && strcmp(mistake, NOT_ACCEPTED) == 0 && own.at_s <= clock_wall_ms() / 1000) {
+        mistake = NOT_ACCEPTED ": certificate has expired";
+        memcpy(tls->untimely, own.subject, sizeof own.subject);
+    }
     handshake_log(c, mistake ? mistake : tls->failed);
+
+    const size_t len = strlen(tls->failed);
+    if (tls->untimely[0])
+        snprintf(tls->failed + len, sizeof tls->failed - len, ": %s", tls->untimely);
     return st;
 }
 
@@ -137,6 +158,8 @@ enum status conn_tls_shake(struct conn *c) {
         return ST_AGAIN;
     if (error != SSL_ERROR_NONE)
         return handshake_fails(c, error);
+    if (!SSL_is_server(tls->ssl))
+        tls->server = tls_note_peer(c->home->settings->tls, tls->ssl, c->peer);
     tls->shaking = false;
     tls->more = true; /* the first frame may have come with the end of it */
     return ST_OK;

@@ -27,7 +27,7 @@ struct connector {
     struct conn_home home;
     struct conn_settings conn;
     struct known_host *known;
-    char failed[160]; /* reason of the last failed lookup or handshake */
+    char failed[168]; /* reason of the last failed lookup or handshake */
     bool freed;       /* it is freed with its last connection */
 };
 

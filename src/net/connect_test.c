@@ -431,10 +431,38 @@ TEST(a_certificate_of_a_stranger_is_refused) {
 TEST(an_expired_certificate_is_refused) {
     char failed[200];
     struct secret_scene s;
-    secret_begin(&s, (struct cert_wish){.names = "IP:127.0.0.1", .expired = true});
+    secret_begin(&s, (struct cert_wish){.names = "IP:127.0.0.1", .subject = "old", .expired = true});
     CHECK_EQ(secret_try(&s, "127.0.0.1", NULL, failed), ST_INVALID);
-    CHECK_TEXT(failed, "the certificate is not good: certificate has expired");
+    CHECK_TEXT(failed, "the certificate is not good: certificate has expired: CN=old");
     secret_end(&s);
+}
+
+TEST(the_expiry_of_a_server_counts_until_another_server_replaces_it) {
+    char failed[200];
+    struct secret_scene early;
+    secret_begin(&early, (struct cert_wish){.names = "IP:127.0.0.1", .subject = "early"});
+    struct secret_scene late = early;
+    late.own = cert_make(
+        (struct cert_wish){.names = "IP:127.0.0.1", .issuer = &early.ca, .subject = "late", .more_days = 9});
+    late.server_tls = server_context(&late.own, NULL);
+    late.server = server_start((struct server_options){.tls = late.server_tls});
+
+    struct dialer d;
+    dialer_init(&d, listener_port(early.server->listener), early.client_tls);
+    CHECK_EQ(dialer_connect(&d), ST_OK);
+    CHECK_EQ(secret_try(&late, "127.0.0.1", NULL, failed), ST_OK);
+    dialer_release(&d);
+    struct tls_expiry expiry = tls_expiry_of(early.client_tls, TLS_PEERS);
+    CHECK_TEXT(expiry.subject, "CN=early");
+
+    CHECK_EQ(secret_try(&late, "127.0.0.1", NULL, failed), ST_OK);
+    expiry = tls_expiry_of(early.client_tls, TLS_PEERS);
+    CHECK_TEXT(expiry.subject, "CN=late");
+
+    server_stop(late.server);
+    tls_free(late.server_tls);
+    cert_free(&late.own);
+    secret_end(&early);
 }
 
 TEST(a_server_that_wants_a_certificate_of_ours_ends_the_connection) {

@@ -18,9 +18,10 @@ struct tls {
     bool client_may_hide;                     /* as in tls_server_settings */
     char *cert_file, *key_file, *client_file; /* owned; NULL: none. client_file: for a client, its roots */
     BIO_METHOD *socket;
-    pthread_mutex_t lock; /* guards ctx */
+    pthread_mutex_t lock; /* guards the next three */
     SSL_CTX *ctx;
-    _Atomic int64_t lists_due_s;
+    struct tls_expiry dates[TLS_FILE_PARTS];
+    struct tls_peer *peers;
 };
 
 /* --- the socket as OpenSSL sees it: without SIGPIPE --- */
@@ -107,7 +108,7 @@ static enum status load_roots(SSL_CTX *ctx, const char *file, char reason[TLS_RE
 }
 
 static enum status load_client_side(SSL_CTX *ctx, const struct tls *t, char reason[TLS_REASON_BYTES]) {
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, t->client_file ? tls_refuse_revoked : NULL);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, t->client_file ? tls_refuse_revoked : tls_name_untimely);
     if (t->client_file)
         return load_roots(ctx, t->client_file, reason);
     if (SSL_CTX_set_default_verify_paths(ctx) == 1)
@@ -187,24 +188,32 @@ enum status tls_reload(struct tls *t, char reason_out[TLS_REASON_BYTES]) {
     enum status st = context_new(t, &ctx, reason_out);
     if (st)
         return st;
-    t->lists_due_s = tls_lists_prepare(ctx);
+
+    struct tls_expiry dates[TLS_FILE_PARTS];
+    tls_dates_read(ctx, dates);
+    tls_lists_prepare(ctx);
+
     pthread_mutex_lock(&t->lock);
     SSL_CTX *old = t->ctx;
     t->ctx = ctx;
+    memcpy(t->dates, dates, sizeof dates);
     pthread_mutex_unlock(&t->lock);
     SSL_CTX_free(old); /* connections have references of their own */
     return ST_OK;
 }
 
-int64_t tls_expiry_s(struct tls *t) {
+struct tls_expiry tls_expiry_of(struct tls *t, enum tls_part part) {
     pthread_mutex_lock(&t->lock);
-    int64_t expiry_s = tls_seconds_of(X509_get0_notAfter(SSL_CTX_get0_certificate(t->ctx)));
+    const struct tls_expiry expiry = part == TLS_PEERS ? tls_peers_expiry(t->peers) : t->dates[part];
     pthread_mutex_unlock(&t->lock);
-    return expiry_s;
+    return expiry;
 }
 
-int64_t tls_lists_due_s(const struct tls *t) {
-    return t->lists_due_s;
+struct tls_peer *tls_note_peer(struct tls *t, const SSL *ssl, const char *address) {
+    pthread_mutex_lock(&t->lock);
+    struct tls_peer *peer = tls_peers_put(&t->peers, ssl, address);
+    pthread_mutex_unlock(&t->lock);
+    return peer;
 }
 
 /* --- life --- */
@@ -266,6 +275,7 @@ void tls_free(struct tls *t) {
     if (!t)
         return;
     SSL_CTX_free(t->ctx);
+    tls_peers_release(&t->peers);
     BIO_meth_free(t->socket);
     pthread_mutex_destroy(&t->lock);
     mem_free(t->cert_file);

@@ -39,11 +39,24 @@ enum status tls_server_new(const struct tls_server_settings *settings, struct tl
  */
 enum status tls_reload(struct tls *t, char reason_out[TLS_REASON_BYTES]) MUST_USE;
 
-/* When the certificate of a server's context expires, in seconds since 1970. Any thread. */
-int64_t tls_expiry_s(struct tls *t);
+enum tls_part {
+    TLS_OWN,   /* the first certificate of cert_file */
+    TLS_CHAIN, /* all certificates of cert_file */
+    TLS_ROOTS, /* the certificates of the CA file */
+    TLS_LISTS, /* its revocation lists: their "next update" and issuer */
+    TLS_PEERS, /* for each server that is connected, or was at the latest handshake: its latest chain */
+};
 
-/* The earliest "next update" of the revocation lists, in seconds since 1970; or INT64_MAX. Any thread. */
-int64_t tls_lists_due_s(const struct tls *t);
+#define TLS_SUBJECT_BYTES 104 /* fits into the reason of a failed connection */
+
+struct tls_expiry {
+    int64_t at_s;                    /* since 1970 */
+    char subject[TLS_SUBJECT_BYTES]; /* terminated; a longer one is cut */
+};
+#define TLS_NO_EXPIRY ((struct tls_expiry){.at_s = INT64_MAX})
+
+/* The earliest expiry in a part of the context; TLS_NO_EXPIRY: the part is empty. Any thread. */
+struct tls_expiry tls_expiry_of(struct tls *t, enum tls_part part);
 
 void tls_free(struct tls *t); /* after its last connection; takes NULL */
 #endif

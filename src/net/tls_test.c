@@ -61,9 +61,9 @@ TEST(a_key_of_another_certificate_is_refused) {
 TEST(the_end_of_the_certificate_is_known) {
     struct cert good = cert_make((struct cert_wish){0}), old = cert_make((struct cert_wish){.expired = true});
     struct tls *now = server_context(&good, NULL), *before = server_context(&old, NULL);
-    CHECK(tls_expiry_s(now) > clock_wall_ms() / 1000);
-    CHECK_EQ(tls_expiry_s(now) - tls_expiry_s(before) > 24 * 3600, true);
-    CHECK(tls_expiry_s(before) < clock_wall_ms() / 1000);
+    CHECK(tls_expiry_of(now, TLS_OWN).at_s > clock_wall_ms() / 1000);
+    CHECK_EQ(tls_expiry_of(now, TLS_OWN).at_s - tls_expiry_of(before, TLS_OWN).at_s > 24 * 3600, true);
+    CHECK(tls_expiry_of(before, TLS_OWN).at_s < clock_wall_ms() / 1000);
     tls_free(now);
     tls_free(before);
     cert_free(&good);

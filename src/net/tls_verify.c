@@ -22,6 +22,18 @@ int tls_accept_pinned(X509_STORE_CTX *chain, void *unused) {
     return is_pinned;
 }
 
+int tls_name_untimely(int is_good, X509_STORE_CTX *chain) {
+    const int error = X509_STORE_CTX_get_error(chain);
+    if (is_good || (error != X509_V_ERR_CERT_HAS_EXPIRED && error != X509_V_ERR_CERT_NOT_YET_VALID))
+        return is_good;
+
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
+    char *subject = SSL_get_app_data(ssl);
+    if (subject)
+        tls_subject_write(X509_get_subject_name(X509_STORE_CTX_get_current_cert(chain)), subject);
+    return 0;
+}
+
 /* ---- revocation ---- */
 
 /*
@@ -29,7 +41,7 @@ int tls_accept_pinned(X509_STORE_CTX *chain, void *unused) {
  * one list of each authority. The lists need no check of their signatures: they come from the trusted file.
  */
 int tls_refuse_revoked(int is_good, X509_STORE_CTX *chain) {
-    if (!is_good)
+    if (!tls_name_untimely(is_good, chain))
         return 0;
 
     X509 *cert = X509_STORE_CTX_get_current_cert(chain);
@@ -46,9 +58,8 @@ int tls_refuse_revoked(int is_good, X509_STORE_CTX *chain) {
     return !is_revoked;
 }
 
-int64_t tls_lists_prepare(SSL_CTX *ctx) {
+void tls_lists_prepare(SSL_CTX *ctx) {
     STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
-    int64_t due_s = INT64_MAX;
     for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
         X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
         if (!list)
@@ -56,10 +67,7 @@ int64_t tls_lists_prepare(SSL_CTX *ctx) {
 
         /* Otherwise the first lookup sorts the list, on an event loop. */
         sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list));
-        int64_t next_s = tls_seconds_of(X509_CRL_get0_nextUpdate(list));
-        due_s = next_s < due_s ? next_s : due_s;
     }
-    return due_s;
 }
 
 /* ---- session tickets ---- */

@@ -1,17 +1,16 @@
 """Revoked and expired certificates, and what the log says about failed handshakes. H-7."""
 
-import contextlib
 import os
 import re
 import socket
 import ssl
-from pathlib import Path
 
 import pytest
 from confluent_kafka.admin import AdminClient
 
 from tests.clients.tls.clients import Trust
 from tests.clients.tls.hangup import GOOD, hang_up
+from tests.clients.tls.validity import DAY_MINUTES, Visitor, joined
 from tests.support.authority import Authority, Certificate, files_of
 from tests.support.bridge import gateway
 from tests.support.deployment import deployment
@@ -21,15 +20,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 
 VERSIONS = pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
-REFUSALS = ssl.SSLError, ConnectionError  # a timeout is none
-DAY_MINUTES = 24 * 60
 STALE = "a revocation list is out of date"
-
-
-def joined(path, *parts):
-    """Writes the parts, which are bytes or the names of files."""
-    path.write_bytes(b"".join(part if isinstance(part, bytes) else Path(part).read_bytes() for part in parts))
-    return str(path)
 
 
 def with_chain(folder, issuer):
@@ -39,34 +30,6 @@ def with_chain(folder, issuer):
 
 def logs(server, text, count=1):
     wait_until(lambda: server.log().count(text) >= count)
-
-
-class Visitor:
-    """A client that resumes its last session if the server allows that."""
-
-    def __init__(self, ca, own, version=ssl.TLSVersion.TLSv1_3):
-        self.context, self.session = Trust(ca, own).context(), None
-        self.context.maximum_version = version
-
-    def visit(self, server):
-        with contextlib.closing(Conn(server.bootstrap, timeout=60)) as conn, contextlib.suppress(*REFUSALS):
-            conn.s = self.context.wrap_socket(conn.s, server_hostname="localhost", session=self.session)
-            conn.rq("ApiVersions", 0, {})
-            self.session = conn.s.session
-            return "resumed" if conn.s.session_reused else "accepted"
-        return "refused"
-
-
-@pytest.fixture
-def later(preload, tmp_path):
-    """later(minutes) moves the date of a server that was started with later.wrapper."""
-
-    def move(minutes):
-        os.truncate(file, minutes)
-
-    file = joined(tmp_path / "minutes")
-    move.wrapper = preload("support/later_date", LATER_DATE=file)
-    return move
 
 
 def test_lists_refuse_what_they_name_and_nothing_else(authority, stranger, tmp_path):

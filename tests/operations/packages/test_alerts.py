@@ -14,6 +14,8 @@ CASES = {
     "ConnectionsNearLimit": {"connections_open": ("89x30", "91x30"), "connections_limit": ("100x30",) * 2},
     "NearLimit": {'limit_used_ratio{limit="users"}': ("0.79x30", "0.8x30")},
     "CertificateExpires": {"tls_certificate_expiry_timestamp_seconds": ("1300000x30", "1200000x30")},
+    "OtherCertificateExpires": {'tls_earliest_expiry_timestamp_seconds{kind="certificate"}': ("1300000x30", "1200000x30")},
+    "RevocationListOutdated": {'tls_earliest_expiry_timestamp_seconds{kind="revocation_list"}': ("3600x30", "60x30")},
     "OAuthKeysExpire": {"oauth_keys_valid_seconds": ("82800x30", "0x30")},
     "GroupFallsBehind": {"group_lag_records": ("90000-1000x30", "20000x30")},
     "DiskAlmostFull": {"disk_free_bytes": ("11x30", "9x30"), "disk_size_bytes": ("100x30",) * 2},
