@@ -55,6 +55,26 @@ static struct json_escape escape_at(struct bytes in, int32_t at) {
     return (struct json_escape){0x10000 + ((unit - 0xd800) << 10) + (low - 0xdc00), 2 * UNIT_BYTES};
 }
 
+/* As escape_at, for JSON within a JSON string: an escaped backslash can begin an escape of the inner text. */
+static struct json_escape nested_escape_at(struct bytes in, int32_t at) {
+    const struct json_escape outer = escape_at(in, at);
+    if (outer.code != '\\')
+        return outer;
+
+    uint8_t inner[2 * UNIT_BYTES] = {'\\'};
+    int32_t ends[2 * UNIT_BYTES] = {outer.len}, count = 1;
+    for (; count < (inner[1] == 'u' ? 2 * UNIT_BYTES : 2) && at + ends[count - 1] < in.len; count++) {
+        const int32_t next = at + ends[count - 1];
+        const struct json_escape one =
+            in.ptr[next] == '\\' ? escape_at(in, next) : (struct json_escape){in.ptr[next], 1};
+        inner[count] = one.code > 0 && one.code < 0x80 ? (uint8_t)one.code : 0;
+        ends[count] = ends[count - 1] + one.len;
+    }
+
+    const struct json_escape escape = escape_at((struct bytes){inner, count}, 0);
+    return escape.code < 0 ? outer : (struct json_escape){escape.code, ends[escape.len - 1]};
+}
+
 /* Writes UTF-8, and returns its length. */
 static int32_t character_write(int32_t code, uint8_t *out) {
     static const uint8_t first_bits[CHARACTER_BYTES_MAX] = {0, 0xc0, 0xe0, 0xf0};
@@ -66,11 +86,11 @@ static int32_t character_write(int32_t code, uint8_t *out) {
     return following + 1;
 }
 
-/*
- * Moves bytes from *rest to a piece that has `len` bytes, until it is nearly full, and returns its new
- * length. The escapes of code points below code_min stay as they are.
- */
-static int32_t piece_fill(uint8_t piece[PIECE_BYTES], int32_t len, struct bytes *rest, int32_t code_min) {
+enum unescaping { UNESCAPE_ONCE, UNESCAPE_AS_SHOWN, UNESCAPE_TWICE };
+
+/* Moves bytes from *rest to a piece that has `len` bytes, until it is nearly full. Returns its new length. */
+static int32_t piece_fill(uint8_t piece[PIECE_BYTES], int32_t len, struct bytes *rest, enum unescaping how) {
+    const int32_t code_min = how == UNESCAPE_AS_SHOWN ? SHOWN_CODE_MIN : 0;
     const struct bytes in = *rest;
     int32_t at = 0;
 
@@ -85,7 +105,8 @@ static int32_t piece_fill(uint8_t piece[PIECE_BYTES], int32_t len, struct bytes 
             continue;
         }
 
-        const struct json_escape escape = escape_at(in, at);
+        const struct json_escape escape =
+            how == UNESCAPE_TWICE ? nested_escape_at(in, at) : escape_at(in, at);
         if (escape.code >= code_min) {
             len += character_write(escape.code, piece + len);
         } else {
@@ -108,10 +129,10 @@ static bool has_text(struct bytes in, struct str text, bool is_whole) {
     return memmem(in.ptr, (size_t)in.len, text.ptr, (size_t)text.len) != NULL;
 }
 
-static bool has_unescaped(struct bytes in, struct str text, bool is_whole, int32_t code_min) {
+static bool has_unescaped(struct bytes in, struct str text, bool is_whole, enum unescaping how) {
     uint8_t piece[PIECE_BYTES];
     for (int32_t kept = 0;; kept = text.len) {
-        const int32_t len = piece_fill(piece, kept, &in, code_min);
+        const int32_t len = piece_fill(piece, kept, &in, how);
         if (has_text((struct bytes){piece, len}, text, is_whole))
             return true;
         if (is_whole || in.len == 0)
@@ -134,8 +155,9 @@ static bool has_any_form(const struct search_pattern *p, struct bytes in, bool i
         return false;
 
     /* A text that was copied from the JSON view has only some of the record's escapes. */
-    return has_text(in, p->text, is_whole) || has_unescaped(in, p->text, is_whole, 0) ||
-           (p->has_backslash && has_unescaped(in, p->text, is_whole, SHOWN_CODE_MIN));
+    return has_text(in, p->text, is_whole) || has_unescaped(in, p->text, is_whole, UNESCAPE_ONCE) ||
+           (p->has_backslash && has_unescaped(in, p->text, is_whole, UNESCAPE_AS_SHOWN)) ||
+           (has_text(in, STR("\\\\"), false) && has_unescaped(in, p->text, is_whole, UNESCAPE_TWICE));
 }
 
 static bool has_number(const struct search_pattern *p, struct bytes in, bool is_whole) {

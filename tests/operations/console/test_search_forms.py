@@ -63,13 +63,22 @@ def test_a_number_is_found_in_exactly_8_bytes(shop):
 
 def test_the_escapes_of_each_encoder_are_found(shop):
     assert {json.loads(value) for value in ENCODED.values()} == {WORDS}
-    others = [r"Z\\u00fcrich", r"\ud83d \ude00 \u00f", "\\"]
+    others = [r"Z\\\\u00fcrich", r"\ud83d \ude00 \u00f", "\\"]
     find = filled(shop, "encoders", [{"value": value} for value in [*ENCODED.values(), *others]])
     for words in (WORDS, "Zürich", "😀", "h/<", '"😀"'):
         assert find(words) == [0, 1, 2, 3, 4], words
 
     assert find(r"Z\u00FC") == [3]
     assert find(r"<\"😀") == [0, 1, 4]  # as the JSON view shows it
+
+
+def test_json_within_a_json_string_is_found(shop):
+    nested = [json.dumps({"payload": value}) for value in ENCODED.values()]
+    nested.append(nested[0].replace(r"\"", r"\u0022"))  # as .NET writes the outer text
+    cuts = [r"\\ud83d\\ude00"[:length] for length in range(1, 14)]
+    find = filled(shop, "nested", [{"value": value} for value in nested + cuts])
+    for words in (WORDS, "Zürich", "😀", "h/<"):
+        assert find(words) == [0, 1, 2, 3, 4, 5], words
 
 
 def test_escaped_text_is_found_at_any_place_of_a_long_value(shop):
