@@ -148,3 +148,11 @@ def test_ages_begin_again_if_a_group_may_have_had_members(server, event):
     server.restart()
     assert server.groups() == ["used"]
     assert server.groups_after(2, "used") == []
+
+
+def test_the_log_names_each_group_whose_offsets_expire(server):
+    groups = ["a", "b", "c", "d", LAST]
+    server.commit(*groups)
+    assert server.groups_after(8) == []
+    for group in groups:
+        server.wait_for_line(f'"deleted expired offsets of an inactive group" group="{group}"')

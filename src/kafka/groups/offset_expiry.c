@@ -87,8 +87,8 @@ static void group_end(struct offset_expiry *e, const char *problem, enum status 
     if (st)
         log_line_limited(LOG_WARN, "kafka", problem, LSTR("group", group), LTEXT("cause", status_text(st)));
     if (e->deleted_count > 0)
-        log_line_limited(LOG_INFO, "kafka", "deleted expired offsets of an inactive group",
-                         LSTR("group", group), LINT("offsets", e->deleted_count));
+        log_line(LOG_INFO, "kafka", "deleted expired offsets of an inactive group", LNAME("group", group),
+                 LINT("offsets", e->deleted_count));
     arena_release(&e->offsets);
     scan(e);
 }
