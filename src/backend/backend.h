@@ -501,6 +501,7 @@ struct backend_ops {
     void (*write_metrics)(const struct backend *b, const struct access_user *user, FILE *to);
     void (*write_limits)(const struct backend *b, FILE *to);
     uint32_t (*stream_id)(struct backend *b);
+    uint32_t (*stream_id_of)(struct backend *b, struct str topic);
     const char *(*iggy_protocol)(struct backend *b);
     struct backend_distance (*distance)(struct backend *b);
 };
@@ -576,6 +577,11 @@ static inline void backend_write_limits(const struct backend *b, FILE *to) {
 #define BACKEND_NO_STREAM UINT32_MAX /* it does not exist yet: only global permissions apply */
 static inline uint32_t backend_stream_id(struct backend *b) {
     return b->ops->stream_id ? b->ops->stream_id(b) : BACKEND_NO_STREAM;
+}
+
+/* The same for one name, which the topic map can assign to another stream. Any thread. */
+static inline uint32_t backend_stream_id_of(struct backend *b, struct str topic) {
+    return b->ops->stream_id_of ? b->ops->stream_id_of(b, topic) : backend_stream_id(b);
 }
 
 /* The protocol of the Iggy server, such as "0.11": a static text, which is empty for the other backends. */

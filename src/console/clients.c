@@ -7,7 +7,8 @@
 #include "kafka/service/service.h"
 #include "net/refusals.h"
 
-#define TEXT_BYTES_MAX 512
+#define TEXT_BYTES_MAX  512
+#define REFUSAL_LEAD_MS 300000 /* a refusal ranks before other errors that are up to this much newer */
 
 struct client_row {
     struct visit *visit;
@@ -42,12 +43,10 @@ static bool sees_subject(struct visit *v, const char *topic, const char *group) 
     if (group[0] && !visit_may(v, RIGHT_DESCRIBE_GROUPS, str_of(group)))
         return false;
 
-    const struct question by_name = {ACTION_DESCRIBE_TOPIC, backend_stream_id(v->kafka->settings.backend),
-                                     ACCESS_NO_TOPIC, str_of(topic)};
     const struct survey *topics = v->held[SURVEY_TOPICS];
     const struct backend_topic_usage *found =
         topics && !topics->status ? usage_find(&topics->snapshot.usage, str_of(topic)) : NULL;
-    return !topic[0] || (found ? visit_sees(v, found) : visit_may_ask(v, &by_name));
+    return !topic[0] || visit_sees_name(v, found, str_of(topic));
 }
 
 /* ---- refusals ---- */
@@ -112,7 +111,7 @@ static double rank_of(const struct client_view *c, struct str sort) {
             return c->rates[i] > 0 ? c->rates[i] : -1 / (double)(c->totals[i] + 1);
 
     if (str_equal(sort, STR("error")) && c->last_error)
-        return (double)c->last_error->wall_ms * (c->last_error->is_refusal ? 2 : 1);
+        return (double)(c->last_error->wall_ms + (c->last_error->is_refusal ? REFUSAL_LEAD_MS : 0));
     return str_equal(sort, STR("connections")) ? (double)c->connections_count : 0;
 }
 

@@ -5,12 +5,14 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "console/groups.h"
+#include "console/subscriptions.h"
 
 #define PARTITION_ROWS_MAX 500000
 
 struct member_row {
     struct str id, instance, client, host;
     int64_t partitions_count;
+    const struct subscribed_list *subscription; /* NULL: not known */
 };
 
 struct partition_row {
@@ -28,6 +30,7 @@ struct group_page {
     int32_t coordinator;
     struct str assignor;
     bool hides_members;
+    struct subscriptions_reader subscriptions;
     struct member_row *members;
     struct partition_row *rows; /* owned */
     int32_t members_count, rows_count, rows_room;
@@ -46,19 +49,13 @@ static void page_add(struct group_page *p, const struct partition_row *row) {
 
 /* ---- members; on the coordinator's loop ---- */
 
-static bool sees_missing_topic(struct visit *v, struct str name) {
-    const struct question missing = {ACTION_DESCRIBE_TOPIC, backend_stream_id(v->kafka->settings.backend),
-                                     ACCESS_NO_TOPIC, name};
-    return visit_may_ask(v, &missing);
-}
-
 /* NULL: the topic is unknown or hidden. As in ConsumerGroupDescribe, a hidden topic hides all members. */
 static const struct backend_topic_usage *page_topic(struct group_page *p, struct str name) {
     const struct backend_topic_usage *t = usage_find(&p->topics->usage, name);
     if (visit_sees(p->visit, t))
         return t;
 
-    if (p->describe.type == GROUP_CONSUMER && name.len > 0 && (t || !sees_missing_topic(p->visit, name)))
+    if (p->describe.type == GROUP_CONSUMER && name.len > 0 && !visit_sees_name(p->visit, t, name))
         p->hides_members = true;
     return NULL;
 }
@@ -111,9 +108,17 @@ static void page_on_described(struct group_call *call) {
     p->assignor = p->describe.protocol.len > 0 ? page_copy(p, p->describe.protocol) : STR_NULL;
     p->members = visit_take(p->visit, members.count, sizeof *p->members);
     for (struct group_member_view from; p->members && group_members_next(&members, &from);) {
+        const int64_t place = p->members_count - p->visit->query.members_skip;
+        const bool is_shown = place >= 0 && place < p->visit->query.limit;
+
         struct member_row *to = &p->members[p->members_count++];
-        *to = (struct member_row){page_copy(p, from.id), page_copy(p, from.instance),
-                                  page_copy(p, from.client_id), page_copy(p, from.client_host), 0};
+        *to = (struct member_row){page_copy(p, from.id),
+                                  page_copy(p, from.instance),
+                                  page_copy(p, from.client_id),
+                                  page_copy(p, from.client_host),
+                                  0,
+                                  NULL};
+        to->subscription = subscriptions_read(&p->subscriptions, &p->describe, &from, is_shown);
         member_read_topics(p, &from);
     }
 }
@@ -217,18 +222,13 @@ static struct rebalance_reason reason_for_user(const struct group_page *p,
     if (p->hides_members || !(sees_all || event->is_classic || page_shows_client(p, &r)))
         r.member = r.instance = r.client_id = r.host = STR_NULL;
 
-    if (r.topic.len > 0) {
-        const struct backend_topic_usage *t = usage_find(&p->topics->usage, r.topic);
-        if (t ? !visit_sees(p->visit, t) : !sees_missing_topic(p->visit, r.topic))
-            r.topic = STR_NULL;
-    }
+    if (r.topic.len > 0 && !visit_sees_name(p->visit, usage_find(&p->topics->usage, r.topic), r.topic))
+        r.topic = STR_NULL;
     return r;
 }
 
 static json_t *rebalances_show(const struct group_page *p) {
-    /* No topic can have the name "*", so only a permission for all topics covers it. */
-    const bool sees_all =
-        !p->hides_members && visit_sees_all_topics(p->visit) && sees_missing_topic(p->visit, STR("*"));
+    const bool sees_all = !p->hides_members && p->subscriptions.sees_all;
     const int64_t to_wall_ms = clock_wall_ms() - clock_ms();
 
     json_t *events = json_array();
@@ -252,11 +252,17 @@ static json_t *rebalances_show(const struct group_page *p) {
 
 /* ---- the answer ---- */
 
+static json_t *subscription_show(const struct subscribed_list *list) {
+    return list ? SHOWN_OBJECT({"total", shown_count(list->total)}, {"items", subscribed_list_show(list)})
+                : json_null();
+}
+
 static json_t *member_show(const void *rows, int64_t index) {
     const struct member_row *m = (const struct member_row *)rows + index;
     return SHOWN_OBJECT({"id", shown_name(m->id)}, {"instance", shown_name(m->instance)},
                         {"client", shown_name(m->client)}, {"host", shown_name(m->host)},
-                        {"partitions", shown_count(m->partitions_count)});
+                        {"partitions", shown_count(m->partitions_count)},
+                        {"subscription", subscription_show(m->subscription)});
 }
 
 static json_t *partition_show(const void *rows, int64_t index) {
@@ -284,6 +290,7 @@ static json_t *page_show(const struct group_page *p) {
         {"lag", shown_exact(is_here && !p->may_lag_more ? p->lag : -1)},
         {"lag_at_least", shown_exact(is_here ? p->lag : -1)}, {"gateways", visit_gateways(p->visit)},
         {"rebalances", is_here ? rebalances_show(p) : json_null()},
+        {"unmatched", has_members ? subscribed_list_show(&p->subscriptions.unmatched) : json_null()},
         {"members", has_members
                         ? shown_list(member_show, p->members, p->members_count, q->members_skip, q->limit)
                         : json_null()},
@@ -307,6 +314,11 @@ json_t *route_group(struct visit *v) {
     const struct str name = name_of_group(v, p.groups, v->query.id);
     if (!visit_may(v, RIGHT_DESCRIBE_GROUPS, name))
         return visit_fail(v, ST_DENIED, "group");
+
+    /* No topic can have the name "*", so only a permission for all topics covers it. */
+    const bool sees_all = visit_sees_all_topics(v) && visit_sees_name(v, NULL, STR("*"));
+    p.subscriptions =
+        (struct subscriptions_reader){.visit = v, .topics = &p.topics->usage, .sees_all = sees_all};
 
     const struct backend_committed *offsets = snapshot_offsets(p.groups, name);
     p.describe = (struct group_describe){.call.done = page_on_described,

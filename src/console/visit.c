@@ -60,6 +60,14 @@ bool visit_sees(struct visit *v, const struct backend_topic_usage *topic) {
                                                         topic->topic_id, topic->name});
 }
 
+bool visit_sees_name(struct visit *v, const struct backend_topic_usage *topic, struct str name) {
+    if (topic)
+        return visit_sees(v, topic);
+
+    const uint32_t stream_id = backend_stream_id_of(v->kafka->settings.backend, name);
+    return visit_may_ask(v, &(struct question){ACTION_DESCRIBE_TOPIC, stream_id, ACCESS_NO_TOPIC, name});
+}
+
 const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bool is_needed) {
     struct survey **topics = &v->held[SURVEY_TOPICS];
     if (!*topics && v->status == 200 && (kind == SURVEY_TOPICS || !is_needed))

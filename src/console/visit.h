@@ -37,6 +37,9 @@ bool visit_may(struct visit *v, enum right right, struct str name);
 bool visit_may_ask(struct visit *v, const struct question *q);
 bool visit_sees(struct visit *v, const struct backend_topic_usage *topic /* NULL: false */);
 
+/* Whether the user may describe this name. topic: the one with that name; NULL: it does not exist. */
+bool visit_sees_name(struct visit *v, const struct backend_topic_usage *topic, struct str name);
+
 /* Of all users; valid as long as the visit. NULL: not available, which with is_needed fails the visit. */
 const struct snapshot *visit_snapshot(struct visit *v, enum survey_kind kind, bool is_needed);
 

@@ -242,6 +242,8 @@ struct group_member_topics {
 bool group_member_topics_next(struct group_member_topics *topics, struct str *out);
 /* False: the topics of the member's pattern are not known yet. */
 bool group_member_topics_known(const struct group_member_view *view);
+/* The number of topics that match the pattern, which the member must have; -1: not known yet. */
+int32_t group_member_matches_count(const struct group_member_view *view);
 
 /* Members, sorted by id. Zeroed: none. */
 struct group_members {

@@ -83,6 +83,11 @@ bool group_member_topics_known(const struct group_member_view *view) {
     return !view->member->pattern || view->member->pattern->version != 0;
 }
 
+int32_t group_member_matches_count(const struct group_member_view *view) {
+    assert(view->member->pattern);
+    return group_member_topics_known(view) ? view->member->pattern->topics.count : -1;
+}
+
 /* --- DescribeGroups: D11-60 ---------------------------------------------------------------------------------------------------- */
 
 static enum group_outcome describe(const struct coordinator *c, struct group_describe *d) {

@@ -15,11 +15,13 @@ import { queryText } from "./address.js";
  *     instance: string | null, client: string | null, host: string | null, client_reason: string | null,
  *     topic: string | null, timeout_ms: number | null, others: number}} RebalanceEvent
  * @typedef {{total: number, recent: number, restricted: boolean, events: RebalanceEvent[]}} Rebalances
+ * @typedef {{name: string, is_pattern: boolean, topics: number | null}} Subscribed
+ * @typedef {{total: number, items: Subscribed[]}} Subscription
  * @typedef {{id: string, name: string, state: string | null, type: string | null, assignor: string | null,
  *     coordinator: number, lag: string | null, lag_at_least: string | null, gateways: Gateway[],
- *     rebalances: Rebalances | null,
+ *     rebalances: Rebalances | null, unmatched: Subscribed[] | null,
  *     members: List<{id: string, instance: string | null, client: string, host: string,
- *         partitions: number | null}> | null,
+ *         partitions: number | null, subscription: Subscription | null}> | null,
  *     partitions: List<{topic: string, partition: number, committed: string | null, end: string | null,
  *         lag: string | null, member: string | null, client: string | null}>}} Group
  *

@@ -23,6 +23,7 @@ import {
 /** @typedef {import("./api.js").Group} Group */
 /** @typedef {import("./api.js").GroupRow} GroupRow */
 /** @typedef {import("./api.js").Rebalances} Rebalances */
+/** @typedef {import("./api.js").Subscribed} Subscribed */
 
 const REBALANCING = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
 const NO_NAME = "(empty name)";
@@ -121,6 +122,22 @@ function diagnosis({ state, members, partitions, lag }) {
     return isUnread && "Some partitions with lag have no member. Check the members' subscriptions.";
 }
 
+/** Advice on subscriptions that deliver no records, or false. @param {Group} group */
+function subscriptionAdvice({ unmatched, members, rebalances }) {
+    if (unmatched?.length) {
+        const sentences = unmatched.flatMap(({ name, is_pattern }) => [
+            is_pattern ? "The subscribed pattern “" : "The subscribed topic “",
+            el("bdi", {}, name),
+            is_pattern ? "” matches no topic that its consumer may describe. " : "” does not exist. ",
+        ]);
+        return [...sentences, "Check the spelling."];
+    }
+
+    // With the classic protocol, the client matches its pattern, and sends only the topics.
+    const hasNone = !rebalances?.restricted && members?.items.some((row) => row.subscription?.total === 0);
+    return hasNone && "A member subscribes to no topic. If it uses a pattern, check the spelling.";
+}
+
 /**
  * Advice on a client that leaves and returns, or false. Only Java's classic consumer says why it has left.
  * With the consumer protocol, librdkafka leaves only at its next poll, so its session can expire first.
@@ -202,8 +219,28 @@ function lagTable(partitions) {
     ];
 }
 
-/** @param {Group["members"]} members */
-function memberTable(members) {
+/** @param {Subscribed} entry */
+function subscribedLine({ name, is_pattern, topics }) {
+    if (topics && !is_pattern) return el("div", {}, link(name, "topic", { name }));
+
+    const note =
+        topics === 0
+            ? badge(is_pattern ? "no match" : "missing", "warning")
+            : muted(topics === null ? "not matched yet" : plural(topics, "topic"));
+    return el("div", {}, is_pattern && muted("pattern "), el("bdi", {}, name || NO_NAME), " ", note);
+}
+
+/** @param {import("./api.js").Subscription | null} subscription @param {boolean} isRestricted */
+function subscriptionCell(subscription, isRestricted) {
+    if (!subscription?.total) return muted(subscription && !isRestricted ? "no topic" : UNKNOWN);
+
+    const { total, items } = subscription;
+    const more = total - items.length;
+    return [...items.map(subscribedLine), more > 0 && muted(`and ${count(more)} more`)];
+}
+
+/** @param {Group["members"]} members @param {boolean} isRestricted */
+function memberTable(members, isRestricted) {
     if (!members) return empty("Not allowed", "The members read a topic that you may not see.");
     if (!members.total) return empty("No members", "No consumer is in this group now.");
 
@@ -217,11 +254,17 @@ function memberTable(members) {
                     instance && el("small", {}, `instance ${instance}`),
                 ],
             },
+            {
+                title: "Subscription",
+                style: "name",
+                cell: (row) => subscriptionCell(row.subscription, isRestricted),
+            },
             { title: "Member id", style: "name.wide", cell: (row) => el("code.muted", {}, row.id) },
-            { title: "Host", cell: (row) => el("code", {}, row.host.replace(/^\//, "")) },
+            { title: "Host", style: "wide", cell: (row) => el("code", {}, row.host.replace(/^\//, "")) },
             { title: "Partitions", style: "number", cell: (row) => count(row.partitions) },
         ]),
         pager(members, "members_skip"),
+        isRestricted && el("footer", {}, muted("Only topics that you may describe, and your own patterns.")),
     ];
 }
 
@@ -233,10 +276,10 @@ export async function groupView({ id, skip, members_skip }) {
     const { rebalances } = group;
     if (!rebalances) return () => [title(), otherGatewayCard(group)];
 
-    const reason = slowClientAdvice(rebalances) || diagnosis(group);
+    const reasons = [subscriptionAdvice(group), slowClientAdvice(rebalances) || diagnosis(group)];
     return () => [
         title(),
-        reason && el("p.notice.warning", {}, el("span", {}, reason)),
+        ...reasons.map((reason) => reason && el("p.notice.warning", {}, el("span", {}, reason))),
         figures({
             Lag: lagText(group),
             Members: count(group.members?.total),
@@ -245,7 +288,7 @@ export async function groupView({ id, skip, members_skip }) {
             Assignor: group.assignor || UNKNOWN,
         }),
         card("Lag by partition", lagTable(group.partitions)),
-        card("Members", memberTable(group.members)),
+        card("Members", memberTable(group.members, rebalances.restricted)),
         card("Last rebalances", rebalanceTable(rebalances)),
     ];
 }

@@ -135,6 +135,12 @@ struct str group_patterns_text(struct str pattern) {
     return user_bytes > 0 ? (struct str){pattern.ptr + user_bytes, pattern.len - user_bytes} : pattern;
 }
 
+bool group_patterns_is_of(struct str pattern, const struct access_user *user) {
+    return user && pattern_user_bytes(pattern) == USER_BYTES &&
+           memcmp(pattern.ptr + 1, &user->id, sizeof user->id) == 0 &&
+           memcmp(pattern.ptr + USER_CREATED, &user->created_us, sizeof user->created_us) == 0;
+}
+
 /* ---- rows ---- */
 
 /* NULL: no room, or no memory. */

@@ -29,6 +29,9 @@ struct access_user;
 struct str group_patterns_of(struct arena *a, const struct access_user *user, struct str text);
 struct str group_patterns_text(struct str pattern); /* without the user */
 
+/* Whether the pattern is that of this stored user, from any host. user NULL: false. */
+bool group_patterns_is_of(struct str pattern, const struct access_user *user);
+
 /* Matched topics are put into `topics`, which is borrowed. ST_NO_MEMORY. */
 enum status group_patterns_new(const struct group_topics_settings *settings, struct group_topics *topics,
                                struct group_patterns **out) MUST_USE;

@@ -124,6 +124,7 @@ def test_members_are_those_that_an_admin_client_sees(api, kafka, protocol):
     assert (group["state"], group["type"]) == ("Stable", protocol)
     assert group["assignor"] == described.partition_assignor
     member = {"id": m.member_id, "instance": None, "client": m.client_id, "host": m.host, "partitions": 3}
+    member["subscription"] = {"total": 1, "items": [{"name": "orders", "is_pattern": False, "topics": 1}]}
     assert group["members"]["items"] == [member]
     rows = [(row["end"], row["committed"], row["member"]) for row in group["partitions"]["items"]]
     assert rows == [(end, None, m.member_id) for end in ("101", "100", "0")]

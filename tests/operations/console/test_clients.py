@@ -11,7 +11,8 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AclBinding
 
-from tests.operations.console.api_client import Api, Clients, serving
+from tests.operations.console.api_client import HTTP, Api, Clients, serving
+from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, mktopic, produce
 from tests.support.permissions import PASSWORD, Root, log_in, permissions
 from tests.support.server import ROOT_PASSWORD, ROOT_USER
@@ -209,3 +210,19 @@ def test_a_user_sees_other_clients_and_their_topics_only_with_the_permission(kin
         kafka.admin.create_acls([denial])[denial].result()
         assert seen_by(f"auditor:{PASSWORD}") == {ROOT_USER: None, "of-ope": "open", "of-sec": None}
         assert "secret" not in json.dumps(Api(server, f"auditor:{PASSWORD}").get("overview"))
+
+
+def test_a_refusal_ranks_before_newer_errors_only_for_minutes(preload, tmp_path):
+    date = tmp_path / "minutes"
+    date.touch()
+    wrapper = preload("support/later_date", LATER_DATE=date)
+    with deployment("embedded", AUTO_CREATE_TOPICS="false", **HTTP).start(wrapper) as broker:
+        with Conn(broker.bootstrap, "job") as job:
+            assert mktopic(job, "small", 1, {"max.message.bytes": "1000"}) == 0
+            produce(job, [("small", 0, LARGE)])
+
+        for minutes, order in (1, ["job", "checkout"]), (6, ["checkout", "job"]):
+            os.truncate(date, minutes)
+            with Conn(broker.bootstrap, "checkout") as failing:
+                failing.rq("Metadata", 9, {"topics": [{"name": "paymnets"}]})
+            assert [row["client"] for row in Api(broker).items("clients", sort="error")][:2] == order
