@@ -56,7 +56,9 @@ def check_alerts(server, *expected):
             selector = ",".join(f'{key}="{value}"' for key, value in labels)
             series.append({"series": f"{PREFIX}{name}{{{selector}}}", "values": f"{end - time.time():.0f}x30"})
 
-    setting = lambda name: f',setting="IGGY_KAFKA_{name}"' if name else ""
+    def setting(name):
+        return f',setting="IGGY_KAFKA_{name}"' if name else ""
+
     firing = [f'{{alertname="IggyKafka{alert}"{setting(name)}}}' for alert, name in expected]
     check_query(series, 'count by (alertname, setting) (ALERTS{alertname=~".*(Certificate|Revocation).*"})', firing)
 

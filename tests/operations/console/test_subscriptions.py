@@ -83,6 +83,9 @@ def test_a_misspelling_is_two_clicks_away_with_the_consumer_protocol(tab, shop):
         assert "spelling" not in tab.run(text("main"))
         check_found(tab, shop, "names", "ordres missingorders", MISSING)
 
+        # librdkafka's close can hang while an assignment waits for a poll.
+        wait_until(lambda: all(one.poll(0) is None and one.assignment() for one in (names, patterns)))
+
 
 def test_a_misspelling_is_two_clicks_away_with_the_classic_protocol(tab, shop):
     with kafka_python(shop, "old-names", topics=["ordres"]), kafka_python(shop, "old-patterns", pattern="ordres.*"):
