@@ -33,7 +33,7 @@ struct cert cert_make(struct cert_wish wish) {
     static long serial;
     struct cert c = {.x509 = X509_new(), .key = EVP_EC_gen("P-256")};
     CHECK(c.x509 && c.key);
-    char name[32];
+    char name[ub_common_name + 1];
     ++serial;
     if (wish.subject)
         snprintf(name, sizeof name, "%s", wish.subject);

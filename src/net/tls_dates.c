@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "net/conn.h"
 #include "net/subject.h"
 #include "net/tls_impl.h"
@@ -16,8 +17,11 @@ struct tls_peer {
 
 void tls_subject_write(const X509_NAME *name, char out[TLS_SUBJECT_BYTES]) {
     static const char ellipsis[] = "...";
-    if (subject_write(name, out, TLS_SUBJECT_BYTES - strlen(ellipsis)) != ST_OK)
-        memcpy(out + strlen(out), ellipsis, sizeof ellipsis);
+    if (subject_write(name, out, TLS_SUBJECT_BYTES) == ST_OK)
+        return;
+
+    const struct str kept = utf8_cut(str_of(out), TLS_SUBJECT_BYTES - (int32_t)sizeof ellipsis);
+    memcpy(out + kept.len, ellipsis, sizeof ellipsis);
 }
 
 static void expiry_add(struct tls_expiry *earliest, const ASN1_TIME *at, const X509_NAME *name) {

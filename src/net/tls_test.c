@@ -58,6 +58,22 @@ TEST(a_key_of_another_certificate_is_refused) {
     cert_free(&b);
 }
 
+TEST(a_long_subject_is_cut_between_characters) {
+    char name[65] = "";
+    memset(name, 0xe9, sizeof name - 1); /* Latin-1; each takes two bytes in UTF-8 */
+
+    for (int shift = 0; shift < 2; shift++) {
+        name[shift] = 'a';
+        struct cert own = cert_make((struct cert_wish){.subject = name});
+        struct tls *t = server_context(&own, NULL);
+
+        const struct tls_expiry expiry = tls_expiry_of(t, TLS_OWN);
+        CHECK(strstr(expiry.subject, "\xc3\xa9...") != NULL);
+        tls_free(t);
+        cert_free(&own);
+    }
+}
+
 TEST(the_end_of_the_certificate_is_known) {
     struct cert good = cert_make((struct cert_wish){0}), old = cert_make((struct cert_wish){.expired = true});
     struct tls *now = server_context(&good, NULL), *before = server_context(&old, NULL);
