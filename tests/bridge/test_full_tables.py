@@ -12,7 +12,7 @@ from tests.support.asks import EARLIEST, commit, commits, offset_at, try_commit
 from tests.support.deployment import deployment
 from tests.support.kwire import mktopic, pparts
 from tests.support.limits import lower_limits
-from tests.support.metrics import used_shares
+from tests.support.metrics import metrics, used_shares
 from tests.support.permissions import Root, error
 from tests.support.wait import wait_until
 from tests.support.wire import ident
@@ -119,6 +119,29 @@ def test_gateways_that_write_at_once_pass_the_limit_only_a_little(gateways, monk
         first, second = pool.map(lambda n: fill(conns[n], f"-{n}", "t", 300, 499), range(2))
     assert listed(conns[0]) == {*first, *second}
     assert 1 <= used_shares(gateways[1])["offsets_table"] < 1.5
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("gateways", ["0.11"], indirect=True)
+def test_far_from_the_limit_many_new_groups_share_a_few_appends(gateways):
+    """With a read after each 512 KiB, they would need at least 12, one after the other."""
+    conn = start(gateways, 1, THREADS=1).conn
+    assert mktopic(conn, "t", 1000) == 0
+    assert fill(conn, "first", "t", 1)
+    conns = [gateways.cleanup.enter_context(gateways.connect(1)) for _ in range(400)]
+    assert {one.rq("ApiVersions", 0)["err"] for one in conns} == {0}
+
+    def count_appends():
+        return metrics(gateways[1])["iggy_request_duration_seconds_count"][(("command", "send_messages"),)]
+
+    before = count_appends()
+    gateways.pause(1)
+    for n, one in enumerate(conns):
+        one.send("OffsetCommit", 8, {"group": f"g{n}", "topics": [{"name": "t", "parts": [{"p": 999, "off": 1}]}]})
+    gateways.resume(1)
+
+    assert {error(one.recv()) for one in conns} == {0}
+    assert count_appends() - before < 12
 
 
 @pytest.mark.protocol_0_11

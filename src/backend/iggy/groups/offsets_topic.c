@@ -27,6 +27,7 @@
 /* Release 0.6.0 cannot read over 256 MiB. The rest is for what several gateways add at the same time. */
 #define OFFSETS_TABLE_BYTES_MAX ((int64_t)248 << 20)
 #define UNREAD_BYTES_MAX        ((int64_t)512 << 10)
+#define FREE_SHARE              32 /* commits that a read has covered may add this share of the free bytes */
 #define COMMIT_READ_MS          1000 /* after this wait, a commit goes on with the known table */
 
 struct offsets_topic {
@@ -264,8 +265,10 @@ static bool commit_admit(struct topic_commit *c, bool has_just_read) {
     const enum status refusal = c->read_status ? ST_UNAVAILABLE : ST_POLICY;
     c->added_bytes = commit_measure(c, table, free_bytes <= 0 && c->is_covered ? refusal : ST_OK);
 
+    /* Far from the limit, one read is enough for all commits that have waited for it. */
+    const int64_t unread_max = MAX(UNREAD_BYTES_MAX, c->is_covered ? free_bytes / FREE_SHARE : 0);
     const bool is_admitted = c->added_bytes == 0 || has_just_read || c->read_status ||
-                             atomic_load(&topic->unread_bytes) < MIN(free_bytes, UNREAD_BYTES_MAX);
+                             atomic_load(&topic->unread_bytes) < MIN(free_bytes, unread_max);
     if (is_admitted)
         atomic_fetch_add(&topic->unread_bytes, c->added_bytes);
     topic_log_unlock(topic->log);
