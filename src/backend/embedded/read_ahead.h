@@ -38,8 +38,7 @@ struct prefetched_records {
 struct read_ahead_slot {
     _Atomic bool is_pending; /* the prediction awaits the next read; can be read without the lock */
     bool was_followed;
-    int32_t
-        penalty; /* rises with each wasted read of the connection, and falls with each followed prediction */
+    int32_t penalty; /* rises with each wasted read, and falls with each followed prediction */
     struct predicted_read prediction;
     int64_t predicted_ms; /* monotonic */
     struct prefetched_records records;

@@ -66,7 +66,7 @@ static void topic_fill(int64_t timestamp_ms) {
     const struct bytes batch = make_keyed_batch(1, VALUE_BYTES, timestamp_ms);
     make_topic(&rig, "orders", 1);
     for (int i = 0; i < BATCHES_COUNT; i++) {
-        batch_assign((uint8_t *)(uintptr_t)batch.ptr, 0, 0);
+        batch_assign((uint8_t *)batch.ptr, 0, 0);
         append_one(&rig, "orders", 0, batch, FORMAT_KAFKA);
     }
     free_batch(batch);
@@ -114,7 +114,7 @@ static void with_read_ahead(void (*check)(void)) {
 
 AHEAD_TEST(the_next_fetch_gets_the_records_that_were_read_ahead) { /* D2-91 */
     const struct bytes batch = ahead->slots[1].records.data.runs[0].bytes;
-    batch_set_max_timestamp((uint8_t *)(uintptr_t)batch.ptr, batch.len, TIMESTAMP_MS + 1);
+    batch_set_max_timestamp((uint8_t *)batch.ptr, batch.len, TIMESTAMP_MS + 1);
 
     CHECK(fetch_at(1 + READ_AHEAD_SLOTS, AHEAD_OFFSET).timestamp_ms == TIMESTAMP_MS);
     CHECK(fetch_at(1, AHEAD_OFFSET).timestamp_ms == TIMESTAMP_MS + 1);
