@@ -293,6 +293,11 @@ void conn_local(const struct conn *c, char out[CONN_ADDRESS_BYTES]) {
     snprintf(out, CONN_ADDRESS_BYTES, "127.0.0.1:8090");
 }
 
+bool conn_is_receiving(const struct conn *c) {
+    (void)c;
+    return false; /* frames arrive whole */
+}
+
 void conn_set_busy(struct conn *c, bool busy) {
     c->busy = busy;
 }
