@@ -12,9 +12,9 @@ MARKS = {
     "cppcheck": [NO_BUILD, pytest.mark.idle],
     "lint": [NO_BUILD, pytest.mark.idle, pytest.mark.needs("librdkafka", "standin", "actionlint")],
     "manifests": [NO_BUILD, pytest.mark.needs("helm")],
-    "settings": [pytest.mark.build("asan"), pytest.mark.quick],
+    "settings": [pytest.mark.build("asan"), pytest.mark.main],
 }
-MARKS |= dict.fromkeys(("compatibility", "layers", "manual", "size"), [NO_BUILD, pytest.mark.quick])  # under a second each
+MARKS |= dict.fromkeys(("compatibility", "layers", "manual", "size"), [NO_BUILD, pytest.mark.main])  # under a second each
 NAMES = sorted(path.name.removeprefix("check_") for path in ROOT.glob("tools/check_*"))
 
 

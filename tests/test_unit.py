@@ -57,7 +57,7 @@ def run_unit_tests(capfd, command, variables=None):
     pytest.fail("\n".join([f"exit code {code}", *causes]), pytrace=False)
 
 
-@pytest.mark.quick
+@pytest.mark.main
 @pytest.mark.slow
 @pytest.mark.build("asan")
 @pytest.mark.parametrize("module", MODULES)
@@ -65,7 +65,7 @@ def test_unit(module):
     assert ctest(built("dev"), module) == 0
 
 
-@pytest.mark.quick
+@pytest.mark.main
 @pytest.mark.build("asan")
 def test_ctest_has_no_other_module():
     defined = re.findall(r"add_test\(\W*unit\.(\w+)", (built("dev") / "CTestTestfile.cmake").read_text())

@@ -14,7 +14,7 @@ from tests.support.server import ROOT_PASSWORD
 from tests.support.standin import Standin
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
 
 NAME = "iggy.test"  # as long as 127.0.0.1, which it replaces in a list of nodes
 THREADS = PARTITIONS = 3

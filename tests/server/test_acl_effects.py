@@ -26,7 +26,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER
 from tests.support.wait import wait_until
 from tests.support.wire import ident, name, stream_header, tlv
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 ALL, READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, _, DESCRIBE_CONFIGS, ALTER_CONFIGS = range(2, 12)
 GROUP, PREFIXED, DENY = 3, 4, 2

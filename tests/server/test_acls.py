@@ -7,7 +7,7 @@ from tests.support.deployment import deployment
 from tests.support.kwire import CLOSED, Conn
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, free_ports
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
 
 ACLS = {"DescribeAcls": 29, "CreateAcls": 30, "DeleteAcls": 31, "DescribeClientQuotas": 48, "DescribeUserScramCredentials": 50, "AlterUserScramCredentials": 51}
 TOPIC, GROUP, CLUSTER = 2, 3, 4

@@ -8,7 +8,7 @@ from tests.support.kwire import Conn, mktopic
 from tests.support.permissions import error, topics
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
 
 STALE_MEMBER_EPOCH = 113
 

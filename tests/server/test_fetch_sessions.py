@@ -9,7 +9,7 @@ from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, fetch, fetch_body, mktopic, topic_id
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 SECONDS = 60
 UNKNOWN_TOPIC, NOT_FOUND, BAD_EPOCH, TOPIC_ID_ERROR = 3, 70, 71, 106

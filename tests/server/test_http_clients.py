@@ -15,7 +15,7 @@ from tests.support.permissions import PASSWORD, Root, error, log_in
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page, ready
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 ROOT_LOGIN = f"{ROOT_USER}:{ROOT_PASSWORD}"
 CLOSED_PAGES = ("/metrics", "/api/v1/topics")

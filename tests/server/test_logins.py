@@ -10,7 +10,7 @@ from tests.support.kwire import Conn
 from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
 
 CLOSED_AT_ONCE = ""
 

@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient
 from tests.support.deployment import deployment
 from tests.support.fast_clock import fast_clock
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.main
 
 SPEED = 20
 RETENTION_S = 60 / SPEED  # by our clock

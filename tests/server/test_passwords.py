@@ -19,7 +19,7 @@ from tests.support.server import ROOT_PASSWORD, ROOT_USER, page
 from tests.support.wait import wait_until
 from tests.support.wire import Connection, Refusal, ident, name
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 ACCEPTED, REFUSED, BLOCKED = "accepted", "refused", "blocked"
 LOGINS = {"SASL_ENABLED": "true", "HTTP_ADDR": "127.0.0.1:0"}

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.command_line import run, serve
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan"), pytest.mark.repeated("tsan")]
 
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 7, -1)  # length, key, version, correlation id, no client id
 

@@ -9,7 +9,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from tests.support.deployment import deployment
 from tests.support.kwire import Conn, batch, batches, fetch, list_offset, mktopic, perr, produce
 
-pytestmark = [pytest.mark.quick, pytest.mark.build("asan")]
+pytestmark = [pytest.mark.main, pytest.mark.build("asan")]
 
 WAIT_SECS = 60
 KEYLESS = {"recs": [(b"k", b"1"), (None, b"2"), (b"", b"3"), (None, b"4")]}

@@ -50,15 +50,15 @@ def _install(script, name):
 def need(*parts):
     """Installs these parts of tests/peers/setup.sh, or raises RuntimeError."""
     for part in parts:
-        assert part in PYTHON_PARTS or not python_only, f"a test with the marker main or quick needs {part}"
+        assert part in PYTHON_PARTS or not python_only, f"a test with the marker main needs {part}"
         if part == "iggy_python" and python_only:
-            assert has_sdk_marker, 'a test with the marker main or quick lacks the marker needs("iggy_python")'
+            assert has_sdk_marker, 'a test with the marker main lacks the marker needs("iggy_python")'
         _install("tests/peers/setup.sh", part)
 
 
 def need_packages(group):
     """Installs this group of tools/packages, or raises RuntimeError. metrics.py leaves promtool to --all by itself."""
-    assert not python_only or group == "prometheus", f"a test with the marker main or quick needs {group}"
+    assert not python_only or group == "prometheus", f"a test with the marker main needs {group}"
     _install("tools/setup", group)
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.deployment import deployment
 
-pytestmark = pytest.mark.quick
+pytestmark = pytest.mark.main
 
 
 @pytest.mark.parametrize("end", ["stop", "kill"])
