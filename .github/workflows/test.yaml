@@ -1,3 +1,4 @@
+# This workflow has never run. The continuous integration in use is .ci/run.
 name: test
 
 on:
@@ -5,7 +6,7 @@ on:
     branches: [main]
   pull_request:
   workflow_dispatch:
-  # The image "edge" changes without a commit here.
+  # For the rotating groups, and because the image "edge" changes without a commit here.
   schedule:
     - cron: "17 4 * * 1"
 
@@ -31,6 +32,44 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: ./test
+
+  # Expect to adapt this job at its first run:
+  # - A hosted job ends after 6 hours, and no group's time or disk space has been measured there. For a group that
+  #   does not fit, use a runner of your own, or one job for each of its parts (tests/README.md).
+  # - The part "storage" of "faults" needs Linux 6.15, and fails on an older kernel of the runner.
+  rotation:
+    name: group ${{ matrix.group }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [sanitizers, faults, systems, combinations]
+    # The tests run as root, with network namespaces, mounts and loop devices. The virtual machine needs no KVM.
+    container:
+      image: debian:12
+      options: --init --privileged
+      volumes: ["/dev:/dev", "/tmp"]
+    steps:
+      - name: Install git, so that the checkout has its history
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Install micromamba, for Helm and Kubernetes
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+      - name: Limit address randomization to what the sanitizers of gcc 12 support
+        run: echo 28 > /proc/sys/vm/mmap_rnd_bits
+      - run: ./test --release ${{ matrix.group }}
 
   check:
     name: a kill of Iggy ${{ matrix.iggy }}

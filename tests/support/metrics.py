@@ -4,7 +4,6 @@ import subprocess
 
 from kafka import KafkaAdminClient
 from tests.support import effort
-from tests.support.harness.tiers import PYTHON_ONLY
 from tests.support.peers import need_packages
 from tests.support.server import page
 
@@ -15,7 +14,7 @@ def metrics(server, arguments=""):
     """{"requests_total": {(("api", "fetch"), ("version", "11")): 2.0}}; a metric without labels has the key ()."""
     status, text = page(server.http_address, "/metrics" + arguments)
     assert status == 200
-    if effort.tier() not in PYTHON_ONLY:
+    if effort.tier() != "main":
         need_packages("prometheus")
         checked = subprocess.run(["promtool", "check", "metrics"], input=text + "\n", capture_output=True, text=True, check=False)
         assert (checked.returncode, checked.stdout, checked.stderr) == (0, "", ""), checked

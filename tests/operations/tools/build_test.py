@@ -12,7 +12,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = [pytest.mark.tool("tools"), pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 BUILD = ROOT / "tools/build"
 STEPS = "echo '[1/2] Building C object a.c.o'; echo '[2/2] Linking C executable a'"

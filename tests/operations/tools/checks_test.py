@@ -12,7 +12,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = [pytest.mark.tool("tools", ".clang-format"), pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 TOOLS = ROOT / "tools"
 

@@ -11,7 +11,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = [pytest.mark.tool("run", "test", "tools", "tests/support/harness"), pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 SETUP = ROOT / "tools/setup"
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = [pytest.mark.tool("CMakeLists.txt", "CMakePresets.json", "cmake"), pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 
 def configure(folder, *options, **variables):

@@ -6,7 +6,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = [pytest.mark.tool("tools"), pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 TOOLS = ROOT / "tools"
 MESSAGES = "docs/reference/MESSAGES.md"

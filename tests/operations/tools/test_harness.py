@@ -7,15 +7,14 @@ import subprocess
 import sys
 
 import pytest
+import yaml
 
 from tests import ROOT, TESTS
 from tests.support.apache import VERSION_VARIABLE
+from tests.support.harness import gates, rotation
 from tests.support.harness.schedule import Budget
 
-pytestmark = [
-    pytest.mark.tool("test", "tests/pytest", "tests/pytest.ini", "tests/support", "tools/changed", "tools/check"),
-    pytest.mark.build(None),
-]
+pytestmark = pytest.mark.build(None)
 
 HEAD = """
 import os, pytest
@@ -29,12 +28,12 @@ def note(request):
         print(request.node.name, builds.binary().split("/")[-2], file=log)
 """
 SAMPLES = """
-@mark.quick
-def test_quick(): pass
+@mark.main
+def test_first(): pass
 @mark.main("0.11")
 @mark.parametrize("kind", ["0.11", "0.12"])
 def test_main(kind): pass
-@mark.quick
+@mark.main
 @mark.costly
 @mark.repeated("tsan")
 def test_plain(): pass
@@ -46,6 +45,7 @@ def test_alone(): pass
 def test_idle(): pass
 @mark.release("packages")
 def test_package(): assert effort.size(1, 2) == 2
+@mark.ungated("hours")
 @mark.release("clean-debian-all")
 def test_by_name(): pass
 @mark.long(1, short=3)
@@ -65,7 +65,7 @@ def script(path, text):
 def run(tmp_path):
     """run(source, "ARGUMENTS") gives the process of ./test, and a line "test build" for each test that began."""
     tests = tmp_path / "tests"
-    shutil.copytree(TESTS / "support", tests / "support", ignore=shutil.ignore_patterns("test_*", "__pycache__"))
+    shutil.copytree(TESTS / "support", tests / "support", ignore=shutil.ignore_patterns("test_*"))
     for name in ("test", "tests/__init__.py", "tests/pytest", "tests/pytest.ini"):
         shutil.copy(ROOT / name, tmp_path / name)
 
@@ -73,15 +73,14 @@ def run(tmp_path):
     script(tests / "peers/setup.sh", f'echo "$@" >> "{tmp_path}/installed"; [ "$1" != missing ]')
     script(tmp_path / "tools/build", "")
     script(tmp_path / "tools/setup", "")
-    script(tmp_path / "tools/changed", f'cat "{tmp_path}/changed"')
     (tmp_path / "log").touch()
     (tests / "server").mkdir()
 
-    def one(source, arguments, **more):
+    def one(source, arguments, program="test", **more):
         (tests / "server/test_sample.py").write_text(HEAD + source)
         variables = {"PATH": os.environ["PATH"], "IGGY_SERVER": sys.executable, "TMPDIR": str(tmp_path), **more}
         variables[VERSION_VARIABLE] = '["0.11.0", "0.9.0"]'  # bridge/apache/test_versions.py asks a server
-        done = subprocess.run([tmp_path / "test", *arguments.split()], env=variables, capture_output=True, text=True)
+        done = subprocess.run([tmp_path / program, *arguments.split()], env=variables, capture_output=True, text=True)
         print(done.stdout, done.stderr)
         return done, sorted(line.removeprefix("test_") for line in (tmp_path / "log").read_text().splitlines())
 
@@ -89,12 +88,13 @@ def run(tmp_path):
 
 
 SELECTIONS = {
-    "--quick": "quick dev",
-    "": "main[0.11] dev, quick dev",
-    "--all": "alone tsan, endless dev, idle release, main[0.11] dev, main[0.12] dev, plain dev, quick dev",
+    "--quick": "first dev, main[0.11] dev",
+    "": "first dev, main[0.11] dev",
+    "--all": "alone tsan, endless dev, first dev, idle release, main[0.11] dev, main[0.12] dev, plain dev",
     "--release": "package release, plain tsan",
     "--release tsan": "plain tsan",
     "--release clean-debian-all": "by_name release",
+    "--release sanitizers faults --minutes 2": "endless release, plain tsan",
     "--long 2": "endless release",
     "sample.plain apache.server.sample.on_iggy": "on_iggy release, plain dev",
 }
@@ -105,6 +105,81 @@ def test_a_selection_runs_its_tests_once_on_their_builds(run, arguments):
     done, begun = run(SAMPLES, arguments)
     assert (done.returncode, ", ".join(begun)) == (0, SELECTIONS[arguments])
     assert ("Left to ./test --all: " in done.stdout) == (arguments in ("", "--quick"))
+
+
+PARTS = """
+NAMES = "clang network systems clean-debian-all server new upgrades packages".split()
+@mark.parametrize("part", [pytest.param(one, marks=mark.release(one)) for one in NAMES])
+def test_part(part): pass
+@mark.main
+@mark.repeated("asan")
+def test_repeated(): pass
+@mark.long(1, short=1)
+def test_endless(): pass
+@mark.apache
+def test_on_iggy(): pass
+"""
+LISTED = {
+    "sanitizers": "repeated clang",
+    "faults": "endless network",
+    "systems": "clean-debian-all systems",
+    "combinations": "new server",
+    "services network upgrades": "network systems upgrades",
+}
+
+
+@pytest.mark.parametrize("names", LISTED)
+def test_each_run_outside_the_gates_is_in_one_group_and_a_part_can_run_alone(run, names):
+    done, _ = run(PARTS, f"--list --release {names}")
+    assert " ".join(line.rpartition(".")[2] for line in done.stdout.splitlines()) == LISTED[names]
+
+
+def test_pytest_takes_quick_as_a_name_of_the_tier_main(run):
+    done, begun = run(SAMPLES, "--tier quick", program="tests/pytest")
+    assert (done.returncode, ", ".join(begun)) == (0, SELECTIONS[""])
+
+
+UNGATED = """
+@mark.release
+@mark.parametrize("size", [1, 2])
+def test_rotates(size): pass
+@mark.long(1)
+def test_only_long(): pass
+@mark.release("packages", builds=["asan"])
+def test_only_sanitized(): pass
+@mark.parametrize("size", [1, pytest.param(2, marks=[mark.release, mark.ungated("hours")])])
+def test_needless(size): pass
+@mark.release
+@mark.ungated("slow")
+def test_wrong_reason(): pass
+@mark.release
+@mark.ungated
+def test_no_reason(): pass
+@mark.release
+@mark.ungated(reason="virtual machine")
+def test_excused(): pass
+@mark.parametrize("size", [pytest.param(1, marks=mark.release), pytest.param(2, marks=mark.release("upgrades"))])
+def test_one_case(size): pass
+"""
+
+
+def test_all_names_each_function_without_a_gate_and_each_wrong_marker_before_any_test_runs(run):
+    done, begun = run(SAMPLES + UNGATED, "--all")
+    assert (done.returncode, begun) == (1, [])
+    assert re.findall(r"::test_(\w+: \w+ \w+)", done.stderr) == [
+        "rotates: no case",
+        "only_long: no case",
+        "only_sanitized: no case",
+        "needless: a case",
+        "wrong_reason: ungated needs",
+        "no_reason: ungated needs",
+    ]
+
+
+def test_the_workflow_has_each_group_and_the_record_of_passes_is_valid():
+    job = yaml.safe_load((ROOT / ".github/workflows/test.yaml").read_text())["jobs"]["rotation"]
+    assert job["strategy"]["matrix"]["group"] == list(gates.GROUPS)
+    assert rotation.last_passes().keys() >= set(gates.GATES)
 
 
 def test_the_closest_folder_decides_the_build_but_no_test_of_main_loses_its_sanitizer(run, tmp_path):
@@ -124,7 +199,7 @@ FAILURES = {
     "before alone": ("def test_it(): assert False\n@mark.alone\ndef test_good(): pass", "1 failed"),
     "crash": ("def test_it(): os._exit(0)\ndef test_good(): pass", "1 failed"),
     "missing tool": ("def test_it(): peers.need('missing')", "setup.sh missing failed"),
-    "java in main": ("@mark.main\ndef test_it(): peers.need('java')", "main or quick needs java"),
+    "java in main": ("@mark.main\ndef test_it(): peers.need('java')", "main needs java"),
     "unmarked SDK in main": ("@mark.main\ndef test_it(): peers.need('iggy_python')", "lacks the marker needs"),
     "release without a reason": ("@mark.build('release')\ndef test_it(): pass", "needs a reason"),
     "unknown marker": ("@mark.lnog\ndef test_it(): pass", "'lnog' not found"),
@@ -185,36 +260,17 @@ def test_other(): end({1!r})
     ],
 )
 def test_apache_passes_with_no_failure_and_a_majority_of_conclusive_histories(run, histories, other, status):
-    done, _ = run(HISTORIES.format(histories, other), "--apache")
+    # Workers take seconds to start, so only the cases in which one reports an inconclusive history have them.
+    serial = "" if histories.startswith("stands") else "pytestmark = [mark.apache, mark.alone]"
+    done, _ = run(HISTORIES.format(histories, other) + serial, "--apache")
     assert done.returncode == status
     assert status != 0 or "Conclusive: 2 of 3 histories." in done.stdout
 
 
-@pytest.mark.parametrize(
-    ("changed", "arguments", "runs"),
-    [
-        ("src/a.c\ntools.md", "--all", False),
-        ("src/a.c\ntools/lint/setup", "--all", True),
-        ("tests/server/test_sample.py", "--all", True),
-        (None, "--all", True),
-        ("", "sample", True),
-        ("", "--release tools", True),
-    ],
-)
-def test_only_a_whole_all_leaves_out_the_tests_of_an_unchanged_tool(run, tmp_path, changed, arguments, runs):
-    (tmp_path / "tests/server/test_other.py").write_text("def test_other(): pass")
-    if changed is not None:
-        (tmp_path / "changed").write_text(changed)
-
-    done, begun = run('pytestmark = mark.tool("tools")\ndef test_it(): pass', arguments)
-    assert (done.returncode, begun) == (0, ["it dev"] * runs)
-    assert ("--release tools: 1 tests" in done.stdout) != runs
-
-
-def test_the_first_tiers_import_only_their_files_and_lose_no_test_by_that(run, tmp_path):
+def test_the_tier_main_imports_only_its_files_and_loses_no_test_by_that(run, tmp_path):
     other = tmp_path / "tests/server/test_other.py"
     other.write_text("import absent")
-    assert run("@mark.quick\ndef test_it(): pass", "")[0].returncode == 0
+    assert run("@mark.main\ndef test_it(): pass", "")[0].returncode == 0
 
     other.write_text("from pytest import mark as marks\n@marks.main\ndef test_hidden(): pass")
     done, _ = run("def test_it(): pass", "--all")
@@ -250,29 +306,34 @@ def git(tmp_path):
     return lambda *words: subprocess.check_output(["git", *identity, *words], cwd=tmp_path, text=True)
 
 
-def test_the_rotating_parts_are_listed_with_the_oldest_pass_first(run, git, tmp_path):
+def test_the_groups_and_then_the_gates_are_listed_with_the_oldest_pass_first(run, git, tmp_path):
     git("init")
     for message in "123":
         git("commit", "--allow-empty", "-m", message)
     new, middle, old = git("log", "--format=%h").split()
-    script(tmp_path / ".ci/passed", f"all {old}\npackages {old}\n\nlong {new} # a comment\ntsan  {middle}\r\nserver 0123abcd")
+    record = f"all {new}\npackages {old}\n\nsanitizers {new} # a comment\nfaults  {middle}\r\nsystems 0123abcd"
+    script(tmp_path / ".ci/passed", record)
 
-    done, begun = run(SAMPLES + "@mark.release\ndef test_more(): pass", "--oldest")
+    done, begun = run(SAMPLES, "--oldest")
     assert (done.returncode, begun) == (0, [])
     assert [" ".join(line.split()) for line in done.stdout.splitlines()] == [
-        "./test --release clean-debian-all # no pass is recorded",
-        "./test --release server # passed on 0123abcd, which is not in this history",
-        f"./test --release tsan # passed on {middle}; commits since then: 1",
-        f"./test --long # passed on {new}; commits since then: 0",
+        "./test --release systems # group: passed on 0123abcd, which is not in this history",
+        "./test --release combinations # group: no pass is recorded",
+        f"./test --release faults # group: passed on {middle}; commits since then: 1",
+        f"./test --release sanitizers # group: passed on {new}; commits since then: 0",
+        "./test --release upgrades # gate: no pass is recorded",
+        "./test --apache # gate: no pass is recorded",
+        f"./test --release packages # gate: passed on {old}; commits since then: 2",
+        f"./test --all # gate: passed on {new}; commits since then: 0",
     ]
 
 
-@pytest.mark.parametrize("line", ["tsna 0123abcd", "tsan HEAD", "tsan", "all 0123abcd"])
+@pytest.mark.parametrize("line", ["tsan 0123abcd", "faults HEAD", "faults", "all 0123abcd"])
 def test_a_wrong_line_in_the_record_of_passes_is_named(run, tmp_path, line):
     script(tmp_path / ".ci/passed", f"all 0123abcd\n{line}")
     done, _ = run(SAMPLES, "--oldest")
     assert done.returncode == 1
-    assert ".ci/passed:3: expected PART COMMIT" in done.stderr
+    assert ".ci/passed:3: expected NAME COMMIT" in done.stderr
 
 
 def test_a_missing_record_of_passes_is_named(run):
@@ -303,9 +364,9 @@ def test_changed_files_are_those_that_differ_from_the_commit_that_has_passed(git
 
 
 WITH_SDK = """
-@mark.quick
+@mark.main
 def test_plain(): pass
-@mark.quick
+@mark.main
 @mark.repeated("asan")
 @mark.needs("iggy_python")
 def test_sdk(): pass

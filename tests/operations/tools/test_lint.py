@@ -9,7 +9,7 @@ import pytest
 
 from tests import ROOT
 
-pytestmark = [pytest.mark.tool("tools", ".clang-tidy", "ruff.toml"), pytest.mark.build(None)]
+pytestmark = pytest.mark.build(None)
 
 CHECK = ROOT / "tools/check_lint"
 CRATE = {"tests/crate/Cargo.toml": '[package]\nname = "planted"\nversion = "0.1.0"\nedition = "2024"\n'}

@@ -16,18 +16,19 @@ def parse(arguments):
     parser = argparse.ArgumentParser("./test", description=PURPOSE, formatter_class=argparse.RawTextHelpFormatter)
     choice = parser.add_mutually_exclusive_group()
     for tier, text in {
-        "quick": "unit tests, checks, and a short run of the real server",
         "all": "everything that a change must pass",
-        "release": "the finite long tests; a NAME can be one of their parts",
+        "release": "the long tests; a NAME can be the gate upgrades or packages, the rotating group\n"
+                   "sanitizers, faults, systems or combinations, or a part of a group",
         "long": f"[MINUTES]: fuzzers, campaigns and the soak test share this time ({effort.LONG_MINUTES})",
         "apache": "the bridge in front of Apache Iggy's server, whose program IGGY_SERVER names",
     }.items():
         choice.add_argument(f"--{tier}", dest="tier", action="store_const", const=tier, help=text)
-    choice.add_argument("--oldest", action="store_true", help="print the rotating parts instead, the one with the oldest pass first")
+    choice.add_argument("--quick", dest="tier", action="store_const", const="main", help="the tests of ./test without an option")
+    choice.add_argument("--oldest", action="store_true", help="print the rotating groups and the gates instead, by the age of their last pass")
     parser.add_argument("--any-version", action="store_true", help="with --apache: only the tests for any version of Iggy")
     parser.add_argument("--list", action="store_true", help="print the names of the tests instead")
     parser.add_argument("--seed", type=int, help="repeats the choices of a test that has printed this seed")
-    parser.add_argument("--minutes", type=float, help="the time of --long, or of apache.cluster.faults")
+    parser.add_argument("--minutes", type=float, help="the time of --long, also within the group faults, or of apache.cluster.faults")
     parser.add_argument("names", metavar="NAME", nargs="*", help="a regular expression for names or paths of tests")
 
     # argparse knows no option whose value is present only if it is a number.

@@ -15,21 +15,22 @@ import pytest
 
 from tests import ROOT, TESTS
 from tests.support import builds, effort
-from tests.support.harness import inconclusive, rotation, schedule, tiers, versions, wheels
+from tests.support.harness import gates, inconclusive, rotation, schedule, tiers, versions, wheels
 from tests.support.harness.arguments import parse
 from tests.support.harness.costs import Costs
 
 WORKERS = len(os.sched_getaffinity(0)) + 2  # many tests wait most of the time
 PACKAGES_OF_ALL = ("browser", "cppcheck", "format", "groff", "lint-c", "lint-shell", "network", "prometheus", "rsync")
 TIMEOUT_SECONDS = {"release": 7200, "apache": 2400, "idle": 7200}  # of one test; otherwise as in pytest.ini
+PART_ALIASES = {"services": "systems"}  # the name of this part selects its whole group
 LEFT_TO_ALL = """\
 Left to ./test --all: the clients of other languages, Apache Kafka, clusters, most disk faults, the browser,
 the release build, the thread sanitizer, the fuzzers' corpus, promtool, the linters and the type checker."""
 
 
 def collect(tier):
-    """The tests of all tiers. For a tier of PYTHON_ONLY, only the files that can have one are imported."""
-    early = tiers.files_of_python_only()
+    """The tests of all tiers. For the tier main, only the files with that marker are imported."""
+    early = tiers.files_of_main()
     items = []
 
     class Collector:
@@ -37,48 +38,45 @@ def collect(tier):
             items.append(item)
 
     with contextlib.redirect_stdout(io.StringIO()) as output:
-        paths = early if tier in tiers.PYTHON_ONLY else [TESTS]
+        paths = early if tier == "main" else [TESTS]
         status = pytest.main(["--collect-only", "-qq", *map(str, paths)], [Collector()])
     if status not in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):  # in the default tier
         sys.exit(output.getvalue())
 
     if missed := {str(item.path) for item in items if tiers.selected(item, "main") and item.path not in early}:
-        sys.exit(f"./test finds only the markers quick and main that stand in a test's own file: {sorted(missed)}")
+        sys.exit(f"./test finds the marker main only in a test's own file: {sorted(missed)}")
     return items
 
 
-def release_parts(items: list[pytest.Item]) -> set[str]:
-    return {run.part for item in items for run in tiers.runs(item) if run.part}
+def find(items: list[pytest.Item], tier: str, name: str) -> tuple[str, list[tuple[pytest.Item, tiers.Run]]]:
+    """The pattern for pytest, and the runs of a NAME. In --release that can be a group or a part."""
+    runs = [(item, run) for item in items for run in tiers.runs(item)]
+    if tier == "release":
+        if name in gates.GROUPS:
+            return "", [(item, run) for item, run in runs if gates.group_of(run) == name]
+        if found := [(item, run) for item, run in runs if run.part == PART_ALIASES.get(name, name)]:
+            return "", found
+
+    runs = [(item, run) for item, run in runs if run.tier == tier and (name or run.part not in tiers.BY_NAME)]
+    return name, [(item, run) for item, run in runs if tiers.matches(item, run, name)]
 
 
 def plan(items, options):
     """{(tier, part): (patterns, {test: run})}. Ends the program if a name selects nothing."""
-    parts = release_parts(items)
     steps = collections.defaultdict(lambda: (set(), {}))
 
     for name in options.names or [""]:
         tier = options.tier or (tiers.tier_of(name) if name else "main")
-        part, pattern = (name, "") if tier == "release" and name in parts else (None, name)
-        found = [(item, run) for item in items for run in tiers.selected(item, tier, part, [pattern])]
-        found = [(item, run) for item, run in found if name or run.part not in tiers.BY_NAME]
+        pattern, found = find(items, tier, name)
         if not found:
-            sys.exit(f"./test: no test of --{tier} is named {name}; ./test --{tier} --list prints the names")
+            command = "./test" if tier == "main" else f"./test --{tier}"
+            sys.exit(f"./test: no test of {command} is named {name}; {command} --list prints the names")
 
         for item, run in found:
-            patterns, tests = steps[tier, run.part]
+            patterns, tests = steps[run.tier, run.part]
             patterns.add(pattern)
             tests[item] = run
     return dict(sorted(steps.items()))
-
-
-def of_unchanged_tools(tests):
-    """The tests with the marker `tool` whose files tools/changed does not print. None of them, if it fails."""
-    if not any(item.get_closest_marker("tool") for item in tests):
-        return []
-
-    done = subprocess.run([ROOT / "tools/changed"], stdout=subprocess.PIPE, text=True)
-    changed = done.stdout.splitlines()
-    return [item for item in tests if done.returncode == 0 and tiers.tests_unchanged_tool(item, changed)]
 
 
 def install(tier, tests, is_whole):
@@ -147,14 +145,9 @@ def run_phases(title, commands, costs):
 
 def run_step(tier, part, patterns, tests, options, costs):
     """Runs the tests of one tier, or of one part of --release. Returns "passed", "FAILED" or "INCONCLUSIVE"."""
-    unchanged = of_unchanged_tools(tests) if tier == "all" and "" in patterns else []
-    tests = {item: run for item, run in tests.items() if item not in unchanged}
-
     title = f"{tier} {part}" if part else tier
     prepare(tier, tests, "" in patterns, costs)
     print(f"== {title}: {len(tests)} tests", flush=True)
-    if unchanged:
-        print(f"Left to ./test --release tools: {len(unchanged)} tests of tools that have not changed.", flush=True)
 
     with tempfile.NamedTemporaryFile("r") as undecided:
         phases = {schedule.phase(item) for item in tests}
@@ -183,11 +176,14 @@ def find_iggy_server():
 def main(scratch):
     options, costs = parse(sys.argv[1:]), Costs(scratch)
     if options.oldest:
-        print(rotation.report(release_parts(collect("release"))))
+        print(rotation.report())
         return 0
 
     with costs.phase("collection"):
-        steps = plan(collect(options.tier or (None if options.names else "main")), options)
+        items = collect(options.tier or (None if options.names else "main"))
+        if options.tier == "all" and not options.names:
+            gates.check(items)
+        steps = plan(items, options)
 
     if options.list:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # the reader may stop early
@@ -210,7 +206,7 @@ def main(scratch):
 
     print(costs.report())
     costs.save(ROOT / "build/test-times.tsv")
-    if any(tier in tiers.PYTHON_ONLY for tier, _ in steps):
+    if ("main", None) in steps:
         print(LEFT_TO_ALL)
     print(not_run, end="")
 

@@ -16,7 +16,7 @@ BUDGET = pytest.StashKey[schedule.Budget]()
 
 def pytest_addoption(parser):
     add = parser.getgroup("tiers").addoption
-    add("--tier", choices=tiers.TIERS, default="all", help="default: all")
+    add("--tier", type=lambda name: "main" if name == "quick" else name, choices=tiers.TIERS, default="all", help="default: all")
     add("--part", help="only this part of the tier release")
     add("--name", action="append", default=[], help="only tests whose name or path has this regular expression")
     add("--any-version", action="store_true", help="only the tests of the tier apache that run on any version")
@@ -79,10 +79,10 @@ def pytest_collection_modifyitems(config, items):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
-    peers.python_only = tiers.runs(item)[0].tier in tiers.PYTHON_ONLY
+    peers.python_only = tiers.runs(item)[0].tier == "main"
     peers.has_sdk_marker = wheels.needs_sdk(item)
     if item.get_closest_marker("root"):
-        assert not peers.python_only, "a test with the marker main or quick needs root"
+        assert not peers.python_only, "a test with the marker main needs root"
         if os.geteuid() != 0:
             pytest.fail("this test needs root; tests/pytest -m 'not root' leaves it out", pytrace=False)
 

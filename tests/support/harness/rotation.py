@@ -1,4 +1,4 @@
-"""The parts that no release waits for, by the age of their last pass in .ci/passed."""
+"""The rotating groups and the gates, by the age of their last pass in .ci/passed."""
 
 import re
 import subprocess
@@ -6,13 +6,15 @@ import subprocess
 import pytest
 
 from tests import ROOT
+from tests.support.harness.gates import GATES, GROUPS
+from tests.support.harness.tiers import TIERS
 
 RECORD = ".ci/passed"
-GATES = {"all", "upgrades", "packages", "apache"}
+NAMES = (*GATES, *GROUPS)
 
 
-def last_passes(parts: set[str]) -> dict[str, str]:
-    """{part: commit}. Raises UsageError without the file, and for a malformed line or an unknown or repeated part."""
+def last_passes() -> dict[str, str]:
+    """{name: commit}. Raises UsageError without the file, and for a malformed line or an unknown or repeated name."""
     if not (ROOT / RECORD).is_file():
         raise pytest.UsageError(f"{RECORD} is missing")
 
@@ -22,8 +24,8 @@ def last_passes(parts: set[str]) -> dict[str, str]:
             continue
 
         found = re.fullmatch(r"(\S+)\s+([0-9a-f]{7,40})\s*(#.*)?", line)
-        if not found or found[1] not in parts or found[1] in commits:
-            raise pytest.UsageError(f"{RECORD}:{number}: expected PART COMMIT, once for each of {', '.join(sorted(parts))}")
+        if not found or found[1] not in NAMES or found[1] in commits:
+            raise pytest.UsageError(f"{RECORD}:{number}: expected NAME COMMIT, at most once for each of {', '.join(NAMES)}")
         commits[found[1]] = found[2]
     return commits
 
@@ -35,19 +37,20 @@ def commits_since(commit: str) -> int | None:
     return int(subprocess.check_output(["git", "rev-list", "--count", f"{commit}..HEAD"], cwd=ROOT))
 
 
-def report(release_parts: set[str]) -> str:
-    """A line with the command of each rotating part. The oldest is first, and a part of unknown age counts as older."""
-    commands = {part: f"./test --release {part}" for part in release_parts - GATES} | {"long": "./test --long"}
-    commits = last_passes({*commands, *GATES})
-    ages = {part: commits_since(commit) for part, commit in commits.items()}
+def report() -> str:
+    """A line with the command of each group, then of each gate. The oldest is first; an unknown age is the oldest."""
+    commits = last_passes()
+    ages = {name: commits_since(commit) for name, commit in commits.items()}
 
     lines = []
-    for part in sorted(commands, key=lambda one: (ages.get(one) is not None, -(ages.get(one) or 0), one)):
-        if part not in commits:
+    for name in sorted(NAMES, key=lambda one: (one in GATES, ages.get(one) is not None, -(ages.get(one) or 0))):
+        if name not in commits:
             text = "no pass is recorded"
-        elif ages[part] is None:
-            text = f"passed on {commits[part]}, which is not in this history"
+        elif ages[name] is None:
+            text = f"passed on {commits[name]}, which is not in this history"
         else:
-            text = f"passed on {commits[part]}; commits since then: {ages[part]}"
-        lines.append(f"{commands[part]:35} # {text}")
+            text = f"passed on {commits[name]}; commits since then: {ages[name]}"
+
+        option = name if name in TIERS else f"release {name}"
+        lines.append(f"./test --{option:20} # {'gate' if name in GATES else 'group'}: {text}")
     return "\n".join(lines)

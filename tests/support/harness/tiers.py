@@ -9,8 +9,7 @@ import pytest
 
 from tests import TESTS
 
-TIERS = ("quick", "main", "all", "release", "long", "apache")
-PYTHON_ONLY = ("quick", "main")
+TIERS = ("main", "all", "release", "long", "apache")
 ON_REQUEST = ("release", "long", "apache")  # ./test --all leaves these out
 BY_NAME = ("clean-debian-all",)  # ./test --release without a name leaves these parts out
 UNNAMED_FOLDERS = ("bridge", "operations", "storage")  # the names in their subfolders begin with the subfolder
@@ -64,8 +63,8 @@ def runs(item):
     """Never empty, so no test can be left out by mistake."""
     marker = item.get_closest_marker
     is_main = any(not one.args or one.args[0] in item.name for one in item.iter_markers("main"))
-    earlier = () if marker("costly") else PYTHON_ONLY if marker("quick") else ("main",) if is_main else ()
-    build = _build(item, "asan" if earlier else _folder_build(item))
+    is_main = is_main and not marker("costly")
+    build = _build(item, "asan" if is_main else _folder_build(item))
 
     if apache := marker("apache"):
         return [Run("apache", apache.kwargs.get("build", "release"))]
@@ -76,22 +75,14 @@ def runs(item):
         return [*short, Run("long", _build(item, "release"))]
 
     repeats = _release_runs(item, marker("repeated").args) if marker("repeated") else []
-    if marker("tool"):
-        repeats.append(Run("release", build, "tools"))
-    return [*(Run(tier, build and "asan") for tier in earlier), Run("all", build), *repeats]
+    main = [Run("main", build and "asan")] if is_main else []
+    return [*main, Run("all", build), *repeats]
 
 
-def files_of_python_only():
-    """The test files whose text has the marker of such a tier. This needs no import."""
+def files_of_main():
+    """The test files whose text has the marker `main`. This needs no import."""
     files = sorted({*TESTS.rglob("test_*.py"), *TESTS.rglob("*_test.py")})
-    return [file for file in files if re.search(rf"\bmark\.({'|'.join(PYTHON_ONLY)})\b", file.read_text())]
-
-
-def tests_unchanged_tool(item, changed):
-    """Whether the test has the marker `tool`, and neither its file nor a file or folder of that marker has changed."""
-    marker = item.get_closest_marker("tool")
-    watched = [f"tests/{file_of(item)}", *marker.args] if marker else []
-    return bool(marker) and not any(Path(path).is_relative_to(one) for path in changed for one in watched)
+    return [file for file in files if re.search(r"\bmark\.main\b", file.read_text())]
 
 
 def name(item, run):

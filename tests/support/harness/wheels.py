@@ -1,4 +1,4 @@
-"""Where Iggy's SDK has no wheel for this Python, ./test and ./test --quick leave out the tests that need it.
+"""Where Iggy's SDK has no wheel for this Python, ./test leaves out the tests that need it.
 
 In all other tiers, and in CI, the missing wheel fails the installation."""
 
@@ -22,7 +22,7 @@ def needs_sdk(item: pytest.Item) -> bool:
 
 
 def is_left_out(item: pytest.Item, tier: str) -> bool:
-    return tier in tiers.PYTHON_ONLY and VARIABLE in os.environ and needs_sdk(item)
+    return tier == "main" and VARIABLE in os.environ and needs_sdk(item)
 
 
 def missing_wheel() -> str | None:
@@ -42,8 +42,8 @@ def leave_out(steps: dict[tuple[str, str | None], Any]) -> str:
     if os.environ.get("CI", "").lower() not in ("", "0", "false"):
         return ""
 
-    selections = [tests for (tier, _), (_, tests) in steps.items() if tier in tiers.PYTHON_ONLY]
-    items = [item for tests in selections for item in tests if needs_sdk(item)]
+    _, tests = steps.get(("main", None), (None, {}))
+    items = [item for item in tests if needs_sdk(item)]
     if not items or not (reason := missing_wheel()):
         return ""
 
@@ -51,10 +51,9 @@ def leave_out(steps: dict[tuple[str, str | None], Any]) -> str:
     report = f"NOT RUN, because {reason}:\n" + "".join(f"  {count} of tests/{file}\n" for file, count in files.items())
 
     os.environ[VARIABLE] = "1"
-    for tests in selections:
-        for item in items:
-            tests.pop(item, None)
-        if not tests:
-            sys.exit(f"{report}./test: FAILED: no test is left")
+    for item in items:
+        del tests[item]
+    if not tests:
+        sys.exit(f"{report}./test: FAILED: no test is left")
 
     return report
